@@ -23,8 +23,8 @@ type Certificate struct {
 	// names the worker's class and the step.
 	WorstMargin int    `json:"worstMargin"`
 	WorstAt     string `json:"worstAt,omitempty"`
-	// Outages are the unavoidable, temporary outages of the API for people that the
-	// plan announces, one line each.
+	// Outages announces the API downtime that cannot be avoided, one line for each
+	// step that causes some.
 	Outages []string `json:"outages,omitempty"`
 	// Excused is what was already violated when the plan began.
 	Excused []string `json:"excused,omitempty"`

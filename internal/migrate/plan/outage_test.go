@@ -20,7 +20,7 @@ func TestAPlanByKopsHoldsAndAnnouncesTheOutageOfReplacingTheLoadBalancer(t *test
 		pl := mustPlan(t, with(classicByKops(), func(p *Problem) { p.Via = via }))
 		step := pl.Steps[0]
 		text := Seal(pl, nil).Text()
-		if step.ID != "make-balancer" || step.Hold != want || strings.Contains(text, "\nannounce: step 1: ") != want || len(pl.Certificate.Outages) > 0 != want {
+		if step.ID != "make-balancer" || step.Hold != want || strings.Contains(text, "\nAPI downtime in step 1: ") != want || len(pl.Certificate.Outages) > 0 != want {
 			t.Errorf("via %s: %+v\n%s", via, step, text)
 		}
 	}

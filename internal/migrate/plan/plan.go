@@ -38,6 +38,8 @@ type Planned struct {
 	// Back: it restores the prior configuration, on a way back or in a plan to
 	// gossip, so that it may produce nodes that gossip.
 	Back bool `json:"back,omitempty"`
+	// Downtime is the API downtime that it causes; see [Problem.Downtime].
+	Downtime Downtime `json:"downtime,omitzero"`
 
 	// Gates are the conditions that must hold before the step.
 	Gates []string `json:"gates"`
@@ -147,11 +149,7 @@ func (p *Problem) certify(w proof, steps []Step) *Certificate {
 	if len(steps) > 0 && w.end.runs[0].nominal.Classic {
 		c.Assumptions = append(c.Assumptions, "people keep the classic load balancer: they have no other address of the API")
 	}
-	for i, t := range steps {
-		if t.Outage != "" {
-			c.Outages = append(c.Outages, fmt.Sprintf("step %d: %s", i+1, t.Outage))
-		}
-	}
+	c.Outages = p.announceDowntime(steps)
 	for b := range w.beginning.excused().each {
 		c.Excused = append(c.Excused, p.describeExcused(b))
 	}
@@ -183,6 +181,7 @@ func (p *Problem) describe(ctx context.Context, i int, t Step, w proof) Planned 
 		Gates: []string{}, Effects: []string{}, Meanwhile: []string{}, How: p.commands(t.ID),
 		Cost: p.cost(t, from), States: w.perStep[i], After: w.nominal[i+1].String(),
 	}
+	d.Downtime = p.Downtime(t.ID)
 	for _, n := range t.needs {
 		d.Gates = append(d.Gates, n.text)
 	}

@@ -74,7 +74,7 @@ func (p *Problem) makeBalancer() Step {
 	}
 	if p.Via == Kops && p.hasClassic() {
 		t.Hold = true
-		t.Outage = "kOps takes the targets from the classic load balancer at once, and makes the network one in minutes; until that one has targets people cannot reach the API, and then once they run kops export kubeconfig again, which has them check the server by api.internal." + p.Cluster + " (certificates of before lack the new balancer's name); no node goes through either"
+		t.Outage = p.classicDowntime().Description
 		t.phases = slices.Insert(t.phases, 0, set("kOps takes the targets from the classic load balancer", func(_ *Problem, s *State) { s.Emptied = s.Classic }))
 	}
 	return t

@@ -64,7 +64,7 @@ func (p *Problem) machineReplace(role cluster.Role) []string {
 		for _, g := range p.groups(role) {
 			droplets = append(droplets, p.machineAddress(g))
 		}
-		address, names = "DROPLET", "DROPLET: of "+strings.Join(droplets, " ")+", the one with NODE's group; see kubectl get nodes -L kops.k8s.io/instancegroup"
+		address, names = "DROPLET", "DROPLET: of "+strings.Join(droplets, " ")+", the one with NODE's group; "+p.listGroups()
 	}
 	return []string{
 		drainNode, "kubectl delete node NODE   (the new one may have its name)",
@@ -90,5 +90,10 @@ func (p *Problem) oneOfEach() string {
 	for _, g := range p.groups(cluster.RoleNode) {
 		names = append(names, g.Name)
 	}
-	return "NODE: one of each of " + strings.Join(names, " ") + "; see kubectl get nodes -L kops.k8s.io/instancegroup"
+	return "NODE: one of each of " + strings.Join(names, " ") + "; " + p.listGroups()
+}
+
+// listGroups says how to find the instance group of a node. Not every Node has a label for it.
+func (p *Problem) listGroups() string {
+	return "see kops get instances --name " + p.Cluster
 }

@@ -53,7 +53,7 @@ func (f File) Text() string {
 	}
 	fmt.Fprintf(&b, "\nway back: %s\n", f.HowFarBack())
 	for _, o := range c.Outages {
-		fmt.Fprintf(&b, "announce: %s\n", o)
+		fmt.Fprintf(&b, "API downtime in %s\n", o)
 	}
 	if len(p.Starts) == 1 && len(p.Starts[0].Assumes) > 0 {
 		fmt.Fprintf(&b, "taken for granted: %s; where it is not, the plan stops at a gate\n", strings.Join(p.Starts[0].Assumes, ", "))
@@ -152,6 +152,9 @@ func (f File) Explain(s Planned) string {
 	list("afterwards", strings.Split(s.After, "; "))
 	list("proven", []string{fmt.Sprintf("%s states, every invariant in each", words.Thousands(s.States))})
 	list("takes", []string{fmt.Sprintf("about %s, %s replaced", words.Minutes(s.Cost.Minutes), words.Count(s.Cost.Replaced, "node"))})
+	if d := f.Problem.Downtime(s.ID); !d.IsZero() {
+		list("API downtime", []string{d.Description})
+	}
 	if s.Hold {
 		list("hold", []string{"waits for a person before it begins"})
 	}

@@ -120,7 +120,7 @@ func hardship(p plan.File) string {
 	case c != nil && len(c.Excused) > 0:
 		return "something is broken before it begins"
 	case c != nil && len(c.Outages) > 0:
-		return "people are without the API for a while"
+		return "its migration causes API downtime"
 	case p.Replaced.MaxPerWorker > 1:
 		return "workers are replaced more than once"
 	case len(p.Problem.Starts) > 1:

@@ -64,7 +64,7 @@ func writeSummary(p *page.Page, f plan.File) {
 		p.Put("<p class=\"warn\">Already broken: %s.</p>\n", e)
 	}
 	for _, o := range c.Outages {
-		p.Put("<p class=\"warn\">Announce %s.</p>\n", o)
+		p.Put("<p class=\"warn\">API downtime in %s.</p>\n", o)
 	}
 }
 

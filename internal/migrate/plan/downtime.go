@@ -1,0 +1,96 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// Downtime is API downtime that a step causes and that no order of steps avoids. The zero value means none.
+type Downtime struct {
+	Cause DowntimeCause `json:"cause"`
+	// Minutes estimates how long it lasts, for each control-plane node that causes it.
+	Minutes int `json:"minutes"`
+	// ExternalOnly means that only external clients lose the API, and nodes keep it.
+	ExternalOnly bool `json:"externalOnly,omitempty"`
+	// Description says who loses the API, why and for how long.
+	Description string `json:"description"`
+}
+
+// DowntimeCause identifies the cause of a [Downtime].
+type DowntimeCause string
+
+// The causes of downtime. Plan files and journals store their text.
+const (
+	// SingleControlPlaneNode: the only API server and etcd member is replaced.
+	SingleControlPlaneNode DowntimeCause = "single-control-plane-node"
+	// ClassicLoadBalancer: kOps empties the Classic Load Balancer before the NLB has targets.
+	ClassicLoadBalancer DowntimeCause = "classic-load-balancer"
+	// NoDeregistration: a control-plane node is deleted while the load balancer still sends connections to it.
+	NoDeregistration DowntimeCause = "no-deregistration"
+	// NoLoadBalancer: a kubeconfig names the address of one control-plane node, and that node is replaced.
+	NoLoadBalancer DowntimeCause = "no-load-balancer"
+)
+
+// IsZero reports whether there is no downtime.
+func (d Downtime) IsZero() bool { return d == Downtime{} }
+
+// controlPlaneBootMinutes estimates the time from terminating a control-plane node until its replacement serves the API.
+const controlPlaneBootMinutes = 5
+
+// Downtime returns the API downtime of a step, in a migration or in a rollback. It follows from the problem alone, so it also
+// applies to plans of releases that did not store [Planned.Downtime].
+func (p Problem) Downtime(stepID string) Downtime {
+	switch stepID {
+	case StepMakeBalancer:
+		return p.classicDowntime()
+	case StepRollControlPlane:
+		return p.controlPlaneDowntime()
+	}
+	return Downtime{}
+}
+
+func (p *Problem) classicDowntime() Downtime {
+	if p.Via != Kops || !p.hasClassic() {
+		return Downtime{}
+	}
+	const minutes = 5
+	return Downtime{Cause: ClassicLoadBalancer, Minutes: minutes, ExternalOnly: true, Description: fmt.Sprintf(
+		"about %d min for kubectl and CI, because kOps deregisters all instances from the Classic Load Balancer before the NLB has targets; "+
+			"afterwards each client needs a new kubeconfig (kops export kubeconfig %s); nodes are not affected", minutes, p.Cluster)}
+}
+
+func (p *Problem) controlPlaneDowntime() Downtime {
+	hasLoadBalancer := func(s Start) bool { return s.State.Network || s.State.Classic }
+	switch {
+	case p.members() == 1:
+		return Downtime{Cause: SingleControlPlaneNode, Minutes: controlPlaneBootMinutes, Description: fmt.Sprintf(
+			"about %d min, while the only control-plane node is replaced; pods on workers keep running", controlPlaneBootMinutes)}
+	case p.Via == Lab:
+		return Downtime{}
+	case p.Endpoints == Addresses && !slices.ContainsFunc(p.Starts, hasLoadBalancer):
+		return Downtime{Cause: NoLoadBalancer, Minutes: controlPlaneBootMinutes, ExternalOnly: true, Description: fmt.Sprintf(
+			"about %d min for kubectl and CI, while the control-plane node that their kubeconfig names is replaced; nodes are not affected", controlPlaneBootMinutes)}
+	case p.Cloud == cluster.AWS || p.Cloud == "":
+		return Downtime{} // each node is deregistered first
+	}
+	// Health checks fail after 3 × 60 s on DigitalOcean (v1.36.2:upup/pkg/fi/cloudup/dotasks/loadbalancer.go:151), 4 × 15 s on
+	// Azure (pkg/model/azuremodel/api_loadbalancer.go:69) and 3 × 10 s on OpenStack (openstacktasks/poolmonitor.go:109).
+	minutes := 1
+	if p.Cloud == cluster.DigitalOcean {
+		minutes = 3
+	}
+	return Downtime{Cause: NoDeregistration, Minutes: minutes, Description: fmt.Sprintf(
+		"some requests fail for about %d min after each control-plane node is deleted, because on %s the load balancer keeps sending to it until its health checks fail", minutes, p.Cloud)}
+}
+
+// announceDowntime returns a line for each step that causes downtime.
+func (p *Problem) announceDowntime(steps []Step) (lines []string) {
+	for i, t := range steps {
+		if d := p.Downtime(t.ID); !d.IsZero() {
+			lines = append(lines, fmt.Sprintf("step %d: %s", i+1, d.Description))
+		}
+	}
+	return lines
+}
