@@ -97,7 +97,7 @@ func release(ctx context.Context, s console.Streams, f fleet.Fleet, names []stri
 			continue
 		}
 		for _, step := range steps {
-			fmt.Fprintf(s.Out, "released %s before step %d, %s\n", console.Cell(c.Name), step.Number, step.Title)
+			fmt.Fprintf(s.Out, "released %s before step %d, %s%s\n", console.Cell(c.Name), step.Number, step.Title, c.DowntimeNotice(step))
 		}
 		released += len(steps)
 	}

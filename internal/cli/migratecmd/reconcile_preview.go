@@ -41,6 +41,9 @@ func printPreview(w io.Writer, p reconcile.Preview) {
 			marks += "   (begun)"
 		}
 		fmt.Fprintf(w, "%3d  %s%s\n", s.Number, s.Title, marks)
+		if !s.Downtime.IsZero() {
+			fmt.Fprintf(w, "       API downtime: %s\n", s.Downtime.Description)
+		}
 		for _, n := range s.Needs {
 			if i == 0 { // what later steps need is decided by those before them
 				fmt.Fprintf(w, "       only if %s: %s\n", n.Says, needWords[n.Holds])

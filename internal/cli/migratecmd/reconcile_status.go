@@ -43,6 +43,7 @@ func printStatus(w io.Writer, at runState, f runFlags) {
 			begun = "   (begun)"
 		}
 		row("next", fmt.Sprintf("step %d, %s%s", next.Number, next.Title, begun))
+		row("downtime", p.Downtime(next.ID).Description)
 	}
 	if !live {
 		row("why", st.Why)

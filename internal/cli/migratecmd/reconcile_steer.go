@@ -3,6 +3,7 @@ package migratecmd
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -155,7 +156,8 @@ func newReconcileRelease(s console.Streams) *cobra.Command {
 		if !ok {
 			return "", console.Usagef("run %s of %s has no hold before it", at.status.Run, at.status.Cluster)
 		}
-		return "released the hold before step " + step, nil
+		_, id, _ := strings.Cut(step, " ")
+		return "released the hold before step " + step + reconcile.DowntimeNotice(at.record.Plan.Problem, id), nil
 	})
 }
 

@@ -206,7 +206,8 @@ func (s *Standing) judge(c Control, unread error) (wave.Phase, string) {
 	case pause != nil && pause.By != pauser:
 		return wave.Paused, pause.String()
 	case s.run.Holding():
-		return wave.Holding, "before " + step
+		next, _ := s.run.Next()
+		return wave.Holding, "before " + step + s.DowntimeNotice(next)
 	case s.locked:
 		return wave.Moving, cmp.Or(step, "locked by "+s.run.Lock.Owner)
 	case s.run.Ended == reconcile.EndedHolding && s.run.Begun:

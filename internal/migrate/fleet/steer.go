@@ -74,6 +74,11 @@ func (f Fleet) Release(ctx context.Context, s Standing, ahead bool, w reconcile.
 	})
 }
 
+// DowntimeNotice is [reconcile.DowntimeNotice] for a step of the cluster's plan.
+func (s Standing) DowntimeNotice(step plan.Planned) string {
+	return reconcile.DowntimeNotice(s.member.Plan.Problem, step.ID)
+}
+
 // Amend leaves the named clusters out from now on and, with retry, gives the others that failed another turn. Both shift
 // places in the budget, so it returns [Standing.Locked] while a cluster is being moved.
 func (f Fleet) Amend(ctx context.Context, now Status, skip []string, retry bool) error {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
@@ -82,9 +83,11 @@ func (w *measurement) failure(vantage string) error {
 // baseline measures before the first action. A vantage point that has no working
 // path even then could not tell whether an action broke one.
 func (d *driver) baseline(ctx context.Context, w *measurement) error {
-	if _, ok := d.next(); !ok || len(d.Vantages) == 0 {
+	next, ok := d.next()
+	if !ok || len(d.Vantages) == 0 {
 		return nil
 	}
+	d.awaitRecovery(ctx, w, next)
 	d.Progress.Note("measuring before anything is done")
 	for began := time.Now(); time.Since(began) < baselineTimeout && !d.baselineComplete(w); {
 		if !sleep(ctx, time.Second) {
@@ -94,7 +97,7 @@ func (d *driver) baseline(ctx context.Context, w *measurement) error {
 	before := d.meter.Take()
 	d.tolerance = make(map[string]time.Duration)
 	for _, v := range d.Vantages {
-		best, ok := bestPath(before, v.Name())
+		best, ok := report.BestPath(before, v.Name())
 		switch {
 		case w.failure(v.Name()) != nil:
 			return stopf("%s cannot measure: %v", v.Name(), w.failure(v.Name()))
@@ -116,7 +119,7 @@ func (d *driver) baselineComplete(w *measurement) bool {
 		if w.failure(v.Name()) != nil {
 			return true
 		}
-		if best, ok := bestPath(recent, v.Name()); !ok || best.Sent < baselineProbes {
+		if best, ok := report.BestPath(recent, v.Name()); !ok || best.Sent < baselineProbes {
 			return false
 		}
 	}
@@ -127,23 +130,16 @@ func longestGap(a report.Availability) time.Duration {
 	return time.Duration(a.Longest * float64(time.Millisecond))
 }
 
-// bestPath returns the path of a vantage point whose longest gap is the shortest.
-func bestPath(all []report.Availability, vantage string) (best report.Availability, ok bool) {
-	for _, a := range all {
-		worse := a.Failed == a.Sent && best.Failed < best.Sent
-		if a.Vantage == vantage && (!ok || !worse && (a.Longest < best.Longest || best.Failed == best.Sent)) {
-			best, ok = a, true
-		}
-	}
-	return best, ok
-}
-
 // availabilityGates returns a gate for each vantage point: since the last outcome
 // some path must have worked throughout, gaps within the tolerance aside, and must
-// work now.
-func (d *driver) availabilityGates() []Gate {
+// work now. Where the step has announced downtime, a path only has to work again.
+func (d *driver) availabilityGates(s plan.Planned) []Gate {
 	gates := make([]Gate, 0, len(d.Vantages))
 	for _, v := range d.Vantages {
+		if d.expectsDowntime(s, v) {
+			gates = append(gates, d.recoveryGate(v.Name()))
+			continue
+		}
 		gates = append(gates, Gate{
 			Name: "the API was reached all the time from " + v.Name(), Within: availabilityTimeout,
 			Check: func(context.Context) (report.Verdict, string) {
@@ -173,7 +169,7 @@ func judgeAvailability(vantage string, recent, failing []report.Availability, to
 			works = append(works, a)
 		}
 	}
-	best, ok := bestPath(works, vantage)
+	best, ok := report.BestPath(works, vantage)
 	switch {
 	case sent == 0:
 		return report.Unknown, "nothing was measured"

@@ -11,8 +11,8 @@ import (
 )
 
 // gatesOf returns an action's own gates followed by those common to all actions.
-func (d *driver) gatesOf(a Action) []Gate {
-	gates := append(a.Gates[:len(a.Gates):len(a.Gates)], d.availabilityGates()...)
+func (d *driver) gatesOf(s plan.Planned, a Action) []Gate {
+	gates := append(a.Gates[:len(a.Gates):len(a.Gates)], d.availabilityGates(s)...)
 	return append(gates, d.Gates...)
 }
 

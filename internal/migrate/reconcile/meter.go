@@ -37,6 +37,8 @@ type track struct {
 	last          time.Time           // when the last probe began
 	lastGood      time.Time
 	failing       bool
+	streak        int       // successful probes in a row, since the last ResetStreaks
+	downtimeEnd   time.Time // when the last probe of announced downtime began
 }
 
 // Add records a sample of a vantage point.
@@ -52,6 +54,10 @@ func (m *Meter) Add(vantage string, path probe.Path, s probe.Sample) {
 		t = &track{taken: emptyFigures(r), recent: emptyFigures(r)}
 		m.tracks[r] = t
 	}
+	if s.Began.Before(t.downtimeEnd) {
+		t.recent.Count(s, 0) // it was read late, from a second worker
+		return
+	}
 	if s.Began.Sub(t.last) > maxProbeInterval {
 		t.lastGood, t.failing = time.Time{}, false
 	}
@@ -63,8 +69,44 @@ func (m *Meter) Add(vantage string, path probe.Path, s probe.Sample) {
 	t.failing = !s.OK()
 	if s.OK() {
 		t.lastGood = s.Began
+		t.streak++
+	} else {
+		t.streak = 0
 	}
 	t.recent.Count(s, gap)
+}
+
+// Streak returns the number of successful probes in a row on the best path of a vantage point.
+func (m *Meter) Streak(vantage string) (n int) {
+	m.visit(vantage, func(t *track) { n = max(n, t.streak) })
+	return n
+}
+
+// ResetStreaks makes [Meter.Streak] count from zero.
+func (m *Meter) ResetStreaks(vantage string) {
+	m.visit(vantage, func(t *track) { t.streak = 0 })
+}
+
+// EndDowntime marks the end of announced downtime for a vantage point: no later gap reaches back into it. That matters for a
+// path that is still failing, and for samples that have not been read yet.
+func (m *Meter) EndDowntime(vantage string) {
+	m.visit(vantage, func(t *track) {
+		t.downtimeEnd = t.last
+		if t.failing {
+			t.lastGood = t.last
+		}
+	})
+}
+
+// visit calls f, under the lock, for each path of a vantage point.
+func (m *Meter) visit(vantage string, f func(*track)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for r, t := range m.tracks {
+		if r.vantage == vantage {
+			f(t)
+		}
+	}
 }
 
 func emptyFigures(r route) report.Availability {

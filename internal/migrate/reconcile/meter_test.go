@@ -111,3 +111,28 @@ func TestMeterReportsPathsThatFailNow(t *testing.T) {
 		t.Errorf("took %v although nothing was measured since", got)
 	}
 }
+
+func TestNoGapReachesBackIntoAnnouncedDowntime(t *testing.T) {
+	var m Meter
+	add := func(path probe.Path, second int64, err string) {
+		m.Add("workers", path, probe.Sample{Path: path, Began: time.Unix(1000+second, 0), Err: err})
+	}
+	add(probe.ByName, 0, "")
+	add(probe.LoadBalancer, 0, "")
+	add(probe.ByName, 10, "refused")
+	add(probe.ByName, 20, "")
+	add(probe.LoadBalancer, 20, "refused")
+	m.EndDowntime("workers")
+	m.Take()
+
+	add(probe.ByName, 1, "") // a second worker's log is read late
+	add(probe.ByName, 11, "refused")
+	add(probe.ByName, 21, "")
+	add(probe.LoadBalancer, 21, "")
+	want := map[probe.Path]float64{probe.ByName: 0, probe.LoadBalancer: 1000}
+	for _, a := range m.Take() {
+		if a.Longest != want[a.Path] {
+			t.Errorf("%s has a gap of %v ms, want %v", a.Path, a.Longest, want[a.Path])
+		}
+	}
+}

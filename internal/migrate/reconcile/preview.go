@@ -37,6 +37,8 @@ type PreviewStep struct {
 	Title  string `json:"title"`
 	Hold   bool   `json:"hold,omitempty"`
 	Begun  bool   `json:"begun,omitempty"`
+	// Downtime is the API downtime that it causes.
+	Downtime plan.Downtime `json:"downtime,omitzero"`
 	// Needs are the plan's gates before the step, evaluated now. For steps after the
 	// next one they may change with the steps before.
 	Needs []plan.Need `json:"needs"`
@@ -118,7 +120,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 }
 
 func (d *driver) preview(ctx context.Context, s plan.Planned, shadow bool) (PreviewStep, error) {
-	step := PreviewStep{Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.Hold, Needs: []plan.Need{}, Actions: []PreviewAction{}}
+	step := PreviewStep{Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.Hold, Downtime: d.downtime(s), Needs: []plan.Need{}, Actions: []PreviewAction{}}
 	states, err := d.states()
 	if err == nil {
 		step.Needs, err = d.Plan.Problem.Needs(s.ID, states)

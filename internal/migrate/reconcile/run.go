@@ -228,8 +228,11 @@ func (d *driver) next() (plan.Planned, bool) {
 }
 
 // look observes the cluster, with retries.
-func (d *driver) look(ctx context.Context) error {
-	w, err := retry(ctx, d.Executor.Look)
+func (d *driver) look(ctx context.Context) error { return d.lookFor(ctx, 0) }
+
+// lookFor is look with retries for at least timeout.
+func (d *driver) lookFor(ctx context.Context, timeout time.Duration) error {
+	w, err := retryFor(ctx, timeout, d.Executor.Look)
 	if err != nil {
 		return fmt.Errorf("look at %s: %w", d.cluster, err)
 	}
@@ -245,8 +248,13 @@ const (
 )
 
 // retry repeats a read until it succeeds, at most [attempts] times.
-func retry[T any](ctx context.Context, ask func(context.Context) (T, error)) (answer T, err error) {
-	for n := range attempts {
+func retry[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
+	return retryFor(ctx, 0, ask)
+}
+
+// retryFor is [retry] with more attempts for as long as timeout has not passed.
+func retryFor[T any](ctx context.Context, timeout time.Duration, ask func(context.Context) (T, error)) (answer T, err error) {
+	for n, began := 0, time.Now(); n < attempts || time.Since(began) < timeout; n++ {
 		if n > 0 && !sleep(ctx, retryInterval) {
 			return answer, ctx.Err()
 		}

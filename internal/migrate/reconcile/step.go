@@ -44,7 +44,7 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 		return err
 	}
 	d.Progress.Step(s)
-	if err := d.look(ctx); err != nil {
+	if err := d.lookFor(ctx, d.readTimeout(s, false)); err != nil {
 		return stopBlind(ctx, err)
 	}
 	if !d.at.begun {
@@ -58,7 +58,7 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 		if edited := plan.SpecEdited(s.ID, d.at.facts, d.world.Facts); len(edited) > 0 {
 			return stop{Ended: EndedStopped, Why: "somebody else changed the spec in the middle of the step", Changed: edited}
 		}
-		a, ok, err := d.nextAction(ctx, s, looked)
+		a, ok, err := d.nextAction(ctx, s, looked, d.readTimeout(s, len(rounds) > 0))
 		switch {
 		case err != nil:
 			return stopBlind(ctx, err)
@@ -75,7 +75,7 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 			return err
 		}
 		looked[a.ID] = a.Do == nil
-		if err := d.look(ctx); err != nil {
+		if err := d.lookFor(ctx, d.readTimeout(s, true)); err != nil {
 			return stopBlind(ctx, err)
 		}
 	}
@@ -88,8 +88,8 @@ const maxRounds = 3
 // nextAction asks the executor what is left of a step. It does so after each action,
 // because the cluster changes: the autoscaler adds a node, a node dies. Actions that
 // were begun and are no longer left come first, so that their gates are checked.
-func (d *driver) nextAction(ctx context.Context, s plan.Planned, looked map[string]bool) (Action, bool, error) {
-	left, err := retry(ctx, func(ctx context.Context) ([]Action, error) { return d.actions(ctx, s) })
+func (d *driver) nextAction(ctx context.Context, s plan.Planned, looked map[string]bool, timeout time.Duration) (Action, bool, error) {
+	left, err := retryFor(ctx, timeout, func(ctx context.Context) ([]Action, error) { return d.actions(ctx, s) })
 	if err != nil {
 		return Action{}, false, fmt.Errorf("lay out step %d, %s: %w", s.Number, s.ID, err)
 	}
@@ -152,6 +152,9 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 		return stopf("%s", failure)
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
+	}
+	if expected := d.downtime(s); !expected.IsZero() {
+		d.Progress.Note("API downtime: " + expected.Description)
 	}
 	return d.write(journal.Entry{Kind: journal.Intent, Step: report.StepKey(s)}, report.Intent{What: s.Title})
 }
@@ -233,12 +236,12 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
 		out.Error = failed.Error()
 		failure = out.Error
 	} else {
-		failure, err = d.checkGates(ctx, s, a, d.gatesOf(a))
+		failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
 	}
 	turn := Result{} // set while it is a person's turn
 	if a.Person && failure != "" && err == nil {
 		if turn, err = resultOf(d.awaitPerson(ctx, s, a, failure)); turn.Ended == "" && err == nil {
-			failure, err = d.checkGates(ctx, s, a, d.gatesOf(a))
+			failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
 		}
 	}
 	if cause := context.Cause(d.alive); cause != nil {

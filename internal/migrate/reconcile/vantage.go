@@ -6,6 +6,9 @@ import (
 	"github.com/muster-dev/muster/internal/lab/probe"
 )
 
+// OperatorVantage is the name of the vantage point that reaches the API as an external client.
+const OperatorVantage = "operator"
+
 // Vantage is a place from which the API is probed throughout a run: the operator's
 // machine, a worker, a lab. It only measures; the availability gate judges.
 type Vantage interface {

@@ -61,7 +61,7 @@ func (d *driver) waitReason(c Control, s plan.Planned) (ended, why, how string) 
 	case c.Paused != nil:
 		return EndedPaused, "paused " + c.Paused.String(), "resume it with: muster reconcile resume " + d.Called
 	case s.Hold && !d.at.begun && !released:
-		return EndedHolding, fmt.Sprintf("hold before step %d, %s: %s", s.Number, s.Title, s.Why),
+		return EndedHolding, fmt.Sprintf("hold before step %d, %s: %s%s", s.Number, s.Title, s.Why, DowntimeNotice(d.Plan.Problem, s.ID)),
 			"release it with: muster reconcile release " + d.Called
 	}
 	return "", "", ""
@@ -89,7 +89,9 @@ func (d *driver) awaitPerson(ctx context.Context, s plan.Planned, a Action, miss
 	}
 	_, reason, _ := strings.Cut(missing, fmt.Sprintf(": %s: ", verdict))
 	turn := stop{Ended: EndedHolding, Why: fmt.Sprintf("your turn: %s: %s", a.What, cmp.Or(reason, missing)), Confirm: a.Confirm}
-	if !d.Wait || a.Confirm != "" {
+	advice := d.kubeconfigAdvice(s)
+	turn.Why += advice
+	if !d.Wait || a.Confirm != "" || advice != "" {
 		return turn
 	}
 	d.Progress.Waiting(turn.Why, "it goes on by itself once that is done")

@@ -56,6 +56,17 @@ func (a *Availability) Add(b Availability) {
 	}
 }
 
+// BestPath returns the path of a vantage point whose longest gap is the shortest.
+func BestPath(all []Availability, vantage string) (best Availability, ok bool) {
+	for _, a := range all {
+		worse := a.Failed == a.Sent && best.Failed < best.Sent
+		if a.Vantage == vantage && (!ok || !worse && (a.Longest < best.Longest || best.Failed == best.Sent)) {
+			best, ok = a, true
+		}
+	}
+	return best, ok
+}
+
 // withCell inserts a cell at its place, which is nearly always the end.
 func withCell(course []Cell, c Cell) []Cell {
 	i := len(course)

@@ -14,7 +14,7 @@ import (
 // Migrate makes the report of a plan from the entries of its journal, oldest first. It fails if an entry belongs to
 // another plan or cannot be decoded.
 func Migrate(f plan.File, entries []journal.Entry) (Migration, error) {
-	b := builder{file: f, facts: f.Observed, routes: map[pathKey]int{}}
+	b := builder{file: f, facts: f.Observed, routes: map[pathKey]int{}, duringDowntime: map[int][]Availability{}}
 	b.m = Migration{
 		Format: MigrationFormat, Cluster: f.Problem.Cluster, From: string(f.Problem.From), To: string(f.Problem.To),
 		Via: string(f.Problem.Via), Plan: f.ID,
@@ -50,6 +50,8 @@ type builder struct {
 	routes map[pathKey]int // indexes into m.Availability
 	leg    Begun           // the current leg
 	first  int             // index of its first step in m.Steps
+
+	duringDowntime map[int][]Availability // by index in m.Steps
 }
 
 type pathKey struct {
@@ -106,13 +108,22 @@ func (b *builder) begun(e journal.Entry, d Begun) error {
 	return nil
 }
 
+// stepIndex returns the index in m.Steps of the entry's step; -1 if the current leg has no such step.
+func (b *builder) stepIndex(e journal.Entry) int {
+	i := slices.IndexFunc(b.m.Steps[b.first:], func(s MigrationStep) bool { return s.key() == e.Step })
+	if i < 0 {
+		return -1
+	}
+	return b.first + i
+}
+
 // step returns the entry's step, which must be one of the current leg.
 func (b *builder) step(e journal.Entry) (*MigrationStep, error) {
-	i := slices.IndexFunc(b.m.Steps[b.first:], func(s MigrationStep) bool { return s.key() == e.Step })
+	i := b.stepIndex(e)
 	if i < 0 {
 		return nil, fmt.Errorf("step %q is none of those that were begun", e.Step)
 	}
-	s := &b.m.Steps[b.first+i]
+	s := &b.m.Steps[i]
 	if s.Began.IsZero() {
 		s.Began = e.Time
 	}
@@ -203,6 +214,7 @@ func (b *builder) outcome(e journal.Entry, d Outcome) error {
 	if err != nil {
 		return err
 	}
+	b.recordDowntime(b.stepIndex(e), d.Availability)
 	a.Result, a.Error, a.Evidence = e.Result, d.Error, d.Evidence
 	a.Said = append(a.Said, d.Said...)
 	if e.Result != StepDone {
@@ -345,6 +357,7 @@ func (b *builder) finish(entries []journal.Entry) {
 		m.Rollback = append(m.Rollback, r)
 	}
 	b.count()
+	m.Downtime = b.downtimes()
 	m.Permissions = permissions(b.file.Observed, b.facts)
 }
 

@@ -33,6 +33,8 @@ type Migration struct {
 	Steps        []MigrationStep `json:"steps"`
 	Replacements Replaced        `json:"replacements"`
 	Availability []Availability  `json:"availability"`
+	// Downtime is the API downtime that the plan announced, as measured.
+	Downtime []Downtime `json:"downtime,omitempty"`
 	// Unmeasured are the vantage points that did not measure.
 	Unmeasured  []Unmeasured `json:"unmeasured,omitempty"`
 	Permissions []Permission `json:"permissions"`

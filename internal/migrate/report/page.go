@@ -13,6 +13,7 @@ func (m Migration) HTML() string {
 	m.head(&p)
 	p.Put("<main>\n")
 	m.availabilityCharts(&p)
+	m.downtimeTable(&p)
 	m.steps(&p)
 	m.nodes(&p)
 	m.permissions(&p)

@@ -35,6 +35,7 @@ func (m Migration) Text() string {
 	for _, u := range m.Unmeasured {
 		fmt.Fprintf(&b, "  not measured from %s: %s\n", u.Vantage, u.Why)
 	}
+	m.downtimeText(&b)
 	m.permissionChanges(&b)
 	if n := len(m.Rollback); n > 0 {
 		fmt.Fprintf(&b, "\nWAY BACK from behind step %d\n  %s\n\n", m.Rollback[n-1].After, strings.ReplaceAll(m.Rollback[n-1].describe(), "; ", "\n  "))

@@ -77,7 +77,7 @@ func targetText(t probe.Target) string {
 }
 
 // Name implements [reconcile.Vantage].
-func (o Operator) Name() string { return "operator" }
+func (o Operator) Name() string { return reconcile.OperatorVantage }
 
 // Watch implements [reconcile.Vantage].
 func (o Operator) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/page"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/words"
 )
@@ -103,7 +104,7 @@ func (r *run) outlook() [][2]string {
 	for _, s := range ahead {
 		next = cmp.Or(next, fmt.Sprintf("step %d, %s", s.Number, s.Title))
 		if s.Hold && hold == "" {
-			hold = fmt.Sprintf("before step %d: %s", s.Number, s.Why)
+			hold = fmt.Sprintf("before step %d: %s%s", s.Number, s.Why, reconcile.DowntimeNotice(r.problem, s.ID))
 		}
 	}
 	var probes report.Availability
@@ -129,7 +130,7 @@ func (r *run) putGroups(p *page.Page) {
 	}
 	action, acting := r.action()
 	p.Put(`<section class="card"><h2>Groups</h2><ul class="rows">`)
-	for _, g := range r.groups {
+	for _, g := range r.problem.Groups {
 		size, done, again := g.Size(), replaced[g.Name], ""
 		if size > 0 && done > size {
 			done, again = (done-1)%size+1, " again"

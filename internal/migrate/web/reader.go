@@ -110,7 +110,7 @@ type run struct {
 	reconcile.Status
 	alive   bool // a process held the lock
 	story   report.Migration
-	groups  []plan.Group
+	problem plan.Problem
 	facts   []plan.Fact
 	noticed time.Time // when the journal was last seen to grow, by this machine's clock
 }
@@ -166,7 +166,7 @@ func (f *follower) follow(ctx context.Context) error {
 
 // take makes a record the current run.
 func (f *follower) take(record reconcile.Record, l lock.State, ids []string) (err error) {
-	now := &run{alive: l.Held(time.Now()) && !l.Orphaned(), groups: record.Plan.Problem.Groups, noticed: time.Now()}
+	now := &run{alive: l.Held(time.Now()) && !l.Orphaned(), problem: record.Plan.Problem, noticed: time.Now()}
 	if now.Status, err = record.Status(l); err != nil {
 		return err
 	}

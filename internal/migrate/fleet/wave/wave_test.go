@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
@@ -150,5 +151,28 @@ func TestAFileIsReadAsItWasSealedOrNotAtAll(t *testing.T) {
 		if bad := new(plan.FileError); !errors.As(err, &bad) || !strings.Contains(bad.What, want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
+	}
+}
+
+func TestClusterWithOneControlPlaneNodeIsNotTheCanary(t *testing.T) {
+	var all []Member
+	for name, controlPlaneNodes := range map[string]int{"single.k8s.local": 1, "three.k8s.local": 3} {
+		c := &cluster.Cluster{Name: name, Cloud: cluster.AWS, Groups: []cluster.Group{
+			{Name: "control-plane", Role: cluster.RoleControlPlane, MinSize: controlPlaneNodes, MaxSize: controlPlaneNodes},
+			{Name: "nodes", Role: cluster.RoleNode, MinSize: 2, MaxSize: 2},
+		}}
+		c.API.LoadBalancer = &cluster.LoadBalancer{Class: cluster.LoadBalancerNetwork}
+		p, err := plan.Find(t.Context(), plan.FromSpec(c, cluster.Release135, plan.Options{}))
+		if err != nil || p.Refused != nil {
+			t.Fatal(err, p.Refused)
+		}
+		all = append(all, Member{Name: name, State: "s3://state", Plan: plan.Seal(p, nil)})
+	}
+	f, err := Arrange(all, Options{Budget: Budget{Clusters: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if last := f.Waves[len(f.Waves)-1].Members[0]; last.Name != "single.k8s.local" || !strings.Contains(last.Hard, "API downtime") {
+		t.Errorf("the last wave has %s: %q", last.Name, last.Hard)
 	}
 }

@@ -200,7 +200,11 @@ func (e *Executor) evidence(ctx context.Context, w world, g cloud.Group, ids []s
 		}
 		b.WriteByte('\n')
 	}
-	if boot := g.Template.Boot; boot != nil {
+	switch boot := g.Template.Boot; {
+	case boot == nil:
+	case g.Role == cluster.RoleControlPlane: // in every DNS mode
+		fmt.Fprintf(&b, "boots with: the state store %s, configuration hash %s\n", boot.ConfigBase, boot.ConfigHash)
+	default:
 		fmt.Fprintf(&b, "boots with: %s, servers %v, API server addresses %v, configuration hash %s\n", bootconfig.Path(boot), boot.Servers, boot.APIServerIPs, boot.ConfigHash)
 	}
 	for _, id := range ids {

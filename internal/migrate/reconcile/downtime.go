@@ -1,0 +1,111 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+const (
+	// downtimeTimeout bounds the wait for an API that is down as announced. It covers the boot of a control-plane node.
+	downtimeTimeout = 15 * time.Minute
+	// recoveryTimeout bounds the wait for a vantage point to reach the API again, after the action's own gates have passed.
+	// Kubelets back off during downtime, and the samples of workers are read through them.
+	recoveryTimeout = 5 * time.Minute
+	// recoveryProbes is how many probes in a row must succeed. One is not enough: a load balancer that still has a dead
+	// target fails only some connections.
+	recoveryProbes = 20
+)
+
+// downtime returns the API downtime that a step is expected to cause. It does not read [plan.Planned.Downtime], which plans
+// and journals of earlier releases lack.
+func (d *driver) downtime(s plan.Planned) plan.Downtime { return d.Plan.Problem.Downtime(s.ID) }
+
+// expectsDowntime reports whether a vantage point is expected to lose the API during a step.
+func (d *driver) expectsDowntime(s plan.Planned, v Vantage) bool {
+	expected := d.downtime(s)
+	return !expected.IsZero() && (!expected.ExternalOnly || v.Name() == OperatorVantage)
+}
+
+// DowntimeNotice returns the announcement of a step's API downtime, to be appended to a sentence about the step; empty if
+// the step causes none.
+func DowntimeNotice(p plan.Problem, stepID string) string {
+	if d := p.Downtime(stepID); !d.IsZero() {
+		return "; API downtime: " + d.Description
+	}
+	return ""
+}
+
+// recoveryGate takes the place of a vantage point's availability gate in a step with announced downtime. It requires only
+// that the API is back. Probes from before the first check do not count: a worker's samples are read through the API, so its
+// last known one may be a success from before the downtime.
+func (d *driver) recoveryGate(vantage string) Gate {
+	checked := false
+	return Gate{
+		Name: "the API is reachable again from " + vantage, Within: recoveryTimeout,
+		Check: func(context.Context) (report.Verdict, string) {
+			if !checked {
+				d.meter.ResetStreaks(vantage)
+				checked = true
+			}
+			if streak := d.meter.Streak(vantage); streak < recoveryProbes {
+				return d.explainNoRecovery(vantage, streak)
+			}
+			d.meter.EndDowntime(vantage)
+			best, _ := report.BestPath(d.meter.Recent(), vantage)
+			return report.Pass, fmt.Sprintf("%s: %d sent, %d failed, announced downtime lasted %v", best.Path, best.Sent, best.Failed, longestGap(best).Round(time.Millisecond))
+		},
+	}
+}
+
+// explainNoRecovery returns the verdict on a vantage point that has had only streak successful probes in a row.
+func (d *driver) explainNoRecovery(vantage string, streak int) (report.Verdict, string) {
+	progress := fmt.Sprintf("%d of %d probes in a row have succeeded", streak, recoveryProbes)
+	for _, path := range d.meter.Failing() {
+		if path.Vantage == vantage {
+			return report.Fail, fmt.Sprintf("%s; %s: %s", progress, path.Path, path.LastErr)
+		}
+	}
+	return report.Unknown, progress
+}
+
+// awaitRecovery waits for the end of announced downtime that an earlier process began, so that the baseline is not measured
+// during it. If the API does not come back, the baseline reports that.
+func (d *driver) awaitRecovery(ctx context.Context, w *measurement, s plan.Planned) {
+	if len(d.at.open) == 0 || d.downtime(s).IsZero() {
+		return
+	}
+	d.Progress.Note("waiting for the API, which may still be down as announced")
+	ctx, cancel := context.WithTimeout(ctx, downtimeTimeout)
+	defer cancel()
+	for _, v := range d.Vantages {
+		for d.meter.Streak(v.Name()) < recoveryProbes && w.failure(v.Name()) == nil {
+			if !sleep(ctx, time.Second) {
+				return
+			}
+		}
+		d.meter.EndDowntime(v.Name())
+	}
+	d.meter.Take()
+}
+
+// readTimeout returns how long failing reads are retried in a step, beyond the usual attempts. acted says whether this
+// process has carried out an action of the step.
+func (d *driver) readTimeout(s plan.Planned, acted bool) time.Duration {
+	if d.downtime(s).IsZero() || !acted && len(d.at.open) == 0 {
+		return 0
+	}
+	return downtimeTimeout
+}
+
+// kubeconfigAdvice says how to renew a kubeconfig that a step makes useless; empty for other steps. The process has read the
+// old one, so it cannot wait for such a step to be done and has to be started again.
+func (d *driver) kubeconfigAdvice(s plan.Planned) string {
+	if d.downtime(s).Cause != plan.ClassicLoadBalancer {
+		return ""
+	}
+	return "; once the NLB has healthy targets, replace your kubeconfig: kops export kubeconfig " + d.cluster + " --admin"
+}
