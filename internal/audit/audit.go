@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -61,7 +62,7 @@ func Run(in Input, accepted []Acceptance) Report {
 		Groups: in.Verdicts(), Findings: []Finding{}, Certificates: in.certificates(), Assumed: in.assumed(), Unknown: in.unobserved(),
 	}
 	for _, check := range []func(Input, *Report){
-		deadline, migration, permissions, overlay, exposure, dependents, supplyChain, joinability,
+		deadline, migration, permissions, overlay, exposure, dependents, supplyChain, joinability, rebootFindings,
 	} {
 		check(in, &r)
 	}
@@ -145,6 +146,9 @@ func (in Input) unobserved() []string {
 		list = append(list, gapLines(in.Workloads.Gaps)...)
 	case in.gossips():
 		list = append(list, "pods that copied the nodes' hosts file, or call protokube, and Services that are annotated for names: seen through the cluster's API, with --kubeconfig or --context")
+	}
+	if groups := in.unknownHostsAtBoot(); len(groups) > 0 {
+		list = append(list, "whether cloud-init rewrites /etc/hosts in "+strings.Join(groups, ", ")+": read from a node's log, with --kubeconfig or --context")
 	}
 	if text := in.unreadHosts(); text != "" {
 		list = append(list, text+": --hosts takes copies of the files")

@@ -161,6 +161,7 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU505": {func(in *Input) {
 			in.Cloud.LoadBalancers[0].Listeners[1].Targets[0].Health = cloud.TargetUnhealthy
 		}, func(in *Input) { in.Cloud.LoadBalancers[0].Listeners[1].Targets[0].Health = cloud.TargetUnknown }},
+		"MU506": {image(debian11), image("136693071363/debian-12-amd64-20250316-2053")},
 		"MU601": {both(hybrid, func(in *Input) { in.Spec.API.LoadBalancer.Class = cluster.LoadBalancerClassic }), hybrid},
 		"MU602": {both(gossiping, func(in *Input) { in.Spec.API.LoadBalancer = nil }), gossiping},
 		"MU603": {func(in *Input) { in.Spec.Groups[0].MinSize = 1 }, none},

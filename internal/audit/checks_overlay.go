@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -308,17 +307,6 @@ func joinability(in Input, r *Report) {
 			if in.Cloud != nil { // else every group has the same reason, listed in Unknown
 				l := g.undecidedLink()
 				r.addFinding("MU502", g.Name, "%s: %s", l.Name, l.Detail)
-			}
-		}
-		for _, b := range g.Reboots {
-			subject := fmt.Sprintf("%s (%d of version %s)", g.Name, len(b.Instances), cmp.Or(b.Version, "unknown"))
-			switch b.Joinable {
-			case DoesNotJoin:
-				l := b.firstLink(Broken)
-				r.addFinding("MU503", subject, "%s: %s", l.Name, l.Detail).GoneAfter = in.goneOnceReplaced(g.Role)
-			case Unknown:
-				l := b.undecidedLink()
-				r.addFinding("MU504", subject, "%s: %s", l.Name, l.Detail).GoneAfter = in.goneOnceReplaced(g.Role)
 			}
 		}
 	}

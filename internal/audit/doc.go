@@ -1,6 +1,6 @@
 // Package audit evaluates an observed kOps cluster. [Report.Groups] says whether a
 // new node of each group would join if it booted now, and whether each live node
-// would come back from a reboot. [Report.Findings] lists what is wrong with the
+// would reach the API after a reboot. [Report.Findings] lists what is wrong with the
 // cluster or blocks its way off gossip.
 //
 // It reads nothing itself: [Input] holds the spec, the cloud, the state store and

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 )
 
 // Input is everything that an audit evaluates. Only Spec is required; any other
@@ -33,6 +34,8 @@ type Input struct {
 	// Hosts holds what the nodes' /etc/hosts say, by instance ID. A missing one was not
 	// read, and nothing is known of it.
 	Hosts map[string]HostsFile
+	// Nodes holds what a running node shows of cloud-init, by instance group; nil if none was inspected.
+	Nodes map[string]cloudinit.Evidence
 
 	// Strict makes a verdict unknown if any of its links is [Unseen].
 	Strict bool
@@ -50,6 +53,8 @@ type HostsFile struct {
 	// Malformed is a line with that name which no resolver understands; empty if there is
 	// none.
 	Malformed string
+	// AtBoot is what the file shows of whether cloud-init rewrites it.
+	AtBoot cloudinit.Hosts
 }
 
 // Store is what the state store holds besides the spec.

@@ -1,8 +1,6 @@
 package audit
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -71,16 +69,9 @@ type Group struct {
 	Name string       `json:"name"`
 	Role cluster.Role `json:"role"`
 	Verdict
-	// Reboots are the verdicts on live instances of older generations.
+	// Reboots are the verdicts on live instances: on each older generation, and on the current one if
+	// its hosts block would not survive a reboot.
 	Reboots []Reboot `json:"reboots,omitempty"`
-}
-
-// Reboot says whether the live instances of one generation would rejoin after a
-// reboot.
-type Reboot struct {
-	Version   string   `json:"version"` // of their template; empty if unknown
-	Instances []string `json:"instances"`
-	Verdict
 }
 
 // Verdicts evaluates all groups but bastions: those of the spec in its order, then
@@ -130,13 +121,9 @@ func (in Input) group(name string, role cluster.Role) Group {
 	case isAbsent:
 		out.Verdict = conclude(cloud.BootUnknown, []Link{in.template(seen), {LinkBoot, Broken, absent}}, in.Strict)
 	default:
-		out.Verdict = in.verdict(chain{group: seen}, seen.Template.Boot, in.template(seen))
+		out.Verdict = in.firstBoot(seen)
 	}
-	for _, r := range generations(seen) {
-		link := Link{LinkTemplate, Holds, fmt.Sprintf("%d live, born from version %s", len(r.Instances), cmp.Or(r.Version, "unknown"))}
-		r.Verdict = in.verdict(chain{group: seen, live: true}, bootOf(seen, r.Instances), link)
-		out.Reboots = append(out.Reboots, r)
-	}
+	out.Reboots = in.reboots(seen)
 	return out
 }
 
@@ -151,41 +138,6 @@ func (in Input) observed(name string) (cloud.Group, bool) {
 		}
 	}
 	return cloud.Group{}, false
-}
-
-// generations returns the older generations of a group's live instances, without
-// verdicts: one for each template version and boot configuration.
-func generations(g cloud.Group) []Reboot {
-	var all []Reboot
-	at := map[string]int{}
-	for _, i := range g.Living() {
-		if i.Generation == cloud.GenerationNew {
-			continue
-		}
-		key := i.Version
-		if i.Boot != nil {
-			key += "\x00" + fmt.Sprint(i.Boot.Servers, i.Boot.ConfigBase, i.Boot.ConfigHash)
-		}
-		n, ok := at[key]
-		if !ok {
-			n = len(all)
-			at[key] = n
-			all = append(all, Reboot{Version: i.Version})
-		}
-		all[n].Instances = append(all[n].Instances, i.ID)
-	}
-	return all
-}
-
-// bootOf returns the boot configuration of the first of the instances with the given
-// IDs; nil if it is not known.
-func bootOf(g cloud.Group, ids []string) *cloud.BootConfig {
-	for _, i := range g.Instances {
-		if i.ID == ids[0] {
-			return i.Boot
-		}
-	}
-	return nil
 }
 
 // template evaluates the link to the template of a group's next instance.
@@ -204,32 +156,39 @@ func (in Input) template(g cloud.Group) Link {
 	return Link{LinkTemplate, Holds, detail}
 }
 
-// verdict evaluates all links of a boot configuration, of which first has been
-// evaluated already. c holds the group, and whether the instance is live.
-func (in Input) verdict(c chain, boot *cloud.BootConfig, first Link) Verdict {
-	c.in, c.links = in, []Link{first}
+// firstBoot evaluates all links of a new instance of a group.
+func (in Input) firstBoot(g cloud.Group) Verdict {
+	c := chain{in: in, group: g, links: []Link{in.template(g)}}
+	if c.start(g.Template.Boot) {
+		c.endpoints()
+		c.names()
+		c.apiAddresses()
+		c.network()
+		c.targets()
+		c.certificate()
+		c.permissions()
+		c.hash()
+	}
+	return conclude(c.path, c.links, in.Strict)
+}
+
+// start evaluates the boot configuration, and reports whether it is known.
+func (c *chain) start(boot *cloud.BootConfig) bool {
+	c.path = bootconfig.Path(boot)
 	if boot == nil {
-		why, missing := in.gap("boot configuration", c.group.Name)
+		why, missing := c.in.gap("boot configuration", c.group.Name)
 		if !missing {
 			why = "the user-data was not read"
 		}
 		c.add(LinkBoot, Undecided, "%s", why)
-		return conclude(cloud.BootUnknown, c.links, in.Strict)
+		return false
 	}
-	c.boot, c.path = *boot, bootconfig.Path(boot)
-	if c.path == cloud.BootGossip && c.controlPlane() && !in.gossips() {
+	c.boot = *boot
+	if c.path == cloud.BootGossip && c.controlPlane() && !c.in.gossips() {
 		c.path = PathStore
 	}
 	c.bootConfiguration()
-	c.endpoints()
-	c.names()
-	c.apiAddresses()
-	c.network()
-	c.targets()
-	c.certificate()
-	c.permissions()
-	c.hash()
-	return conclude(c.path, c.links, in.Strict)
+	return true
 }
 
 // PathStore is the boot path of a control-plane node that does not gossip: it reads

@@ -10,7 +10,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 )
 
 func TestWouldANewWorkerJoin(t *testing.T) {
@@ -253,8 +252,8 @@ func TestWouldAnOlderGenerationComeBack(t *testing.T) {
 	}{
 		{"no older generation", func(*Input) {}, nil, ""},
 		{"gossips still", both(gossiping, old), []Joinable{Joins}, ""},
-		{"its permissions were taken while it lives", both(hybrid, old, func(in *Input) { gossipRules(in) }), []Joinable{DoesNotJoin}, LinkPermissions},
-		{"its configuration is newer than the hash that it pins", both(hybrid, newer), []Joinable{Unknown}, ""},
+		{"its permissions were taken while it lives", both(hybrid, old, func(in *Input) { gossipRules(in) }), []Joinable{Joins}, ""},
+		{"its configuration is newer than the hash that it pins", both(hybrid, newer), []Joinable{Joins}, ""},
 		{"the overlay is gone", both(old), []Joinable{DoesNotJoin}, LinkNames},
 		{"its configuration could not be read", both(old, func(in *Input) { nodes(in).Instances[0].Boot = nil }), []Joinable{Unknown}, ""},
 		{"two older generations", both(gossiping, old, func(in *Input) {
@@ -286,21 +285,6 @@ func newer(in *Input) {
 	g, boot := nodes(in), *nodes(in).Template.Boot
 	boot.ConfigHash = "b2xkZXI="
 	g.Instances[0].Generation, g.Instances[0].Version, g.Instances[0].Boot = cloud.GenerationOld, "5", &boot
-}
-
-// The planner assumes of a rebooting node what the audit reports as unknown; both use
-// the same text.
-func TestAuditAndPlanSayTheSameOfARebootBehindAnUpdate(t *testing.T) {
-	in := healthy()
-	both(hybrid, newer)(&in)
-	r := Run(in, nil)
-	i := slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == "MU504" })
-	if i < 0 || !strings.Contains(r.Findings[i].Observed, bootconfig.RebootRisk) {
-		t.Errorf("findings %+v; want MU504 with %q", r.Findings, bootconfig.RebootRisk)
-	}
-	if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.ID == "MU503" }) {
-		t.Error("MU503 as well: what is unknown is not broken")
-	}
 }
 
 // gossipRules allows workers to reach the control plane's overlay and services.

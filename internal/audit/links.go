@@ -10,7 +10,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 )
 
 // chain evaluates the links of one boot.
@@ -111,6 +110,9 @@ func (c *chain) network() {
 	default:
 		hops = []hop{{partyWorkers, partyLB, portAPI}, {partyWorkers, partyLB, portConfig}, {partyLB, partyControl, portAPI}, {partyLB, partyControl, portConfig}}
 	}
+	if c.live { // it has its certificates, and does not call kops-controller
+		hops = slices.DeleteFunc(hops, func(h hop) bool { return h.port == portConfig })
+	}
 	if c.in.Cloud == nil {
 		c.add(LinkNetwork, Undecided, "the cloud was not looked at")
 		return
@@ -176,7 +178,9 @@ func (c *chain) targets() {
 		return
 	}
 	c.target(LinkAPI, portAPI, balancers)
-	c.target(LinkController, c.configPort(), balancers)
+	if !c.live {
+		c.target(LinkController, c.configPort(), balancers)
+	}
 }
 
 // balancers returns the load balancers that the node connects through: those with
@@ -287,9 +291,7 @@ func (c *chain) target(link string, port int, balancers []cloud.LoadBalancer) {
 }
 
 // hash evaluates whether the boot configuration pins the node configuration that the
-// store has, by its SHA-256: nodeup refuses any other, wherever it reads it from. A node
-// that was born before an update has joined already; what a reboot does to it is not
-// known: see [bootconfig.RebootRisk].
+// store has, by its SHA-256: nodeup refuses any other, wherever it reads it from.
 func (c *chain) hash() {
 	if c.in.Store == nil {
 		c.add(LinkHash, Undecided, "the state store was not read")
@@ -313,8 +315,6 @@ func (c *chain) hash() {
 		c.add(LinkHash, Undecided, "the boot configuration pins no hash")
 	case config.Hash == c.boot.ConfigHash:
 		c.add(LinkHash, Holds, "%s", config.Hash)
-	case c.live:
-		c.add(LinkHash, Undecided, "%s", bootconfig.RebootRisk)
 	default:
 		c.add(LinkHash, Broken, "the state store has %s, the template pins %s: nodeup refuses it and tries again for ever; let kOps update the cluster", config.Hash, c.boot.ConfigHash)
 	}

@@ -26,6 +26,13 @@ type Manifest struct {
 	// ProtokubeRefs are the fields of the cluster and its groups that mention
 	// protokube: hooks, fileAssets and additionalUserData. Sorted.
 	ProtokubeRefs []string
+	// Agents are the instance groups whose hooks install muster-agent, with "" for the cluster's hooks.
+	Agents []string
+}
+
+// hasAgent reports whether the workers of an instance group run muster-agent.
+func (m Manifest) hasAgent(group string) bool {
+	return slices.Contains(m.Agents, "") || slices.Contains(m.Agents, group)
 }
 
 // ReadManifest reads a manifest that [cluster.Parse] has accepted. It ignores unknown
@@ -86,9 +93,15 @@ func (m *Manifest) add(d document) {
 	_, terraform := d.Spec.Target["terraform"]
 	m.Cilium = m.Cilium || cilium
 	m.Terraform = m.Terraform || terraform
-	where := "the cluster"
+	where, group := "the cluster", ""
 	if d.Kind == "InstanceGroup" {
-		where = "group " + d.Metadata.Name
+		where, group = "group "+d.Metadata.Name, d.Metadata.Name
+	}
+	for _, n := range d.Spec.Hooks {
+		var hook struct{ Name string }
+		if n.Decode(&hook) == nil && hook.Name == "muster-agent" {
+			m.Agents = append(m.Agents, group)
+		}
 	}
 	for what, nodes := range map[string][]yaml.Node{"hooks": d.Spec.Hooks, "fileAssets": d.Spec.FileAssets, "additionalUserData": d.Spec.UserData} {
 		for i := range nodes {

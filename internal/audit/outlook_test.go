@@ -27,6 +27,7 @@ func reached(to cluster.Topology) change {
 			role.Policies[role.Name] = workerPolicy
 		}
 		in.Hosts = nil
+		in.Spec.Groups[1].PreservesHosts, nodes(in).Template.Boot.PreservesHosts = true, true
 		if to == cluster.None {
 			in.Spec.DNSType, in.Overlay = cluster.DNSNone, nil
 			in.Store.Addons = []Addon{{Name: addonDNS, Empty: true}}

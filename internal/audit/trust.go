@@ -161,7 +161,7 @@ func (c *chain) permissions() {
 	}
 	var granted, open []string
 	for _, n := range iam.Needs(c.terms(held)) {
-		if !n.Boot {
+		if !n.Boot || c.live && n.Caller == "nodeup" {
 			continue
 		}
 		switch policy.Prove([]policy.Policy{iam.PolicyOf([]iam.Need{n})}, held).Verdict {

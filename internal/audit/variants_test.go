@@ -310,7 +310,7 @@ func variants() []variant {
 		{name: "an old worker after kOps took its permissions", sample: h, in: workers(func(_ *Input, g *cloud.Group) {
 			g.Instances[0].Generation, g.Instances[0].Version = cloud.GenerationOld, "1"
 			g.Instances[0].Boot = &cloud.BootConfig{Cluster: "atlas.k8s.local", Group: g.Name, Role: cluster.RoleNode, ConfigBase: "s3://kops-state/atlas.k8s.local", ConfigHash: "x", KopsVersion: "1.35.2"}
-		}), joinable: Joins, reboot: DoesNotJoin, finds: []string{"MU203 high", "MU503 critical"}, loses: []string{"MU313"}, fails: true},
+		}), joinable: Joins, reboot: Unknown, finds: []string{"MU203 high", "MU503 critical"}, loses: []string{"MU313"}, fails: true},
 		{name: "an old worker of which nothing is known", sample: n, in: workers(func(in *Input, g *cloud.Group) {
 			g.Instances[0].Generation, g.Instances[0].Version = cloud.GenerationUnknown, ""
 			in.Cloud.Gaps = append(in.Cloud.Gaps, cloud.Gap{What: "boot configuration", Subject: "another", Why: "denied"})

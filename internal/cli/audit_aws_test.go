@@ -23,7 +23,7 @@ type audited struct {
 	Groups   []struct {
 		Name, Joinable, BrokenLink string
 		Evidence                   []struct{ Link, State, Detail string }
-		Reboots                    []struct{ Joinable, BrokenLink string }
+		Reboots                    []struct{ Joinable, Frozen string }
 	}
 }
 
@@ -41,7 +41,7 @@ type verdicts struct {
 }
 
 // TestAWSAuditInBetween: kOps has updated a gossip cluster to hybrid and replaced
-// no worker. New ones join; old ones lost what a reboot needs.
+// no worker. New ones join; old ones lost what protokube needs after a reboot.
 func TestAWSAuditInBetween(t *testing.T) {
 	awstest.Start(t)
 	const name, config = "atlas.k8s.local", "usesLegacyGossip: true\n"
@@ -79,8 +79,8 @@ func TestAWSAuditInBetween(t *testing.T) {
 		if g.Name != "nodes" {
 			continue
 		}
-		if g.Joinable != "joins" || len(g.Reboots) != 1 || g.Reboots[0].Joinable != "does-not-join" || g.Reboots[0].BrokenLink != "permissions" {
-			t.Errorf("workers: %+v; want new ones to join, and old ones not to come back for want of permissions", g)
+		if g.Joinable != "joins" || len(g.Reboots) != 1 || !strings.Contains(g.Reboots[0].Frozen, "ec2:DescribeInstances") {
+			t.Errorf("workers: %+v; want new ones to join, and old ones to lack protokube's permissions after a reboot", g)
 		}
 	}
 	out.Reset()

@@ -40,7 +40,7 @@ func TestCommandsJudgeMachinesByTheStateStore(t *testing.T) {
 		if err := os.CopyFS(dir, files); err != nil {
 			t.Fatal(err)
 		}
-		for line, says := range map[string]string{"describe -o json": `"old": 1`, "audit --no-probes -o json": "older generation", "plan": "canary"} {
+		for line, says := range map[string]string{"describe -o json": `"old": 1`, "audit --no-probes -o json": `"reboots"`, "plan": "canary"} {
 			var out strings.Builder
 			args := append(slices.Insert(strings.Fields(line), 1, "cluster", site.Spec.Name), "--state", "file://"+dir)
 			cli.Run(t.Context(), console.Streams{Out: &out, Err: &out}, args)

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"net/netip"
+
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 )
 
 // Cloud is a cloud provider by the name that kOps gives it.
@@ -221,6 +223,13 @@ type Group struct {
 
 	// Listed is true when spec.additionalUserData has the [Boothook].
 	Listed bool
+
+	// Image is spec.image; empty if kOps chooses.
+	Image string
+	// Hosts is what cloud-config in spec.additionalUserData has cloud-init do to /etc/hosts; unknown if it is silent.
+	Hosts cloudinit.Hosts
+	// PreservesHosts is true when spec.additionalUserData has a boothook that keeps the hosts block across reboots.
+	PreservesHosts bool
 
 	// Generation is metadata.generation, as of a Cluster.
 	Generation string

@@ -311,9 +311,8 @@ func (r *reader) group(root field, cluster string) Group {
 		g.Subnets = append(g.Subnets, f.text())
 	}
 	g.Profile = spec.at("iam").at("profile").text()
-	for _, f := range spec.at("additionalUserData").list() {
-		g.Listed = g.Listed || f.at("name").text() == Boothook
-	}
+	g.Image = spec.at("image").text()
+	g.readUserData(spec.at("additionalUserData").list())
 	return g
 }
 

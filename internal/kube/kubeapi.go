@@ -104,35 +104,43 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 // Get decodes the JSON at a path, relative to the server's URL, into answer. A response of more than limit bytes is an
 // error; one other than 200 is a *StatusError. There is no deadline but ctx's.
 func (c *Client) Get(ctx context.Context, path string, query url.Values, limit int64, answer any) error {
+	body, err := c.Read(ctx, path, query, limit+1)
+	switch {
+	case err != nil:
+		return err
+	case int64(len(body)) > limit:
+		return fmt.Errorf("the answer of the API server has more than %d bytes", limit)
+	}
+	if err := json.Unmarshal(body, answer); err != nil {
+		return fmt.Errorf("the answer of the API server is not what was asked for: %w", err)
+	}
+	return nil
+}
+
+// Read returns the first limit bytes of the response at a path. A response other than 200 is a *StatusError. There is no
+// deadline but ctx's.
+func (c *Client) Read(ctx context.Context, path string, query url.Values, limit int64) ([]byte, error) {
 	at := c.Base.JoinPath(path)
 	at.RawQuery = query.Encode()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	req.Header.Set("Accept", "application/json")
 	resp, err := c.http.Do(req)
 	var withURL *url.Error
 	switch {
 	case errors.As(err, &withURL):
-		return withURL.Err // callers name the request
+		return nil, withURL.Err // callers name the request
 	case err != nil:
-		return err
+		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
-	switch {
-	case err != nil:
-		return err
-	case int64(len(body)) > limit:
-		return fmt.Errorf("the answer of the API server has more than %d bytes", limit)
-	case resp.StatusCode != http.StatusOK:
-		return statusError(resp.StatusCode, body)
+	body, err := io.ReadAll(io.LimitReader(resp.Body, limit))
+	if err == nil && resp.StatusCode != http.StatusOK {
+		return nil, statusError(resp.StatusCode, body)
 	}
-	if err := json.Unmarshal(body, answer); err != nil {
-		return fmt.Errorf("the answer of the API server is not what was asked for: %w", err)
-	}
-	return nil
+	return body, err
 }
 
 func statusError(code int, body []byte) error {

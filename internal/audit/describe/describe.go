@@ -373,7 +373,7 @@ func (d *Description) setAttention(f Facts) {
 		}
 		for _, r := range g.Reboots {
 			if r.Joinable == audit.DoesNotJoin {
-				add("%s: %d older %s would not come back from a reboot: %s", g.Name, len(r.Instances), plural(len(r.Instances), "node"), r.Deciding())
+				add("%s: %d %s %s would not come back from a reboot: %s", g.Name, len(r.Instances), r.Age(), plural(len(r.Instances), "node"), r.Deciding())
 			}
 		}
 	}

@@ -79,8 +79,8 @@ func newAuditCluster(s console.Streams) *cobra.Command {
 		Short: "Would a new node of each group join, and what is there that should not be?",
 		Long: `Cluster follows, for each instance group, the chain from a machine's first boot to
 a node: template, boot configuration, endpoints, network rules, healthy targets of both
-services, certificate, permissions, node configuration. It does the same for a reboot
-of each older generation that is alive. Then it lists findings, worst first, with what
+services, certificate, permissions, node configuration. For live nodes it checks what a
+reboot needs: api.internal in /etc/hosts, and an API server there. Then it lists findings, worst first, with what
 each blocks (new nodes, the move to hybrid or to none, kOps 1.37, or nothing) and the
 topology after which it is gone; one that stays is yours to mend. muster explain ID says
 more of each.
@@ -91,7 +91,8 @@ handshakes with boot servers and load balancers (ports 443 and 3988) to read the
 in their certificates, without trusting them. What does not answer within 2 s counts as
 not seen; --no-probes skips all of this. With --kubeconfig or --context it also looks for
 pods that have a copy of a node's hosts file and ask for the cluster's names, and for
-pods that call protokube. With -f it judges a manifest alone.
+pods that call protokube, and reads in cloud-init's log on a node of each group whether
+/etc/hosts is rewritten at boot. With -f it judges a manifest alone.
 
 What only nodes can see, files bring: --gossip what muster gossip inspect -o json
 printed, --hosts a copy of a node's /etc/hosts.

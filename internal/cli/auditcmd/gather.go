@@ -45,6 +45,9 @@ func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in a
 	if err != nil {
 		return in, nil, err
 	}
+	if api != nil {
+		seen.InspectNodes(ctx, api)
+	}
 	in = seen.Audit()
 	in.Version = cmp.Or(o.version, in.Version)
 	if seen.Blind != "" {

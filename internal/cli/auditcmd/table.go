@@ -44,7 +44,7 @@ func lines(texts []string) (rows [][]string) {
 	return rows
 }
 
-// verdictRows returns a row for each group and for each older generation of it, or one
+// verdictRows returns a row for each group and for each verdict on a reboot, or one
 // for all groups if they are alike.
 func verdictRows(groups []audit.Group) (rows [][]string) {
 	alike := len(groups) > 1
@@ -52,7 +52,7 @@ func verdictRows(groups []audit.Group) (rows [][]string) {
 		alike = alike && len(g.Reboots) == 0 && g.Joinable == groups[0].Joinable && g.Deciding() == groups[0].Deciding()
 		rows = append(rows, []string{g.Name, string(g.Joinable), g.Deciding()})
 		for _, re := range g.Reboots {
-			rows = append(rows, []string{fmt.Sprintf("  %d older, after a reboot", len(re.Instances)), string(re.Joinable), re.Deciding()})
+			rows = append(rows, []string{fmt.Sprintf("  %d %s, after a reboot", len(re.Instances), re.Age()), string(re.Joinable), re.Deciding()})
 		}
 	}
 	if alike {

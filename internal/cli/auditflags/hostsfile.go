@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
@@ -35,7 +36,7 @@ func isHostsFile(text []byte) bool { return slices.ContainsFunc(hostsLines(text)
 
 // readHosts returns what an audit needs of a hosts file.
 func readHosts(text []byte, api string) audit.HostsFile {
-	f := audit.HostsFile{Block: make(map[string][]netip.Addr), API: hosts.Lookup(text, api)}
+	f := audit.HostsFile{Block: make(map[string][]netip.Addr), API: hosts.Lookup(text, api), AtBoot: cloudinit.FromHostsFile(text)}
 	for _, e := range hosts.Parse(text).Entries {
 		for _, name := range e.Names {
 			name = strings.ToLower(name)

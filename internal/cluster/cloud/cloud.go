@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 )
 
 // Provider observes one cluster. All methods only read, follow every page and zone, retry transient errors until ctx
@@ -208,6 +209,10 @@ type BootConfig struct {
 	ConfigHash    string       `json:"configHash,omitempty"`    // NodeupConfigHash, base64 SHA-256
 	// Listed says that APIServerIPs are written by Muster's boothook, and are what the name in Servers resolves to.
 	Listed bool `json:"listed,omitempty"`
+	// Hosts is what cloud-config in the user-data has cloud-init do to /etc/hosts; unknown if it is silent.
+	Hosts cloudinit.Hosts `json:"hosts,omitempty"`
+	// PreservesHosts says that a boothook of Muster's keeps the hosts block across reboots.
+	PreservesHosts bool `json:"preservesHosts,omitempty"`
 	// KopsVersion is the release whose nodeup the user-data downloads; empty if unknown.
 	KopsVersion string `json:"kopsVersion,omitempty"`
 	// Credentials are the names of environment variables with secrets that the user-data exports. Values are never

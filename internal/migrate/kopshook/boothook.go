@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
@@ -103,20 +104,15 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 	return with, "", nil
 }
 
-// withCloudInit are words in the names of images that cloud-init sets up, among the distributions that kOps supports
-// (its docs/operations/images.md).
-var withCloudInit = []string{"ubuntu", "debian", "al2023", "amazon", "rhel", "redhat", "rocky", "centos"}
-
 // runsBoothooks returns an error unless the nodes of an image run boothooks. Those of Flatcar do not come up with any
 // additionalUserData (kOps's docs/instance_groups.md), and an image's id does not say what it is.
 func (c Config) runsBoothooks(image string) error {
-	name := strings.ToLower(image)
 	switch {
-	case strings.Contains(name, "flatcar"), strings.HasPrefix(name, "075585003325/"): // Flatcar's account on AWS
+	case cloudinit.IsFlatcar(image):
 		return fmt.Errorf("image %s is Flatcar, whose nodes do not come up with spec.additionalUserData, so that they cannot be told an address this way; give the cluster spec.api.loadBalancer, or this group an image of another distribution", image)
 	case image == "": // kOps chooses Ubuntu
 	case c.CloudInit:
-	case !slices.ContainsFunc(withCloudInit, func(word string) bool { return strings.Contains(name, word) }):
+	case !cloudinit.NamesDistribution(image):
 		return fmt.Errorf("image %s does not say which distribution it has, and Flatcar's nodes would not come up with spec.additionalUserData; add --cloud-init if it is one that cloud-init sets up", image)
 	}
 	return nil

@@ -3,7 +3,8 @@
 // verifies its hash) and a hook (the systemd unit), which nodeup installs on every
 // node that the manifest applies to. Where kOps has no addresses for nodes, a boothook
 // lets nodeup find the control plane; see [Boothook]. [InstallPeer] puts muster-peer
-// into protokube's place by the same means.
+// into protokube's place by the same means. [PreserveHosts] adds a boothook that keeps kOps's
+// hosts block across reboots.
 //
 // The package is pure. It accesses neither the state store nor nodes; files.go and
 // boothook.go have the contents of the files.

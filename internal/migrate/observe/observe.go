@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -48,6 +49,9 @@ type Cluster struct {
 	// Cloud is nil if the cloud could not be observed; Blind then has the reason.
 	Cloud *cloud.Observation
 	Blind string
+
+	// Nodes holds what a running node shows of cloud-init, by instance group; see [Cluster.InspectNodes].
+	Nodes map[string]cloudinit.Evidence
 }
 
 // Stored reads the state store. It fails if the spec cannot be read or the store cannot be listed; any other unreadable
@@ -166,7 +170,7 @@ func (c *Cluster) Facts() describe.Facts {
 
 // Audit returns the input of package audit, without the results of probes.
 func (c *Cluster) Audit() audit.Input {
-	in := audit.Input{Spec: c.Spec, Manifest: c.Features, Version: c.Version, Cloud: c.Cloud, Store: &audit.Store{
+	in := audit.Input{Spec: c.Spec, Manifest: c.Features, Version: c.Version, Cloud: c.Cloud, Nodes: c.Nodes, Store: &audit.Store{
 		NodeConfigs: map[string]audit.NodeConfig{}, Addons: c.Addons, Gaps: c.Gaps,
 	}}
 	for group, data := range c.raw {

@@ -75,6 +75,7 @@ func Parse(userData []byte) (*cloud.BootConfig, error) {
 		return nil, err
 	}
 	addList(b, f.boothook)
+	b.Hosts, b.PreservesHosts = f.hosts, f.preserves || f.boothook != ""
 	for name := range f.credentials {
 		b.Credentials = append(b.Credentials, name)
 	}

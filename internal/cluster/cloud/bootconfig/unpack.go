@@ -16,6 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/words"
 )
 
@@ -25,6 +26,8 @@ type unpacker struct {
 	hereDocs    int             // here-documents so far
 	boot        []byte          // the boot YAML; nil until found
 	boothook    string          // Muster's; empty if there is none
+	preserves   bool            // it has the boothook that preserves the hosts block
+	hosts       cloudinit.Hosts // the setting of the cloud-config parts so far
 	wrappings   []string        // formats seen, for errors
 	credentials map[string]bool // names of variables with secrets
 	releases    map[string]bool // kOps releases in nodeup's URLs
@@ -188,6 +191,8 @@ func (f *unpacker) multipart(text []byte, depth int) error {
 		switch kind := part.Header.Get("Content-Type"); {
 		case kind == "text/cloud-boothook" && part.FileName() == cluster.Boothook:
 			f.boothook = string(body)
+		case kind == "text/cloud-boothook" && part.FileName() == cluster.HostsBoothook:
+			f.preserves = true
 		case strings.HasPrefix(kind, "multipart/"):
 			body = append([]byte("Content-Type: "+kind+"\n\n"), body...)
 		case strings.HasPrefix(kind, "text/cloud-config"):
@@ -229,6 +234,7 @@ func (f *unpacker) cloudInit(text []byte, depth int) error {
 	if err != nil {
 		return fmt.Errorf("user-data is #cloud-config but not YAML: %w", err)
 	}
+	f.hosts = f.hosts.AfterCloudConfig(text)
 	for _, file := range config.WriteFiles {
 		if err := f.charge(len(file.Path) + len(file.Encoding) + len(file.Content)); err != nil {
 			return err

@@ -1,0 +1,268 @@
+package audit
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+)
+
+// A reboot is not a first boot. The kubelet is enabled and its certificates are on disk, so the node needs neither nodeup
+// nor kops-controller. It cannot count on nodeup either, which stops early if the Node is still Ready or the node
+// configuration has changed. What it needs is an address for api.internal in /etc/hosts, and an API server there.
+
+// LinkHostsFile is the link of a reboot that says whether /etc/hosts still has api.internal afterwards.
+const LinkHostsFile = "hosts-file"
+
+// Reboot says whether the live instances of one generation would reach the API after a reboot.
+type Reboot struct {
+	Version   string   `json:"version"` // of their template; empty if unknown
+	Instances []string `json:"instances"`
+	// Current is true if they were launched from the group's current template.
+	Current bool `json:"current,omitempty"`
+	// Frozen says why protokube would not start again. The nodes come back with the hosts block that is on disk, and
+	// that block never changes again.
+	Frozen string `json:"frozen,omitempty"`
+	Verdict
+}
+
+// Deciding returns in one line what decides the verdict.
+func (r Reboot) Deciding() string {
+	if l := r.Link(LinkHostsFile); r.Joinable == Joins && l.Name != "" {
+		return l.Detail
+	}
+	return r.Verdict.Deciding()
+}
+
+// Age returns "older" or "current", for people.
+func (r Reboot) Age() string {
+	if r.Current {
+		return "current"
+	}
+	return "older"
+}
+
+// reboots evaluates a reboot of each generation of a group. The current generation is returned only if it would lose its
+// hosts block: a new node needs all its other links too, so the group's own verdict covers them, and
+// [Input.unknownHostsAtBoot] names the groups of which that is not known.
+func (in Input) reboots(g cloud.Group) (all []Reboot) {
+	for _, r := range generations(g) {
+		boot := bootOf(g, r.Instances)
+		if r.Current {
+			boot = g.Template.Boot
+		}
+		c := chain{in: in, group: g, live: true}
+		c.add(LinkTemplate, Holds, "%d live, launched from version %s", len(r.Instances), cmp.Or(r.Version, "unknown"))
+		if c.start(boot) {
+			c.reboot(&r)
+		}
+		r.Verdict = conclude(c.path, c.links, in.Strict)
+		if !r.Current || r.BrokenLink == LinkHostsFile {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// generations groups live instances by template version and boot configuration, without verdicts. The current generation
+// is one entry, and the last.
+func generations(g cloud.Group) []Reboot {
+	var all []Reboot
+	current := Reboot{Version: g.Template.Version, Current: true}
+	at := map[string]int{}
+	for _, i := range g.Living() {
+		if i.Generation == cloud.GenerationNew {
+			current.Instances = append(current.Instances, i.ID)
+			continue
+		}
+		key := i.Version
+		if i.Boot != nil {
+			key += "\x00" + fmt.Sprint(i.Boot.Servers, i.Boot.ConfigBase, i.Boot.ConfigHash, i.Boot.Hosts, i.Boot.PreservesHosts)
+		}
+		n, ok := at[key]
+		if !ok {
+			n = len(all)
+			at[key] = n
+			all = append(all, Reboot{Version: i.Version})
+		}
+		all[n].Instances = append(all[n].Instances, i.ID)
+	}
+	if len(current.Instances) > 0 {
+		all = append(all, current)
+	}
+	return all
+}
+
+// bootOf returns the boot configuration of the first of the instances with the given IDs; nil if it is not known.
+func bootOf(g cloud.Group, ids []string) *cloud.BootConfig {
+	for _, i := range g.Instances {
+		if i.ID == ids[0] {
+			return i.Boot
+		}
+	}
+	return nil
+}
+
+// reboot evaluates the links of a reboot.
+func (c *chain) reboot(r *Reboot) {
+	hosts := c.in.hostsAtBoot(c.group, c.boot.Hosts)
+	switch {
+	case c.path == cloud.BootGossip && c.controlPlane():
+		c.permissions()
+	case c.path == cloud.BootGossip:
+		c.endpoints()
+		c.names()
+		c.network()
+		r.Frozen = c.protokube(hosts)
+	case c.hosted():
+		c.add(LinkHostsFile, Holds, "api.internal is in a hosted zone")
+	case c.controlPlane():
+		c.permissions()
+		c.controlPlaneHostsFile(hosts)
+	default:
+		c.direct = slices.ContainsFunc(c.in.controlPlane(), c.callsDirectly)
+		c.apiAddresses()
+		c.network()
+		c.targets()
+		c.workerHostsFile(hosts, r.Current && c.in.Manifest.hasAgent(c.group.Name))
+	}
+}
+
+// callsDirectly reports whether the node has a control-plane instance's own address for api.internal.
+func (c *chain) callsDirectly(i cloud.Instance) bool {
+	return slices.ContainsFunc(c.boot.APIServerIPs, func(text string) bool {
+		addr, err := netip.ParseAddr(text)
+		return err == nil && i.Has(addr)
+	})
+}
+
+// protokube evaluates a worker that gossips: protokube writes the hosts block again, if it is allowed to look up its own
+// instance and its seeds. It returns why protokube would fail on a node that comes back without it.
+func (c *chain) protokube(hosts cloudinit.Evidence) (frozen string) {
+	c.permissions()
+	link := &c.links[len(c.links)-1]
+	denied := link.Detail
+	switch {
+	case link.State != Broken:
+		return ""
+	case hosts.Hosts == cloudinit.Kept, c.boot.PreservesHosts:
+		*link = Link{LinkHostsFile, Holds, "the hosts block is on disk, but would never change again"}
+	case hosts.Hosts == cloudinit.Rewritten:
+		link.Detail += "; and cloud-init drops the hosts block at boot (" + hosts.Source + ")"
+		return ""
+	default:
+		*link = Link{LinkHostsFile, Undecided, "protokube would not start, and cloud-init may drop the hosts block at boot: " + hosts.Source}
+	}
+	return denied
+}
+
+// workerHostsFile evaluates the hosts block of a worker that does not gossip.
+func (c *chain) workerHostsFile(hosts cloudinit.Evidence, agent bool) {
+	switch {
+	case c.boot.PreservesHosts:
+		c.add(LinkHostsFile, Holds, "a boothook preserves the block")
+	case agent:
+		c.add(LinkHostsFile, Holds, "muster-agent writes the block")
+	case hosts.Hosts == cloudinit.Kept:
+		c.add(LinkHostsFile, Holds, "the block is on disk, and cloud-init keeps the file (%s)", hosts.Source)
+	case hosts.Hosts == cloudinit.Rewritten:
+		c.add(LinkHostsFile, Broken, "cloud-init drops api.internal from /etc/hosts at boot (%s), and nothing writes it again", hosts.Source)
+	default:
+		c.add(LinkHostsFile, Undecided, "cloud-init may drop api.internal from /etc/hosts at boot: %s", hosts.Source)
+	}
+}
+
+// controlPlaneHostsFile evaluates the hosts block of a control-plane node that does not gossip. Its nodeup does not ask
+// kops-controller, and so writes the block again for as long as the node configuration is the one that it pins. Its kubelet
+// uses the loopback address; pods such as Cilium use api.internal.
+func (c *chain) controlPlaneHostsFile(hosts cloudinit.Evidence) {
+	if c.in.Store != nil && c.in.Store.NodeConfigs[c.group.Name].Hash == c.boot.ConfigHash {
+		c.add(LinkHostsFile, Holds, "nodeup writes the block")
+		return
+	}
+	c.workerHostsFile(hosts, false)
+}
+
+// hostsAtBoot tells whether cloud-init rewrites /etc/hosts on nodes of a group whose user-data has the given setting.
+func (in Input) hostsAtBoot(g cloud.Group, userData cloudinit.Hosts) cloudinit.Evidence {
+	node := in.Nodes[g.Name]
+	for _, i := range g.Instances {
+		if in.Hosts[i.ID].AtBoot == cloudinit.Rewritten {
+			node = cloudinit.Evidence{Hosts: cloudinit.Rewritten, Source: "the hosts file of " + i.ID, RunsBoothooks: true}
+		}
+	}
+	at := slices.IndexFunc(in.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
+	if at < 0 {
+		return cloudinit.Combine(cloudinit.Evidence{Source: "the spec has no such instance group"}, userData, node)
+	}
+	spec := in.Spec.Groups[at]
+	spec.Hosts = userData
+	return in.Spec.HostsAtBoot(spec, node)
+}
+
+// unprotectedGroups yields the instance groups whose spec does not preserve the hosts block, with what cloud-init does on
+// their next nodes.
+func (in Input) unprotectedGroups(yield func(cluster.Group, cloudinit.Evidence) bool) {
+	if t := in.Topology(); t == cluster.Public || t == cluster.Private {
+		return
+	}
+	for _, g := range in.Spec.Groups {
+		if g.Role == cluster.RoleBastion || g.PreservesHosts || g.Role == cluster.RoleNode && in.Manifest.hasAgent(g.Name) {
+			continue
+		}
+		seen, _ := in.observed(g.Name)
+		seen.Name = g.Name
+		if !yield(g, in.hostsAtBoot(seen, g.Hosts)) {
+			return
+		}
+	}
+}
+
+// unknownHostsAtBoot returns the instance groups of which it is not known whether cloud-init rewrites /etc/hosts.
+func (in Input) unknownHostsAtBoot() (groups []string) {
+	for g, hosts := range in.unprotectedGroups {
+		if hosts.Hosts == cloudinit.Unknown {
+			groups = append(groups, g.Name)
+		}
+	}
+	return groups
+}
+
+// rebootFindings reports the nodes that a reboot harms today, and the instance groups that need a boothook without gossip.
+func rebootFindings(in Input, r *Report) {
+	var unprotected []string
+	for g, hosts := range in.unprotectedGroups {
+		if hosts.Hosts != cloudinit.Rewritten {
+			continue
+		}
+		unprotected = append(unprotected, g.Name)
+		harm := "a worker that does not gossip loses the API when it reboots"
+		if g.Role != cluster.RoleNode {
+			harm = "without gossip, pods such as Cilium can lose api.internal when the node reboots"
+		}
+		r.addFinding("MU506", g.Name, "cloud-init rewrites /etc/hosts at every boot (%s): %s", hosts.Source, harm).GoneAfter = in.goneOnceReplaced(g.Role)
+	}
+	for _, g := range r.Groups {
+		for _, b := range g.Reboots {
+			subject := fmt.Sprintf("%s (%d of version %s)", g.Name, len(b.Instances), cmp.Or(b.Version, "unknown"))
+			var f *Finding
+			switch {
+			case b.BrokenLink == LinkHostsFile && slices.Contains(unprotected, g.Name):
+				continue // MU506 has the cause and the fix
+			case b.Joinable == DoesNotJoin:
+				f = r.addFinding("MU503", subject, "%s", b.Deciding())
+			case b.Frozen != "":
+				f = r.addFinding("MU503", subject, "after a reboot its hosts block never changes again, and it loses the API with today's control-plane nodes: %s", b.Frozen)
+			case b.Joinable == Unknown:
+				f = r.addFinding("MU504", subject, "%s", b.Deciding())
+			default:
+				continue
+			}
+			f.GoneAfter = in.goneOnceReplaced(g.Role)
+		}
+	}
+}
