@@ -68,8 +68,9 @@ func (r liveCluster) workerVantages(config *rest.Config, seen *cloud.Observation
 	}
 	targets := append([]probe.Target{{Path: probe.ByName, Port: 443}}, preferPrivate(balancerTargets(seen))...)
 	args := vantage.Args(r.apiName(), targets, r.flags.probeEvery)
+	membership := &vantage.Membership{Observe: r.observeCloud}
 	for _, g := range r.spec.GroupsOf(cluster.RoleNode) {
-		workers := vantage.NewWorkers(vantage.Config{Client: client, Group: g.Name, Image: r.flags.probeImage, Args: args})
+		workers := vantage.NewWorkers(vantage.Config{Client: client, Group: g.Name, Membership: membership, Image: r.flags.probeImage, Args: args})
 		if slices.ContainsFunc(seen.Groups, func(s cloud.Group) bool { return s.Name == g.Name && len(s.Living()) > 0 }) {
 			all = append(all, workers)
 		} else {

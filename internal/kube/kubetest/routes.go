@@ -14,6 +14,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 )
 
 func (s *Server) routes() http.Handler {
@@ -265,6 +266,8 @@ func (s *Server) podRoutes(handle handleFunc) {
 		if s.pods[key] != nil {
 			return nil, status(http.StatusConflict, metav1.StatusReasonAlreadyExists, "there is one")
 		}
+		s.version++
+		p.UID = types.UID("uid-" + strconv.Itoa(s.version))
 		s.pods[key] = p
 		return p, nil
 	})

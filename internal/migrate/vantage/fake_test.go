@@ -1,6 +1,7 @@
 package vantage
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lab/probe"
 )
@@ -36,6 +38,9 @@ type cluster struct {
 	broken  int    // status of every answer; 0 for its own
 	forbid  bool   // nobody may create pods
 	pulls   string // why an image cannot be pulled; empty if it can
+
+	observations int // of the cloud
+	cloudErr     error
 }
 
 func start(t testing.TB) *cluster {
@@ -92,7 +97,8 @@ func (c *cluster) with(change func()) {
 
 // node adds a worker, or takes the place of one; age orders them.
 func (c *cluster) node(name string, age int, change ...func(*corev1.Node)) {
-	n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{groupLabel: "nodes-a"}, CreationTimestamp: metav1.NewTime(time.Now().Add(-time.Duration(age) * time.Hour))}}
+	n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Now().Add(-time.Duration(age) * time.Hour))}}
+	n.Spec.ProviderID = "aws:///us-east-1a/i-" + name
 	n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 	for _, f := range change {
 		f(&n)
@@ -100,9 +106,25 @@ func (c *cluster) node(name string, age int, change ...func(*corev1.Node)) {
 	c.with(func() { c.nodes[name] = n })
 }
 
+// observe returns the cloud: nodes whose name begins with w run in group nodes-a, all others in nodes-b.
+func (c *cluster) observe(context.Context) (*cloud.Observation, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.observations++
+	groups := []cloud.Group{{Name: "nodes-a"}, {Name: "nodes-b"}}
+	for name := range c.nodes {
+		g := &groups[1]
+		if strings.HasPrefix(name, "w") {
+			g = &groups[0]
+		}
+		g.Instances = append(g.Instances, cloud.Instance{ID: "i-" + name})
+	}
+	return &cloud.Observation{Groups: groups}, c.cloudErr
+}
+
 func (c *cluster) listNodes(w http.ResponseWriter, r *http.Request) {
-	if got := r.URL.Query().Get("labelSelector"); got != groupLabel+"=nodes-a" {
-		c.t.Errorf("nodes are asked for by %q", got)
+	if selector := r.URL.Query().Get("labelSelector"); selector != "" {
+		c.t.Errorf("nodes are selected by %q, and have no labels", selector)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -26,6 +26,8 @@ type Config struct {
 	Client typed.Client
 	// Group is the instance group.
 	Group string
+	// Membership finds the group's Nodes.
+	Membership *Membership
 	// Image has muster as its entry point. Workers must be able to pull it.
 	Image string
 	// Args are muster's arguments for probing the paths of a worker; see [Args].
@@ -56,7 +58,9 @@ func NewWorkers(cfg Config) *Workers {
 func (w *Workers) Name() string { return "workers of " + w.cfg.Group }
 
 const (
-	groupLabel = "kops.k8s.io/instancegroup" // kOps's label of nodes
+	// apiTimeout is how long the API may be down before the first sample, as when a run resumes while the only control-plane
+	// node is replaced.
+	apiTimeout = 15 * time.Minute
 	// cleanupTimeout bounds the removal of pods, also after an interruption.
 	cleanupTimeout = time.Minute
 	// callTimeout bounds one request to the API.
@@ -66,7 +70,10 @@ const (
 // Watch implements [reconcile.Vantage]. It continues while the API does not answer this machine: workers go on
 // measuring, and their samples are read later.
 func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
-	if err := w.removePods(ctx); err != nil {
+	switch err := w.removeStalePods(ctx); {
+	case ctx.Err() != nil:
+		return nil
+	case err != nil:
 		return fmt.Errorf("measure from %s: %w", w.Name(), err)
 	}
 	watching, stop := context.WithCancelCause(ctx)
@@ -100,17 +107,18 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 // chooseNodes returns the oldest and the newest worker that is ready and not cordoned: a cordoned one is about to be
 // replaced, and its failures are no outage.
 func (w *Workers) chooseNodes(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	listing, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	list, err := w.cfg.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: groupLabel + "=" + w.cfg.Group})
+	list, err := w.cfg.Client.CoreV1().Nodes().List(listing, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
-	nodes := slices.DeleteFunc(list.Items, func(n corev1.Node) bool {
+	usable := slices.DeleteFunc(list.Items, func(n corev1.Node) bool {
 		return n.Spec.Unschedulable || n.DeletionTimestamp != nil || !ready(n)
 	})
+	nodes, err := w.cfg.Membership.filter(ctx, usable, w.cfg.Group)
 	if len(nodes) == 0 {
-		return nil, nil
+		return nil, err
 	}
 	slices.SortFunc(nodes, func(a, b corev1.Node) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
@@ -136,7 +144,7 @@ func (w *Workers) describeFailure(ctx context.Context, listing error) string {
 		return err.Error()
 	}
 	if len(pods.Items) == 0 {
-		return "the group has no worker that is ready"
+		return "no instance of the group is a Node that is Ready and schedulable"
 	}
 	p := pods.Items[0] // the others probably wait for the same
 	for _, c := range p.Status.ContainerStatuses {
@@ -145,6 +153,23 @@ func (w *Workers) describeFailure(ctx context.Context, listing error) string {
 		}
 	}
 	return fmt.Sprintf("%s: its pod is %s", p.Spec.NodeName, cmp.Or(string(p.Status.Phase), "not started"))
+}
+
+// removeStalePods removes the pods of earlier runs. It waits for an API that is down.
+func (w *Workers) removeStalePods(ctx context.Context) error {
+	for began := time.Now(); ; {
+		call, cancel := context.WithTimeout(ctx, callTimeout)
+		err := w.removePods(call)
+		cancel()
+		if err == nil || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || time.Since(began) > apiTimeout {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(w.cfg.Every):
+		}
+	}
 }
 
 // removePods removes every pod of this vantage point, including those of earlier runs.
@@ -218,7 +243,8 @@ func (t *podSet) measure(ctx context.Context, node string) {
 	last := make(map[probe.Path]time.Time) // start of the last sample read of each path, whose samples are in order
 	for ctx.Err() == nil {
 		err := t.workers.ensurePod(ctx, node)
-		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
+		// An API server that has just started refuses requests until its caches are filled.
+		if apierrors.IsForbidden(err) && !t.anySample() || apierrors.IsInvalid(err) {
 			t.fail(err) // retrying will not help
 			return
 		}

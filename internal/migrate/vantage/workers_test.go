@@ -2,6 +2,7 @@ package vantage
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -24,7 +25,7 @@ type watched struct {
 }
 
 func watch(t *testing.T, c *cluster, change ...func(*Config)) *watched {
-	cfg := Config{Client: c.client(), Group: "nodes-a", Image: "registry.example.com/muster:1", Args: Args("api.internal.atlas.k8s.local", []probe.Target{{Path: probe.ByName, Port: 443}}, DefaultEvery), Every: 5 * time.Millisecond, Start: 20 * time.Second}
+	cfg := Config{Client: c.client(), Group: "nodes-a", Membership: &Membership{Observe: c.observe}, Image: "registry.example.com/muster:1", Args: Args("api.internal.atlas.k8s.local", []probe.Target{{Path: probe.ByName, Port: 443}}, DefaultEvery), Every: 5 * time.Millisecond, Start: 20 * time.Second}
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -76,6 +77,7 @@ func TestTheOldestAndTheNewestWorkerMeasure(t *testing.T) {
 	}
 	c.node("w5", 0, func(n *corev1.Node) { n.Spec.Unschedulable = true })
 	c.node("w6", 0, func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionUnknown })
+	c.node("older-and-of-another-group", 20)
 	// A run that was killed has left a pod.
 	left := NewWorkers(Config{Group: "nodes-a"}).pod("w3")
 	c.with(func() { c.pods[left.Name] = left })
@@ -96,6 +98,9 @@ func TestTheOldestAndTheNewestWorkerMeasure(t *testing.T) {
 		t.Errorf("pods are left on %v", left)
 	}
 	c.with(func() {
+		if c.observations != 2 {
+			t.Errorf("the cloud was observed %d times, want once at the start and once for the new node", c.observations)
+		}
 		for _, p := range c.made {
 			spec := p.Spec
 			if !spec.HostNetwork || *spec.AutomountServiceAccountToken || spec.Containers[0].Image != "registry.example.com/muster:1" || spec.Containers[0].Args[0] != "probe" {
@@ -139,6 +144,20 @@ func TestAnAPIThatDoesNotAnswerForAWhileDoesNotEndTheWatch(t *testing.T) {
 	}
 }
 
+func TestWatchWaitsForAnAPIThatIsDownAtTheStart(t *testing.T) {
+	c := start(t)
+	c.node("w1", 1)
+	c.with(func() { c.broken = 503 })
+	w := watch(t, c)
+	time.Sleep(50 * time.Millisecond) // a few attempts; more or fewer change nothing
+	c.with(func() { c.broken = 0 })
+	w.until("it measures", func() bool { return len(w.seen()) > 0 })
+	w.end()
+	if err := w.over(); err != nil {
+		t.Errorf("error %v", err)
+	}
+}
+
 func TestAnAddressCountsFromItsFirstAnswer(t *testing.T) {
 	pods := podSet{answered: make(map[probe.Path]time.Time)}
 	for _, tt := range []struct {
@@ -168,7 +187,8 @@ func TestReasonsForMeasuringNothing(t *testing.T) {
 	}{
 		"nobody may create pods":     {func(c *cluster) { c.forbid = true }, time.Minute, "ada may not create pods"},
 		"the image cannot be pulled": {func(c *cluster) { c.pulls = "no such image" }, 50 * time.Millisecond, "w1: ImagePullBackOff no such image"},
-		"the group has no worker":    {func(c *cluster) { c.nodes = nil }, 50 * time.Millisecond, "the group has no worker that is ready"},
+		"the group has no worker":    {func(c *cluster) { c.nodes = nil }, 50 * time.Millisecond, "no instance of the group is a Node that is Ready"},
+		"the cloud denies access":    {func(c *cluster) { c.cloudErr = errors.New("denied") }, 50 * time.Millisecond, "list the instances of nodes-a: denied"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := start(t)

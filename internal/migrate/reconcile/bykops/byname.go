@@ -186,7 +186,7 @@ func (e *Executor) nodeOf(ctx context.Context, i cloud.Instance) (string, error)
 	}
 	name := ""
 	for _, n := range nodes.Items {
-		if runsOn(&n, i) {
+		if i.RunsNode(n.Name, n.Spec.ProviderID) {
 			return n.Name, nil
 		}
 		if slices.ContainsFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Address == i.Addr.String() }) {

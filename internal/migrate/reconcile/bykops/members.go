@@ -85,19 +85,13 @@ func (e *Executor) members(ctx context.Context, g cloud.Group) ([]member, error)
 		m := member{Instance: i}
 		for n := range nodes.Items {
 			node := &nodes.Items[n]
-			if runsOn(node, i) {
+			if i.RunsNode(node.Name, node.Spec.ProviderID) {
 				m.node = node
 			}
 		}
 		all = append(all, m)
 	}
 	return all, nil
-}
-
-// runsOn reports whether a node's provider ID or name is an instance's ID or name.
-func runsOn(n *corev1.Node, i cloud.Instance) bool {
-	is := func(s string) bool { return s != "" && (n.Name == s || strings.HasSuffix(n.Spec.ProviderID, "/"+s)) }
-	return is(i.ID) || is(i.Name)
 }
 
 // markScheduled marks the nodes that are to be replaced, and no others.

@@ -49,6 +49,8 @@ type Booter struct {
 	World World
 
 	refuse atomic.Pointer[func(g cloud.Group, i cloud.Instance) bool]
+	// registry is the only one that kubelets can pull from; see [Booter.RestrictPulls].
+	registry atomic.Pointer[string]
 
 	mu     sync.Mutex // guards what follows
 	nodes  int
@@ -92,6 +94,9 @@ func (b *Booter) Run(ctx context.Context) {
 
 // Refuse keeps instances from joining, whatever their configuration.
 func (b *Booter) Refuse(which func(g cloud.Group, i cloud.Instance) bool) { b.refuse.Store(&which) }
+
+// RestrictPulls lets probe pods start only with images of one registry.
+func (b *Booter) RestrictPulls(registry string) { b.registry.Store(&registry) }
 
 func (b *Booter) refuses(g cloud.Group, i cloud.Instance) bool {
 	which := b.refuse.Load()
@@ -237,7 +242,10 @@ func (b *Booter) join(ctx context.Context, g cloud.Group, i cloud.Instance) (*co
 	}
 	node := kubetest.ReadyNode(i.ID, i.Zone)
 	node.Status.Conditions[0].LastTransitionTime = metav1.Now()
-	node.Labels = map[string]string{"kops.k8s.io/instancegroup": g.Name}
+	var err error
+	if node.Labels, err = b.nodeLabels(ctx, g); err != nil {
+		return nil, err
+	}
 	if b.Kubelets.IsValid() {
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: b.Kubelets.Addr().String()}}
 		node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(b.Kubelets.Port())

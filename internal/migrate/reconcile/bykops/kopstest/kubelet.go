@@ -46,8 +46,7 @@ func (b *Booter) kubelets(ctx context.Context, o *cloud.Observation, there map[s
 		case !has || p.DeletionTimestamp != nil:
 			errs = append(errs, b.remove(ctx, p))
 		case strings.HasPrefix(p.Name, "muster-prove-"):
-			status, events := at.probes(o, p)
-			errs = append(errs, b.report(ctx, p, status), b.tell(ctx, events))
+			errs = append(errs, b.runProbePod(ctx, o, at, p))
 		case p.Status.Phase != corev1.PodRunning:
 			errs = append(errs, b.report(ctx, p, at.runs()))
 		}
@@ -102,6 +101,28 @@ func (at place) runs() corev1.PodStatus {
 	return s
 }
 
+// runProbePod starts a pod that has readiness probes, if its image can be pulled, and runs them once.
+func (b *Booter) runProbePod(ctx context.Context, o *cloud.Observation, at place, p corev1.Pod) error {
+	if registry := b.registry.Load(); registry != nil && !strings.HasPrefix(p.Spec.Containers[0].Image, *registry+"/") {
+		status := corev1.PodStatus{Phase: corev1.PodPending}
+		for _, c := range p.Spec.Containers { // kubernetes:pkg/kubelet/images/image_manager.go
+			waiting := &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff", Message: fmt.Sprintf("Back-off pulling image %q", c.Image)}
+			status.ContainerStatuses = append(status.ContainerStatuses, corev1.ContainerStatus{Name: c.Name, State: corev1.ContainerState{Waiting: waiting}})
+		}
+		return b.report(ctx, p, status)
+	}
+	var events []corev1.Event
+	if p.Status.Phase != corev1.PodRunning {
+		for _, c := range p.Spec.Containers {
+			for _, reason := range []string{"Pulled", "Created", "Started"} {
+				events = append(events, containerEvent(p, c.Name, corev1.EventTypeNormal, reason, reason+" container"))
+			}
+		}
+	}
+	status, failures := at.probes(o, p)
+	return errors.Join(b.recordEvents(ctx, p, append(events, failures...)), b.report(ctx, p, status))
+}
+
 // probes answers what the containers of a pod ask at a load balancer's ports, with the events
 // that a kubelet has of probes that failed.
 func (at place) probes(o *cloud.Observation, p corev1.Pod) (s corev1.PodStatus, events []corev1.Event) {
@@ -124,27 +145,34 @@ func (at place) probes(o *cloud.Observation, p corev1.Pod) (s corev1.PodStatus, 
 		}
 		s.ContainerStatuses = append(s.ContainerStatuses, corev1.ContainerStatus{Name: c.Name, Ready: said == ""})
 		if said != "" {
-			events = append(events, unhealthy(p, c.Name, said))
+			events = append(events, containerEvent(p, c.Name, corev1.EventTypeWarning, "Unhealthy", "Readiness probe failed: "+said))
 		}
 	}
 	return s, events
 }
 
-// unhealthy is the kubelet's event for a readiness probe that failed
-// (kubernetes:pkg/kubelet/prober/prober.go).
-func unhealthy(p corev1.Pod, container, said string) corev1.Event {
+// containerEvent is a kubelet's event about a container (kubernetes:pkg/kubelet/prober/prober.go).
+func containerEvent(p corev1.Pod, container, kind, reason, message string) corev1.Event {
 	return corev1.Event{
 		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, GenerateName: p.Name + "."},
 		InvolvedObject: corev1.ObjectReference{
 			Kind: "Pod", APIVersion: "v1", Namespace: p.Namespace, Name: p.Name, UID: p.UID, FieldPath: "spec.containers{" + container + "}",
 		},
-		Type: corev1.EventTypeWarning, Reason: "Unhealthy", Message: "Readiness probe failed: " + said,
+		Type: kind, Reason: reason, Message: message,
 	}
 }
 
-// tell stores events.
-func (b *Booter) tell(ctx context.Context, events []corev1.Event) error {
-	for _, e := range events {
+// eventBurst is how many events of a pod a kubelet reports. Up to Kubernetes 1.31 all types count together
+// (client-go v0.31:tools/record/events_cache.go). The one more that it allows every five minutes is left out.
+const eventBurst = 25
+
+// recordEvents stores the events of a pod that the kubelet does not drop.
+func (b *Booter) recordEvents(ctx context.Context, p corev1.Pod, events []corev1.Event) error {
+	stored, err := b.Kube.CoreV1().Events(p.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.uid=" + string(p.UID)})
+	if err != nil {
+		return err
+	}
+	for _, e := range events[:min(len(events), max(0, eventBurst-len(stored.Items)))] {
 		if _, err := b.Kube.CoreV1().Events(e.Namespace).Create(ctx, &e, metav1.CreateOptions{}); err != nil {
 			return err
 		}
@@ -166,7 +194,7 @@ func ask(o *cloud.Observation, host string, port int) int {
 		case !ok || !slices.ContainsFunc(lb.Addresses, func(a netip.Addr) bool { return a.String() == host }):
 		case l.Healthy() > 0:
 			return http.StatusOK
-		case o.AnyUnheard(l):
+		case port == cloud.ConfigPort && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.Health == cloud.TargetUnhealthy }):
 			return http.StatusNotFound
 		}
 	}
