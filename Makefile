@@ -13,6 +13,7 @@ AWSPACKAGES = $(sort $(patsubst %,./%,$(dir $(shell grep -rlE --include='*_test.
 CROSSINGS := ./internal/migrate/reconcile/bykops/
 COMMANDS := ^TestClusterReconcile
 FLEET ?= ^TestFleet
+E2E ?= ^none-3$$
 # CROSSING selects some tests of make test-kops. Those of BY135 run kOps 1.35, too.
 CROSSING ?= ^TestCrossing
 BY135 := AndBack|Kops135|Classic
@@ -119,20 +120,47 @@ chromium:
 	@command -v chromium >/dev/null || { [ "$$(id -u)" = 0 ] && { apt-get update -q && apt-get install -q -y chromium; } >/dev/null; } || \
 	  echo 'make: chromium is missing and apt-get cannot install it: the tests in a browser say that they skip'
 
-kubernetes: bin/kube-apiserver bin/kube-controller-manager bin/etcd ## what `muster lab up --apiserver real` runs, and the controllers of tests, into bin/
+kubernetes: bin/kubelet bin/etcd ## Kubernetes and etcd into bin/, for `muster lab up --apiserver real` and for tests
 
-bin/kube-%: test/cluster/kubernetes/go.mod
-	cd $(<D) && go build -ldflags='-s -w -X k8s.io/component-base/version.gitVersion=$(K8SVERSION)' -o $(CURDIR)/$@ k8s.io/kubernetes/cmd/$(@F)
+# conda-forge's build of the pinned release saves a quarter of an hour. With CONDA=false, or without micromamba, it is compiled.
+CONDA ?= micromamba
+KUBERNETES := kube-apiserver kube-controller-manager kube-scheduler kube-proxy kube-log-runner kubelet
+bin/kubelet: test/cluster/kubernetes/go.mod
+	rm -rf bin/_conda
+	if $(CONDA) create --quiet --yes --no-deps --prefix $(CURDIR)/bin/_conda --override-channels --channel conda-forge \
+	  kubernetes-server=$(K8SVERSION:v%=%) kubernetes-node=$(K8SVERSION:v%=%); then cp $(KUBERNETES:%=bin/_conda/bin/%) bin/; \
+	else cd $(<D) && go build -ldflags='-s -w -X k8s.io/component-base/version.gitVersion=$(K8SVERSION)' -o $(CURDIR)/bin/ tool; fi
+	rm -rf bin/_conda
 
 kops: bin/kops-1.36 ## the real kOps of the tests, which takes minutes the first time; bin/kops-1.35 is one that still makes gossip clusters
 
-# kOps waits for its cloud, so optimizing it would only make the build longer.
-KOPSBUILD := go build -gcflags='all=-N -l -dwarf=false' -gcflags=std= -ldflags='-s -w'
+# kOps waits for its cloud, so optimizing it would only make the build longer. Without the tags, which kOps's own build has,
+# protokube and dns-controller cannot use weave gossip.
+KOPSBUILD := go build -tags=peer_name_alternative,peer_name_hash -gcflags='all=-N -l -dwarf=false' -gcflags=std= -ldflags='-s -w'
 bin/kops-%: test/cluster/kops-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ k8s.io/kops/cmd/kops
 
-bin/channels-%: test/cluster/kops-%/go.mod
-	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ k8s.io/kops/channels/cmd/channels
+# What a release of kOps runs on nodes, and its channel.
+bin/e2e/kops-%/stable: test/cluster/kops-%/go.mod
+	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$(@D)/ $$(go list tool | grep -v /kops$$) && \
+	  install -m 644 $$(go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable $(CURDIR)/$@
+
+# The nodes' operating system. Its name keeps go list out of it.
+ROOTFS := systemd,systemd-sysv,dbus,cloud-init,python3-cffi-backend,curl,ca-certificates,iproute2,iptables,nftables,procps,kmod,logrotate,libapparmor1,netbase,busybox-static,containerd,runc,containernetworking-plugins
+bin/e2e/_rootfs:
+	@[ "$$(id -u)" = 0 ] || { echo 'make: real nodes need root'; exit 1; }
+	@command -v debootstrap >/dev/null || { apt-get update -q && apt-get install -q -y debootstrap; } >/dev/null
+	rm -rf $@.partial && mkdir -p $(@D)
+	unshare --mount debootstrap --variant=minbase --include=$(ROOTFS) bookworm $@.partial | tail -n 3
+	rm $@.partial/etc/systemd/system/multi-user.target.wants/containerd.service $@.partial/var/cache/apt/archives/*.deb
+	mv $@.partial $@
+
+e2e-programs: bin/e2e/_rootfs kubernetes bin/kops-1.35 bin/kops-1.36 bin/e2e/kops-1.35/stable bin/e2e/kops-1.36/stable
+	go build -buildvcs=false -ldflags='-s -w' -o bin/e2e/ ./test/e2e/fake
+
+test-e2e: build moto e2e-programs ## migrations of real nodes (root): e2e NAME ok|FAIL FIGURES; E2E=PATTERN selects scenarios, E2E=. all
+	@go test -c -vet=off -o bin/e2e/ ./test/e2e
+	@cd test/e2e && E2E='$(E2E)' MUSTER_BIN=$(CURDIR)/bin $(CURDIR)/bin/e2e/e2e.test -test.v -test.run '^TestE2E$$'
 
 test-kops: bin/kops-1.35 ## gossip clusters of the real kOps 1.35 cross by the real 1.36, and go back: crossing NAME STEPS REPLACED PROBES FAILED ok|late|lost
 	@KOPS_BEFORE=$(CURDIR)/bin/kops-1.35 $(MAKE) --no-print-directory test-kops-samples BY135=
@@ -166,8 +194,8 @@ test-churn: build ## muster-peer among sixty peers that come and go for CHURNTIM
 test-protokube: build moto ## muster-peer by kOps's units on every cloud, and among peers that behave as real ones do (root)
 	MUSTER_AWS=1 MUSTER_BIN=$(CURDIR)/bin $(GOTEST) -count=1 -timeout 20m -parallel 8 ./test/protokube
 
-test-duties: build kubernetes bin/channels-1.35 ## protokube's place on a control-plane node of kOps 1.35: systemd, a real API server, kOps's channels (root)
-	$(CLUSTERENV) CHANNELS=$(CURDIR)/bin/channels-1.35 go test -vet=off -count=1 -timeout 20m -v -run '^TestDutiesOnARealControlPlane$$' ./internal/gossip/protokube/takeover
+test-duties: build kubernetes bin/e2e/kops-1.35/stable ## protokube's place on a control-plane node of kOps 1.35: systemd, a real API server, kOps's channels (root)
+	$(CLUSTERENV) CHANNELS=$(CURDIR)/bin/e2e/kops-1.35/channels go test -vet=off -count=1 -timeout 20m -v -run '^TestDutiesOnARealControlPlane$$' ./internal/gossip/protokube/takeover
 
 test-systemd: build ## the units on a systemd in namespaces: what their sandbox lets a daemon write, and protokube's place
 	MUSTER_BIN=$(CURDIR)/bin $(GOTEST) -count=1 -timeout 20m -p 1 -run OnSystemd ./packaging ./test/address ./internal/gossip/protokube/takeover
@@ -222,4 +250,4 @@ fuzz: ## every fuzzer for FUZZTIME (default 20s)
 clean: ## remove what build made
 	rm -rf bin packaging/man packaging/completion
 
-.PHONY: help build demo test test-computes test-unit test-race test-mesh test-clouds test-kills test-aws test-aws-looks test-aws-crossings moto test-lab test-faults test-broken test-cluster test-cluster-labs test-cluster-reconcile test-fleet test-browser chromium kubernetes kops test-kops test-kops-samples test-address test-failover test-soak test-churn test-week test-protokube test-duties test-systemd cross test-elsewhere packages test-packages lint bench bench-aws bench-balancer fuzz fuzz-legacy clean
+.PHONY: help build demo test test-computes test-unit test-race test-mesh test-clouds test-kills test-aws test-aws-looks test-aws-crossings moto test-lab test-faults test-broken test-cluster test-cluster-labs test-cluster-reconcile test-fleet test-browser chromium kubernetes kops test-kops test-kops-samples e2e-programs test-e2e test-address test-failover test-soak test-churn test-week test-protokube test-duties test-systemd cross test-elsewhere packages test-packages lint bench bench-aws bench-balancer fuzz fuzz-legacy clean

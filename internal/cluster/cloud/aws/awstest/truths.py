@@ -12,7 +12,7 @@ import threading
 
 import moto.elbv2.models
 from moto.autoscaling.exceptions import ValidationError
-from moto.autoscaling.models import ASG_NAME_TAG, AutoScalingBackend, FakeAutoScalingGroup, autoscaling_backends
+from moto.autoscaling.models import ASG_NAME_TAG, AutoScalingBackend, FakeAutoScalingGroup, InstanceState, autoscaling_backends
 from moto.autoscaling.responses import AutoScalingResponse
 from moto.core.responses import ActionResult
 from moto.ec2.models import EC2Backend
@@ -101,6 +101,16 @@ def as_the_group_says(known, self, *args, **kwargs):
     if group and kwargs.get("launch_template"):
         kwargs["launch_template"]["Version"] = group.launch_template_version
     return known(self, *args, **kwargs)
+
+
+# A group reports the launch template version that each instance was launched from (Auto Scaling API Reference, Instance).
+def launched_from(state: InstanceState) -> dict[str, str] | None:
+    template = state.auto_scaling_group.ec2_launch_template
+    version = next((t["value"] for t in state.instance.get_tags() if t["key"] == "aws:ec2launchtemplate:version"), None)
+    return template and {"LaunchTemplateId": template.id, "LaunchTemplateName": template.name, "Version": version}
+
+
+InstanceState.launch_template = property(launched_from)
 
 
 # A group takes the instances of its warm pool first, as they were made, and fills the pool from its template (Auto Scaling
@@ -265,11 +275,12 @@ def asked(known, self, target, ec2_backend):
 
 
 # A network load balancer has an interface in each of its subnets (ELB guide, "Network Load Balancers", IP addresses). Tests
-# that build their own load balancers bring these along, so only while targets are asked.
+# that build their own load balancers bring these along, so only while targets are asked, or with MUSTER_NLB_INTERFACES.
 @rule(moto.elbv2.models.ELBv2Backend, "create_load_balancer")
 def with_interfaces(known, self, *args, **kwargs):
     balancer = known(self, *args, **kwargs)
-    if balancer.type == "network" and os.path.exists(os.environ.get("MUSTER_ASK_TARGETS", "")):
+    wanted = os.environ.get("MUSTER_NLB_INTERFACES") or os.path.exists(os.environ.get("MUSTER_ASK_TARGETS", ""))
+    if balancer.type == "network" and wanted:
         for subnet in balancer.subnets:
             self.ec2_backend.create_network_interface(subnet.id, str(ipaddress.ip_network(subnet.cidr_block)[250]),
                                                       description=f"ELB net/{balancer.name}/{balancer.arn.rsplit('/', 1)[1]}")

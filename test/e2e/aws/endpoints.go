@@ -1,0 +1,184 @@
+//go:build linux
+
+package aws
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// isEndpoint reports whether a host name is that of an AWS API.
+func isEndpoint(host string) bool {
+	return strings.HasSuffix(host, ".amazonaws.com") && !strings.Contains(host, ".elb.")
+}
+
+// A call is a request to an AWS API.
+type call struct {
+	accessKey string
+	action    string // as IAM names it, such as ec2:DescribeInstances
+	resource  string // an ARN for S3, otherwise *
+	form      url.Values
+}
+
+var (
+	credentialScope = regexp.MustCompile(`([\w-]+)/\d{8}/[\w-]+/([\w-]+)/aws4_request`)
+	bucketHost      = regexp.MustCompile(`^(.+)\.s3[.-]`)
+	readOnlyAction  = regexp.MustCompile(`^s3:|:(Describe|Get|List)`)
+)
+
+// parseCall reads a request, and leaves it ready to be sent to the emulator.
+func parseCall(r *http.Request) (call, error) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return call{}, err
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	scope := credentialScope.FindStringSubmatch(cmp.Or(r.Header.Get("Authorization"), r.URL.Query().Get("X-Amz-Credential")))
+	if scope == nil {
+		return call{}, fmt.Errorf("%s %s is not signed", r.Method, r.URL.Path)
+	}
+	c := call{accessKey: scope[1], resource: "*", form: r.URL.Query()}
+	switch service, target := scope[2], r.Header.Get("X-Amz-Target"); {
+	case service == "s3":
+		if bucket := bucketHost.FindStringSubmatch(r.Host); bucket != nil {
+			r.URL.Path, r.URL.RawPath = "/"+bucket[1]+r.URL.Path, ""
+		}
+		c.action, c.resource = s3Action(r), "arn:aws:s3:::"+strings.Trim(r.URL.Path, "/")
+	case target != "":
+		c.action = service + ":" + target[strings.LastIndex(target, ".")+1:]
+	default:
+		if r.Method == http.MethodPost {
+			c.form, err = url.ParseQuery(string(body))
+		}
+		c.action = service + ":" + c.form.Get("Action")
+	}
+	return c, err
+}
+
+// s3Action returns the permission that a request needs (S3 User Guide, "Required permissions for Amazon S3 API operations").
+func s3Action(r *http.Request) string {
+	switch query := r.URL.Query(); {
+	case r.Method == http.MethodPut:
+		return "s3:PutObject"
+	case r.Method == http.MethodDelete, query.Has("delete"):
+		return "s3:DeleteObject"
+	case strings.Contains(strings.Trim(r.URL.Path, "/"), "/"):
+		return "s3:GetObject"
+	case query.Has("location"):
+		return "s3:GetBucketLocation"
+	case query.Has("encryption"):
+		return "s3:GetEncryptionConfiguration"
+	case query.Has("versions"):
+		return "s3:ListBucketVersions"
+	}
+	return "s3:ListBucket"
+}
+
+// Denial is a call that an instance's role did not allow.
+type Denial struct {
+	At               time.Time
+	Instance         *Instance
+	Action, Resource string
+}
+
+// Denials returns the calls that were denied so far.
+func (c *Cloud) Denials() []Denial {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.denials)
+}
+
+func (c *Cloud) serveHTTPS(w http.ResponseWriter, r *http.Request) {
+	if !isEndpoint(r.Host) {
+		c.Internet.ServeHTTP(w, r)
+		return
+	}
+	call, err := parseCall(r)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	if call.accessKey != OperatorKey && c.interceptInstanceCall(w, r, call) {
+		return
+	}
+	if call.action == "elasticloadbalancing:DescribeTargetHealth" {
+		c.describeTargetHealth(w, r, call.form)
+		return
+	}
+	c.forward(w, r)
+	if !readOnlyAction.MatchString(call.action) {
+		wake(c.instancesChanged)
+		wake(c.balancersChanged)
+	}
+}
+
+func wake(loop chan<- struct{}) {
+	select {
+	case loop <- struct{}{}:
+	default:
+	}
+}
+
+// interceptInstanceCall answers a call with an instance's credentials, unless it is one for the emulator.
+func (c *Cloud) interceptInstanceCall(w http.ResponseWriter, r *http.Request, call call) (answered bool) {
+	i := c.Instance(strings.TrimPrefix(call.accessKey, instanceKeyPrefix))
+	if i == nil {
+		deny(w, call, "the access key is unknown")
+		return true
+	}
+	if call.action == "sts:GetCallerIdentity" { // needs no permission (STS API Reference)
+		fmt.Fprintf(w, "<GetCallerIdentityResponse><GetCallerIdentityResult><Arn>arn:aws:sts::%[1]s:assumed-role/%[2]s/%[3]s</Arn>"+
+			"<UserId>AROA:%[3]s</UserId><Account>%[1]s</Account></GetCallerIdentityResult></GetCallerIdentityResponse>", account, i.Role, i.ID)
+		return true
+	}
+	statements, err := c.roleStatements(r.Context(), i.Role)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return true
+	}
+	if allows(statements, call.action, call.resource) {
+		return false
+	}
+	c.Log.Printf("denied %s on %s to %s with role %s", call.action, call.resource, i.ID, i.Role)
+	c.mu.Lock()
+	c.denials = append(c.denials, Denial{At: time.Now(), Instance: i, Action: call.action, Resource: call.resource})
+	c.mu.Unlock()
+	deny(w, call, "role "+i.Role+" is not authorized to perform "+call.action)
+	return true
+}
+
+// deny answers with the error of the service's protocol.
+func deny(w http.ResponseWriter, call call, message string) {
+	status, format := http.StatusForbidden, "<ErrorResponse><Error><Code>AccessDenied</Code><Message>%s</Message></Error></ErrorResponse>"
+	switch service, _, _ := strings.Cut(call.action, ":"); service {
+	case "s3":
+		format = "<Error><Code>AccessDenied</Code><Message>%s</Message></Error>"
+	case "ec2":
+		format = "<Response><Errors><Error><Code>UnauthorizedOperation</Code><Message>%s</Message></Error></Errors></Response>"
+	case "kms":
+		status, format = http.StatusBadRequest, `{"__type": "AccessDeniedException", "message": %q}`
+	}
+	w.WriteHeader(status)
+	fmt.Fprintf(w, format, message)
+}
+
+func (c *Cloud) forward(w http.ResponseWriter, r *http.Request) {
+	proxy := httputil.ReverseProxy{
+		ErrorLog: log.New(io.Discard, "", 0), // clients that go away
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(&url.URL{Scheme: "http", Host: strings.TrimPrefix(c.Emulator, "http://")})
+			r.Out.Header.Del("Expect")
+		},
+	}
+	proxy.ServeHTTP(w, r)
+}

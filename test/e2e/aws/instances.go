@@ -1,0 +1,206 @@
+//go:build linux
+
+package aws
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"path"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
+	"github.com/aws/aws-sdk-go-v2/service/iam"
+
+	"github.com/muster-dev/muster/test/e2e/ebs"
+	"github.com/muster-dev/muster/test/e2e/machine"
+	"github.com/muster-dev/muster/test/e2e/sandbox"
+)
+
+// resyncInterval covers changes that the emulator makes by itself.
+const resyncInterval = 5 * time.Second
+
+const volumesDir = sandbox.Dir + "/volumes"
+
+// Instance is an EC2 instance that was launched.
+type Instance struct {
+	*machine.Machine
+	ID, Zone, Type, Role string
+	Tags                 map[string]string
+	Launched             time.Time
+
+	userData []byte
+
+	mu         sync.Mutex
+	terminated time.Time
+}
+
+// Terminated returns when the instance began to shut down for good, or the zero time.
+func (i *Instance) Terminated() time.Time {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.terminated
+}
+
+// Running reports whether the instance has not been terminated.
+func (i *Instance) Running() bool { return i.Terminated().IsZero() }
+
+// Instances returns every instance that was ever launched, oldest first.
+func (c *Cloud) Instances() []*Instance {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.instances)
+}
+
+// Instance returns the instance with an ID, or nil.
+func (c *Cloud) Instance(id string) *Instance {
+	return c.findInstance(func(i *Instance) bool { return i.ID == id })
+}
+
+// InstanceAt returns the latest instance with an address, or nil.
+func (c *Cloud) InstanceAt(addr netip.Addr) *Instance {
+	return c.findInstance(func(i *Instance) bool { return i.Addr == addr })
+}
+
+func (c *Cloud) findInstance(matches func(*Instance) bool) *Instance {
+	for _, i := range slices.Backward(c.Instances()) {
+		if matches(i) {
+			return i
+		}
+	}
+	return nil
+}
+
+// runInstances launches and terminates machines as the emulator's instances come and go.
+func (c *Cloud) runInstances(ctx context.Context) error {
+	var shutdowns sync.WaitGroup
+	defer shutdowns.Wait()
+	for {
+		described, err := c.ec2.DescribeInstances(ctx, &ec2.DescribeInstancesInput{
+			Filters: []types.Filter{{Name: new("instance-state-name"), Values: []string{"running"}}},
+		})
+		if err != nil {
+			return err
+		}
+		running := map[string]bool{}
+		for _, reservation := range described.Reservations {
+			for _, record := range reservation.Instances {
+				running[*record.InstanceId] = true
+				if c.Instance(*record.InstanceId) != nil {
+					continue
+				}
+				if err := c.launch(ctx, record); err != nil {
+					return fmt.Errorf("launch %s: %w", *record.InstanceId, err)
+				}
+			}
+		}
+		for _, i := range c.Instances() {
+			if i.Running() && !running[i.ID] {
+				i.mu.Lock()
+				i.terminated = time.Now()
+				i.mu.Unlock()
+				shutdowns.Go(func() { c.terminate(i) })
+			}
+		}
+		select {
+		case <-c.instancesChanged:
+		case <-time.After(resyncInterval):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (c *Cloud) launch(ctx context.Context, record types.Instance) error {
+	i := &Instance{ID: *record.InstanceId, Zone: *record.Placement.AvailabilityZone, Type: string(record.InstanceType), Tags: tagMap(record.Tags), Launched: time.Now()}
+	version := i.Tags["aws:ec2launchtemplate:version"]
+	versions, err := c.ec2.DescribeLaunchTemplateVersions(ctx, &ec2.DescribeLaunchTemplateVersionsInput{
+		LaunchTemplateId: new(i.Tags["aws:ec2launchtemplate:id"]), Versions: []string{version},
+	})
+	if err != nil {
+		return err
+	}
+	template := versions.LaunchTemplateVersions[0].LaunchTemplateData
+	if i.userData, err = base64.StdEncoding.DecodeString(*template.UserData); err != nil {
+		return err
+	}
+	profile, err := c.iam.GetInstanceProfile(ctx, &iam.GetInstanceProfileInput{
+		InstanceProfileName: new(path.Base(sdk.ToString(template.IamInstanceProfile.Name) + sdk.ToString(template.IamInstanceProfile.Arn))),
+	})
+	if err != nil {
+		return err
+	}
+	i.Role = *profile.InstanceProfile.Roles[0].RoleName
+	if err := c.createVolumes(ctx); err != nil {
+		return err
+	}
+
+	addr, err := netip.ParseAddr(*record.PrivateIpAddress)
+	if err != nil {
+		return err
+	}
+	n := len(c.Instances())
+	i.Machine = machine.New(machine.Config{
+		Name: i.ID, Image: c.Images[*template.ImageId],
+		Volumes: map[string]string{ebs.MountPoint: volumesDir},
+		Addr:    addr, MAC: fmt.Sprintf("02:00:00:00:%02x:%02x", n>>8, n&0xff), Gateway: Gateway,
+		Pods: netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 96 + byte(n>>8), byte(n), 0}), 24), // within kOps's default podCIDR
+	})
+	node, err := json.Marshal(ebs.Attachment{Zone: i.Zone, Addr: addr})
+	if err := errors.Join(err, i.WriteFile(ebs.NodeFile, string(node)), i.WriteFile("/etc/cni/net.d/10-routed.conflist", fmt.Sprintf(cniConfig, i.Pods))); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	c.instances = append(c.instances, i)
+	c.mu.Unlock()
+	wake(c.balancersChanged) // it may be a target
+	c.Log.Printf("launching %s (%s) in %s from launch template version %s", i.ID, addr, i.Tags["aws:autoscaling:groupName"], version)
+	return i.Start()
+}
+
+// cniConfig gives pods addresses that the VPC routes to their node, as kubenet does.
+const cniConfig = `{"cniVersion": "0.4.0", "name": "routed", "plugins": [
+	{"type": "ptp", "ipam": {"type": "host-local", "subnet": "%s", "dataDir": "/run/cni", "routes": [{"dst": "0.0.0.0/0"}]}}
+]}`
+
+func (c *Cloud) createVolumes(ctx context.Context) error {
+	described, err := c.ec2.DescribeVolumes(ctx, &ec2.DescribeVolumesInput{})
+	if err != nil {
+		return err
+	}
+	for _, v := range described.Volumes {
+		if len(v.Tags) == 0 {
+			continue // a root volume
+		}
+		if err := (ebs.Volume{Dir: filepath.Join(volumesDir, *v.VolumeId), Zone: *v.AvailabilityZone, Tags: tagMap(v.Tags)}).Create(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// terminate shuts the operating system down, as EC2 does (EC2 User Guide, "How instance termination works").
+func (c *Cloud) terminate(i *Instance) {
+	c.Log.Printf("terminating %s", i.ID)
+	err := i.Stop()
+	c.BeforeTerminate(i)
+	if err := errors.Join(err, i.Delete()); err != nil {
+		c.Log.Printf("terminate %s: %v", i.ID, err)
+	}
+}
+
+func tagMap(tags []types.Tag) map[string]string {
+	m := map[string]string{}
+	for _, tag := range tags {
+		m[sdk.ToString(tag.Key)] = sdk.ToString(tag.Value)
+	}
+	return m
+}

@@ -1,0 +1,81 @@
+//go:build linux
+
+package aws
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// instanceKeyPrefix and an instance's ID make up the access key ID of its role session.
+const instanceKeyPrefix = "ASIA"
+
+// serveMetadata is the instance metadata service (EC2 User Guide, "Instance metadata categories"). It knows an instance
+// by its address.
+func (c *Cloud) serveMetadata(w http.ResponseWriter, r *http.Request) {
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // no instance has the zero address
+	i := c.InstanceAt(from.Addr())
+	if i == nil {
+		http.NotFound(w, r)
+		return
+	}
+	if r.Method == http.MethodPut {
+		const ttl = "X-Aws-Ec2-Metadata-Token-Ttl-Seconds"
+		w.Header().Set(ttl, r.Header.Get(ttl))
+		fmt.Fprint(w, "token")
+		return
+	}
+	_, path, _ := strings.Cut(strings.Trim(r.URL.Path, "/"), "/") // all versions are alike
+	items := i.metadata()
+	if value, ok := items[path]; ok {
+		fmt.Fprint(w, value)
+		return
+	}
+	children := map[string]bool{}
+	for name := range items {
+		if below, ok := strings.CutPrefix(name, path+"/"); ok {
+			children[strings.SplitAfter(below, "/")[0]] = true
+		}
+	}
+	if len(children) == 0 {
+		http.NotFound(w, r)
+		return
+	}
+	fmt.Fprint(w, strings.Join(slices.Sorted(maps.Keys(children)), "\n"))
+}
+
+func (i *Instance) metadata() map[string]string {
+	encode := func(fields map[string]string) string {
+		data, _ := json.Marshal(fields) // strings always encode
+		return string(data)
+	}
+	hostname, nic := i.ID+".ec2.internal", "meta-data/network/interfaces/macs/"+i.MAC
+	return map[string]string{
+		"user-data": string(i.userData),
+		"dynamic/instance-identity/document": encode(map[string]string{
+			"accountId": account, "region": Region, "availabilityZone": i.Zone, "instanceId": i.ID, "privateIp": i.Addr.String(),
+		}),
+		"meta-data/iam/security-credentials/" + i.Role: encode(map[string]string{
+			"Code": "Success", "Type": "AWS-HMAC", "AccessKeyId": instanceKeyPrefix + i.ID, "SecretAccessKey": "none", "Token": "none",
+			"Expiration": time.Now().Add(6 * time.Hour).UTC().Format(time.RFC3339),
+		}),
+		"meta-data/instance-id":                        i.ID,
+		"meta-data/instance-type":                      i.Type,
+		"meta-data/hostname":                           hostname,
+		"meta-data/local-hostname":                     hostname,
+		"meta-data/local-ipv4":                         i.Addr.String(),
+		"meta-data/mac":                                i.MAC,
+		"meta-data/placement/availability-zone":        i.Zone,
+		"meta-data/placement/region":                   Region,
+		"meta-data/services/domain":                    "amazonaws.com",
+		"meta-data/autoscaling/target-lifecycle-state": "InService",
+		nic + "/device-number":                         "0",
+		nic + "/local-ipv4s":                           i.Addr.String(),
+	}
+}

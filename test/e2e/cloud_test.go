@@ -1,0 +1,156 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"log"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/test/e2e/aws"
+	"github.com/muster-dev/muster/test/e2e/machine"
+	"github.com/muster-dev/muster/test/e2e/mirror"
+	"github.com/muster-dev/muster/test/e2e/sandbox"
+	"github.com/muster-dev/muster/test/testca"
+)
+
+// An image is an AMI. All are the same Debian 12.
+type image struct {
+	id, name     string
+	managesHosts bool // cloud-init rewrites /etc/hosts at every boot, as on Debian 11's AMIs
+}
+
+var (
+	debian12 = image{id: "ami-00000000000000012", name: "debian-12-amd64-20251006-2257"}
+	// Nothing but a look at a node tells that cloud-init manages its hosts file.
+	managedHosts = image{id: "ami-000000000000000c0", name: "company-base-2026", managesHosts: true}
+)
+
+// bin returns the path of something that make has built.
+func bin(elements ...string) string {
+	return filepath.Join(append([]string{os.Getenv("MUSTER_BIN")}, elements...)...)
+}
+
+// scratch returns a path on the sandbox's tmpfs.
+func scratch(elements ...string) string {
+	return filepath.Join(append([]string{sandbox.Dir}, elements...)...)
+}
+
+// startCloud starts an empty AWS account and the mirror, and sets the environment of an operator who uses them.
+func (c *cluster) startCloud() {
+	c.Setenv("TMPDIR", sandbox.Dir)
+	ca := testca.New(c.T)
+	site, rootFS := aws.Site(ca.PEM()), bin("e2e", "_rootfs")
+	layers := c.registerImages(site, rootFS)
+	c.must(machine.IP("link set lo up"))
+	c.Setenv("MUSTER_AWS", "1")
+	c.Setenv("MUSTER_NLB_INTERFACES", "1")
+	emulator := awstest.Start(c.T)
+
+	var certificates sync.Map
+	var err error
+	c.cloud, err = aws.New(aws.Config{
+		Emulator: emulator, RootFS: rootFS, Images: layers,
+		Internet: mirror.New(mirror.Config{
+			Bin: bin(), RootFS: rootFS, Env: []string{site.MetadataVariable()}, Files: map[string]string{machine.CABundle: string(ca.PEM())},
+		}),
+		InternetHosts: []string{"artifacts.k8s.io", "dl.k8s.io", "registry.k8s.io", "github.com", "raw.githubusercontent.com", mirror.Host},
+		Certificate: func(host string) tls.Certificate {
+			issue, _ := certificates.LoadOrStore(host, sync.OnceValue(func() tls.Certificate { return ca.Issue(c.T, host) }))
+			return issue.(func() tls.Certificate)()
+		},
+		BeforeTerminate: c.keepLogs,
+		Log:             log.New(logWriter{c, "aws"}, "", 0),
+	})
+	c.must(err)
+	listening := make(chan struct{})
+	c.background(func(ctx context.Context) error { return c.cloud.Run(ctx, func() { close(listening) }) })
+	c.Cleanup(func() {
+		for _, i := range c.running("") {
+			c.keepLogs(i)
+		}
+	})
+	<-listening
+
+	// Nothing of the user's own configuration applies, and no endpoint is overridden.
+	path := os.Getenv("PATH")
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); !strings.HasPrefix(name, "MUSTER_") && !strings.HasPrefix(name, "E2E") {
+			c.must(os.Unsetenv(name))
+		}
+	}
+	for name, value := range map[string]string{
+		"PATH": path, "HOME": scratch("home"), "TMPDIR": sandbox.Dir, "USER": "operator", "SSL_CERT_FILE": c.writeFile("ca.pem", ca.PEM()),
+		"AWS_ACCESS_KEY_ID": aws.OperatorKey, "AWS_SECRET_ACCESS_KEY": "none", "AWS_REGION": aws.Region, "AWS_EC2_METADATA_DISABLED": "true",
+		"AWS_RESPONSE_CHECKSUM_VALIDATION": "when_required", // or kOps warns of each answer of the emulator
+		"KOPS_STATE_STORE":                 "s3://" + stateBucket, "KOPS_CLUSTER_NAME": clusterName,
+		"KOPS_FEATURE_FLAGS": "-ImageDigest", // kOps would pin images by digest, which hides their release from the mirror
+	} {
+		c.Setenv(name, value)
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(ca.Cert)
+	c.operator = sdk.Config{
+		Region: aws.Region, Credentials: credentials.NewStaticCredentialsProvider(aws.OperatorKey, "none", ""),
+		HTTPClient: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}},
+	}
+}
+
+// registerImages tells the emulator of the AMIs before it starts, and returns their layers.
+func (c *cluster) registerImages(site machine.Site, rootFS string) map[string][]string {
+	c.must(site.WriteLayer(scratch("layers", "site")))
+	c.writeFile("layers/managed-hosts/etc/cloud/cloud.cfg.d/01_debian_cloud.cfg", []byte("manage_etc_hosts: true\n"))
+	layers := map[string][]string{}
+	var records []map[string]any
+	for _, i := range []image{debian12, managedHosts} {
+		if i.managesHosts {
+			layers[i.id] = []string{scratch("layers", "managed-hosts")}
+		}
+		layers[i.id] = append(layers[i.id], scratch("layers", "site"), rootFS)
+		records = append(records, map[string]any{
+			"ami_id": i.id, "name": i.name, "public": true, "architecture": "x86_64", "virtualization_type": "hvm", "root_device_type": "ebs",
+		})
+	}
+	data, err := json.Marshal(records)
+	c.must(err)
+	c.Setenv("MOTO_AMIS_PATH", c.writeFile("amis.json", data))
+	return layers
+}
+
+// keepLogs copies an instance's logs to $E2E_LOGS, if that is set.
+func (c *cluster) keepLogs(i *aws.Instance) {
+	if os.Getenv("E2E_LOGS") == "" {
+		return
+	}
+	dir := filepath.Join(os.Getenv("E2E_LOGS"), c.scenario, i.ID)
+	err := os.MkdirAll(dir, 0o755)
+	if err == nil {
+		err = exec.Command("cp", "-r", i.Path("var/log"), i.Path("etc/hosts"), dir).Run()
+	}
+	if err != nil {
+		c.logf("keep the logs of %s: %v", i.ID, err)
+	}
+}
+
+// logWriter logs each write as a line of a source.
+type logWriter struct {
+	c      *cluster
+	source string
+}
+
+func (w logWriter) Write(line []byte) (int, error) {
+	w.c.logf("%s: %s", w.source, strings.TrimRight(string(line), "\n"))
+	return len(line), nil
+}

@@ -1,0 +1,124 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	"k8s.io/client-go/rest"
+
+	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/test/e2e/aws"
+)
+
+const (
+	clusterName = "atlas.k8s.local"
+	stateBucket = "kops-state"
+
+	// The tags by which kOps marks an instance's role and group.
+	controlPlane = "k8s.io/role/control-plane"
+	worker       = "k8s.io/role/node"
+	groupTag     = "kops.k8s.io/instancegroup"
+)
+
+// clusterSpec is what varies between clusters. Each has kOps's defaults otherwise: weave gossip, a network load
+// balancer, kOps's own IAM roles.
+type clusterSpec struct {
+	controlPlaneNodes int     // each in a zone of its own
+	workerImages      []image // one worker for each; those of an image form an instance group
+}
+
+// cluster is the cluster of a scenario, and the test that runs it.
+type cluster struct {
+	*testing.T
+	clusterSpec
+	scenario string
+	began    time.Time
+	figures  io.Writer
+
+	cloud    *aws.Cloud
+	operator sdk.Config
+	api      *rest.Config // leads to any API server directly
+	kube     typed.Client
+	timeline timeline
+}
+
+func (c *cluster) must(err error) {
+	c.Helper()
+	if err != nil {
+		c.Fatal(err)
+	}
+}
+
+// logf prints at once, so that a long scenario shows its progress.
+func (c *cluster) logf(format string, args ...any) {
+	fmt.Printf("%s %s %s\n", c.scenario, c.clock(time.Now()), fmt.Sprintf(format, args...))
+}
+
+// clock returns minutes and seconds since the scenario began.
+func (c *cluster) clock(t time.Time) string {
+	seconds := int(t.Sub(c.began).Seconds())
+	return fmt.Sprintf("%02d:%02d", seconds/60, seconds%60)
+}
+
+// figure adds NAME=VALUE to the scenario's result line.
+func (c *cluster) figure(name, format string, args ...any) {
+	fmt.Fprintf(c.figures, " %s=%s", name, fmt.Sprintf(format, args...))
+}
+
+// writeFile writes a scratch file and returns its path.
+func (c *cluster) writeFile(name string, data []byte) string {
+	c.Helper()
+	c.must(os.MkdirAll(filepath.Dir(scratch(name)), 0o755))
+	c.must(os.WriteFile(scratch(name), data, 0o755))
+	return scratch(name)
+}
+
+// background runs a job until the scenario ends. The scenario cannot go on without it.
+func (c *cluster) background(job func(context.Context) error) {
+	ctx, stop := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if err := job(ctx); ctx.Err() == nil {
+			panic(fmt.Sprintf("a background job ended: %v", err))
+		}
+	}()
+	c.Cleanup(func() {
+		stop()
+		<-done
+	})
+}
+
+// poll calls check until it returns nil, and returns its last error if the time is up.
+func (c *cluster) poll(within time.Duration, check func() error) error {
+	for deadline := time.Now().Add(within); ; time.Sleep(time.Second) {
+		if err := check(); err == nil || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+// await is poll for what the scenario cannot go on without.
+func (c *cluster) await(what string, within time.Duration, check func() error) {
+	c.Helper()
+	if err := c.poll(within, check); err != nil {
+		c.Fatalf("waited %v for %s: %v", within, what, err)
+	}
+}
+
+// running returns the instances that have a tag, or all for the empty one, oldest first.
+func (c *cluster) running(tag string) []*aws.Instance {
+	return slices.DeleteFunc(c.cloud.Instances(), func(i *aws.Instance) bool {
+		_, tagged := i.Tags[tag]
+		return !i.Running() || tag != "" && !tagged
+	})
+}

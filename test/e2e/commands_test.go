@@ -1,0 +1,83 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+)
+
+var (
+	kops135 = scratch("kops-1.35")
+	kops136 = scratch("kops-1.36")
+	muster  = bin("muster")
+)
+
+const commandTimeout = time.Hour
+
+// command returns a command that the operator types.
+func (c *cluster) command(program string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(c.Context(), commandTimeout)
+	c.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = scratch()
+	return cmd
+}
+
+// output runs a command that has to succeed, and returns its standard output.
+func (c *cluster) output(program string, args ...string) string {
+	c.Helper()
+	out, err := c.command(program, args...).Output()
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
+		c.Fatalf("%s %s: %v\n%s%s", program, strings.Join(args, " "), err, out, failed.Stderr)
+	}
+	c.must(err)
+	return string(out)
+}
+
+// run runs a command that has to succeed, and logs its output.
+func (c *cluster) run(program string, args ...string) {
+	c.Helper()
+	c.follow(c.command(program, args...), func(string) {})
+}
+
+// follow is run, and passes each line of the output to react.
+func (c *cluster) follow(cmd *exec.Cmd, react func(line string)) {
+	c.Helper()
+	if code := c.exitCode(cmd, react); code != 0 {
+		c.Fatalf("%s: exit code %d", strings.Join(cmd.Args, " "), code)
+	}
+}
+
+// exitCode is follow for a command that may fail.
+func (c *cluster) exitCode(cmd *exec.Cmd, react func(line string)) int {
+	c.Helper()
+	name := filepath.Base(cmd.Path)
+	c.logf("$ %s %s", name, strings.Join(cmd.Args[1:], " "))
+	r, w, err := os.Pipe()
+	c.must(err)
+	defer r.Close()
+	cmd.Stdout, cmd.Stderr = w, w
+	c.must(errors.Join(cmd.Start(), w.Close()))
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, 1<<20)
+	for lines.Scan() {
+		if lines.Text() != "" && !kopsProgress.MatchString(lines.Text()) {
+			c.logf("%s: %s", name, lines.Text())
+		}
+		react(lines.Text())
+	}
+	c.must(lines.Err())
+	cmd.Wait()
+	return cmd.ProcessState.ExitCode()
+}
+
+// kopsProgress matches the lines of kops that are not worth logging.
+var kopsProgress = regexp.MustCompile(`^I\d{4} .* (executor|keypair|featureflag)\.go:`)

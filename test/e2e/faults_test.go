@@ -1,0 +1,165 @@
+//go:build linux
+
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/test/e2e/aws"
+)
+
+// How long a node may take to work again. An undisturbed worker joins in a quarter of a minute, a control-plane node in one.
+const (
+	workerRecovery       = 3 * time.Minute
+	controlPlaneRecovery = 6 * time.Minute
+)
+
+const autoScalingGroupTag = "aws:autoscaling:groupName"
+
+// An outcome is whether the cluster recovered from a fault.
+type outcome struct {
+	fault string
+	took  time.Duration
+	err   error
+}
+
+// injectFaults lets happen what may happen to any cluster at any time, and waits for it to recover from each. Faults of
+// different workers happen side by side.
+func (c *cluster) injectFaults() (outcomes []outcome) {
+	var mu sync.Mutex
+	try := func(fault string, inject func() error) {
+		began := time.Now()
+		err := inject()
+		mu.Lock()
+		defer mu.Unlock()
+		outcomes = append(outcomes, outcome{fault, time.Since(began), err})
+	}
+	var faults sync.WaitGroup
+	groups := map[string]*aws.Instance{}
+	for _, i := range c.running(worker) {
+		if groups[i.Tags[groupTag]] == nil { // the oldest, which is the last to be replaced
+			groups[i.Tags[groupTag]] = i
+		}
+	}
+	for name, i := range groups {
+		faults.Go(func() {
+			try("fast reboot in "+name, func() error { return c.reboot(i, false) })
+			try("slow reboot in "+name, func() error { return c.reboot(i, true) })
+		})
+	}
+	try("new worker", c.addWorker)
+	faults.Wait()
+	try("control-plane instance terminated", c.replaceControlPlaneNode)
+	slices.SortFunc(outcomes, func(a, b outcome) int { return strings.Compare(a.fault, b.fault) })
+	return outcomes
+}
+
+// reboot reboots a worker. After a fast reboot its Node is still Ready, so kops-controller refuses its nodeup; a slow
+// one lasts until the Node is NotReady.
+func (c *cluster) reboot(i *aws.Instance, slow bool) error {
+	c.logf("rebooting %s of %s", i.ID, i.Tags[groupTag])
+	if err := i.Stop(); err != nil {
+		return err
+	}
+	err := c.poll(workerRecovery, func() error {
+		if slow && c.timeline.ready(i) {
+			return errors.New("the Node stays Ready while its machine is off")
+		}
+		return nil
+	})
+	if err := errors.Join(err, i.Start()); err != nil {
+		return err
+	}
+	return c.awaitWorking(workerRecovery, i)
+}
+
+// addWorker scales a group out, as Cluster Autoscaler would, and in again once the new worker works.
+func (c *cluster) addWorker() error {
+	api, name := autoscaling.NewFromConfig(c.operator), c.running(worker)[0].Tags[autoScalingGroupTag]
+	groups, err := api.DescribeAutoScalingGroups(c.Context(), &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{name}})
+	if err != nil {
+		return err
+	}
+	added, err := c.launchedBy(func() error {
+		_, err := api.SetDesiredCapacity(c.Context(), &autoscaling.SetDesiredCapacityInput{
+			AutoScalingGroupName: &name, DesiredCapacity: new(*groups.AutoScalingGroups[0].DesiredCapacity + 1),
+		})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	joined := c.awaitWorking(workerRecovery, added)
+	_, err = api.TerminateInstanceInAutoScalingGroup(c.Context(), &autoscaling.TerminateInstanceInAutoScalingGroupInput{
+		InstanceId: &added.ID, ShouldDecrementDesiredCapacity: new(true),
+	})
+	_ = c.kube.CoreV1().Nodes().Delete(c.Context(), added.ID, metav1.DeleteOptions{}) // or watchNodes does, a minute later
+	return errors.Join(joined, err)
+}
+
+// replaceControlPlaneNode terminates the oldest control-plane instance, and waits until all nodes work with its successor.
+func (c *cluster) replaceControlPlaneNode() error {
+	successor, err := c.launchedBy(func() error {
+		_, err := ec2.NewFromConfig(c.operator).TerminateInstances(c.Context(), &ec2.TerminateInstancesInput{InstanceIds: []string{c.running(controlPlane)[0].ID}})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := c.awaitWorking(controlPlaneRecovery, successor); err != nil {
+		return err
+	}
+	return c.awaitWorking(controlPlaneRecovery, c.running("")...)
+}
+
+// launchedBy returns the instance that a change makes Auto Scaling launch.
+func (c *cluster) launchedBy(change func() error) (launched *aws.Instance, err error) {
+	before := len(c.cloud.Instances())
+	if err := change(); err != nil {
+		return nil, err
+	}
+	err = c.poll(time.Minute, func() error {
+		all := c.cloud.Instances()
+		if len(all) == before {
+			return errors.New("no instance was launched")
+		}
+		launched = all[before]
+		return nil
+	})
+	return launched, err
+}
+
+// awaitWorking waits until instances are Ready Nodes that reach the API and the workload. Its error names what IAM denied them.
+func (c *cluster) awaitWorking(within time.Duration, instances ...*aws.Instance) error {
+	since := time.Now()
+	return c.poll(within, func() error {
+		for _, i := range instances {
+			err := c.timeline.works(i, since)
+			if err == nil && !c.timeline.ready(i) {
+				err = fmt.Errorf("%s is not a Ready Node", i.ID)
+			}
+			if err != nil {
+				return fmt.Errorf("%w%s", err, c.lastDenial(i))
+			}
+		}
+		return nil
+	})
+}
+
+func (c *cluster) lastDenial(i *aws.Instance) string {
+	for _, d := range slices.Backward(c.cloud.Denials()) {
+		if d.Instance == i {
+			return fmt.Sprintf(" (IAM last denied it %s on %s)", d.Action, d.Resource)
+		}
+	}
+	return ""
+}

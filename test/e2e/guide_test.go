@@ -1,0 +1,26 @@
+//go:build linux
+
+package e2e
+
+import "strings"
+
+// followKopsGuide migrates without Muster, by kOps's docs/gossip.md, for comparison with none-3. What the nodes
+// experience is reported and not judged.
+func followKopsGuide(c *cluster) {
+	c.measure("none", func() {
+		c.run(kops136, "reconcile", "cluster", "--yes")
+		c.run(kops136, "edit", "cluster", "--set=spec.networking.topology.dns=None")
+		c.run(kops136, "reconcile", "cluster", "--yes")
+	})
+	c.wantMigrated()
+}
+
+// injectFaultsIntoKopsGuide injects the sweep's faults after the first update of the guide's first kops reconcile, which
+// is where the cluster is until its control plane has been replaced.
+func injectFaultsIntoKopsGuide(c *cluster) {
+	c.run(kops136, "update", "cluster", "--instance-group-roles=control-plane,apiserver", "--yes")
+	for _, o := range c.injectFaults() {
+		c.logOutcome("after the first update", o)
+		c.figure(strings.ReplaceAll(o.fault, " ", "-"), "%s", map[bool]string{true: "recovered", false: "lost"}[o.err == nil])
+	}
+}

@@ -1,0 +1,135 @@
+//go:build linux
+
+package e2e
+
+import (
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/test/e2e/aws"
+	"github.com/muster-dev/muster/test/e2e/machine"
+	"github.com/muster-dev/muster/test/e2e/sandbox"
+)
+
+// A scenario is one cluster, and what happens to it.
+type scenario struct {
+	name    string
+	cluster clusterSpec
+	run     func(*cluster)
+}
+
+var (
+	oneControlPlaneNode    = clusterSpec{controlPlaneNodes: 1, workerImages: []image{debian12, debian12}}
+	threeControlPlaneNodes = clusterSpec{controlPlaneNodes: 3, workerImages: []image{debian12, debian12}}
+	bothImages             = []image{debian12, managedHosts}
+)
+
+var scenarios = []scenario{
+	{"none-1", oneControlPlaneNode, migrateToNone},
+	{"none-3", threeControlPlaneNodes, migrateToNone},
+	{"hybrid-1", oneControlPlaneNode, migrateThroughHybrid},
+	{"hybrid-3", threeControlPlaneNodes, migrateThroughHybrid},
+	{"rollback-middle-1", oneControlPlaneNode, rollBackFromTheMiddle},
+	{"rollback-middle-3", threeControlPlaneNodes, rollBackFromTheMiddle},
+	{"rollback-last-1", oneControlPlaneNode, rollBackFromTheLastStep},
+	{"rollback-last-3", threeControlPlaneNodes, rollBackFromTheLastStep},
+	{"sweep-1", clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}, sweep},
+	{"sweep-3", clusterSpec{controlPlaneNodes: 3, workerImages: bothImages}, sweep},
+	{"guide-3", threeControlPlaneNodes, followKopsGuide},
+	{"guide-faults-1", clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}, injectFaultsIntoKopsGuide},
+}
+
+// results are the last lines of the output: e2e NAME ok|FAIL FIGURES...
+var results []string
+
+func TestMain(m *testing.M) {
+	sandbox.Main()
+	machine.Main()
+	if len(os.Args) == 2 && os.Args[1] == auditCheck {
+		if err := checkAudit(); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
+	code := m.Run()
+	for _, line := range results {
+		fmt.Println(line)
+	}
+	os.Exit(code)
+}
+
+// TestE2E runs the scenarios whose names match $E2E.
+func TestE2E(t *testing.T) {
+	if os.Getenv("E2E") == "" {
+		t.Skip("SKIPPED: boots real nodes, which takes root and minutes; make test-e2e runs it")
+	}
+	if os.Getuid() != 0 {
+		awstest.Missing(t, "only root can boot nodes in namespaces")
+	}
+	selected, err := regexp.Compile(os.Getenv("E2E"))
+	if err != nil {
+		t.Fatalf("E2E: %v", err)
+	}
+	var names []string
+	ran := false
+	for _, s := range scenarios {
+		if names = append(names, s.name); !selected.MatchString(s.name) {
+			continue
+		}
+		ran = true
+		if sandbox.Inside() {
+			runScenario(t, s)
+		} else {
+			t.Run(s.name, func(t *testing.T) { runSandbox(t, s) })
+		}
+	}
+	if !ran {
+		t.Fatalf("E2E=%s matches no scenario; there are: %s", selected, strings.Join(names, ", "))
+	}
+}
+
+// runSandbox runs this test binary again, in a sandbox and for one scenario.
+func runSandbox(t *testing.T, s scenario) {
+	figures, err := os.CreateTemp("", "figures")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer figures.Close()
+	os.Remove(figures.Name())
+
+	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^TestE2E$", "-test.timeout=3h")
+	cmd.Env = append(os.Environ(), "E2E=^"+s.name+"$")
+	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = os.Stdout, os.Stderr, []*os.File{figures}
+	verdict := "ok"
+	if err := sandbox.Run(cmd); err != nil {
+		verdict = "FAIL"
+		t.Error(err)
+	}
+	written := make([]byte, 4096)
+	n, _ := figures.ReadAt(written, 0) // ends with EOF
+	results = append(results, fmt.Sprintf("e2e %s %s%s", s.name, verdict, written[:n]))
+}
+
+// figuresFile is the first of [exec.Cmd.ExtraFiles].
+const figuresFile = 3
+
+func runScenario(t *testing.T, s scenario) {
+	err := sandbox.Setup(map[string]string{
+		"/etc/resolv.conf": fmt.Sprintf("nameserver %s\n", aws.Services),
+		"/etc/hosts":       "127.0.0.1 localhost\n",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster{T: t, clusterSpec: s.cluster, scenario: s.name, began: time.Now(), figures: os.NewFile(figuresFile, "figures")}
+	c.startCloud()
+	c.create()
+	s.run(c)
+}

@@ -1,0 +1,115 @@
+//go:build linux
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+
+	"github.com/muster-dev/muster/test/e2e/mirror"
+)
+
+func migrateToNone(c *cluster) {
+	c.wantUndisturbed(c.measure("none", func() { c.migrate("none", c.approveAll) }), c.controlPlaneNodes, len(c.workerImages))
+	c.wantMigrated()
+}
+
+func migrateThroughHybrid(c *cluster) {
+	c.wantUndisturbed(c.measure("hybrid", func() { c.migrate("hybrid", c.approveAll) }), 0, len(c.workerImages))
+	c.awaitHealthy(kops136)
+	c.wantProtokubeOn(controlPlane)
+	migrateToNone(c)
+}
+
+// plan writes plan.yaml, and returns the IDs of its steps.
+func (c *cluster) plan(to string) (steps []string) {
+	c.run(muster, "plan", "cluster", "--to", to, "-o", "plan.yaml")
+	data, err := os.ReadFile(scratch("plan.yaml"))
+	c.must(err)
+	for _, step := range c.documents(data)[0]["steps"].([]any) {
+		steps = append(steps, step.(object)["id"].(string))
+	}
+	return steps
+}
+
+// migrate plans a migration and carries it out with one command, which has to succeed.
+func (c *cluster) migrate(to string, react func(line string)) {
+	c.plan(to)
+	c.follow(c.reconcile("cluster", "--plan", "plan.yaml"), react)
+}
+
+// reconcile returns a subcommand of muster reconcile that changes the cluster. It waits for approvals, measures from the
+// workers, and stops after any action that leaves an instance group unable to launch a node.
+func (c *cluster) reconcile(args ...string) *exec.Cmd {
+	return c.command(muster, append(append([]string{"reconcile"}, args...), "--yes", "--wait", "--kops", kops136, "--kops-before", kops135,
+		"--probe-image", mirror.Host+"/muster:1.0", "--gate-exec", fmt.Sprintf("audit=/proc/%d/exe %s", os.Getpid(), auditCheck))...)
+}
+
+func asksForApproval(line string) bool { return strings.Contains(line, "muster reconcile release") }
+
+func (c *cluster) approveAll(line string) {
+	if asksForApproval(line) {
+		c.run(muster, "reconcile", "release")
+	}
+}
+
+// auditCheck is the argument with which the test binary calls [checkAudit] instead of running tests.
+const auditCheck = "check-audit"
+
+// checkAudit returns an error if the audit finds an instance group whose new nodes would not join.
+func checkAudit() error {
+	out, err := exec.Command(muster, "audit", "cluster", "--output=json", "--fail-on=none", "--no-probes").Output()
+	if err != nil {
+		return err
+	}
+	var audit struct {
+		Groups []struct{ Name, Joinable, BrokenLink string }
+	}
+	if err := json.Unmarshal(out, &audit); err != nil {
+		return err
+	}
+	if len(audit.Groups) == 0 {
+		return fmt.Errorf("the audit has no instance groups: %s", out)
+	}
+	for _, g := range audit.Groups {
+		if g.Joinable == "does-not-join" {
+			return fmt.Errorf("a new node of %s would not join: %s", g.Name, g.BrokenLink)
+		}
+	}
+	return nil
+}
+
+// wantMigrated checks that the cluster works without gossip, and that kOps has nothing left to replace.
+func (c *cluster) wantMigrated() {
+	c.awaitHealthy(kops136)
+	c.wantProtokubeOn()
+	c.wantNoRollingUpdate(kops136)
+	c.run(muster, "audit", "cluster", "--ready-for", "1.37")
+}
+
+func (c *cluster) wantNoRollingUpdate(kops string) {
+	if out := c.output(kops, "rolling-update", "cluster"); !strings.Contains(out, "No rolling-update required") {
+		c.Errorf("kOps wants to replace nodes:\n%s", out)
+	}
+}
+
+var gossipListener = regexp.MustCompile(`:3999\s`)
+
+// wantProtokubeOn checks that exactly the nodes of some roles take part in the gossip mesh.
+func (c *cluster) wantProtokubeOn(roles ...string) {
+	for _, i := range c.running("") {
+		sockets, err := i.Run(c.Context(), "ss", "--listening", "--tcp", "--numeric")
+		c.must(err)
+		want := false
+		for _, role := range roles {
+			want = want || i.Tags[role] != ""
+		}
+		if got := gossipListener.MatchString(sockets); got != want {
+			c.Errorf("%s of %s: gossips is %t, want %t", i.ID, i.Tags[groupTag], got, want)
+		}
+	}
+}

@@ -1,0 +1,147 @@
+// Package mirror serves what kOps and its nodes download: binaries, their hashes, kOps's channel, and container images.
+// It answers for every host name, at the paths that the public servers use, from programs that were built on this machine.
+package mirror
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// Config says where the programs are.
+type Config struct {
+	Bin    string // the repository's bin directory, after make e2e-programs
+	RootFS string // a Debian with containerd, runc, the CNI plugins, iptables and BusyBox
+	// Env and Files, by path, are added to every image.
+	Env   []string
+	Files map[string]string
+}
+
+// Mirror is an [http.Handler].
+type Mirror struct {
+	Config
+	blobs   sync.Map // name -> func() (*blob, error)
+	digests sync.Map // digest -> *blob, of the images that were asked for
+}
+
+// New returns a mirror.
+func New(c Config) *Mirror { return &Mirror{Config: c} }
+
+// A blob is content that is produced anew for each request, so that no copy of it takes memory.
+type blob struct {
+	write  func(io.Writer) error
+	sha256 string
+	size   int64
+}
+
+// blob returns the blob of a name. Only the first call for a name uses write, to compute hash and size.
+func (m *Mirror) blob(name string, write func(io.Writer) error) (*blob, error) {
+	load, _ := m.blobs.LoadOrStore(name, sync.OnceValues(func() (*blob, error) {
+		hash, size := sha256.New(), new(counter)
+		if err := write(io.MultiWriter(hash, size)); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		return &blob{write: write, sha256: hex.EncodeToString(hash.Sum(nil)), size: int64(*size)}, nil
+	}))
+	return load.(func() (*blob, error))()
+}
+
+type counter int64
+
+func (c *counter) Write(p []byte) (int, error) {
+	*c += counter(len(p))
+	return len(p), nil
+}
+
+func (b *blob) serve(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Length", fmt.Sprint(b.size))
+	if r.Method != http.MethodHead {
+		_ = b.write(w) // the client verifies the hash
+	}
+}
+
+func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, "/v2/") {
+		m.serveRegistry(w, r)
+		return
+	}
+	file, wantsHash := strings.CutSuffix(r.URL.Path, ".sha256")
+	write := m.download(file)
+	if write == nil {
+		http.NotFound(w, r)
+		return
+	}
+	b, err := m.blob(file, write)
+	switch {
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	case wantsHash:
+		fmt.Fprintln(w, b.sha256)
+	default:
+		b.serve(w, r)
+	}
+}
+
+var kopsBinary = regexp.MustCompile(`^/binaries/kops/(\d+\.\d+)\.\d+/linux/\w+/([\w-]+)$`)
+
+// download returns what writes the file at a URL's path, or nil if there is none.
+func (m *Mirror) download(file string) func(io.Writer) error {
+	name := path.Base(file)
+	match := kopsBinary.FindStringSubmatch(file)
+	switch {
+	case strings.Contains(file, "arm64"), name == "kubectl", strings.HasPrefix(name, "ecr-credential-provider"):
+		return copyText("#!/bin/sh\nexit 1\n") // kOps needs a hash, and no node runs these
+	case match != nil:
+		return copyFile(m.kops(match[1], name))
+	case strings.HasSuffix(file, "/channels/stable"):
+		return copyFile(m.kops("1.36", "stable"))
+	case name == "kubelet":
+		return copyFile(filepath.Join(m.Bin, name))
+	case name == "runc.amd64":
+		return copyFile(m.debian("usr/sbin/runc"))
+	case strings.HasPrefix(name, "containerd-"):
+		return gzipped(archive{copies: map[string]string{
+			"bin/containerd":              m.debian("usr/bin/containerd"),
+			"bin/containerd-shim-runc-v2": m.debian("usr/bin/containerd-shim-runc-v2"),
+			"bin/ctr":                     m.debian("usr/bin/ctr"),
+		}}.write)
+	case strings.HasPrefix(name, "cni-plugins-"):
+		return gzipped(archive{copies: map[string]string{
+			"./ptp": m.debian("usr/lib/cni/ptp"), "./host-local": m.debian("usr/lib/cni/host-local"), "./loopback": m.debian("usr/lib/cni/loopback"),
+		}}.write)
+	}
+	return nil
+}
+
+func (m *Mirror) kops(release, name string) string {
+	return filepath.Join(m.Bin, "e2e", "kops-"+release, name)
+}
+
+func (m *Mirror) debian(name string) string { return filepath.Join(m.RootFS, name) }
+
+func copyText(text string) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := io.WriteString(w, text)
+		return err
+	}
+}
+
+func copyFile(name string) func(io.Writer) error {
+	return func(w io.Writer) error {
+		f, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		_, err = io.CopyBuffer(w, struct{ io.Reader }{f}, make([]byte, 1<<20))
+		return err
+	}
+}

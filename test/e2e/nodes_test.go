@@ -1,0 +1,125 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/test/e2e/aws"
+)
+
+// connect makes the test's own client, with the credentials that kOps exported. It does not depend on the load balancer.
+func (c *cluster) connect() {
+	var err error
+	c.api, err = clientcmd.BuildConfigFromFlags("", scratch("home", ".kube", "config"))
+	c.must(err)
+	c.api.Timeout, c.api.QPS = 10*time.Second, 100
+	c.api.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		servers := c.running(controlPlane)
+		if len(servers) == 0 {
+			return nil, errors.New("no control-plane instance is running")
+		}
+		return (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, net.JoinHostPort(servers[rand.N(len(servers))].Addr.String(), "443"))
+	}
+	c.kube, err = typed.New(c.api)
+	c.must(err)
+}
+
+// watchNodes records when Nodes are Ready, and does the work of AWS's cloud controller manager.
+func (c *cluster) watchNodes(ctx context.Context) error {
+	for tick := time.Tick(time.Second); ; {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return nil
+		}
+		nodes, err := c.kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			continue // the node probes measure the API
+		}
+		for _, node := range nodes.Items {
+			i := c.cloud.Instance(node.Name)
+			if c.timeline.recordReadiness(i, isReady(node)) {
+				c.logf("node %s: Ready is %t, %.0f s after its launch", node.Name, isReady(node), time.Since(i.Launched).Seconds())
+			}
+			_ = c.reconcileNode(ctx, node, i) // the next round tries again
+		}
+	}
+}
+
+const uninitializedTaint = "node.cloudprovider.kubernetes.io/uninitialized"
+
+// reconcileNode initializes a new Node, and deletes one that is not Ready and has no instance (k8s.io/cloud-provider,
+// controllers node and nodelifecycle).
+func (c *cluster) reconcileNode(ctx context.Context, node corev1.Node, i *aws.Instance) error {
+	nodes := c.kube.CoreV1().Nodes()
+	if !isReady(node) && !i.Running() {
+		return nodes.Delete(ctx, node.Name, metav1.DeleteOptions{})
+	}
+	taint := slices.IndexFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == uninitializedTaint })
+	if taint < 0 {
+		return nil
+	}
+	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: i.Addr.String()}, {Type: corev1.NodeHostName, Address: i.ID + ".ec2.internal"}}
+	updated, err := nodes.UpdateStatus(ctx, &node, metav1.UpdateOptions{})
+	if err != nil {
+		return err
+	}
+	updated.Spec.Taints = slices.Delete(updated.Spec.Taints, taint, taint+1)
+	updated.Spec.ProviderID = fmt.Sprintf("aws:///%s/%s", i.Zone, i.ID)
+	updated.Labels[corev1.LabelTopologyRegion], updated.Labels[corev1.LabelTopologyZone], updated.Labels[corev1.LabelInstanceTypeStable] = aws.Region, i.Zone, i.Type
+	_, err = nodes.Update(ctx, updated, metav1.UpdateOptions{})
+	return err
+}
+
+func isReady(node corev1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+// nodesReady returns an error unless the cluster has all its instances, and each is a Ready Node.
+func (c *cluster) nodesReady() error {
+	instances := c.running("")
+	if want := c.controlPlaneNodes + len(c.workerImages); len(instances) < want {
+		return fmt.Errorf("%d of %d instances are running", len(instances), want)
+	}
+	for _, i := range instances {
+		if !c.timeline.ready(i) {
+			return fmt.Errorf("%s of %s is not a Ready Node", i.ID, i.Tags[groupTag])
+		}
+	}
+	return nil
+}
+
+// awaitHealthy waits until every node reaches the API and the workload, and a kops validates the cluster.
+func (c *cluster) awaitHealthy(kops string) {
+	c.Helper()
+	since := time.Now()
+	c.await("a healthy cluster", bootTimeout, func() error {
+		for _, i := range c.running("") {
+			if err := c.timeline.works(i, since); err != nil {
+				return err
+			}
+		}
+		if err := c.nodesReady(); err != nil {
+			return err
+		}
+		if out, err := c.command(kops, "validate", "cluster").CombinedOutput(); err != nil {
+			time.Sleep(5 * time.Second) // kops takes processor time from the nodes
+			return fmt.Errorf("kops validate cluster: %w\n%s", err, out)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,28 @@
+//go:build linux
+
+package e2e
+
+import "slices"
+
+// rollBackFromTheMiddle rolls back once all workers are replaced, and the control plane is not.
+func rollBackFromTheMiddle(c *cluster) {
+	c.rollBackAfter(slices.Index(c.plan("none"), "roll-workers")+1, 0)
+}
+
+// rollBackFromTheLastStep rolls back right before the old launch template versions are deleted.
+func rollBackFromTheLastStep(c *cluster) {
+	c.rollBackAfter(slices.Index(c.plan("none"), "scrub"), c.controlPlaneNodes)
+}
+
+func (c *cluster) rollBackAfter(steps, controlPlaneNodes int) {
+	c.wantUndisturbed(c.measure("forward", func() { c.runUntil(steps) }), controlPlaneNodes, len(c.workerImages))
+	c.wantUndisturbed(c.measure("rollback", func() { c.follow(c.reconcile("rollback"), c.approveAll) }), controlPlaneNodes, len(c.workerImages))
+
+	// The cluster is kOps 1.35's again, and its gossip works: the workers find a new control-plane node.
+	c.awaitHealthy(kops135)
+	c.wantProtokubeOn(controlPlane, worker)
+	c.wantNoRollingUpdate(kops135)
+	if err := c.replaceControlPlaneNode(); err != nil {
+		c.Errorf("after the rollback: %v", err)
+	}
+}

@@ -1,0 +1,76 @@
+//go:build linux
+
+package e2e
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// sweep pauses a migration after steps that change something, and injects every fault. The plan is proven, so the
+// cluster has to recover from each, and the run has to go on afterwards.
+func sweep(c *cluster) {
+	steps := c.plan("none")
+	selected := c.selectSteps(steps)
+	injected, recovered := 0, 0
+	for n, id := range steps {
+		if !slices.Contains(selected, id) {
+			continue
+		}
+		c.runUntil(n + 1)
+		for _, o := range c.injectFaults() {
+			c.logOutcome("after "+id, o)
+			if injected++; o.err == nil {
+				recovered++
+			}
+		}
+		if recovered < injected {
+			break
+		}
+		c.awaitHealthy(kops136)
+	}
+	c.figure("after", "%s", strings.Join(selected, ","))
+	c.figure("recovered", "%d/%d", recovered, injected)
+	if recovered < injected {
+		c.Fatal("the cluster did not recover from every fault")
+	}
+	if !slices.Contains(selected, steps[len(steps)-1]) {
+		c.runUntil(len(steps))
+	}
+	c.wantMigrated()
+}
+
+// selectSteps returns the steps that $E2E_SWEEP names: all, a list of IDs, or two that a number seeds.
+func (c *cluster) selectSteps(steps []string) []string {
+	changing := slices.DeleteFunc(slices.Clone(steps), func(id string) bool { return id == "prove" })
+	choice := cmp.Or(os.Getenv("E2E_SWEEP"), fmt.Sprint(rand.Uint32()))
+	c.logf("E2E_SWEEP=%s", choice)
+	if choice == "all" {
+		return changing
+	}
+	if seed, err := strconv.ParseUint(choice, 10, 64); err == nil {
+		rand.New(rand.NewPCG(seed, 0)).Shuffle(len(changing), func(i, j int) { changing[i], changing[j] = changing[j], changing[i] })
+		return changing[:2]
+	}
+	named := strings.Split(choice, ",")
+	for _, id := range named {
+		if !slices.Contains(steps, id) {
+			c.Fatalf("E2E_SWEEP: the plan has no step %q; it has %s", id, strings.Join(steps, ", "))
+		}
+	}
+	return named
+}
+
+func (c *cluster) logOutcome(when string, o outcome) {
+	result := "recovered"
+	if o.err != nil {
+		result = "NOT recovered: " + o.err.Error()
+	}
+	c.logf("fault | %s | %s | %v | %s", when, o.fault, o.took.Round(time.Second), result)
+}

@@ -1,0 +1,159 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/muster-dev/muster/test/e2e/aws"
+)
+
+// What the node probes call.
+const (
+	apiTarget = "api"
+	webTarget = "web"
+)
+
+// probeAddress is where the node probes report, as testdata/workload.yaml has it.
+var probeAddress = netip.AddrPortFrom(aws.Services, 9000)
+
+// A sample is the outcome of one request of a node probe.
+type sample struct {
+	began, ended time.Time
+	failure      string // empty if it succeeded
+}
+
+type nodeHistory struct {
+	samples   map[string][]sample // by target, in the order in which they ended
+	isReady   bool
+	lostReady []time.Time
+}
+
+// timeline is what the test has observed of each instance, by its own means and not by Muster's.
+type timeline struct {
+	mu    sync.Mutex
+	nodes map[*aws.Instance]*nodeHistory
+}
+
+// with calls use under the lock.
+func (t *timeline) with(i *aws.Instance, use func(*nodeHistory)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.nodes == nil {
+		t.nodes = map[*aws.Instance]*nodeHistory{}
+	}
+	if t.nodes[i] == nil {
+		t.nodes[i] = &nodeHistory{samples: map[string][]sample{}}
+	}
+	use(t.nodes[i])
+}
+
+func (t *timeline) recordReadiness(i *aws.Instance, ready bool) (changed bool) {
+	t.with(i, func(h *nodeHistory) {
+		if changed, h.isReady = h.isReady != ready, ready; changed && !ready {
+			h.lostReady = append(h.lostReady, time.Now())
+		}
+	})
+	return changed
+}
+
+func (t *timeline) ready(i *aws.Instance) (ready bool) {
+	t.with(i, func(h *nodeHistory) { ready = h.isReady })
+	return ready
+}
+
+// works returns an error unless the node's latest requests to the API and the workload began after a time, and succeeded.
+func (t *timeline) works(i *aws.Instance, since time.Time) (err error) {
+	t.with(i, func(h *nodeHistory) {
+		for _, target := range []string{webTarget, apiTarget} {
+			switch all := h.samples[target]; {
+			case len(all) == 0 || all[len(all)-1].began.Before(since):
+				err = fmt.Errorf("%s of %s has completed no %s request", i.ID, i.Tags[groupTag], target)
+			case all[len(all)-1].failure != "":
+				err = fmt.Errorf("%s of %s: %s", i.ID, i.Tags[groupTag], all[len(all)-1].failure)
+			}
+		}
+	})
+	return err
+}
+
+// receiveProbes records what the node probes report.
+func (c *cluster) receiveProbes(ctx context.Context) error {
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(probeAddress))
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	for packet := make([]byte, 4096); ; {
+		n, from, err := conn.ReadFromUDPAddrPort(packet)
+		if err != nil {
+			return err
+		}
+		fields := strings.SplitN(strings.TrimSpace(string(packet[:n])), " ", 3)
+		milliseconds, err := strconv.Atoi(fields[1])
+		if err != nil {
+			return err
+		}
+		s := sample{began: time.Now().Add(-time.Duration(milliseconds) * time.Millisecond), ended: time.Now()}
+		if fields[2] != "ok" {
+			s.failure = fields[2]
+		}
+		c.timeline.with(c.cloud.InstanceAt(from.Addr()), func(h *nodeHistory) { h.samples[fields[0]] = append(h.samples[fields[0]], s) })
+	}
+}
+
+// An outage is a time in which no request of a node succeeded.
+type outage struct {
+	began   time.Time
+	length  time.Duration
+	failure string // of a request in it
+}
+
+// availability sums up a node's requests to one target.
+type availability struct {
+	requests int
+	failed   []sample
+	longest  outage
+}
+
+// summarize judges the samples between two times. A node counts from its first success on: until then it is starting.
+func summarize(samples []sample, from, to time.Time) (a availability) {
+	var lastSuccess time.Time
+	failure := ""
+	endOutage := func(at time.Time) {
+		began := lastSuccess
+		if began.Before(from) {
+			began = from
+		}
+		if !lastSuccess.IsZero() && at.Sub(began) > a.longest.length {
+			a.longest = outage{began: began, length: at.Sub(began), failure: failure}
+		}
+	}
+	var firstSuccess time.Time
+	for _, s := range samples {
+		if s.ended.After(to) {
+			break
+		}
+		if s.failure == "" {
+			endOutage(s.ended)
+			if lastSuccess, failure = s.ended, ""; firstSuccess.IsZero() {
+				firstSuccess = s.began
+			}
+		}
+		if firstSuccess.IsZero() || s.began.Before(firstSuccess) || s.began.Before(from) {
+			continue
+		}
+		if a.requests++; s.failure != "" {
+			a.failed, failure = append(a.failed, s), s.failure
+		}
+	}
+	endOutage(to)
+	return a
+}
