@@ -151,6 +151,7 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU327": {func(in *Input) { in.Hosts["i-2"] = HostsFile{} }, func(in *Input) { delete(in.Hosts, "i-2") }},
 		"MU328": {both(hybrid, pods(Workload{Namespace: "ci", Owner: "Service registry", Published: []string{"registry." + name}})),
 			pods(Workload{Namespace: "ci", Owner: "Service registry", Published: []string{"registry." + name}})},
+		"MU329": {leftover, both(hybrid, leftover)},
 		"MU402": {hybrid, none},
 		"MU501": {func(in *Input) {
 			nodes(in).Template.Boot.Servers = []string{"https://kops-controller.internal." + name + ":3988/"}
@@ -374,4 +375,8 @@ func TestTerraformIsToBeCompletedBeforeItIsApplied(t *testing.T) {
 		}
 	}
 	t.Error("MU606 does not name the command that completes kOps's Terraform")
+}
+
+func leftover(in *Input) {
+	in.Workloads = &Workloads{Leftovers: []Leftover{{Object: "Service kube-system/api-internal", KubectlArgs: "-n kube-system delete service api-internal"}}}
 }

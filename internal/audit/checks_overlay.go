@@ -219,6 +219,7 @@ func workloads(in Input, r *Report) {
 	if in.Workloads == nil {
 		return
 	}
+	leftovers(in, r)
 	for _, w := range in.Workloads.Pods {
 		subject := w.Namespace + "/" + w.Owner
 		if w.HostNetwork && !w.MountsHosts && len(w.Names) > 0 && in.gossips() {

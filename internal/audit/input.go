@@ -100,7 +100,9 @@ type Probes struct {
 // dns-controller publishes names for.
 type Workloads struct {
 	Pods []Workload
-	Gaps []cloud.Gap
+	// Leftovers are read only in DNS mode None.
+	Leftovers []Leftover
+	Gaps      []cloud.Gap
 }
 
 // Workload stands for the pods of one owner with the same properties.

@@ -172,6 +172,9 @@ var rules = []Rule{
 	{"MU328", High, moves, cluster.None, "names that go with dns-controller",
 		"nodes, and pods with their network, find such a name in the hosts file alone: it stays behind with old addresses, and new nodes never have it", kops + "issues/18240",
 		"give the name a record in a hosted zone or in CoreDNS, and see that who asks for it finds that, before the first node leaves gossip"},
+	{"MU329", Low, nil, Stays, "leftovers of gossip in kube-system",
+		"kOps neither deletes nor updates them, so they keep the addresses of control-plane nodes that no longer exist", kops + "issues/18240",
+		"check that none of your workloads uses them, and remove them with kubectl"},
 
 	{"MU402", High, nil, cluster.None, "nodes run unmaintained gossip code",
 		"protokube carries weaveworks/mesh (last change November 2019) and a fork of memberlist without the fixes of July 2026", kops + "pull/18653",

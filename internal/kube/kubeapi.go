@@ -46,6 +46,9 @@ type StatusError struct {
 	Message string // one line
 }
 
+// NotFound reports whether the object does not exist.
+func (e *StatusError) NotFound() bool { return e.Code == http.StatusNotFound }
+
 // Error implements error.
 func (e *StatusError) Error() string {
 	return fmt.Sprintf("the API server answers %d: %s", e.Code, e.Message)

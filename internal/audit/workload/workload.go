@@ -3,7 +3,8 @@
 // the cluster's own names, pods that mention protokube, and pods and Services for which
 // dns-controller publishes names.
 //
-// It reads pods, the ConfigMaps of those in the host network, and Services. It writes nothing
+// It reads pods, the ConfigMaps of those in the host network, and Services. [Leftovers] finds
+// what kOps leaves of gossip after a migration. The package writes nothing
 // and evaluates nothing; package audit does. It does not see what a program reads from
 // elsewhere, such as a kubeconfig on the node's disk or in a Secret. Values of
 // environment variables are searched but not kept.

@@ -11,8 +11,10 @@ import (
 	"github.com/muster-dev/muster/internal/audit/workload"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // gatherAudit reads what an audit judges. unseen is why something could not be looked at
@@ -57,7 +59,7 @@ func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in a
 		return in, unseen, nil
 	}
 	var unheard error
-	in.Workloads, unheard, err = gatherWorkloads(ctx, s, api, in.Spec.Name)
+	in.Workloads, unheard, err = gatherWorkloads(ctx, s, api, in.Spec)
 	return in, errors.Join(unseen, unheard), err
 }
 
@@ -78,19 +80,24 @@ const apiTimeout = time.Minute
 
 // gatherWorkloads looks at pods. If they cannot be read, found has a gap and unseen says
 // why.
-func gatherWorkloads(ctx context.Context, s console.Streams, api *kube.Client, cluster string) (found *audit.Workloads, unseen, err error) {
+func gatherWorkloads(ctx context.Context, s console.Streams, api *kube.Client, spec *cluster.Cluster) (found *audit.Workloads, unseen, err error) {
 	if console.IsTerminal(s.Err) {
 		fmt.Fprintf(s.Err, "muster: looking at pods through %s ...\n", api.Base.Host)
 	}
 	asking, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
-	found, err = workload.Read(asking, api, cluster)
+	found, err = workload.Read(asking, api, spec.Name)
 	switch {
 	case ctx.Err() != nil:
 		return nil, nil, ctx.Err()
 	case err != nil:
 		gap := cloud.Gap{What: "pods", Why: err.Error()}
 		return &audit.Workloads{Gaps: []cloud.Gap{gap}}, fmt.Errorf("could not look through the API server %s: %w", api.Base.Host, err), nil
+	}
+	if spec.UsesNoneDNS() {
+		if found.Leftovers, err = workload.Leftovers(asking, api); err != nil {
+			found.Gaps = append(found.Gaps, cloud.Gap{What: "leftovers of gossip", Why: words.Line(err.Error())})
+		}
 	}
 	return found, nil, nil
 }

@@ -293,13 +293,21 @@ func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d rep
 		return o.preview(ctx, s, cfg)
 	}
 	result, err := o.runLive(ctx, s, cfg)
+	left := o.findLeftovers(ctx, result, file.Problem)
 	if o.output == "json" && result.Ended != "" {
-		err = errors.Join(err, console.WriteJSON(s.Out, result))
+		err = errors.Join(err, console.WriteJSON(s.Out, struct {
+			reconcile.Result
+			leftovers
+		}{result, left}))
 	}
 	if err != nil {
 		return o.withAdvice(err)
 	}
-	return o.reportEnd(s, result, cfg)
+	err = o.reportEnd(s, result, cfg)
+	if o.output != "json" {
+		o.printLeftovers(s.Out, left)
+	}
+	return err
 }
 
 // isDone reports whether a plan has been carried out to its end. Only the state store

@@ -1,0 +1,31 @@
+package audit
+
+import "github.com/muster-dev/muster/internal/cluster"
+
+// Leftover is a Kubernetes object, or a part of one, that kOps creates for gossip and does not delete in DNS mode None.
+type Leftover struct {
+	// Object identifies it, such as "Service kube-system/api-internal".
+	Object string `json:"object"`
+	// Before is what has to be done before it is removed; usually empty.
+	Before string `json:"before,omitempty"`
+	// KubectlArgs are the arguments with which kubectl removes it, quoted for a shell.
+	KubectlArgs string `json:"kubectlArgs"`
+}
+
+// Removal says how to remove a leftover. kubectl is the command with the flags that select the cluster.
+func (l Leftover) Removal(kubectl string) string {
+	if l.Before != "" {
+		return l.Before + ", then: " + kubectl + " " + l.KubectlArgs
+	}
+	return kubectl + " " + l.KubectlArgs
+}
+
+// leftovers reports what is left of gossip in a cluster that no longer uses it.
+func leftovers(in Input, r *Report) {
+	if in.Topology() != cluster.None {
+		return
+	}
+	for _, l := range in.Workloads.Leftovers {
+		r.addFinding("MU329", l.Object, "kOps created it for gossip, and no longer uses or updates it").Next = l.Removal("kubectl")
+	}
+}

@@ -1,0 +1,66 @@
+package migratecmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/audit/workload"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// leftovers is what remains of gossip in the cluster's API after a migration. A run names it and does not delete it: nothing
+// shows whether a workload resolves one of the Services.
+type leftovers struct {
+	Found []audit.Leftover `json:"leftovers,omitempty"`
+	// Unknown is why not all could be read.
+	Unknown string `json:"leftoversUnknown,omitempty"`
+}
+
+// leftoversTimeout bounds the search for leftovers.
+const leftoversTimeout = 30 * time.Second
+
+// findLeftovers looks for leftovers if a run has completed the migration of a real cluster to DNS mode None.
+func (o *reconcileOptions) findLeftovers(ctx context.Context, r reconcile.Result, p plan.Problem) (l leftovers) {
+	if r.Ended != reconcile.EndedDone || p.To != cluster.None || p.Via == plan.Lab {
+		return l
+	}
+	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
+	defer cancel()
+	api, err := kube.Open(kube.Config{Kubeconfig: o.kubeconfig, Context: o.context})
+	if err == nil {
+		defer api.Close()
+		l.Found, err = workload.Leftovers(ctx, api)
+	}
+	if err != nil {
+		l.Unknown = words.Line(err.Error())
+	}
+	return l
+}
+
+// printLeftovers prints each leftover with the command that removes it.
+func (o *reconcileOptions) printLeftovers(w io.Writer, l leftovers) {
+	kubectl := "kubectl"
+	if o.kubeconfig != "" {
+		kubectl += " --kubeconfig " + console.Quote(o.kubeconfig)
+	}
+	if o.context != "" {
+		kubectl += " --context " + console.Quote(o.context)
+	}
+	if len(l.Found) > 0 {
+		fmt.Fprintln(w, "left over from gossip; kOps no longer uses these, so remove them unless your own workloads do:")
+	}
+	for _, found := range l.Found {
+		fmt.Fprintf(w, "  %s\n    %s\n", found.Object, found.Removal(kubectl))
+	}
+	if l.Unknown != "" {
+		fmt.Fprintf(w, "could not check for leftovers of gossip (muster explain MU329): %s\n", l.Unknown)
+	}
+}
