@@ -137,8 +137,10 @@ func (m *Mirror) publish(name string, i image) (manifest descriptor, err error) 
 		return func(w io.Writer) error { return json.NewEncoder(w).Encode(o) }
 	}
 
+	layer := m.baseLayer()
+	layer.addLibraries(m.RootFS)
 	i.addLibraries(m.RootFS)
-	base, own := add("base", "layer.v1.tar", m.baseLayer().write), add(name+" layer", "layer.v1.tar", i.write)
+	base, own := add("base", "layer.v1.tar", layer.write), add(name+" layer", "layer.v1.tar", i.write)
 	config := add(name+" config", "config.v1+json", encode(object{
 		"architecture": "amd64", "os": "linux",
 		"config": object{"Entrypoint": []string{i.entrypoint}, "User": i.user, "Env": append([]string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin"}, m.Env...)},

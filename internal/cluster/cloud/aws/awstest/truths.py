@@ -9,6 +9,7 @@ import re
 import socket
 import ssl
 import threading
+from collections.abc import Callable
 
 import moto.elbv2.models
 from moto.autoscaling.exceptions import ValidationError
@@ -196,6 +197,12 @@ def those_there(known, self, group_name):
     group = self.autoscaling_groups[group_name]
     group.target_group_arns = [arn for arn in group.target_group_arns if arn in self.elbv2_backend.target_groups]
     known(self, group_name)
+
+
+# Deregistering a target that is not registered succeeds (ELB API Reference, DeregisterTargets); kOps repeats it while a target drains.
+@rule(FakeTargetGroup, "deregister")
+def registered_only(known: Callable[..., None], self: FakeTargetGroup, targets: list[dict[str, str]]) -> None:
+    known(self, [target for target in targets if target["Id"] in self.targets])
 
 
 # A lifecycle hook delays the end of an instance that Auto Scaling terminates, while EC2 says "running" (Auto Scaling User
