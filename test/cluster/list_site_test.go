@@ -28,13 +28,12 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/internal/audit/iam"
-	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
 	"github.com/muster-dev/muster/internal/node/address/addresstest"
 )
 
@@ -109,7 +108,7 @@ func (l *listSite) Look(ctx context.Context, seen *observe.Cluster) error {
 // Boot implements [kopstest.World].
 func (l *listSite) Boot(ctx context.Context, g cloud.Group, i cloud.Instance) (err error) {
 	m := &machine{}
-	switch boot := bootOf(g, i); {
+	switch boot := kopstest.UserData(g, i); {
 	case l.machines[i.ID] != nil:
 		return nil
 	case g.Role == cluster.RoleControlPlane:
@@ -172,7 +171,7 @@ func (l *listSite) bootControlPlane(ctx context.Context, m *machine, g cloud.Gro
 		return err
 	}
 	config, err := l.scene.store.Get(ctx, store.Layout(l.scene.name).NodeConfig("control-plane", g.Name))
-	if _, args, ok := strings.Cut(fileAsset(config.Data, bootOf(g, i), "/etc/muster/hold-address.sh"), `exec "$program"`); ok {
+	if _, args, ok := strings.Cut(fileAsset(config.Data, kopstest.UserData(g, i), "/etc/muster/hold-address.sh"), `exec "$program"`); ok {
 		_, err = l.agent(m, strings.Fields(args)...)
 	}
 	return err
@@ -202,17 +201,16 @@ func (l *listSite) assign(id, addr string) error {
 	const arn = "arn:aws:ec2:us-east-1:123456789012:"
 	i := out.Reservations[0].Instances[0]
 	device := i.NetworkInterfaces[0]
-	request := policy.Request{Action: "ec2:AssignPrivateIpAddresses", Resource: arn + "network-interface/" + *device.NetworkInterfaceId,
-		Context: map[string][]string{"ec2:Subnet": {arn + "subnet/" + *device.SubnetId}}}
+	request := kopstest.APICall{Action: "ec2:AssignPrivateIpAddresses", Resource: arn + "network-interface/" + *device.NetworkInterfaceId,
+		Context: map[string]string{"ec2:Subnet": arn + "subnet/" + *device.SubnetId}}
 	for _, t := range i.Tags {
-		request.Context["aws:ResourceTag/"+*t.Key] = []string{*t.Value}
+		request.Context["aws:ResourceTag/"+*t.Key] = *t.Value
 	}
 	site.mu.Lock()
 	roles := site.seen.Cloud.Roles
 	site.mu.Unlock()
 	if !slices.ContainsFunc(roles, func(r cloud.Role) bool {
-		held, err := iam.PoliciesOf(r)
-		return err == nil && slices.Contains(r.Roles, cluster.RoleControlPlane) && policy.Evaluate(held, request) == policy.Allowed
+		return slices.Contains(r.Roles, cluster.RoleControlPlane) && kopstest.Authorize(roles, r.Name, request) == nil
 	}) {
 		return errors.New("UnauthorizedOperation")
 	}
@@ -281,7 +279,7 @@ func (l *listSite) boothook(ctx context.Context, g cloud.Group) (string, error) 
 func (l *listSite) bootWorker(ctx context.Context, m *machine, g cloud.Group, i cloud.Instance) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	site, boot, dir := l.scene.site, bootOf(g, i), filepath.Join(l.dir, i.ID)
+	site, boot, dir := l.scene.site, kopstest.UserData(g, i), filepath.Join(l.dir, i.ID)
 	hook, err := l.boothook(ctx, g)
 	if err := errors.Join(err, os.MkdirAll(dir, 0o700), shell(strings.ReplaceAll(hook, "/etc/", dir+"/"))); err != nil {
 		return err

@@ -22,11 +22,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-dev/muster/internal/audit/iam"
-	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
@@ -34,14 +33,17 @@ import (
 type nodeConfigs func(ctx context.Context, group string) ([]byte, error)
 
 // Boot implements [kopstest.World]: it does what nodeup does, as far as that depends on finding the control plane
-// (v1.36.2:upup/pkg/fi/nodeup/command.go). Control-plane nodes have all they need at home.
+// (v1.36.2:upup/pkg/fi/nodeup/command.go). A control-plane node needs only its IAM role.
 func (s *site) Boot(ctx context.Context, g cloud.Group, i cloud.Instance) error {
-	if g.Role != cluster.RoleNode {
-		return nil
-	}
 	s.mu.Lock()
 	seen := s.seen.Cloud
 	s.mu.Unlock()
+	if g.Role != cluster.RoleNode {
+		if boot := kopstest.UserData(g, i); boot != nil {
+			return kopstest.AuthorizeBoot(seen, g, boot)
+		}
+		return nil
+	}
 	w, err := s.nodeup(ctx, seen, g, i)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,12 +57,13 @@ func (s *site) Boot(ctx context.Context, g cloud.Group, i cloud.Instance) error 
 }
 
 func (s *site) nodeup(ctx context.Context, seen *cloud.Observation, g cloud.Group, i cloud.Instance) (*worker, error) {
-	boot := bootOf(g, i)
+	boot := kopstest.UserData(g, i)
 	if boot == nil {
 		return nil, errors.New("no user-data")
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
+	if err := kopstest.AuthorizeBoot(seen, g, boot); err != nil {
+		return nil, err
+	}
 	var config []byte
 	var err error
 	roots := s.roots()
@@ -69,7 +72,7 @@ func (s *site) nodeup(ctx context.Context, seen *cloud.Observation, g cloud.Grou
 		roots.AppendCertsFromPEM([]byte(boot.CA))
 		// Up to kOps 1.36 the first server is asked again and again, and no other.
 		config, err = bootstrap(ctx, boot.Servers[0], boot.TLSServerName, i.ID, roots, nil)
-	} else if err = mayGossip(seen, g, boot); err == nil {
+	} else {
 		config, err = s.store(ctx, g.Name)
 	}
 	if err != nil {
@@ -104,30 +107,10 @@ func (s *site) nodeup(ctx context.Context, seen *cloud.Observation, g cloud.Grou
 	return w, nil
 }
 
-// mayGossip reports what a node's role lacks to read its configuration and to find a peer.
-func mayGossip(seen *cloud.Observation, g cloud.Group, boot *cloud.BootConfig) error {
-	object := "arn:aws:s3:::" + strings.TrimPrefix(boot.ConfigBase, "s3://") + "/igconfig/node/" + g.Name + "/nodeupconfig.yaml"
-	for _, r := range seen.Roles {
-		if r.Name != g.Template.Permissions {
-			continue
-		}
-		held, err := iam.PoliciesOf(r)
-		if err != nil {
-			return err
-		}
-		for _, wants := range []policy.Request{{Action: "ec2:DescribeInstances", Resource: "*"}, {Action: "s3:GetObject", Resource: object}} {
-			if policy.Evaluate(held, wants) != policy.Allowed {
-				return fmt.Errorf("AccessDenied: %s on %s", wants.Action, wants.Resource)
-			}
-		}
-		return nil
-	}
-	return errors.New("no such role: " + g.Template.Permissions)
-}
-
 type dialer func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// lookUp dials names by a hosts file.
+// lookUp dials names by a hosts file, one address after the other. Like nodeup's client it has no timeout for dialling, so a
+// silent address uses up the whole request.
 func lookUp(file string) dialer {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		name, port, err := net.SplitHostPort(addr)
@@ -140,7 +123,7 @@ func lookUp(file string) dialer {
 		}
 		errs := []error{fmt.Errorf("lookup %s: no such host", name)}
 		for _, ip := range hosts.Lookup(content, name) {
-			c, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, net.JoinHostPort(ip.String(), port))
+			c, err := new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(ip.String(), port))
 			if err == nil {
 				return c, nil
 			}
@@ -163,7 +146,10 @@ type (
 	}
 )
 
-const bootstrapVersion = "bootstrap.kops.k8s.io/v1alpha1"
+const (
+	bootstrapVersion = "bootstrap.kops.k8s.io/v1alpha1"
+	bootstrapTimeout = 15 * time.Second // v1.36.2:pkg/kopscontrollerclient/client.go, NewWithTLSServerName
+)
 
 // bootstrap asks a kops-controller for the configuration of an instance.
 func bootstrap(ctx context.Context, server, serverName, id string, roots *x509.CertPool, dial dialer) ([]byte, error) {
@@ -181,7 +167,7 @@ func bootstrap(ctx context.Context, server, serverName, id string, roots *x509.C
 		return nil, err
 	}
 	r.Header.Set("Authorization", id) // a real one is signed by AWS
-	answer, err := (&http.Client{Transport: transport}).Do(r)
+	answer, err := (&http.Client{Transport: transport, Timeout: bootstrapTimeout}).Do(r)
 	if err != nil {
 		return nil, err
 	}

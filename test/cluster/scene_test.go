@@ -94,7 +94,7 @@ func loadScene(t *testing.T, sample string) *scene {
 	return s
 }
 
-// play makes machines boot and kubelets work, until the test ends. Without a site the audit's verdict decides who joins.
+// play makes machines boot and kubelets work, until the test ends. Without a site a model of nodeup decides who joins.
 func (s *scene) play(at kopstest.World) {
 	s.Helper()
 	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.typed, Kubelets: s.overlay.kubelet, World: at}

@@ -132,7 +132,7 @@ func (s *site) controlPlane(there map[netip.AddrPort]bool) error {
 			if g.Role != cluster.RoleControlPlane || !i.Addr.IsValid() {
 				continue
 			}
-			boot := bootOf(g, i)
+			boot := kopstest.UserData(g, i)
 			if boot == nil {
 				return fmt.Errorf("what %s boots with could not be read", i.ID)
 			}
@@ -228,12 +228,4 @@ func (s *site) dialController(id string) (net.Conn, error) {
 	at := s.instance(id).Addr
 	s.mu.Unlock()
 	return net.DialTimeout("tcp", netip.AddrPortFrom(at, cloud.ConfigPort).String(), 5*time.Second)
-}
-
-// bootOf returns what an instance was born with.
-func bootOf(g cloud.Group, i cloud.Instance) *cloud.BootConfig {
-	if i.Boot == nil && i.Generation == cloud.GenerationNew {
-		return g.Template.Boot
-	}
-	return i.Boot
 }

@@ -55,7 +55,7 @@ func (s *scene) discovery() string {
 		boot, first := g.Template.Boot, g.Living()[0]
 		fmt.Fprintf(&b, "%s: kOps %s by %s, servers %v, gossip %v, instances %s\n", g.Name, boot.KopsVersion, bootconfig.Path(boot), boot.Servers, seen.Configs[g.Name].Gossip, first.Generation)
 		if g.Role == cluster.RoleNode {
-			fmt.Fprintf(&b, "  API at %v, an old one lacks: %v\n", boot.APIServerIPs, mayGossip(seen.Cloud, g, bootOf(g, first)))
+			fmt.Fprintf(&b, "  API at %v, an old one lacks: %v\n", boot.APIServerIPs, kopstest.AuthorizeBoot(seen.Cloud, g, kopstest.UserData(g, first)))
 		}
 	}
 	for _, lb := range seen.Cloud.LoadBalancers {

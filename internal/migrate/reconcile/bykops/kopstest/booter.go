@@ -15,7 +15,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -24,9 +23,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 )
 
-// Booter turns instances into nodes. An instance becomes one only if the audit's
-// chain, from its boot configuration to the configuration service, says that it
-// would join: with an empty list of addresses it never does. What joined stays a
+// Booter turns instances into nodes. An instance becomes one only if nodeup would
+// succeed on it, by rules that are taken from kOps's source and not from the product:
+// with an empty list of addresses it never does. What joined stays a
 // node until its instance goes. It plays what else runs on nodes as far as a roll
 // depends on it: static pods of the control plane, kubelets that run pods, end
 // them and probe, and kOps's pruning of dns-controller.
@@ -44,8 +43,8 @@ type Booter struct {
 	Kubelets netip.AddrPort
 	// Every is the pause between two looks. 0: half a second.
 	Every time.Duration
-	// World plays machines and the network between them in more detail. If nil, the
-	// audit's verdict on its boot configuration decides whether an instance joins.
+	// World plays machines and the network between them in more detail. If nil, a model
+	// of nodeup on AWS decides whether an instance joins.
 	World World
 
 	refuse atomic.Pointer[func(g cloud.Group, i cloud.Instance) bool]
@@ -159,7 +158,7 @@ func (b *Booter) look(ctx context.Context) (nodes, births int, err error) {
 	for i := range list.Items {
 		registered[list.Items[i].Name] = &list.Items[i]
 	}
-	boots, err := b.whoBoots(ctx, seen)
+	boots, err := b.whoBoots(ctx, seen, list.Items)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -171,10 +170,14 @@ func (b *Booter) look(ctx context.Context) (nodes, births int, err error) {
 			}
 			at := place{Instance: i, role: g.Role, node: registered[i.ID]}
 			if at.node == nil {
-				if b.refuses(g, i) || !boots(g, i) {
+				config, err := b.readNodeConfig(ctx, g)
+				if err != nil {
+					return 0, 0, err
+				}
+				if b.refuses(g, i) || !boots(g, i, config) {
 					continue
 				}
-				if at.node, err = b.join(ctx, g, i); err != nil {
+				if at.node, err = b.join(ctx, g, i, config); err != nil {
 					return 0, 0, fmt.Errorf("boot %s: %w", i.ID, err)
 				}
 				births++
@@ -192,40 +195,27 @@ func (b *Booter) look(ctx context.Context) (nodes, births int, err error) {
 	return len(there), births, errors.Join(b.kubelets(ctx, seen.Cloud, there), b.prune(ctx, seen, there))
 }
 
-// whoBoots returns the question whether an instance becomes a node now.
-func (b *Booter) whoBoots(ctx context.Context, seen *observe.Cluster) (func(cloud.Group, cloud.Instance) bool, error) {
-	if b.World != nil {
-		return func(g cloud.Group, i cloud.Instance) bool { return b.World.Boot(ctx, g, i) == nil }, b.World.Look(ctx, seen)
-	}
-	in := seen.Audit()
-	in.Now = time.Now()
-	verdicts := audit.Run(in, nil).Groups
-	return func(g cloud.Group, i cloud.Instance) bool { return joins(verdicts, g, i) }, nil
-}
+// gossipAnnotation marks the Node of a control-plane instance that runs protokube.
+const gossipAnnotation = "kopstest.muster.dev/gossip"
 
-// joins reads the verdict on what an instance was born with.
-func joins(verdicts []audit.Group, g cloud.Group, i cloud.Instance) bool {
-	for _, v := range verdicts {
-		if v.Name != g.Name {
-			continue
-		}
-		if i.Generation == cloud.GenerationNew {
-			return v.Joinable == audit.Joins
-		}
-		for _, r := range v.Reboots {
-			if slices.Contains(r.Instances, i.ID) {
-				return r.Joinable == audit.Joins
-			}
-		}
+// whoBoots returns the question whether an instance becomes a node now.
+func (b *Booter) whoBoots(ctx context.Context, seen *observe.Cluster, nodes []corev1.Node) (func(cloud.Group, cloud.Instance, nodeConfig) bool, error) {
+	if b.World != nil {
+		return func(g cloud.Group, i cloud.Instance, _ nodeConfig) bool { return b.World.Boot(ctx, g, i) == nil }, b.World.Look(ctx, seen)
 	}
-	return false
+	// Without any Node the test is only beginning, and its cluster has a past: outdated instances booted before the last update.
+	beginning := len(nodes) == 0
+	meshUp := beginning || slices.ContainsFunc(nodes, func(n corev1.Node) bool { return n.Annotations[gossipAnnotation] != "" })
+	return func(g cloud.Group, i cloud.Instance, config nodeConfig) bool {
+		return beginning && i.Generation != cloud.GenerationNew || firstBoot(seen.Cloud, g, i, config, meshUp) == nil
+	}, nil
 }
 
 // staticParts are the pods that every control-plane node of kOps runs by itself.
 var staticParts = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd-manager-main", "etcd-manager-events"}
 
 // join registers a node. Its pods come first, so that one that is there has them.
-func (b *Booter) join(ctx context.Context, g cloud.Group, i cloud.Instance) (*corev1.Node, error) {
+func (b *Booter) join(ctx context.Context, g cloud.Group, i cloud.Instance, config nodeConfig) (*corev1.Node, error) {
 	var pods []corev1.Pod
 	switch g.Role {
 	case cluster.RoleControlPlane:
@@ -242,9 +232,9 @@ func (b *Booter) join(ctx context.Context, g cloud.Group, i cloud.Instance) (*co
 	}
 	node := kubetest.ReadyNode(i.ID, i.Zone)
 	node.Status.Conditions[0].LastTransitionTime = metav1.Now()
-	var err error
-	if node.Labels, err = b.nodeLabels(ctx, g); err != nil {
-		return nil, err
+	node.Labels = config.Kubelet.NodeLabels
+	if g.Role == cluster.RoleControlPlane && (config.Gossip || i.Generation != cloud.GenerationNew) {
+		node.Annotations = map[string]string{gossipAnnotation: "true"}
 	}
 	if b.Kubelets.IsValid() {
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: b.Kubelets.Addr().String()}}
