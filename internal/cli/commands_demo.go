@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/labcmd"
 )
 
-// groups returns what make demo runs: a rehearsal, whose lab puts up its bridge by muster gossip. Other commands need
+// groups returns what make demo runs: a rehearsal, and muster gossip, which a lab calls to publish a record. Other commands need
 // the libraries of Kubernetes and of the clouds, which take minutes to compile.
 func groups(s console.Streams) []group {
 	return []group{{"The demo; make build makes all commands", []*cobra.Command{labcmd.NewRehearse(s), gossipcmd.NewGossip(s)}}}

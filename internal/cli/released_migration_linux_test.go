@@ -53,6 +53,30 @@ func TestPlansOfAReleaseAreRead(t *testing.T) {
 	}
 }
 
+func TestPlansOfAReleaseThatEndangerTheControlPlaneAreRefusedWithTheReason(t *testing.T) {
+	inRelease(t)
+	for _, test := range []struct {
+		file string
+		done int // steps of a run
+		want string
+	}{
+		{"plan-none.yaml", 0, "cannot send a target to itself"},
+		{"plan-none.yaml", 7, "muster reconcile rollback"},
+		{"plan-none.yaml", 11, ""},
+		{"plan-hybrid.yaml", 0, "at step 7, it is not true that no launch template of the control plane needs the policy"},
+		{"plan-lab.yaml", 0, ""},
+	} {
+		f, err := plan.Read(t.Context(), test.file, contentOf(t, test.file), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = f.Resumable(t.Context(), test.file, test.done)
+		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s after %d steps: %v; want %q", test.file, test.done, err, test.want)
+		}
+	}
+}
+
 func TestARunOfAReleaseIsReadAndSteered(t *testing.T) {
 	muster := inRelease(t)
 	muster(0, "report verify report.html --key sign.pub")

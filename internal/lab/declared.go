@@ -44,9 +44,20 @@ type Declared struct {
 	Lookup     bool                // workers may look for the overlay's seeds
 	Policy     bool                // the same, by a temporary policy
 	Controller bool                // dns-controller is deployed
+	Kept       bool                // it is exempt from kOps's pruning
+	AddonEmpty bool                // it runs only because it is kept
 	Bridge     bool                // the load balancer is in the overlay's records
 	Ports      bool                // gossip ports are open
 	Cloud      CloudBalancer       // zero unless the lab stands for a real cluster
+
+	ControlPlaneRole ControlPlaneRole // likewise
+}
+
+// ControlPlaneRole is the state of the IAM role of a real cluster's control plane.
+type ControlPlaneRole struct {
+	OldNodeup bool // the launch templates need a permission that kOps 1.36 removes
+	Denied    bool // it has been removed
+	Policy    bool // a temporary policy grants it
 }
 
 // CloudBalancer is how far a real cluster's load balancer has come. The lab's own is there from the start or not at all.

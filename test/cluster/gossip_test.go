@@ -11,12 +11,12 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube/portforward/portforwardtest"
+	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/dnscontroller"
 	"github.com/muster-dev/muster/test/porttest"
 )
 
@@ -30,9 +30,7 @@ type overlay struct {
 	// kubelets is what the kubelets of all nodes serve.
 	kubelets *http.ServeMux
 
-	mu   sync.Mutex // guards the fields below
-	at   map[string]map[string]string
-	used map[string]int // forwarded connections, by node
+	at map[string]map[string]string // where a peer listens, by node and port
 }
 
 // The ports of kOps's two overlays.
@@ -44,7 +42,7 @@ const (
 // startOverlay starts a peer for each current control-plane node and for one worker. Later nodes do not gossip.
 func (s *scene) startOverlay() *overlay {
 	s.Helper()
-	o := &overlay{at: make(map[string]map[string]string), used: make(map[string]int), kubelets: http.NewServeMux()}
+	o := &overlay{at: make(map[string]map[string]string), kubelets: http.NewServeMux()}
 	seeds := ""
 	for _, g := range s.observe().Cloud.Groups {
 		for _, i := range g.Instances {
@@ -97,25 +95,15 @@ func (o *overlay) forward(w http.ResponseWriter, r *http.Request) {
 		if o.at[node][port] == "" {
 			return nil, fmt.Errorf("nothing listens on port %s of %s", port, node)
 		}
-		o.mu.Lock()
-		o.used[node]++
-		o.mu.Unlock()
 		return net.Dial("tcp", o.at[node][port])
 	})
 }
 
-// wantBridged checks that the load balancer was published into the overlay, through every old control-plane node, and that a
-// worker accepted it.
-func (s *scene) wantBridged() {
+// wantNoDNSController checks that none of dns-controller's objects is left, though kOps's pruning has passed them by.
+func (s *scene) wantNoDNSController() {
 	s.Helper()
-	lb := s.observe().Cloud.LoadBalancers[0]
-	s.wantHostsEntry(s.overlay, lb.Addresses[0].String())
-	s.overlay.mu.Lock()
-	defer s.overlay.mu.Unlock()
-	for node := range s.overlay.at {
-		if s.overlay.used[node] == 0 {
-			s.Errorf("nothing was forwarded to control-plane node %s", node)
-		}
+	if status, err := dnscontroller.Observe(s.Context(), s.booter.Kube); err != nil || len(status.Missing) != 4 {
+		s.Errorf("dns-controller is %+v, %v; want all four objects gone", status, err)
 	}
 }
 

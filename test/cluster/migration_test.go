@@ -24,7 +24,7 @@ func TestClusterReconcilesFromGossipToNone(t *testing.T) {
 	s.do(0, "plan", "cluster", "--to", "none", "-o", "plan.yaml")
 	s.onlyReads("reconcile", "cluster", "--plan", "plan.yaml")
 	s.runPlan("plan.yaml")
-	s.wantBridged()
+	s.wantNoDNSController()
 	s.do(0, "reconcile", "cluster", "--yes") // nothing to do
 	s.do(0, "reconcile", "status")
 	s.do(0, "journal")

@@ -17,7 +17,7 @@ func TestCrossingAndBack(t *testing.T) {
 	}
 	for name, place := range map[string]string{
 		"from the canary":                 `done: replace i-`,
-		"from the last worker":            `take the bridge down`,
+		"from the last worker":            `update the control plane's templates`,
 		"from the control plane's update": `update the control plane's templates(?s:.*)Cluster changes have been applied`,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -30,8 +30,8 @@ a cluster on AWS: what "muster describe cluster --explain-calls" shows, no more.
 With --state s3://... it holds the state store too.
 
 With --changes it also allows what "muster reconcile" changes by itself: instances,
-targets, the bridge's policy, old template versions. What kOps changes for it needs
-what kOps always needed. Name the cluster with --name: then only its workers' role may
+targets, the temporary IAM policy, old template versions. What kOps changes for it needs
+what kOps always needed. Name the cluster with --name: then only its nodes' roles may
 be changed, and only what carries its tag, KubernetesCluster. Without it the policy
 holds for every kOps cluster of the account, as a fleet needs it.
 
@@ -100,7 +100,7 @@ func allow(sid string, actions []string, resources ...string) policy.Statement {
 // "ELB API permissions to tag resources during creation").
 const addTags = "elasticloadbalancing:AddTags"
 
-// changing returns what allows muster's own changes: held to one cluster, or to any, by the name of the workers' role
+// changing returns what allows muster's own changes: held to one cluster, or to any, by the names of the nodes' roles
 // and by kOps's tag.
 func (o operatorOptions) changing() []policy.Statement {
 	name, matches := o.name, "StringEquals"
@@ -125,9 +125,11 @@ func (o operatorOptions) changing() []policy.Statement {
 		s.Conditions = append([]policy.Condition{{Operator: matches, Key: key + "/KubernetesCluster", Values: []string{name}}}, more...)
 		return s
 	}
+	role := func(kind string) string { return "arn:" + o.partition + ":iam::*:role/" + roleName(kind+"."+name) }
 	return []policy.Statement{
 		allow("SeeWhatChanges", see, "*"),
-		allow("ChangeWorkersRole", roles, "arn:"+o.partition+":iam::*:role/"+roleName("nodes."+name)),
+		allow("ChangeWorkersRole", roles, role("nodes")),
+		allow("ChangeControlPlaneRoles", roles, role("masters"), role("apiservers")),
 		tagged(allow("ChangeTheCluster", own, "*"), "aws:ResourceTag"),
 		tagged(allow("MakeOwn", create, "*"), "aws:RequestTag"),
 		tagged(allow("TagAtBirth", []string{addTags}, "*"), "aws:RequestTag", policy.Condition{Operator: "StringEquals", Key: "elasticloadbalancing:CreateAction", Values: made}),

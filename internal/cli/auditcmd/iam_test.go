@@ -52,6 +52,19 @@ func TestTheOperatorMayWriteWhatAMigrationWrites(t *testing.T) {
 	}
 }
 
+func TestTheOperatorMayAddTheTemporaryPolicyToEveryRoleOfItsNodes(t *testing.T) {
+	p, err := operatorOptions{name: "a.k8s.local", partition: "aws", changes: true}.policy()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for role, want := range map[string]bool{"nodes.a": true, "masters.a": true, "apiservers.a": true, "bastions.a": false, "masters.b": false} {
+		d := policy.Evaluate([]policy.Policy{p}, policy.Request{Action: "iam:PutRolePolicy", Resource: "arn:aws:iam::1:role/" + role + ".k8s.local"})
+		if (d == policy.Allowed) != want {
+			t.Errorf("%s: %s", role, d)
+		}
+	}
+}
+
 func TestTheOperatorMayTagAndReserveForItsClusterAlone(t *testing.T) {
 	p, err := operatorOptions{name: "a.k8s.local", partition: "aws", changes: true, addresses: true}.policy()
 	if err != nil {

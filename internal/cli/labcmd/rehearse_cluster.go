@@ -34,7 +34,7 @@ group's template: they gossip, with muster-peer in protokube's place, or get the
 balancer's addresses once, or ask in vain for a name that nothing resolves. A new
 worker boots from the template of now. kOps's side effects happen here too: the
 workers' role is narrowed at once, and dns-controller goes a moment after the switch
-to None. Such workers have nothing but the load balancer, so
+to None unless the plan keeps it. Such workers have nothing but the load balancer, so
 --fault load-balancer-gone costs them the API. With --endpoints list workers run
 muster-agent.
 

@@ -23,3 +23,13 @@ func (o *Observation) WorkersRole(spec *cluster.Cluster) (Role, bool) {
 	}
 	return Role{}, false
 }
+
+// RoleOf returns the role that a group's new instances get.
+func (o *Observation) RoleOf(g Group) (Role, bool) {
+	for _, r := range o.Roles {
+		if r.Name == g.Template.Permissions || g.Template.Permissions == "" && slices.Contains(r.Roles, g.Role) {
+			return r, true
+		}
+	}
+	return Role{}, false
+}

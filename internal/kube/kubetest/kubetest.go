@@ -34,7 +34,8 @@ type Server struct {
 	nodes      map[string]*corev1.Node
 	pods       map[string]*corev1.Pod // by namespace/name
 	budgets    []policyv1.PodDisruptionBudget
-	restarts   map[string]int // restarts of deployments, by name
+	restarts   map[string]int            // restarts of deployments, by name
+	objects    map[string]map[string]any // of the kinds without behaviour, by path
 	evicted    []string
 	events     []corev1.Event
 	broken     bool
@@ -54,6 +55,7 @@ func Start(t testing.TB) *Server {
 // New returns a server that does not listen.
 func New() *Server {
 	s := &Server{nodes: map[string]*corev1.Node{}, pods: map[string]*corev1.Pod{}, restarts: map[string]int{}}
+	s.objects = map[string]map[string]any{"/api/v1/namespaces/kube-system": {}}
 	s.handler = s.routes()
 	return s
 }
@@ -174,22 +176,11 @@ func (s *Server) Evicted() []string {
 	return slices.Clone(s.evicted)
 }
 
-// Restarts returns how often a deployment was patched.
+// Restarts returns how often a deployment's spec was changed.
 func (s *Server) Restarts(deployment string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.restarts[deployment]
-}
-
-// Deploy creates or removes a deployment.
-func (s *Server) Deploy(name string, there bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !there {
-		delete(s.restarts, name)
-	} else if _, has := s.restarts[name]; !has {
-		s.restarts[name] = 0
-	}
 }
 
 // pause is an image that all nodes have.

@@ -43,7 +43,7 @@ func (s *Server) routes() http.Handler {
 	s.discovery(handle)
 	s.nodeRoutes(handle)
 	s.podRoutes(handle)
-	s.deploymentRoutes(handle)
+	s.objectRoutes(handle)
 	daemonSetRoutes(handle)
 	s.eventRoutes(handle)
 	// Everybody may do everything here, so roles are taken and not kept.
@@ -73,39 +73,6 @@ func (s *Server) eventRoutes(handle handleFunc) {
 			}
 		}
 		return list, nil
-	})
-}
-
-func (s *Server) deploymentRoutes(handle handleFunc) {
-	named := func(name string) any {
-		return map[string]any{"kind": "Deployment", "apiVersion": "apps/v1", "metadata": map[string]any{"name": name}}
-	}
-	handle("POST /apis/apps/v1/namespaces/{ns}/deployments", func(r *http.Request) (any, *metav1.Status) {
-		var d metav1.PartialObjectMetadata
-		if failure := decode(r.Body, &d); failure != nil {
-			return nil, failure
-		}
-		if _, has := s.restarts[d.Name]; has {
-			return nil, status(http.StatusConflict, metav1.StatusReasonAlreadyExists, "there is one")
-		}
-		s.restarts[d.Name] = 0
-		return named(d.Name), nil
-	})
-	handle("PATCH /apis/apps/v1/namespaces/{ns}/deployments/{name}", func(r *http.Request) (any, *metav1.Status) {
-		name := r.PathValue("name")
-		if _, has := s.restarts[name]; !has {
-			return nil, notFound("deployments", name)
-		}
-		s.restarts[name]++
-		return named(name), nil
-	})
-	handle("DELETE /apis/apps/v1/namespaces/{ns}/deployments/{name}", func(r *http.Request) (any, *metav1.Status) {
-		name := r.PathValue("name")
-		if _, has := s.restarts[name]; !has {
-			return nil, notFound("deployments", name)
-		}
-		delete(s.restarts, name)
-		return metav1.Status{Status: metav1.StatusSuccess}, nil
 	})
 }
 

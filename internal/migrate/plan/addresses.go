@@ -21,11 +21,8 @@ func (p Problem) HoldsAddresses() bool {
 var holdCommands = map[string][]string{
 	StepHoldAddresses: {"the cloud's API: an address is reserved in each control-plane group's subnet, and the control plane's role may assign it"},
 	StepServe:         {"the cluster's API: DaemonSet kube-system/muster-address runs muster-agent hold (--agent-image) until the last step"},
-	StepAddAgent: {
-		"the overlay: workers that still gossip are sent to the held addresses",
-		"the state store: workers' groups get the list and muster-agent (--agent-url), control-plane groups muster-agent hold",
-	},
-	StepRemoveAgent: {"the state store: the groups are as they were"},
+	StepAddAgent:      {"the state store: workers' groups get the list and muster-agent (--agent-url), control-plane groups muster-agent hold"},
+	StepRemoveAgent:   {"the state store: the groups are as they were"},
 }
 
 // list records whether the workers' groups have a list, and whether control-plane nodes hold all that templates list.

@@ -32,7 +32,9 @@ func (p *Problem) remainingCost(s State) (c Cost) {
 	}
 	add(s.Templates != want, 3, 3)
 	add(s.Bridge, 1, 1)
-	add(s.PolicyBridge, 1, 1)
+	add(s.hasPolicy(), 1, 1)
+	add(s.Kept, 1, 1)
+	add(p.To == cluster.Hybrid && s.ControlPlaneOldNodeup, 3, 3)
 	add(s.Classic && p.To != cluster.Gossip && !p.keepsClassic(s), 2, 1)
 	if p.To == cluster.None {
 		add(!s.None, 1, 1)

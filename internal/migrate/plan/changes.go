@@ -2,13 +2,20 @@ package plan
 
 import "github.com/muster-dev/muster/internal/cluster"
 
+// dnsControllerObjects names the objects of kOps's dns-controller add-on.
+const dnsControllerObjects = "dns-controller's Deployment, ServiceAccount, ClusterRole and ClusterRoleBinding"
+
 // ownWork returns what muster reconcile does by itself in a step that has no command to type.
 func (p *Problem) ownWork(id string) []string {
 	lines := map[string][]string{
-		StepProve: {"a pod in kube-system has a worker's kubelet call each address and port, and is deleted again"},
-		StepPublish: {"muster joins the overlay, and while it runs holds api.internal." + p.Cluster +
-			" and kops-controller.internal." + p.Cluster + " at the load balancer's addresses"},
-		StepWithdraw: {"muster leaves the overlay; dns-controller, if it is still there, is restarted and writes its own records"},
+		StepProve:    {"a pod in kube-system has a worker's kubelet call each address and port, and is deleted again"},
+		StepPublish:  {"only earlier releases of muster carry this step out"},
+		StepWithdraw: {"dns-controller, if it is still there, is restarted and writes its own records"},
+		StepKeepDNSController: {
+			"the label app.kubernetes.io/managed-by is removed from " + dnsControllerObjects + "; its pod is not restarted",
+		},
+		StepReleaseDNSController: {"the label app.kubernetes.io/managed-by=kops is put back on " + dnsControllerObjects},
+		StepRemoveDNSController:  {dnsControllerObjects + " are deleted, unless kOps has pruned them"},
 	}[id]
 	if lines == nil && p.Cloud == cluster.AWS {
 		lines = p.changesOnAWS()[id]
@@ -21,7 +28,7 @@ func (p *Problem) ownWork(id string) []string {
 
 // changesOnAWS returns the calls that change something, by step.
 func (p *Problem) changesOnAWS() map[string][]string {
-	policy := "muster-bridge." + p.Cluster + " in " + p.role()
+	policy := "muster-bridge." + p.Cluster + " in each role that needs it (workers, control plane, API servers)"
 	replace := []string{
 		"autoscaling:DetachInstances: an old worker leaves its group, which starts a new one beside it",
 		"once that one is ready: the old node is drained, and its instance terminated",

@@ -37,7 +37,7 @@ type Certificate struct {
 // Violation is a violated invariant, with the shortest counterexample.
 type Violation struct {
 	Invariant string   `json:"invariant"`
-	Class     string   `json:"class,omitempty"` // the class of worker concerned
+	Class     string   `json:"class,omitempty"` // the class of worker concerned, or control-plane
 	Step      int      `json:"step"`            // in which it happens, from 1
 	Story     []string `json:"story"`           // events in order; the last line is the violation
 }
@@ -168,10 +168,10 @@ func (p *Problem) check(ctx context.Context, steps []Step) ([]Violation, error) 
 		}
 		all = append(all, v)
 	}
-	if last := w.end.runs[0].nominal; w.stuck < 0 && last.PolicyBridge && !p.origin().PolicyBridge {
+	if last := w.end.runs[0].nominal; w.stuck < 0 && last.hasPolicy() && !p.origin().hasPolicy() {
 		all = append(all, Violation{
 			Invariant: Privilege.String(), Step: len(steps),
-			Story: []string{"all steps are done", "the bridge policy is still there -> workers keep what only the plan needed"},
+			Story: []string{"all steps are done", "the temporary IAM policy is still there -> nodes keep what only the plan needed"},
 		})
 	}
 	slices.SortStableFunc(all, func(a, b Violation) int {

@@ -17,11 +17,10 @@ func (p *Problem) commands(id string) []string {
 			StepUnsetNone:           {"kops edit cluster" + name + ": spec.topology.dns.type: Private"},
 			StepUpdateWorkers:       {update + " --instance-group-roles=node --yes"},
 			StepUpdateWorkersHeld:   {update + " --instance-group-roles=node --lifecycle-overrides=IAMRolePolicy=ExistsAndWarnIfChanges --yes"},
-			StepUpdateControlPlane:  {update + " --instance-group-roles=control-plane --yes"},
-			StepRemoveDNSController: {"kops does this by itself within a minute; see that it did"},
+			StepUpdateControlPlane:  {update + " --instance-group-roles=" + p.ControlPlaneRoles() + " --yes"},
 			StepNarrow:              {update + " --yes"},
 			StepRestoreWorkers:      {"with the kOps that made it, of --kops-before: " + update + " --instance-group-roles=node --allow-kops-downgrade --yes"},
-			StepRestoreControlPlane: {"with the kOps that made it, of --kops-before: " + update + " --instance-group-roles=control-plane --allow-kops-downgrade --yes"},
+			StepRestoreControlPlane: {"with the kOps that made it, of --kops-before: " + update + " --instance-group-roles=" + p.ControlPlaneRoles() + " --allow-kops-downgrade --yes"},
 		}
 		maps.Copy(by, p.wholeCommands(update))
 	case Terraform:

@@ -104,10 +104,22 @@ func events() []change {
 		{
 			text: func(*Problem, State, State) string { return "within a minute kOps removes dns-controller" },
 			next: func(_ *Problem, s State, out []State) []State {
-				if !s.Pruning {
+				if !s.Pruning || s.Kept {
 					return out
 				}
 				s.Pruning, s.Controller = false, false
+				return append(out, s)
+			},
+		},
+		{
+			text: func(*Problem, State, State) string {
+				return "muster stops or loses its peers, and dns-controller overwrites the temporary gossip record"
+			},
+			next: func(_ *Problem, s State, out []State) []State {
+				if !s.Bridge || !s.publishing() {
+					return out
+				}
+				s.Bridge = false
 				return append(out, s)
 			},
 		},

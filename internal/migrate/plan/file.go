@@ -189,7 +189,7 @@ func decode(data []byte) (File, error) {
 	if e := f.Problem.Endpoints; e != Balancer && e != Addresses {
 		return f, fmt.Errorf("endpoints %q; want %s or %s", words.Short(string(e)), Balancer, Addresses)
 	}
-	if f.Model != Model() {
+	if f.Model != Model() && f.Model != releasedModel {
 		return f, nil // its states are packed in another way
 	}
 	for i := range f.Problem.Starts {
@@ -197,6 +197,9 @@ func decode(data []byte) (File, error) {
 		if s.State = stateOf(s.Key); s.State.key() != s.Key {
 			return f, fmt.Errorf("start %d is no state", i+1)
 		}
+	}
+	if f.Model == releasedModel {
+		f.completeReleasedStarts()
 	}
 	return f, nil
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -47,7 +48,9 @@ func TestAPlanFileThatIsNotToBeUsedSaysWhatDiffers(t *testing.T) {
 		}
 		return strings.Replace(text, old, new, 1)
 	}
-	// withdraw is the ninth step; without it the bridge would stay.
+	start := gossiping(3, 20).origin()
+	crowded := start
+	crowded.Members = Members{GossipKnown: 15, QuietKnown: 10}
 	from, to := strings.Index(text, "  - number: 9\n"), strings.Index(text, "  - number: 10\n")
 	for name, test := range map[string]struct {
 		data    string
@@ -55,8 +58,8 @@ func TestAPlanFileThatIsNotToBeUsedSaysWhatDiffers(t *testing.T) {
 		want    string
 	}{
 		"a step taken out":       {text[:from] + text[to:], "", "edited since it was written: its id is "},
-		"which step it was":      {text[:from] + text[to:], "", "step 9 is remove-policy, and the plan has withdraw there"},
-		"a step's words changed": {edit("title: take the bridge down", "title: take it easy"), "", "step 9 (withdraw) says something else"},
+		"which step it was":      {text[:from] + text[to:], "", "step 9 is remove-policy, and the plan has update-control-plane there"},
+		"a step's words changed": {edit("title: remove dns-controller", "title: take it easy"), "", "step 11 (remove-dns-controller) says something else"},
 		"a fact changed":         {edit("value: version 4", "value: version 5"), "", "something beside its steps differs"},
 		"another cluster":        {text, "boreas.k8s.local", "a plan for atlas.k8s.local, not for boreas.k8s.local"},
 		"an older format":        {edit("plan/v1", "plan/v0"), "", `written in format "muster.dev/plan/v0", and this muster reads "muster.dev/plan/v1"`},
@@ -65,7 +68,7 @@ func TestAPlanFileThatIsNotToBeUsedSaysWhatDiffers(t *testing.T) {
 		"nothing":                {"", "", "it says no format"},
 		"no YAML":                {"\t- {", "", "not a plan: yaml"},
 		"a key twice":            {text + "id: x\n", "", "not a plan"},
-		"a state that is none":   {edit("- state: ", "- state: 9"), "", "its problem was edited: plan: start 1 has 25 control-plane nodes"},
+		"a state that is none":   {edit(fmt.Sprint("- state: ", start.key()), fmt.Sprint("- state: ", crowded.key())), "", "its problem was edited: plan: start 1 has 25 control-plane nodes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Read(t.Context(), "plan.yaml", []byte(test.data), test.cluster)
@@ -161,15 +164,15 @@ func TestWhyNot(t *testing.T) {
 		"Roll  Workers first":                         "boot",
 		"reconcile twice":                             "boot",
 		"none directly":                               "boot",
-		"without publish":                             "publisher",
+		"without keep-dns-controller":                 "publisher",
 		"without add-policy":                          "boot",
-		"withdraw before canary":                      "publisher",
+		"remove-policy before update-control-plane":   "boot",
 		"update-control-plane before update-workers":  "boot",
 		"remove-policy before roll-workers":           "boot",
 		"without remove-policy":                       "privilege",
 		"prove last":                                  "", // no need of the model, only of the world
 		"set-none first":                              "",
-		"remove-dns-controller before update-workers": "",
+		"remove-dns-controller before update-workers": "publisher",
 	} {
 		t.Run(idea, func(t *testing.T) {
 			got, err := WhyNot(t.Context(), pl, idea)
@@ -184,7 +187,7 @@ func TestWhyNot(t *testing.T) {
 			case want != "" && !strings.Contains(violated(got), want):
 				t.Errorf("violates %s, want %s", violated(got), want)
 			}
-			if text := got.Text(); !strings.HasPrefix(text, "That order ") || got.Safe() == strings.Contains(text, "An order that loses none: expose, prove, publish, ") {
+			if text := got.Text(); !strings.HasPrefix(text, "That order ") || got.Safe() == strings.Contains(text, "An order that loses none: expose, prove, keep-dns-controller, ") {
 				t.Errorf("text %q", text)
 			}
 		})
@@ -207,7 +210,7 @@ func violated(i Proposal) string {
 func TestDiff(t *testing.T) {
 	with, without := mustPlan(t, gossiping(3, 20)), mustPlan(t, func() *Problem { p := gossiping(3, 20); p.NoBridge = true; return p }())
 	got := strings.Join(Diff(with, without), "\n")
-	for _, want := range []string{"bridges   true -> false", "replacements per worker   1 -> 2", "- 3  publish the load balancer into the overlay", "+ 5  replace the other workers, 1 at a time"} {
+	for _, want := range []string{"bridges   true -> false", "replacements per worker   1 -> 2", "- 3  keep dns-controller running", "+ 5  replace the other workers, 1 at a time"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)
 		}

@@ -15,7 +15,7 @@ func gossiping(members, workers int) *Problem {
 		BalancerAddresses: 3,
 		Starts: []Start{{State: State{
 			Members: Members{GossipKnown: uint8(members)}, Templates: Set(Gossip), Live: Set(Gossip),
-			Network: true, API: true, Lookup: true, Controller: true, Ports: true,
+			Network: true, API: true, Lookup: true, Controller: true, Ports: true, ControlPlaneOldNodeup: true,
 		}}},
 	}
 	for i := range members {

@@ -20,6 +20,7 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			problem: gossip,
 			steps:   gossip.kopsReconcile(),
 			want: Violation{Invariant: "boot", Class: "gossip", Step: 1, Story: []string{
+				"the control plane's launch templates are those of kOps 1.36",
 				"kOps narrows nodes.atlas.k8s.local at once",
 				"a gossip worker of nodes-a reboots: its role no longer allows all that gossip needs at boot: to list instances, read the state store and get random numbers -> it never joins",
 			}},
@@ -29,9 +30,10 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			steps:   append([]Step{gossip.setTopology()}, gossip.kopsReconcile()...),
 			want: Violation{Invariant: "publisher", Class: "gossip", Step: 2, Story: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
+				"the control plane's templates no longer gossip",
 				"kOps narrows nodes.atlas.k8s.local at once",
 				"kOps puts port 3988 on the load balancer",
-				"kOps changes its add-ons: dns-controller is to go",
+				"kOps removes dns-controller from its add-ons",
 				"within a minute kOps removes dns-controller",
 				"nobody publishes the API's names any more, and a gossip worker of nodes-a still takes them from the overlay -> the next control-plane node that is replaced leaves it with an address that leads nowhere",
 			}},
@@ -41,9 +43,9 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			steps:   []Step{bare.setTopology(), bare.kopsUpdate(true)},
 			want: Violation{Invariant: "boot", Class: "unresolved", Step: 2, Story: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
-				"kOps narrows nodes.atlas.k8s.local at once",
-				"kOps changes its add-ons: dns-controller is to go",
 				"the control plane's templates no longer gossip",
+				"kOps narrows nodes.atlas.k8s.local at once",
+				"kOps removes dns-controller from its add-ons",
 				"the first group's template is now unresolved",
 				"the autoscaler adds a worker from a template without any address: it asks for its configuration under a name that nothing resolves -> it never joins",
 			}},

@@ -16,7 +16,7 @@ const (
 	// Boot: each node that may boot, be it from a group's current template or a
 	// live one that reboots, can join.
 	Boot
-	// Publisher: the names that a worker resolves from the overlay are published,
+	// Publisher: the names that a node resolves from the overlay are published,
 	// or what was last published stays true for as long as workers read it.
 	Publisher
 	// Quorum: at most one control-plane node is away.
@@ -41,7 +41,7 @@ func (i Invariant) String() string { return invariantNames[i] }
 // Invariants returns the names of all invariants.
 func Invariants() []string { return invariantNames[:] }
 
-// breach is a violated invariant, with the class of worker concerned.
+// breach is a violated invariant, with the class of worker concerned, or [controlPlane].
 type breach struct {
 	invariant Invariant
 	class     Class
@@ -53,13 +53,16 @@ type breaches uint64
 // peopleOutage means that people have no address of the API.
 var peopleOutage = breach{invariant: People}.bit()
 
-func (b breach) bit() breaches { return 1 << (uint(b.invariant)*uint(classCount) + uint(b.class)) }
+// subjects is the number of values that a breach's class can have.
+const subjects = uint(controlPlane) + 1
+
+func (b breach) bit() breaches { return 1 << (uint(b.invariant)*subjects + uint(b.class)) }
 
 func (b breaches) each(yield func(breach) bool) {
 	for b != 0 {
 		i := uint(bits.TrailingZeros64(uint64(b)))
 		b &= b - 1
-		if !yield(breach{Invariant(i / uint(classCount)), Class(i % uint(classCount))}) {
+		if !yield(breach{Invariant(i / subjects), Class(i % subjects)}) {
 			return
 		}
 	}
@@ -90,7 +93,7 @@ func (p *Problem) violated(start, s State) (all breaches) {
 	if start.servesPeople() && !s.servesPeople() {
 		all |= breach{invariant: People}.bit()
 	}
-	return all
+	return all | p.controlPlaneViolated(s)
 }
 
 // margin returns the fewest paths of any live worker in a state, and its class,
@@ -107,6 +110,9 @@ func (p *Problem) margin(s State, target breaches) (fewest int, of Class) {
 
 // describeBreach returns the last line of a story.
 func (p *Problem) describeBreach(b breach, s State) string {
+	if b.class == controlPlane {
+		return p.describeControlPlaneBreach(b.invariant)
+	}
 	worker := p.worker(s, b.class)
 	switch b.invariant {
 	case Steady:

@@ -17,7 +17,7 @@ func (p *Problem) sideEffects() []change {
 			s.Lookup = false
 			return append(out, s)
 		},
-	}}, p.addOnEffects()...)
+	}, narrowControlPlaneRole}, p.addOnEffects()...)
 }
 
 // addOnEffects returns the side effects that no flag of kOps suppresses.
@@ -27,7 +27,8 @@ func (p *Problem) addOnEffects() []change {
 	}
 	return []change{
 		set("kOps puts port 3988 on the load balancer", func(p *Problem, s *State) { s.Config = s.Config || s.Network }),
-		set("kOps changes its add-ons: dns-controller is to go", func(_ *Problem, s *State) { s.Pruning = s.None && s.Controller }),
+		set("kOps removes dns-controller from its add-ons", func(_ *Problem, s *State) { s.Pruning = s.None && s.Controller }),
+		set("kOps applies dns-controller again, with its labels", func(_ *Problem, s *State) { s.Kept = s.Kept && s.None }),
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 // revision is raised by whoever changes what steps, events or invariants do without
 // changing what [Model] sees. A test that knows how the model behaves asks for it.
-const revision = 1
+const revision = 2
 
 // Model returns the fingerprint of this package's model of clusters, 12 hexadecimal
 // digits: of how states are packed into numbers, and of the steps that there are. A
@@ -43,7 +43,7 @@ func describeModel() string {
 // to do about it; empty if it is this package's.
 func checkModel(model, program string) (what, next string) {
 	switch model {
-	case Model():
+	case Model(), releasedModel:
 		return "", ""
 	case "":
 		what = "an earlier muster made it, and it does not say with which model of clusters"
@@ -86,5 +86,11 @@ func (f File) Reprove(ctx context.Context, where string) error {
 		v := found[0]
 		return refuse(fmt.Sprintf("at step %d, %s", v.Step, v.Story[len(v.Story)-1]))
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	if w := f.Problem.walk(ctx, steps, false); w.stuck >= 0 && w.err == nil {
+		return refuse(fmt.Sprintf("at step %d, it is not true that %s", w.stuck+1, steps[w.stuck].ready(&f.Problem, w.nominal[w.stuck])))
+	}
+	return ctx.Err()
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // behaviour is the digest of what the model of revision 1 makes of some problems.
-const behaviour = "2c09c28cd950"
+const behaviour = "ac2b641d08c8"
 
 // A plan of a model that behaves otherwise must not be carried out, and nothing but
 // its revision tells one from the other.
@@ -40,7 +40,7 @@ func TestAModelThatBehavesOtherwiseHasAnotherRevision(t *testing.T) {
 
 func TestThePackingOfAStateAndTheStepsAreInTheFingerprint(t *testing.T) {
 	text := describeModel()
-	for _, want := range []string{"None:true", "Old:true", "Templates:unresolved", "GossipKnown:8", "Away:2", `kops list make-balancer "" false true false 1 3`, "terraform load-balancer publish"} {
+	for _, want := range []string{"None:true", "Old:true", "Templates:unresolved", "GossipKnown:8", "Away:2", `kops list make-balancer "" false true false 1 3`, "terraform load-balancer add-policy"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in the description of the model:\n%s", want, text)
 		}

@@ -40,9 +40,9 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 		via       Executor
 		seed      func(*testing.T, *Problem, []Step) []Step
 	}{
-		{"the bridge is announced but not published", Publisher, Kops, dropEffect("publish", 0)},
-		{"the bridge is taken down before the workers are replaced", Publisher, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
-			return moveBefore(t, s, "withdraw", "canary")
+		{"dns-controller is said to be kept and is not", Publisher, Kops, dropEffect("keep-dns-controller", 0)},
+		{"dns-controller is removed before the workers are replaced", Publisher, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
+			return moveBefore(t, s, "remove-dns-controller", "canary")
 		}},
 		{"dns-controller is removed first", Publisher, Lab, early("remove-dns-controller")},
 		{"the control plane is updated first", Publisher, Lab, func(t *testing.T, p *Problem, s []Step) []Step {
@@ -52,6 +52,16 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 		{"the policy is added without an effect", Boot, Kops, dropEffect("add-policy", 0)},
 		{"the policy goes before the workers are replaced", Boot, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
 			return moveBefore(t, s, "remove-policy", "roll-workers")
+		}},
+		{"the control plane's role gets no policy", Boot, Kops, dropEffect("add-policy", 1)},
+		{"the policy goes before the control plane's launch templates are updated", Boot, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
+			return moveBefore(t, s, "remove-policy", "update-control-plane")
+		}},
+		{"dns-controller goes before the control plane's launch templates are updated", Publisher, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
+			return moveBefore(t, s, "remove-dns-controller", "update-control-plane")
+		}},
+		{"the control plane is sent through its own load balancer", Steady, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
+			return slices.Insert(s, 2, p.publish())
 		}},
 		{"the role is narrowed before the workers are replaced", Boot, Lab, early("narrow")},
 		{"the load balancer's new port is not there", Boot, Lab, func(t *testing.T, p *Problem, s []Step) []Step {
@@ -63,7 +73,7 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 		{"the load balancer is deleted while workers depend on it", Steady, Lab, func(t *testing.T, p *Problem, s []Step) []Step {
 			return append(s, Step{ID: "seeded", phases: []change{set("", func(_ *Problem, s *State) { s.Network = false })}})
 		}},
-		{"the publisher goes and nothing bridges, until every address is stale", Steady, Kops, drop("publish")},
+		{"the publisher goes and nothing bridges, until every address is stale", Steady, Kops, drop("keep-dns-controller")},
 		{"control-plane nodes are replaced two at a time", Quorum, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
 			i := slices.IndexFunc(s, func(s Step) bool { return s.ID == "roll-control-plane" })
 			s[i].phases = []change{replaceMembers(2)}

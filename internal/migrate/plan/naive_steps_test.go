@@ -1,5 +1,7 @@
 package plan
 
+import "slices"
+
 // The steps of the naive explorer, independent of those of the model.
 
 // phase returns the outcomes of a phase of a step; none means that the phase is
@@ -14,20 +16,30 @@ func (t naiveCluster) phase(id string, phase int) (next []naiveCluster, ok bool)
 		return []naiveCluster{u}
 	}
 	phases := map[string][]func() []naiveCluster{
-		"expose":                {func() []naiveCluster { return once(func(u *naiveCluster) { u.conf = true }) }},
-		"prove":                 {func() []naiveCluster { return once(func(u *naiveCluster) { u.proven = true }) }},
-		"publish":               {func() []naiveCluster { return once(func(u *naiveCluster) { u.leaf = true }) }},
-		"withdraw":              {func() []naiveCluster { return once(func(u *naiveCluster) { u.leaf = false }) }},
-		"add-policy":            {func() []naiveCluster { return once(func(u *naiveCluster) { u.policy = true }) }},
-		"remove-policy":         {func() []naiveCluster { return once(func(u *naiveCluster) { u.policy = false }) }},
-		"set-none":              {func() []naiveCluster { return once(func(u *naiveCluster) { u.none = true }) }},
-		"narrow":                {func() []naiveCluster { return once(func(u *naiveCluster) { u.lookup = false }) }},
-		"remove-dns-controller": {func() []naiveCluster { return once(func(u *naiveCluster) { u.publisher, u.pruning = false, false }) }},
-		"update-workers":        append(t.kopsSideEffects(once), func() []naiveCluster { return t.nextTemplate(once) }),
-		"update-control-plane":  append(t.kopsSideEffects(once), func() []naiveCluster { return once(func(u *naiveCluster) { u.newQuiet = u.none }) }),
-		"canary":                {func() []naiveCluster { return t.roll(true) }},
-		"roll-workers":          {func() []naiveCluster { return t.roll(false) }},
-		"roll-control-plane":    {t.rollMembers},
+		"expose":              {func() []naiveCluster { return once(func(u *naiveCluster) { u.conf = true }) }},
+		"prove":               {func() []naiveCluster { return once(func(u *naiveCluster) { u.proven = true }) }},
+		"publish":             {func() []naiveCluster { return once(func(u *naiveCluster) { u.leaf = true }) }},
+		"withdraw":            {func() []naiveCluster { return once(func(u *naiveCluster) { u.leaf = false }) }},
+		"keep-dns-controller": {func() []naiveCluster { return once(func(u *naiveCluster) { u.kept = true }) }},
+		"add-policy": {
+			func() []naiveCluster { return once(func(u *naiveCluster) { u.policy = u.policy || u.workersGossip() }) },
+			func() []naiveCluster {
+				return once(func(u *naiveCluster) { u.randomPolicy = u.randomPolicy || u.oldNodeup })
+			},
+		},
+		"remove-policy": {func() []naiveCluster { return once(func(u *naiveCluster) { u.policy, u.randomPolicy = false, false }) }},
+		"set-none":      {func() []naiveCluster { return once(func(u *naiveCluster) { u.none = true }) }},
+		"narrow":        {func() []naiveCluster { return once(func(u *naiveCluster) { u.lookup = false }) }},
+		"remove-dns-controller": {func() []naiveCluster {
+			return once(func(u *naiveCluster) { u.publisher, u.pruning, u.kept = false, false, false })
+		}},
+		"update-workers": append(t.kopsSideEffects(once), func() []naiveCluster { return t.nextTemplate(once) }),
+		"update-control-plane": append([]func() []naiveCluster{
+			func() []naiveCluster { return once(func(u *naiveCluster) { u.newQuiet, u.oldNodeup = u.none, false }) },
+		}, t.kopsSideEffects(once)...),
+		"canary":             {func() []naiveCluster { return t.roll(true) }},
+		"roll-workers":       {func() []naiveCluster { return t.roll(false) }},
+		"roll-control-plane": {t.rollMembers},
 	}[id]
 	if phase >= len(phases) {
 		return nil, false
@@ -38,9 +50,15 @@ func (t naiveCluster) phase(id string, phase int) (next []naiveCluster, ok bool)
 func (t naiveCluster) kopsSideEffects(once func(func(*naiveCluster)) []naiveCluster) []func() []naiveCluster {
 	return []func() []naiveCluster{
 		func() []naiveCluster { return once(func(u *naiveCluster) { u.lookup = false }) },
+		func() []naiveCluster { return once(func(u *naiveCluster) { u.random = false }) },
 		func() []naiveCluster { return once(func(u *naiveCluster) { u.conf = true }) },
 		func() []naiveCluster { return once(func(u *naiveCluster) { u.pruning = u.none && u.publisher }) },
+		func() []naiveCluster { return once(func(u *naiveCluster) { u.kept = u.kept && u.none }) },
 	}
+}
+
+func (t naiveCluster) workersGossip() bool {
+	return slices.Contains(t.slot[:], Gossip) || slices.Contains(t.template[:], Gossip)
 }
 
 // nextTemplate updates the template of the first group that is outdated.
@@ -116,21 +134,25 @@ func (t naiveCluster) gateOpen(id string) bool {
 	case "withdraw":
 		return !gossips || t.publishes()
 	case "add-policy":
-		return gossips
+		return gossips || t.oldNodeup
+	case "keep-dns-controller":
+		return t.publisher && (t.kept || !t.pruning)
 	case "remove-policy":
-		return !gossips || t.lookup
-	case "set-none", "update-control-plane":
+		return (!gossips || t.lookup) && (!t.randomPolicy || !t.oldNodeup || t.random)
+	case "set-none":
 		return !t.foreign
+	case "update-control-plane":
+		return !t.foreign && (t.none || t.proven)
 	case "update-workers":
-		return !t.foreign && t.proven
+		return !t.foreign && t.proven && t.memberJoins()
 	case "roll-workers":
 		return t.away() == 0 && hasNew
 	case "roll-control-plane":
-		return t.away() == 0
+		return t.away() == 0 && !(t.kept && t.newQuiet)
 	case "narrow":
 		return !gossips && !old
 	case "remove-dns-controller":
-		return !gossips
+		return !gossips && t.newQuiet
 	}
 	return true
 }

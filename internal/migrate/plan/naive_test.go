@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -23,23 +24,27 @@ var groupOf = [naiveSlots]int{0, 0, 1}
 
 // naiveCluster is a cluster, node by node. It is comparable.
 type naiveCluster struct {
-	slot      [naiveSlots]Class // class of the worker in each slot; empty if none
-	template  [2]Class          // of each group
-	member    [2]naiveMember
-	members   int
-	next      int8 // the next unused address
-	deaths    int  // deaths left: just enough to make every address stale
-	newQuiet  bool
-	record    [2]int8 // addresses in the overlay; -1 for none
-	publisher bool
-	pruning   bool
-	leaf      bool
-	api, conf bool
-	proven    bool
-	lookup    bool
-	policy    bool // the bridge policy
-	none      bool
-	foreign   bool // somebody else edited the spec
+	slot         [naiveSlots]Class // class of the worker in each slot; empty if none
+	template     [2]Class          // of each group
+	member       [2]naiveMember
+	members      int
+	next         int8 // the next unused address
+	deaths       int  // deaths left: just enough to make every address stale
+	newQuiet     bool
+	record       [2]int8 // addresses in the overlay; -1 for none
+	publisher    bool
+	pruning      bool
+	leaf         bool
+	api, conf    bool
+	proven       bool
+	lookup       bool
+	policy       bool // the bridge policy
+	kept         bool // dns-controller is exempt from pruning
+	oldNodeup    bool // in the control plane's launch templates
+	random       bool // the control plane's role allows kms:GenerateRandom
+	randomPolicy bool // the temporary policy does
+	none         bool
+	foreign      bool // somebody else edited the spec
 }
 
 type naiveMember struct {
@@ -48,7 +53,7 @@ type naiveMember struct {
 }
 
 func newNaiveCluster(members int, workers [2]int) naiveCluster {
-	t := naiveCluster{members: members, deaths: 2*members - 1, publisher: true, api: true, lookup: true}
+	t := naiveCluster{members: members, deaths: 2*members - 1, publisher: true, api: true, lookup: true, oldNodeup: true, random: true}
 	for i := range t.slot {
 		t.slot[i] = empty
 	}
@@ -174,6 +179,15 @@ func (t naiveCluster) violations(start naiveCluster, report func(string)) {
 	if gossips && !t.recovered().publishes() && !(t.leaf && t.api) {
 		report("publisher gossip")
 	}
+	if !t.memberJoins() {
+		report("boot control-plane")
+	}
+	if u := t.recovered(); t.leaf && slices.ContainsFunc(u.member[:u.members], func(m naiveMember) bool { return m.up && m.gossips }) {
+		report("steady control-plane")
+	}
+	if !t.newQuiet && !t.publisher && !t.leaf {
+		report("publisher control-plane")
+	}
 	if t.away() > 1 {
 		report("quorum")
 	}
@@ -181,6 +195,8 @@ func (t naiveCluster) violations(start naiveCluster, report func(string)) {
 		report("privilege")
 	}
 }
+
+func (t naiveCluster) memberJoins() bool { return !t.oldNodeup || t.random || t.randomPolicy }
 
 func (t naiveCluster) away() (n int) {
 	for _, m := range t.member[:t.members] {
@@ -220,7 +236,12 @@ func (t naiveCluster) events() (next []naiveCluster) {
 			next = append(next, u)
 		}
 	}
-	if t.pruning {
+	if t.leaf && t.publishes() {
+		u := t
+		u.leaf = false
+		next = append(next, u)
+	}
+	if t.pruning && !t.kept {
 		u := t
 		u.pruning, u.publisher = false, false
 		next = append(next, u)
@@ -305,8 +326,8 @@ func TestTheNaiveExplorerAgrees(t *testing.T) {
 		f.Value.Set("25") // each takes the naive explorer a third of a second
 	}
 	plan := []string{
-		"expose", "prove", "publish", "add-policy", "set-none", "update-workers", "canary", "roll-workers",
-		"withdraw", "remove-policy", "update-control-plane", "roll-control-plane", "remove-dns-controller", "narrow",
+		"expose", "prove", "publish", "keep-dns-controller", "add-policy", "set-none", "update-workers", "canary", "roll-workers",
+		"withdraw", "update-control-plane", "remove-policy", "remove-dns-controller", "roll-control-plane", "narrow",
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		members := rapid.IntRange(1, 2).Draw(t, "members")
@@ -324,7 +345,7 @@ func TestTheNaiveExplorerAgrees(t *testing.T) {
 			i, j := rapid.IntRange(0, n-1).Draw(t, "i"), rapid.IntRange(0, n-1).Draw(t, "j")
 			steps[i], steps[j] = steps[j], steps[i]
 		}
-		steps = steps[:min(len(steps), 9)]
+		steps = steps[:min(len(steps), 10)]
 
 		p := gossiping(members, workers[0]+workers[1])
 		p.BalancerAddresses = 1 // the naive load balancer keeps its address

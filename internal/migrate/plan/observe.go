@@ -44,6 +44,7 @@ func (a Options) problem(c *cluster.Cluster, r cluster.Release) Problem {
 		To: a.To, Via: a.Via, Endpoints: a.Endpoints, NoBridge: a.NoBridge, MaxAway: a.MaxAway,
 		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).Always,
 		OwnRoles:       c.WorkersBringRoles(),
+		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
 	}
 	if p.To == "" {
 		p.To = cluster.None
@@ -108,6 +109,7 @@ func FromSpec(c *cluster.Cluster, r cluster.Release, a Options) Problem {
 		Lookup:  p.From == cluster.Gossip, Controller: !c.UsesNoneDNS(), Quiet: c.UsesNoneDNS(), Ports: !c.UsesNoneDNS(),
 	}
 	s.API, s.Config = s.Network, s.Network && p.From != cluster.Gossip
+	s.ControlPlaneOldNodeup = p.rewritesRoles() && r <= cluster.Release135 && kopsManagesControlPlaneRole(c)
 	class := map[cluster.Topology]Class{cluster.Hybrid: Hybrid, cluster.None: None}[p.From]
 	if p.wholeUpdates() {
 		s.Config, s.Ports = s.Network, false
@@ -178,6 +180,7 @@ func FromObservation(c *cluster.Cluster, r cluster.Release, stored Stored, o *cl
 	}
 	w.balancers(c)
 	w.permissions()
+	w.controlPlanePermissions()
 	w.controller()
 	w.list(c)
 	w.state.Ports = !w.state.None || o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", 3999) != cloud.No

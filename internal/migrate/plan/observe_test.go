@@ -70,7 +70,10 @@ func lyraSeen() (*cloud.Observation, Stored) {
 			Roles: []cloud.Role{{Name: "nodes.lyra.k8s.local", Roles: []cluster.Role{cluster.RoleNode}, Kind: cloud.KindPolicy, Policies: map[string]string{"nodes": `{
 				"Version": "2012-10-17", "Statement": [
 				{"Effect": "Allow", "Action": ["ec2:DescribeInstances", "kms:GenerateRandom"], "Resource": "*"},
-				{"Effect": "Allow", "Action": "s3:Get*", "Resource": "arn:aws:s3:::state/lyra.k8s.local/igconfig/node/*"}]}`}}},
+				{"Effect": "Allow", "Action": "s3:Get*", "Resource": "arn:aws:s3:::state/lyra.k8s.local/igconfig/node/*"}]}`}}, {
+				Name: "masters.lyra.k8s.local", Roles: []cluster.Role{cluster.RoleControlPlane}, Kind: cloud.KindPolicy,
+				Policies: map[string]string{"masters": `{"Statement": {"Effect": "Allow", "Action": "kms:GenerateRandom", "Resource": "*"}}`},
+			}},
 		}, Stored{
 			Rendered:   map[string]bool{"masters": false, "nodes": false},
 			Controller: cloud.Yes,
@@ -85,7 +88,7 @@ func takeRandomness(o *cloud.Observation) {
 func TestFromObservation(t *testing.T) {
 	seen := State{
 		Members: Members{GossipKnown: 1}, Templates: Set(Gossip), Live: Set(Gossip),
-		Network: true, API: true, Lookup: true, Controller: true, Ports: true,
+		Network: true, API: true, Lookup: true, Controller: true, Ports: true, ControlPlaneOldNodeup: true,
 	}
 	state := func(change func(s *State)) State {
 		s := seen
@@ -156,8 +159,16 @@ func TestFromObservation(t *testing.T) {
 			want: []State{state(func(s *State) { s.API = false })},
 		},
 		"a role that could not be read is both": {
-			change: func(o *cloud.Observation, _ *Stored) { o.Roles = nil },
+			change: func(o *cloud.Observation, _ *Stored) { o.Roles = o.Roles[1:] },
 			want:   []State{seen, state(func(s *State) { s.Lookup = false })},
+		},
+		"a control plane's role that could not be read is both": {
+			change: func(o *cloud.Observation, _ *Stored) { o.Roles = o.Roles[:1] },
+			want:   []State{seen, state(func(s *State) { s.ControlPlaneDenied = true })},
+		},
+		"a control plane's role without kms:GenerateRandom denies nodeup 1.35": {
+			change: func(o *cloud.Observation, _ *Stored) { o.Roles[1].Policies = o.Roles[0].Policies; takeRandomness(o) },
+			want:   []State{state(func(s *State) { s.Lookup, s.ControlPlaneDenied = false, true })},
 		},
 		"a role that cannot be understood is both": {
 			change: func(o *cloud.Observation, _ *Stored) { o.Roles[0].Policies["nodes"] = "{" },

@@ -81,8 +81,10 @@ func (s State) String() string {
 	say(s.Classic && s.Emptied, "classic load balancer without targets")
 	say(s.Serves, "control plane serves endpoints")
 	say(s.Controller, "dns-controller publishes")
-	say(s.Bridge, "bridge into the overlay")
+	say(s.Kept, "dns-controller is kept")
+	say(s.Bridge, "temporary gossip record")
 	say(s.Lookup, "workers may look for seeds")
-	say(s.PolicyBridge, "bridge policy")
+	say(s.hasPolicy(), "temporary IAM policy")
+	say(!s.controlPlaneCanLaunch(), "no new control-plane node can join")
 	return strings.Join(parts, "; ")
 }

@@ -158,6 +158,9 @@ func (p *Problem) certify(w proof, steps []Step) *Certificate {
 
 // describeExcused describes what was violated before the plan began.
 func (p *Problem) describeExcused(b breach) string {
+	if b.class == controlPlane {
+		return b.invariant.String() + ": " + p.describeControlPlaneBreach(b.invariant)
+	}
 	s := p.origin()
 	switch b.invariant {
 	case Boot:

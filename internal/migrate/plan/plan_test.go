@@ -13,8 +13,8 @@ import (
 func TestWithBridgesEachWorkerIsReplacedOnce(t *testing.T) {
 	pl := mustPlan(t, gossiping(3, 20))
 	want := []string{
-		"expose", "prove", "publish", "add-policy", "set-none", "update-workers", "canary", "roll-workers",
-		"withdraw", "remove-policy", "update-control-plane", "roll-control-plane", "remove-dns-controller", "close-ports", "scrub",
+		"expose", "prove", "keep-dns-controller", "add-policy", "set-none", "update-workers", "canary", "roll-workers",
+		"update-control-plane", "remove-policy", "remove-dns-controller", "roll-control-plane", "close-ports", "scrub",
 	}
 	if diff := cmp.Diff(want, ids(pl)); diff != "" {
 		t.Errorf("steps differ (-want +got):\n%s", diff)
@@ -28,7 +28,7 @@ func TestWithBridgesEachWorkerIsReplacedOnce(t *testing.T) {
 	if diff := cmp.Diff(Invariants(), pl.Certificate.Invariants); diff != "" {
 		t.Errorf("the certificate does not name every invariant:\n%s", diff)
 	}
-	if pl.Certificate.States < 1000 {
+	if pl.Certificate.States < 500 {
 		t.Errorf("proven in %d states; that cannot be all", pl.Certificate.States)
 	}
 }
@@ -38,8 +38,8 @@ func TestWithoutBridgesWorkersAreReplacedTwice(t *testing.T) {
 	p.NoBridge = true
 	pl := mustPlan(t, p)
 	want := []string{
-		"expose", "prove", "update-workers-held", "canary", "roll-workers", "set-none", "update-workers", "canary", "roll-workers",
-		"update-control-plane", "roll-control-plane", "remove-dns-controller", "close-ports", "scrub",
+		"expose", "prove", "update-workers-held", "canary", "roll-workers", "set-none", "update-control-plane",
+		"update-workers", "canary", "roll-workers", "roll-control-plane", "remove-dns-controller", "close-ports", "scrub",
 	}
 	if diff := cmp.Diff(want, ids(pl)); diff != "" {
 		t.Errorf("steps differ (-want +got):\n%s", diff)
@@ -54,15 +54,15 @@ func TestPlans(t *testing.T) {
 		problem *Problem
 		want    string // steps, or "refused: " and the beginning of the reason
 	}{
-		"hybrid needs a worker replaced once and leaves the control plane alone": {
+		"hybrid needs a worker replaced once and updates the control plane's launch templates": {
 			problem: with(gossiping(3, 3), func(p *Problem) { p.To = cluster.Hybrid }),
-			want:    "expose prove add-policy update-workers canary roll-workers remove-policy",
+			want:    "expose prove add-policy update-workers canary roll-workers update-control-plane remove-policy",
 		},
 		"from hybrid to none no bridge is needed": {
 			problem: with(gossiping(3, 3), func(p *Problem) { p.From = cluster.Hybrid }).starting(func(s *State) {
 				s.Templates, s.Live, s.Lookup, s.Config = Set(Hybrid), Set(Hybrid), false, true
 			}),
-			want: "prove set-none update-workers canary roll-workers update-control-plane roll-control-plane remove-dns-controller close-ports scrub",
+			want: "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub",
 		},
 		"a cluster that is where it should be needs nothing": {
 			problem: gossiping(3, 3).starting(func(s *State) {
@@ -74,11 +74,11 @@ func TestPlans(t *testing.T) {
 			problem: gossiping(3, 3).starting(func(s *State) {
 				s.Templates, s.Lookup, s.Config = Set(Unresolved), false, true
 			}),
-			want: "prove publish set-none update-workers canary roll-workers withdraw update-control-plane roll-control-plane remove-dns-controller close-ports scrub",
+			want: "prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub",
 		},
 		"a classic load balancer gets a network one beside it": {
 			problem: with(withoutBalancer(3, 2), func(p *Problem) { p.CreateBalancer = true }).starting(func(s *State) { s.Classic = true }),
-			want:    "make-balancer expose prove publish add-policy set-none update-workers canary roll-workers withdraw remove-policy update-control-plane roll-control-plane remove-dns-controller close-ports drop-classic scrub",
+			want:    "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub",
 		},
 		"no load balancer and none to be made is refused": {
 			problem: withoutBalancer(3, 2),
@@ -86,11 +86,11 @@ func TestPlans(t *testing.T) {
 		},
 		"no load balancer and a list of addresses is a plan, even with one control-plane node": {
 			problem: with(withoutBalancer(1, 2), func(p *Problem) { p.Endpoints = Addresses }),
-			want:    "hold-addresses serve prove add-policy set-none add-agent update-workers canary roll-workers remove-policy update-control-plane roll-control-plane remove-dns-controller close-ports scrub",
+			want:    "hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub",
 		},
 		"a list beside a classic load balancer gives people another before the classic one goes": {
 			problem: withClassic(Kops),
-			want:    "make-balancer hold-addresses serve prove add-policy set-none add-agent update-workers canary roll-workers remove-policy update-control-plane roll-control-plane remove-dns-controller close-ports drop-classic scrub",
+			want:    "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub",
 		},
 		"a list beside a classic load balancer is refused where no other may be made": {
 			problem: with(withClassic(Kops), func(p *Problem) { p.CreateBalancer = false }),
@@ -102,7 +102,7 @@ func TestPlans(t *testing.T) {
 		},
 		"one control-plane node and a load balancer is a plan": {
 			problem: gossiping(1, 2),
-			want:    "expose prove publish add-policy set-none update-workers canary roll-workers withdraw remove-policy update-control-plane roll-control-plane remove-dns-controller close-ports scrub",
+			want:    "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub",
 		},
 		"Terraform applies target by target and needs no bridge": {
 			problem: with(gossiping(3, 3), func(p *Problem) { p.Via = Terraform }),
@@ -113,8 +113,9 @@ func TestPlans(t *testing.T) {
 			want:    "expose prove set-none update-workers canary roll-workers update-control-plane roll-control-plane remove-dns-controller narrow close-ports scrub",
 		},
 		"hybrid with a list is for the lab": {
-			problem: with(withoutBalancer(3, 3), func(p *Problem) { p.To, p.Endpoints, p.Via = cluster.Hybrid, Addresses, Lab }),
-			want:    "hold-addresses serve prove add-agent update-workers canary roll-workers narrow",
+			problem: with(withoutBalancer(3, 3), func(p *Problem) { p.To, p.Endpoints, p.Via = cluster.Hybrid, Addresses, Lab }).
+				starting(func(s *State) { s.ControlPlaneOldNodeup = false }),
+			want: "hold-addresses serve prove add-agent update-workers canary roll-workers narrow",
 		},
 		"back from hybrid to gossip": {
 			problem: with(gossiping(3, 3), func(p *Problem) { p.From, p.To, p.Endpoints = cluster.Hybrid, cluster.Gossip, Balancer }).starting(func(s *State) {

@@ -59,6 +59,9 @@ type Problem struct {
 	// OwnRoles says that the workers' roles are their owner's: neither kOps nor a plan changes them.
 	OwnRoles bool `json:"ownRoles,omitempty"`
 
+	// APIServers says that the cluster has API-server groups, which are updated with the control plane.
+	APIServers bool `json:"apiServers,omitempty"`
+
 	// Assumed is the release of kOps that is taken to have configured the cluster, where nothing says which did.
 	Assumed string `json:"assumed,omitempty"`
 

@@ -86,6 +86,7 @@ func (p *Problem) prior() State {
 	s := p.origin()
 	if p.To == cluster.Gossip {
 		s.None, s.Agent, s.Quiet, s.Templates, s.Lookup, s.Controller = false, false, false, Set(Gossip), true, true
+		s.ControlPlaneOldNodeup, s.ControlPlaneDenied = false, false // whichever kOps restores, the role fits its nodeup
 	}
 	return s
 }
@@ -95,7 +96,8 @@ func (p *Problem) prior() State {
 func (p *Problem) rollbackSteps() []Step {
 	all := slices.DeleteFunc(p.steps(), func(t Step) bool {
 		return !slices.Contains([]string{
-			StepSetNone, StepUnsetNone, StepAddAgent, StepRemoveAgent, StepPublish, StepWithdraw, StepAddPolicy, StepRemovePolicy,
+			StepSetNone, StepUnsetNone, StepAddAgent, StepRemoveAgent, StepWithdraw, StepAddPolicy, StepRemovePolicy,
+			StepKeepDNSController, StepReleaseDNSController,
 			StepRestoreWorkers, StepRestoreControlPlane, StepCanary, StepRollWorkers, StepRollControlPlane,
 		}, t.ID)
 	})
@@ -139,7 +141,7 @@ func (p *Problem) forRollback(t Step) Step {
 // prior configuration makes them.
 func (p Problem) Restored(s State, role cluster.Role) bool {
 	if role == cluster.RoleControlPlane {
-		return s.Quiet == p.prior().Quiet
+		return controlPlaneRestored(p.prior(), s)
 	}
 	return s.Templates&^p.prior().Templates == 0
 }
@@ -154,12 +156,12 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 	if n := int(s.Members.quiet()); n > 0 && origin.Members.quiet() == 0 {
 		c = c.plus(Cost{n, 2, minutesPerMember * n})
 	}
-	for _, differs := range []bool{s.Templates != origin.Templates, s.Quiet != origin.Quiet} {
+	for _, differs := range []bool{s.Templates != origin.Templates, !controlPlaneRestored(origin, s)} {
 		if differs {
 			c = c.plus(Cost{0, 4, 3})
 		}
 	}
-	for _, differs := range []bool{s.None != origin.None, s.Agent != origin.Agent, s.Bridge != origin.Bridge, s.PolicyBridge != origin.PolicyBridge} {
+	for _, differs := range []bool{s.None != origin.None, s.Agent != origin.Agent, s.Bridge != origin.Bridge, s.hasPolicy() != origin.hasPolicy(), s.Kept != origin.Kept} {
 		if differs {
 			c = c.plus(Cost{0, 1, 1})
 		}
@@ -172,7 +174,7 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 // that is still held, is harmless.
 func restored(origin, s State) bool {
 	return s.None == origin.None && s.Templates == origin.Templates && s.Live == origin.Live &&
-		s.Quiet == origin.Quiet && (s.Members.quiet() == 0) == (origin.Members.quiet() == 0) &&
-		s.Bridge == origin.Bridge && s.PolicyBridge == origin.PolicyBridge && s.Lookup == origin.Lookup &&
-		s.Controller == origin.Controller && s.Agent == origin.Agent && !s.Pruning
+		controlPlaneRestored(origin, s) && (s.Members.quiet() == 0) == (origin.Members.quiet() == 0) &&
+		s.Bridge == origin.Bridge && s.hasPolicy() == origin.hasPolicy() && s.Lookup == origin.Lookup &&
+		s.Controller == origin.Controller && s.Agent == origin.Agent && s.Kept == origin.Kept && s.Pruning == (origin.Pruning && origin.Kept)
 }

@@ -45,8 +45,8 @@ func TestTheWayBackFromAListTakesTheAgentOut(t *testing.T) {
 	p := with(withoutBalancer(3, 6), func(p *Problem) { p.Endpoints = Addresses })
 	pl := mustPlan(t, p)
 	for id, want := range map[string]string{
-		"add-agent":          "remove-policy remove-agent unset-none",
-		"canary":             "remove-agent unset-none restore-workers roll-workers remove-policy",
+		"add-agent":          "remove-policy remove-agent unset-none release-dns-controller",
+		"canary":             "remove-agent unset-none restore-workers roll-workers remove-policy release-dns-controller",
 		"roll-control-plane": "remove-agent unset-none restore-control-plane roll-control-plane restore-workers canary roll-workers",
 	} {
 		n := slices.Index(ids(pl), id)

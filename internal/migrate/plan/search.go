@@ -14,7 +14,7 @@ type goal func(s State) bool
 // reached is the goal of the problem.
 func (p *Problem) reached(s State) bool {
 	want := Set(p.goal())
-	if s.Templates != want || s.Live != want || s.Bridge || s.PolicyBridge {
+	if s.Templates != want || s.Live != want || s.Bridge || s.hasPolicy() || s.Kept {
 		return false
 	}
 	classic := s.Classic && !p.keepsClassic(s)
@@ -23,7 +23,7 @@ func (p *Problem) reached(s State) bool {
 	case cluster.Gossip:
 		return !s.None && !s.Quiet && s.Members.quiet() == 0 && s.Controller && !s.Pruning
 	case cluster.Hybrid:
-		return !s.None && !s.Quiet && !s.Lookup && !classic
+		return !s.None && !s.Quiet && !s.Lookup && !classic && !s.ControlPlaneOldNodeup
 	default:
 		return s.None && s.Quiet && s.Members.gossiping() == 0 && !s.Controller && !s.Pruning &&
 			!s.Lookup && !classic && !s.Ports && !s.Old
@@ -299,7 +299,7 @@ func maxCost(a, b Cost) Cost {
 var readingOrder = []string{
 	StepMakeBalancer, StepHoldAddresses, StepServe, StepExpose, StepProve,
 	StepCanary, StepRollWorkers, StepWithdraw, StepRemovePolicy,
-	StepPublish, StepAddPolicy, StepSetNone, StepAddAgent, StepRemoveAgent, StepUnsetNone,
+	StepPublish, StepKeepDNSController, StepAddPolicy, StepSetNone, StepAddAgent, StepRemoveAgent, StepUnsetNone, StepReleaseDNSController,
 	StepRestoreWorkers, StepUpdateWorkers, StepUpdateWorkersHeld,
 	StepRestoreControlPlane, StepUpdateControlPlane, StepRollControlPlane,
 	StepRemoveDNSController, StepNarrow, StepClosePorts, StepDropClassic, StepScrub,

@@ -32,7 +32,12 @@ const (
 var classNames = [classCount]string{"gossip", "unresolved", "hybrid", "none", "list"}
 
 // String returns the class's name.
-func (c Class) String() string { return classNames[c] }
+func (c Class) String() string {
+	if c == controlPlane {
+		return "control-plane"
+	}
+	return classNames[c]
+}
 
 // one returns the class's name with its indefinite article.
 func (c Class) one() string {
@@ -95,6 +100,11 @@ type State struct {
 	Held    bool    // a replacement takes over its predecessor's address
 	Serves  bool    // every one serves endpoints to muster-agent
 
+	// The control plane's IAM role, where kOps rewrites it.
+	ControlPlaneOldNodeup bool // a launch template runs nodeup 1.35 or older, which needs kms:GenerateRandom
+	ControlPlaneDenied    bool // it does, and the role itself does not allow that
+	ControlPlanePolicy    bool // the plan's temporary IAM policy allows it
+
 	// The workers, all groups together.
 	Templates Classes // classes that the groups' templates produce
 	Live      Classes // classes of the workers that are up
@@ -115,8 +125,9 @@ type State struct {
 
 	// What publishes the API's names in the overlay.
 	Controller bool // dns-controller is deployed
-	Pruning    bool // kOps is about to delete it
-	Bridge     bool // our bridge publishes the load balancer
+	Pruning    bool // kOps's add-on no longer has it, so kOps deletes it unless it is Kept
+	Kept       bool // it lacks the label by which kOps prunes
+	Bridge     bool // a temporary gossip record has the load balancer's addresses
 
 	// What the migration leaves behind.
 	Ports bool // gossip ports are open between nodes
@@ -192,6 +203,9 @@ func (s State) publishing() bool {
 // the overlay.
 func (s State) hasReaders() bool { return (s.Live | s.Templates).Has(Gossip) }
 
+// hasPolicy reports whether any role has the plan's temporary IAM policy.
+func (s State) hasPolicy() bool { return s.PolicyBridge || s.ControlPlanePolicy }
+
 // key packs the state into a number, without loss; [stateOf] is its inverse.
 func (s State) key() uint64 {
 	k := uint64(s.Templates) | uint64(s.Live)<<8
@@ -206,12 +220,20 @@ func (s State) key() uint64 {
 			k |= 1
 		}
 	}
+	for i, b := range s.highFlags() {
+		if *b {
+			k |= 1 << (firstHighBit + i)
+		}
+	}
 	return k
 }
 
 // stateOf unpacks a number that [State.key] returned.
 func stateOf(k uint64) State {
 	var s State
+	for i, b := range s.highFlags() {
+		*b = k>>(firstHighBit+i)&1 != 0
+	}
 	flags := s.flags()
 	for i := len(flags) - 1; i >= 0; i-- {
 		*flags[i] = k&1 != 0
@@ -232,4 +254,13 @@ func (s *State) flags() [20]*bool {
 		&s.Classic, &s.Emptied, &s.Network, &s.API, &s.Config, &s.Moved, &s.Proven,
 		&s.Lookup, &s.PolicyBridge, &s.Controller, &s.Pruning, &s.Bridge, &s.Ports, &s.Old,
 	}
+}
+
+// firstHighBit is the first bit of a key that [releasedModel] does not use.
+const firstHighBit = 54
+
+// highFlags returns pointers to the boolean fields that key packs from firstHighBit on. New fields go at the end, so that the keys in
+// stored plans keep their meaning.
+func (s *State) highFlags() [4]*bool {
+	return [...]*bool{&s.ControlPlaneOldNodeup, &s.ControlPlaneDenied, &s.ControlPlanePolicy, &s.Kept}
 }

@@ -20,10 +20,15 @@ func anyState(t *rapid.T) State {
 		Templates: Classes(rapid.IntRange(0, 1<<classCount-1).Draw(t, "templates")),
 		Live:      Classes(rapid.IntRange(0, 1<<classCount-1).Draw(t, "live")),
 	}
-	for _, f := range s.flags() {
+	for _, f := range allFlags(&s) {
 		*f = rapid.Bool().Draw(t, "flag")
 	}
 	return s
+}
+
+func allFlags(s *State) []*bool {
+	low, high := s.flags(), s.highFlags()
+	return append(low[:], high[:]...)
 }
 
 func TestAStatePacksWithoutLoss(t *testing.T) {
@@ -38,7 +43,7 @@ func TestAStatePacksWithoutLoss(t *testing.T) {
 func TestFlagsCoverEveryBooleanField(t *testing.T) {
 	var s State
 	seen := map[*bool]bool{}
-	for _, f := range s.flags() {
+	for _, f := range allFlags(&s) {
 		if seen[f] {
 			t.Fatal("a flag is listed twice")
 		}
@@ -48,6 +53,7 @@ func TestFlagsCoverEveryBooleanField(t *testing.T) {
 	want := State{
 		None: true, Agent: true, Edited: true, Quiet: true, Held: true, Serves: true, Classic: true, Emptied: true, Network: true, API: true, Config: true,
 		Moved: true, Proven: true, Lookup: true, PolicyBridge: true, Controller: true, Pruning: true, Bridge: true, Ports: true, Old: true,
+		ControlPlaneOldNodeup: true, ControlPlaneDenied: true, ControlPlanePolicy: true, Kept: true,
 	}
 	if s != want {
 		t.Errorf("flags reach %+v, want every one", s)

@@ -131,6 +131,14 @@ var (
 	installable     = need{"the spec asks for None, or muster install refuses it", func(p *Problem, s State) bool { return p.Via == Lab || s.None }}
 	networkBalancer = need{"the API answers through the network load balancer", func(_ *Problem, s State) bool { return s.balancerServes() }}
 
+	// dns-controller connects to protokube on its own node, which a control-plane node without gossip does not run.
+	notKept = need{"dns-controller is not kept for a control plane without gossip", func(_ *Problem, s State) bool { return !s.Kept || !s.Quiet }}
+
+	// An update of a gossip cluster adds port 3988 to the load balancer, and must not take the place of the steps that verify it.
+	provenUnlessNone = need{"the spec asks for None, or " + proven.text, func(_ *Problem, s State) bool { return s.None || s.Proven }}
+
+	controlPlaneQuiet = need{"the control plane's launch templates no longer use gossip", func(_ *Problem, s State) bool { return s.Quiet }}
+
 	noReaders  = need{"no worker takes names from the overlay", func(_ *Problem, s State) bool { return !s.hasReaders() }}
 	gossipGone = need{"nothing gossips any more", func(_ *Problem, s State) bool {
 		return !s.hasReaders() && s.Members.gossiping() == 0 && s.Away == 0 && s.Quiet

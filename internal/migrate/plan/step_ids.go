@@ -8,6 +8,9 @@ const (
 	StepServe         = "serve"
 	StepProve         = "prove"
 
+	StepKeepDNSController    = "keep-dns-controller"
+	StepReleaseDNSController = "release-dns-controller"
+
 	StepPublish      = "publish"
 	StepWithdraw     = "withdraw"
 	StepAddPolicy    = "add-policy"

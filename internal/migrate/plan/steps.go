@@ -19,9 +19,7 @@ func (p *Problem) steps() []Step {
 	} else {
 		all = append(all, p.makeBalancer(), p.expose(), p.prove())
 	}
-	if !p.NoBridge {
-		all = append(all, p.publish(), p.withdraw(), p.addPolicy(), p.removePolicy())
-	}
+	all = append(all, p.temporarySteps()...)
 	all = append(all,
 		p.updateWorkers(), p.canary(), p.rollWorkers(),
 		p.updateControlPlane(), p.rollControlPlane(),
@@ -43,10 +41,11 @@ func (p *Problem) forwardSteps() []Step {
 	case cluster.None:
 		never = []string{StepUnsetNone, StepRemoveAgent, StepRestoreWorkers, StepRestoreControlPlane}
 	case cluster.Hybrid:
-		never = []string{StepSetNone, StepRemoveAgent, StepRestoreWorkers, StepRestoreControlPlane, StepScrub, StepClosePorts, StepRemoveDNSController}
+		never = []string{StepSetNone, StepRemoveAgent, StepRestoreWorkers, StepRestoreControlPlane, StepScrub, StepClosePorts, StepRemoveDNSController, StepKeepDNSController}
 	default:
 		return p.rollbackSteps()
 	}
+	never = append(never, StepPublish, StepReleaseDNSController)
 	return slices.DeleteFunc(p.steps(), func(t Step) bool { return slices.Contains(never, t.ID) })
 }
 
@@ -156,58 +155,6 @@ func (p *Problem) prove() Step {
 	return t
 }
 
-func (p *Problem) publish() Step {
-	return Step{
-		ID:     StepPublish,
-		Title:  "publish the load balancer into the overlay",
-		Why:    "workers that still gossip then survive every change of the control plane",
-		Undo:   StepWithdraw,
-		Bridge: true,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs: []need{proven, {"workers gossip, and there is a load balancer to send them to",
-			func(_ *Problem, s State) bool { return s.hasReaders() && s.balancerServes() && s.Config }}},
-		phases: []change{set("api.internal and kops-controller.internal lead to the load balancer", func(_ *Problem, s *State) { s.Bridge = true })},
-	}
-}
-
-func (p *Problem) withdraw() Step {
-	return Step{
-		ID:     StepWithdraw,
-		Title:  "take the bridge down",
-		Why:    "nobody reads the overlay any more",
-		Undo:   StepPublish,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{{"no worker needs the bridge", func(_ *Problem, s State) bool { return !s.hasReaders() || s.publishing() }}},
-		phases: []change{set("the leaf has left the overlay", func(_ *Problem, s *State) { s.Bridge = false })},
-	}
-}
-
-func (p *Problem) addPolicy() Step {
-	return Step{
-		ID:     StepAddPolicy,
-		Title:  "add a narrow policy to " + p.role(),
-		Why:    "kOps narrows the role before workers are replaced; they still survive a reboot",
-		Undo:   StepRemovePolicy,
-		Bridge: true,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs: []need{{"workers gossip, and the cloud keeps permissions at a role",
-			func(p *Problem, s State) bool { return s.hasReaders() && p.narrowsAtOnce() }}},
-		phases: []change{set("the role may list instances and read the state store by the policy alone", func(_ *Problem, s *State) { s.PolicyBridge = true })},
-	}
-}
-
-func (p *Problem) removePolicy() Step {
-	return Step{
-		ID:     StepRemovePolicy,
-		Title:  "remove the policy from " + p.role(),
-		Why:    "the last worker that needed it is gone",
-		Undo:   StepAddPolicy,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{{"no worker needs the policy", func(_ *Problem, s State) bool { return !s.hasReaders() || s.Lookup }}},
-		phases: []change{set("the policy is gone", func(_ *Problem, s *State) { s.PolicyBridge = false })},
-	}
-}
-
 func (p *Problem) setTopology() Step {
 	return Step{
 		ID:     StepSetNone,
@@ -238,7 +185,7 @@ func (p *Problem) updateWorkers() Step {
 		Title:  "update the workers' templates",
 		Why:    "workers born from now on need no gossip; those that live are not touched",
 		Cost:   Cost{Risk: 3, Minutes: 3},
-		needs:  []need{specUnchanged, proven, rendered},
+		needs:  []need{specUnchanged, proven, rendered, controlPlaneLaunches},
 		phases: append(p.sideEffects(), templates((*Problem).render)),
 	}
 }
@@ -291,9 +238,13 @@ func (p *Problem) updateControlPlane() Step {
 		Title: "update the control plane's templates",
 		Why:   "those born from now on do not gossip, so this waits until no worker does",
 		Cost:  Cost{Risk: 3, Minutes: 3},
-		needs: []need{specUnchanged},
+		needs: []need{specUnchanged, provenUnlessNone},
 	}
-	t.phases = append(p.sideEffects(), set("the control plane's templates no longer gossip", func(_ *Problem, s *State) { s.Quiet, s.Old = s.None, p.keepsVersions() }))
+	if p.To == cluster.Hybrid {
+		t.Why = "the old ones need IAM permissions that kOps 1.36 removes; no node is replaced"
+	}
+	// The launch templates come first: kOps changes them and the role within seconds, and prunes add-ons only later.
+	t.phases = append([]change{controlPlaneTemplates()}, p.sideEffects()...)
 	return t
 }
 
@@ -305,7 +256,7 @@ func (p *Problem) rollControlPlane() Step {
 		Why:    "nobody reads the overlay any more",
 		Hold:   true,
 		Cost:   Cost{Replaced: n, Risk: 2, Minutes: minutesPerMember * n},
-		needs:  []need{allUp},
+		needs:  []need{allUp, notKept},
 		phases: []change{replaceMembers(1)},
 	}
 }
@@ -319,7 +270,9 @@ func (p *Problem) restoreWorkers() Step {
 		needs: []need{specUnchanged, {"template versions of before still exist", func(_ *Problem, s State) bool { return s.Old || !p.keepsVersions() }},
 			{"the spec is that of before", func(p *Problem, s State) bool { return s.None == p.prior().None && s.Agent == p.prior().Agent }}},
 		phases: []change{
-			set("the workers' role allows what it allowed before", func(p *Problem, s *State) { s.Lookup = p.prior().Lookup }),
+			set("the IAM roles allow what they allowed before", func(p *Problem, s *State) {
+				s.Lookup, s.ControlPlaneDenied = p.prior().Lookup, s.ControlPlaneOldNodeup && p.prior().ControlPlaneDenied
+			}),
 			set("dns-controller is deployed", func(p *Problem, s *State) { s.Controller, s.Pruning = p.prior().Controller, false }),
 			set("the groups' templates are those of before", func(p *Problem, s *State) { s.Templates = p.prior().Templates }),
 		},
@@ -330,6 +283,8 @@ func (p *Problem) restoreControlPlane() Step {
 	t := p.restoreWorkers()
 	t.ID = StepRestoreControlPlane
 	t.Title = "apply the control plane's configuration of before, with the kOps that made it"
-	t.phases = append(t.phases[:2:2], set("the control plane's templates are those of before", func(p *Problem, s *State) { s.Quiet = p.prior().Quiet }))
+	t.phases = append(t.phases[:2:2], set("the control plane's templates are those of before", func(p *Problem, s *State) {
+		s.Quiet, s.ControlPlaneOldNodeup, s.ControlPlaneDenied = p.prior().Quiet, p.prior().restoresOldNodeup(), false
+	}))
 	return t
 }

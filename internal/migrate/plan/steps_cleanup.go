@@ -10,8 +10,8 @@ func (p *Problem) removeController() Step {
 		Title:  "remove dns-controller",
 		Why:    "nobody reads what it publishes; left behind it blocks kOps's validation",
 		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{noReaders},
-		phases: []change{set("dns-controller is gone", func(_ *Problem, s *State) { s.Controller, s.Pruning = false, false })},
+		needs:  []need{noReaders, controlPlaneQuiet},
+		phases: []change{set("dns-controller is gone", func(_ *Problem, s *State) { s.Controller, s.Pruning, s.Kept = false, false, false })},
 	}
 }
 

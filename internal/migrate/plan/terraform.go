@@ -28,13 +28,9 @@ func (p *Problem) terraformCommands(render string) map[string][]string {
 		},
 		StepRemoveDNSController: {p.terraform("the objects of the add-on dns-controller and of the bootstrap channel", []string{resource("aws_s3_object", p.Cluster+"-addons-dns-controller.addons.k8s.io-k8s-1.12"), resource("aws_s3_object", p.Cluster+"-addons-bootstrap")}), "kops-channels on the control plane deletes it within a minute; see that it did"},
 		StepNarrow:              {p.terraform("the policy of the workers' role", []string{resource("aws_iam_role_policy", p.role())})},
-		StepPublish: {
-			"for each name, for as long as the plan has it, with the load balancer's private addresses: muster gossip publish NAME." + p.Cluster + " ADDRESS... --via kubernetes -f MANIFEST --hold --yes   (NAME: api.internal, and kops-controller.internal)",
-		},
-		StepWithdraw:     {"end the two commands that hold the names", "kubectl -n kube-system rollout restart deployment dns-controller   (if it is still there)"},
-		StepProve:        p.proveCommands(),
-		StepAddPolicy:    {"muster iam render --topology gossip --kops-version 1.36 --name " + p.Cluster + " --state STATE > bridge.json", "aws iam put-role-policy --role-name " + p.role() + " --policy-name muster-bridge." + p.Cluster + " --policy-document file://bridge.json"},
-		StepRemovePolicy: {"aws iam delete-role-policy --role-name " + p.role() + " --policy-name muster-bridge." + p.Cluster},
+		StepProve:               p.proveCommands(),
+		StepAddPolicy:           {"muster iam render --topology gossip --kops-version 1.36 --name " + p.Cluster + " --state STATE > bridge.json", "aws iam put-role-policy --role-name " + p.role() + " --policy-name muster-bridge." + p.Cluster + " --policy-document file://bridge.json"},
+		StepRemovePolicy:        {"aws iam delete-role-policy --role-name " + p.role() + " --policy-name muster-bridge." + p.Cluster},
 		StepMakeBalancer: {
 			"set " + p.balancerField() + " in your manifest", replace, "with the kOps that made the cluster: " + render,
 			p.terraform("the load balancer, its target group and its listener on port 443", []string{p.balancerResource("aws_lb_listener", "-443")}),

@@ -212,7 +212,7 @@ func (f File) irreversible() string {
 // TakenDownIn returns the number of the step that removes a bridge.
 func (f File) TakenDownIn(s Planned) string {
 	for _, t := range f.Steps {
-		if t.ID == s.Undo {
+		if s.Ends(t.ID) {
 			return fmt.Sprint(t.Number)
 		}
 	}

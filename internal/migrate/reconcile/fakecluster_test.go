@@ -205,7 +205,7 @@ func (m *fakeExecutor) Look(ctx context.Context) (World, error) {
 	}
 	// What no look can show: the driver has to know it from its journal.
 	s := t.state()
-	s.Proven, s.Bridge = false, false
+	s.Proven = false
 	s.Lookup = s.Lookup || s.PolicyBridge
 	s.PolicyBridge = false
 	return World{Facts: t.facts(), States: []plan.State{s}}, nil
@@ -216,24 +216,26 @@ var toggles = map[string]struct {
 	done func(*fakeCluster) bool
 	do   func(*fakeCluster)
 }{
-	"expose":        {func(t *fakeCluster) bool { return t.Flags.Config }, func(t *fakeCluster) { t.Flags.Config = true }},
-	"publish":       {func(t *fakeCluster) bool { return t.Flags.Bridge }, func(t *fakeCluster) { t.Flags.Bridge = true }},
-	"withdraw":      {func(t *fakeCluster) bool { return !t.Flags.Bridge }, func(t *fakeCluster) { t.Flags.Bridge = false }},
-	"add-policy":    {func(t *fakeCluster) bool { return t.Flags.PolicyBridge }, func(t *fakeCluster) { t.Flags.PolicyBridge = true }},
-	"remove-policy": {func(t *fakeCluster) bool { return !t.Flags.PolicyBridge }, func(t *fakeCluster) { t.Flags.PolicyBridge = false }},
-	"set-none":      {func(t *fakeCluster) bool { return t.Flags.None }, func(t *fakeCluster) { t.Flags.None = true }},
-	"unset-none":    {func(t *fakeCluster) bool { return !t.Flags.None }, func(t *fakeCluster) { t.Flags.None = false }},
+	"expose":                 {func(t *fakeCluster) bool { return t.Flags.Config }, func(t *fakeCluster) { t.Flags.Config = true }},
+	"keep-dns-controller":    {func(t *fakeCluster) bool { return t.Flags.Kept }, func(t *fakeCluster) { t.Flags.Kept = true }},
+	"release-dns-controller": {func(t *fakeCluster) bool { return !t.Flags.Kept }, func(t *fakeCluster) { t.Flags.Kept = false }},
+	"add-policy":             {func(t *fakeCluster) bool { return t.Flags.PolicyBridge }, func(t *fakeCluster) { t.Flags.PolicyBridge = true }},
+	"remove-policy":          {func(t *fakeCluster) bool { return !t.Flags.PolicyBridge }, func(t *fakeCluster) { t.Flags.PolicyBridge = false }},
+	"set-none":               {func(t *fakeCluster) bool { return t.Flags.None }, func(t *fakeCluster) { t.Flags.None = true }},
+	"unset-none":             {func(t *fakeCluster) bool { return !t.Flags.None }, func(t *fakeCluster) { t.Flags.None = false }},
 	"update-workers": {func(t *fakeCluster) bool { return t.Flags.Templates == plan.Set(plan.None) }, func(t *fakeCluster) {
-		t.Flags.Templates, t.Flags.Lookup, t.Flags.Old = plan.Set(plan.None), false, true
+		t.Flags.Templates, t.Flags.Lookup, t.Flags.Old, t.Flags.Pruning = plan.Set(plan.None), false, true, true
 	}},
 	"update-control-plane": {func(t *fakeCluster) bool { return t.Flags.Quiet }, func(t *fakeCluster) { t.Flags.Quiet = true }},
 	"restore-workers": {func(t *fakeCluster) bool {
 		return t.Flags.Templates == plan.Set(plan.Gossip) && t.Flags.Controller && t.Flags.Lookup
 	}, func(t *fakeCluster) {
-		t.Flags.Templates, t.Flags.Lookup, t.Flags.Controller = plan.Set(plan.Gossip), true, true
+		t.Flags.Templates, t.Flags.Lookup, t.Flags.Controller, t.Flags.Pruning = plan.Set(plan.Gossip), true, true, false
 	}},
-	"restore-control-plane": {func(t *fakeCluster) bool { return !t.Flags.Quiet && t.Flags.Controller }, func(t *fakeCluster) { t.Flags.Quiet, t.Flags.Controller, t.Flags.Lookup = false, true, true }},
-	"remove-dns-controller": {func(t *fakeCluster) bool { return !t.Flags.Controller }, func(t *fakeCluster) { t.Flags.Controller = false }},
+	"restore-control-plane": {func(t *fakeCluster) bool { return !t.Flags.Quiet && t.Flags.Controller }, func(t *fakeCluster) {
+		t.Flags.Quiet, t.Flags.Controller, t.Flags.Lookup, t.Flags.Pruning = false, true, true, false
+	}},
+	"remove-dns-controller": {func(t *fakeCluster) bool { return !t.Flags.Controller }, func(t *fakeCluster) { t.Flags.Controller, t.Flags.Pruning, t.Flags.Kept = false, false, false }},
 	"narrow":                {func(t *fakeCluster) bool { return !t.Flags.Lookup }, func(t *fakeCluster) { t.Flags.Lookup = false }},
 	"close-ports":           {func(t *fakeCluster) bool { return !t.Flags.Ports }, func(t *fakeCluster) { t.Flags.Ports = false }},
 	"scrub":                 {func(t *fakeCluster) bool { return !t.Flags.Old }, func(t *fakeCluster) { t.Flags.Old = false }},

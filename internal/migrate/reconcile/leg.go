@@ -20,6 +20,11 @@ func (d *driver) chooseLeg(ctx context.Context, to report.Direction, after int) 
 	if b.Direction == report.Forward {
 		b.Steps = nil
 	}
+	if to == report.Forward {
+		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.at.stepsDone()); err != nil {
+			return b, err
+		}
+	}
 	if b.Leg > 0 && b.Direction == to && !d.at.legDone() && (to != report.Back || b.After == after) {
 		return b, nil
 	}

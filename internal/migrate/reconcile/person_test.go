@@ -67,7 +67,7 @@ func TestAnActionThatOnlyAPersonCanConfirmEndsTheRun(t *testing.T) {
 					a.Confirm = "--confirmed expose"
 					a.Gates = []Gate{answers("it is done", 0, func() (report.Verdict, string) { return report.Unknown, "nobody has said so" })}
 				})
-				want := Result{Ended: EndedHolding, Step: "1 of 15, expose port 3988 on the load balancer", Reached: 1, Confirm: "--confirmed expose", Why: "your turn: expose port 3988 on the load balancer: nobody has said so"}
+				want := Result{Ended: EndedHolding, Step: "1 of 14, expose port 3988 on the load balancer", Reached: 1, Confirm: "--confirmed expose", Why: "your turn: expose port 3988 on the load balancer: nobody has said so"}
 				if diff := cmp.Diff(want, s.run(t)); diff != "" {
 					t.Fatalf("(-want +got):\n%s", diff)
 				}

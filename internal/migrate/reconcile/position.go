@@ -148,7 +148,7 @@ func (p *position) finish(e journal.Entry) error {
 	p.begun, p.open = false, nil
 	p.completed = append(p.completed, s.ID)
 	p.leg.Done++
-	p.bridges = slices.DeleteFunc(slices.Clone(p.bridges), func(b plan.Planned) bool { return b.Undo == s.ID })
+	p.bridges = slices.DeleteFunc(slices.Clone(p.bridges), func(b plan.Planned) bool { return b.Ends(s.ID) })
 	p.updateReached()
 	return nil
 }
@@ -185,6 +185,14 @@ func (p *position) over() string {
 		return EndedReturned
 	}
 	return ""
+}
+
+// stepsDone returns how many of the plan's steps are completed and not undone.
+func (p *position) stepsDone() int {
+	if p.leg.Direction == report.Forward {
+		return p.leg.After + p.leg.Done
+	}
+	return p.reached
 }
 
 // halfDone returns the ID of the step in progress; empty if there is none.

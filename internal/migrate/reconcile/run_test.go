@@ -82,7 +82,7 @@ func TestAPlanIsCarriedOutFromEndToEnd(t *testing.T) {
 			t.Fatalf("ended %+v", r)
 		}
 		at := s.backend.t
-		if s := at.state(); s.Live != plan.Set(plan.None) || s.Members.GossipKnown > 0 || s.Bridge || s.PolicyBridge || s.Lookup || s.Ports || s.Old {
+		if s := at.state(); s.Live != plan.Set(plan.None) || s.Members.GossipKnown > 0 || s.Kept || s.PolicyBridge || s.Lookup || s.Ports || s.Old {
 			t.Errorf("the cluster is %+v", s)
 		}
 		for place, n := range at.Replaced {
@@ -142,7 +142,7 @@ func TestARunStopsAtAHoldAndGoesOnOnceItIsReleased(t *testing.T) {
 			}
 			holds = append(holds, step)
 		}
-		if diff := cmp.Diff([]string{"12 roll-control-plane", "15 scrub"}, holds); diff != "" {
+		if diff := cmp.Diff([]string{"12 roll-control-plane", "14 scrub"}, holds); diff != "" {
 			t.Errorf("holds (-want +got):\n%s", diff)
 		}
 	})
@@ -164,7 +164,7 @@ func TestARollbackFromAnyStepRestoresTheInitialState(t *testing.T) {
 					t.Fatalf("way back ended %+v", r)
 				}
 				is := s.backend.t.state()
-				if is.Live != plan.Set(plan.Gossip) || is.Members.QuietKnown > 0 || is.None || is.Bridge || is.PolicyBridge || !is.Lookup || !is.Controller {
+				if is.Live != plan.Set(plan.Gossip) || is.Members.QuietKnown > 0 || is.None || is.Kept || is.PolicyBridge || !is.Lookup || !is.Controller {
 					t.Errorf("the cluster is %v", is)
 				}
 				if p := s.position(t); p.over() != EndedReturned {

@@ -40,7 +40,7 @@ func TestAnotherDirectionTidiesUpAfterWhatAKilledRunHasBegun(t *testing.T) {
 		ended        string
 	}{
 		"a way back": {"roll-workers", "nodes-a-1", report.Back, EndedReturned},
-		"an abort":   {"publish", "publish", report.Abort, EndedAborted},
+		"an abort":   {"keep-dns-controller", "keep-dns-controller", report.Abort, EndedAborted},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -155,7 +155,7 @@ func (b *builder) trackBridge(s *MigrationStep, e journal.Entry) {
 		return
 	}
 	for _, p := range slices.Concat(b.file.Steps, b.leg.Steps) {
-		if i := slices.IndexFunc(b.m.Bridges, isUp(p.ID)); p.Bridge && p.Undo == s.ID && i >= 0 {
+		if i := slices.IndexFunc(b.m.Bridges, isUp(p.ID)); p.Bridge && p.Ends(s.ID) && i >= 0 {
 			b.m.Bridges[i].Down, b.m.Bridges[i].TakenDown = e.Time, e.Step
 		}
 	}

@@ -33,6 +33,8 @@ type Facts struct {
 	// Direct: kOps's configuration service is not behind the API's load balancer; workers get the control plane's own addresses,
 	// which outlive its machines.
 	Direct bool
+	// NoHairpin: a target of the API's load balancer is known to be unable to reach itself through it.
+	NoHairpin bool
 	// Always: kOps makes the API's load balancer whether or not the spec asks for one.
 	Always bool
 	// Machines is the Terraform resource that is one machine or a group of them; empty: kOps writes no Terraform.
@@ -60,6 +62,7 @@ const (
 //   - Addressed, Public: pkg/nodemodel/nodeupconfigbuilder.go:360 and 346.
 //   - Admits: dotasks/loadbalancer.go:151 (five checks, a minute apart), pkg/model/azuremodel/api_loadbalancer.go:116.
 //   - Direct: pkg/model/openstackmodel/servergroup.go:203 and 349.
+//   - NoHairpin: an NLB that preserves client IPs, the default for instance targets, which kOps leaves (awstasks/targetgroup.go:360).
 //   - Always: pkg/model/hetznermodel/loadbalancer.go:40.
 //   - Machines: upup/pkg/fi/cloudup/apply_cluster.go:85, and the tasks' RenderTerraform.
 //   - Applied: user_data is ForceNew in hcloud_server and digitalocean_droplet; in azurerm_linux_virtual_machine_scale_set it
@@ -67,7 +70,7 @@ const (
 //     on the live server, and one is deleted by the action terminate, before which kOps detaches etcd's volumes
 //     (scaleway/cloud.go:603); GCE's managers are OPPORTUNISTIC, and so are Auto Scaling groups.
 var table = map[cluster.Cloud]Facts{
-	cluster.AWS:          {Groups: true, Versions: true, Machines: "aws_autoscaling_group", Applied: Kept},
+	cluster.AWS:          {Groups: true, Versions: true, NoHairpin: true, Machines: "aws_autoscaling_group", Applied: Kept},
 	cluster.GCE:          {Groups: true, Versions: true, Whole: true, ReusesNames: true, Machines: "google_compute_instance_group_manager", Applied: Kept},
 	cluster.Azure:        {Groups: true, Whole: true, UpdatesAll: true, Public: true, Admits: time.Minute, Machines: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
 	cluster.DigitalOcean: {Whole: true, UpdatesAll: true, Addressed: true, Public: true, Admits: 6 * time.Minute, Machines: "digitalocean_droplet", Applied: Replaced},

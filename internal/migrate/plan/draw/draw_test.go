@@ -37,9 +37,9 @@ func TestDrawingsShowThePlanAndEscapeForeignText(t *testing.T) {
 		wants []string
 	}{
 		"mermaid": {Mermaid(f, story), []string{"flowchart TD\n", "s0 -->|", "c0[\"it says &#34;&lt;never&gt;&#34; &amp; stops\"]:::lost"}},
-		"dot":     {Dot(f, story), []string{"digraph plan {", "s14 -> s15", `label="it says \"<never>\" & stops", color=red`}},
+		"dot":     {Dot(f, story), []string{"digraph plan {", "s13 -> s14", `label="it says \"<never>\" & stops", color=red`}},
 		"html": {HTML(f, story), []string{
-			"<!doctype html>", "default-src 'none'", "The shortest story of an order that loses nodes", "<li class=\"new\">load balancer serves 443 and 3988</li>", "<li class=\"gone\">load balancer serves 443</li>", "<li>it says &#34;&lt;never&gt;&#34; &amp; stops", "<details id=\"step-15\">", ">version 4</td>",
+			"<!doctype html>", "default-src 'none'", "The shortest story of an order that loses nodes", "<li class=\"new\">load balancer serves 443 and 3988</li>", "<li class=\"gone\">load balancer serves 443</li>", "<li>it says &#34;&lt;never&gt;&#34; &amp; stops", "<details id=\"step-14\">", ">version 4</td>",
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -55,7 +55,7 @@ func (w *watched) Looked(reconcile.World) {
 	in := seen.Audit()
 	in.Now = time.Now()
 	for _, g := range audit.Run(in, nil).Groups {
-		if g.Role == cluster.RoleNode && g.Joinable != audit.Joins && w.lost == "" {
+		if g.Joinable != audit.Joins && w.lost == "" {
 			w.lost = fmt.Sprintf("a new node of %s: %s: %s", g.Name, g.Joinable, g.Deciding())
 			w.add("  LOST %s", w.lost)
 		}
@@ -101,7 +101,7 @@ func (s *scene) checkRestored(before remains, p kopstest.FakeAWS, what string, t
 			fault("%s has %d instances of %d", g.Name, len(g.Instances), g.Desired)
 		}
 		for _, i := range g.Instances {
-			if n := s.kube.Node(i.ID); n == nil || n.Spec.Unschedulable || i.Generation != cloud.GenerationNew || i.Detached {
+			if n := s.kube.Node(i.ID); n == nil || n.Spec.Unschedulable || i.Generation != cloud.GenerationNew && now.Outdated != before.Outdated || i.Generation == cloud.GenerationUnknown || i.Detached {
 				fault("%s of %s: node %v, %+v", i.ID, g.Name, n != nil, i)
 			}
 		}
@@ -124,8 +124,8 @@ func (s *scene) checkRestored(before remains, p kopstest.FakeAWS, what string, t
 			fault("%s is %q, and was %q", key, now.Store[key], was)
 		}
 	}
-	if now.Held != nil || now.Left > 0 {
-		fault("the overlay holds %v, and %d pods of ours are left", now.Held, now.Left)
+	if now.Kept || now.Left > 0 {
+		fault("dns-controller is kept: %v, and %d pods of ours are left", now.Kept, now.Left)
 	}
 }
 

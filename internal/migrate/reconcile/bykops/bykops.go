@@ -17,7 +17,7 @@
 //   - A new node counts only when its Node is Ready, its instance is of the new
 //     generation, and its template does not boot through gossip.
 //   - What an earlier run left half done (an instance detached, a node cordoned, a
-//     bridge up) is read from the cloud, the cluster or the store, never from memory
+//     temporary IAM policy) is read from the cloud, the cluster or the store, never from memory
 //     alone.
 package bykops
 
@@ -97,8 +97,8 @@ type Config struct {
 	// balancer cannot see. If nil, its word counts, and no gossip cluster of theirs gets
 	// past the step that exposes port 3988.
 	Controllers Controllers
-	// Overlay holds records in the cluster's gossip. If nil, plans with a bridge
-	// cannot be carried out.
+	// Overlay reads the cluster's gossip mesh. If nil, a plan along a list cannot be
+	// rolled back.
 	Overlay Overlay
 	// List is for plans along a list of addresses.
 	List List
@@ -128,10 +128,9 @@ func (c Config) validate() error {
 	return errors.Join(faults...)
 }
 
-// Executor carries out a plan. It implements [reconcile.Keeper].
+// Executor carries out a plan. It implements [reconcile.Executor].
 type Executor struct {
 	Config
-	bridge  bridge
 	answers answerMemory
 
 	mu        sync.Mutex      // guards what follows
@@ -140,7 +139,7 @@ type Executor struct {
 }
 
 var (
-	_ reconcile.Keeper           = (*Executor)(nil)
+	_ reconcile.Executor         = (*Executor)(nil)
 	_ reconcile.PreflightChecker = (*Executor)(nil)
 )
 
@@ -152,19 +151,22 @@ func New(c Config) (*Executor, error) {
 	c.JoinWithin = cmp.Or(c.JoinWithin, 5*time.Minute)
 	c.DrainWithin = cmp.Or(c.DrainWithin, 15*time.Minute)
 	c.Poll = cmp.Or(c.Poll, 5*time.Second)
-	return &Executor{Config: c, bridge: newBridge(), completed: map[string]bool{}}, nil
+	return &Executor{Config: c, completed: map[string]bool{}}, nil
 }
 
 // lookTimeout bounds one observation of the cluster.
 const lookTimeout = 3 * time.Minute
 
-// observe observes the cluster. Our own policy, which is a bridge and not among the
-// facts that a plan was made from, is removed from the observation; bridged reports
-// that it was there.
+// observe observes the cluster. bridged reports whether any role has the temporary IAM policy.
 func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, bridged bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
-	if seen, err = observe.Stored(ctx, e.Store, e.Problem.Cluster); err != nil {
+	seen, err = observe.Stored(ctx, e.Store, e.Problem.Cluster)
+	if err == nil && len(seen.Gaps) > 0 {
+		// A read that failed once would be journaled as a fact, and the next step would find the cluster changed.
+		seen, err = observe.Stored(ctx, e.Store, e.Problem.Cluster)
+	}
+	if err != nil {
 		return nil, false, err
 	}
 	if err = seen.Look(ctx, e.Provider); err != nil {
@@ -178,13 +180,7 @@ func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, bridged 
 		return nil, false, fmt.Errorf("look at the machines of %s: %s", e.Problem.Cluster, seen.Blind)
 	}
 	e.askControllers(ctx, seen.Cloud)
-	for _, r := range seen.Cloud.Roles {
-		if _, has := r.Policies[e.policyName()]; has {
-			delete(r.Policies, e.policyName())
-			bridged = true
-		}
-	}
-	return seen, bridged, nil
+	return seen, len(e.rolesWithPolicy(seen.Cloud)) > 0, nil
 }
 
 // ask returns the question that the plan answered, so that the current observation is
@@ -196,11 +192,11 @@ func (e *Executor) ask() plan.Options {
 
 // Look implements [reconcile.Executor].
 func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
-	seen, bridged, err := e.observe(ctx)
+	seen, _, err := e.observe(ctx)
 	if err != nil {
 		return reconcile.World{}, err
 	}
-	p, facts, err := seen.Problem(e.ask())
+	p, facts, err := e.withoutPolicy(seen).Problem(e.ask())
 	if err != nil {
 		return reconcile.World{}, err
 	}
@@ -214,11 +210,12 @@ func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 	}
 	w := reconcile.World{Facts: facts, Nodes: reconcile.Living(seen.Cloud.Groups)}
 	for _, s := range p.Starts {
-		s.State.PolicyBridge = bridged
+		s.State.PolicyBridge, s.State.ControlPlanePolicy = e.policyHolders(seen)
 		s.State.Proven = proven && (s.State.API && s.State.Config || e.Problem.HoldsAddresses())
 		s.State.Bridge = len(held.Names) > 0 && !e.Problem.HoldsAddresses() // see withList
 		w.States = append(w.States, s.State)
 	}
+	w.States = e.withKeptDNSController(ctx, w.States)
 	return w, nil
 }
 
@@ -242,7 +239,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 // world is an observation from which a step's actions are derived.
 type world struct {
 	*observe.Cluster
-	bridged bool // our policy is in the workers' role
+	bridged bool // a role has the temporary IAM policy
 	begun   bool // include actions already done, whose gates are to be checked
 }
 
@@ -251,31 +248,35 @@ type layout func(context.Context, world, plan.Planned) ([]reconcile.Action, erro
 // steps maps the steps that this executor carries out to their layouts.
 func (e *Executor) steps() map[string]layout {
 	all := map[string]layout{
-		plan.StepSetNone:             e.setTopology(true),
-		plan.StepUnsetNone:           e.setTopology(false),
-		plan.StepMakeBalancer:        e.makeBalancer,
-		plan.StepExpose:              e.expose,
-		plan.StepProve:               e.prove,
-		plan.StepPublish:             e.publish,
-		plan.StepWithdraw:            e.withdraw,
-		plan.StepAddPolicy:           e.addPolicy,
-		plan.StepRemovePolicy:        e.removePolicy,
-		plan.StepUpdateWorkers:       e.updateWorkers,
-		plan.StepUpdateWorkersHeld:   e.updateWorkers,
-		plan.StepUpdateControlPlane:  e.updateControlPlane,
-		plan.StepCanary:              e.canary,
-		plan.StepRollWorkers:         e.rollWorkers,
-		plan.StepRollControlPlane:    e.rollControlPlane,
-		plan.StepRestoreWorkers:      e.restore(cluster.RoleNode),
-		plan.StepRestoreControlPlane: e.restore(cluster.RoleControlPlane),
-		plan.StepRemoveDNSController: e.removeController,
-		plan.StepNarrow:              e.narrow,
-		plan.StepClosePorts:          e.closePorts,
-		plan.StepDropClassic:         e.dropClassic,
-		plan.StepScrub:               e.scrub,
+		plan.StepSetNone:              e.setTopology(true),
+		plan.StepUnsetNone:            e.setTopology(false),
+		plan.StepMakeBalancer:         e.makeBalancer,
+		plan.StepExpose:               e.expose,
+		plan.StepProve:                e.prove,
+		plan.StepKeepDNSController:    e.keepDNSController,
+		plan.StepReleaseDNSController: e.releaseDNSController,
+		plan.StepWithdraw:             e.withdraw,
+		plan.StepAddPolicy:            e.addPolicy,
+		plan.StepRemovePolicy:         e.removePolicy,
+		plan.StepUpdateWorkers:        e.updateWorkers,
+		plan.StepUpdateWorkersHeld:    e.updateWorkers,
+		plan.StepUpdateControlPlane:   e.updateControlPlane,
+		plan.StepCanary:               e.canary,
+		plan.StepRollWorkers:          e.rollWorkers,
+		plan.StepRollControlPlane:     e.rollControlPlane,
+		plan.StepRestoreWorkers:       e.restore(cluster.RoleNode),
+		plan.StepRestoreControlPlane:  e.restore(cluster.RoleControlPlane),
+		plan.StepRemoveDNSController:  e.removeDNSController,
+		plan.StepNarrow:               e.narrow,
+		plan.StepClosePorts:           e.closePorts,
+		plan.StepDropClassic:          e.dropClassic,
+		plan.StepScrub:                e.scrub,
 	}
 	if e.Machines == nil {
 		maps.Copy(all, e.stepsByName())
+	}
+	for _, id := range []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepCanary, plan.StepRollWorkers} {
+		all[id] = e.guardedByDNSController(all[id])
 	}
 	return e.withList(all)
 }

@@ -108,7 +108,7 @@ func (s *elsewhere) checkSpare(id string) {
 // carry runs a plan in a new process, with a person beside it who does what it asks of one.
 func (s *elsewhere) carry(f plan.File, c reconcile.Config, want string) reconcile.Result {
 	s.t.Helper()
-	told := &story{t: s.t}
+	told := &story{t: s.t, afterStep: s.checkLaunches}
 	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", told
 	c.Executor = s.executor(f, func(c *bykops.Config) { c.JoinWithin, c.DrainWithin = 0, 0 })
 	s.release(f)

@@ -165,8 +165,7 @@ func TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping(t *testing
 			t.Errorf("the approval does not announce the downtime: %s", r.Why)
 		}
 		s.release(f)
-		next := numberOf(f, plan.StepRollControlPlane) + 1
-		if r := s.mustEnd(f, reconcile.Config{Gates: s.until(f, next+1)}, reconcile.EndedStopped); !strings.Contains(r.Why, "the test stops here") {
+		if r := s.mustEnd(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepClosePorts))}, reconcile.EndedStopped); !strings.Contains(r.Why, "the test stops here") {
 			t.Fatal(r.Why)
 		}
 		s.mustEnd(f, reconcile.Config{Direction: report.Back}, reconcile.EndedReturned)
@@ -248,7 +247,7 @@ func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
 	for vantage, want := range map[string]string{reconcile.OperatorVantage: reconcile.EndedDone, "workers": reconcile.EndedStopped} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := listScene(t)
-			f := s.alongTo(plan.StepUpdateControlPlane)
+			f := s.alongTo(plan.StepRemoveDNSController)
 			outage := apiOutage{length: time.Minute}
 			time.AfterFunc(12*time.Second, outage.begin) // after the baseline
 			r, told := s.leg(f, reconcile.Config{Vantages: []reconcile.Vantage{fakeProber{name: vantage, fails: outage.active}}}, nil)

@@ -59,8 +59,8 @@ func (s *scene) checkEnd(f plan.File, told *story) {
 			}
 		}
 	}
-	if s.overlay.held != nil {
-		s.t.Errorf("the overlay still holds %v", s.overlay.held)
+	if status := s.dnsController(); len(status.Missing) != 4 {
+		s.t.Errorf("of dns-controller only %v are gone", status.Missing)
 	}
 	if pods := s.kube.Pods("muster-"); len(pods) > 0 {
 		s.t.Errorf("pods were left: %v", pods)
@@ -88,8 +88,8 @@ func TestAWSFromGossipToNone(t *testing.T) {
 	if workers != 6 || told.canaries != 1 {
 		t.Errorf("%d nodes replaced and %d canaries, want 6 and 1", workers, told.canaries)
 	}
-	if slices.Contains(ids, "publish") && s.overlay.holds == 0 {
-		t.Error("the bridge was never up")
+	if !slices.Contains(ids, plan.StepKeepDNSController) {
+		t.Error("dns-controller was not kept")
 	}
 }
 

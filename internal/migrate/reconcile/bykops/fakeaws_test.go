@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube/kubetest"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -135,8 +136,9 @@ type remains struct {
 	Cordoned  []string
 	Evicted   int
 	Restarts  int
-	Left      int // pods of ours
-	Held      []netip.Addr
+	Left      int  // pods of ours
+	Outdated  int  // instances
+	Kept      bool // dns-controller, wholly or in part
 }
 
 func (s *scene) remains(p kopstest.FakeAWS) remains {
@@ -173,8 +175,16 @@ func (s *scene) remains(p kopstest.FakeAWS) remains {
 			r.Cordoned = append(r.Cordoned, name)
 		}
 	}
-	s.overlay.mu.Lock()
-	defer s.overlay.mu.Unlock()
-	r.Held = s.overlay.held
+	r.Outdated = generations(s.see().Cloud)[cloud.GenerationOld]
+	r.Kept = s.dnsController().Marked()
 	return r
+}
+
+func (s *scene) dnsController() dnscontroller.Status {
+	s.t.Helper()
+	status, err := dnscontroller.Observe(s.t.Context(), s.kube.Client(s.t))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return status
 }

@@ -53,10 +53,13 @@ func TestARoleThatWorkersBringAlongIsNotChanged(t *testing.T) {
 			st.Groups[1].OwnRole, st.Roles[1].Name, st.Roles[1].Policies = "company", "company", st.Roles[0].Policies
 		}, "")
 		s.editObject("instancegroup/nodes-a", "  role:", "  iam: {profile: 'arn:aws:iam::123456789012:instance-profile/company'}\n  role:")
-		before := s.remains(p).Roles
-		s.crossWithout(plan.StepAddPolicy, plan.StepNarrow, plan.StepUpdateWorkersHeld)
-		if diff := cmp.Diff(before, s.remains(p).Roles); diff != "" {
+		before := s.remains(p).Roles[1]
+		told := s.crossWithout(plan.StepNarrow, plan.StepUpdateWorkersHeld)
+		if diff := cmp.Diff(before, s.remains(p).Roles[1]); diff != "" {
 			t.Errorf("(-before +after):\n%s", diff)
+		}
+		if strings.Contains(told.String(), "role company") {
+			t.Errorf("it got a temporary policy:\n%s", told)
 		}
 	})
 }

@@ -37,7 +37,7 @@ func (e *Executor) narrow(ctx context.Context, w world, s plan.Planned) ([]recon
 			}
 			return update(ctx, say)
 		},
-		Gates: []reconcile.Gate{e.verdictGate("the role allows no look-up any more", time.Minute, narrowed)},
+		Gates: []reconcile.Gate{e.verdictGate("the role allows no look-up any more", time.Minute, narrowed), e.everyRoleJoins()},
 	}}, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -34,18 +35,16 @@ type List struct {
 	Image string
 }
 
-// withList adds the steps of a plan along a list.
-//
-// The plan takes it that the overlay's records stay true once addresses are held. They do because the held addresses are
-// published there, before the first update takes dns-controller away and until no worker reads them.
+// withList adds the steps of a plan along a list. Earlier releases published the held addresses as a temporary gossip record in
+// such a plan, without a step of its own.
 func (e *Executor) withList(steps map[string]layout) map[string]layout {
 	if !e.Problem.HoldsAddresses() {
 		return steps
 	}
-	publish, withdraw := titled("publish the held addresses into the overlay", e.publish), titled("leave the overlay", e.withdraw)
+	withdraw := titled("withdraw the temporary gossip record", e.withdraw)
 	steps[plan.StepHoldAddresses] = e.reserve
 	steps[plan.StepServe] = e.startHolders
-	steps[plan.StepAddAgent] = inTurn(publish, e.editGroups(e.withAgent))
+	steps[plan.StepAddAgent] = e.editGroups(e.withAgent)
 	steps[plan.StepRemoveAgent] = inTurn(e.editGroups(withoutAgent), withdraw)
 	steps[plan.StepUpdateControlPlane] = inTurn(withdraw, steps[plan.StepUpdateControlPlane])
 	steps[plan.StepScrub] = inTurn(e.handOver, steps[plan.StepScrub])
@@ -226,4 +225,15 @@ func (e *Executor) canList(ctx context.Context, w world) error {
 	}
 	_, err = e.unedited(ctx, w, e.withAgent, []netip.Addr{netip.MustParseAddr("192.0.2.1")}) // any address will do
 	return err
+}
+
+// reachableAddresses returns a load balancer's addresses that nodes can reach: private
+// ones, those in the cluster's networks, and public ones where kOps sends nodes there.
+func reachableAddresses(w world, lb cloud.LoadBalancer) (all []netip.Addr) {
+	for _, a := range lb.Addresses {
+		if a.IsPrivate() || a.Is4() && kops.On(w.Spec.Cloud).Public || slices.ContainsFunc(w.Spec.NetworkCIDRs, func(n netip.Prefix) bool { return n.Contains(a) }) {
+			all = append(all, a)
+		}
+	}
+	return all
 }

@@ -118,8 +118,8 @@ func TestAClusterGoesAlongAList(t *testing.T) {
 		if got := s.group("nodes-a").Template.Boot.APIServerIPs; !slices.Equal(got, list) {
 			t.Errorf("workers boot with %v", got)
 		}
-		if before, _, _ := strings.Cut(told.String(), "update-workers"); !strings.Contains(before, fmt.Sprint("holding ", list)) {
-			t.Errorf("dns-controller went before the overlay had the list\n%s", told)
+		if before, _, _ := strings.Cut(told.String(), "update-workers"); !strings.Contains(before, "dns-controller is kept and available: pass") {
+			t.Errorf("dns-controller was not kept\n%s", told)
 		}
 		if again := s.plan(cluster.None); len(again.Steps) > 0 {
 			t.Errorf("left to do: %s", ids(again.Steps))

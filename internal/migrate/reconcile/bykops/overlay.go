@@ -17,6 +17,17 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
+// Overlay reads the cluster's gossip mesh.
+type Overlay interface {
+	// Includes asks peers whether each name resolves to the addresses, and possibly to further ones.
+	Includes(ctx context.Context, names []string, addrs []netip.Addr) (report.Verdict, string)
+}
+
+// gossipNames returns the names that workers resolve through gossip.
+func (e *Executor) gossipNames() []string {
+	return []string{"api.internal." + e.Problem.Cluster, "kops-controller.internal." + e.Problem.Cluster}
+}
+
 // Gossip reaches the cluster's gossip through its API server: a leaf on the operator's
 // machine, connected by port-forwards to control-plane nodes. It implements [Overlay].
 type Gossip struct {
@@ -28,11 +39,10 @@ type Gossip struct {
 
 var _ Overlay = Gossip{}
 
-// peerTimeout bounds one peer's answer, and one write.
+// peerTimeout bounds one peer's answer.
 const peerTimeout = 30 * time.Second
 
-// sides lists the nodes to forward through anew each time, because they are replaced
-// one after the other while the bridge is up.
+// sides lists the nodes to forward through anew each time, because a run replaces them.
 func (g Gossip) sides(ctx context.Context) ([]gossip.Side, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -64,61 +74,12 @@ func (g Gossip) sides(ctx context.Context) ([]gossip.Side, error) {
 	return sides, nil
 }
 
-// changes computes what to write, and refuses records that the cluster's overlay must
-// not hold.
-func (g Gossip) changes(sides []gossip.Side, views []gossip.View, names []string, addrs []netip.Addr) ([]gossip.Change, error) {
-	var all []gossip.Change
-	for _, name := range names {
-		p := gossip.Publication{Name: name, Addrs: addrs}
-		if err := p.Check(gossip.Expect{Cluster: g.Spec.Name, Networks: g.Spec.NetworkCIDRs}); err != nil {
-			return nil, err
-		}
-		for _, s := range sides {
-			c, _, err := p.Changes(s.Overlay, gossip.Newest(views, s.Overlay), time.Now())
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, c...)
-		}
-	}
-	return all, nil
-}
-
-// Hold implements [Overlay]. The addresses need not be reachable from the operator's
-// machine, so they are not tried: a worker has proven them.
-func (g Gossip) Hold(ctx context.Context, names []string, addrs []netip.Addr, say func(string)) error {
-	sides, err := g.sides(ctx)
-	if err != nil {
-		return err
-	}
-	views, _, err := gossip.Look(ctx, sides, peerTimeout)
-	if err != nil {
-		return err
-	}
-	changes, err := g.changes(sides, views, names, addrs)
-	if err != nil {
-		return err
-	}
-	return gossip.Hold(ctx, sides, gossip.Holding{Changes: changes, Within: peerTimeout}, func(e gossip.Event) { say(e.String()) })
-}
-
-// Carries implements [Overlay]. It passes only if every peer answers and has the
-// records.
-func (g Gossip) Carries(ctx context.Context, names []string, addrs []netip.Addr) (report.Verdict, string) {
-	return g.judge(ctx, names, func(got []string) bool { return len(got) == len(addrs) && includes(got, addrs) })
-}
-
-// Includes implements [Overlay].
-func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr) (report.Verdict, string) {
-	return g.judge(ctx, names, func(got []string) bool { return includes(got, addrs) })
-}
-
 func includes(texts []string, addrs []netip.Addr) bool {
 	return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(texts, a.String()) })
 }
 
-// judge asks every peer whether the addresses that it has for each name are right.
-func (g Gossip) judge(ctx context.Context, names []string, right func(addrs []string) bool) (report.Verdict, string) {
+// Includes implements [Overlay]. It passes only if every peer answers and has the records.
+func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr) (report.Verdict, string) {
 	sides, err := g.sides(ctx)
 	if err != nil {
 		return report.Unknown, err.Error()
@@ -134,7 +95,7 @@ func (g Gossip) judge(ctx context.Context, names []string, right func(addrs []st
 			if at < 0 {
 				return report.Fail, fmt.Sprintf("%s has no record of %s", v.Addr, name)
 			}
-			if !right(strings.Split(v.State[at].Record.Value, ",")) {
+			if !includes(strings.Split(v.State[at].Record.Value, ","), addrs) {
 				return report.Fail, fmt.Sprintf("%s has %s for %s", v.Addr, v.State[at].Record.Value, name)
 			}
 		}

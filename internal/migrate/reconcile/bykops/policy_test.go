@@ -1,6 +1,9 @@
 package bykops
 
 import (
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/audit/iam"
@@ -10,6 +13,23 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
+
+// Of what differs between the policies of v1.35.1 and v1.36.2 (pkg/model/iam/iam_builder.go), these are called at boot.
+func TestTheTemporaryPolicyOfTheControlPlaneHasOnlyWhatItsNodesNeedToBoot(t *testing.T) {
+	seen := &cloud.Observation{Groups: []cloud.Group{{Template: cloud.Template{Boot: &cloud.BootConfig{ConfigBase: "s3://state/lyra.k8s.local"}}}}}
+	e := &Executor{Config: Config{Problem: plan.Problem{Cluster: "lyra.k8s.local"}}}
+	for role, want := range map[cluster.Role]string{
+		cluster.RoleControlPlane: "kms:GenerateRandom",
+		cluster.RoleAPIServer:    "ec2:DescribeInstances ec2:DescribeRegions kms:GenerateRandom",
+	} {
+		document, err := e.policy(world{Cluster: &observe.Cluster{Cloud: seen}}, role)
+		actions := regexp.MustCompile(`(ec2|kms|s3|iam|autoscaling):[A-Z][A-Za-z*]+`).FindAllString(document, -1)
+		slices.Sort(actions)
+		if got := strings.Join(actions, " "); err != nil || got != want {
+			t.Errorf("%s: %q, %v; want %q", role, got, err, want)
+		}
+	}
+}
 
 // kOps 1.36 takes from the workers' role what nodeup of 1.35 asks at each boot: a refusal of any of it ends nodeup
 // (v1.35.1:upup/pkg/fi/nodeup/command.go, seedRNG).
@@ -21,7 +41,7 @@ func TestTheBridgePolicyLetsAWorkerOf135ComeBackFromAReboot(t *testing.T) {
 			Instances: []cloud.Instance{{ID: "i-1", State: "running", Generation: cloud.GenerationOld, Boot: &cloud.BootConfig{ConfigBase: base, KopsVersion: "1.35.2"}}},
 		}}}
 		e := &Executor{Config: Config{Problem: plan.Problem{Cluster: "lyra.k8s.local"}}}
-		document, err := e.policy(world{Cluster: &observe.Cluster{Cloud: seen}})
+		document, err := e.policy(world{Cluster: &observe.Cluster{Cloud: seen}}, cluster.RoleNode)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -77,7 +77,7 @@ func (e *Executor) updateWorkers(_ context.Context, w world, s plan.Planned) ([]
 				}
 				return v, why
 			}),
-			e.verdictGate("a new node would join", 5*time.Minute, func(_ context.Context, w world) (report.Verdict, string) { return wouldJoin(w, cluster.RoleNode) }),
+			e.everyRoleJoins(),
 		},
 	}}, nil
 }
@@ -107,13 +107,19 @@ func (e *Executor) workersRendered(w world) (report.Verdict, string) {
 	return report.Pass, ""
 }
 
+// everyRoleJoins is the check after each update. It covers every instance group, because kOps rewrites all IAM roles whichever groups
+// an update is limited to.
+func (e *Executor) everyRoleJoins() reconcile.Gate {
+	return e.verdictGate("a new node would join", 5*time.Minute, func(_ context.Context, w world) (report.Verdict, string) { return wouldJoin(w) })
+}
+
 // wouldJoin judges by the audit's chain, from boot to node, whether a new instance of
-// each group of a role would join.
-func wouldJoin(w world, role cluster.Role) (report.Verdict, string) {
+// each group would join.
+func wouldJoin(w world) (report.Verdict, string) {
 	in := w.Audit()
 	in.Now = time.Now()
 	for _, g := range audit.Run(in, nil).Groups {
-		if g.Role != role {
+		if g.Role == cluster.RoleBastion {
 			continue
 		}
 		switch g.Joinable {
@@ -127,29 +133,34 @@ func wouldJoin(w world, role cluster.Role) (report.Verdict, string) {
 	return report.Pass, "from the template to the configuration service, every link holds"
 }
 
-// updateControlPlane returns the update that removes gossip from the control plane's
-// templates.
-func (e *Executor) updateControlPlane(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if e.done(s.ID) && !w.begun {
+// updateControlPlane returns the update that renders the control plane's launch templates.
+func (e *Executor) updateControlPlane(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := controlPlaneRendered(ctx, w); v == report.Pass && e.done(s.ID) && !w.begun {
 		return nil, nil
 	}
 	return []reconcile.Action{{
 		ID: "update", What: s.Title, Limit: updateTimeout, Do: e.update(s),
-		Gates: []reconcile.Gate{e.verdictGate("the control plane's templates do not gossip", time.Minute, func(_ context.Context, w world) (report.Verdict, string) {
-			for _, g := range w.groups(cluster.RoleControlPlane) {
-				config, known := w.Configs[g.Name]
-				switch {
-				case !known:
-					return report.Unknown, "the node configuration of " + g.Name + " could not be read"
-				case config.Gossip && w.Spec.UsesNoneDNS():
-					return report.Fail, "the node configuration of " + g.Name + " still gossips"
-				case g.Template.Boot == nil:
-					return report.Unknown, "what " + g.Name + " boots with could not be read"
-				}
-			}
-			return wouldJoin(w, cluster.RoleControlPlane)
-		})},
+		Gates: []reconcile.Gate{e.verdictGate("the control plane's launch templates are updated", time.Minute, controlPlaneRendered), e.everyRoleJoins()},
 	}}, nil
+}
+
+// controlPlaneRendered judges whether kOps 1.36 has rendered the control plane's launch templates for the spec's DNS mode.
+func controlPlaneRendered(_ context.Context, w world) (report.Verdict, string) {
+	for _, g := range w.groups(cluster.RoleControlPlane) {
+		config, known := w.Configs[g.Name]
+		switch {
+		case !known:
+			return report.Unknown, "the node configuration of " + g.Name + " could not be read"
+		case config.Gossip && w.Spec.UsesNoneDNS():
+			return report.Fail, "the node configuration of " + g.Name + " still gossips"
+		case g.Template.Boot == nil:
+			return report.Unknown, "what " + g.Name + " boots with could not be read"
+		}
+	}
+	if old := plan.OldNodeupGroups(w.Spec, w.Cloud); len(old) > 0 {
+		return report.Fail, "the launch template of " + old[0].Name + " does not run nodeup of kOps 1.36"
+	}
+	return report.Pass, "kOps 1.36 has rendered them for the spec's DNS mode"
 }
 
 // restore returns the update of a rollback: the kOps that created the cluster applies
@@ -167,7 +178,7 @@ func (e *Executor) restore(role cluster.Role) layout {
 				}
 				args := []string{
 					"update", "cluster", "--name", e.Problem.Cluster, "--create-kube-config=false",
-					"--instance-group-roles=" + roleFlag(role),
+					"--instance-group-roles=" + e.rolesFlag(role),
 					"--allow-kops-downgrade", // the newer one has updated the cluster meanwhile
 					"--yes",
 				}
@@ -182,8 +193,16 @@ func (e *Executor) restore(role cluster.Role) layout {
 			},
 			Gates: []reconcile.Gate{
 				e.verdictGate("the templates are those of before", time.Minute, func(_ context.Context, w world) (report.Verdict, string) { return e.restored(w, role) }),
-				e.verdictGate("a new node would join", 2*time.Minute, func(_ context.Context, w world) (report.Verdict, string) { return wouldJoin(w, role) }),
+				e.everyRoleJoins(),
 			},
 		}}, nil
 	}
+}
+
+// rolesFlag returns the value of kOps's --instance-group-roles for a role.
+func (e *Executor) rolesFlag(role cluster.Role) string {
+	if role == cluster.RoleNode {
+		return "node"
+	}
+	return e.Problem.ControlPlaneRoles()
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
@@ -198,7 +199,8 @@ func (s *scene) run(f plan.File, e *bykops.Executor) (reconcile.Result, *story) 
 	s.t.Helper()
 	ctx, stop := context.WithTimeout(s.t.Context(), 10*time.Minute)
 	defer stop()
-	told := &story{t: s.t}
+	told := &story{t: s.t, afterStep: s.checkLaunches}
+	defer s.checkLaunches(told)
 	for {
 		result, err := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: s.store, Executor: e, Owner: "test", Poll: 20 * time.Millisecond, Progress: told})
 		if err != nil {
@@ -221,9 +223,21 @@ func (s *scene) run(f plan.File, e *bykops.Executor) (reconcile.Result, *story) 
 	}
 }
 
+// checkLaunches fails the test if the audit finds a group, of any role, that could not launch a node.
+func (s *scene) checkLaunches(told *story) {
+	in := s.see().Audit()
+	in.Now = time.Now()
+	for _, g := range audit.Run(in, nil).Groups {
+		if g.Joinable == audit.DoesNotJoin {
+			s.t.Errorf("%s could not launch a node: %s\n%s", g.Name, g.Deciding(), told)
+		}
+	}
+}
+
 // story is what a run told.
 type story struct {
-	t *testing.T
+	t         *testing.T
+	afterStep func(*story) // called before each step but the first; may be nil
 
 	mu       sync.Mutex
 	lines    []string
@@ -245,13 +259,19 @@ func (p *story) String() string {
 
 func (p *story) Started(reconcile.Leg)          {}
 func (p *story) Looked(reconcile.World)         {}
-func (p *story) Step(s plan.Planned)            { p.add("step %d %s", s.Number, s.ID) }
 func (p *story) Said(line string)               { p.add("    %s", line) }
 func (p *story) Note(text string)               { p.add("note %s", text) }
 func (p *story) Waiting(what, how string)       { p.add("waiting: %s; %s", what, how) }
 func (p *story) Measured([]report.Availability) {}
 func (p *story) Gate(node string, g report.Gate) {
 	p.add("  gate %s: %s: %s", g.Name, g.Verdict, g.Reason)
+}
+
+func (p *story) Step(s plan.Planned) {
+	if p.afterStep != nil && s.Number > 1 {
+		p.afterStep(p)
+	}
+	p.add("step %d %s", s.Number, s.ID)
 }
 
 func (p *story) Acting(a reconcile.Action) {
@@ -273,46 +293,18 @@ func (p *story) Outcome(_ reconcile.Action, trouble string) {
 	}
 }
 
-// fakeOverlay carries what is held.
+// fakeOverlay has what dns-controller publishes.
 type fakeOverlay struct {
 	mu    sync.Mutex
-	held  []netip.Addr
-	holds int
-	stale bool // dns-controller does not write over what was held
-}
-
-func (o *fakeOverlay) Hold(ctx context.Context, _ []string, addrs []netip.Addr, say func(string)) error {
-	o.set(addrs)
-	say(fmt.Sprintf("holding %v", addrs))
-	<-ctx.Done()
-	o.set(nil)
-	return nil
-}
-
-func (o *fakeOverlay) set(addrs []netip.Addr) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.held = addrs
-	if addrs != nil {
-		o.holds++
-	}
-}
-
-func (o *fakeOverlay) Carries(_ context.Context, _ []string, addrs []netip.Addr) (report.Verdict, string) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if slices.Equal(o.held, addrs) {
-		return report.Pass, "it does"
-	}
-	return report.Fail, fmt.Sprintf("it holds %v", o.held)
+	stale bool // it has other addresses than the control plane's own
 }
 
 // Includes is asked for the control plane's own addresses, which dns-controller publishes.
 func (o *fakeOverlay) Includes(context.Context, []string, []netip.Addr) (report.Verdict, string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.held != nil || o.stale {
-		return report.Fail, "it has what was held"
+	if o.stale {
+		return report.Fail, "it has other addresses"
 	}
 	return report.Pass, "it does"
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -139,12 +138,4 @@ func share(text string, size int, up bool) (int, error) {
 		return (n*size + 99) / 100, nil
 	}
 	return max(n*size/100, 1), nil
-}
-
-// roleFlag is kOps's spelling of a role in --instance-group-roles.
-func roleFlag(role cluster.Role) string {
-	if role == cluster.RoleNode {
-		return "node"
-	}
-	return "control-plane"
 }

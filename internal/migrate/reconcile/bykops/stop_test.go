@@ -214,8 +214,8 @@ func TestAnAbortTakesBridgesDown(t *testing.T) {
 				t.Errorf("abort after step %d: %+v\n%s", after, r, told)
 			}
 			now := s.remains(p)
-			if now.Held != nil || fmt.Sprint(now.Roles) != fmt.Sprint(before.Roles) || now.Born != before.Born {
-				t.Errorf("abort after step %d left %v held, roles %v, %d instances born\n%s", after, now.Held, now.Roles, now.Born-before.Born, told)
+			if now.Kept || fmt.Sprint(now.Roles) != fmt.Sprint(before.Roles) || now.Born != before.Born {
+				t.Errorf("abort after step %d left dns-controller kept: %v, roles %v, %d instances born\n%s", after, now.Kept, now.Roles, now.Born-before.Born, told)
 			}
 		})
 	}

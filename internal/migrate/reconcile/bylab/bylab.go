@@ -41,10 +41,12 @@ func StandIn(client labctl.Client, p plan.Problem) *Executor {
 	return &Executor{lab: client, problem: p, standIn: true}
 }
 
-// Declare makes d say what a state says of spec, roles, add-ons and cloud. An add-on that kOps is about to prune is gone.
+// Declare makes d say what a state says of spec, roles, add-ons and cloud. An add-on that kOps is about to prune is gone, unless it is kept.
 func Declare(d *lab.Declared, s plan.State) {
 	d.None, d.Agent, d.Quiet, d.Ports = s.None, s.Agent, s.Quiet, s.Ports
-	d.Lookup, d.Policy, d.Controller = s.Lookup, s.PolicyBridge, s.Controller && !s.Pruning
+	d.Lookup, d.Policy, d.Controller = s.Lookup, s.PolicyBridge, s.Controller && (s.Kept || !s.Pruning)
+	d.Kept, d.AddonEmpty = s.Kept, s.Kept && s.Pruning
+	d.ControlPlaneRole = lab.ControlPlaneRole{OldNodeup: s.ControlPlaneOldNodeup, Denied: s.ControlPlaneDenied, Policy: s.ControlPlanePolicy}
 	d.Cloud = lab.CloudBalancer{Made: s.Network, API: s.API, Config: s.Config}
 }
 
@@ -134,7 +136,8 @@ func (e *Executor) state(v view) plan.State {
 	s := plan.State{
 		None: d.None, Agent: d.Agent, Quiet: d.Quiet, Held: true, Serves: true,
 		Lookup: d.Lookup, PolicyBridge: d.Policy, Controller: d.Controller, Bridge: d.Bridge, Ports: d.Ports,
-		Old: d.Before != nil,
+		Old: d.Before != nil, Kept: d.Kept, Pruning: d.AddonEmpty,
+		ControlPlaneOldNodeup: d.ControlPlaneRole.OldNodeup, ControlPlaneDenied: d.ControlPlaneRole.Denied, ControlPlanePolicy: d.ControlPlaneRole.Policy,
 	}
 	if e.standIn {
 		s.Network, s.API, s.Config = d.Cloud.Made, d.Cloud.API, d.Cloud.Config

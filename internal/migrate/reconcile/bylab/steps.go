@@ -28,8 +28,8 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 		plan.StepProve:               l.prove,
 		plan.StepPublish:             func() { l.bridge(true) },
 		plan.StepWithdraw:            func() { l.bridge(false) },
-		plan.StepAddPolicy:           func() { l.declare(s, func(d *lab.Declared) { d.Policy = true }) },
-		plan.StepRemovePolicy:        func() { l.declare(s, func(d *lab.Declared) { d.Policy = false }) },
+		plan.StepAddPolicy:           func() { l.addPolicy(s) },
+		plan.StepRemovePolicy:        func() { l.declare(s, func(d *lab.Declared) { d.Policy, d.ControlPlaneRole.Policy = false, false }) },
 		plan.StepAddAgent:            func() { l.declare(s, func(d *lab.Declared) { d.Agent = true }) },
 		plan.StepRemoveAgent:         func() { l.declare(s, func(d *lab.Declared) { d.Agent = false }) },
 		plan.StepSetNone:             func() { l.declare(s, func(d *lab.Declared) { d.None = true }) },
@@ -42,10 +42,12 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 		plan.StepCanary:              l.canaries,
 		plan.StepRollWorkers:         l.rollWorkers,
 		plan.StepRollControlPlane:    l.rollControlPlane,
-		plan.StepRemoveDNSController: func() { l.declare(s, func(d *lab.Declared) { d.Controller = false }) },
-		plan.StepNarrow:              func() { l.declare(s, func(d *lab.Declared) { d.Lookup = false }) },
-		plan.StepClosePorts:          func() { l.declare(s, func(d *lab.Declared) { d.Ports = false }) },
-		plan.StepScrub:               func() { l.declare(s, func(d *lab.Declared) { d.Before = nil }) },
+		plan.StepRemoveDNSController: func() {
+			l.declare(s, func(d *lab.Declared) { d.Controller, d.Kept, d.AddonEmpty = false, false, false })
+		},
+		plan.StepNarrow:     func() { l.declare(s, func(d *lab.Declared) { d.Lookup = false }) },
+		plan.StepClosePorts: func() { l.declare(s, func(d *lab.Declared) { d.Ports = false }) },
+		plan.StepScrub:      func() { l.declare(s, func(d *lab.Declared) { d.Before = nil }) },
 	}[s.ID]
 	if !ok && e.standIn {
 		add, ok = func() { l.inCloud(s) }, true
@@ -194,6 +196,14 @@ func (l *layout) inCloud(s plan.Planned) {
 	}
 }
 
+// addPolicy adds the temporary IAM policy to the roles that the planner expects to get it.
+func (l *layout) addPolicy(s plan.Planned) {
+	after := l.after(s)
+	l.declare(s, func(d *lab.Declared) {
+		d.Policy, d.ControlPlaneRole.Policy = after.PolicyBridge || !l.standIn, after.ControlPlanePolicy
+	})
+}
+
 // update adds an update of templates, with all that it changes besides.
 func (l *layout) update(s plan.Planned) {
 	after := l.after(s)
@@ -226,11 +236,13 @@ func (l *layout) restore(s plan.Planned, change func(d *lab.Declared, before lab
 
 func restoreWorkers(d *lab.Declared, before lab.Declared) {
 	d.Templates = maps.Clone(before.Templates)
-	d.Lookup, d.Controller = before.Lookup, before.Controller
+	d.Lookup, d.Controller, d.AddonEmpty = before.Lookup, before.Controller, false
+	d.ControlPlaneRole.Denied = d.ControlPlaneRole.OldNodeup && before.ControlPlaneRole.Denied
 }
 
 func restoreControlPlane(d *lab.Declared, before lab.Declared) {
-	d.Quiet, d.Lookup, d.Controller = before.Quiet, before.Lookup, before.Controller
+	d.Quiet, d.Lookup, d.Controller, d.AddonEmpty = before.Quiet, before.Lookup, before.Controller, false
+	d.ControlPlaneRole.OldNodeup, d.ControlPlaneRole.Denied = before.ControlPlaneRole.OldNodeup && !before.ControlPlaneRole.Denied, false
 }
 
 // rollControlPlane exchanges node programs, one node at a time.

@@ -12,7 +12,7 @@
 //     nothing else.
 //   - The workers' role is narrowed at once, whichever groups were named, unless
 //     --lifecycle-overrides=IAMRolePolicy=ExistsAndWarnIfChanges. 1.35 makes it
-//     broad again.
+//     broad again. Likewise 1.36 removes kms:GenerateRandom from the control plane's role.
 //   - With a network load balancer, 1.36 puts port 3988 on it, and the templates of
 //     workers get its addresses as APIServerIPs and servers. Where no address is
 //     known they get the name, which nothing resolves.
@@ -256,17 +256,30 @@ const (
 	broad  = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:Get*"],"Resource":["arn:aws:s3:::%[1]s/cluster-completed.spec","arn:aws:s3:::%[1]s/igconfig/node/*"]},{"Effect":"Allow","Action":["ec2:DescribeInstances","ec2:DescribeInstanceTypes","kms:GenerateRandom"],"Resource":"*"}]}`
 )
 
+// The control plane's policies, as far as they differ in what nodeup needs (tests/integration/update_cluster/minimal_gossip of
+// v1.35.1 and v1.36.2).
+const (
+	controlPlane135 = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}`
+	controlPlane136 = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","NotAction":"kms:GenerateRandom","Resource":"*"}]}`
+)
+
 func (k *run) role(ctx context.Context, uses, keep bool) error {
 	if keep {
 		return nil
 	}
 	for _, r := range k.seen.Roles {
-		if r.Name != "nodes."+k.name {
+		var policy string
+		switch {
+		case r.Name == "masters."+k.name && strings.HasPrefix(k.Version, "1.36"):
+			policy = controlPlane136
+		case r.Name == "masters."+k.name:
+			policy = controlPlane135
+		case r.Name != "nodes."+k.name:
 			continue
-		}
-		policy := fmt.Sprintf(broad, k.base)
-		if uses {
+		case uses:
 			policy = narrow
+		default:
+			policy = fmt.Sprintf(broad, k.base)
 		}
 		if err := k.site.PutPolicy(ctx, r.Name, r.Name, policy); err != nil {
 			return err

@@ -5,23 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube/kubetest"
-	"github.com/muster-dev/muster/internal/migrate/observe"
 )
 
 // heartbeatInterval is how often a node's status is renewed.
@@ -199,41 +195,4 @@ func ask(o *cloud.Observation, host string, port int) int {
 		}
 	}
 	return 0
-}
-
-// prune plays the control plane's channels: dns-controller runs while its add-on
-// has anything in it.
-func (b *Booter) prune(ctx context.Context, seen *observe.Cluster, there map[string]place) error {
-	const name, pod = "dns-controller", "dns-controller-0"
-	labels := map[string]string{"k8s-app": name}
-	deployments := b.Kube.AppsV1().Deployments(metav1.NamespaceSystem)
-	if seen.Controller() != cloud.Yes {
-		err := deployments.Delete(ctx, name, metav1.DeleteOptions{})
-		if err != nil && !apierrors.IsNotFound(err) {
-			return err
-		}
-		err = b.Kube.CoreV1().Pods(metav1.NamespaceSystem).Delete(ctx, pod, metav1.DeleteOptions{})
-		if apierrors.IsNotFound(err) {
-			return nil
-		}
-		return err
-	}
-	running := kubetest.RunningPod(metav1.NamespaceSystem, pod, "", name, labels)
-	_, err := deployments.Create(ctx, &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec: appsv1.DeploymentSpec{
-			Selector: &metav1.LabelSelector{MatchLabels: labels},
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: running.Spec},
-		},
-	}, metav1.CreateOptions{})
-	if err != nil && !apierrors.IsAlreadyExists(err) {
-		return err
-	}
-	for _, id := range slices.Sorted(maps.Keys(there)) {
-		if at := there[id]; at.role == cluster.RoleControlPlane && !at.node.Spec.Unschedulable {
-			running.Spec.NodeName = id
-			return b.create(ctx, running)
-		}
-	}
-	return nil
 }

@@ -1,0 +1,101 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+)
+
+// The control plane's part of the model. Its nodes also launch from a launch template, have an IAM role that kOps rewrites, and
+// resolve the API's name from the gossip records. API-server groups count as control plane for the first two.
+
+// controlPlane stands in a [breach] where the class of a worker would.
+const controlPlane = classCount
+
+// rewritesRoles reports whether every update rewrites the IAM roles of all instance groups, whichever groups it is limited to.
+func (p *Problem) rewritesRoles() bool { return p.Via == Kops && p.Cloud.NarrowsAtOnce() }
+
+// controlPlaneCanLaunch reports whether a new control-plane node gets past the start of nodeup.
+func (s State) controlPlaneCanLaunch() bool { return !s.ControlPlaneDenied || s.ControlPlanePolicy }
+
+// controlPlaneViolated returns the invariants that a state violates for control-plane nodes.
+//
+// Their kubelet uses loopback, but host-network pods such as Cilium's call api.internal, which a node that gossips resolves from the
+// records. A node that is up finds its own address there. A new one needs a publisher.
+func (p *Problem) controlPlaneViolated(s State) (all breaches) {
+	if !s.controlPlaneCanLaunch() {
+		all |= breach{Boot, controlPlane}.bit()
+	}
+	if s.Bridge && kops.On(p.Cloud).NoHairpin && s.effective().Members.gossiping() > 0 {
+		all |= breach{Steady, controlPlane}.bit()
+	}
+	if !s.Quiet && !s.Controller && !s.Bridge {
+		all |= breach{Publisher, controlPlane}.bit()
+	}
+	return all
+}
+
+// describeControlPlaneBreach returns the last line of a counterexample.
+func (p *Problem) describeControlPlaneBreach(i Invariant) string {
+	node := p.group(cluster.RoleControlPlane)
+	switch i {
+	case Boot:
+		return node + " is replaced: its launch template runs nodeup of kOps 1.35 or older, and its IAM role no longer allows kms:GenerateRandom -> it never joins"
+	case Steady:
+		return node + " resolves the API to the load balancer, which cannot send a target to itself -> its host-network pods, such as Cilium's, lose the API"
+	default:
+		return fmt.Sprintf("dns-controller is gone, and the control plane's launch templates still use gossip -> if %s is replaced, its host-network pods cannot resolve the API", node)
+	}
+}
+
+// narrowControlPlaneRole is what an update by kOps 1.36 does to a control plane whose launch templates it leaves alone. Of the
+// permissions that v1.36.2:pkg/model/iam/iam_builder.go no longer grants that role, nodeup 1.35 needs kms:GenerateRandom.
+var narrowControlPlaneRole = set("kOps removes kms:GenerateRandom from the control plane's IAM role", func(_ *Problem, s *State) {
+	s.ControlPlaneDenied = s.ControlPlaneOldNodeup
+})
+
+// controlPlaneTemplates is the phase in which kOps 1.36 renders the control plane's launch templates.
+func controlPlaneTemplates() change {
+	c := set("", func(p *Problem, s *State) {
+		s.Quiet, s.Old = s.None, p.keepsVersions()
+		s.ControlPlaneOldNodeup, s.ControlPlaneDenied = false, false
+	})
+	c.text = func(_ *Problem, _, to State) string {
+		if to.Quiet {
+			return "the control plane's templates no longer gossip"
+		}
+		return "the control plane's launch templates are those of kOps 1.36"
+	}
+	return c
+}
+
+var controlPlaneLaunches = need{"a new control-plane node would join", func(_ *Problem, s State) bool { return s.controlPlaneCanLaunch() }}
+
+// restoresOldNodeup reports whether a rollback to s renders the control plane's launch templates with nodeup 1.35 or older. It does
+// not if kOps 1.36 had already rewritten the role in s: then that release performs the rollback.
+func (s State) restoresOldNodeup() bool { return s.ControlPlaneOldNodeup && !s.ControlPlaneDenied }
+
+// controlPlaneRestored reports whether the control plane's launch templates in s are those of a rollback to target.
+func controlPlaneRestored(target, s State) bool {
+	return s.Quiet == target.Quiet && (s.ControlPlaneOldNodeup || !target.restoresOldNodeup())
+}
+
+// ControlPlaneRoles returns the value of kOps's --instance-group-roles for an update of the control plane.
+func (p Problem) ControlPlaneRoles() string {
+	if p.APIServers {
+		return "control-plane,apiserver"
+	}
+	return "control-plane"
+}
+
+// runsAPIServer reports whether a group's nodes are control-plane or API-server nodes.
+func runsAPIServer(role cluster.Role) bool {
+	return role == cluster.RoleControlPlane || role == cluster.RoleAPIServer
+}
+
+// kopsManagesControlPlaneRole reports whether a control-plane or API-server group has an IAM role of kOps.
+func kopsManagesControlPlaneRole(c *cluster.Cluster) bool {
+	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return runsAPIServer(g.Role) && g.Profile == "" })
+}

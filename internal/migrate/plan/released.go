@@ -1,0 +1,47 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// releasedModel is the fingerprint of the model of releases 4a151cb and 6817821. This model has all of its steps and packs its states
+// the same way, so their plans are read, proven again and rolled back.
+const releasedModel = "bfd0e6dac3f1"
+
+// completeReleasedStarts adds to the starts of such a plan what its model did not record.
+func (f *File) completeReleasedStarts() {
+	r, err := cluster.ParseRelease(f.KopsVersion())
+	for i := range f.Problem.Starts {
+		f.Problem.Starts[i].State.ControlPlaneOldNodeup = f.Problem.rewritesRoles() && (err != nil || r <= cluster.Release135)
+	}
+}
+
+// Resumable returns a [*FileError] if an earlier release made the plan, and the steps after the first done ones are not safe by this
+// model. where names the plan in the error.
+func (f File) Resumable(ctx context.Context, where string, done int) error {
+	if f.Model != releasedModel || done >= len(f.Steps) {
+		return nil
+	}
+	refusal := f.Reprove(ctx, where)
+	if refusal == nil || done == 0 {
+		return refusal
+	}
+	// What the plan risked may be over.
+	at, err := f.Problem.stateAfter(f.Steps[:done])
+	if err != nil {
+		return err
+	}
+	rest := f
+	rest.Steps, rest.Problem.Starts = f.Steps[done:], []Start{{State: at}}
+	root := (&searcher{p: &rest.Problem, explorer: newExplorer(ctx, &rest.Problem)}).root(rest.Problem.Starts)
+	if root.excused() == 0 && rest.Reprove(ctx, where) == nil {
+		return nil
+	}
+	if refused, ok := refusal.(*FileError); ok {
+		refused.Next = fmt.Sprintf("roll the run back (muster reconcile rollback %s) or abort it, then make a new plan with muster plan", f.Problem.Cluster)
+	}
+	return refusal
+}

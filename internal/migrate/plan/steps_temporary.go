@@ -1,0 +1,124 @@
+package plan
+
+// The steps whose effect lasts only while the plan runs, and those that end it.
+
+// temporarySteps returns those that the problem allows.
+func (p *Problem) temporarySteps() (all []Step) {
+	if p.CanKeepDNSController() {
+		all = append(all, p.keepController(), p.releaseController())
+	}
+	if !p.NoBridge && p.Via == Kops {
+		all = append(all, p.publish(), p.withdraw())
+	}
+	if !p.NoBridge {
+		all = append(all, p.addPolicy(), p.removePolicy())
+	}
+	return all
+}
+
+// CanKeepDNSController reports whether a plan may exempt dns-controller from kOps's pruning. That helps only where kOps can update the
+// workers alone; Terraform leaves the add-on in place by itself. NoBridge forbids it unless workers get a list of addresses, which they
+// cannot have in hybrid mode.
+func (p Problem) CanKeepDNSController() bool {
+	return p.Via == Kops && !p.wholeUpdates() && (!p.NoBridge || p.Endpoints == Addresses)
+}
+
+// Ends reports whether the step with an ID ends the effect of the temporary step s.
+func (s Planned) Ends(id string) bool {
+	return id == s.Undo || s.ID == StepKeepDNSController && id == StepRemoveDNSController
+}
+
+func (p *Problem) keepController() Step {
+	return Step{
+		ID:     StepKeepDNSController,
+		Title:  "keep dns-controller running",
+		Why:    "kOps deletes it at the first update to None, while nodes still need its gossip records",
+		Undo:   StepReleaseDNSController,
+		Bridge: true,
+		Cost:   Cost{Risk: 1, Minutes: 1},
+		needs:  []need{{"dns-controller is deployed", func(_ *Problem, s State) bool { return s.Controller && (s.Kept || !s.Pruning) }}},
+		phases: []change{set("kOps's pruning no longer selects dns-controller", func(_ *Problem, s *State) { s.Kept = true })},
+	}
+}
+
+func (p *Problem) releaseController() Step {
+	return Step{
+		ID:    StepReleaseDNSController,
+		Title: "return dns-controller to kOps",
+		Why:   "it no longer has to be protected from pruning",
+		Undo:  StepKeepDNSController,
+		Cost:  Cost{Risk: 1, Minutes: 1},
+		needs: []need{{"kOps deploys dns-controller, or no new node needs it", func(_ *Problem, s State) bool {
+			return !s.Pruning || !s.hasReaders() && s.Quiet
+		}}},
+		phases: []change{set("dns-controller is as kOps's add-on describes it", func(_ *Problem, s *State) {
+			s.Controller, s.Pruning, s.Kept = s.Controller && !s.Pruning, false, false
+		})},
+	}
+}
+
+// publish is in plans of earlier releases only. It is modelled so that those are refused with the reason, and can be rolled back.
+func (p *Problem) publish() Step {
+	return Step{
+		ID:     StepPublish,
+		Title:  "publish the load balancer as a temporary gossip record",
+		Why:    "workers that still gossip then survive every change of the control plane",
+		Undo:   StepWithdraw,
+		Bridge: true,
+		Cost:   Cost{Risk: 1, Minutes: 1},
+		needs: []need{proven, {"workers gossip, and there is a load balancer to send them to",
+			func(_ *Problem, s State) bool { return s.hasReaders() && s.balancerServes() && s.Config }}},
+		phases: []change{set("api.internal and kops-controller.internal lead to the load balancer", func(_ *Problem, s *State) { s.Bridge = true })},
+	}
+}
+
+func (p *Problem) withdraw() Step {
+	return Step{
+		ID:     StepWithdraw,
+		Title:  "withdraw the temporary gossip record",
+		Why:    "no worker depends on it any more",
+		Undo:   StepPublish,
+		Cost:   Cost{Risk: 1, Minutes: 1},
+		needs:  []need{{"no worker needs the temporary gossip record", func(_ *Problem, s State) bool { return !s.hasReaders() || s.publishing() }}},
+		phases: []change{set("the temporary gossip record is gone", func(_ *Problem, s *State) { s.Bridge = false })},
+	}
+}
+
+// workersNeedPolicy reports whether an update by kOps 1.36 removes IAM permissions that workers in s need to boot.
+func (p *Problem) workersNeedPolicy(s State) bool { return s.hasReaders() && p.narrowsAtOnce() }
+
+func (p *Problem) addPolicy() Step {
+	return Step{
+		ID:     StepAddPolicy,
+		Title:  "add a temporary IAM policy to the nodes' roles",
+		Why:    "kOps's first update removes permissions from every role that older nodes need to boot",
+		Undo:   StepRemovePolicy,
+		Bridge: true,
+		Cost:   Cost{Risk: 1, Minutes: 1},
+		needs: []need{{"nodes need IAM permissions that kOps removes",
+			func(p *Problem, s State) bool { return p.workersNeedPolicy(s) || s.ControlPlaneOldNodeup }}},
+		phases: []change{
+			set("the workers' policy allows listing instances, reading the state store and kms:GenerateRandom", func(p *Problem, s *State) {
+				s.PolicyBridge = s.PolicyBridge || p.workersNeedPolicy(*s)
+			}),
+			set("the control plane's policy allows kms:GenerateRandom", func(_ *Problem, s *State) {
+				s.ControlPlanePolicy = s.ControlPlanePolicy || s.ControlPlaneOldNodeup
+			}),
+		},
+	}
+}
+
+func (p *Problem) removePolicy() Step {
+	return Step{
+		ID:    StepRemovePolicy,
+		Title: "remove the temporary IAM policy",
+		Why:   "no worker and no launch template needs it any more",
+		Undo:  StepAddPolicy,
+		Cost:  Cost{Risk: 1, Minutes: 1},
+		needs: []need{
+			{"no worker needs the policy", func(_ *Problem, s State) bool { return !s.hasReaders() || s.Lookup }},
+			{"no launch template of the control plane needs the policy", func(_ *Problem, s State) bool { return !s.ControlPlanePolicy || !s.ControlPlaneDenied }},
+		},
+		phases: []change{set("the policy is gone", func(_ *Problem, s *State) { s.PolicyBridge, s.ControlPlanePolicy = false, false })},
+	}
+}

@@ -1,0 +1,232 @@
+package bykops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// rescheduleWithin bounds the wait for dns-controller's pod. If its node has died, it may have to wait for the replacement.
+const rescheduleWithin = controlPlaneTimeout
+
+// dnsController observes dns-controller in the cluster's API.
+func (e *Executor) dnsController(ctx context.Context) (dnscontroller.Status, error) {
+	if e.Kube == nil {
+		return dnscontroller.Status{}, errNoKube
+	}
+	return dnscontroller.Observe(ctx, e.Kube)
+}
+
+// withKeptDNSController adds to states whether dns-controller is kept, which only the cluster's API shows. If the API does not answer,
+// or only some objects are kept, each state is returned both ways: a rollback has to work then, too.
+func (e *Executor) withKeptDNSController(ctx context.Context, states []plan.State) []plan.State {
+	if !e.Problem.CanKeepDNSController() || e.Problem.To != cluster.None {
+		return states
+	}
+	status, err := e.dnsController(ctx)
+	if err == nil && !status.Marked() {
+		return states
+	}
+	var all []plan.State
+	for _, s := range states {
+		if err != nil || !status.Kept() {
+			all = append(all, s)
+		}
+		s.Kept, s.Pruning, s.Controller = true, !s.Controller, true
+		all = append(all, s)
+	}
+	return all
+}
+
+// keepDNSController returns the exemption of dns-controller from kOps's pruning.
+func (e *Executor) keepDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if status, err := e.dnsController(ctx); err == nil && status.Kept() && !w.begun {
+		return nil, nil
+	}
+	return []reconcile.Action{{
+		ID: "dns-controller", What: s.Title,
+		Do: func(ctx context.Context, say func(string)) error {
+			if e.Kube == nil {
+				return errNoKube
+			}
+			return dnscontroller.Keep(ctx, e.Kube, say)
+		},
+		Gates: []reconcile.Gate{e.dnsControllerGate()},
+	}}, nil
+}
+
+func (e *Executor) dnsControllerGate() reconcile.Gate {
+	return reconcile.Gate{Name: "dns-controller is kept and available", Within: rescheduleWithin, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
+		status, err := e.dnsController(ctx)
+		switch {
+		case err != nil:
+			return report.Unknown, words.Line(err.Error())
+		case !status.Kept():
+			return report.Fail, e.lostDNSController(status).Error()
+		case !status.Available:
+			return report.Fail, dnsControllerUnavailable
+		}
+		return report.Pass, "its Deployment is available, and kOps's pruning selects none of its objects"
+	}}
+}
+
+const dnsControllerUnavailable = "its Deployment has no available pod; see kubectl -n kube-system describe deployment dns-controller"
+
+// lostDNSController returns the error for a dns-controller that is no longer kept, with what to do.
+func (e *Executor) lostDNSController(status dnscontroller.Status) error {
+	next := fmt.Sprintf("roll back (muster reconcile rollback %s), which has kOps deploy it again", e.Problem.Cluster)
+	if len(status.Missing) == 0 {
+		next = "run " + status.KeepCommands() + ", then resume"
+	}
+	return fmt.Errorf("dns-controller is no longer kept (%s), and nodes that gossip need it to find a new control-plane node; %s", status.Lost(), next)
+}
+
+// dependsOnKeptDNSController reports whether only its exemption from pruning keeps dns-controller running for nodes that need it.
+func (e *Executor) dependsOnKeptDNSController(w world) bool {
+	deployed := slices.ContainsFunc(e.Problem.Starts, func(s plan.Start) bool { return s.State.Controller })
+	gossips := slices.ContainsFunc(w.groups(cluster.RoleControlPlane), func(g cloud.Group) bool { return w.Configs[g.Name].Gossip })
+	return e.Problem.CanKeepDNSController() && deployed && gossips && w.Spec.UsesNoneDNS()
+}
+
+// guardedByDNSController makes each action of a step wait until dns-controller is kept and available, and checks that again afterwards.
+// A rollback is never held up.
+func (e *Executor) guardedByDNSController(step layout) layout {
+	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+		actions, err := step(ctx, w, s)
+		if s.Back || !e.dependsOnKeptDNSController(w) {
+			return actions, err
+		}
+		for i := range actions {
+			a, do := &actions[i], actions[i].Do
+			if do == nil {
+				continue
+			}
+			a.Limit = max(a.Limit, reconcile.DefaultLimit) + rescheduleWithin
+			a.Do = func(ctx context.Context, say func(string)) error {
+				if err := e.awaitDNSController(ctx, say); err != nil {
+					return err
+				}
+				return do(ctx, say)
+			}
+			if a.Node == "" { // the next replacement checks for itself
+				a.Gates = append(a.Gates, e.dnsControllerGate())
+			}
+		}
+		return actions, err
+	}
+}
+
+// awaitDNSController waits until dns-controller is available. It fails at once if dns-controller is no longer kept.
+func (e *Executor) awaitDNSController(ctx context.Context, say func(string)) error {
+	ctx, cancel := context.WithTimeout(ctx, rescheduleWithin)
+	defer cancel()
+	var lost error
+	reported := false
+	err := e.wait(ctx, "wait for dns-controller", func(ctx context.Context) (string, error) {
+		status, err := e.dnsController(ctx)
+		switch {
+		case errors.Is(err, errNoKube):
+			lost = err
+		case err != nil:
+			return "", err
+		case !status.Kept():
+			lost = e.lostDNSController(status)
+		case !status.Available:
+			if !reported {
+				say("waiting for dns-controller: " + dnsControllerUnavailable)
+				reported = true
+			}
+			return dnsControllerUnavailable, nil
+		}
+		return "", nil
+	})
+	return errors.Join(err, lost)
+}
+
+// releaseDNSController returns the end of the exemption, in a rollback or an abort. kOps does not apply or prune an add-on again while
+// its manifest is unchanged, so this does what kOps would have done.
+func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if w.Controller() == cloud.No {
+		return e.removeDNSController(ctx, w, s)
+	}
+	released := func(ctx context.Context) (report.Verdict, string) {
+		switch status, err := e.dnsController(ctx); {
+		case err != nil:
+			return report.Unknown, words.Line(err.Error())
+		case status.Marked():
+			return report.Fail, "it still has the annotation " + dnscontroller.Annotation
+		}
+		return report.Pass, "its objects have kOps's label"
+	}
+	if v, _ := released(ctx); v == report.Pass && !w.begun {
+		return nil, nil
+	}
+	return []reconcile.Action{{
+		ID: "dns-controller", What: s.Title,
+		Do: func(ctx context.Context, say func(string)) error {
+			if e.Kube == nil {
+				return errNoKube
+			}
+			return dnscontroller.Release(ctx, e.Kube, say)
+		},
+		Gates: []reconcile.Gate{{Name: "kOps manages dns-controller again", Within: time.Minute, Every: e.Poll, Check: released}},
+	}}, nil
+}
+
+// removeDNSController returns the deletion of a dns-controller that was kept, and the wait until kOps has pruned one that was not.
+func (e *Executor) removeDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := e.dnsControllerGone(ctx, w); v == report.Pass && !w.begun {
+		return nil, nil
+	}
+	a := reconcile.Action{
+		ID: "dns-controller", What: s.Title,
+		Gates: []reconcile.Gate{e.verdictGate("dns-controller is gone", 5*time.Minute, e.dnsControllerGone)},
+	}
+	if status, err := e.dnsController(ctx); e.Problem.CanKeepDNSController() && (err != nil || status.Marked()) {
+		a.Do = func(ctx context.Context, say func(string)) error {
+			if e.Kube == nil {
+				return errNoKube
+			}
+			return dnscontroller.Delete(ctx, e.Kube, say)
+		}
+	}
+	return []reconcile.Action{a}, nil
+}
+
+func (e *Executor) dnsControllerGone(ctx context.Context, w world) (report.Verdict, string) {
+	if v, why := e.inAllStates(w, func(s plan.State) bool { return !s.Controller }); v != report.Pass {
+		return v, "the add-on in the store: " + why
+	}
+	if e.Kube == nil {
+		return report.Unknown, "the cluster's API was not asked"
+	}
+	if e.Problem.CanKeepDNSController() {
+		switch status, err := e.dnsController(ctx); {
+		case err != nil:
+			return report.Unknown, words.Line(err.Error())
+		case status.Marked():
+			return report.Fail, "objects that were kept still exist"
+		}
+	}
+	pods, err := e.Kube.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "k8s-app=dns-controller"})
+	if err != nil {
+		return report.Unknown, words.Line(err.Error())
+	}
+	if slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return p.DeletionTimestamp == nil }) {
+		return report.Fail, "its pod still runs"
+	}
+	return report.Pass, "no pod, and an empty add-on"
+}
