@@ -57,6 +57,9 @@ func (e *Executor) rollByName(ctx context.Context, w world, s plan.Planned, role
 			all = append(all, e.replaceByName(g, left[0], s))
 		}
 	}
+	if role == cluster.RoleControlPlane {
+		return all, e.orderControlPlane(ctx, w, all)
+	}
 	return all, nil
 }
 

@@ -36,17 +36,11 @@ func (e *Executor) rollControlPlane(ctx context.Context, w world, s plan.Planned
 		}
 	}
 	for _, g := range w.groups(cluster.RoleControlPlane) {
-		// One that never joined, such as from a template that was replaced while it
-		// booted, keeps all others from being replaced.
-		left, err := e.unregisteredFirst(ctx, g, outdated(g))
-		if err != nil {
-			return nil, err
-		}
-		for _, i := range left {
+		for _, i := range outdated(g) {
 			all = append(all, e.controlPlaneReplacement(g, i, rollout{back: s.Back}))
 		}
 	}
-	return all, nil
+	return all, e.orderControlPlane(ctx, w, all)
 }
 
 func (e *Executor) controlPlaneReplacement(g cloud.Group, i cloud.Instance, p rollout) reconcile.Action {
