@@ -46,6 +46,13 @@ func (r Reboot) Age() string {
 	return "older"
 }
 
+// DropsHosts reports whether a live node of an instance group would lose api.internal if it rebooted now.
+func (r Report) DropsHosts(group string) bool {
+	return slices.ContainsFunc(r.Groups, func(g Group) bool {
+		return g.Name == group && slices.ContainsFunc(g.Reboots, func(b Reboot) bool { return b.BrokenLink == LinkHostsFile })
+	})
+}
+
 // reboots evaluates a reboot of each generation of a group. The current generation is returned only if it would lose its
 // hosts block: a new node needs all its other links too, so the group's own verdict covers them, and
 // [Input.unknownHostsAtBoot] names the groups of which that is not known.

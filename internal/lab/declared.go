@@ -36,19 +36,23 @@ func (t Template) programs() []Program {
 // Declared is state that on a real cluster is in the state store and the cloud and not in any process. Templates,
 // Lookup and Policy affect workers that boot, and Controller the overlay's records; the rest is only recorded.
 type Declared struct {
-	None       bool                // spec.topology.dns.type
-	Agent      bool                // the workers' groups have muster-agent
-	Quiet      bool                // the control plane's templates do not gossip
-	Templates  map[string]Template // what the next worker of a group is created as
-	Before     *Declared           // versions before the last update; nil if there was none
-	Lookup     bool                // workers may look for the overlay's seeds
-	Policy     bool                // the same, by a temporary policy
-	Controller bool                // dns-controller is deployed
-	Kept       bool                // it is exempt from kOps's pruning
-	AddonEmpty bool                // it runs only because it is kept
-	Bridge     bool                // the load balancer is in the overlay's records
-	Ports      bool                // gossip ports are open
-	Cloud      CloudBalancer       // zero unless the lab stands for a real cluster
+	None  bool // spec.topology.dns.type
+	Agent bool // the workers' groups have muster-agent
+	// BoothookMissing and BoothookUnapplied: the spec and the launch templates of the cluster that the lab stands for lack the
+	// boothook that preserves the hosts block.
+	BoothookMissing   bool
+	BoothookUnapplied bool
+	Quiet             bool                // the control plane's templates do not gossip
+	Templates         map[string]Template // what the next worker of a group is created as
+	Before            *Declared           // versions before the last update; nil if there was none
+	Lookup            bool                // workers may look for the overlay's seeds
+	Policy            bool                // the same, by a temporary policy
+	Controller        bool                // dns-controller is deployed
+	Kept              bool                // it is exempt from kOps's pruning
+	AddonEmpty        bool                // it runs only because it is kept
+	Bridge            bool                // the load balancer is in the overlay's records
+	Ports             bool                // gossip ports are open
+	Cloud             CloudBalancer       // zero unless the lab stands for a real cluster
 
 	ControlPlaneRole ControlPlaneRole // likewise
 }

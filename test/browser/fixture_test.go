@@ -24,7 +24,7 @@ func planned() plan.File {
 		{ID: "canary", Title: "replace one worker of each group, a canary", Why: "if the new way does not work, one node shows it and the old way is still there"},
 		{ID: "roll-workers", Title: "replace the other workers, 1 at a time", Why: "the canaries joined and work"},
 		{ID: "withdraw", Title: "take the bridge down", Why: "nobody reads the overlay any more"},
-		{ID: "narrow", Title: "narrow " + role, Why: "from here on a worker of before could not come back from a reboot, and there is none", Hold: true},
+		{ID: "narrow", Title: "narrow " + role, Why: "only workers that gossip need these permissions, and none is left", Hold: true},
 		{ID: "scrub", Title: "delete old template versions, renew their credentials", Why: "what they hold would outlive the migration; no way back from here", Hold: true, Irreversible: true},
 	}
 	var back []plan.WayBack

@@ -35,7 +35,7 @@ func found(t *testing.T) plan.File {
 func TestAPlanIsReadableEverywhereAndFetchesNothing(t *testing.T) {
 	f := found(t)
 	b := start(t)
-	story := []string{"control-plane-eu-central-1a is replaced; the new one does not gossip", "nodes-general reboots and finds no seed -> it never comes back"}
+	story := []string{"control-plane-eu-central-1a is replaced; the new one does not gossip", "a new node of nodes-general finds no seed -> it never joins"}
 	for _, width := range []int64{1200, 400} {
 		for _, scheme := range []string{"light", "dark"} {
 			t.Run(fmt.Sprintf("%d wide, %s", width, scheme), func(t *testing.T) {

@@ -9,12 +9,14 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/kube"
 )
 
 func newPlanCluster(s console.Streams) *cobra.Command {
 	var (
 		o     planOptions
 		flags statestore.Flags
+		via   kube.Config
 	)
 	cmd := &cobra.Command{
 		Use:   "cluster NAME",
@@ -25,6 +27,9 @@ both ways; where that decides, there is no plan, and it names the observation th
 would settle it. It only reads.
 
   muster plan cluster atlas.k8s.local --state s3://kops-state --to none -o plan.yaml
+
+If the spec does not tell whether cloud-init rewrites /etc/hosts, or with --kubeconfig
+or --context, it also reads cloud-init's log on a node of each instance group.
 
 The file carries a digest of every observation that the plan was made from.
 ` + ideaHelp() + "\n" + console.ExitCodes,
@@ -40,6 +45,11 @@ The file carries a digest of every observation that the plan was made from.
 			if err != nil {
 				return err
 			}
+			if via != (kube.Config{}) || hostsUnknown(seen.Spec) {
+				if err := inspectNodes(cmd.Context(), seen, via); err != nil {
+					return err
+				}
+			}
 			problem, facts, err := statestore.Problem(seen, ask)
 			if err != nil {
 				return err
@@ -51,6 +61,8 @@ The file carries a digest of every observation that the plan was made from.
 	}
 	flags.AddTo(cmd)
 	o.addTo(cmd)
+	cmd.Flags().StringVar(&via.Kubeconfig, "kubeconfig", "", "`file` that leads to the cluster's API (default: $KUBECONFIG, else ~/.kube/config)")
+	cmd.Flags().StringVar(&via.Context, "context", "", "`name` of the kubeconfig's context (default: its current one)")
 	return cmd
 }
 
@@ -58,8 +70,9 @@ The file carries a digest of every observation that the plan was made from.
 // about the order of its steps, and knows nothing of hashes, certificates and network rules.
 func warnOfLostNodes(s console.Streams, in audit.Input) {
 	in.Now = time.Now()
-	for _, f := range audit.Run(in, nil).Findings {
-		if f.ID == "MU501" || f.ID == "MU503" {
+	r := audit.Run(in, nil)
+	for _, f := range r.Findings {
+		if f.ID == "MU501" || f.ID == "MU503" || f.ID == "MU506" && r.DropsHosts(f.Subject) {
 			fmt.Fprintf(s.Err, "warning: %s: %s (%s); see muster explain %s\n", f.Subject, f.Title, f.Observed, f.ID)
 		}
 	}

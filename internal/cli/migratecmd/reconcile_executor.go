@@ -110,7 +110,8 @@ func (o *reconcileOptions) configure(ctx context.Context, cfg *reconcile.Config,
 	if err != nil {
 		return err
 	}
-	r := liveCluster{flags: o.executorFlags, state: o.State, store: st, spec: seen.Spec, before: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dry: !o.yes || o.shadow}
+	r := liveCluster{flags: o.executorFlags, state: o.State, called: o.Args(), store: st, spec: seen.Spec, before: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dry: !o.yes || o.shadow}
+	cfg.StepGates = r.hostsGates
 	if via == plan.Terraform {
 		r.controllers = &bykops.Asked{Controllers: bykops.Forwarded{Cluster: r.spec.Name, Via: r.via()}}
 		cfg.Executor = byhand.New(byhand.Config{Problem: cfg.Plan.Problem, Look: r.look, TargetDir: o.targetDir, Confirmed: o.confirmed, Within: o.apply, Every: o.interval})
@@ -134,6 +135,7 @@ func stored(ctx context.Context, st store.Store, name string) (*observe.Cluster,
 type liveCluster struct {
 	flags    executorFlags
 	state    string
+	called   string // the arguments that name the cluster in suggested commands
 	store    store.Store
 	spec     *cluster.Cluster
 	before   string // the version of kOps that had updated it when the plan was made
@@ -159,8 +161,7 @@ func (r liveCluster) look(ctx context.Context) (reconcile.World, error) {
 			return reconcile.World{}, fmt.Errorf("the load balancer cannot tell whether a kops-controller of before kOps 1.36 serves, and it cannot be asked through the API server (--kubeconfig): %w", err)
 		}
 	}
-	p := r.problem
-	now, facts, err := seen.Problem(plan.Options{To: p.To, Via: p.Via, Endpoints: p.Endpoints, NoBridge: p.NoBridge, CreateBalancer: p.CreateBalancer, MaxAway: p.MaxAway})
+	now, facts, err := seen.Problem(r.problem.Options())
 	if err != nil {
 		return reconcile.World{}, err
 	}

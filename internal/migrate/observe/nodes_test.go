@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 // What cloud-init 22.4 logs with manage_etc_hosts: true, and without.
@@ -68,5 +69,16 @@ func TestANodeShowsWhetherCloudInitRewritesItsHostsFile(t *testing.T) {
 				t.Errorf("%+v; want %q, and a boothook: %v", got, tt.want, tt.boothook)
 			}
 		})
+	}
+}
+
+func TestThePlanPreservesTheHostsBlockOfAnUnrecognizedImageByWhatItsNodeShows(t *testing.T) {
+	for log, want := range map[string]string{rewritingLog: "nodes", keepingLog: "", "": "nodes"} {
+		c := lyra(t, "1.35.2", "role: Node,", "role: Node, image: ami-0123,")
+		c.InspectNodes(t.Context(), apiWithNode(t, "i-nodes", "Ubuntu 24.04.2 LTS", log))
+		p, _, err := c.Problem(plan.Options{})
+		if got := strings.Join(p.PreserveHosts, " "); err != nil || got != want || len(p.HostsUnknown) > 0 {
+			t.Errorf("log %q: preserved in %q, unknown in %q, %v; want %q", log, got, p.HostsUnknown, err, want)
+		}
 	}
 }

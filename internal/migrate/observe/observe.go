@@ -211,7 +211,7 @@ func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 			release = last // it refuses gossip clusters, whatever their nodes were made by
 		}
 	}
-	ask.Assumed = from == ""
+	ask.Assumed, ask.Nodes = from == "", c.Nodes
 	stored := plan.Stored{Rendered: map[string]bool{}, Served: c.served(), Controller: c.Controller(), CiliumEtcd: in.Manifest.CiliumEtcd}
 	for group, config := range c.Configs {
 		stored.Rendered[group] = !config.Gossip

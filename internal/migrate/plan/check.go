@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 )
 
 // Certificate is the evidence for a plan.
@@ -30,7 +28,7 @@ type Certificate struct {
 	Excused []string `json:"excused,omitempty"`
 	// Assumptions are the limits of the model.
 	Assumptions []string `json:"assumptions"`
-	// Risks are assumptions that no document confirms, with what would settle each.
+	// Risks are assumptions that nothing confirms, with what would settle each.
 	Risks []string `json:"risks,omitempty"`
 }
 
@@ -71,16 +69,6 @@ func (p *Problem) assumptions() []string {
 		}
 	}
 	return all
-}
-
-// risks returns the assumptions that no document confirms. A plan that updates no
-// templates has none.
-func (p *Problem) risks(steps []Step) []string {
-	updates := slices.ContainsFunc(steps, func(t Step) bool { return strings.HasPrefix(t.ID, "update-") || strings.HasPrefix(t.ID, "restore-") })
-	if !updates || p.Via == Lab {
-		return nil
-	}
-	return []string{"a node reboots after an update and before it is replaced: " + bootconfig.RebootRisk}
 }
 
 // proof is the result of walking through a sequence of steps.

@@ -34,6 +34,7 @@ func (p *Problem) commands(id string) []string {
 			"muster install --via kops --name " + p.Cluster + " --program URL --sha256 HASH --server ADDRESS...   (--server: once for each held address; without a load balancer it also gives each group a boothook, by which nodeup finds them)",
 		}
 	}
+	maps.Copy(by, p.hostsCommands())
 	if p.HoldsAddresses() {
 		maps.Copy(by, holdCommands)
 	}

@@ -22,7 +22,7 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			want: Violation{Invariant: "boot", Class: "gossip", Step: 1, Story: []string{
 				"the control plane's launch templates are those of kOps 1.36",
 				"kOps narrows nodes.atlas.k8s.local at once",
-				"a gossip worker of nodes-a reboots: its role no longer allows all that gossip needs at boot: to list instances, read the state store and get random numbers -> it never joins",
+				"the autoscaler adds a worker from a gossip template: its role no longer allows all that gossip needs at boot: to list instances, read the state store and get random numbers -> it never joins",
 			}},
 		},
 		"None set while workers gossip prunes dns-controller under them": {

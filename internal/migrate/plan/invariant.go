@@ -13,8 +13,8 @@ type Invariant uint8
 const (
 	// Steady: each live node has a working path to the API.
 	Steady Invariant = iota
-	// Boot: each node that may boot, be it from a group's current template or a
-	// live one that reboots, can join.
+	// Boot: a node that is launched from a group's current template can join, and a
+	// live one that reboots still finds the API and follows its changes.
 	Boot
 	// Publisher: the names that a node resolves from the overlay are published,
 	// or what was last published stays true for as long as workers read it.
@@ -76,11 +76,7 @@ func (p *Problem) violated(start, s State) (all breaches) {
 			all |= breach{Steady, c}.bit()
 		}
 	}
-	for c := range (s.Live | s.Templates).Each {
-		if p.bootFault(s, c) != "" {
-			all |= breach{Boot, c}.bit()
-		}
-	}
+	all |= p.bootViolated(start, s)
 	if j := s.effective(); j.hasReaders() && !j.publishing() && !j.Held && !(j.Bridge && j.balancerServes()) {
 		all |= breach{Publisher, Gossip}.bit()
 	}
@@ -121,11 +117,7 @@ func (p *Problem) describeBreach(b breach, s State) string {
 		}
 		return fmt.Sprintf("%s has no working way to the API -> it has lost it", worker)
 	case Boot:
-		what := fmt.Sprintf("%s reboots", worker)
-		if !s.Live.Has(b.class) {
-			what = "the autoscaler adds a worker from " + template(b.class)
-		}
-		return fmt.Sprintf("%s: %s -> it never joins", what, p.bootFault(s, b.class))
+		return p.describeBootBreach(s, b.class)
 	case Publisher:
 		return fmt.Sprintf("nobody publishes the API's names any more, and %s still takes them from the overlay -> the next control-plane node that is replaced leaves it with an address that leads nowhere", worker)
 	case Quorum:

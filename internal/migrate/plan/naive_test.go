@@ -143,6 +143,11 @@ func (t naiveCluster) canJoin(c Class) bool {
 	if c != Gossip {
 		return t.api && t.conf
 	}
+	return t.protokubeStarts() && t.overlayWorks() && (!t.leaf || t.conf)
+}
+
+// protokubeStarts reports whether a worker's protokube may list its seeds, and one of them answers.
+func (t naiveCluster) protokubeStarts() bool {
 	if !t.lookup && !t.policy {
 		return false
 	}
@@ -150,7 +155,7 @@ func (t naiveCluster) canJoin(c Class) bool {
 	for _, m := range u.member[:u.members] {
 		seed = seed || m.up && m.gossips
 	}
-	return seed && t.overlayWorks() && (!t.leaf || t.conf)
+	return seed
 }
 
 // violations reports the violated invariants by name.
@@ -166,7 +171,7 @@ func (t naiveCluster) violations(start naiveCluster, report func(string)) {
 			report(fmt.Sprintf("steady %s", c))
 		}
 		gossips = gossips || c == Gossip
-		if !t.canJoin(c) {
+		if c == Gossip && !t.protokubeStarts() { // after a reboot
 			report(fmt.Sprintf("boot %s", c))
 		}
 	}

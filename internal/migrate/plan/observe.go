@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 )
 
 // Options are what a plan is made for. The zero value of a field is its default.
@@ -21,6 +22,11 @@ type Options struct {
 	MaxAway        int
 	// Assumed: nothing says which release configured the cluster, so that it is [cluster.AssumedRelease].
 	Assumed bool
+	// Nodes holds what a running node shows of cloud-init, by instance group.
+	Nodes map[string]cloudinit.Evidence
+
+	planned       bool     // a plan has chosen the groups that get the boothook
+	preserveHosts []string // those groups
 }
 
 // Stored is what the state store holds apart from the spec.
@@ -138,6 +144,7 @@ func FromSpec(c *cluster.Cluster, r cluster.Release, a Options) Problem {
 		s.Held = true // the lab's nodes keep their addresses
 	}
 	p.Starts = []Start{{State: s, Assumes: []string{"the cluster is as its spec says"}}}
+	p.observeHosts(c, nil, a)
 	return p
 }
 
@@ -193,6 +200,7 @@ func FromObservation(c *cluster.Cluster, r cluster.Release, stored Stored, o *cl
 	w.state = p.withOwnAddresses(c, w.state)
 	p.Blocked = append(p.Blocked, w.machineBlockers()...)
 	p.Starts = w.starts()
+	p.observeHosts(c, o, a)
 	if n := len(p.Starts); n > maxStarts {
 		return p, fmt.Errorf("plan %s: too much could not be observed (%d possible states, at most %d are explored): %s", p.Cluster, n, maxStarts, w.unseen())
 	}

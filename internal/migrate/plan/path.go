@@ -56,8 +56,8 @@ func (p *Problem) paths(s State, c Class) (w path) {
 	return w
 }
 
-// bootFault returns why a worker of a class that boots in a state would not join,
-// or the empty string if it would.
+// bootFault returns why a new worker of a class would not join in a state, or the
+// empty string if it would.
 func (p *Problem) bootFault(s State, c Class) string {
 	s = s.effective()
 	switch c {

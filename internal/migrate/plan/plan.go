@@ -138,7 +138,7 @@ func (p *Problem) compose(ctx context.Context, steps []Step) (Plan, error) {
 }
 
 func (p *Problem) certify(w proof, steps []Step) *Certificate {
-	c := &Certificate{States: w.states, Invariants: Invariants(), Assumptions: p.assumptions(), Risks: p.risks(steps)}
+	c := &Certificate{States: w.states, Invariants: Invariants(), Assumptions: p.assumptions(), Risks: p.risks()}
 	if len(steps) == 0 {
 		c.States = len(w.beginning.runs[0].reach)
 	}

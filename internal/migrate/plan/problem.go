@@ -65,6 +65,11 @@ type Problem struct {
 	// Assumed is the release of kOps that is taken to have configured the cluster, where nothing says which did.
 	Assumed string `json:"assumed,omitempty"`
 
+	// PreserveHosts are the instance groups that get a boothook, since cloud-init rewrites their /etc/hosts at boot, or may.
+	PreserveHosts []string `json:"preserveHosts,omitempty"`
+	// HostsUnknown are the instance groups for which it is only assumed that cloud-init does not.
+	HostsUnknown []string `json:"hostsUnknown,omitempty"`
+
 	// Blocked lists why no order of steps can work, if so.
 	Blocked []string `json:"blocked,omitempty"`
 
@@ -82,6 +87,14 @@ type Problem struct {
 
 	hazards    []string // of a plain update; see [updateHazards]
 	visitLimit int      // most visits of an explorer; 0 means maxVisits
+}
+
+// Options returns the question that the plan answered, so that a later observation is described in the same terms.
+func (p Problem) Options() Options {
+	return Options{
+		To: p.To, Via: p.Via, Endpoints: p.Endpoints, NoBridge: p.NoBridge, CreateBalancer: p.CreateBalancer, MaxAway: p.MaxAway,
+		planned: true, preserveHosts: p.PreserveHosts,
+	}
 }
 
 // Again returns the command that makes the same plan anew. name identifies the

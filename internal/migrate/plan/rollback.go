@@ -98,6 +98,7 @@ func (p *Problem) rollbackSteps() []Step {
 		return !slices.Contains([]string{
 			StepSetNone, StepUnsetNone, StepAddAgent, StepRemoveAgent, StepWithdraw, StepAddPolicy, StepRemovePolicy,
 			StepKeepDNSController, StepReleaseDNSController,
+			StepPreserveHosts, StepUnpreserveHosts,
 			StepRestoreWorkers, StepRestoreControlPlane, StepCanary, StepRollWorkers, StepRollControlPlane,
 		}, t.ID)
 	})
@@ -176,5 +177,6 @@ func restored(origin, s State) bool {
 	return s.None == origin.None && s.Templates == origin.Templates && s.Live == origin.Live &&
 		controlPlaneRestored(origin, s) && (s.Members.quiet() == 0) == (origin.Members.quiet() == 0) &&
 		s.Bridge == origin.Bridge && s.hasPolicy() == origin.hasPolicy() && s.Lookup == origin.Lookup &&
-		s.Controller == origin.Controller && s.Agent == origin.Agent && s.Kept == origin.Kept && s.Pruning == (origin.Pruning && origin.Kept)
+		s.Controller == origin.Controller && s.Agent == origin.Agent && s.BoothookMissing == origin.BoothookMissing &&
+		s.Kept == origin.Kept && s.Pruning == (origin.Pruning && origin.Kept)
 }

@@ -299,7 +299,7 @@ func maxCost(a, b Cost) Cost {
 var readingOrder = []string{
 	StepMakeBalancer, StepHoldAddresses, StepServe, StepExpose, StepProve,
 	StepCanary, StepRollWorkers, StepWithdraw, StepRemovePolicy,
-	StepPublish, StepKeepDNSController, StepAddPolicy, StepSetNone, StepAddAgent, StepRemoveAgent, StepUnsetNone, StepReleaseDNSController,
+	StepPublish, StepKeepDNSController, StepAddPolicy, StepSetNone, StepPreserveHosts, StepAddAgent, StepRemoveAgent, StepUnpreserveHosts, StepUnsetNone, StepReleaseDNSController,
 	StepRestoreWorkers, StepUpdateWorkers, StepUpdateWorkersHeld,
 	StepRestoreControlPlane, StepUpdateControlPlane, StepRollControlPlane,
 	StepRemoveDNSController, StepNarrow, StepClosePorts, StepDropClassic, StepScrub,

@@ -109,6 +109,10 @@ type State struct {
 	Templates Classes // classes that the groups' templates produce
 	Live      Classes // classes of the workers that are up
 
+	// The boothook of the instance groups in [Problem.PreserveHosts].
+	BoothookMissing   bool // the spec of one of them lacks it
+	BoothookUnapplied bool // the launch template of a group of workers lacks it
+
 	// The load balancers. The classic one never serves nodes.
 	Classic bool // it serves people
 	Emptied bool // kOps has detached the classic one's targets, for good
@@ -261,6 +265,6 @@ const firstHighBit = 54
 
 // highFlags returns pointers to the boolean fields that key packs from firstHighBit on. New fields go at the end, so that the keys in
 // stored plans keep their meaning.
-func (s *State) highFlags() [4]*bool {
-	return [...]*bool{&s.ControlPlaneOldNodeup, &s.ControlPlaneDenied, &s.ControlPlanePolicy, &s.Kept}
+func (s *State) highFlags() [6]*bool {
+	return [...]*bool{&s.ControlPlaneOldNodeup, &s.ControlPlaneDenied, &s.ControlPlanePolicy, &s.Kept, &s.BoothookMissing, &s.BoothookUnapplied}
 }

@@ -54,6 +54,7 @@ func TestFlagsCoverEveryBooleanField(t *testing.T) {
 		None: true, Agent: true, Edited: true, Quiet: true, Held: true, Serves: true, Classic: true, Emptied: true, Network: true, API: true, Config: true,
 		Moved: true, Proven: true, Lookup: true, PolicyBridge: true, Controller: true, Pruning: true, Bridge: true, Ports: true, Old: true,
 		ControlPlaneOldNodeup: true, ControlPlaneDenied: true, ControlPlanePolicy: true, Kept: true,
+		BoothookMissing: true, BoothookUnapplied: true,
 	}
 	if s != want {
 		t.Errorf("flags reach %+v, want every one", s)

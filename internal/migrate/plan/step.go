@@ -174,14 +174,18 @@ func templates(to func(p *Problem, s State) Class) change {
 			if added := to.Templates &^ from.Templates; added != 0 {
 				return "the first group's template is now " + added.String()
 			}
+			if to.Templates == from.Templates {
+				return "every group's template now has the boothook"
+			}
 			return "every group's template is now " + to.Templates.String()
 		},
 		next: func(p *Problem, s State, out []State) []State {
 			c := to(p, s)
-			if s.Templates == Set(c) {
+			t := s
+			t.BoothookUnapplied = s.BoothookUnapplied && s.BoothookMissing
+			if s.Templates == Set(c) && t == s {
 				return out
 			}
-			t := s
 			t.Old = p.keepsVersions()
 			if t.Templates.Has(c) {
 				t.Templates = Set(c)

@@ -21,6 +21,9 @@ const (
 	StepAddAgent    = "add-agent"
 	StepRemoveAgent = "remove-agent"
 
+	StepPreserveHosts   = "preserve-hosts"
+	StepUnpreserveHosts = "unpreserve-hosts"
+
 	StepUpdateWorkers       = "update-workers"
 	StepUpdateWorkersHeld   = "update-workers-held"
 	StepCanary              = "canary"

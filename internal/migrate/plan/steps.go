@@ -30,6 +30,7 @@ func (p *Problem) steps() []Step {
 	if p.wholeUpdates() {
 		all = p.withWholeUpdates(all)
 	}
+	all = p.withHostsSteps(all)
 	return append(all, p.removeController(), p.narrow(), p.closePorts(), p.dropClassic(), p.scrub())
 }
 
@@ -45,7 +46,7 @@ func (p *Problem) forwardSteps() []Step {
 	default:
 		return p.rollbackSteps()
 	}
-	never = append(never, StepPublish, StepReleaseDNSController)
+	never = append(never, StepUnpreserveHosts, StepPublish, StepReleaseDNSController)
 	return slices.DeleteFunc(p.steps(), func(t Step) bool { return slices.Contains(never, t.ID) })
 }
 

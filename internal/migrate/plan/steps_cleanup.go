@@ -19,7 +19,7 @@ func (p *Problem) narrow() Step {
 	t := Step{
 		ID:    StepNarrow,
 		Title: "narrow " + p.role(),
-		Why:   "from here on a worker of before could not come back from a reboot, and there is none",
+		Why:   "only workers that gossip need these permissions, and none is left",
 		Hold:  true,
 		Cost:  Cost{Risk: 1, Minutes: 1},
 		needs: []need{noReaders, workersCurrent},

@@ -42,6 +42,9 @@ type Config struct {
 
 	// Gates are the operator's own, checked before each step and after each action.
 	Gates []Gate
+	// StepGates returns further gates that must pass before a step of the plan begins; they do not hold up a rollback
+	// or an abort. Default none.
+	StepGates func(plan.Planned) []Gate
 
 	// Vantages measure throughout the run. Without any, availability is neither
 	// measured nor checked.

@@ -145,6 +145,9 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	if err != nil {
 		return err
 	}
+	if d.StepGates != nil && d.at.leg.Direction == report.Forward {
+		gates = append(gates, d.StepGates(s)...)
+	}
 	switch failure, err := d.checkGates(ctx, s, Action{}, append(gates, d.Gates...)); {
 	case err != nil:
 		return err

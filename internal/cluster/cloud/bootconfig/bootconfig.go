@@ -36,12 +36,6 @@ const (
 // fileName is the base name of the file that kOps's scripts write the boot YAML to.
 const fileName = "kube_env.yaml"
 
-// RebootRisk says what is unknown of an existing node whose group's node configuration changed. The planner assumes that
-// such a node survives a reboot; an audit reports it as unknown.
-const RebootRisk = "nodeup finds a configuration newer than the one whose hash the node was born with, refuses it and tries again for ever; " +
-	"that kubelet, certificates and hosts block, which are on disk, do without it has been seen (kops#15057) and is promised nowhere. " +
-	"Rebooting one such node settles it; a plan replaces each of them in the steps right behind the update"
-
 // ErrEmpty says that there is no user-data.
 var ErrEmpty = errors.New("user-data is empty: an instance would boot without kOps")
 

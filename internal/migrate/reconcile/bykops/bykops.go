@@ -183,20 +183,13 @@ func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, bridged 
 	return seen, len(e.rolesWithPolicy(seen.Cloud)) > 0, nil
 }
 
-// ask returns the question that the plan answered, so that the current observation is
-// described in the same terms.
-func (e *Executor) ask() plan.Options {
-	p := e.Problem
-	return plan.Options{To: p.To, Via: p.Via, Endpoints: p.Endpoints, NoBridge: p.NoBridge, CreateBalancer: p.CreateBalancer, MaxAway: p.MaxAway}
-}
-
 // Look implements [reconcile.Executor].
 func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 	seen, _, err := e.observe(ctx)
 	if err != nil {
 		return reconcile.World{}, err
 	}
-	p, facts, err := e.withoutPolicy(seen).Problem(e.ask())
+	p, facts, err := e.withoutPolicy(seen).Problem(e.Problem.Options())
 	if err != nil {
 		return reconcile.World{}, err
 	}
@@ -250,6 +243,8 @@ func (e *Executor) steps() map[string]layout {
 	all := map[string]layout{
 		plan.StepSetNone:              e.setTopology(true),
 		plan.StepUnsetNone:            e.setTopology(false),
+		plan.StepPreserveHosts:        e.preserveHosts,
+		plan.StepUnpreserveHosts:      e.unpreserveHosts,
 		plan.StepMakeBalancer:         e.makeBalancer,
 		plan.StepExpose:               e.expose,
 		plan.StepProve:                e.prove,

@@ -44,7 +44,7 @@ func (e *Executor) personAction(id, what string, check func(world) (bool, string
 // inAllStates evaluates a condition in every state that the cluster may be in: true in
 // all is a pass, false in all a fail, anything else unknown.
 func (e *Executor) inAllStates(w world, ask func(plan.State) bool) (report.Verdict, string) {
-	p, _, err := e.withoutPolicy(w.Cluster).Problem(e.ask())
+	p, _, err := e.withoutPolicy(w.Cluster).Problem(e.Problem.Options())
 	if err != nil {
 		return report.Unknown, err.Error()
 	}

@@ -223,7 +223,7 @@ func (e *Executor) canList(ctx context.Context, w world) error {
 	if e.List.Agent.URL == "" {
 		return nil // a dry run may do without
 	}
-	_, err = e.unedited(ctx, w, e.withAgent, []netip.Addr{netip.MustParseAddr("192.0.2.1")}) // any address will do
+	_, err = e.unedited(ctx, w, groupEdit(e.withAgent).with([]netip.Addr{netip.MustParseAddr("192.0.2.1")})) // any address will do
 	return err
 }
 

@@ -47,6 +47,7 @@ func Declare(d *lab.Declared, s plan.State) {
 	d.Lookup, d.Policy, d.Controller = s.Lookup, s.PolicyBridge, s.Controller && (s.Kept || !s.Pruning)
 	d.Kept, d.AddonEmpty = s.Kept, s.Kept && s.Pruning
 	d.ControlPlaneRole = lab.ControlPlaneRole{OldNodeup: s.ControlPlaneOldNodeup, Denied: s.ControlPlaneDenied, Policy: s.ControlPlanePolicy}
+	d.BoothookMissing, d.BoothookUnapplied = s.BoothookMissing, s.BoothookUnapplied
 	d.Cloud = lab.CloudBalancer{Made: s.Network, API: s.API, Config: s.Config}
 }
 
@@ -141,6 +142,7 @@ func (e *Executor) state(v view) plan.State {
 	}
 	if e.standIn {
 		s.Network, s.API, s.Config = d.Cloud.Made, d.Cloud.API, d.Cloud.Config
+		s.BoothookMissing, s.BoothookUnapplied = d.BoothookMissing, d.BoothookUnapplied
 	} else if b := v.Balancer; b != nil {
 		s.Network, s.API, s.Config = true, b.API, b.Discovery
 	}

@@ -80,6 +80,16 @@ func TestAStandInMeetsTheNeedsOfEveryPlan(t *testing.T) {
 	}
 }
 
+func TestAStandInFollowsAPlanThatPreservesTheHostsBlock(t *testing.T) {
+	spec := &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, API: cluster.API{LoadBalancer: network}, Groups: []cluster.Group{
+		{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 1}, {Name: "blue", Role: cluster.RoleNode, MinSize: 2, Image: "debian-11-amd64-1"},
+	}}
+	with, without := plan.FromSpec(spec, cluster.Release135, plan.Options{}), problem(cluster.AWS, network, plan.Options{})
+	if got, want := follow(t, with), follow(t, without)+1; got != want {
+		t.Errorf("%d steps; want %d", got, want)
+	}
+}
+
 // follow carries out the plan for a problem, checks the needs of its steps, and counts them.
 func follow(t *testing.T, p plan.Problem) int {
 	found, err := plan.Find(t.Context(), p)

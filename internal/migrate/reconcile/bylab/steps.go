@@ -235,7 +235,7 @@ func (l *layout) restore(s plan.Planned, change func(d *lab.Declared, before lab
 }
 
 func restoreWorkers(d *lab.Declared, before lab.Declared) {
-	d.Templates = maps.Clone(before.Templates)
+	d.Templates, d.BoothookUnapplied = maps.Clone(before.Templates), before.BoothookUnapplied
 	d.Lookup, d.Controller, d.AddonEmpty = before.Lookup, before.Controller, false
 	d.ControlPlaneRole.Denied = d.ControlPlaneRole.OldNodeup && before.ControlPlaneRole.Denied
 }

@@ -1,0 +1,85 @@
+package migratecmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// inspectNodes reads from running nodes whether cloud-init rewrites /etc/hosts. A kubeconfig that was named must be usable;
+// the default one need not exist.
+func inspectNodes(ctx context.Context, seen *observe.Cluster, via kube.Config) error {
+	api, err := kube.Open(via)
+	if err != nil {
+		if via == (kube.Config{}) {
+			return nil
+		}
+		return err
+	}
+	defer api.Close()
+	seen.InspectNodes(ctx, api)
+	return nil
+}
+
+// hostsUnknown reports whether the spec leaves it open for any instance group whether cloud-init rewrites /etc/hosts.
+func hostsUnknown(c *cluster.Cluster) bool {
+	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool {
+		return g.Role != cluster.RoleBastion && !g.PreservesHosts && c.HostsAtBoot(g, cloudinit.Evidence{}).Hosts == cloudinit.Unknown
+	})
+}
+
+// hostsCheckTimeout bounds the one attempt of [liveCluster.hostsGates], which observes the cluster and reads logs.
+const hostsCheckTimeout = 3 * time.Minute
+
+// hostsGates checks on running nodes that the plan preserves the hosts block wherever cloud-init rewrites the file: before
+// the first step, and on the canaries before the other workers are replaced.
+func (r liveCluster) hostsGates(s plan.Planned) []reconcile.Gate {
+	if s.Number != 1 && s.ID != plan.StepRollWorkers {
+		return nil
+	}
+	return []reconcile.Gate{{
+		Name: "migrated nodes keep api.internal at a reboot", Within: hostsCheckTimeout, Every: hostsCheckTimeout,
+		Check: func(ctx context.Context) (report.Verdict, string) { return r.checkHosts(ctx, s) },
+	}}
+}
+
+// checkHosts passes an instance group that no node tells about on the assumption that the plan states: a boothook is no
+// safe default for an image that may not have cloud-init.
+func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (report.Verdict, string) {
+	seen, err := observe.Stored(ctx, r.store, r.spec.Name)
+	if err == nil {
+		err = seen.Look(ctx, r.provider)
+	}
+	if err == nil {
+		err = inspectNodes(ctx, seen, r.via())
+	}
+	switch {
+	case err != nil:
+		return report.Unknown, err.Error()
+	case seen.Cloud == nil:
+		return report.Unknown, seen.Blind
+	}
+	switch unprotected, unknown := r.problem.CheckHosts(seen.Spec, seen.Nodes); {
+	case len(unprotected) > 0:
+		leave := "rollback"
+		if s.Number == 1 {
+			leave = "abort"
+		}
+		return report.Fail, fmt.Sprintf("cloud-init can rewrite /etc/hosts in %s, and the plan adds no boothook there (muster explain MU506); "+
+			"end this run with muster reconcile %s %s, then make a plan that adds one: %s --kubeconfig FILE",
+			strings.Join(unprotected, ", "), leave, r.called, r.problem.Again(r.called))
+	case len(unknown) > 0:
+		return report.Pass, "assumed, as the plan states, for " + strings.Join(unknown, ", ")
+	}
+	return report.Pass, "each instance group gets a boothook, or cloud-init keeps its /etc/hosts"
+}

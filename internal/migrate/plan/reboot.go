@@ -1,0 +1,201 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+)
+
+// The model of reboots. A reboot is not a first boot: the kubelet is enabled and its certificates are on disk, so the node
+// needs neither nodeup nor kops-controller. It needs api.internal in /etc/hosts. On a node that gossips protokube keeps that
+// current. On any other node it is what the first boot wrote, unless cloud-init rewrites the file; the step preserve-hosts
+// gives such instance groups a boothook.
+
+// bootViolated returns the classes of worker for which a first boot or a reboot goes wrong. start is the state in which the
+// plan began.
+func (p *Problem) bootViolated(start, s State) (all breaches) {
+	for c := range s.Templates.Each {
+		if p.bootFault(s, c) != "" || s.dropsHosts(c) && !start.dropsHosts(Hybrid) && !start.dropsHosts(None) {
+			all |= breach{Boot, c}.bit()
+		}
+	}
+	if s.Live.Has(Gossip) && s.gossipRebootFault() != "" {
+		all |= breach{Boot, Gossip}.bit()
+	}
+	return all
+}
+
+// dropsHosts reports whether workers of a class that are launched now would lose api.internal at a reboot.
+func (s State) dropsHosts(c Class) bool {
+	return s.BoothookUnapplied && s.Templates.Has(c) && (c == Hybrid || c == None)
+}
+
+// gossipRebootFault returns why protokube would not get the gossip records on a worker that reboots; empty if it would.
+func (s State) gossipRebootFault() string {
+	switch {
+	case !s.Lookup && !s.PolicyBridge:
+		return "its role no longer allows listing instances, so protokube does not start"
+	case s.effective().Members.gossiping() == 0:
+		return "no control-plane node gossips, so no seed answers"
+	}
+	return ""
+}
+
+// describeBootBreach returns the last line of a counterexample to [Boot].
+func (p *Problem) describeBootBreach(s State, c Class) string {
+	switch why := p.bootFault(s, c); {
+	case why != "" && s.Templates.Has(c):
+		return fmt.Sprintf("the autoscaler adds a worker from %s: %s -> it never joins", template(c), why)
+	case c == Gossip:
+		return fmt.Sprintf("%s reboots: %s -> its hosts block is never updated again, and it loses the API when the control plane is replaced", p.worker(s, c), s.gossipRebootFault())
+	}
+	return fmt.Sprintf("a worker launched from %s reboots: cloud-init rewrites /etc/hosts, and nothing writes api.internal again -> it stays NotReady", template(c))
+}
+
+// leavesGossip reports whether the plan renders new launch templates without gossip for a role, and replaces its nodes. Workers
+// with a list of addresses do not count: their own boothook survives a rewrite.
+func (p *Problem) leavesGossip(role cluster.Role) bool {
+	return p.Via != Lab && slices.ContainsFunc(p.Starts, func(start Start) bool {
+		s := start.State
+		if role == cluster.RoleNode {
+			return p.To != cluster.Gossip && p.Endpoints == Balancer && s.Live|s.Templates != Set(p.goal())
+		}
+		return role == cluster.RoleControlPlane && p.To == cluster.None && !s.Quiet
+	})
+}
+
+// observeHosts chooses the instance groups that need the boothook, and adds to the starts whether they have it. o is nil for
+// a problem that is made from a spec alone.
+func (p *Problem) observeHosts(c *cluster.Cluster, o *cloud.Observation, a Options) {
+	var missing, unapplied bool
+	for _, g := range c.Groups {
+		applied := p.templatePreservesHosts(o, g)
+		needed := slices.Contains(a.preserveHosts, g.Name)
+		if !a.planned && p.leavesGossip(g.Role) && !(g.PreservesHosts && applied) {
+			hosts := c.HostsAtBoot(g, a.Nodes[g.Name])
+			if needed = hosts.NeedsBoothook(); !needed && hosts.Hosts == cloudinit.Unknown && !g.PreservesHosts {
+				p.HostsUnknown = append(p.HostsUnknown, g.Name)
+			}
+		}
+		if needed {
+			p.PreserveHosts = append(p.PreserveHosts, g.Name)
+			missing = missing || !g.PreservesHosts
+			unapplied = unapplied || g.Role == cluster.RoleNode && !applied
+		}
+	}
+	for i := range p.Starts {
+		p.Starts[i].State.BoothookMissing, p.Starts[i].State.BoothookUnapplied = missing, unapplied
+	}
+}
+
+// templatePreservesHosts reports whether a group's next instance has the boothook. Without a launch template to read, the
+// spec decides.
+func (p *Problem) templatePreservesHosts(o *cloud.Observation, g cluster.Group) bool {
+	if o != nil && kops.On(p.Cloud).Groups {
+		for _, seen := range o.Groups {
+			if seen.Name == g.Name && seen.Template.Boot != nil {
+				return seen.Template.Boot.PreservesHosts
+			}
+		}
+	}
+	return g.PreservesHosts
+}
+
+// CheckHosts compares the plan with what running nodes show, by instance group. It returns the groups that need the
+// boothook and do not get it from the plan, and those of which that is still unknown, each with the evidence.
+func (p Problem) CheckHosts(c *cluster.Cluster, nodes map[string]cloudinit.Evidence) (unprotected, unknown []string) {
+	for _, g := range c.Groups {
+		if !p.leavesGossip(g.Role) || g.PreservesHosts || slices.Contains(p.PreserveHosts, g.Name) {
+			continue
+		}
+		// Where the plan had evidence, a log that is unreadable now does not refute it.
+		assumed := slices.Contains(p.HostsUnknown, g.Name)
+		switch hosts := c.HostsAtBoot(g, nodes[g.Name]); {
+		case hosts.Hosts == cloudinit.Rewritten, assumed && hosts.NeedsBoothook():
+			unprotected = append(unprotected, fmt.Sprintf("%s (%s)", g.Name, hosts.Source))
+		case assumed && hosts.Hosts == cloudinit.Unknown:
+			unknown = append(unknown, fmt.Sprintf("%s (%s)", g.Name, hosts.Source))
+		}
+	}
+	return unprotected, unknown
+}
+
+// risks returns the assumptions that nothing confirms.
+func (p *Problem) risks() []string {
+	if len(p.HostsUnknown) == 0 {
+		return nil
+	}
+	return []string{"cloud-init is assumed not to rewrite /etc/hosts in " + strings.Join(p.HostsUnknown, ", ") +
+		"; if it does, a migrated node loses the API at a reboot; muster plan cluster --kubeconfig reads it from a node (muster explain MU506)"}
+}
+
+// withHostsSteps adds the steps that preserve the hosts block, and the checks that put them before the updates.
+func (p *Problem) withHostsSteps(steps []Step) []Step {
+	if len(p.PreserveHosts) == 0 {
+		return steps
+	}
+	for i := range steps {
+		switch t := &steps[i]; t.ID {
+		case StepUpdateWorkers, StepUpdateWorkersHeld, StepUpdateControlPlane:
+			t.needs = append(slices.Clip(t.needs), need{"the instance groups have the boothook that preserves the hosts block",
+				func(_ *Problem, s State) bool { return !s.BoothookMissing }})
+		case StepCanary, StepRollWorkers:
+			t.needs = append(slices.Clip(t.needs), need{"a new worker keeps its hosts block at a reboot",
+				func(p *Problem, s State) bool { return !s.dropsHosts(p.goal()) }})
+		case StepRestoreWorkers, StepRestoreControlPlane:
+			// With the boothook the restored launch templates would differ from the original ones, and every node would be replaced.
+			t.needs = append(slices.Clip(t.needs), need{"the instance groups' user-data is the original one",
+				func(p *Problem, s State) bool { return s.BoothookMissing == p.prior().BoothookMissing }})
+			if t.ID == StepRestoreWorkers || p.wholeUpdates() {
+				t.phases = append(slices.Clip(t.phases), set("the workers' user-data is the original one",
+					func(p *Problem, s *State) { s.BoothookUnapplied = p.prior().BoothookUnapplied }))
+			}
+		}
+	}
+	return append(steps, p.preserveHosts(), p.unpreserveHosts())
+}
+
+func (p *Problem) preserveHosts() Step {
+	return Step{
+		ID:     StepPreserveHosts,
+		Title:  "add a boothook that preserves /etc/hosts",
+		Why:    "cloud-init can rewrite the file at boot, and a node without gossip would lose the API",
+		Undo:   StepUnpreserveHosts,
+		Cost:   Cost{Risk: 1, Minutes: 1},
+		needs:  []need{specUnchanged},
+		phases: []change{set("the spec of "+strings.Join(p.PreserveHosts, ", ")+" has the boothook", func(_ *Problem, s *State) { s.BoothookMissing = false })},
+	}
+}
+
+func (p *Problem) unpreserveHosts() Step {
+	return Step{
+		ID:    StepUnpreserveHosts,
+		Title: "remove the boothook that preserves /etc/hosts",
+		Why:   "the original launch templates do not have it; running nodes keep theirs",
+		Undo:  StepPreserveHosts,
+		Cost:  Cost{Risk: 1, Minutes: 1},
+		needs: []need{specUnchanged},
+		phases: []change{set("the spec of "+strings.Join(p.PreserveHosts, ", ")+" no longer has the boothook",
+			func(p *Problem, s *State) { s.BoothookMissing = p.prior().BoothookMissing })},
+	}
+}
+
+// hostsCommands returns how to carry out the two steps.
+func (p *Problem) hostsCommands() map[string][]string {
+	entry, groups := "the entry "+cluster.HostsBoothook+" of spec.additionalUserData", strings.Join(p.PreserveHosts, " ")
+	add, remove := "add "+entry+", which muster explain MU506 prints", "remove "+entry
+	if p.Via == Terraform {
+		replace := "kops replace --name " + p.Cluster + " -f MANIFEST"
+		return map[string][]string{
+			StepPreserveHosts:   {"in your manifest, for each of " + groups + ": " + add, replace},
+			StepUnpreserveHosts: {"in your manifest, for each of " + groups + ": " + remove, replace},
+		}
+	}
+	edit := "for each GROUP of " + groups + ": kops edit instancegroup GROUP --name " + p.Cluster + ": "
+	return map[string][]string{StepPreserveHosts: {edit + add}, StepUnpreserveHosts: {edit + remove}}
+}

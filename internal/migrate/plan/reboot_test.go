@@ -1,0 +1,153 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+)
+
+const debian11 = "136693071363/debian-11-amd64-20250703-2162"
+
+// imageSpec is a gossip cluster on AWS whose instance groups have an image.
+func imageSpec(image string) *cluster.Cluster {
+	return &cluster.Cluster{
+		Name: "a.k8s.local", Cloud: cluster.AWS, API: cluster.API{LoadBalancer: &cluster.LoadBalancer{Class: cluster.LoadBalancerNetwork}},
+		Groups: []cluster.Group{
+			{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 3, Image: image},
+			{Name: "blue", Role: cluster.RoleNode, MinSize: 2, Image: image},
+			{Name: "stock", Role: cluster.RoleNode, MinSize: 2},
+		},
+	}
+}
+
+func planForImage(t *testing.T, image string, r cluster.Release, a Options) Plan {
+	t.Helper()
+	p := FromSpec(imageSpec(image), r, a)
+	return mustPlan(t, &p)
+}
+
+func TestTheHostsBlockIsPreservedWithoutReplacingANodeTwice(t *testing.T) {
+	for _, tt := range []struct {
+		release cluster.Release
+		ask     Options
+		groups  string
+	}{
+		{cluster.Release135, Options{}, "cp blue"},
+		{cluster.Release135, Options{Via: Terraform}, "cp blue"},
+		{cluster.Release135, Options{To: cluster.Hybrid}, "blue"},
+		{cluster.Release135, Options{Endpoints: Addresses}, "cp"},
+		{cluster.Release136, Options{}, "cp blue"}, // from hybrid
+		{cluster.Release136, Options{To: cluster.Hybrid}, ""},
+		{cluster.Release135, Options{Via: Lab}, ""},
+	} {
+		t.Run(fmt.Sprint(tt.release, tt.ask.To, tt.ask.Via, tt.ask.Endpoints), func(t *testing.T) {
+			pl, plain := planForImage(t, debian11, tt.release, tt.ask), planForImage(t, "", tt.release, tt.ask)
+			if got := strings.Join(pl.Problem.PreserveHosts, " "); got != tt.groups {
+				t.Errorf("preserved in %q; want %q", got, tt.groups)
+			}
+			steps := ids(pl)
+			at, update := slices.Index(steps, StepPreserveHosts), slices.IndexFunc(steps, func(id string) bool { return strings.HasPrefix(id, "update-") })
+			if (at >= 0) != (tt.groups != "") || at > update {
+				t.Errorf("steps: %v", steps)
+			}
+			others := slices.DeleteFunc(steps, func(id string) bool { return id == StepPreserveHosts })
+			if !slices.Equal(others, ids(plain)) || pl.Replaced != plain.Replaced {
+				t.Errorf("%v replaces %+v; want %v, %+v", others, pl.Replaced, ids(plain), plain.Replaced)
+			}
+			checkRollbacksRemoveTheBoothook(t, pl, plain, at)
+		})
+	}
+}
+
+// checkRollbacksRemoveTheBoothook checks the rollbacks from the step at an index on, against those of the plan without it.
+func checkRollbacksRemoveTheBoothook(t *testing.T, pl, plain Plan, at int) {
+	t.Helper()
+	for i := at; at > 0 && i < len(pl.Back); i++ {
+		back := pl.Back[i]
+		if (back.None == "") != (plain.Back[i-1].None == "") {
+			t.Errorf("rollback after step %d: %q; without the boothook: %q", back.After, back.None, plain.Back[i-1].None)
+		}
+		remove := slices.Index(back.Steps, StepUnpreserveHosts)
+		restore := slices.IndexFunc(back.Steps, func(id string) bool { return strings.HasPrefix(id, "restore-") })
+		if back.None == "" && (remove < 0 || restore >= 0 && restore < remove) {
+			t.Errorf("rollback after step %d: %v", back.After, back.Steps)
+		}
+	}
+}
+
+func TestCounterexamplesTellARebootFromAFirstBoot(t *testing.T) {
+	pl := planForImage(t, debian11, cluster.Release135, Options{})
+	for order, want := range map[string]string{
+		"without preserve-hosts":            "reboots: cloud-init rewrites /etc/hosts",
+		"reconcile twice":                   "the autoscaler adds a worker from a gossip template: its role no longer allows",
+		"remove-policy before roll-workers": "reboots: its role no longer allows listing instances, so protokube does not start -> its hosts block is never updated again",
+	} {
+		got, err := WhyNot(t.Context(), pl, order)
+		if text := got.Text(); err != nil || !strings.Contains(text, want) {
+			t.Errorf("%s: %v; want %q in:\n%s", order, err, want, text)
+		}
+	}
+}
+
+// A run without the boothook was ended after its canary, and the cluster is planned again.
+func TestTemplatesWithoutTheBoothookAreUpdatedAgainBeforeTheRoll(t *testing.T) {
+	p := gossiping(3, 4).starting(func(s *State) {
+		s.Templates, s.Live, s.Config = Set(Hybrid), Set(Gossip, Hybrid), true
+	})
+	p.To = cluster.Hybrid
+	p.observeHosts(imageSpec(debian11), &cloud.Observation{Groups: []cloud.Group{{Name: "blue", Template: cloud.Template{Boot: &cloud.BootConfig{}}}}}, Options{})
+	steps := ids(mustPlan(t, p))
+	update := slices.IndexFunc(steps, func(id string) bool { return strings.HasPrefix(id, StepUpdateWorkers) })
+	if at := slices.Index(steps, StepPreserveHosts); at < 0 || at > update || update > slices.Index(steps, StepRollWorkers) {
+		t.Errorf("steps: %v", steps)
+	}
+}
+
+func TestAnUnknownImageIsAStatedRiskThatNodesSettle(t *testing.T) {
+	if risks := planForImage(t, "", cluster.Release135, Options{}).Certificate.Risks; len(risks) > 0 {
+		t.Errorf("with a stock image: %q", risks)
+	}
+	pl := planForImage(t, "ami-0123", cluster.Release135, Options{To: cluster.Hybrid})
+	if text := Seal(pl, nil).Text(); !strings.Contains(text, "\nrisk: cloud-init is assumed not to rewrite /etc/hosts in blue;") {
+		t.Errorf("no risk in:\n%s", text)
+	}
+	for _, tt := range []struct {
+		group                string
+		node                 cloudinit.Evidence
+		unprotected, unknown int
+	}{
+		{"blue", cloudinit.Evidence{}, 0, 1},
+		{"blue", cloudinit.Evidence{Hosts: cloudinit.Kept}, 0, 0},
+		{"blue", cloudinit.Evidence{Hosts: cloudinit.Rewritten}, 1, 0},
+		{"blue", cloudinit.Evidence{Source: "forbidden", RunsBoothooks: true}, 1, 0},
+		{"stock", cloudinit.Evidence{Hosts: cloudinit.Rewritten}, 1, 1},
+		{"stock", cloudinit.Evidence{Source: "forbidden", RunsBoothooks: true}, 0, 1},
+		{"cp", cloudinit.Evidence{Hosts: cloudinit.Rewritten}, 0, 1}, // it still gossips in hybrid mode
+	} {
+		unprotected, unknown := pl.Problem.CheckHosts(imageSpec("ami-0123"), map[string]cloudinit.Evidence{tt.group: tt.node})
+		if len(unprotected) != tt.unprotected || len(unknown) != tt.unknown {
+			t.Errorf("%+v: unprotected %q, unknown %q", tt, unprotected, unknown)
+		}
+	}
+}
+
+func TestAPlanOfAnEarlierReleaseIsCheckedByTheImage(t *testing.T) {
+	p := FromSpec(imageSpec(debian11), cluster.Release135, Options{})
+	p.PreserveHosts = nil
+	if unprotected, _ := p.CheckHosts(imageSpec(debian11), nil); len(unprotected) != 2 {
+		t.Errorf("unprotected: %q; want cp and blue", unprotected)
+	}
+}
+
+func TestALaterObservationKeepsThePlansChoiceOfGroups(t *testing.T) {
+	kept := cloudinit.Evidence{Hosts: cloudinit.Kept}
+	p := FromSpec(imageSpec(debian11), cluster.Release135, Options{Nodes: map[string]cloudinit.Evidence{"cp": kept, "blue": kept}})
+	if later := FromSpec(imageSpec(debian11), cluster.Release135, p.Options()); len(p.PreserveHosts) > 0 || later.origin() != p.origin() {
+		t.Errorf("preserved in %q; later %+v", p.PreserveHosts, later.origin())
+	}
+}

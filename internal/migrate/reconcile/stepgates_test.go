@@ -1,0 +1,36 @@
+package reconcile
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+func TestAStepGateStopsTheRunButNeitherAnAbortNorARollback(t *testing.T) {
+	for _, tt := range []struct {
+		before int
+		leave  report.Direction
+		want   string
+	}{{1, report.Abort, EndedAborted}, {8, report.Back, EndedReturned}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScene()
+			s.release(t)
+			s.cfg.StepGates = func(step plan.Planned) []Gate {
+				if step.Number != tt.before && !step.Back {
+					return nil
+				}
+				return []Gate{answers("hosts", 0, func() (report.Verdict, string) { return report.Fail, "no boothook" })}
+			}
+			if r := s.run(t); r.Ended != EndedStopped || !strings.Contains(r.Why, "no boothook") || s.position(t).reached != tt.before-1 {
+				t.Fatalf("ended %+v; want a stop before step %d", r, tt.before)
+			}
+			s.cfg.Direction = tt.leave
+			if r := s.run(t); r.Ended != tt.want {
+				t.Errorf("%s ended %+v", tt.leave, r)
+			}
+		})
+	}
+}
