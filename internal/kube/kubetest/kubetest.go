@@ -183,7 +183,7 @@ func (s *Server) Restarts(deployment string) int {
 	return s.restarts[deployment]
 }
 
-// pause is an image that all nodes have.
+// pause is the image of fake pods. Nodes do not list it: a kubelet reports only its 50 largest images.
 const pause = "registry.k8s.io/pause:3.10.1"
 
 // Running is the status of a pod that is Ready.
@@ -198,7 +198,7 @@ func ReadyNode(name, zone string) corev1.Node {
 		Spec:       corev1.NodeSpec{ProviderID: "aws:///" + zone + "/" + name},
 		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 			NodeInfo: corev1.NodeSystemInfo{KubeletVersion: "v1.34.2"}, // kOps reads it
-			Images:   []corev1.ContainerImage{{Names: []string{pause}}}},
+		},
 	}
 }
 
