@@ -30,42 +30,46 @@ type Holding struct {
 	Check func(context.Context) error
 	// Within bounds the time until the first state is received, and each write.
 	Within time.Duration
+	// ListPeers returns the peers to connect through now, after a minute without any; nil means the same ones. It may be called
+	// concurrently.
+	ListPeers func(context.Context) ([]Side, error)
 }
 
 // Hold keeps the changes in place until ctx ends, which is no error: whenever another writer replaces one, it reports
 // that and writes it again, with increasing backoff, so that two holders of different values do not flood the
 // cluster. emit is never called concurrently.
 func Hold(ctx context.Context, sides []Side, h Holding, emit func(Event)) error {
-	events := make(chan Event)
-	err := withLeaves(ctx, sides, h.Within, func(ctx context.Context, leaves []Leaf) error {
-		group, ctx := errgroup.WithContext(ctx)
-		alive := newLiveness()
-		for i, leaf := range leaves {
-			k := &holder{side: sides[i], leaf: leaf, within: h.Within, alive: alive, events: events, wrote: make(chan struct{}, 1)}
-			for _, c := range h.Changes {
-				if c.Overlay == sides[i].Overlay {
-					k.records = append(k.records, &heldRecord{change: c})
-				}
-			}
-			group.Go(func() error { return k.run(ctx) })
-			group.Go(func() error { return k.settle(ctx) })
-		}
-		if h.Check != nil {
-			group.Go(func() error { return alive.watch(ctx, h.Check, events) })
-		}
-		for {
+	events, alive := make(chan Event), newLiveness()
+	group, running := errgroup.WithContext(ctx)
+	for _, side := range sides {
+		report := func(e Event) {
+			e.Time, e.Overlay = time.Now(), side.Overlay
 			select {
-			case e := <-events:
-				emit(e)
-			case <-ctx.Done():
-				return group.Wait()
+			case events <- e:
+			case <-running.Done():
 			}
 		}
-	})
-	if ctx.Err() != nil {
-		return nil
+		group.Go(func() error {
+			return stayJoined(running, side, h, report, func(ctx context.Context, side Side, leaf Leaf) error {
+				k := &holder{side: side, leaf: leaf, within: h.Within, alive: alive, events: events, wrote: make(chan struct{}, 1)}
+				return k.hold(ctx, h.Changes)
+			})
+		})
 	}
-	return err
+	if h.Check != nil {
+		group.Go(func() error { return alive.watch(running, h.Check, events) })
+	}
+	for {
+		select {
+		case e := <-events:
+			emit(e)
+		case <-running.Done():
+			if err := group.Wait(); ctx.Err() == nil {
+				return err
+			}
+			return nil
+		}
+	}
 }
 
 // holder holds the records of one overlay.
@@ -77,6 +81,20 @@ type holder struct {
 	records []*heldRecord
 	events  chan<- Event
 	wrote   chan struct{} // signals that ties may have come about
+}
+
+// hold holds the overlay's part of the changes until ctx ends or no peer is left.
+func (k *holder) hold(ctx context.Context, changes []Change) error {
+	for _, c := range changes {
+		if c.Overlay == k.side.Overlay {
+			k.records = append(k.records, &heldRecord{change: c})
+		}
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return k.run(ctx) })
+	group.Go(func() error { return k.settle(ctx) })
+	group.Go(func() error { return watchLink(ctx, k.leaf) })
+	return group.Wait()
 }
 
 func (k *holder) run(ctx context.Context) error {

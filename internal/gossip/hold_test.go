@@ -159,6 +159,7 @@ func TestTwoHoldersBackOff(t *testing.T) {
 	t.Parallel()
 	synctestRun(t, func(t *testing.T) {
 		w := newFakeWriter()
+		w.setPeers(gossip.Peer{ID: "node", State: gossip.Connected})
 		changes, _, err := gossip.Publication{Name: api, Addrs: addrs("10.0.0.9")}.Changes(gossip.Weave, nil, time.Now())
 		if err != nil {
 			t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,6 +80,8 @@ type session struct {
 	unknown []gossip.Target // addresses whose overlay is known only once they answer
 	timeout time.Duration
 	json    bool
+	// listPeers resolves the names, or lists the nodes, once more. It is safe for concurrent use.
+	listPeers func(context.Context) ([]gossip.Side, error)
 }
 
 // session reads flags and spec, and resolves names, or finds pods if the way leads
@@ -104,24 +107,37 @@ func (o *gossipFlags) session(ctx context.Context, s console.Streams, at []strin
 	}
 	sc.expect.Secret = len(secret) > 0
 	at = append(slices.Clone(at), o.at...)
+	var mu sync.Mutex
+	sc.listPeers = func(ctx context.Context) ([]gossip.Side, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		sides, _, err := o.findPeers(ctx, s, at, spec, secret)
+		return sides, err
+	}
+	sc.sides, sc.unknown, err = o.findPeers(ctx, s, at, spec, secret)
+	return sc, err
+}
+
+// findPeers returns the peers to connect through by overlay, and those whose overlay is not known.
+func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []string, spec *cluster.Cluster, secret []byte) (sides []gossip.Side, unknown []gossip.Target, err error) {
 	var dial visit.Dialer
 	if dial, at, err = o.gateway(ctx, s, at); err != nil {
-		return sc, err
+		return nil, nil, err
 	}
 	if len(at) == 0 {
-		return sc, console.Usagef("no peer to ask; give HOST[:PORT] of a node that gossips")
+		return nil, nil, console.Usagef("no peer to ask; give HOST[:PORT] of a node that gossips")
 	}
 	found := make(map[gossip.Overlay][]netip.AddrPort)
 	for _, text := range at {
 		if err := o.locate(ctx, text, spec, found); err != nil {
-			return sc, err
+			return nil, nil, err
 		}
 	}
 	either := gossip.EitherReader{}
 	for _, overlay := range []gossip.Overlay{gossip.Weave, gossip.Memberlist} {
 		side := gossip.NewSide(overlay, found[overlay], secret, dial)
 		if len(side.At) > 0 {
-			sc.sides = append(sc.sides, side)
+			sides = append(sides, side)
 		}
 		if overlay == gossip.Weave {
 			either.Weave = side.Reader
@@ -130,9 +146,9 @@ func (o *gossipFlags) session(ctx context.Context, s console.Streams, at []strin
 		}
 	}
 	for _, a := range found[anyOverlay] {
-		sc.unknown = append(sc.unknown, gossip.Target{Addr: a, Reader: either})
+		unknown = append(unknown, gossip.Target{Addr: a, Reader: either})
 	}
-	return sc, nil
+	return sides, unknown, nil
 }
 
 // anyOverlay stands for whichever overlay answers.

@@ -155,7 +155,7 @@ func runPublish(ctx context.Context, s console.Streams, o publishOptions, args [
 	}
 	fmt.Fprintln(s.Err, "holding; Ctrl-C ends it and leaves the value in place")
 	return streamEvents(ctx, s, o.duration, sc.json, func(ctx context.Context, emit func(gossip.Event)) error {
-		return gossip.Hold(ctx, sc.sides, gossip.Holding{Changes: result.Changes, Check: check, Within: sc.timeout}, emit)
+		return gossip.Hold(ctx, sc.sides, gossip.Holding{Changes: result.Changes, Check: check, Within: sc.timeout, ListPeers: sc.listPeers}, emit)
 	})
 }
 

@@ -1,0 +1,70 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+const (
+	isolatedAfter = time.Minute      // without a connected peer, until a hold looks for others
+	linkInterval  = 5 * time.Second  // between two checks of the connection
+	rejoinEvery   = 15 * time.Second // between two attempts to find a peer again
+)
+
+var errIsolated = errors.New("no peer is connected")
+
+// stayJoined runs hold on a leaf of one overlay until ctx ends. The peers that it connected through may all be replaced, so after
+// isolatedAfter without any it reports that and joins again, through the peers that h.ListPeers then returns.
+func stayJoined(ctx context.Context, side Side, h Holding, report func(Event), hold func(context.Context, Side, Leaf) error) error {
+	for first := true; ; first = false {
+		joined := false
+		err := withLeaves(ctx, []Side{side}, h.Within, func(ctx context.Context, leaves []Leaf) error {
+			joined = true
+			if !first {
+				report(Event{Kind: LinkBack, Note: "through " + join(side.At)})
+			}
+			return hold(ctx, side, leaves[0])
+		})
+		switch {
+		case errors.Is(err, errIsolated):
+			report(Event{Kind: LinkLost, Note: fmt.Sprintf("no peer has answered for %v, so the value is not held; looking for peers again", isolatedAfter)})
+		case first || joined || ctx.Err() != nil:
+			return err
+		default:
+			select {
+			case <-time.After(rejoinEvery):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		if h.ListPeers == nil {
+			continue
+		}
+		sides, err := h.ListPeers(ctx)
+		if i := slices.IndexFunc(sides, func(s Side) bool { return s.Overlay == side.Overlay }); err == nil && i >= 0 {
+			side = sides[i]
+		} else if err != nil && ctx.Err() == nil {
+			report(Event{Kind: LinkLost, Note: "list the peers: " + err.Error()})
+		}
+	}
+}
+
+// watchLink returns errIsolated once a leaf has had no connected peer for isolatedAfter.
+func watchLink(ctx context.Context, leaf Leaf) error {
+	ticker := time.NewTicker(linkInterval)
+	defer ticker.Stop()
+	for heard := time.Now(); time.Since(heard) < isolatedAfter; {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return nil
+		}
+		if linked(leaf.Peers()) {
+			heard = time.Now()
+		}
+	}
+	return errIsolated
+}
