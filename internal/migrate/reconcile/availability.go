@@ -24,7 +24,7 @@ const (
 	availabilityTimeout = 30 * time.Second
 )
 
-// measurement is the background work of a run: its vantage points and its Keeper.
+// measurement is the background work of a run: its vantage points.
 type measurement struct {
 	stop func() // cancels it and waits
 
@@ -32,7 +32,7 @@ type measurement struct {
 	failed map[string]error // guarded by mu: why a vantage point stopped, by name
 }
 
-// measure starts every vantage point and the executor's Keep. They outlive ctx, so
+// measure starts every vantage point. They outlive ctx, so
 // that cleanup after an interruption is measured too; the caller calls stop.
 func (d *driver) measure(ctx context.Context) *measurement {
 	w := &measurement{failed: make(map[string]error)}
@@ -49,13 +49,6 @@ func (d *driver) measure(ctx context.Context) *measurement {
 			w.failed[v.Name()] = err
 			w.mu.Unlock()
 			d.Progress.Note(fmt.Sprintf("%s measures no more: %v", v.Name(), err))
-		})
-	}
-	if k, ok := d.Executor.(Keeper); ok {
-		all.Go(func() {
-			if err := k.Keep(ctx, d.Progress.Note); err != nil && ctx.Err() == nil {
-				d.Progress.Note("kept up no more: " + err.Error())
-			}
 		})
 	}
 	if len(d.Vantages) > 0 {

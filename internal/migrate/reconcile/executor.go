@@ -28,8 +28,8 @@ type Executor interface {
 // unverified: the process died before its gates passed, or one of them stopped the
 // run. Without it only the gates common to all actions are checked again.
 type Verifier interface {
-	// Verify returns such actions again, each with its ID and gates and a nil Do.
-	// It changes nothing.
+	// Verify returns such actions again, each with its ID and gates, and a nil Do unless the gates depend on
+	// something that followed the change. It changes nothing.
 	Verify(ctx context.Context, s plan.Planned, begun []UnverifiedAction) ([]Action, error)
 }
 
@@ -37,15 +37,6 @@ type Verifier interface {
 type UnverifiedAction struct {
 	ID string
 	report.Intent
-}
-
-// Keeper is an executor with background work for the whole run, such as a bridge
-// whose record has to be refreshed.
-type Keeper interface {
-	Executor
-	// Keep blocks until ctx ends, which is no error. It first restores what an
-	// earlier run left up. say is called from Keep's own goroutines.
-	Keep(ctx context.Context, say func(line string)) error
 }
 
 // PreflightChecker is an executor that may lack what some steps need, such as a binary. It

@@ -273,6 +273,7 @@ func (e *Executor) steps() map[string]layout {
 	for _, id := range []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepCanary, plan.StepRollWorkers} {
 		all[id] = e.guardedByDNSController(all[id])
 	}
+	all[plan.StepRollControlPlane] = e.withPinnedDNSController(all[plan.StepRollControlPlane])
 	return e.withList(all)
 }
 

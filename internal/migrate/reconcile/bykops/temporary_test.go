@@ -213,3 +213,28 @@ func TestKopsCreatesADeletedDNSControllerAgainEvenIfItsManifestNeverChanged(t *t
 		}
 	})
 }
+
+func TestARollbackRunsDNSControllerOnAControlPlaneNodeThatGossips(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeScene(t, nil, "")
+		f := s.runToEndOf(plan.StepRollControlPlane)
+		mixed := 0
+		placed := reconcile.Gate{Name: "dns-controller can publish", Check: func(ctx context.Context) (report.Verdict, string) {
+			pinned, err := dnscontroller.PinnedTo(ctx, s.kube.Client(t))
+			byGeneration := map[cloud.Generation][]string{}
+			for _, i := range s.group("control-plane-a").Living() {
+				byGeneration[i.Generation] = append(byGeneration[i.Generation], i.ID)
+			}
+			if len(byGeneration) > 1 {
+				mixed++
+			}
+			if err != nil || slices.Contains(byGeneration[cloud.GenerationNew], pinned) != (len(byGeneration) > 1) {
+				return report.Fail, fmt.Sprintf("it is pinned to %q among %v, %v", pinned, byGeneration, err)
+			}
+			return report.Pass, ""
+		}}
+		if r, told := s.leg(f, reconcile.Config{Direction: report.Back, Gates: []reconcile.Gate{placed}}, nil); r.Ended != reconcile.EndedReturned || mixed != 2 {
+			t.Errorf("%+v; checked %d times in a mixed control plane, want 2\n%s", r, mixed, told)
+		}
+	})
+}

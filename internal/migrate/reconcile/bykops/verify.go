@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -29,6 +30,9 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 			continue
 		}
 		a.Do = nil
+		if e.pinsDNSController(w, s) {
+			a.Do, a.Limit = e.placeDNSController, controlPlaneTimeout+time.Minute // the gates may not pass without it
+		}
 		all = append(all, *a)
 	}
 	return all, nil

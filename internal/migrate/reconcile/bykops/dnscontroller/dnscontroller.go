@@ -2,7 +2,7 @@
 //
 // With DNS mode None, kOps 1.36 deletes dns-controller only by pruning the objects that have both the add-on's name label and
 // app.kubernetes.io/managed-by=kops (v1.36.2:upup/pkg/fi/cloudup/bootstrapchannelbuilder/pruning.go). An object without the second
-// label stays. The pod template is never changed, so the pod is not restarted.
+// label stays. Keeping does not change the pod template, so the pod is not restarted.
 //
 // Every function is idempotent, and nothing is remembered outside the objects themselves.
 package dnscontroller

@@ -1,0 +1,59 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// An earlier release ended a plan to hybrid with launch templates of kOps 1.35 under a role of kOps 1.36.
+func TestAControlPlaneThatCannotLaunchIsRepairedBeforeAnyWorkerIsReplaced(t *testing.T) {
+	for to, want := range map[cluster.Topology]string{
+		cluster.Hybrid: "prove update-control-plane",
+		cluster.None:   "prove set-none update-control-plane update-workers canary",
+	} {
+		p := with(gossiping(3, 3), func(p *Problem) { p.From, p.To = cluster.Hybrid, to }).starting(func(s *State) {
+			s.Templates, s.Live, s.Lookup, s.Config, s.ControlPlaneDenied = Set(Hybrid), Set(Hybrid), false, true, true
+		})
+		pl := mustPlan(t, p)
+		if got := strings.Join(ids(pl), " "); !strings.HasPrefix(got, want) {
+			t.Errorf("to %s: %s, want %s ...", to, got, want)
+		}
+		if excused := strings.Join(pl.Certificate.Excused, "\n"); !strings.Contains(excused, "kms:GenerateRandom") {
+			t.Errorf("to %s: the plan does not say what is broken already: %q", to, excused)
+		}
+		for _, back := range pl.Back {
+			if back.None != "" && !pl.Steps[back.After-1].Irreversible {
+				t.Errorf("to %s: no rollback after step %d: %s", to, back.After, back.None)
+			}
+		}
+	}
+}
+
+func TestAPIServerGroupsAreUpdatedWithTheControlPlane(t *testing.T) {
+	c := lyraSpec(t, "metadata: {name: nodes}", `metadata: {name: api}
+spec: {role: APIServer, minSize: 1, maxSize: 1, subnets: [a]}
+---
+apiVersion: kops.k8s.io/v1alpha2
+kind: InstanceGroup
+metadata: {name: nodes}`)
+	p := FromSpec(c, cluster.Release135, Options{})
+	for _, id := range []string{StepUpdateControlPlane, StepRestoreControlPlane} {
+		if how := p.commands(id); !strings.Contains(how[0], "--instance-group-roles=control-plane,apiserver ") {
+			t.Errorf("%s: %q", id, how)
+		}
+	}
+}
+
+func TestATemporaryGossipRecordCanBeLost(t *testing.T) {
+	p := gossiping(3, 3)
+	steps := p.stepsOf(t, []string{StepExpose, StepProve, StepPublish, StepAddPolicy, StepSetNone, StepUpdateWorkers})
+	lost := func(v Violation) bool {
+		return v.Class == Gossip.String() && slices.ContainsFunc(v.Story, func(line string) bool { return strings.Contains(line, "overwrites the temporary gossip record") })
+	}
+	if all := mustCheck(t, p, steps); !slices.ContainsFunc(all, lost) {
+		t.Errorf("no worker is lost with the record: %+v", all)
+	}
+}
