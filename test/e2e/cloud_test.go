@@ -85,14 +85,13 @@ func (c *cluster) startCloud() {
 	<-listening
 
 	// Nothing of the user's own configuration applies, and no endpoint is overridden.
-	path := os.Getenv("PATH")
 	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); !strings.HasPrefix(name, "MUSTER_") && !strings.HasPrefix(name, "E2E") {
+		if name, _, _ := strings.Cut(variable, "="); name != "PATH" && !strings.HasPrefix(name, "MUSTER_") && !strings.HasPrefix(name, "E2E") {
 			c.must(os.Unsetenv(name))
 		}
 	}
 	for name, value := range map[string]string{
-		"PATH": path, "HOME": scratch("home"), "TMPDIR": sandbox.Dir, "USER": "operator", "SSL_CERT_FILE": c.writeFile("ca.pem", ca.PEM()),
+		"HOME": scratch("home"), "TMPDIR": sandbox.Dir, "USER": "operator", "SSL_CERT_FILE": c.writeFile("ca.pem", ca.PEM()),
 		"AWS_ACCESS_KEY_ID": aws.OperatorKey, "AWS_SECRET_ACCESS_KEY": "none", "AWS_REGION": aws.Region, "AWS_EC2_METADATA_DISABLED": "true",
 		"AWS_RESPONSE_CHECKSUM_VALIDATION": "when_required", // or kOps warns of each answer of the emulator
 		"KOPS_STATE_STORE":                 "s3://" + stateBucket, "KOPS_CLUSTER_NAME": clusterName,
