@@ -151,3 +151,20 @@ func TestALaterObservationKeepsThePlansChoiceOfGroups(t *testing.T) {
 		t.Errorf("preserved in %q; later %+v", p.PreserveHosts, later.origin())
 	}
 }
+
+func TestTheHostsBlockIsPreservedWhereKopsUpdatesAllRolesAtOnce(t *testing.T) {
+	for _, on := range []cluster.Cloud{cluster.Hetzner, cluster.DigitalOcean, cluster.GCE, cluster.OpenStack} {
+		t.Run(string(on), func(t *testing.T) {
+			c := imageSpec("ubuntu-24.04")
+			c.Cloud, c.API.LoadBalancer.Class = on, ""
+			p := FromSpec(c, cluster.Release135, Options{Nodes: map[string]cloudinit.Evidence{"blue": {Hosts: cloudinit.Rewritten}}})
+			without := FromSpec(c, cluster.Release135, Options{})
+			pl, plain := mustPlan(t, &p), mustPlan(t, &without)
+			at := slices.Index(ids(pl), StepPreserveHosts)
+			if at < 0 || len(pl.Steps) != len(plain.Steps)+1 || pl.Replaced != plain.Replaced {
+				t.Errorf("%v replaces %+v; without the boothook %v replaces %+v", ids(pl), pl.Replaced, ids(plain), plain.Replaced)
+			}
+			checkRollbacksRemoveTheBoothook(t, pl, plain, at)
+		})
+	}
+}
