@@ -94,6 +94,7 @@ func (s State) withKnown(known State) State {
 	s.Held = s.Held || known.Held
 	s.Serves = s.Serves || known.Serves
 	s.Agent = s.Agent || known.Agent
+	s.BoothookMissing = s.BoothookMissing && known.BoothookMissing
 	s.Bridge = s.Bridge || known.Bridge
 	s.PolicyBridge = s.PolicyBridge || known.PolicyBridge
 	s.Lookup = s.Lookup && (known.Lookup || !known.PolicyBridge)

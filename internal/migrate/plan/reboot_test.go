@@ -168,3 +168,21 @@ func TestTheHostsBlockIsPreservedWhereKopsUpdatesAllRolesAtOnce(t *testing.T) {
 		})
 	}
 }
+
+// The run was killed between two instance groups, so the cluster still shows the boothook as missing.
+func TestARollbackRemovesABoothookThatOnlySomeGroupsGot(t *testing.T) {
+	pl := planForImage(t, debian11, cluster.Release135, Options{})
+	at := slices.Index(ids(pl), StepPreserveHosts)
+	seen, err := pl.Problem.stateAfter(pl.Steps[:at])
+	if err != nil {
+		t.Fatal(err)
+	}
+	now, err := pl.Problem.CompleteStates(ids(pl)[:at], StepPreserveHosts, []State{seen})
+	if err != nil {
+		t.Fatal(err)
+	}
+	back, err := pl.Rollback(t.Context(), now, at+1, 0)
+	if err != nil || !slices.ContainsFunc(back.Steps, func(s Planned) bool { return s.ID == StepUnpreserveHosts }) {
+		t.Errorf("%v: %v", ids(Plan{Steps: back.Steps}), err)
+	}
+}
