@@ -41,7 +41,8 @@ type verdicts struct {
 }
 
 // TestAWSAuditInBetween: kOps has updated a gossip cluster to hybrid and replaced
-// no worker. New ones join; old ones lost what protokube needs after a reboot.
+// no worker. New ones join; old ones may no longer read the state store, which
+// only their nodeup does, so they still come back from a reboot.
 func TestAWSAuditInBetween(t *testing.T) {
 	awstest.Start(t)
 	const name, config = "atlas.k8s.local", "usesLegacyGossip: true\n"
@@ -79,8 +80,8 @@ func TestAWSAuditInBetween(t *testing.T) {
 		if g.Name != "nodes" {
 			continue
 		}
-		if g.Joinable != "joins" || len(g.Reboots) != 1 || !strings.Contains(g.Reboots[0].Frozen, "ec2:DescribeInstances") {
-			t.Errorf("workers: %+v; want new ones to join, and old ones to lack protokube's permissions after a reboot", g)
+		if g.Joinable != "joins" || len(g.Reboots) != 1 || g.Reboots[0].Joinable != "joins" || g.Reboots[0].Frozen != "" {
+			t.Errorf("workers: %+v; want new ones to join, and old ones to come back from a reboot", g)
 		}
 	}
 	out.Reset()
@@ -93,8 +94,11 @@ func TestAWSAuditInBetween(t *testing.T) {
 			t.Errorf("iam audit lacks %q:\n%s", want, out.String())
 		}
 	}
-	if !slices.ContainsFunc(a.Findings, func(f finding) bool { return f.ID == "MU503" && f.Severity == "critical" }) {
-		t.Errorf("findings: %+v; want MU503", a.Findings)
+	has := func(id, subject string) bool {
+		return slices.ContainsFunc(a.Findings, func(f finding) bool { return f.ID == id && strings.HasPrefix(f.Subject, subject) })
+	}
+	if !has("MU203", "nodes") || has("MU503", "nodes") {
+		t.Errorf("findings: %+v; want MU203 for the workers' role, and no MU503", a.Findings)
 	}
 }
 
