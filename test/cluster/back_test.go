@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 )
 
-// A migration that is aborted with a bridge up, and another that is rolled back after its first node: both end in the
+// A migration that is aborted with its temporary IAM policy in place, and another that is rolled back after its first node: both end in the
 // initial state.
 func TestClusterReconcileAbortsAndRollsBack(t *testing.T) {
 	s := newScene(t, "gossip-1.35")
@@ -21,7 +21,7 @@ func TestClusterReconcileAbortsAndRollsBack(t *testing.T) {
 		t.Skip("SKIPPED: a real kops does not fail when it is told to; unset KOPS")
 	}
 	s.do(0, "plan", "cluster", "--to", "hybrid", "-o", "plan.yaml")
-	// A custom gate, checked during step 3, pauses the run after it, with the bridge up.
+	// A custom gate, checked during step 3, pauses the run after it, with the temporary IAM policy in place.
 	muster := filepath.Join(os.Getenv("MUSTER_BIN"), "muster")
 	gate := s.script("gate", muster+` journal -o json | grep -q '"action": "policy"' && `+muster+" reconcile pause --why 'a look around'; exit 0")
 	s.wantExit(3, func() *command { return s.reconcile(nil, "--gate-exec", "tickets="+gate) }, "paused by ", ": a look around; resume it with: muster reconcile resume")

@@ -205,7 +205,7 @@ func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 	for _, s := range p.Starts {
 		s.State.PolicyBridge, s.State.ControlPlanePolicy = e.policyHolders(seen)
 		s.State.Proven = proven && (s.State.API && s.State.Config || e.Problem.HoldsAddresses())
-		s.State.Bridge = len(held.Names) > 0 && !e.Problem.HoldsAddresses() // see withList
+		s.State.Bridge = len(held.Names) > 0 && !e.Problem.HoldsAddresses() // left by an earlier release; see withList
 		w.States = append(w.States, s.State)
 	}
 	w.States = e.withKeptDNSController(ctx, w.States)
