@@ -122,8 +122,10 @@ func (h Hosts) AfterCloudConfig(part []byte) Hosts {
 const LogFile = "cloud-init.log"
 
 // moduleMessage matches what the module update_etc_hosts logs at every boot. The submatch is set if it renders the file
-// from a template (cloud-init 22.4: cloudinit/config/cc_update_etc_hosts.py, cloudinit/templater.py).
-var moduleMessage = regexp.MustCompile(`(Rendering content of '[^'\n]*/hosts\.[^'/\n]*tmpl')|Managing localhost in /|'manage_etc_hosts' is not set, not managing /`)
+// from a template. Without the setting, recent releases skip the module instead (cloud-init 22.4:
+// cloudinit/config/cc_update_etc_hosts.py, cloudinit/templater.py, cloudinit/config/modules.py).
+var moduleMessage = regexp.MustCompile(`(Rendering content of '[^'\n]*/hosts\.[^'/\n]*tmpl')|Managing localhost in /|'manage_etc_hosts' is not set, not managing /` +
+	`|Skipping modules '[^'\n]*\bupdate.etc.hosts\b[^'\n]*' because no applicable config`)
 
 // FromLog judges cloud-init's log by the last boot in it.
 func FromLog(log []byte) Hosts {

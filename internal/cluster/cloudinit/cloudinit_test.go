@@ -29,6 +29,7 @@ func TestTheLastBootInTheLogDecides(t *testing.T) {
 		{[]string{"true.log"}, Rewritten},
 		{[]string{"localhost.log"}, Kept},
 		{[]string{"unset.log"}, Kept},
+		{[]string{"skipped.log"}, Kept},
 		{[]string{"true.log", "unset.log"}, Kept},
 		{[]string{"unset.log", "true.log"}, Rewritten},
 	} {
