@@ -2,6 +2,7 @@ package plan
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -40,7 +41,7 @@ func (f File) Resumable(ctx context.Context, where string, done int) error {
 	if root.excused() == 0 && rest.Reprove(ctx, where) == nil {
 		return nil
 	}
-	if refused, ok := refusal.(*FileError); ok {
+	if refused, ok := errors.AsType[*FileError](refusal); ok {
 		refused.Next = fmt.Sprintf("roll the run back (muster reconcile rollback %s) or abort it, then make a new plan with muster plan", f.Problem.Cluster)
 	}
 	return refusal

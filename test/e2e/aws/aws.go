@@ -126,7 +126,7 @@ func (c *Cloud) Run(ctx context.Context, listening func()) error {
 		context.AfterFunc(ctx, func() { server.Close() })
 		group.Go(func() error { return server.Serve(listener) })
 	}
-	context.AfterFunc(ctx, func() { dns.Close() })
+	context.AfterFunc(ctx, func() { _ = dns.Close() })
 	group.Go(func() error { return c.serveDNS(dns) })
 	group.Go(func() error { return c.runInstances(ctx) })
 	group.Go(func() error { return c.runBalancers(ctx) })

@@ -27,6 +27,9 @@ import (
 // it has to attach volumes.
 const controlPlaneTimeout = 15 * time.Minute
 
+// deregisterTimeout bounds the wait for a load balancer to drain an instance.
+const deregisterTimeout = 10 * time.Minute
+
 // rollControlPlane returns the replacement of control-plane nodes, one at a time and
 // without surge: their number is that of the etcd members.
 func (e *Executor) rollControlPlane(ctx context.Context, w world, s plan.Planned) (all []reconcile.Action, err error) {
@@ -47,7 +50,7 @@ func (e *Executor) controlPlaneReplacement(g cloud.Group, i cloud.Instance, p ro
 	return reconcile.Action{
 		ID: "replace/" + i.ID, Group: g.Name, Node: i.ID, Replaces: 1,
 		What:  fmt.Sprintf("replace control-plane node %s of %s", i.ID, g.Name) + p.replaceReason(g, i),
-		Limit: e.DrainWithin + controlPlaneTimeout + 10*time.Minute + 2*e.JoinWithin,
+		Limit: e.DrainWithin + controlPlaneTimeout + 2*deregisterTimeout + 4*e.JoinWithin,
 		Do: func(ctx context.Context, say func(string)) error {
 			return e.replaceControlPlane(ctx, g.Name, i.ID, say)
 		},
@@ -65,27 +68,22 @@ func (e *Executor) controlPlaneReplacement(g cloud.Group, i cloud.Instance, p ro
 // left off: provided that all others work, it deregisters the node from the load
 // balancer, drains and terminates it.
 func (e *Executor) replaceControlPlane(ctx context.Context, group, id string, say func(string)) error {
-	seen, _, err := e.observe(ctx)
-	if err != nil {
-		return err
-	}
-	w := world{Cluster: seen}
-	g, _ := w.group(group)
-	members, err := e.members(ctx, g)
+	w, members, err := e.observeMembers(ctx, group)
 	if err != nil {
 		return err
 	}
 	at := slices.IndexFunc(members, func(m member) bool { return m.ID == id })
 	if at < 0 {
 		say(id + " is gone; its group has started another")
-		return nil
+		return e.admitAll(ctx, group)
 	}
 	if err := e.othersWork(ctx, id, say); err != nil {
 		return err
 	}
-	if w.size(cluster.RoleControlPlane) > 1 {
+	redundant := w.size(cluster.RoleControlPlane) > 1
+	if redundant {
 		say("taking " + id + " out of the load balancer")
-		leaving, cancel := context.WithTimeout(ctx, 10*time.Minute)
+		leaving, cancel := context.WithTimeout(ctx, deregisterTimeout)
 		defer cancel()
 		if err := e.Machines.Deregister(leaving, id); err != nil {
 			return err
@@ -100,7 +98,13 @@ func (e *Executor) replaceControlPlane(ctx context.Context, group, id string, sa
 		return err
 	}
 	say("ending " + id)
-	return e.Machines.Terminate(ctx, id)
+	if err := e.Machines.Terminate(ctx, id); err != nil {
+		return err
+	}
+	if _, balanced := w.Cloud.APIBalancer(); !balanced || !redundant {
+		return nil
+	}
+	return e.admitWhenReady(ctx, group, members, say)
 }
 
 // othersWork waits until all control-plane nodes but one work: a run before this one may
@@ -154,7 +158,7 @@ func (e *Executor) undoControlPlane(ctx context.Context, group, id string) (evid
 			return "", errors.Join(e.Machines.Register(ctx, id), drain.Uncordon(ctx, e.Kube, nodeName(m)))
 		}
 	}
-	return e.evidence(ctx, w, g, unjoined(members)), nil
+	return e.evidence(ctx, w, g, unjoined(members)), e.admitAll(ctx, group)
 }
 
 // checkControlPlane judges all control-plane nodes, except the one named by but, if
@@ -245,7 +249,12 @@ func (e *Executor) memberProblem(ctx context.Context, m member, parts []string) 
 	case !isReady(m.node):
 		return "is not Ready", nil
 	}
-	pods, err := drain.Pods(ctx, e.Kube, m.node.Name)
+	return e.staticPodProblem(ctx, m.node.Name, parts)
+}
+
+// staticPodProblem returns which of a node's static pods is not ready; empty if all are.
+func (e *Executor) staticPodProblem(ctx context.Context, node string, parts []string) (string, error) {
+	pods, err := drain.Pods(ctx, e.Kube, node)
 	if err != nil {
 		return "", err
 	}

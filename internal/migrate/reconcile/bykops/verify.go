@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -30,8 +29,17 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 			continue
 		}
 		a.Do = nil
-		if e.pinsDNSController(w, s) {
-			a.Do, a.Limit = e.placeDNSController, controlPlaneTimeout+time.Minute // the gates may not pass without it
+		if s.ID == plan.StepRollControlPlane { // the gates may not pass without these
+			a.Limit = controlPlaneTimeout + lookTimeout
+			a.Do = func(ctx context.Context, say func(string)) (err error) {
+				if e.Machines != nil {
+					err = e.admitAll(ctx, b.Group)
+				}
+				if err == nil && e.pinsDNSController(w, s) {
+					err = e.placeDNSController(ctx, say)
+				}
+				return err
+			}
 		}
 		all = append(all, *a)
 	}
