@@ -225,6 +225,11 @@ lint: ## gofmt and golangci-lint, which vets; and that the browser's module has 
 	go tool -modfile=tools/go.mod golangci-lint run
 	cd test/browser && go vet ./...
 
+lint-scripts: ## Debian's shellcheck and pyflakes (apt-get installs them where it may)
+	@{ command -v shellcheck && command -v pyflakes3; } >/dev/null || { apt-get update -q && apt-get install -q -y shellcheck pyflakes3; } >/dev/null
+	shellcheck .ci/run tools/gotest $$(git ls-files '*.sh')
+	pyflakes3 $$(git ls-files '*.py' ':!*/emulator.py') # that one runs appended to truths.py
+
 bench: build ## time to the last hosts block, CPU and memory per peer
 	@MUSTER_BIN=$(CURDIR)/bin go test -count=1 -timeout 30m -run '^TestBench' -v ./test/bench | grep -E '^ *bench |^(FAIL|panic|ok|---)'
 
@@ -250,4 +255,4 @@ fuzz: ## every fuzzer for FUZZTIME (default 20s)
 clean: ## remove what build made
 	rm -rf bin packaging/man packaging/completion
 
-.PHONY: help build demo test test-computes test-unit test-race test-mesh test-clouds test-kills test-aws test-aws-looks test-aws-crossings moto test-lab test-faults test-broken test-cluster test-cluster-labs test-cluster-reconcile test-fleet test-browser chromium kubernetes kops test-kops test-kops-samples e2e-programs test-e2e test-address test-failover test-soak test-churn test-week test-protokube test-duties test-systemd cross test-elsewhere packages test-packages lint bench bench-aws bench-balancer fuzz fuzz-legacy clean
+.PHONY: help build demo test test-computes test-unit test-race test-mesh test-clouds test-kills test-aws test-aws-looks test-aws-crossings moto test-lab test-faults test-broken test-cluster test-cluster-labs test-cluster-reconcile test-fleet test-browser chromium kubernetes kops test-kops test-kops-samples e2e-programs test-e2e test-address test-failover test-soak test-churn test-week test-protokube test-duties test-systemd cross test-elsewhere packages test-packages lint lint-scripts bench bench-aws bench-balancer fuzz fuzz-legacy clean
