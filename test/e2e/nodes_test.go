@@ -4,11 +4,13 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -103,8 +105,9 @@ func (c *cluster) nodesReady() error {
 	return nil
 }
 
-// awaitHealthy waits until every node reaches the API and the workload, and a kops validates the cluster.
-func (c *cluster) awaitHealthy(kops string) {
+// awaitHealthy waits until every node reaches the API and the workload, and a kops validates the cluster. Pods whose
+// names have an ignored prefix may fail.
+func (c *cluster) awaitHealthy(kops string, ignored ...string) {
 	c.Helper()
 	since := time.Now()
 	c.await("a healthy cluster", bootTimeout, func() error {
@@ -116,10 +119,26 @@ func (c *cluster) awaitHealthy(kops string) {
 		if err := c.nodesReady(); err != nil {
 			return err
 		}
-		if out, err := c.command(kops, "validate", "cluster").CombinedOutput(); err != nil {
+		err := c.validate(kops, ignored)
+		if err != nil {
 			time.Sleep(5 * time.Second) // kops takes processor time from the nodes
-			return fmt.Errorf("kops validate cluster: %w\n%s", err, out)
 		}
-		return nil
+		return err
 	})
+}
+
+func (c *cluster) validate(kops string, ignored []string) error {
+	out, err := c.command(kops, "validate", "cluster", "--output=json").Output()
+	var result struct {
+		Failures []struct{ Name, Message string }
+	}
+	if err == nil || json.Unmarshal(out, &result) != nil || len(result.Failures) == 0 {
+		return err
+	}
+	for _, f := range result.Failures {
+		if !slices.ContainsFunc(ignored, func(prefix string) bool { return strings.HasPrefix(f.Name, prefix) }) {
+			return errors.New("kops validate cluster: " + f.Message)
+		}
+	}
+	return nil
 }

@@ -33,7 +33,8 @@ func sweep(c *cluster) {
 		if recovered < injected {
 			break
 		}
-		c.awaitHealthy(kops136)
+		// Until the plan removes it, dns-controller crashes on a control-plane node that no longer gossips.
+		c.awaitHealthy(kops136, "kube-system/dns-controller-")
 	}
 	c.figure("after", "%s", strings.Join(selected, ","))
 	c.figure("recovered", "%d/%d", recovered, injected)
