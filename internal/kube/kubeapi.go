@@ -129,7 +129,7 @@ func (c *Client) Read(ctx context.Context, path string, query url.Values, limit 
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("Accept", "application/json")
+	req.Header.Set("Accept", "application/json, */*") // the kubelet answers 406 to a request for a log that accepts only JSON
 	resp, err := c.http.Do(req)
 	var withURL *url.Error
 	switch {

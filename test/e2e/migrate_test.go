@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/test/e2e/mirror"
@@ -32,6 +33,9 @@ func (c *cluster) plan(to string) (steps []string) {
 	c.must(err)
 	for _, step := range c.documents(data)[0]["steps"].([]any) {
 		steps = append(steps, step.(object)["id"].(string))
+	}
+	if slices.Contains(steps, "preserve-hosts") && !slices.Contains(c.workerImages, managedHosts) {
+		c.Error("the plan adds a boothook, though the nodes' logs show that cloud-init leaves /etc/hosts alone")
 	}
 	return steps
 }

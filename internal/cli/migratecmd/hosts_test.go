@@ -38,6 +38,10 @@ func withWorkerLog(t *testing.T, log string) liveCluster {
 		t.Fatal(err)
 	}
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "/proxy/logs/") && r.Header.Get("Accept") == "application/json" {
+			w.WriteHeader(http.StatusNotAcceptable) // as kubelet 1.34 does
+			return
+		}
 		fmt.Fprint(w, map[string]string{"/api/v1/nodes": `{"items":[{"metadata":{"name":"i-1"}}]}`, "/api/v1/nodes/i-1/proxy/logs/cloud-init.log": log}[r.URL.Path])
 	}))
 	t.Cleanup(api.Close)
