@@ -21,6 +21,6 @@ func injectFaultsIntoKopsGuide(c *cluster) {
 	c.run(kops136, "update", "cluster", "--instance-group-roles=control-plane,apiserver", "--yes")
 	for _, o := range c.injectFaults() {
 		c.logOutcome("after the first update", o)
-		c.figure(strings.ReplaceAll(o.fault, " ", "-"), "%s", map[bool]string{true: "recovered", false: "lost"}[o.err == nil])
+		c.figure(strings.ReplaceAll(o.fault, " ", "-")+".recovered", "%t", o.err == nil)
 	}
 }

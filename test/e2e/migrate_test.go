@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,12 +14,12 @@ import (
 )
 
 func migrateToNone(c *cluster) {
-	c.wantUndisturbed(c.measure("none", func() { c.migrate("none", c.approveAll) }), c.controlPlaneNodes, len(c.workerImages))
+	c.wantUndisturbed(c.measure("none", func() { c.migrate("none") }), c.controlPlaneNodes, len(c.workerImages))
 	c.wantMigrated()
 }
 
 func migrateThroughHybrid(c *cluster) {
-	c.wantUndisturbed(c.measure("hybrid", func() { c.migrate("hybrid", c.approveAll) }), 0, len(c.workerImages))
+	c.wantUndisturbed(c.measure("hybrid", func() { c.migrate("hybrid") }), 0, len(c.workerImages))
 	c.awaitHealthy(kops136)
 	c.wantProtokubeOn(controlPlane)
 	migrateToNone(c)
@@ -41,22 +40,20 @@ func (c *cluster) plan(to string) (steps []string) {
 }
 
 // migrate plans a migration and carries it out with one command, which has to succeed.
-func (c *cluster) migrate(to string, react func(line string)) {
+func (c *cluster) migrate(to string) {
 	c.plan(to)
-	c.follow(c.reconcile("cluster", "--plan", "plan.yaml"), react)
+	c.follow(c.reconcile("cluster", "--plan", "plan.yaml", "--wait"), c.approveAll)
 }
 
-// reconcile returns a subcommand of muster reconcile that changes the cluster. It waits for approvals, measures from the
-// workers, and stops after any action that leaves an instance group unable to launch a node.
+// reconcile returns a subcommand of muster reconcile that changes the cluster. It measures from the workers,
+// and stops after any action that leaves an instance group unable to launch a node.
 func (c *cluster) reconcile(args ...string) *exec.Cmd {
-	return c.command(muster, append(append([]string{"reconcile"}, args...), "--yes", "--wait", "--kops", kops136, "--kops-before", kops135,
+	return c.command(muster, append(append([]string{"reconcile"}, args...), "--yes", "--kops", kops136, "--kops-before", kops135,
 		"--probe-image", mirror.Host+"/muster:1.0", "--gate-exec", fmt.Sprintf("audit=/proc/%d/exe %s", os.Getpid(), auditCheck))...)
 }
 
-func asksForApproval(line string) bool { return strings.Contains(line, "muster reconcile release") }
-
 func (c *cluster) approveAll(line string) {
-	if asksForApproval(line) {
+	if strings.Contains(line, "muster reconcile release") {
 		c.run(muster, "reconcile", "release")
 	}
 }
@@ -101,18 +98,13 @@ func (c *cluster) wantNoRollingUpdate(kops string) {
 	}
 }
 
-var gossipListener = regexp.MustCompile(`:3999\s`)
-
 // wantProtokubeOn checks that exactly the nodes of some roles take part in the gossip mesh.
 func (c *cluster) wantProtokubeOn(roles ...string) {
 	for _, i := range c.running("") {
 		sockets, err := i.Run(c.Context(), "ss", "--listening", "--tcp", "--numeric")
 		c.must(err)
-		want := false
-		for _, role := range roles {
-			want = want || i.Tags[role] != ""
-		}
-		if got := gossipListener.MatchString(sockets); got != want {
+		want := slices.ContainsFunc(roles, func(role string) bool { return i.Tags[role] != "" })
+		if got := strings.Contains(sockets, ":3999 "); got != want {
 			c.Errorf("%s of %s: gossips is %t, want %t", i.ID, i.Tags[groupTag], got, want)
 		}
 	}
