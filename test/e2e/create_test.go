@@ -30,7 +30,9 @@ containerd:
     plugins."io.containerd.grpc.v1.cri".containerd.discard_unpacked_layers: "true"
     plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options.SystemdCgroup: "false"
 kubelet: {anonymousAuth: false, cgroupDriver: cgroupfs}
-kubeProxy: {conntrackMaxPerCore: 0} # the setting is the host's
+kubeProxy:
+  conntrackMaxPerCore: 0 # the setting is the host's
+  clusterCIDR: "" # no masquerading: its random ports collide with the probes' earlier connections in TIME_WAIT
 ntp: {managed: false}
 updatePolicy: external
 nodeTerminationHandler: {enabled: false}

@@ -48,7 +48,7 @@ func (c *cluster) migrate(to string) {
 // reconcile returns a subcommand of muster reconcile that changes the cluster. It measures from the workers,
 // and stops after any action that leaves an instance group unable to launch a node.
 func (c *cluster) reconcile(args ...string) *exec.Cmd {
-	return c.command(muster, append(append([]string{"reconcile"}, args...), "--yes", "--kops", kops136, "--kops-before", kops135,
+	return c.command(muster, append(append([]string{"reconcile"}, args...), "--yes", "--kops", kops136,
 		"--probe-image", mirror.Host+"/muster:1.0", "--gate-exec", fmt.Sprintf("audit=/proc/%d/exe %s", os.Getpid(), auditCheck))...)
 }
 

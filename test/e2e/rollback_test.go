@@ -16,7 +16,7 @@ func rollBackFromTheLastStep(c *cluster) {
 
 func (c *cluster) rollBackAfter(steps, controlPlaneNodes int) {
 	c.wantUndisturbed(c.measure("forward", func() { c.runUntil(steps) }), controlPlaneNodes, len(c.workerImages))
-	c.wantUndisturbed(c.measure("rollback", func() { c.follow(c.reconcile("rollback", "--wait"), c.approveAll) }), controlPlaneNodes, len(c.workerImages))
+	c.wantUndisturbed(c.measure("rollback", func() { c.follow(c.reconcile("rollback", "--wait", "--kops-before", kops135), c.approveAll) }), controlPlaneNodes, len(c.workerImages))
 
 	// The cluster is kOps 1.35's again, and its gossip works: the workers find a new control-plane node.
 	c.awaitHealthy(kops135)

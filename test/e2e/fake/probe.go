@@ -42,7 +42,7 @@ func runNodeProbe(ctx context.Context, args []string) error {
 	defer results.Close()
 	client := &http.Client{Timeout: 35 * time.Second, Transport: &http.Transport{
 		DisableKeepAlives: true,
-		DialContext:       dial,
+		DialContext:       (&net.Dialer{Timeout: 30 * time.Second}).DialContext, // as client-go
 		TLSClientConfig:   &tls.Config{RootCAs: roots, ClientSessionCache: tls.NewLRUClientSessionCache(1), CurvePreferences: []tls.CurveID{tls.X25519}},
 	}}
 
@@ -66,16 +66,6 @@ func runNodeProbe(ctx context.Context, args []string) error {
 			return nil
 		}
 	}
-}
-
-// dial has client-go's timeout. Its connections end with a reset: thousands of them in TIME_WAIT would now and then
-// collide with a new one behind kube-proxy's NAT.
-func dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: 30 * time.Second}).DialContext(ctx, network, addr)
-	if err != nil {
-		return nil, err
-	}
-	return conn, conn.(*net.TCPConn).SetLinger(0)
 }
 
 func get(ctx context.Context, client *http.Client, url string) error {
