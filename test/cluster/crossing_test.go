@@ -17,14 +17,11 @@ import (
 )
 
 // A crossing is a migration of a cluster that the real kOps made, by the real kOps 1.36 and muster reconcile.
-func TestCrossing(t *testing.T) {
-	for name, sample := range map[string]string{"gossip": "gossip-1.35", "hybrid": "hybrid-1.36"} {
-		t.Run(name, func(t *testing.T) {
-			s := newCrossing(t, sample)
-			s.cross(name, cluster.None)
-			s.belongsToKops()
-		})
-	}
+// Its nodes are fakes; test/e2e has real ones, and the migration that begins with gossip.
+func TestCrossingOfAClusterThatWasCreatedHybrid(t *testing.T) {
+	s := newCrossing(t, "hybrid-1.36")
+	s.cross("hybrid", cluster.None)
+	s.belongsToKops()
 }
 
 // realScene is a scene whose cluster real kOps takes over, and whose machines boot by what it rendered.

@@ -163,7 +163,7 @@ func (s *scene) interrupted(pattern string) {
 // returns the run, which waits.
 func (s *scene) secondOperator() *command {
 	s.Helper()
-	c := s.runUntil(`step +\d/7`, "--wait", "--drain-timeout", "10s")
+	c := s.runUntil(`step +\d/\d`, "--wait", "--drain-timeout", "10s")
 	s.do(5, "reconcile", "cluster", "--yes")
 	s.do(0, "reconcile", "pause", "--why", "a second operator")
 	if !c.waitOutput(`paused by .*: a second operator`) {
