@@ -107,7 +107,7 @@ def as_the_group_says(known, self, *args, **kwargs):
 # A group reports the launch template version that each instance was launched from (Auto Scaling API Reference, Instance).
 def launched_from(state: InstanceState) -> dict[str, str] | None:
     template = state.auto_scaling_group.ec2_launch_template
-    version = next((t["value"] for t in state.instance.get_tags() if t["key"] == "aws:ec2launchtemplate:version"), None)
+    version = state.instance.ec2_backend.tags.get(state.instance.id, {}).get("aws:ec2launchtemplate:version")
     return template and {"LaunchTemplateId": template.id, "LaunchTemplateName": template.name, "Version": version}
 
 
