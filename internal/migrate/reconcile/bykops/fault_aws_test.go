@@ -218,6 +218,10 @@ func TestAWSAControlPlaneNodeStaysIfTheBalancerDoesNotLetGo(t *testing.T) {
 func TestAWSAKopsThatFailsHalfWayIsRunAgain(t *testing.T) {
 	s, _ := fromScratch(t)
 	step := plan.Planned{ID: "update-workers", Title: "update", How: []string{"kops update cluster --name " + s.name + " --create-kube-config=false --instance-group-roles=node --yes"}}
+	// Without it the control plane could not launch a node after the update, which the step checks.
+	if o := follow(t, s.quick(nil), plan.Planned{ID: plan.StepAddPolicy, Title: "add the policy"}, nil); o.trouble != "" {
+		t.Fatalf("adding the policy was stopped by %q", o.trouble)
+	}
 	t.Setenv("MUSTER_KOPS_FAIL", "half")
 	o := follow(t, s.quick(nil), step, nil)
 	if !strings.Contains(o.trouble, "error running tasks") {
