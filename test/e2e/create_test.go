@@ -32,7 +32,7 @@ containerd:
 kubelet: {anonymousAuth: false, cgroupDriver: cgroupfs}
 kubeProxy:
   conntrackMaxPerCore: 0 # the setting is the host's
-  clusterCIDR: "" # no masquerading: its random ports collide with the probes' earlier connections in TIME_WAIT
+  clusterCIDR: "" # with masquerading, one of some 20,000 probes timed out on a cluster at rest
 ntp: {managed: false}
 updatePolicy: external
 nodeTerminationHandler: {enabled: false}
