@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
 // Control holds people's requests to a run, in progress or not. A run reads it
@@ -21,6 +22,34 @@ type Control struct {
 	Abort *Request `json:"abort,omitempty"`
 	// Released are the holds that have been released.
 	Released []Release `json:"released,omitempty"`
+	// MaxAway replaces the plan's limit on workers that are replaced at once; nil if nobody has changed it.
+	MaxAway *MaxAwayRequest `json:"maxAway,omitempty"`
+}
+
+// MaxAwayRequest changes how many workers a run replaces at once.
+type MaxAwayRequest struct {
+	// Value is a number, a percentage of all workers, or [MaxAwayFromSpec].
+	Value string `json:"value"`
+	Request
+}
+
+// MaxAwayFromSpec is the value that selects the rollingUpdate settings of the cluster's spec.
+const MaxAwayFromSpec = "spec"
+
+// Limit returns the value of --max-away that is in effect, given the plan's. The zero Amount means the spec's limit.
+// A value that cannot be parsed gives 1, the most careful limit.
+func (c Control) Limit(planned limit.Amount) limit.Amount {
+	switch {
+	case c.MaxAway == nil:
+		return planned
+	case c.MaxAway.Value == MaxAwayFromSpec:
+		return limit.Amount{}
+	}
+	amount, err := limit.ParseMaxAway(c.MaxAway.Value)
+	if err != nil {
+		return limit.Amount{N: 1}
+	}
+	return amount
 }
 
 // Request says who asked for something, when and why.
