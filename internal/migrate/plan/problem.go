@@ -53,8 +53,13 @@ type Problem struct {
 	NoBridge bool `json:"noBridge,omitempty"`
 	// CreateBalancer allows a load balancer to be created, which costs money.
 	CreateBalancer bool `json:"createBalancer,omitempty"`
-	// MaxAway is the number of workers of a group that may be away at once; 0 means 1.
+	// MaxAway is the number of workers that may be away at once in all groups together, at the sizes that the groups had when
+	// the plan was made. A run uses [Problem.Limit].
 	MaxAway int `json:"maxAway,omitempty"`
+	// MaxAwayPercent is the percentage of all workers that MaxAway follows from, if --max-away was one.
+	MaxAwayPercent int `json:"maxAwayPercent,omitempty"`
+	// MaxAwayBySpec says that MaxAway follows from the spec's rollingUpdate, since there was no --max-away.
+	MaxAwayBySpec bool `json:"maxAwayBySpec,omitempty"`
 
 	// OwnRoles says that the workers' roles are their owner's: neither kOps nor a plan changes them.
 	OwnRoles bool `json:"ownRoles,omitempty"`
