@@ -35,6 +35,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
 	"github.com/muster-dev/muster/internal/node/address/addresstest"
+	"github.com/muster-dev/muster/test/iamtest"
 )
 
 // listSite is a site with one control-plane node and no load balancer. Machines run muster-agent with the arguments and the
@@ -201,7 +202,7 @@ func (l *listSite) assign(id, addr string) error {
 	const arn = "arn:aws:ec2:us-east-1:123456789012:"
 	i := out.Reservations[0].Instances[0]
 	device := i.NetworkInterfaces[0]
-	request := kopstest.APICall{Action: "ec2:AssignPrivateIpAddresses", Resource: arn + "network-interface/" + *device.NetworkInterfaceId,
+	request := iamtest.Call{Action: "ec2:AssignPrivateIpAddresses", Resource: arn + "network-interface/" + *device.NetworkInterfaceId,
 		Context: map[string]string{"ec2:Subnet": arn + "subnet/" + *device.SubnetId}}
 	for _, t := range i.Tags {
 		request.Context["aws:ResourceTag/"+*t.Key] = *t.Value

@@ -62,8 +62,9 @@ func (c *cluster) watchNodes(ctx context.Context) error {
 
 const uninitializedTaint = "node.cloudprovider.kubernetes.io/uninitialized"
 
-// reconcileNode initializes a new Node, and deletes one that is not Ready and has no instance (k8s.io/cloud-provider,
-// controllers node and nodelifecycle).
+// reconcileNode initializes a new Node, and deletes one that is not Ready and has no instance (k8s.io/cloud-provider
+// v0.34.0, syncNode and MonitorNodes; addresses and provider ID as in k8s.io/cloud-provider-aws v1.34.1). The real
+// controller looks for such Nodes only every 5 s, and sets the addresses just after it has removed the taint.
 func (c *cluster) reconcileNode(ctx context.Context, node corev1.Node, i *aws.Instance) error {
 	nodes := c.kube.CoreV1().Nodes()
 	if !isReady(node) && !i.Running() {
@@ -73,7 +74,10 @@ func (c *cluster) reconcileNode(ctx context.Context, node corev1.Node, i *aws.In
 	if taint < 0 {
 		return nil
 	}
-	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: i.Addr.String()}, {Type: corev1.NodeHostName, Address: i.ID + ".ec2.internal"}}
+	hostname := i.ID + ".ec2.internal"
+	node.Status.Addresses = []corev1.NodeAddress{
+		{Type: corev1.NodeInternalIP, Address: i.Addr.String()}, {Type: corev1.NodeInternalDNS, Address: hostname}, {Type: corev1.NodeHostName, Address: hostname},
+	}
 	updated, err := nodes.UpdateStatus(ctx, &node, metav1.UpdateOptions{})
 	if err != nil {
 		return err
@@ -81,6 +85,7 @@ func (c *cluster) reconcileNode(ctx context.Context, node corev1.Node, i *aws.In
 	updated.Spec.Taints = slices.Delete(updated.Spec.Taints, taint, taint+1)
 	updated.Spec.ProviderID = fmt.Sprintf("aws:///%s/%s", i.Zone, i.ID)
 	updated.Labels[corev1.LabelTopologyRegion], updated.Labels[corev1.LabelTopologyZone], updated.Labels[corev1.LabelInstanceTypeStable] = aws.Region, i.Zone, i.Type
+	updated.Labels[corev1.LabelFailureDomainBetaRegion], updated.Labels[corev1.LabelFailureDomainBetaZone], updated.Labels[corev1.LabelInstanceType] = aws.Region, i.Zone, i.Type
 	_, err = nodes.Update(ctx, updated, metav1.UpdateOptions{})
 	return err
 }

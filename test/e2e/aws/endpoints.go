@@ -65,15 +65,23 @@ func parseCall(r *http.Request) (call, error) {
 	return c, err
 }
 
-// s3Action returns the permission that a request needs (S3 User Guide, "Required permissions for Amazon S3 API operations").
+// s3Action returns the permission that a request needs, as the AWS SDK documents it for each operation. That of
+// GetBucketLocation is from kOps's own policies.
+//
+// Not emulated: the additional permissions for an object's ACL or tags, and 403 instead of 404 for a missing object
+// without s3:ListBucket.
 func s3Action(r *http.Request) string {
-	switch query := r.URL.Query(); {
+	query, version := r.URL.Query(), ""
+	if query.Has("versionId") {
+		version = "Version"
+	}
+	switch {
 	case r.Method == http.MethodPut:
 		return "s3:PutObject"
 	case r.Method == http.MethodDelete, query.Has("delete"):
-		return "s3:DeleteObject"
+		return "s3:DeleteObject" + version
 	case strings.Contains(strings.Trim(r.URL.Path, "/"), "/"):
-		return "s3:GetObject"
+		return "s3:GetObject" + version
 	case query.Has("location"):
 		return "s3:GetBucketLocation"
 	case query.Has("encryption"):
@@ -141,12 +149,12 @@ func (c *Cloud) interceptInstanceCall(w http.ResponseWriter, r *http.Request, ca
 			"<UserId>AROA:%[3]s</UserId><Account>%[1]s</Account></GetCallerIdentityResult></GetCallerIdentityResponse>", account, i.Role, i.ID)
 		return true
 	}
-	statements, err := c.roleStatements(r.Context(), i.Role)
+	allowed, err := c.roleAllows(r.Context(), i.Role, call)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return true
 	}
-	if allows(statements, call.action, call.resource) {
+	if allowed {
 		return false
 	}
 	c.Log.Printf("denied %s on %s to %s with role %s", call.action, call.resource, i.ID, i.Role)

@@ -187,7 +187,8 @@ func (c *Cloud) createVolumes(ctx context.Context) error {
 	return nil
 }
 
-// terminate shuts the operating system down, as EC2 does (EC2 User Guide, "How instance termination works").
+// terminate presses the power button, as EC2 does (EC2 User Guide, "What happens when you terminate an instance"). The
+// guide does not say how long EC2 waits for the operating system; the machine's limit is this package's choice.
 func (c *Cloud) terminate(i *Instance) {
 	c.Log.Printf("terminating %s", i.ID)
 	err := i.Stop()

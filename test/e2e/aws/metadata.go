@@ -16,8 +16,8 @@ import (
 // instanceKeyPrefix and an instance's ID make up the access key ID of its role session.
 const instanceKeyPrefix = "ASIA"
 
-// serveMetadata is the instance metadata service (EC2 User Guide, "Instance metadata categories"). It knows an instance
-// by its address.
+// serveMetadata is the instance metadata service (EC2 User Guide, "Instance metadata categories" and "Retrieve instance
+// metadata"). It knows an instance by its address. It issues IMDSv2 tokens, but enforces neither them nor the hop limit.
 func (c *Cloud) serveMetadata(w http.ResponseWriter, r *http.Request) {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // no instance has the zero address
 	i := c.InstanceAt(from.Addr())

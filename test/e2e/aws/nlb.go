@@ -11,8 +11,11 @@ import (
 	"time"
 )
 
-// This file is the behavior of network load balancers, without I/O. Quoted titles are pages of the User Guide for
-// Network Load Balancers.
+// This file is the behavior of network load balancers, without I/O. Quoted titles are sections of the User Guide for
+// Network Load Balancers. What AWS does not document is marked as an assumption.
+//
+// Two documented behaviors are not emulated ("Health checks for your target groups"): registration can take a few minutes
+// before health checks start, and passive health checks can find an unhealthy target sooner than the active ones.
 
 // balancers is the state of all load balancers.
 type balancers struct {
@@ -86,7 +89,10 @@ func (g *targetGroup) expire(now time.Time) {
 
 func (t *target) registered() bool { return t.state != draining && t.state != unused }
 
-// record changes a target's state after enough consecutive results ("Health checks for your target groups").
+// record changes a target's state after enough consecutive results ("Health check settings"). The healthy threshold is for
+// unhealthy targets: a new one needs a single check ("A registered target is not in service").
+//
+// Assumption: a new target that fails as many checks as the unhealthy threshold is unhealthy like any other.
 func (g *targetGroup) record(t *target, passed bool) {
 	if !t.registered() {
 		return
@@ -97,7 +103,7 @@ func (g *targetGroup) record(t *target, passed bool) {
 		t.passed, t.failed = 0, t.failed+1
 	}
 	switch {
-	case t.passed >= g.healthyThreshold:
+	case t.passed >= g.healthyThreshold, passed && t.state == initial:
 		t.state = healthy
 	case t.failed >= g.unhealthyThreshold:
 		t.state = unhealthy
@@ -117,9 +123,12 @@ func (g *targetGroup) addrs(zone string, states ...string) (addrs []netip.Addr) 
 
 // route returns the targets to which a load balancer's node sends new connections, and those whose connections go on.
 //
-// Without cross-zone load balancing a node uses only its own zone's targets ("Cross-zone load balancing"). If none of
-// them is healthy it fails open and sends to all ("Health checks for your target groups"). Otherwise the connections of
-// an unhealthy target are reset ("Connection termination for unhealthy targets").
+// Without cross-zone load balancing a node uses only its own zone's targets. If none of a node's targets is healthy it
+// fails open and sends to all of them ("Target group health", routing failover). Otherwise the connections of an unhealthy
+// target are reset ("Health checks for your target groups").
+//
+// Assumption: failing open includes initial targets. The guide says "regardless of their health status", but also that a
+// new target gets requests once it has passed the initial health checks.
 func (b balancer) route(g *targetGroup, zone string) (next, established []netip.Addr) {
 	if b.crossZone {
 		zone = ""
@@ -134,8 +143,9 @@ func (b balancer) route(g *targetGroup, zone string) (next, established []netip.
 	return next, established
 }
 
-// resolve returns the addresses of a load balancer's name: those of its nodes that have a healthy target, or all if none
-// has ("Health checks for your target groups").
+// resolve returns the addresses of a load balancer's name: those of its nodes that have a healthy target in every target
+// group, or all if none has ("Target group health", DNS failover; for several target groups, AWS Knowledge Center,
+// elb-dns-cross-zone-balance-configuration).
 func (s balancers) resolve(name string) []netip.Addr {
 	for _, b := range s.all {
 		if b.dnsName != name {
@@ -143,11 +153,12 @@ func (s balancers) resolve(name string) []netip.Addr {
 		}
 		var working []netip.Addr
 		for zone, addr := range b.nodes {
-			for _, arn := range b.listeners {
-				if len(s.groups[arn].addrs(zone, healthy)) > 0 || b.crossZone && len(s.groups[arn].addrs("", healthy)) > 0 {
-					working = append(working, addr)
-					break
-				}
+			if b.crossZone {
+				zone = ""
+			}
+			lacksTarget := func(arn string) bool { return len(s.groups[arn].addrs(zone, healthy)) == 0 }
+			if !slices.ContainsFunc(slices.Collect(maps.Values(b.listeners)), lacksTarget) {
+				working = append(working, addr)
 			}
 		}
 		if working == nil {
@@ -163,6 +174,9 @@ func (s balancers) resolve(name string) []netip.Addr {
 // They only rewrite a packet's destination, as AWS does while it preserves client IP addresses. A target that is sent to
 // itself therefore gets packets with its own address as their source, and drops them ("Connections time out for requests
 // from a target to its load balancer").
+//
+// Assumption: a node drops a connection for which it has no target or no listener, so that the client has to time out.
+// The guide says only that an empty target group fails open.
 func (s balancers) ruleset() string {
 	var translate, filter, masquerade strings.Builder
 	for _, b := range s.all {

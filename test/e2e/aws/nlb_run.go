@@ -83,7 +83,8 @@ func (c *Cloud) recordHealth(g *targetGroup, id string, t *target, passed bool) 
 	}
 }
 
-// check passes on any TCP connection, or over HTTPS on a status of 200 to 399, whatever the certificate.
+// check passes on any TCP connection, or over HTTPS on a status of 200 to 399 ("Health check settings"). It does not
+// verify certificates, and a target that supports only TLS 1.3 fails ("Health checks for your target groups").
 func (s targetGroupSettings) check(ctx context.Context, addr netip.Addr) bool {
 	ctx, cancel := context.WithTimeout(ctx, healthCheckTimeout)
 	defer cancel()
@@ -96,7 +97,7 @@ func (s targetGroupSettings) check(ctx context.Context, addr netip.Addr) bool {
 	if err != nil {
 		return false
 	}
-	response, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}).RoundTrip(request)
+	response, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}}).RoundTrip(request)
 	if err != nil {
 		return false
 	}

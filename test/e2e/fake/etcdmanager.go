@@ -17,6 +17,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -31,7 +32,12 @@ const pkiDir = "/etc/kubernetes/pki/etcd-manager/"
 // runEtcdManager does what etcd-manager does for a healthy cluster, by the flags that kOps renders: it attaches a volume
 // of its etcd cluster, runs the real etcd on it as the member that the volume's tag names, and keeps its peers' addresses
 // in its hosts file. It makes no backups and never changes the membership.
+//
+// Like the real one (kubernetes-sigs/etcd-manager, cmd/etcd-manager and pkg/etcd), it does not handle SIGTERM, so it gives
+// etcd no time to hand over its leadership. It is faster than the real one, which polls an attachment every 10 s
+// (pkg/volumes/aws) and sends out the members' addresses every 10 s (pkg/controller).
 func runEtcdManager(ctx context.Context, args []string) error {
+	signal.Reset(syscall.SIGTERM)
 	flags := map[string]string{}
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
@@ -74,8 +80,7 @@ func runEtcdManager(ctx context.Context, args []string) error {
 		"--listen-client-urls="+url("client-urls", "0.0.0.0"), "--advertise-client-urls="+url("client-urls", host(member)),
 		"--cert-file=/tmp/server.pem", "--key-file=/tmp/server.pem", "--client-cert-auth", "--trusted-ca-file="+pkiDir+"etcd-clients-ca.crt")
 	etcd.Stdout, etcd.Stderr = os.Stdout, os.Stderr
-	etcd.Cancel = func() error { return etcd.Process.Signal(syscall.SIGTERM) }
-	etcd.WaitDelay = 10 * time.Second
+	etcd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // the volume's lock ends with this process
 	return etcd.Run()
 }
 
@@ -93,7 +98,7 @@ func attachVolume(ctx context.Context, tag string, node ebs.Attachment) (ebs.Vol
 		}
 		log.Printf("no volume with tag %s is free in %s", tag, node.Zone)
 		select {
-		case <-time.After(time.Second):
+		case <-time.After(time.Minute): // as WaitForVolumes in pkg/volumes/boot.go
 		case <-ctx.Done():
 			return ebs.Volume{}, ctx.Err()
 		}

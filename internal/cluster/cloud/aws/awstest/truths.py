@@ -104,7 +104,8 @@ def as_the_group_says(known, self, *args, **kwargs):
     return known(self, *args, **kwargs)
 
 
-# A group reports the launch template version that each instance was launched from (Auto Scaling API Reference, Instance).
+# A group reports the launch template version that each instance was launched from. The Auto Scaling API Reference (Instance)
+# names no version; kOps relies on this one to find instances that need an update (awsup, findInstanceLaunchConfiguration).
 def launched_from(state: InstanceState) -> dict[str, str] | None:
     template = state.auto_scaling_group.ec2_launch_template
     version = state.instance.ec2_backend.tags.get(state.instance.id, {}).get("aws:ec2launchtemplate:version")

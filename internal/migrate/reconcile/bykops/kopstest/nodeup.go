@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/test/iamtest"
 )
 
 // nodeConfig is what a fake node takes from the nodeupconfig.yaml that kOps rendered for its group.
@@ -59,14 +60,14 @@ func UserData(g cloud.Group, i cloud.Instance) *cloud.BootConfig {
 
 // AuthorizeBoot returns the error of the first call to AWS that an instance needs to boot, and that its role does not allow.
 func AuthorizeBoot(o *cloud.Observation, g cloud.Group, boot *cloud.BootConfig) error {
-	var calls []APICall
+	var calls []iamtest.Call
 	if release, err := cluster.ParseRelease(boot.KopsVersion); err == nil && release < cluster.Release136 {
-		calls = append(calls, APICall{Action: "kms:GenerateRandom", Resource: "*"}) // v1.35.1:upup/pkg/fi/nodeup/command.go:109
+		calls = append(calls, iamtest.Call{Action: "kms:GenerateRandom", Resource: "*"}) // v1.35.1:upup/pkg/fi/nodeup/command.go:109
 	}
 	if len(boot.Servers) == 0 {
 		object := fmt.Sprintf("arn:aws:s3:::%s/igconfig/%s/%s/nodeupconfig.yaml", strings.TrimPrefix(boot.ConfigBase, "s3://"), configFolder(g), g.Name)
 		// protokube finds its gossip seeds by their tags, and on a control-plane node etcd-manager its peers.
-		calls = append(calls, APICall{Action: "s3:GetObject", Resource: object}, APICall{Action: "ec2:DescribeInstances", Resource: "*"})
+		calls = append(calls, iamtest.Call{Action: "s3:GetObject", Resource: object}, iamtest.Call{Action: "ec2:DescribeInstances", Resource: "*"})
 	}
 	for _, call := range calls {
 		if err := Authorize(o.Roles, g.Template.Permissions, call); err != nil {

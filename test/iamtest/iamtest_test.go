@@ -1,11 +1,6 @@
-//go:build linux
+package iamtest
 
-package aws
-
-import (
-	"encoding/json"
-	"testing"
-)
+import "testing"
 
 func TestAllows(t *testing.T) {
 	const object = "arn:aws:s3:::state/atlas/igconfig/node/a"
@@ -22,14 +17,26 @@ func TestAllows(t *testing.T) {
 		{"dot is no wildcard", `[{"Effect": "Allow", "Action": "s3:Get*", "Resource": "arn:aws:s3:::state/atla./*"}]`, "s3:GetObject", object, false},
 		{"deny overrides", `[{"Effect": "Allow", "Action": "*", "Resource": "*"}, {"Effect": "Deny", "NotAction": "ec2:*", "Resource": "*"}]`, "s3:GetObject", object, false},
 		{"excepted from a deny", `[{"Effect": "Deny", "Action": "*", "NotResource": "arn:aws:s3:::state/*"}, {"Effect": "Allow", "Action": "*", "Resource": "*"}]`, "s3:GetObject", object, true},
+		{"single statement", `{"Effect": "Allow", "Action": "*", "Resource": "*"}`, "s3:GetObject", object, true},
+		{"deny with a condition", `[{"Effect": "Allow", "Action": "*", "Resource": "*"}, {"Effect": "Deny", "Action": "*", "Resource": "*", "Condition": {"Bool": {"aws:SecureTransport": false}}}]`, "s3:GetObject", object, false},
 		{"allow with a condition", `[{"Effect": "Allow", "Action": "*", "Resource": "*", "Condition": {"Bool": {"aws:SecureTransport": "true"}}}]`, "s3:GetObject", object, false},
 	} {
-		var statements []statement
-		if err := json.Unmarshal([]byte(tt.policy), &statements); err != nil {
-			t.Fatal(err)
+		got, err := Allows(map[string]string{"inline": `{"Statement": ` + tt.policy + `}`}, Call{Action: tt.action, Resource: tt.resource})
+		if got != tt.want || err != nil {
+			t.Errorf("%s: Allows = %t, %v, want %t", tt.name, got, err, tt.want)
 		}
-		if got := allows(statements, tt.action, tt.resource); got != tt.want {
-			t.Errorf("%s: allows = %t, want %t", tt.name, got, tt.want)
+	}
+}
+
+func TestConditionsUseTheRequestContext(t *testing.T) {
+	const key = "aws:ResourceTag/KubernetesCluster"
+	policies := map[string]string{"inline": `{"Statement": {"Effect": "Allow", "Action": "*", "Resource": "*", "Condition": {"StringEquals": {"` + key + `": "atlas"}}}}`}
+	for _, tt := range []struct {
+		context map[string]string
+		want    bool
+	}{{map[string]string{key: "atlas"}, true}, {map[string]string{key: "other"}, false}, {map[string]string{}, false}} {
+		if got, err := Allows(policies, Call{Action: "ec2:AttachVolume", Resource: "*", Context: tt.context}); got != tt.want || err != nil {
+			t.Errorf("with %v: Allows = %t, %v, want %t", tt.context, got, err, tt.want)
 		}
 	}
 }
