@@ -225,7 +225,7 @@ func (s *scene) specEdited() {
 		s.Fatal(err)
 	}
 	s.put(key, regexp.MustCompile(`(?m)^( *kubernetesVersion: ).*$`).ReplaceAll(before.Data, []byte("${1}1.35.9")))
-	s.wantStop(c.thenResume(), "somebody else changed the spec in the middle of the step (", "; once it is taken back, go on with: ")
+	s.wantStop(c.thenResume(), "somebody else changed the cluster in the middle of the step (", "; once it is taken back, go on with: ")
 	s.do(0, "reconcile", "cluster")
 	s.put(key, before.Data)
 }

@@ -44,8 +44,13 @@ func digest(data []byte) string {
 // SpecFact is Fact.What of the spec itself.
 const SpecFact = "spec"
 
-// versionFact is Fact.What of the kOps version that last updated the cluster.
-const versionFact = "kOps version"
+// Other values of Fact.What.
+const (
+	versionFact      = "kOps version" // that last updated the cluster
+	templateFact     = "launch template"
+	bootPathFact     = "boot path"
+	loadBalancerFact = "load balancer"
+)
 
 // SpecFacts returns what a plan made from the spec alone rests on.
 func SpecFacts(name string, manifest []byte, kopsVersion string) []Fact {
@@ -63,8 +68,8 @@ func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *c
 	for _, g := range o.Groups {
 		t := g.Template
 		all = append(all,
-			fact(g.Name, "launch template", "version "+t.Version, t.ID, t.Version, t.Hash),
-			fact(g.Name, "boot path", string(bootconfig.Path(t.Boot)), t.Boot),
+			fact(g.Name, templateFact, "version "+t.Version, t.ID, t.Version, t.Hash),
+			fact(g.Name, bootPathFact, string(bootconfig.Path(t.Boot)), t.Boot),
 			fact(g.Name, "generations", generations(g)))
 		if none, ok := stored.Rendered[g.Name]; ok {
 			all = append(all, fact(g.Name, "rendered for None", fmt.Sprint(none)))
@@ -76,7 +81,7 @@ func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *c
 			ports = append(ports, fmt.Sprint(l.Port))
 		}
 		all = append(all,
-			fact(lb.Name, "load balancer", lb.Class+" "+lb.Scheme, lb.ID, lb.Class, lb.Scheme),
+			fact(lb.Name, loadBalancerFact, lb.Class+" "+lb.Scheme, lb.ID, lb.Class, lb.Scheme),
 			fact(lb.Name, "addresses", fmt.Sprint(lb.Addresses)),
 			fact(lb.Name, "listeners", strings.Join(ports, " ")))
 	}

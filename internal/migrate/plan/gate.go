@@ -100,13 +100,3 @@ func (s State) withKnown(known State) State {
 	s.Lookup = s.Lookup && (known.Lookup || !known.PolicyBridge)
 	return s.settled()
 }
-
-// SpecEdited describes what somebody else changed in the spec during a step, one
-// line each; nothing for a step that itself changes it or has a person do so.
-func SpecEdited(step string, then, now []Fact) []string {
-	if slices.Contains([]string{StepSetNone, StepUnsetNone, StepAddAgent, StepRemoveAgent, StepPreserveHosts, StepUnpreserveHosts, StepMakeBalancer}, step) {
-		return nil
-	}
-	other := func(f Fact) bool { return f.What != SpecFact }
-	return Changed(slices.DeleteFunc(slices.Clone(then), other), slices.DeleteFunc(slices.Clone(now), other))
-}

@@ -173,18 +173,3 @@ func TestTheBridgePolicyDoesNotHideANarrowedRole(t *testing.T) {
 		t.Errorf("needs of remove-policy: %+v; want one that does not hold", needs)
 	}
 }
-
-func TestOnlyTheSpecIsComparedWithinAStep(t *testing.T) {
-	then := []Fact{{Subject: "atlas", What: "spec", Value: "aaa", Digest: "aaa"}, {Subject: "nodes", What: "generations", Value: "old", Digest: "1"}}
-	rolled := []Fact{{Subject: "atlas", What: "spec", Value: "aaa", Digest: "aaa"}, {Subject: "nodes", What: "generations", Value: "old new", Digest: "2"}}
-	edited := []Fact{{Subject: "atlas", What: "spec", Value: "bbb", Digest: "bbb"}, {Subject: "nodes", What: "generations", Value: "old", Digest: "1"}}
-	if got := SpecEdited("roll-workers", then, rolled); len(got) != 0 {
-		t.Errorf("a roll changes generations: %q", got)
-	}
-	if got := SpecEdited("roll-workers", then, edited); len(got) != 1 {
-		t.Errorf("an edited spec: %q; want one line", got)
-	}
-	if got := SpecEdited("set-none", then, edited); len(got) != 0 {
-		t.Errorf("set-none edits the spec itself: %q", got)
-	}
-}

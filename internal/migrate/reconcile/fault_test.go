@@ -103,7 +103,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					}
 				})
 			},
-			ended: EndedStopped, why: "somebody else changed the spec in the middle of the step",
+			ended: EndedStopped, why: "somebody else changed the cluster in the middle of the step",
 			after: func(t *testing.T, s *scene) {
 				if n := len(s.backend.t.Replaced); n != 3 { // two canaries, and the one during which it was edited
 					t.Errorf("%d places filled anew; want 3", n)

@@ -105,7 +105,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	if s, ok := d.next(); ok {
 		p.Changed = plan.Changed(d.at.facts, d.world.Facts)
 		if d.at.begun {
-			p.Changed = plan.SpecEdited(s.ID, d.at.facts, d.world.Facts)
+			p.Changed = d.Plan.Problem.ChangedByOthers(s.ID, d.at.facts, d.world.Facts)
 		}
 	}
 	for i, s := range d.at.leg.Steps[d.at.leg.Done:] {

@@ -55,8 +55,8 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 	looked := make(map[string]bool) // actions without Do whose gates have passed
 	rounds := make(map[string]int)
 	for {
-		if edited := plan.SpecEdited(s.ID, d.at.facts, d.world.Facts); len(edited) > 0 {
-			return stop{Ended: EndedStopped, Why: "somebody else changed the spec in the middle of the step", Changed: edited}
+		if changed := d.Plan.Problem.ChangedByOthers(s.ID, d.at.facts, d.world.Facts); len(changed) > 0 {
+			return stop{Ended: EndedStopped, Why: "somebody else changed the cluster in the middle of the step", Changed: changed}
 		}
 		a, ok, err := d.nextAction(ctx, s, looked, d.readTimeout(s, len(rounds) > 0))
 		switch {

@@ -1,0 +1,68 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+)
+
+// ChangedByOthers compares the facts from before a step with current ones, and describes the differences that the step cannot
+// have caused, one line each. It ignores what autoscaling changes, and what could not be read either time: an incomplete
+// observation is no evidence of a change.
+func (p Problem) ChangedByOthers(step string, then, now []Fact) []string {
+	skip := func(f Fact) bool { return p.mayChange(step, f) || !isReadable(f, then) || !isReadable(f, now) }
+	return Changed(slices.DeleteFunc(slices.Clone(then), skip), slices.DeleteFunc(slices.Clone(now), skip))
+}
+
+// mayChange reports whether a fact may change during a step without anybody else's doing.
+func (p *Problem) mayChange(step string, f Fact) bool {
+	switch f.What {
+	case SpecFact:
+		return slices.Contains([]string{StepSetNone, StepUnsetNone, StepAddAgent, StepRemoveAgent, StepPreserveHosts, StepUnpreserveHosts, StepMakeBalancer}, step)
+	case loadBalancerFact:
+		return p.Via == Lab || step == StepMakeBalancer || step == StepDropClassic
+	case templateFact:
+		return !p.keepsTemplate(step, f.Subject)
+	}
+	return true
+}
+
+// keepsTemplate reports whether a step is known to leave the launch template of an instance group as it is.
+func (p *Problem) keepsTemplate(step, group string) bool {
+	i := slices.IndexFunc(p.Groups, func(g Group) bool { return g.Name == group })
+	// Outside AWS, `kops delete instance` runs an update of all instance groups.
+	if i < 0 || p.Cloud != cluster.AWS || p.Via == Lab {
+		return false
+	}
+	worker := p.Groups[i].Role == cluster.RoleNode
+	switch step {
+	case StepCanary, StepRollWorkers:
+		return worker || p.Via == Kops // a pipeline may already have applied the next step
+	case StepRollControlPlane:
+		return !worker || p.Via == Kops
+	case StepUpdateWorkers, StepUpdateWorkersHeld, StepRestoreWorkers:
+		return !worker && p.Via == Kops
+	case StepUpdateControlPlane, StepRestoreControlPlane:
+		return worker && p.Via == Kops
+	case StepExpose, StepProve, StepKeepDNSController, StepReleaseDNSController, StepRemoveDNSController, StepAddPolicy, StepRemovePolicy,
+		StepSetNone, StepUnsetNone, StepPreserveHosts, StepUnpreserveHosts, StepClosePorts, StepDropClassic:
+		return p.Via == Kops
+	}
+	return false
+}
+
+// isReadable reports whether an observation has read what a fact is about.
+func isReadable(f Fact, observed []Fact) bool {
+	return slices.ContainsFunc(observed, func(g Fact) bool {
+		switch {
+		case g.Subject != f.Subject:
+			return false
+		case f.What == templateFact:
+			return g.What == bootPathFact && g.Value != string(cloud.BootUnknown)
+		case f.What == loadBalancerFact:
+			return g.What == f.What && g.Value == f.Value // a Classic Load Balancer and an NLB may have the same name
+		}
+		return g.What == f.What
+	})
+}
