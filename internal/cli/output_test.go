@@ -89,7 +89,7 @@ func TestEveryCommandIsTriedWithoutOutput(t *testing.T) {
 		"muster fleet status":       "tried in fleet_waves.txt",
 		"muster fleet pause":        "tried in fleet_waves.txt",
 		"muster fleet resume":       "tried in fleet_waves.txt",
-		"muster fleet release":      "tried in fleet_waves.txt",
+		"muster fleet approve":      "tried in fleet_waves.txt",
 		"muster patch terraform":    "needs a cloud",
 		"muster rehearse cluster":   "needs a cloud; prints as muster rehearse does",
 		"muster token revoke":       "needs the id of a token, which is random",

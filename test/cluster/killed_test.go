@@ -44,8 +44,8 @@ func TestCrossingThatIsKilled(t *testing.T) {
 			}
 			s.belongsToKops()
 			return
-		case code == 3 && strings.Contains(c.output(), "muster: hold before step"):
-			s.do(0, "reconcile", "release")
+		case code == 3 && strings.Contains(c.output(), "muster reconcile approve"):
+			s.do(0, "reconcile", "approve")
 		case c.starved():
 		default:
 			t.Fatalf("muster exits %d", code)

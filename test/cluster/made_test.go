@@ -108,7 +108,7 @@ func TestCrossingWithAClassicLoadBalancer(t *testing.T) {
 // run asks for it, and gets in again before any control-plane node is replaced.
 func (s *realScene) replaceClassic() {
 	run := func() *command { return s.reconcile(nil) }
-	s.wantExit(3, run, "muster: hold before step 1")
+	s.wantExit(3, run, "muster: step 1 waits for approval")
 	s.do(0, "reconcile", "release")
 	s.wantExit(3, run, "set spec.api.loadBalancer with class Network, then with the kOps that made the cluster")
 	s.do(0, "edit", "cluster", "--set", "spec.api.loadBalancer.class=Network", "--yes")

@@ -60,8 +60,8 @@ func (s *scene) runPlan(plan string, flags ...string) {
 		switch output := c.output(); {
 		case code == 0:
 			return
-		case code == 3 && strings.Contains(output, "muster: hold before step"):
-			s.do(0, "reconcile", "release")
+		case code == 3 && strings.Contains(output, "muster reconcile approve"):
+			s.do(0, "reconcile", "approve")
 		case c.starved():
 		default:
 			s.Fatalf("muster %s exits %d; want 0, or 3 at a hold", strings.Join(c.args, " "), code)

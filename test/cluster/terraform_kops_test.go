@@ -110,8 +110,8 @@ func (p *pipeline) follow(run []string) {
 		case code == 3 && m != nil:
 			p.apply(m[1])
 			run = append(slices.Clone(run), "--confirmed", m[1])
-		case code == 3 && strings.Contains(output, "muster: hold before step"):
-			p.s.do(0, "reconcile", "release")
+		case code == 3 && strings.Contains(output, "muster reconcile approve"):
+			p.s.do(0, "reconcile", "approve")
 		case c.starved():
 		default:
 			p.s.Fatalf("muster exits %d; want 0, or 3 at a hold and where a word of the operator's is wanted", code)

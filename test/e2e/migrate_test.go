@@ -53,8 +53,8 @@ func (c *cluster) reconcile(args ...string) *exec.Cmd {
 }
 
 func (c *cluster) approveAll(line string) {
-	if strings.Contains(line, "muster reconcile release") {
-		c.run(muster, "reconcile", "release")
+	if strings.Contains(line, "muster reconcile approve") {
+		c.run(muster, "reconcile", "approve")
 	}
 }
 

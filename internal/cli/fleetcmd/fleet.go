@@ -13,6 +13,6 @@ func NewFleet(s console.Streams) *cobra.Command {
 		Short: "Work on all clusters of one or several state stores",
 		Long:  "Fleet does for many clusters what the commands of the same names do for one.\n\n" + console.ExitCodes,
 	}
-	cmd.AddCommand(newAudit(s), newPlan(s), newReconcile(s), newStatus(s), newPause(s), newResume(s), newRelease(s))
+	cmd.AddCommand(newAudit(s), newPlan(s), newReconcile(s), newStatus(s), newPause(s), newResume(s), newApprove(s))
 	return cmd
 }

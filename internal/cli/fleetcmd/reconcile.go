@@ -213,7 +213,7 @@ func (t ticker) Note(text string) { t.log.Print(console.Cell(text)) }
 func (t ticker) Changed(c fleet.Standing) {
 	line := c.Name + " " + c.String()
 	if c.Phase == wave.Holding {
-		line += "; muster fleet release lets it go on"
+		line += "; approve with muster fleet approve"
 	}
 	t.Note(line)
 }

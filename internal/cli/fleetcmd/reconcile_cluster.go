@@ -46,7 +46,7 @@ func (o *clusterFlags) addTo(cmd *cobra.Command) {
 	f.AddFlagSet(&o.passed)
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "`file` with a context for each cluster (default: $KUBECONFIG, else ~/.kube/config)")
 	f.StringToStringVar(&o.contexts, "context", nil, "`CLUSTER=CONTEXT`, where a context does not have its cluster's name; may be repeated")
-	f.BoolVar(&o.wait, "wait", false, "wait at holds, pauses, locks and for the hours; follow a Job to its end (default: on a terminal)")
+	f.BoolVar(&o.wait, "wait", false, "wait for approvals, pauses, locks and the hours; follow a Job to its end (default: on a terminal)")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "show all that each cluster's run says")
 }
 

@@ -2,6 +2,7 @@ package fleetcmd
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -51,10 +52,22 @@ func printStatus(s console.Streams, output string, f fleet.Fleet, at fleet.Statu
 		at.Fleet, at.State, at.Passed, at.Waves, len(at.In(wave.Done)), len(at.Clusters), budgetLine(f.Budget))
 	rows := [][]string{{"WAVE", "CLUSTER", "STEPS", "STATE"}}
 	for _, c := range at.Clusters {
-		rows = append(rows, []string{fmt.Sprint(c.Wave), console.Cell(c.Name), fmt.Sprintf("%d/%d", c.Done, c.Steps), console.Cell(c.String())})
+		state := c.String()
+		if len(c.Approved) > 0 {
+			state += "; approved: " + stepList(c.Approved)
+		}
+		rows = append(rows, []string{fmt.Sprint(c.Wave), console.Cell(c.Name), fmt.Sprintf("%d/%d", c.Done, c.Steps), console.Cell(state)})
 	}
 	console.FoldRowsTo(s.Out, rows, s.Width())
 	return nil
+}
+
+func stepList(numbers []int) string {
+	steps := make([]string, len(numbers))
+	for i, n := range numbers {
+		steps[i] = fmt.Sprint("step ", n)
+	}
+	return strings.Join(steps, ", ")
 }
 
 // advice says what a fleet waits for and what to type; empty if it needs nobody.
@@ -70,7 +83,7 @@ func (w waveFile) advice(at fleet.Status) string {
 	case fleet.OutOfHours:
 		return "it is not the time to work; wait for it with: " + goOn + " --wait"
 	case fleet.Holding:
-		return console.Count(len(at.In(wave.Holding)), "cluster is", "clusters are") + " at a hold; release with: " + w.command("release")
+		return console.Count(len(at.In(wave.Holding)), "cluster waits", "clusters wait") + " for approval; approve with: " + w.command("approve")
 	case fleet.Idle:
 		if len(at.In(wave.Paused)) > 0 {
 			goOn = "muster reconcile resume for each cluster that is paused, then " + goOn

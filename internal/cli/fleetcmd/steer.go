@@ -62,47 +62,74 @@ func newResume(s console.Streams) *cobra.Command {
 		})
 }
 
-func newRelease(s console.Streams) *cobra.Command {
-	var why string
-	var waves []int
-	cmd := steerCommand(s, "release --plan FILE [NAME...]", "Release the holds that clusters are at, or all those of a wave",
+func newApprove(s console.Streams) *cobra.Command {
+	var o approveOptions
+	cmd := steerCommand(s, "approve --plan FILE [NAME...]", "Approve the steps that clusters wait at, or all those of a wave",
 		func(ctx context.Context, f fleet.Fleet, names []string) (string, error) {
-			return goesOn, release(ctx, s, f, names, waves, requestNow(why))
+			return o.run(ctx, s, f, names)
 		})
+	cmd.Aliases = []string{"release"}
 	cmd.Args = cobra.ArbitraryArgs
-	cmd.Flags().IntSliceVar(&waves, "wave", nil, "release every hold of these `waves` ahead of time, also before steps that cannot be taken back")
-	cmd.Flags().StringVar(&why, "why", "", "the `reason`, for the journals")
+	cmd.Flags().IntSliceVar(&o.waves, "wave", nil, "approve every step of these `waves` ahead of time, including irreversible steps")
+	cmd.Flags().BoolVar(&o.withdraw, "withdraw", false, "withdraw the approvals of steps that have not started")
+	cmd.Flags().StringVar(&o.why, "why", "", "the `reason`, for the journals")
 	return cmd
 }
 
-func release(ctx context.Context, s console.Streams, f fleet.Fleet, names []string, waves []int, w reconcile.Request) error {
-	for _, n := range waves {
+type approveOptions struct {
+	waves    []int
+	withdraw bool
+	why      string
+}
+
+// run prints a line for each step, and returns the closing line.
+func (o *approveOptions) run(ctx context.Context, s console.Streams, f fleet.Fleet, names []string) (string, error) {
+	for _, n := range o.waves {
 		if n < 1 || n > len(f.Waves) {
-			return console.Usagef("--wave %d; the fleet has waves 1 to %d", n, len(f.Waves))
+			return "", console.Usagef("--wave %d; the fleet has waves 1 to %d", n, len(f.Waves))
 		}
 	}
 	at, err := f.Status(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
 	var errs []error
-	released, ahead := 0, len(waves) > 0
+	changed := 0
 	for _, c := range at.Clusters {
-		if len(names) > 0 && !slices.Contains(names, c.Name) || ahead && !slices.Contains(waves, c.Wave) {
+		if len(names) > 0 && !slices.Contains(names, c.Name) || len(o.waves) > 0 && !slices.Contains(o.waves, c.Wave) {
 			continue
 		}
-		steps, err := f.Release(ctx, c, ahead, w)
+		n, err := o.apply(ctx, s, f, c)
+		changed, errs = changed+n, append(errs, err)
+	}
+	switch err := errors.Join(errs...); {
+	case o.withdraw:
+		return console.Count(changed, "approval", "approvals") + " withdrawn", err
+	case changed == 0 && err == nil:
+		return "", console.Usagef("no selected cluster waits for approval; see muster fleet status, or approve ahead of time with --wave N")
+	default:
+		return goesOn, err
+	}
+}
+
+// apply changes the approvals of one cluster, and returns how many.
+func (o *approveOptions) apply(ctx context.Context, s console.Streams, f fleet.Fleet, c fleet.Standing) (int, error) {
+	if o.withdraw {
+		steps, err := f.Withdraw(ctx, c)
 		if err != nil {
-			errs = append(errs, err)
-			continue
+			return 0, err
 		}
 		for _, step := range steps {
-			fmt.Fprintf(s.Out, "released %s before step %d, %s%s\n", console.Cell(c.Name), step.Number, step.Title, c.DowntimeNotice(step))
+			fmt.Fprintf(s.Out, "%s: withdrew the approval of step %d, %s\n", console.Cell(c.Name), step.Number, step.Title)
 		}
-		released += len(steps)
+		return len(steps), nil
 	}
-	if released == 0 && len(errs) == 0 {
-		return console.Usagef("no hold to release there; muster fleet status shows who waits, and --wave N releases ahead of time")
+	steps, err := f.Release(ctx, c, len(o.waves) > 0, requestNow(o.why))
+	if err != nil {
+		return 0, err
 	}
-	return errors.Join(errs...)
+	for _, step := range steps {
+		fmt.Fprintf(s.Out, "%s: approved step %d, %s%s\n", console.Cell(c.Name), step.Number, step.Title, c.DowntimeNotice(step))
+	}
+	return len(steps), nil
 }

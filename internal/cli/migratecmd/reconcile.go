@@ -37,14 +37,14 @@ the same command goes on where an earlier one was stopped, interrupted or killed
   muster reconcile cluster atlas.k8s.local --yes                     goes on
   muster reconcile status atlas.k8s.local
 
-Some steps are holds: the run waits before them until somebody says release. Where it
-does not wait (--wait=false, or no terminal), it ends at a hold or a pause with exit
-code 3 and one line that says what to type: nothing failed, it is your turn.
+Some steps wait for approval: see muster reconcile approve. With --wait=false, or
+without a terminal, the run exits with code 3 there and at a pause, and prints the
+command to type. Nothing has failed.
 
 ` + console.ExitCodes,
 	}
 	cmd.AddCommand(newReconcileCluster(s), newReconcileLab(s), newReconcileStatus(s), newReconcilePause(s), newReconcileResume(s),
-		newReconcileRelease(s), newReconcileAbort(s), newReconcileRollback(s), newReconcileUnlock(s))
+		newReconcileApprove(s), newReconcileRelease(s), newReconcileAbort(s), newReconcileRollback(s), newReconcileUnlock(s))
 	return cmd
 }
 
@@ -107,7 +107,7 @@ type reconcileOptions struct {
 func (o *reconcileOptions) addCommon(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.BoolVar(&o.yes, "yes", false, "do it; without, show what would be done and change nothing")
-	f.BoolVar(&o.wait, "wait", false, "wait at holds and pauses until somebody lets the run go on (default: on a terminal)")
+	f.BoolVar(&o.wait, "wait", false, "keep running while waiting for approval or paused (default: on a terminal)")
 	f.StringVarP(&o.output, "output", "o", "text", "text or json")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "every gate gets a line, and what actions say")
 	o.gates.AddTo(cmd)
@@ -127,7 +127,7 @@ Refused (exit 4) are a plan that was made from another state of the cluster, and
 one that only a person can go through on its cloud; the refusal says how. A
 cluster that changes in the middle stops the run. While one process carries a
 plan out, others are kept away by a lock in the state store (exit 5). A run that
-does not wait ends at a hold or a pause (exit 3).
+does not wait exits where it needs approval or is paused (exit 3).
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {

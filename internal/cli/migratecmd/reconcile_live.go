@@ -63,7 +63,7 @@ func replacedBefore(ctx context.Context, cfg reconcile.Config) map[string]int {
 }
 
 // runKeys returns what keys do to a run: the same as the commands pause, resume and
-// release.
+// approve.
 func runKeys(cfg reconcile.Config) []live.Key {
 	id := reconcile.RunID(cfg.Plan)
 	name := cfg.Plan.Problem.Cluster
@@ -82,9 +82,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			})
 			return said, err
 		}},
-		// A key is pressed by mistake more easily than a command is typed: it releases the
-		// hold at which the run is now, and never a later one.
-		{Rune: 'h', Does: "release the hold", Holding: true, Do: func(ctx context.Context) (string, error) {
+		{Rune: 'h', Does: "approve", Holding: true, Do: func(ctx context.Context) (string, error) {
 			record, err := reconcile.Read(ctx, cfg.Store, name, id)
 			if err != nil {
 				return "", err
@@ -93,17 +91,14 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			if err != nil {
 				return "", err
 			}
-			if next, ok := status.Next(); !ok || !next.Hold || status.Begun {
-				return "no hold is waited at; muster reconcile release lets a run pass the next one", nil
-			}
 			step, ok, err := reconcile.ReleaseNext(ctx, cfg.Store, status, request())
 			switch {
 			case err != nil:
 				return "", err
 			case !ok:
-				return "no hold is left", nil
+				return "the run is not waiting for approval", nil
 			}
-			return "released the hold before step " + step, nil
+			return "approved step " + step, nil
 		}},
 		{Rune: 'q', Does: "interrupt", Do: func(context.Context) (string, error) {
 			self, err := os.FindProcess(os.Getpid())

@@ -15,9 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-// A key is pressed by mistake: it may release the hold that the run is at, and no
-// other.
-func TestTheKeyForHoldsReleasesTheOneThatTheRunIsAt(t *testing.T) {
+// A key is pressed by mistake: it may approve the step that the run waits at, and no other.
+func TestTheApproveKeyApprovesOnlyTheStepThatTheRunWaitsAt(t *testing.T) {
 	file := plan.Seal(plan.Plan{
 		Problem: plan.Problem{Cluster: "atlas.k8s.local", Endpoints: plan.Balancer},
 		Steps:   []plan.Planned{{Number: 1, ID: "roll-workers", Title: "roll"}, {Number: 2, ID: "narrow", Title: "narrow", Hold: true}},
@@ -65,12 +64,12 @@ func TestTheKeyForHoldsReleasesTheOneThatTheRunIsAt(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := len(status.Control.Released) > 0; got != released {
-			t.Errorf("a hold is released: %v; want %v", got, released)
+			t.Errorf("a step is approved: %v; want %v", got, released)
 		}
 	}
 	write(journal.Entry{Kind: journal.Begun}, report.Begun{Plan: file.ID, Leg: 1, Direction: report.Forward})
 	write(journal.Entry{Kind: journal.Intent, Step: "1 roll-workers"}, report.Intent{What: "roll"})
-	pressed("no hold is waited at", false)
+	pressed("not waiting for approval", false)
 	write(journal.Entry{Kind: journal.Outcome, Step: "1 roll-workers", Result: "done"}, report.Outcome{})
-	pressed("released the hold before step 2 narrow", true)
+	pressed("approved step 2 narrow", true)
 }

@@ -35,7 +35,7 @@ func printPreview(w io.Writer, p reconcile.Preview) {
 	for i, s := range p.Steps {
 		marks := ""
 		if s.Hold {
-			marks += "   HOLD: waits for you"
+			marks += "   waits for approval"
 		}
 		if s.Begun {
 			marks += "   (begun)"

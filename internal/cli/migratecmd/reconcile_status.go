@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -59,6 +60,13 @@ func printStatus(w io.Writer, at runState, f runFlags) {
 		row("abort", "asked for "+c.String())
 	}
 	row("way back", f.wayBack(at))
+	if next, _ := st.Next(); st.Holding() {
+		row("approval", fmt.Sprintf("step %d (%s%s) waits for approval", next.Number, next.ID, irreversibleNotice(next.Irreversible)))
+	}
+	for _, a := range st.Approvals() {
+		row("approved", fmt.Sprintf("step %d (%s%s), %s UTC %s; withdraw with: muster reconcile approve %s --step %[1]d --withdraw",
+			a.Step, a.ID, irreversibleNotice(a.Irreversible), a.At.UTC().Format(time.DateTime), console.Cell(a.String()), f.Args()))
+	}
 	row("go on", f.nextCommand(at))
 }
 
@@ -84,10 +92,11 @@ func (f *runFlags) wayBack(at runState) string {
 }
 
 // nextCommand returns what to type so that a run continues; empty while a process runs
-// it.
+// it and needs nothing.
 func (f *runFlags) nextCommand(at runState) string {
 	st := at.status
 	onwards := f.resumeCommand(st.Leg.Direction)
+	next, _ := st.Next()
 	switch {
 	case st.Over == reconcile.EndedAborted:
 		return "by a new plan: " + at.record.Plan.Problem.Again(f.Args())
@@ -95,6 +104,8 @@ func (f *runFlags) nextCommand(at runState) string {
 		return ""
 	case st.Lock.Held(time.Now()) && st.Lock.OwnerGone():
 		return f.unlockAdvice() + "; then " + onwards
+	case st.Lock.Held(time.Now()) && st.Holding():
+		return reconcile.ApproveCommand(f.Args(), next)
 	case st.Lock.Held(time.Now()):
 		return ""
 	case st.Control.Abort != nil:
@@ -102,7 +113,7 @@ func (f *runFlags) nextCommand(at runState) string {
 	case st.Control.Paused != nil:
 		return "muster reconcile resume " + f.Args() + ", then " + onwards
 	case st.Holding():
-		return "muster reconcile release " + f.Args() + ", then " + onwards
+		return reconcile.ApproveCommand(f.Args(), next) + ", then " + onwards
 	}
 	return onwards
 }

@@ -3,7 +3,6 @@ package migratecmd
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +20,11 @@ type runState struct {
 	store  store.Store
 	status reconcile.Status
 	record reconcile.Record
+	args   string // identify the cluster in another command
+}
+
+func (at runState) updateControl(ctx context.Context, change func(*reconcile.Control)) error {
+	return reconcile.UpdateControl(ctx, at.store, at.status.Cluster, at.status.Run, change)
 }
 
 // runState reads the run under way, or else the last one.
@@ -39,6 +43,7 @@ func (f *runFlags) runState(ctx context.Context, s console.Streams) (runState, e
 	if err != nil {
 		return out, err
 	}
+	out.args = f.Args()
 	out.status, err = out.record.Status(l)
 	return out, err
 }
@@ -79,11 +84,16 @@ type statusOutput struct {
 	Steps     int           `json:"steps"`
 	Done      int           `json:"done"`
 	Next      *plan.Planned `json:"next,omitempty"`
+	// WaitsForApproval is true if Next cannot start until it is approved.
+	WaitsForApproval bool `json:"waitsForApproval"`
+	// Approvals are those of steps that have not started.
+	Approvals []reconcile.Approval `json:"approvals"`
 }
 
 func statusJSON(at runState) statusOutput {
 	st := at.status
 	out := statusOutput{Status: st, Direction: string(st.Leg.Direction), Steps: len(st.Leg.Steps), Done: st.Leg.Done}
+	out.WaitsForApproval, out.Approvals = st.Holding(), st.Approvals()
 	if next, ok := st.Next(); ok {
 		out.Next = &next
 	}
@@ -131,7 +141,7 @@ func steerCommand(s console.Streams, use, short string, say func(ctx context.Con
 
 func newReconcilePause(s console.Streams) *cobra.Command {
 	return steerCommand(s, "pause NAME", "Let a run stop before its next action", func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
-		err := reconcile.UpdateControl(ctx, at.store, at.status.Cluster, at.status.Run, func(c *reconcile.Control) { c.Paused = &w })
+		err := at.updateControl(ctx, func(c *reconcile.Control) { c.Paused = &w })
 		return "paused: nothing is changed after the action under way", err
 	})
 }
@@ -142,22 +152,8 @@ func newReconcileResume(s console.Streams) *cobra.Command {
 		if at.status.Control.Abort != nil {
 			said += ": the abort is taken back"
 		}
-		err := reconcile.UpdateControl(ctx, at.store, at.status.Cluster, at.status.Run, func(c *reconcile.Control) { c.Paused, c.Abort = nil, nil })
+		err := at.updateControl(ctx, func(c *reconcile.Control) { c.Paused, c.Abort = nil, nil })
 		return said, err
-	})
-}
-
-func newReconcileRelease(s console.Streams) *cobra.Command {
-	return steerCommand(s, "release NAME", "Release the hold that a run is at, or comes to next", func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
-		step, ok, err := reconcile.ReleaseNext(ctx, at.store, at.status, w)
-		if err != nil {
-			return "", err
-		}
-		if !ok {
-			return "", console.Usagef("run %s of %s has no hold before it", at.status.Run, at.status.Cluster)
-		}
-		_, id, _ := strings.Cut(step, " ")
-		return "released the hold before step " + step + reconcile.DowntimeNotice(at.record.Plan.Problem, id), nil
 	})
 }
 
@@ -177,7 +173,7 @@ func (o *reconcileOptions) askToAbort(ctx context.Context, s console.Streams, wh
 	w := reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	if err := reconcile.UpdateControl(ctx, at.store, at.status.Cluster, at.status.Run, func(c *reconcile.Control) { c.Abort = &w }); err != nil {
+	if err := at.updateControl(ctx, func(c *reconcile.Control) { c.Abort = &w }); err != nil {
 		return true, err
 	}
 	_, err = fmt.Fprintf(s.Out, "asked: %s aborts after the action under way\n", at.status.Lock.Owner)

@@ -25,6 +25,8 @@ type Standing struct {
 	Done  int `json:"done"`
 	// Why is the step that it is at, or what stopped it, in one line.
 	Why string `json:"why,omitempty"`
+	// Approved are the numbers of approved steps that have not started.
+	Approved []int `json:"approved,omitempty"`
 
 	member  wave.Member
 	run     reconcile.Status
@@ -34,8 +36,11 @@ type Standing struct {
 
 // String returns the phase and its reason.
 func (s Standing) String() string {
-	if s.Why == "" {
+	switch {
+	case s.Why == "":
 		return string(s.Phase)
+	case s.Phase == wave.Holding:
+		return s.Why
 	}
 	return string(s.Phase) + ": " + s.Why
 }
@@ -150,6 +155,9 @@ func (w *waveWatcher) read(ctx context.Context, c Control) ([]Standing, wave.Tur
 			unread := s.read(ctx, &w.runs[i])
 			s.Phase, s.Why = s.judge(c, unread)
 			s.Why = oneLine(s.Why)
+			for _, step := range s.approvedSteps() {
+				s.Approved = append(s.Approved, step.Number)
+			}
 			all[i], at[i] = s, s.Position
 			return nil
 		})
@@ -207,7 +215,7 @@ func (s *Standing) judge(c Control, unread error) (wave.Phase, string) {
 		return wave.Paused, pause.String()
 	case s.run.Holding():
 		next, _ := s.run.Next()
-		return wave.Holding, "before " + step + s.DowntimeNotice(next)
+		return wave.Holding, "waits for approval of " + step + s.DowntimeNotice(next)
 	case s.locked:
 		return wave.Moving, cmp.Or(step, "locked by "+s.run.Lock.Owner)
 	case s.run.Ended == reconcile.EndedHolding && s.run.Begun:

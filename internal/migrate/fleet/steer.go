@@ -47,30 +47,55 @@ func (f Fleet) steer(ctx context.Context, s Standing, change func(*reconcile.Con
 	return reconcile.UpdateControl(ctx, f.Stores[s.member.State], s.Name, reconcile.RunID(s.member.Plan), change)
 }
 
-// Release releases the hold that a cluster is at or, with ahead, all that are before it. It returns their steps.
-func (f Fleet) Release(ctx context.Context, s Standing, ahead bool, w reconcile.Request) (steps []plan.Planned, err error) {
+// Release approves the step that a cluster waits at or, with ahead, all of its remaining steps that need approval. It returns
+// those steps.
+func (f Fleet) Release(ctx context.Context, s Standing, ahead bool, w reconcile.Request) ([]plan.Planned, error) {
+	steps := s.stepsToApprove()
+	if !ahead {
+		steps = slices.DeleteFunc(steps, func(step plan.Planned) bool { return s.Phase != wave.Holding || step.Number != s.Done+1 })
+	}
+	return steps, f.changeApprovals(ctx, s, steps, func(c *reconcile.Control, step plan.Planned) { c.Approve(s.leg(), step, w) })
+}
+
+// Withdraw withdraws the approvals of a cluster's steps that have not started, and returns those steps.
+func (f Fleet) Withdraw(ctx context.Context, s Standing) ([]plan.Planned, error) {
+	steps := s.approvedSteps()
+	return steps, f.changeApprovals(ctx, s, steps, func(c *reconcile.Control, step plan.Planned) { c.Withdraw(s.leg(), step) })
+}
+
+func (f Fleet) changeApprovals(ctx context.Context, s Standing, steps []plan.Planned, change func(*reconcile.Control, plan.Planned)) error {
 	if s.Phase == wave.Unknown {
-		return nil, fmt.Errorf("release %s: %s", s.Name, s.Why)
+		return fmt.Errorf("change the approvals of %s: %s", s.Name, s.Why)
 	}
+	if len(steps) == 0 {
+		return nil
+	}
+	return f.steer(ctx, s, func(c *reconcile.Control) {
+		for _, step := range steps {
+			change(c, step)
+		}
+	})
+}
+
+// leg returns the number of the cluster's current leg, or of its first one if it has not started.
+func (s Standing) leg() int { return max(1, s.run.Leg.Number) }
+
+// stepsToApprove returns the steps that have not started and need approval, whether they have it or not.
+func (s Standing) stepsToApprove() []plan.Planned {
 	if s.Phase == wave.Skipped || s.Begun && s.run.Leg.Direction != report.Forward {
-		return nil, nil
+		return nil
 	}
-	var holds []reconcile.Release
-	for i, step := range s.member.Plan.Steps[s.Done:] {
-		if step.Hold && (ahead || i == 0 && s.Phase == wave.Holding) {
-			holds = append(holds, reconcile.Release{Leg: max(1, s.run.Leg.Number), Step: report.StepKey(step), Request: w})
-			steps = append(steps, step)
-		}
+	steps := s.member.Plan.Steps
+	if s.Begun {
+		steps = s.run.NotStarted()
 	}
-	if len(holds) == 0 {
-		return nil, nil
-	}
-	return steps, f.steer(ctx, s, func(c *reconcile.Control) {
-		for _, h := range holds {
-			if !slices.ContainsFunc(c.Released, func(r reconcile.Release) bool { return r.Leg == h.Leg && r.Step == h.Step }) {
-				c.Released = append(c.Released, h)
-			}
-		}
+	return slices.DeleteFunc(slices.Clone(steps), func(step plan.Planned) bool { return !step.Hold })
+}
+
+func (s Standing) approvedSteps() []plan.Planned {
+	return slices.DeleteFunc(s.stepsToApprove(), func(step plan.Planned) bool {
+		_, ok := s.run.Control.Approval(s.leg(), step)
+		return !ok
 	})
 }
 

@@ -41,7 +41,7 @@ const (
 	Intent  Kind = "intent"  // an action is about to start
 	Outcome Kind = "outcome" // how the action ended
 	Gate    Kind = "gate"    // a gate's verdict
-	Note    Kind = "note"    // an operator's request: pause, resume, hold released
+	Note    Kind = "note"    // an operator's request: pause, resume, approval
 	Ended   Kind = "ended"   // the run is over; Detail says how
 )
 

@@ -68,7 +68,7 @@ func TestDrawnLines(t *testing.T) {
  paths  load-balancer     120 sent from 1 place   3 failed   longest gap 41 ms
         name               50 sent from 1 place   0 failed   longest gap none
  failed ▁▄
- next   2  narrow the role (HOLD: waits for you)
+ next   2  narrow the role (waits for approval)
  keys   p pause   q quit`
 		got := strings.Join(v.model.lines(96, 40, time.Now().Add(90*time.Second)), "\n")
 		if diff := cmp.Diff(want, got); diff != "" {

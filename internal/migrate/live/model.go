@@ -308,7 +308,7 @@ func (m *model) nextText() string {
 	case !ok:
 		return "nothing: this is the last step"
 	case s.Hold:
-		return fmt.Sprintf("%d  %s (HOLD: waits for you)", s.Number, s.Title)
+		return fmt.Sprintf("%d  %s (waits for approval)", s.Number, s.Title)
 	default:
 		return fmt.Sprintf("%d  %s", s.Number, s.Title)
 	}

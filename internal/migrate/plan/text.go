@@ -39,7 +39,7 @@ func (f File) Text() string {
 	for _, s := range f.Steps {
 		why := s.Why
 		if s.Hold {
-			why = "HOLD: waits for you; " + why
+			why = "waits for approval; " + why
 		}
 		if s.Bridge {
 			why += "  (bridge, taken down in " + f.TakenDownIn(s) + ")"
@@ -156,7 +156,7 @@ func (f File) Explain(s Planned) string {
 		list("API downtime", []string{d.Description})
 	}
 	if s.Hold {
-		list("hold", []string{"waits for a person before it begins"})
+		list("approval", []string{"waits for approval before it starts"})
 	}
 	if s.Irreversible {
 		list("no way back", []string{"nothing takes it back"})

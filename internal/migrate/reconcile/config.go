@@ -34,7 +34,7 @@ type Config struct {
 	// To is the step that a rollback returns to; 0 is the state before the plan.
 	To int
 
-	// Wait makes the run block at a hold or a pause. Without it the run ends there
+	// Wait makes the run block for an approval or a pause. Without it the run ends there
 	// and the next one continues.
 	Wait bool
 	// Poll is how often control is read while waiting. Default 5 s.

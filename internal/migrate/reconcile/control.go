@@ -5,11 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
@@ -20,7 +18,7 @@ type Control struct {
 	Paused *Request `json:"paused,omitempty"`
 	// Abort makes the run take its bridges down and end.
 	Abort *Request `json:"abort,omitempty"`
-	// Released are the holds that have been released.
+	// Released are the approvals; see [Control.Approve].
 	Released []Release `json:"released,omitempty"`
 	// MaxAway replaces the plan's limit on workers that are replaced at once; nil if nobody has changed it.
 	MaxAway *MaxAwayRequest `json:"maxAway,omitempty"`
@@ -67,22 +65,6 @@ func (w Request) String() string {
 	return fmt.Sprintf("by %s: %s", w.By, w.Why)
 }
 
-// Release lets a run pass a hold on one leg.
-type Release struct {
-	Leg  int    `json:"leg"`
-	Step string `json:"step"` // its [report.StepKey]
-	Request
-}
-
-// released returns a hold's release, if it has one.
-func (c Control) released(leg int, step string) (Release, bool) {
-	i := slices.IndexFunc(c.Released, func(r Release) bool { return r.Leg == leg && r.Step == step })
-	if i < 0 {
-		return Release{}, false
-	}
-	return c.Released[i], true
-}
-
 // UpdateControl updates a run's control with compare-and-swap, so that concurrent requests
 // are kept. change may be called more than once.
 func UpdateControl(ctx context.Context, s store.Store, cluster, id string, change func(*Control)) error {
@@ -100,24 +82,6 @@ func UpdateControl(ctx context.Context, s store.Store, cluster, id string, chang
 		return fmt.Errorf("steer run %s of %s: %w", id, cluster, err)
 	}
 	return nil
-}
-
-// ReleaseNext releases the hold that a run is at or will reach next. It returns the
-// step's key, and false if no hold is left.
-func ReleaseNext(ctx context.Context, s store.Store, st Status, w Request) (string, bool, error) {
-	for _, step := range st.Leg.Steps[st.Leg.Done:] {
-		if !step.Hold || st.Begun && step.Number == st.Leg.Steps[st.Leg.Done].Number {
-			continue
-		}
-		key := report.StepKey(step)
-		err := UpdateControl(ctx, s, st.Cluster, st.Run, func(c *Control) {
-			if _, ok := c.released(st.Leg.Number, key); !ok {
-				c.Released = append(c.Released, Release{Leg: st.Leg.Number, Step: key, Request: w})
-			}
-		})
-		return key, true, err
-	}
-	return "", false, nil
 }
 
 func readControl(ctx context.Context, s store.Store, cluster, id string) (Control, error) {

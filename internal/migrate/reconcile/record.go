@@ -11,7 +11,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Keys of a cluster's runs, relative to its prefix in the state store:
@@ -19,7 +18,7 @@ import (
 //	muster/lock                          who may change the cluster now
 //	muster/runs/<id>/plan.json           the plan, as it was begun
 //	muster/runs/<id>/journal/0000001.json
-//	muster/runs/<id>/control             people's requests: pause, abort, release
+//	muster/runs/<id>/control             people's requests: pause, abort, approvals, limit
 
 // LockKey returns the key of a cluster's lock.
 func LockKey(cluster string) string { return store.Layout(cluster).Muster("lock") }
@@ -133,13 +132,6 @@ func (s Status) Next() (plan.Planned, bool) {
 		return plan.Planned{}, false
 	}
 	return s.Leg.Steps[s.Leg.Done], true
-}
-
-// Holding reports whether the next step is a hold that nobody has released.
-func (s Status) Holding() bool {
-	next, ok := s.Next()
-	_, released := s.Control.released(s.Leg.Number, report.StepKey(next))
-	return ok && next.Hold && !s.Begun && !released
 }
 
 // Status derives a run's progress. l is the state of the cluster's lock.

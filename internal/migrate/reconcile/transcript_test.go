@@ -32,7 +32,7 @@ func TestTranscripts(t *testing.T) {
 					s.during(step, func(a *Action) { a.Gates = append(a.Gates, gate) })
 					return "", nil
 				},
-				"release": func(string) (string, error) {
+				"approve": func(string) (string, error) {
 					at, err := s.record(t).Status(held(t, s.store))
 					if err != nil {
 						return "", err

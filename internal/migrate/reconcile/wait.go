@@ -13,8 +13,7 @@ import (
 )
 
 // checkControl applies people's requests before a step and before each action. It
-// ends the leg for an abort, and ends the run or waits for a pause or an unreleased
-// hold.
+// ends the leg for an abort, and ends the run or waits for a pause or an approval.
 func (d *driver) checkControl(ctx context.Context, s plan.Planned) error {
 	waiting := "" // the reason last reported
 	for {
@@ -33,10 +32,8 @@ func (d *driver) checkControl(ctx context.Context, s plan.Planned) error {
 		}
 		ended, why, how := d.waitReason(c, s)
 		switch {
-		case ended == "" && waiting == "":
-			return nil
 		case ended == "":
-			return d.writeNote(s, "on", d.resumedBy(c, s))
+			return d.noteContinuation(c, s, waiting != "")
 		case why != waiting:
 			if d.Wait {
 				d.Progress.Waiting(why, how)
@@ -56,23 +53,26 @@ func (d *driver) checkControl(ctx context.Context, s plan.Planned) error {
 // waitReason returns what the run must wait for and how a person lifts it; empty if
 // it may continue.
 func (d *driver) waitReason(c Control, s plan.Planned) (ended, why, how string) {
-	_, released := c.released(d.at.leg.Number, report.StepKey(s))
+	_, approved := c.Approval(d.at.leg.Number, s)
 	switch {
 	case c.Paused != nil:
 		return EndedPaused, "paused " + c.Paused.String(), "resume it with: muster reconcile resume " + d.Called
-	case s.Hold && !d.at.begun && !released:
-		return EndedHolding, fmt.Sprintf("hold before step %d, %s: %s%s", s.Number, s.Title, s.Why, DowntimeNotice(d.Plan.Problem, s.ID)),
-			"release it with: muster reconcile release " + d.Called
+	case s.Hold && !d.at.begun && !approved:
+		return EndedHolding, fmt.Sprintf("step %d waits for approval: %s: %s%s", s.Number, s.Title, s.Why, DowntimeNotice(d.Plan.Problem, s.ID)),
+			"approve it with: " + ApproveCommand(d.Called, s)
 	}
 	return "", "", ""
 }
 
-// resumedBy describes what ended a wait.
-func (d *driver) resumedBy(c Control, s plan.Planned) string {
-	if r, ok := c.released(d.at.leg.Number, report.StepKey(s)); ok && s.Hold && !d.at.begun {
-		return "hold released " + r.String()
+// noteContinuation journals who approved a step that is about to start, or else that a pause has ended.
+func (d *driver) noteContinuation(c Control, s plan.Planned, waited bool) error {
+	if a, ok := c.Approval(d.at.leg.Number, s); ok && s.Hold && !d.at.begun {
+		return d.writeNote(s, "on", "approved "+a.String())
 	}
-	return "resumed"
+	if waited {
+		return d.writeNote(s, "on", "resumed")
+	}
+	return nil
 }
 
 // writeNote journals a person's request.

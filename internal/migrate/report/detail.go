@@ -88,7 +88,7 @@ type Asked struct {
 	Took   time.Duration `json:"tookNs"`
 }
 
-// NoteDetail is the detail of a person's command: a hold released, a pause.
+// NoteDetail is the detail of a person's command: an approval, a pause.
 type NoteDetail struct {
 	What string `json:"what"`
 }

@@ -39,7 +39,7 @@ func (m Migration) steps(p *page.Page) {
 func (s MigrationStep) tags() page.Markup {
 	all := page.Markup("")
 	if s.Hold {
-		all += " " + page.Tag("", "hold: a person lets it begin")
+		all += " " + page.Tag("", "needs approval")
 	}
 	if s.Irreversible {
 		all += " " + page.Tag("wait", "no way back")

@@ -18,7 +18,7 @@ func (m Migration) Text() string {
 	for _, s := range m.Steps {
 		short := s.summary()
 		if s.Status == StepAhead && s.Hold {
-			short = "HOLD: waits for a person"
+			short = "waits for approval"
 		}
 		fmt.Fprintf(tab, "  %s\t%s\t%s\t%s\n", s.label(), s.Status, s.Title, short)
 	}

@@ -162,7 +162,7 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 
 		p.write(journal.Outcome, "1 roll", "a", "done", nil)
 		p.write(journal.Outcome, "1 roll", "", "done", report.Outcome{Facts: []plan.Fact{{Subject: "nodes", What: "generations", Value: "new old"}}})
-		s.shows(">holding<", "muster reconcile release c0", "1 of 2 replaced", "new old")
+		s.shows(">waits for approval<", "muster reconcile approve --step 2 c0", "1 of 2 replaced", "new old")
 
 		s.must(reconcile.UpdateControl(s.t.Context(), &s.real, "c0", p.id, func(c *reconcile.Control) { c.Paused = &reconcile.Request{By: "ops", Why: "lunch"} }))
 		s.shows(">paused<", "by ops: lunch")

@@ -93,19 +93,19 @@ func (it item) putNow(p *page.Page, args string) {
 
 // outlook returns headings and texts about a run that is under way; a text may be empty.
 func (r *run) outlook() [][2]string {
-	var action, next, hold string
+	var action, next, approval string
 	if a, ok := r.action(); ok {
 		action = fmt.Sprintf("%s, since %s%s", a.What, a.Began.UTC().Format(time.TimeOnly), prefixed(": ", a.Result))
 	}
-	ahead := r.Leg.Steps[r.Leg.Done:]
-	if r.Begun {
-		ahead = ahead[1:]
+	if ahead := r.NotStarted(); len(ahead) > 0 {
+		next = fmt.Sprintf("step %d, %s", ahead[0].Number, ahead[0].Title)
 	}
-	for _, s := range ahead {
-		next = cmp.Or(next, fmt.Sprintf("step %d, %s", s.Number, s.Title))
-		if s.Hold && hold == "" {
-			hold = fmt.Sprintf("before step %d: %s%s", s.Number, s.Why, reconcile.DowntimeNotice(r.problem, s.ID))
-		}
+	if s, ok := r.NextUnapproved(); ok {
+		approval = fmt.Sprintf("before step %d: %s%s", s.Number, s.Why, reconcile.DowntimeNotice(r.problem, s.ID))
+	}
+	var approved []string
+	for _, a := range r.Approvals() {
+		approved = append(approved, fmt.Sprintf("step %d %s", a.Step, a.Request))
 	}
 	var probes report.Availability
 	for _, a := range r.story.Availability {
@@ -114,7 +114,7 @@ func (r *run) outlook() [][2]string {
 	return [][2]string{
 		{"Done", fmt.Sprintf("%d of %d steps, %s replaced", r.Leg.Done, len(r.Leg.Steps), words.Count(r.story.Replacements.Total, "node"))},
 		{"Probes", fmt.Sprintf("%d sent, %d failed", probes.Sent, probes.Failed)},
-		{"Action", action}, {"Next", next}, {"Hold", hold},
+		{"Action", action}, {"Next", next}, {"Needs approval", approval}, {"Approved", strings.Join(approved, "; ")},
 		{"Last entry", moment(r.story.Ended) + prefixed(", by ", r.Lock.Owner)},
 	}
 }

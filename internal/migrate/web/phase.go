@@ -78,7 +78,8 @@ func (r *run) phase() phase {
 	case r.Control.Paused != nil:
 		return phase{needsYou, "paused", r.Control.Paused.String(), "reconcile resume"}
 	case r.Holding():
-		return phase{needsYou, "holding", "before " + step, "reconcile release"}
+		next, _ := r.Next()
+		return phase{needsYou, "waits for approval", step, fmt.Sprintf("reconcile approve --step %d", next.Number)}
 	case r.alive && r.Leg.Direction != report.Forward:
 		return phase{kind: moving, word: "going back", detail: step}
 	case r.alive:

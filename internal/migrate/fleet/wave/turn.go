@@ -9,7 +9,7 @@ type Phase string
 const (
 	Waiting Phase = "waiting" // for its turn, or for a process to go on with it
 	Moving  Phase = "moving"
-	Holding Phase = "holding" // at a hold of its plan
+	Holding Phase = "holding" // waits for approval
 	Paused  Phase = "paused"  // by itself, not with the fleet
 	Unknown Phase = "unknown" // its journal cannot be read
 	Done    Phase = "done"

@@ -37,7 +37,7 @@ func graphOf(f plan.File, story []string) graph {
 		n := graphNode{step: fmt.Sprintf("%d  %s", s.Number, s.Title), state: strings.Split(s.After, "; ")}
 		n.notes = append(n.notes, fmt.Sprintf("%s states proven", words.Thousands(s.States)))
 		if s.Hold {
-			n.notes = append(n.notes, "hold")
+			n.notes = append(n.notes, "needs approval")
 		}
 		if s.Irreversible {
 			n.notes = append(n.notes, "irreversible")

@@ -54,7 +54,7 @@ func writeSummary(p *page.Page, f plan.File) {
 	p.Figure("", fmt.Sprint(len(f.Steps)), "steps")
 	p.Figure("", words.Minutes(f.Cost.Minutes), "or so")
 	p.Figure("", words.Thousands(f.Replaced.Total), "nodes replaced, "+f.HowOftenReplaced())
-	p.Figure("", fmt.Sprint(len(slices.DeleteFunc(slices.Clone(f.Steps), func(s plan.Planned) bool { return !s.Hold }))), "holds, where it waits for a person")
+	p.Figure("", fmt.Sprint(len(slices.DeleteFunc(slices.Clone(f.Steps), func(s plan.Planned) bool { return !s.Hold }))), "steps need approval")
 	p.Figure("", f.HowFarBack(), "there is a way back")
 	p.Put("</dl>\n")
 	if why := q.ByHand(); why != "" {
@@ -77,7 +77,7 @@ func writeSteps(p *page.Page, f plan.File) {
 	for _, s := range f.Steps {
 		marks := page.Markup("")
 		if s.Hold {
-			marks += " " + page.Tag("", "hold: a person lets it begin")
+			marks += " " + page.Tag("", "needs approval")
 		}
 		if s.Bridge {
 			marks += " " + page.Tag("", "bridge, taken down in "+f.TakenDownIn(s))

@@ -1,0 +1,142 @@
+package migratecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+func newReconcileApprove(s console.Streams) *cobra.Command {
+	var name string
+	var withdraw bool
+	var cmd *cobra.Command
+	cmd = steerCommand(s, "approve NAME [--step N] [--withdraw]", "Approve the step that a run waits at, or withdraw an approval",
+		func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
+			switch named := cmd.Flags().Changed("step"); {
+			case !named && withdraw:
+				return at.withdraw(ctx, at.status.NotStarted())
+			case !named:
+				return at.approveCurrent(ctx, w)
+			}
+			step, err := at.status.StepToApprove(name)
+			switch {
+			case err != nil:
+				return "", console.Usagef("--step %q: %w", name, err)
+			case !withdraw:
+				return at.approve(ctx, step, w)
+			case at.started(step):
+				return "", console.Usagef("step %d has already started; to stop before its next action: muster reconcile pause %s", step.Number, at.args)
+			}
+			return at.withdraw(ctx, []plan.Planned{step})
+		})
+	cmd.Long = `approve approves the step at which a run waits for approval. With --step it
+approves that step and no other, also ahead of time. Use --step in scripts, and
+when several people watch a run. Approving a step twice changes nothing.
+
+  muster reconcile approve atlas.k8s.local
+  muster reconcile approve atlas.k8s.local --step 12
+  muster reconcile approve atlas.k8s.local --step 12 --withdraw
+
+muster reconcile status lists the approvals of steps that have not started.
+--withdraw without --step withdraws all of them.`
+	cmd.Flags().StringVar(&name, "step", "", "the `step`, by number or ID (default: the one that the run waits at)")
+	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "withdraw the approval of a step that has not started")
+	return cmd
+}
+
+func newReconcileRelease(s console.Streams) *cobra.Command {
+	cmd := steerCommand(s, "release NAME", "The earlier form of approve, for existing scripts",
+		func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
+			next, ok := at.status.NextUnapproved()
+			_, repeated := at.status.LastApproved()
+			if ok && !repeated && !next.Irreversible && at.status.Ended != reconcile.EndedStopped {
+				return at.approve(ctx, next, w)
+			}
+			return at.approveCurrent(ctx, w)
+		})
+	cmd.Long = `release approves the step at which a run waits, as muster reconcile approve does.
+
+It also gives a run its first approval ahead of time, unless that step is
+irreversible or the run has stopped on a failure. Any other approval ahead of
+time needs muster reconcile approve --step.`
+	return cmd
+}
+
+// approveCurrent approves the step that the run waits at. If the run has passed an approval and does not wait for another,
+// the command is taken for a repetition: it succeeds and changes nothing.
+func (at runState) approveCurrent(ctx context.Context, w reconcile.Request) (string, error) {
+	st := at.status
+	if next, _ := st.Next(); st.Holding() {
+		return at.approve(ctx, next, w)
+	}
+	var advice string
+	if st.Ended == reconcile.EndedStopped {
+		advice = "; it has stopped on a failure, see: muster reconcile status " + at.args
+	}
+	if later, ok := st.NextUnapproved(); ok {
+		advice += fmt.Sprintf("; to approve step %d (%s%s) ahead of time: %s", later.Number, later.ID, irreversibleNotice(later.Irreversible), reconcile.ApproveCommand(at.args, later))
+	}
+	last, ok := st.LastApproved()
+	if !ok {
+		return "", console.Usagef("run %s of %s is not waiting for approval%s", st.Run, st.Cluster, advice)
+	}
+	return fmt.Sprintf("nothing changed: step %d is already approved, and the run is not waiting for approval%s", last.Number, advice), nil
+}
+
+func (at runState) approve(ctx context.Context, step plan.Planned, w reconcile.Request) (string, error) {
+	st := at.status
+	if a, ok := st.Control.Approval(st.Leg.Number, step); ok {
+		return fmt.Sprintf("nothing changed: step %d is already approved %s", step.Number, a.Request), nil
+	}
+	if at.started(step) {
+		return fmt.Sprintf("nothing changed: step %d has already started", step.Number), nil
+	}
+	when := " ahead of time"
+	if next, _ := st.Next(); next.Number == step.Number {
+		when = ""
+	}
+	err := at.updateControl(ctx, func(c *reconcile.Control) { c.Approve(st.Leg.Number, step, w) })
+	return fmt.Sprintf("approved step %d%s: %s%s%s", step.Number, when, step.Title, irreversibleNotice(step.Irreversible),
+		reconcile.DowntimeNotice(at.record.Plan.Problem, step.ID)), err
+}
+
+// withdraw withdraws the approvals of those steps that have one.
+func (at runState) withdraw(ctx context.Context, steps []plan.Planned) (string, error) {
+	st := at.status
+	var withdrawn []string
+	var caveat string
+	err := at.updateControl(ctx, func(c *reconcile.Control) {
+		withdrawn, caveat = nil, ""
+		for _, step := range steps {
+			if _, ok := c.Approval(st.Leg.Number, step); !ok {
+				continue
+			}
+			c.Withdraw(st.Leg.Number, step)
+			withdrawn = append(withdrawn, fmt.Sprintf("withdrew the approval of step %d", step.Number))
+			if next, _ := st.Next(); next.Number == step.Number && st.Lock.Held(time.Now()) {
+				caveat = fmt.Sprintf("; the run may have just started step %d, see: muster reconcile status %s", step.Number, at.args)
+			}
+		}
+	})
+	return cmp.Or(strings.Join(withdrawn, "; "), "nothing changed: there is no approval to withdraw") + caveat, err
+}
+
+func (at runState) started(step plan.Planned) bool {
+	return !slices.ContainsFunc(at.status.NotStarted(), func(s plan.Planned) bool { return s.Number == step.Number })
+}
+
+func irreversibleNotice(irreversible bool) string {
+	if irreversible {
+		return ", which cannot be undone"
+	}
+	return ""
+}

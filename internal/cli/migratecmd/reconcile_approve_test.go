@@ -1,0 +1,145 @@
+package migratecmd
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// storedRun is a run in a state store whose journal the test writes.
+type storedRun struct {
+	t       *testing.T
+	state   string
+	store   store.Store
+	file    plan.File
+	journal *journal.Journal
+	done    int
+}
+
+func newStoredRun(t *testing.T, steps ...plan.Planned) *storedRun {
+	t.Helper()
+	for i := range steps {
+		steps[i].Number = i + 1
+	}
+	r := &storedRun{t: t, state: "file://" + t.TempDir()}
+	r.file = plan.Seal(plan.Plan{Problem: plan.Problem{Cluster: "atlas.k8s.local", Endpoints: plan.Balancer}, Steps: steps}, nil)
+	data, err := r.file.JSON()
+	r.must(err)
+	r.store, err = (&statestore.Flags{State: r.state}).Open(t.Context(), console.Streams{Err: io.Discard})
+	r.must(err)
+	dir := store.Layout("atlas.k8s.local").Muster("runs", reconcile.RunID(r.file))
+	_, err = r.store.Put(t.Context(), dir+"/plan.json", data, store.Absent)
+	r.must(err)
+	r.journal, err = journal.Open(t.Context(), r.store, dir+"/journal")
+	r.must(err)
+	r.write(journal.Entry{Kind: journal.Begun}, report.Begun{Plan: r.file.ID, Leg: 1, Direction: report.Forward})
+	return r
+}
+
+func (r *storedRun) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *storedRun) write(e journal.Entry, detail any) {
+	r.t.Helper()
+	var err error
+	e.Detail, err = json.Marshal(detail)
+	r.must(err)
+	_, err = r.journal.Append(r.t.Context(), journal.Writer{By: "ada", Token: 1}, e)
+	r.must(err)
+}
+
+// play takes one event: the run starts or finishes its next step or fails, or somebody types a command.
+func (r *storedRun) play(event string) error {
+	r.t.Helper()
+	key := report.StepKey(r.file.Steps[r.done])
+	switch event {
+	case "start":
+		r.write(journal.Entry{Kind: journal.Intent, Step: key}, report.Intent{})
+	case "finish":
+		r.write(journal.Entry{Kind: journal.Outcome, Step: key, Result: "done"}, report.Outcome{})
+		r.done++
+	case "fail":
+		r.write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedStopped}, report.Ended{})
+	default:
+		cmd := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
+		cmd.AddCommand(NewReconcile(console.Streams{Out: io.Discard, Err: io.Discard}))
+		cmd.SetArgs(strings.Fields("reconcile " + event + " atlas.k8s.local --state " + r.state))
+		return cmd.ExecuteContext(r.t.Context())
+	}
+	return nil
+}
+
+func (r *storedRun) control() reconcile.Control {
+	r.t.Helper()
+	record, err := reconcile.Current(r.t.Context(), r.store, "atlas.k8s.local")
+	r.must(err)
+	return record.Control
+}
+
+func TestOnlyTheIntendedStepIsApproved(t *testing.T) {
+	const atStep2, atStep4 = "start,finish,", "start,finish,approve,start,finish,start,finish,"
+	for _, tt := range []struct {
+		name, events string
+		approved     string
+		refused      bool // the last command
+	}{
+		{"approve where the run waits", atStep2 + "approve,approve", "2 narrow", false},
+		{"approve again during the step", atStep2 + "approve,start,approve", "2 narrow", false},
+		{"approve before the run waits", "start,approve", "", true},
+		{"a named step, typed late", atStep4 + "approve --step 2", "2 narrow", false},
+		{"a named step, ahead of time", "start,approve --step scrub,approve --step 5", "5 scrub", false},
+		{"an ID that two steps share", "start,approve --step narrow", "", true},
+		{"release where the run waits", atStep4 + "release,start,finish,release", "2 narrow,4 narrow,5 scrub", false},
+		{"release ahead of time, twice", "start,release,release", "2 narrow", false},
+		{"release again during the step", atStep2 + "release,start,release", "2 narrow", false},
+		{"release again after the step", atStep2 + "release,start,finish,start,release", "2 narrow", false},
+		{"release again before the irreversible step", atStep4 + "release,start,release", "2 narrow,4 narrow", false},
+		{"release after a failure", "start,fail,release", "", true},
+		{"withdraw one", "approve --step 2,approve --step 5,approve --withdraw --step 5", "2 narrow", false},
+		{"withdraw all that have not started", atStep2 + "approve,approve --step 4,approve --step 5,start,approve --withdraw", "2 narrow", false},
+		{"withdraw too late", atStep2 + "approve,start,approve --withdraw --step 2", "2 narrow", true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "narrow", Hold: true}, plan.Planned{ID: "roll"},
+				plan.Planned{ID: "narrow", Hold: true}, plan.Planned{ID: "scrub", Hold: true, Irreversible: true})
+			var err error
+			for event := range strings.SplitSeq(tt.events, ",") {
+				r.must(err)
+				err = r.play(event)
+			}
+			if _, refused := errors.AsType[console.UsageError](err); refused != tt.refused || !refused && err != nil {
+				t.Errorf("the last command returned %v; want a refusal: %v", err, tt.refused)
+			}
+			var approved []string
+			for _, a := range r.control().Released {
+				approved = append(approved, a.Step)
+			}
+			if got := strings.Join(approved, ","); got != tt.approved {
+				t.Errorf("approved %q; want %q", got, tt.approved)
+			}
+		})
+	}
+}
+
+func TestReleaseDoesNotApproveAnIrreversibleStepAheadOfTime(t *testing.T) {
+	r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "scrub", Hold: true, Irreversible: true})
+	if err := r.play("release"); err == nil || len(r.control().Released) > 0 {
+		t.Errorf("release returned %v and approved %v; want a refusal", err, r.control().Released)
+	}
+}

@@ -1,0 +1,147 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// Release is the stored approval of one step on one leg. A run that is rolled back and goes forward again needs new ones.
+type Release struct {
+	Leg  int    `json:"leg"`
+	Step string `json:"step"` // its [report.StepKey]
+	Request
+}
+
+// Approval is an approved step.
+type Approval struct {
+	Step         int    `json:"step"`
+	ID           string `json:"id"`
+	Title        string `json:"title"`
+	Irreversible bool   `json:"irreversible,omitempty"`
+	Request
+}
+
+// Approval returns the approval of a step, if it has one.
+func (c Control) Approval(leg int, s plan.Planned) (Approval, bool) {
+	i := slices.IndexFunc(c.Released, isFor(leg, s))
+	if i < 0 {
+		return Approval{}, false
+	}
+	return Approval{Step: s.Number, ID: s.ID, Title: s.Title, Irreversible: s.Irreversible, Request: c.Released[i].Request}, true
+}
+
+// Approve approves a step. An earlier approval of it stays as it is.
+func (c *Control) Approve(leg int, s plan.Planned, w Request) {
+	if !slices.ContainsFunc(c.Released, isFor(leg, s)) {
+		c.Released = append(c.Released, Release{Leg: leg, Step: report.StepKey(s), Request: w})
+	}
+}
+
+// Withdraw removes the approval of a step.
+func (c *Control) Withdraw(leg int, s plan.Planned) {
+	c.Released = slices.DeleteFunc(c.Released, isFor(leg, s))
+}
+
+func isFor(leg int, s plan.Planned) func(Release) bool {
+	return func(r Release) bool { return r.Leg == leg && r.Step == report.StepKey(s) }
+}
+
+// Holding reports whether the run waits for approval: every step before the next one is done, and that one is not approved.
+func (s Status) Holding() bool {
+	next, ok := s.Next()
+	return ok && next.Hold && !s.Begun && !s.approved(next)
+}
+
+func (s Status) approved(step plan.Planned) bool {
+	_, ok := s.Control.Approval(s.Leg.Number, step)
+	return ok
+}
+
+// NotStarted returns the steps of the leg that have not started.
+func (s Status) NotStarted() []plan.Planned {
+	steps := s.Leg.Steps[s.Leg.Done:]
+	if s.Begun {
+		return steps[1:]
+	}
+	return steps
+}
+
+// Approvals returns the approvals of steps that have not started. These can be withdrawn.
+func (s Status) Approvals() []Approval {
+	all := []Approval{}
+	for _, step := range s.NotStarted() {
+		if a, ok := s.Control.Approval(s.Leg.Number, step); ok {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// NextUnapproved returns the next step at which the run will wait for approval; false if there is none.
+func (s Status) NextUnapproved() (plan.Planned, bool) {
+	for _, step := range s.NotStarted() {
+		if step.Hold && !s.approved(step) {
+			return step, true
+		}
+	}
+	return plan.Planned{}, false
+}
+
+// LastApproved returns the step of the leg that was approved most recently, started or not; false if there is none.
+func (s Status) LastApproved() (plan.Planned, bool) {
+	for _, r := range slices.Backward(s.Control.Released) {
+		for _, step := range s.Leg.Steps {
+			if isFor(s.Leg.Number, step)(r) {
+				return step, true
+			}
+		}
+	}
+	return plan.Planned{}, false
+}
+
+// StepToApprove finds a step that needs approval by its number or ID. An ID that several such steps share is an error: a
+// repeated command must name the same step.
+func (s Status) StepToApprove(name string) (plan.Planned, error) {
+	var found []plan.Planned
+	var choices []string
+	for _, step := range s.Leg.Steps {
+		if !step.Hold {
+			continue
+		}
+		choices = append(choices, fmt.Sprintf("%d (%s)", step.Number, step.ID))
+		if name == step.ID || name == strconv.Itoa(step.Number) {
+			found = append(found, step)
+		}
+	}
+	switch {
+	case len(found) == 1:
+		return found[0], nil
+	case len(choices) == 0:
+		return plan.Planned{}, fmt.Errorf("no step of run %s needs approval", s.Run)
+	}
+	return plan.Planned{}, fmt.Errorf("want the number of a step that needs approval: %s", strings.Join(choices, ", "))
+}
+
+// ReleaseNext approves the run's next step if the run waits for that. It returns the step's key, and false if the run does
+// not wait for approval.
+func ReleaseNext(ctx context.Context, s store.Store, st Status, w Request) (string, bool, error) {
+	if !st.Holding() {
+		return "", false, nil
+	}
+	next, _ := st.Next()
+	err := UpdateControl(ctx, s, st.Cluster, st.Run, func(c *Control) { c.Approve(st.Leg.Number, next, w) })
+	return report.StepKey(next), true, err
+}
+
+// ApproveCommand returns the command that approves a step. args identify the cluster. The command names the step, so that
+// somebody who types it late does not approve the one after it.
+func ApproveCommand(args string, s plan.Planned) string {
+	return fmt.Sprintf("muster reconcile approve %s --step %d", args, s.Number)
+}
