@@ -218,7 +218,7 @@ func RunningPod(namespace, name, node, controller string, l map[string]string) c
 
 // StaticPod returns the mirror pod of a static pod, which drains ignore.
 func StaticPod(name, node string) corev1.Pod {
-	p := RunningPod("kube-system", name+"-"+node, node, "", nil)
+	p := RunningPod("kube-system", name+"-"+node, node, "", map[string]string{"k8s-app": name})
 	p.Spec.HostNetwork = true
 	p.Annotations = map[string]string{corev1.MirrorPodAnnotationKey: "static"}
 	return p

@@ -126,6 +126,8 @@ def warm_first(known, self, count, tags):
     template = self.ec2_launch_template
     if template and template.id not in self.autoscaling_backend.ec2_backend.launch_templates:
         return  # the scaling activity fails, and nothing else (User Guide, "Troubleshoot Amazon EC2 Auto Scaling: EC2 instance launch failures")
+    if any(process["ProcessName"] == "Launch" for process in self.suspended_processes):
+        return  # User Guide, "How suspended processes affect other processes"
     while count > 0 and waiting(self):
         state = waiting(self).pop(0)
         state.instance.start()

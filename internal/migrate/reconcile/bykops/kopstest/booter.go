@@ -67,6 +67,11 @@ type World interface {
 	Boot(ctx context.Context, g cloud.Group, i cloud.Instance) error
 }
 
+// NodeEditor is a [World] that changes Nodes before they register.
+type NodeEditor interface {
+	EditNode(n *corev1.Node)
+}
+
 // Run boots machines until ctx ends. What cannot be seen is looked at again.
 func (b *Booter) Run(ctx context.Context) {
 	for {
@@ -239,6 +244,9 @@ func (b *Booter) join(ctx context.Context, g cloud.Group, i cloud.Instance, conf
 	if b.Kubelets.IsValid() {
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: b.Kubelets.Addr().String()}}
 		node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(b.Kubelets.Port())
+	}
+	if editor, ok := b.World.(NodeEditor); ok {
+		editor.EditNode(&node)
 	}
 	return b.Kube.CoreV1().Nodes().Create(ctx, &node, metav1.CreateOptions{})
 }
