@@ -9,8 +9,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// behaviour is the digest of what the model of revision 1 makes of some problems.
-const behaviour = "ac2b641d08c8"
+// behaviour is the digest of what the model of this revision makes of some problems. Time estimates are no part of it.
+const behaviour = "342b3cd84e5b"
 
 // A plan of a model that behaves otherwise must not be carried out, and nothing but
 // its revision tells one from the other.
@@ -22,7 +22,7 @@ func TestAModelThatBehavesOtherwiseHasAnotherRevision(t *testing.T) {
 				for _, without := range []bool{false, true} {
 					p.Via, p.To, p.NoBridge = via, to, without
 					pl := mustFind(t, p)
-					fmt.Fprintln(&b, via, to, without, ids(pl), pl.Cost, pl.Refused != nil)
+					fmt.Fprintln(&b, via, to, without, ids(pl), pl.Cost.Replaced, pl.Cost.Risk, pl.Refused != nil)
 					if c := pl.Certificate; c != nil {
 						fmt.Fprintln(&b, c.States, c.WorstMargin, len(c.Excused))
 					}
