@@ -56,7 +56,7 @@ func (x *executorFlags) addTo(cmd *cobra.Command) {
 	f.StringVar(&x.context, "context", "", "`name` of the kubeconfig's context (default: its current one)")
 	f.StringVar(&x.targetDir, "target-dir", "", "`directory` that kops update cluster --target=terraform wrote, to be looked at before it is applied")
 	f.StringSliceVar(&x.confirmed, "confirmed", nil, "`steps`, by name, that you have seen done, of those that no look at a cluster shows (plans via terraform)")
-	f.DurationVar(&x.interval, "interval", 0, "pause between two looks at the cluster, each of which asks the cloud about twenty times (default 5s; via terraform 30s)")
+	f.DurationVar(&x.interval, "interval", 0, "pause between two observations of the cluster, each about 20 requests on AWS (default 5s; 30s on Hetzner and via terraform)")
 	f.DurationVar(&x.join, "join-timeout", 5*time.Minute, "how long a new node may take from its start until it works; then it is removed and the run stops")
 	f.DurationVar(&x.drain, "drain-timeout", 15*time.Minute, "how long one node may take to be drained, its pods' grace periods included; then the run stops")
 	f.DurationVar(&x.apply, "apply-timeout", 2*time.Hour, "how long a step may take to be applied by somebody else; then the run stops (plans via terraform)")

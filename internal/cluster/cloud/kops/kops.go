@@ -41,6 +41,9 @@ type Facts struct {
 	Machines string
 	// Applied is what `terraform apply` does to live machines when what they boot with changes, or when it replaces one.
 	Applied Applied
+	// Poll is the default interval between two observations of a cluster, where the cloud's rate limit needs a long one;
+	// otherwise 0.
+	Poll time.Duration
 }
 
 // Applied is what happens to live machines when Terraform applies another user-data.
@@ -69,12 +72,14 @@ const (
 //     sets updateInstances, which roll_instances_when_required (by default true) obeys; in scaleway_instance_server it is set
 //     on the live server, and one is deleted by the action terminate, before which kOps detaches etcd's volumes
 //     (scaleway/cloud.go:603); GCE's managers are OPPORTUNISTIC, and so are Auto Scaling groups.
+//   - Poll: Hetzner allows a project 3,600 requests an hour (Hetzner Cloud API reference, "Rate Limiting"), and new nodes
+//     need its cloud controller, which shares them. An observation takes 3 requests or more, and a fleet migrates 3 clusters.
 var table = map[cluster.Cloud]Facts{
 	cluster.AWS:          {Groups: true, Versions: true, NoHairpin: true, Machines: "aws_autoscaling_group", Applied: Kept},
 	cluster.GCE:          {Groups: true, Versions: true, Whole: true, ReusesNames: true, Machines: "google_compute_instance_group_manager", Applied: Kept},
 	cluster.Azure:        {Groups: true, Whole: true, UpdatesAll: true, Public: true, Admits: time.Minute, Machines: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
 	cluster.DigitalOcean: {Whole: true, UpdatesAll: true, Addressed: true, Public: true, Admits: 6 * time.Minute, Machines: "digitalocean_droplet", Applied: Replaced},
-	cluster.Hetzner:      {Whole: true, UpdatesAll: true, Addressed: true, Always: true, Machines: "hcloud_server", Applied: Replaced},
+	cluster.Hetzner:      {Whole: true, UpdatesAll: true, Addressed: true, Always: true, Machines: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
 	cluster.OpenStack:    {Whole: true, UpdatesAll: true, Direct: true},
 	cluster.Scaleway:     {Whole: true, UpdatesAll: true, ReusesNames: true, Addressed: true, Public: true, Machines: "scaleway_instance_server", Applied: Loses},
 }

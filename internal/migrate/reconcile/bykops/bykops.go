@@ -109,7 +109,7 @@ type Config struct {
 	JoinWithin time.Duration
 	// DrainWithin bounds one drain. Default 15 minutes, as in kOps.
 	DrainWithin time.Duration
-	// Poll is the interval between observations. Default 5 seconds.
+	// Poll is the interval between observations. Default 5 seconds, or [kops.Facts.Poll].
 	Poll time.Duration
 }
 
@@ -150,7 +150,7 @@ func New(c Config) (*Executor, error) {
 	}
 	c.JoinWithin = cmp.Or(c.JoinWithin, 5*time.Minute)
 	c.DrainWithin = cmp.Or(c.DrainWithin, 15*time.Minute)
-	c.Poll = cmp.Or(c.Poll, 5*time.Second)
+	c.Poll = cmp.Or(c.Poll, kops.On(c.Problem.Cloud).Poll, 5*time.Second)
 	return &Executor{Config: c, completed: map[string]bool{}}, nil
 }
 
