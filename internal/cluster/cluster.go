@@ -221,6 +221,14 @@ type Group struct {
 	// Profile is spec.iam.profile: an instance profile whose role kOps neither makes nor changes.
 	Profile string
 
+	// RollingUpdate is spec.rollingUpdate, with the cluster's for the fields that it leaves out.
+	RollingUpdate RollingUpdate
+
+	// SuspendProcesses is spec.suspendProcesses, which every update applies to the Auto Scaling group.
+	SuspendProcesses []string
+	// ExternalLoadBalancers is true when spec.externalLoadBalancers has an entry.
+	ExternalLoadBalancers bool
+
 	// Listed is true when spec.additionalUserData has the [Boothook].
 	Listed bool
 
@@ -236,6 +244,14 @@ type Group struct {
 
 	// Line is where the InstanceGroup document gives its name.
 	Line int
+}
+
+// RollingUpdate is how the nodes of an instance group are replaced.
+type RollingUpdate struct {
+	// MaxSurge and MaxUnavailable are numbers or percentages as they are written; empty if they are left out.
+	MaxSurge, MaxUnavailable string
+	// Manual is true if drainAndTerminate is false.
+	Manual bool
 }
 
 // Size is the number of nodes that a rehearsal starts for the group, and that a plan from a manifest counts on: MinSize,

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -114,8 +115,9 @@ func (r *reader) manifest(m *manifest) *Cluster {
 		r.fault(other.line(), "second Cluster document, the first is %s; keep one cluster a file", r.other(first.line(), other.line()))
 	}
 	c := r.cluster(first)
+	byDefault := rollingUpdate(first.at("spec"), RollingUpdate{})
 	for _, root := range m.groups {
-		c.Groups = append(c.Groups, r.group(root, c.Name))
+		c.Groups = append(c.Groups, r.group(root, c.Name, byDefault))
 	}
 	if len(r.faults) > 0 {
 		return nil
@@ -288,7 +290,7 @@ func gossip(f field, secondary bool) *GossipConfig {
 	return g
 }
 
-func (r *reader) group(root field, cluster string) Group {
+func (r *reader) group(root field, cluster string, byDefault RollingUpdate) Group {
 	g := Group{Generation: root.at("metadata").at("generation").text()}
 	g.Name, g.Line = r.name(root, "InstanceGroup")
 	root.owner = "instance group: "
@@ -312,8 +314,24 @@ func (r *reader) group(root field, cluster string) Group {
 	}
 	g.Profile = spec.at("iam").at("profile").text()
 	g.Image = spec.at("image").text()
+	g.RollingUpdate = rollingUpdate(spec, byDefault)
+	for _, f := range spec.at("suspendProcesses").list() {
+		g.SuspendProcesses = append(g.SuspendProcesses, f.text())
+	}
+	g.ExternalLoadBalancers = len(spec.at("externalLoadBalancers").list()) > 0
 	g.readUserData(spec.at("additionalUserData").list())
 	return g
+}
+
+// rollingUpdate returns u with the fields that spec.rollingUpdate sets.
+func rollingUpdate(spec field, u RollingUpdate) RollingUpdate {
+	f := spec.at("rollingUpdate")
+	u.MaxSurge = cmp.Or(f.at("maxSurge").text(), u.MaxSurge)
+	u.MaxUnavailable = cmp.Or(f.at("maxUnavailable").text(), u.MaxUnavailable)
+	if drain := f.at("drainAndTerminate"); drain.present() {
+		u.Manual = !drain.boolean()
+	}
+	return u
 }
 
 func (r *reader) role(root, f field, group string) Role {
