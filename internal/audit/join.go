@@ -41,6 +41,7 @@ type Link struct {
 // The links, in the order in which a booting node depends on them.
 const (
 	LinkTemplate    = "template"
+	LinkScaling     = "scaling-processes" // only where it is broken
 	LinkBoot        = "boot-configuration"
 	LinkEndpoints   = "endpoints"
 	LinkNames       = "names"
@@ -159,6 +160,9 @@ func (in Input) template(g cloud.Group) Link {
 // firstBoot evaluates all links of a new instance of a group.
 func (in Input) firstBoot(g cloud.Group) Verdict {
 	c := chain{in: in, group: g, links: []Link{in.template(g)}}
+	if err := g.CheckReplaces(); err != nil {
+		c.add(LinkScaling, Broken, "%v", err)
+	}
 	if c.start(g.Template.Boot) {
 		c.endpoints()
 		c.names()

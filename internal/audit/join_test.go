@@ -57,6 +57,7 @@ func TestWouldANewWorkerJoin(t *testing.T) {
 		{"healthy, by address", func(*Input) {}, Joins, ""},
 		{"healthy, by gossip", gossiping, Joins, ""},
 		{"healthy, hybrid", hybrid, Joins, ""},
+		{"the Auto Scaling group replaces no instance", func(in *Input) { nodes(in).Suspended = []string{"ReplaceUnhealthy"} }, DoesNotJoin, LinkScaling},
 		{"template unreadable", func(in *Input) { nodes(in).Template.ID = "" }, Unknown, ""},
 		{"user-data unreadable", both(func(in *Input) { nodes(in).Template.Boot = nil }, gap("boot configuration", workers)), Unknown, ""},
 		{"user-data of another cluster", both(func(in *Input) { nodes(in).Template.Boot = nil }, gap(cloud.GapForeignBoot, workers)), DoesNotJoin, LinkBoot},

@@ -105,6 +105,8 @@ type Group struct {
 	Zones     []string     `json:"zones,omitempty"`
 	Template  Template     `json:"template"` // what the next instance is created from
 	Instances []Instance   `json:"instances"`
+	// Suspended are the suspended processes of an Auto Scaling group that a replacement needs; see [NeededProcesses].
+	Suspended []string `json:"suspended,omitempty"`
 }
 
 // Living returns the instances that are running or starting. A state that it does not know counts as living.

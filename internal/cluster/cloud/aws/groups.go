@@ -135,6 +135,11 @@ func (l *lookup) groupOf(g asgtypes.AutoScalingGroup) *group {
 	if out.Name == "" {
 		out.Name = strings.TrimSuffix(strings.TrimSuffix(id, "."+l.cluster), ".masters")
 	}
+	var suspended []string
+	for _, p := range g.SuspendedProcesses {
+		suspended = append(suspended, aws.ToString(p.ProcessName))
+	}
+	out.Suspended = cloud.NeededProcesses(suspended, out.Role, len(out.targets)+len(out.classics) > 0)
 	spec := g.LaunchTemplate
 	if m := g.MixedInstancesPolicy; spec == nil && m != nil && m.LaunchTemplate != nil {
 		spec = m.LaunchTemplate.LaunchTemplateSpecification

@@ -1,0 +1,41 @@
+package aws
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+)
+
+func TestSuspendedProcessesThatAReplacementNeedsAreObserved(t *testing.T) {
+	for _, test := range []struct {
+		role, suspended string
+		targetGroups    []string
+		want            string
+	}{
+		{role: tagNode},
+		{role: tagNode, suspended: "AZRebalance AlarmNotification ScheduledActions InstanceRefresh"},
+		{role: tagNode, suspended: "Launch AZRebalance Terminate", want: "Launch Terminate"},
+		{role: tagControlPlane, suspended: "ReplaceUnhealthy HealthCheck", want: "HealthCheck ReplaceUnhealthy"},
+		{role: tagNode, suspended: "AddToLoadBalancer"},
+		{role: tagNode, suspended: "AddToLoadBalancer", targetGroups: []string{"ingress"}, want: "AddToLoadBalancer"},
+		{role: tagControlPlane, suspended: "AddToLoadBalancer", want: "AddToLoadBalancer"},
+	} {
+		in := asgtypes.AutoScalingGroup{
+			AutoScalingGroupName: aws.String("a.b.k8s.local"), TargetGroupARNs: test.targetGroups,
+			Tags: []asgtypes.TagDescription{{Key: aws.String(test.role)}},
+		}
+		for name := range strings.FieldsSeq(test.suspended) {
+			in.SuspendedProcesses = append(in.SuspendedProcesses, asgtypes.SuspendedProcess{ProcessName: aws.String(name)})
+		}
+		g := (&lookup{Provider: &Provider{}}).groupOf(in)
+		if got := strings.Join(g.Suspended, " "); got != test.want {
+			t.Errorf("%+v: got %q", test, got)
+		}
+		err := g.CheckReplaces()
+		if (err == nil) != (test.want == "") || err != nil && !strings.HasSuffix(err.Error(), "--auto-scaling-group-name a.b.k8s.local --scaling-processes "+test.want) {
+			t.Errorf("%+v: got %v; want the command that resumes them", test, err)
+		}
+	}
+}
