@@ -197,7 +197,7 @@ func TestPurePackagesDoNoIO(t *testing.T) {
 	pure := []string{
 		"cluster", "cluster/spec", "cluster/manifest", "cluster/plaintext", "cluster/cloud/kops",
 		"node/record", "node/endpoint", "node/identity", "words",
-		"audit", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/draw", "migrate/page", "migrate/kopshook",
+		"audit", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/draw", "migrate/roll/limit", "migrate/page", "migrate/kopshook",
 	}
 	never := []string{"os", "net/http", "os/exec", "io/fs", "syscall"}
 	for _, p := range pure {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 )
 
@@ -13,6 +14,26 @@ type Policy struct {
 	Manual bool
 
 	maxSurge, maxUnavailable *Amount
+}
+
+// PolicyOf returns the policy of an instance group.
+func PolicyOf(g cluster.Group) (p Policy, err error) {
+	p.Manual = g.RollingUpdate.Manual
+	if p.maxSurge, err = parseOptional(g.RollingUpdate.MaxSurge); err != nil {
+		return Policy{}, fmt.Errorf("rollingUpdate.maxSurge of %s: %w", g.Name, err)
+	}
+	if p.maxUnavailable, err = parseOptional(g.RollingUpdate.MaxUnavailable); err != nil {
+		return Policy{}, fmt.Errorf("rollingUpdate.maxUnavailable of %s: %w", g.Name, err)
+	}
+	return p, nil
+}
+
+func parseOptional(text string) (*Amount, error) {
+	if text == "" {
+		return nil, nil
+	}
+	a, err := parse(text)
+	return &a, err
 }
 
 // Budget resolves the policy for a group of the given size, with kOps's defaults. Only Auto Scaling groups can surge.
@@ -32,9 +53,9 @@ func (p Policy) Budget(size int, canSurge bool) Budget {
 
 // rollingUpdate is the field as a manifest has it.
 type rollingUpdate struct {
-	DrainAndTerminate *bool   `yaml:"drainAndTerminate"`
-	MaxSurge          *string `yaml:"maxSurge"`
-	MaxUnavailable    *string `yaml:"maxUnavailable"`
+	DrainAndTerminate *bool  `yaml:"drainAndTerminate"`
+	MaxSurge          string `yaml:"maxSurge"`
+	MaxUnavailable    string `yaml:"maxUnavailable"`
 }
 
 // ReadPolicies returns the policies of the instance groups in a cluster's manifest, by name.
@@ -62,23 +83,15 @@ func ReadPolicies(manifest []byte) (map[string]Policy, error) {
 	policies := make(map[string]Policy, len(ofGroups))
 	for name, own := range ofGroups {
 		drain := cmp.Or(own.DrainAndTerminate, ofCluster.DrainAndTerminate)
-		p := Policy{Manual: drain != nil && !*drain}
-		var err error
-		if p.maxSurge, err = parseOptional(cmp.Or(own.MaxSurge, ofCluster.MaxSurge)); err != nil {
-			return nil, fmt.Errorf("rollingUpdate.maxSurge of %s: %w", name, err)
-		}
-		if p.maxUnavailable, err = parseOptional(cmp.Or(own.MaxUnavailable, ofCluster.MaxUnavailable)); err != nil {
-			return nil, fmt.Errorf("rollingUpdate.maxUnavailable of %s: %w", name, err)
+		p, err := PolicyOf(cluster.Group{Name: name, RollingUpdate: cluster.RollingUpdate{
+			MaxSurge:       cmp.Or(own.MaxSurge, ofCluster.MaxSurge),
+			MaxUnavailable: cmp.Or(own.MaxUnavailable, ofCluster.MaxUnavailable),
+			Manual:         drain != nil && !*drain,
+		}})
+		if err != nil {
+			return nil, err
 		}
 		policies[name] = p
 	}
 	return policies, nil
-}
-
-func parseOptional(text *string) (*Amount, error) {
-	if text == nil {
-		return nil, nil
-	}
-	a, err := parse(*text)
-	return &a, err
 }
