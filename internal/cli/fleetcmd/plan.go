@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -53,7 +54,7 @@ that cannot go are left out, each with the reason (exit 3; 4 if none can go).
 	f.IntVar(&o.waves.Budget.NodesAway, "max-nodes-away", 0, "nodes that may be away at once in all clusters together (default: no limit)")
 	f.StringVar((*string)(&o.waves.Budget.Hours), "hours", "", "`times` in which to work, such as 'Mon-Fri 09:00-17:00 Europe/Berlin' (default: always)")
 	f.IntVar(&o.waves.Tolerate, "tolerate", 0, "clusters of a wave that may fail without halting the fleet; never a canary")
-	f.IntVar(&o.ask.MaxAway, "max-away", 1, "workers of a group that may be away at once")
+	planflags.AddMaxAway(cmd, &o.ask.MaxAway)
 	f.BoolVar(&o.ask.NoBridge, "no-bridge", false, "as for muster plan")
 	f.BoolVar(&o.ask.CreateBalancer, "create-balancer", false, "a load balancer may be made where a spec asks for none")
 	f.StringVarP(&o.output, "output", "o", "text", "text or yaml on standard output, or a `file` to write: NAME.yaml")
@@ -64,10 +65,10 @@ func (o *planOptions) check() error {
 	switch b, ext := o.waves.Budget, filepath.Ext(o.output); {
 	case b.Clusters < 1:
 		return console.Usagef("--max-clusters %d; want 1 or more", b.Clusters)
-	case o.ask.MaxAway < 1:
-		return console.Usagef("--max-away %d; want 1 or more", o.ask.MaxAway)
-	case b.NodesAway != 0 && b.NodesAway < o.ask.MaxAway:
-		return console.Usagef("--max-nodes-away %d; want %d or more, which one cluster needs", b.NodesAway, o.ask.MaxAway)
+	case b.NodesAway < 0:
+		return console.Usagef("--max-nodes-away %d; want 1 or more", b.NodesAway)
+	case b.NodesAway != 0 && !o.ask.MaxAway.Percent && b.NodesAway < o.ask.MaxAway.N:
+		return console.Usagef("--max-nodes-away %d; want %d or more, which one cluster needs", b.NodesAway, o.ask.MaxAway.N)
 	case o.waves.Tolerate < 0:
 		return console.Usagef("--tolerate %d; want 0 or more", o.waves.Tolerate)
 	case o.output != "text" && o.output != "yaml" && ext != ".yaml" && ext != ".yml":

@@ -10,13 +10,14 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
 // Flags say how a plan may reach its topology.
 type Flags struct {
 	via, endpoints           string
 	noBridge, createBalancer bool
-	maxAway                  int
+	maxAway                  limit.Amount
 }
 
 // AddTo gives a command the flags.
@@ -26,7 +27,7 @@ func (f *Flags) AddTo(cmd *cobra.Command) {
 	set.StringVar(&f.endpoints, "endpoints", string(plan.Balancer), "what workers boot with: load-balancer, or list (the control plane's addresses behind the worker's own balancer)")
 	set.BoolVar(&f.noBridge, "no-bridge", false, "no step that exists only while the plan runs; workers may have to be replaced twice")
 	set.BoolVar(&f.createBalancer, "create-balancer", false, "a load balancer may be made where the spec asks for none")
-	set.IntVar(&f.maxAway, "max-away", 1, "workers of a group that may be away at once")
+	AddMaxAway(cmd, &f.maxAway)
 	console.Choices(cmd, "via", string(plan.Kops), string(plan.Terraform), string(plan.Lab))
 	console.Choices(cmd, "endpoints", string(plan.Balancer), string(plan.Addresses))
 }
@@ -42,8 +43,6 @@ func (f *Flags) Ask(to cluster.Topology) (plan.Options, error) {
 		return a, console.Usagef("--via %q; want kops, terraform or lab", f.via)
 	case a.Endpoints != plan.Balancer && a.Endpoints != plan.Addresses:
 		return a, console.Usagef("--endpoints %q; want load-balancer or list", f.endpoints)
-	case f.maxAway < 1:
-		return a, console.Usagef("--max-away %d; want 1 or more", f.maxAway)
 	}
 	return a, nil
 }

@@ -24,7 +24,7 @@ type Certificate struct {
 	// Outages announces the API downtime that cannot be avoided, one line for each
 	// step that causes some.
 	Outages []string `json:"outages,omitempty"`
-	// Excused is what was already violated when the plan began.
+	// Excused is what was already violated when the plan began, in each of its starts.
 	Excused []string `json:"excused,omitempty"`
 	// Assumptions are the limits of the model.
 	Assumptions []string `json:"assumptions"`

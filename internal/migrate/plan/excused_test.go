@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
 // Nobody could see whether something is broken. If it is not, the plan must not break it.
@@ -33,5 +36,25 @@ func TestAPlanWhoseOrderDoesNotHoldIsRefused(t *testing.T) {
 	var refused *FileError
 	if err := f.Reprove(t.Context(), "plan.yaml"); !errors.As(err, &refused) || !strings.Contains(refused.What, "at step 5, ") || !strings.Contains(refused.Next, "muster plan") {
 		t.Errorf("got %v; want the step, the reason, and how to get another plan", err)
+	}
+}
+
+// The load balancer asks for /healthz, which only a kops-controller of 1.36 or later has.
+func TestAFailedHealthCheckIsBrokenOnlyWhereItSaysSomething(t *testing.T) {
+	for version, broken := range map[string]bool{"1.35.2": false, "1.36.2": true} {
+		o, stored := lyraSeen()
+		o.Groups[0].Template.Boot = &cloud.BootConfig{ConfigBase: bootGossip.ConfigBase, KopsVersion: version}
+		o.Groups[1].Template.Boot = bootAddresses
+		o.LoadBalancers[0].Listeners = append(o.LoadBalancers[0].Listeners,
+			cloud.Listener{Port: cloud.ConfigPort, Check: "HTTPS /healthz", Targets: []cloud.Target{{ID: "m1", Health: cloud.TargetUnhealthy}}})
+		p, err := FromObservation(lyraSpec(t), cluster.Release136, stored, o, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := Seal(mustPlan(t, &p), nil).Text()
+		unknown := strings.Contains(text, "risk: if port 3988 does not answer through api, which could not be observed, a hybrid worker cannot join")
+		if strings.Contains(text, "already broken") != broken || unknown == broken {
+			t.Errorf("kOps %s: want broken %t, and unknown otherwise:\n%s", version, broken, text)
+		}
 	}
 }

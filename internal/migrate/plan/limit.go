@@ -1,6 +1,15 @@
 package plan
 
-import "github.com/muster-dev/muster/internal/migrate/roll/limit"
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/words"
+)
 
 // Limit returns the plan's --max-away, for [limit.Resolve]; zero means the spec's rollingUpdate.
 //
@@ -14,4 +23,131 @@ func (p Problem) Limit() limit.Amount {
 		return limit.Amount{N: p.MaxAwayPercent, Percent: true}
 	}
 	return limit.Amount{N: p.MaxAway}
+}
+
+// setLimit records --max-away and the rollingUpdate of the problem's worker groups.
+func (p *Problem) setLimit(c *cluster.Cluster, maxAway limit.Amount) {
+	policies := make(map[string]limit.Policy, len(c.Groups))
+	for _, g := range c.GroupsOf(cluster.RoleNode) {
+		var err error
+		if policies[g.Name], err = limit.PolicyOf(g); err != nil {
+			p.Blocked = append(p.Blocked, err.Error()+"; write one such as 3 or 10%")
+		}
+	}
+	for i, g := range p.Groups {
+		if g.Role == cluster.RoleNode {
+			p.Groups[i].RollingUpdate = policies[g.Name].Budget(g.Size(), p.Cloud == cluster.AWS)
+		}
+	}
+	p.MaxAway, p.MaxAwayBySpec = limit.Resolve(maxAway, p.workerGroups()).Total, maxAway.IsZero()
+	if maxAway.Percent {
+		p.MaxAwayPercent = maxAway.N
+	}
+}
+
+func (p *Problem) workerGroups() (groups []limit.Group) {
+	for _, g := range p.groups(cluster.RoleNode) {
+		groups = append(groups, limit.Group{Name: g.Name, Size: g.Size(), Spec: g.RollingUpdate})
+	}
+	return groups
+}
+
+// roller is what replaces the workers of a plan. Only Muster goes by --max-away.
+type roller int
+
+const (
+	byMuster        roller = iota
+	byRollingUpdate        // the operator runs kops rolling-update
+	byOperator             // with the plan's commands, one machine after the other
+	byLab
+)
+
+func (p *Problem) roller() roller {
+	switch {
+	case p.Via == Lab:
+		return byLab
+	case p.Via == Terraform && kops.On(p.Cloud).Applied == kops.Kept:
+		return byRollingUpdate
+	case p.Via == Terraform || p.ByHand() != "":
+		return byOperator
+	}
+	return byMuster
+}
+
+// limits returns the limits that apply when the plan is carried out, if the groups keep their sizes.
+func (p *Problem) limits() limit.Limits {
+	maxAway := limit.Amount{N: 1}
+	switch p.roller() {
+	case byMuster:
+		maxAway = p.Limit()
+	case byRollingUpdate:
+		maxAway = limit.Amount{}
+	case byOperator, byLab:
+	}
+	return limit.Resolve(maxAway, p.workerGroups())
+}
+
+// MostAway returns how many workers are away at once at most when the plan is carried out, if the groups keep their sizes.
+func (p Problem) MostAway() int { return p.limits().Total }
+
+// pace returns the limit as the title of a step has it.
+func (p *Problem) pace() string {
+	if n := p.MostAway(); n > 1 {
+		return fmt.Sprintf("up to %d at a time", n)
+	}
+	return "1 at a time"
+}
+
+// describeLimit says how many workers are replaced at once, and where that number comes from.
+func (p *Problem) describeLimit() string {
+	maxAway, most := p.Limit(), words.Count(p.MostAway(), "worker")+" at a time"
+	var text string
+	switch p.roller() {
+	case byLab:
+		text = "a lab replaces " + most
+	case byOperator:
+		text = "the plan's commands replace " + most
+	case byRollingUpdate:
+		text = "kops rolling-update replaces " + most + " at most, group by group, as the spec's rollingUpdate says"
+	case byMuster:
+		most += " in all instance groups together, "
+		switch {
+		case maxAway.IsZero():
+			return most + "by the spec's rollingUpdate; --max-away overrides it"
+		case maxAway.Percent:
+			return most + fmt.Sprintf("by --max-away %s of %s", maxAway, words.Count(p.workers(), "worker"))
+		}
+		return most + "by --max-away"
+	}
+	if !maxAway.IsZero() {
+		text += "; --max-away does not apply"
+	}
+	return text
+}
+
+// minutesPerMember is the planning figure for draining, replacing and verifying one control-plane node.
+const minutesPerMember = 10
+
+// rollMinutes estimates the time to replace the workers of some classes: the canaries, and the rest.
+func (p *Problem) rollMinutes(old Classes) (canaries, rest int) {
+	var groups []limit.Progress
+	for _, g := range p.groups(cluster.RoleNode) {
+		n := 0
+		for c := range old.Each {
+			n += g.Live[c.String()]
+		}
+		groups = append(groups, limit.Progress{Name: g.Name, Old: n, New: g.Size() - n})
+	}
+	together := max(len(groups), 1)
+	if p.roller() == byRollingUpdate {
+		together = 1
+	}
+	limits := p.limits()
+	var first, others time.Duration
+	for some := range slices.Chunk(groups, together) {
+		a, b := limit.Estimate(limits, some, limit.PerWorker)
+		first, others = first+a, others+b
+	}
+	minutes := func(d time.Duration) int { return int(d.Round(time.Minute) / time.Minute) }
+	return minutes(first), minutes(others)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
 // Options are what a plan is made for. The zero value of a field is its default.
@@ -19,7 +20,8 @@ type Options struct {
 	Endpoints      Endpoints        // default: Balancer
 	NoBridge       bool
 	CreateBalancer bool // implied where the spec has a load balancer
-	MaxAway        int
+	// MaxAway limits the workers that are away at once in all groups together. Default: the spec's rollingUpdate.
+	MaxAway limit.Amount
 	// Assumed: nothing says which release configured the cluster, so that it is [cluster.AssumedRelease].
 	Assumed bool
 	// Nodes holds what a running node shows of cloud-init, by instance group.
@@ -47,7 +49,7 @@ type Stored struct {
 func (a Options) problem(c *cluster.Cluster, r cluster.Release) Problem {
 	p := Problem{
 		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.Topology(r),
-		To: a.To, Via: a.Via, Endpoints: a.Endpoints, NoBridge: a.NoBridge, MaxAway: a.MaxAway,
+		To: a.To, Via: a.Via, Endpoints: a.Endpoints, NoBridge: a.NoBridge,
 		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).Always,
 		OwnRoles:       c.WorkersBringRoles(),
 		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
@@ -145,6 +147,10 @@ func FromSpec(c *cluster.Cluster, r cluster.Release, a Options) Problem {
 	}
 	p.Starts = []Start{{State: s, Assumes: []string{"the cluster is as its spec says"}}}
 	p.observeHosts(c, nil, a)
+	p.setLimit(c, a.MaxAway)
+	if p.Via != Lab && !p.reached(s) {
+		p.Blocked = append(p.Blocked, suspendedInSpec(c)...)
+	}
 	return p
 }
 
@@ -201,6 +207,7 @@ func FromObservation(c *cluster.Cluster, r cluster.Release, stored Stored, o *cl
 	p.Blocked = append(p.Blocked, w.machineBlockers()...)
 	p.Starts = w.starts()
 	p.observeHosts(c, o, a)
+	p.setLimit(c, a.MaxAway)
 	if n := len(p.Starts); n > maxStarts {
 		return p, fmt.Errorf("plan %s: too much could not be observed (%d possible states, at most %d are explored): %s", p.Cluster, n, maxStarts, w.unseen())
 	}

@@ -53,7 +53,7 @@ func (p *Problem) withKnownWorkers(s State) State {
 
 // machineBlockers returns what about the machines makes a plan unsafe or incomplete.
 func (w *observer) machineBlockers() (all []string) {
-	all = w.stoppedBlockers()
+	all = append(w.stoppedBlockers(), w.suspendedBlockers()...)
 	if !w.p.wholeUpdates() || w.p.reached(w.state) {
 		return all
 	}

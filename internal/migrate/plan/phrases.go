@@ -8,8 +8,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-func (p *Problem) maxAway() int { return max(1, p.MaxAway) }
-
 // origin returns the first of the states in which the cluster may have started.
 func (p *Problem) origin() State { return p.Starts[0].State }
 
@@ -38,20 +36,6 @@ func (p *Problem) worker(s State, c Class) string {
 
 // role returns the name of the workers' cloud role.
 func (p *Problem) role() string { return "nodes." + p.Cluster }
-
-// rollMinutes estimates the time to replace every worker, group by group.
-func (p *Problem) rollMinutes() (minutes int) {
-	for _, g := range p.groups(cluster.RoleNode) {
-		minutes += minutesPerWorker * ((g.Size() + p.maxAway() - 1) / p.maxAway())
-	}
-	return minutes
-}
-
-// Planning figures for draining, replacing and verifying one node.
-const (
-	minutesPerWorker = 6
-	minutesPerMember = 10
-)
 
 // template returns the phrase for a template of a class.
 func template(c Class) string {

@@ -150,30 +150,9 @@ func (p *Problem) certify(w proof, steps []Step) *Certificate {
 		c.Assumptions = append(c.Assumptions, "people keep the classic load balancer: they have no other address of the API")
 	}
 	c.Outages = p.announceDowntime(steps)
-	for b := range w.beginning.excused().each {
-		c.Excused = append(c.Excused, p.describeExcused(b))
-	}
+	broken, unknown := p.alreadyBroken(w.beginning)
+	c.Excused, c.Risks = broken, append(c.Risks, unknown...)
 	return c
-}
-
-// describeExcused describes what was violated before the plan began.
-func (p *Problem) describeExcused(b breach) string {
-	if b.class == controlPlane {
-		return b.invariant.String() + ": " + p.describeControlPlaneBreach(b.invariant)
-	}
-	s := p.origin()
-	switch b.invariant {
-	case Boot:
-		why := p.bootFault(s, b.class)
-		if why == "" {
-			why = "that takes no step, only an accident"
-		}
-		return fmt.Sprintf("%s: %s worker cannot join: %s", b.invariant, b.class.one(), why)
-	case Steady:
-		return fmt.Sprintf("%s: %s worker has no working way to the API", b.invariant, b.class.one())
-	default:
-		return b.invariant.String() + " does not hold"
-	}
 }
 
 func (p *Problem) describe(ctx context.Context, i int, t Step, w proof) Planned {
@@ -342,8 +321,8 @@ func (p *Problem) validate() error {
 	if p.Endpoints != Balancer && p.Endpoints != Addresses {
 		errs = append(errs, fmt.Errorf("plan: --endpoints %q; want load-balancer or list", p.Endpoints))
 	}
-	if p.MaxAway < 0 {
-		errs = append(errs, fmt.Errorf("plan: --max-away %d; want 1 or more", p.MaxAway))
+	if p.MaxAway < 0 || p.MaxAwayPercent < 0 || p.MaxAwayPercent > 100 {
+		errs = append(errs, fmt.Errorf("plan: --max-away %d or %d%%; want 1 or more, and at most 100%%", p.MaxAway, p.MaxAwayPercent))
 	}
 	for i, s := range p.Starts {
 		if n := int(s.State.Members.up()) + int(s.State.Away); n > maxMembers {

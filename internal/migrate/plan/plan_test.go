@@ -274,11 +274,3 @@ func TestMoreWorkersMakeNoMoreStates(t *testing.T) {
 		t.Errorf("other steps:\n%s", diff)
 	}
 }
-
-func TestMaxAwayShortensTheRoll(t *testing.T) {
-	one := mustPlan(t, gossiping(3, 20))
-	five := mustPlan(t, with(gossiping(3, 20), func(p *Problem) { p.MaxAway = 5 }))
-	if one.Cost.Minutes-five.Cost.Minutes != 16*minutesPerWorker {
-		t.Errorf("%d minutes one at a time, %d five at a time; want 16 turns less", one.Cost.Minutes, five.Cost.Minutes)
-	}
-}

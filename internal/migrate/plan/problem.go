@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
 // Executor is what carries a plan out. It determines the side effects of steps.
@@ -97,7 +98,7 @@ type Problem struct {
 // Options returns the question that the plan answered, so that a later observation is described in the same terms.
 func (p Problem) Options() Options {
 	return Options{
-		To: p.To, Via: p.Via, Endpoints: p.Endpoints, NoBridge: p.NoBridge, CreateBalancer: p.CreateBalancer, MaxAway: p.MaxAway,
+		To: p.To, Via: p.Via, Endpoints: p.Endpoints, NoBridge: p.NoBridge, CreateBalancer: p.CreateBalancer, MaxAway: p.Limit(),
 		planned: true, preserveHosts: p.PreserveHosts,
 	}
 }
@@ -118,8 +119,8 @@ func (p Problem) Again(name string) string {
 	if p.NoBridge {
 		command += " --no-bridge"
 	}
-	if p.MaxAway > 1 {
-		command += fmt.Sprintf(" --max-away %d", p.MaxAway)
+	if maxAway := p.Limit(); !maxAway.IsZero() {
+		command += " --max-away " + maxAway.String()
 	}
 	return command + " -o plan.yaml"
 }
@@ -131,6 +132,8 @@ type Group struct {
 	// Live counts its nodes by the name of their class; control-plane nodes are
 	// gossip or none.
 	Live map[string]int `json:"live"`
+	// RollingUpdate is how many of its workers the spec lets be away at once.
+	RollingUpdate limit.Budget `json:"rollingUpdate,omitzero"`
 }
 
 // Size returns the number of the group's nodes.

@@ -129,7 +129,7 @@ func (p *Problem) keptNote(w WayBack) []string {
 func (p *Problem) forRollback(t Step) Step {
 	switch t.ID {
 	case StepRollWorkers:
-		t.Title = fmt.Sprintf("replace the workers that differ from the templates of before, %d at a time", p.maxAway())
+		t.Title = "replace the workers that differ from the templates of before, " + p.pace()
 		t.Why = p.keptNodes()
 	case StepRollControlPlane:
 		t.Title = "replace the control-plane nodes that differ from the templates of before, one at a time"

@@ -246,23 +246,22 @@ func (p *Problem) cost(t Step, from State) Cost {
 	c := t.Cost
 	switch t.ID {
 	case StepRollWorkers:
-		c.scale(p.outdated(from), p.workers())
+		switch c.Replaced = p.outdated(from); c.Replaced {
+		case 0:
+			c.Minutes = 0
+		case p.workers():
+		default: // some are new already, so no step canary comes before
+			canaries, rest := p.rollMinutes(from.Live &^ from.Templates)
+			c.Minutes = canaries + rest
+		}
 	case StepRollControlPlane:
 		old := from.Members.gossiping()
 		if !from.Quiet {
 			old = from.Members.quiet()
 		}
-		c.scale(int(old), p.members())
+		c.Replaced, c.Minutes = int(old), minutesPerMember*int(old)
 	}
 	return c
-}
-
-// scale turns the cost of replacing of nodes into that of replacing n of them.
-func (c *Cost) scale(n, of int) {
-	c.Replaced = n
-	if of > 0 {
-		c.Minutes = c.Minutes * n / of
-	}
 }
 
 // outdated returns the number of workers that a roll would replace.

@@ -50,6 +50,8 @@ func (c Class) one() string {
 // Classes is a set of classes.
 type Classes uint8
 
+const allClasses Classes = 1<<classCount - 1
+
 // Set returns the set of the given classes.
 func Set(classes ...Class) Classes {
 	var s Classes

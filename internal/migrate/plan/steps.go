@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -205,11 +204,12 @@ func (p *Problem) updateWorkersHeld() Step {
 }
 
 func (p *Problem) canary() Step {
+	minutes, _ := p.rollMinutes(allClasses)
 	return Step{
 		ID:    StepCanary,
 		Title: "replace one worker of each group, a canary",
 		Why:   "if the new way does not work, one node shows it and the old way is still there",
-		Cost:  Cost{Minutes: minutesPerWorker * len(p.groups(cluster.RoleNode))},
+		Cost:  Cost{Minutes: minutes},
 		phases: []change{{
 			text: replaceWorkers().text,
 			next: func(p *Problem, s State, out []State) []State {
@@ -223,11 +223,12 @@ func (p *Problem) canary() Step {
 }
 
 func (p *Problem) rollWorkers() Step {
+	_, minutes := p.rollMinutes(allClasses)
 	return Step{
 		ID:     StepRollWorkers,
-		Title:  fmt.Sprintf("replace the other workers, %d at a time", p.maxAway()),
+		Title:  "replace the other workers, " + p.pace(),
 		Why:    "the canaries joined and work",
-		Cost:   Cost{Replaced: p.workers(), Risk: 1, Minutes: p.rollMinutes()},
+		Cost:   Cost{Replaced: p.workers(), Risk: 1, Minutes: minutes},
 		needs:  []need{allUp, canariesJoined},
 		phases: []change{replaceWorkers()},
 	}

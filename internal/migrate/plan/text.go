@@ -20,7 +20,7 @@ func (f File) Text() string {
 	}
 	if len(f.Steps) == 0 {
 		fmt.Fprintf(&b, "plan %s…  %s is %s: nothing to do\n", f.Short(), p.Cluster, p.To)
-		b.WriteString(f.alreadyBroken())
+		b.WriteString(f.alreadyBroken() + f.risks())
 		return b.String()
 	}
 	fmt.Fprintf(&b, "plan %s…  %s   %s -> %s   %s   about %s   %s   %s\n\n",
@@ -52,6 +52,9 @@ func (f File) Text() string {
 		fmt.Fprintf(&b, ", in none has any node fewer than %s (fewest: %d, %s)", words.Count(c.WorstMargin, "working path"), c.WorstMargin, c.WorstAt)
 	}
 	fmt.Fprintf(&b, "\nway back: %s\n", f.HowFarBack())
+	if _, err := f.Find(StepRollWorkers); err == nil {
+		fmt.Fprintf(&b, "limit: %s\n", p.describeLimit())
+	}
 	for _, o := range c.Outages {
 		fmt.Fprintf(&b, "API downtime in %s\n", o)
 	}
@@ -66,7 +69,13 @@ func (f File) Text() string {
 	for _, a := range c.Assumptions {
 		fmt.Fprintf(&b, "taken for granted: %s\n", a)
 	}
-	for _, r := range c.Risks {
+	return b.String() + f.risks()
+}
+
+// risks returns a line for each assumption that nothing confirms.
+func (f File) risks() string {
+	var b strings.Builder
+	for _, r := range f.Certificate.Risks {
 		fmt.Fprintf(&b, "risk: %s\n", r)
 	}
 	return b.String()
@@ -145,6 +154,9 @@ func (f File) Explain(s Planned) string {
 	list("how", s.How)
 	if s.ID == StepCanary || s.ID == StepRollWorkers || s.ID == StepRollControlPlane {
 		list("groups", f.groupsOf(s))
+	}
+	if s.ID == StepRollWorkers {
+		list("limit", []string{f.Problem.describeLimit()})
 	}
 	list("gates", s.Gates)
 	list("what happens", s.Effects)

@@ -189,6 +189,7 @@ func Diff(a, b Plan) (lines []string) {
 	of("via", a.Problem.Via, b.Problem.Via)
 	of("endpoints", a.Problem.Endpoints, b.Problem.Endpoints)
 	of("bridges", !a.Problem.NoBridge, !b.Problem.NoBridge)
+	of("workers away at once", a.Problem.MostAway(), b.Problem.MostAway())
 	of("refused", a.Refused != nil, b.Refused != nil)
 	of("replacements per worker", a.Replaced.MaxPerWorker, b.Replaced.MaxPerWorker)
 	of("nodes replaced", a.Replaced.Total, b.Replaced.Total)

@@ -72,7 +72,7 @@ func (f File) validate() error {
 		}
 		stores[m.Name] = m.State
 		if most := f.Budget.NodesAway; most != 0 && m.away() > most {
-			return fmt.Errorf("the plan of %s lets %d nodes be away, and the budget %d; raise the budget", m.Name, m.away(), most)
+			return fmt.Errorf("the plan of %s lets %d nodes be away, and the budget %d; raise --max-nodes-away, or plan with a lower --max-away", m.Name, m.away(), most)
 		}
 	}
 	return f.Budget.Hours.Check()

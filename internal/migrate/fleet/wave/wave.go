@@ -29,8 +29,8 @@ type Member struct {
 	Plan   plan.File `yaml:"-"`
 }
 
-// away returns how many of the cluster's nodes its plan lets be away at once. Groups are replaced one after the other.
-func (m Member) away() int { return max(1, m.Plan.Problem.MaxAway) }
+// away returns how many of the cluster's nodes its plan lets be away at once.
+func (m Member) away() int { return m.Plan.Problem.MostAway() }
 
 // Wave is clusters that may move side by side, in the order in which they begin.
 type Wave struct {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
 // members returns clusters a, b, c and so on, each costlier than the one before.
@@ -174,5 +175,18 @@ func TestClusterWithOneControlPlaneNodeIsNotTheCanary(t *testing.T) {
 	}
 	if last := f.Waves[len(f.Waves)-1].Members[0]; last.Name != "single.k8s.local" || !strings.Contains(last.Hard, "API downtime") {
 		t.Errorf("the last wave has %s: %q", last.Name, last.Hard)
+	}
+}
+
+func TestAClusterCountsWithTheLimitOfItsRun(t *testing.T) {
+	c := &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, Groups: []cluster.Group{
+		{Name: "a", Role: cluster.RoleNode, MinSize: 40, RollingUpdate: cluster.RollingUpdate{MaxSurge: "25%"}},
+		{Name: "b", Role: cluster.RoleNode, MinSize: 20},
+	}}
+	for want, o := range map[int]plan.Options{10: {}, 6: {MaxAway: limit.Amount{N: 10, Percent: true}}, 1: {Via: plan.Lab}} {
+		m := Member{Plan: plan.Seal(plan.Plan{Problem: plan.FromSpec(c, cluster.Release135, o)}, nil)}
+		if got := m.away(); got != want {
+			t.Errorf("%+v: counts with %d, want %d", o, got, want)
+		}
 	}
 }

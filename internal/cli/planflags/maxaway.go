@@ -1,0 +1,29 @@
+package planflags
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+)
+
+// AddMaxAway gives a command --max-away. Without the flag, amount stays zero.
+func AddMaxAway(cmd *cobra.Command, amount *limit.Amount) {
+	cmd.Flags().Var(maxAway{amount}, "max-away", "`number` or percentage of a cluster's workers to replace at once, such as 3 or 10% (default: the spec's rollingUpdate)")
+}
+
+// maxAway is the value of the flag.
+type maxAway struct{ amount *limit.Amount }
+
+func (m maxAway) Set(text string) (err error) {
+	*m.amount, err = limit.ParseMaxAway(text)
+	return err
+}
+
+func (m maxAway) String() string {
+	if m.amount.IsZero() {
+		return ""
+	}
+	return m.amount.String()
+}
+
+func (maxAway) Type() string { return "amount" }

@@ -1,0 +1,59 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// alreadyBroken describes what is violated before the first step: broken in every start, unknown in some. The latter depends on
+// something that was not observed, as under a control plane of kOps 1.35, whose kops-controller fails the load balancer's health check
+// whether or not it serves. root has a run for each start.
+func (p *Problem) alreadyBroken(root *node) (broken, unknown []string) {
+	for b := range root.excused().each {
+		var in []Start
+		for i, r := range root.runs {
+			if r.excused&b.bit() != 0 {
+				in = append(in, p.Starts[i])
+			}
+		}
+		what := p.describeExcused(b, in[0].State)
+		if len(in) == len(p.Starts) {
+			broken = append(broken, what)
+			continue
+		}
+		what = strings.TrimPrefix(what, b.invariant.String()+": ")
+		unknown = append(unknown, fmt.Sprintf("if %s, which could not be observed, %s", strings.Join(commonAssumptions(in), " and "), what))
+	}
+	return broken, unknown
+}
+
+// commonAssumptions returns what all starts assume; if that is nothing, what the first does.
+func commonAssumptions(starts []Start) []string {
+	common := slices.DeleteFunc(slices.Clone(starts[0].Assumes), func(a string) bool {
+		return slices.ContainsFunc(starts, func(s Start) bool { return !slices.Contains(s.Assumes, a) })
+	})
+	if len(common) == 0 {
+		return starts[0].Assumes
+	}
+	return common
+}
+
+// describeExcused describes what is violated in a start.
+func (p *Problem) describeExcused(b breach, s State) string {
+	if b.class == controlPlane {
+		return b.invariant.String() + ": " + p.describeControlPlaneBreach(b.invariant)
+	}
+	switch b.invariant {
+	case Boot:
+		why := p.bootFault(s, b.class)
+		if why == "" {
+			why = "that takes no step, only an accident"
+		}
+		return fmt.Sprintf("%s: %s worker cannot join: %s", b.invariant, b.class.one(), why)
+	case Steady:
+		return fmt.Sprintf("%s: %s worker has no working way to the API", b.invariant, b.class.one())
+	default:
+		return b.invariant.String() + " does not hold"
+	}
+}
