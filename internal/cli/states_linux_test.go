@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -35,6 +36,7 @@ ssh worker-1 systemctl restart muster-agent`, home, at))
 	awaitWell(t, "muster-agent", m.config("worker-1"))
 	roots := x509.NewCertPool()
 	roots.AddCert(apiCA.Certificate)
+	hosts, status := filepath.Join(m.root, "worker-1/hosts"), node.Status{Socket: filepath.Join(m.root, "worker-1/etc/muster/s")}
 	for _, tt := range []struct {
 		name, before, after, problem string
 	}{
@@ -54,16 +56,31 @@ ssh worker-1 systemctl restart muster-agent`, home, at))
 				}
 				defer ln.Close()
 			}
-			m.sh("rm worker-1/pid; ssh worker-1 systemctl restart muster-agent; sleep 2")
-			line := watchWorker(t, roots, at+"9:6443", filepath.Join(m.root, "worker-1/hosts"), "api.internal."+home)
+			m.sh("rm worker-1/pid; ssh worker-1 systemctl restart muster-agent")
+			awaitServing(t, status, hosts, tt.problem)
+			line := watchWorker(t, roots, at+"9:6443", hosts, "api.internal."+home)
 			if asked, faults := line.stop(); len(faults) > 0 {
 				t.Errorf("%d of %d requests failed, such as %q", len(faults), asked, faults[:min(3, len(faults))])
 			}
-			report, err := node.Ask(t.Context(), node.Status{Socket: filepath.Join(m.root, "worker-1/etc/muster/s")})
-			if got := strings.Join(report.Problems, "\n"); err != nil || !strings.Contains(got, tt.problem) || tt.problem == "" && got != "" {
-				t.Errorf("problems are %q (%v), want %q", got, err, tt.problem)
-			}
+			awaitServing(t, status, hosts, tt.problem) // the problem is still reported
 			m.sh("cd worker-1/etc/muster && " + tt.after + "\ntrue")
 		})
+	}
+}
+
+// awaitServing waits until an agent serves an endpoint, has written the hosts block, and reports a problem; none if that is empty.
+func awaitServing(t *testing.T, status node.Status, hosts, problem string) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		report, askErr := node.Ask(t.Context(), status)
+		content, readErr := os.ReadFile(hosts)
+		problems := strings.Join(report.Problems, "\n")
+		serving := len(report.Services) > 0 && len(report.Services[0].Serving) > 0 && strings.Contains(string(content), "api.internal."+home)
+		if serving && strings.Contains(problems, problem) && (problem != "" || problems == "") {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("want a serving agent with problem %q; its report is %+v (%v), its hosts file %q (%v)", problem, report, askErr, content, readErr)
+		}
 	}
 }
