@@ -1,0 +1,45 @@
+package auditcmd
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kube"
+)
+
+func TestAuditReadsLeftoversOfGossipOnlyInDNSModeNone(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/api/v1/namespaces/kube-system/services" {
+			fmt.Fprint(w, `{"items": [{"metadata": {"name": "api-internal"}}]}`)
+			return
+		}
+		fmt.Fprint(w, "{}")
+	}))
+	defer server.Close()
+	file := filepath.Join(t.TempDir(), "kubeconfig")
+	kubeconfig := "clusters: [{name: atlas, cluster: {server: '" + server.URL + "'}}]\ncontexts: [{name: atlas, context: {cluster: atlas}}]\n"
+	if err := os.WriteFile(file, []byte(kubeconfig), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	api, err := kube.Open(kube.Config{Kubeconfig: file, Context: "atlas"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer api.Close()
+	for _, tt := range []struct {
+		spec cluster.Cluster
+		want int
+	}{{cluster.Cluster{Name: "atlas.k8s.local"}, 0}, {cluster.Cluster{Name: "atlas.k8s.local", DNSType: cluster.DNSNone}, 1}} {
+		found, unseen, err := gatherWorkloads(t.Context(), console.Streams{Err: io.Discard}, api, &tt.spec)
+		if unseen != nil || err != nil || len(found.Leftovers) != tt.want {
+			t.Errorf("DNS type %q: %+v, %v, %v; want %d leftovers", tt.spec.DNSType, found, unseen, err, tt.want)
+		}
+	}
+}
