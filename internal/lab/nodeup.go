@@ -12,7 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
-// nodeupInterval is how often a worker that has not joined tries again; kOps's nodeup waits half a minute.
+// nodeupInterval is how often a worker that has not joined tries again. kOps's nodeup waits 30 s
+// (v1.36.2:cmd/nodeup/main.go:32), so a rehearsal does not show how long a node takes to join.
 const nodeupInterval = 200 * time.Millisecond
 
 // runNodeups performs the work of kOps's nodeup on every booting worker, repeatedly until ctx ends.
