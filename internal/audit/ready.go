@@ -40,7 +40,7 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 		out.block("the spec says None, and no update has applied it: a plain one begins the move, and loses what still gossips (MU104)")
 	case leaves && in.Spec.Cloud.NarrowsAtOnce() && !in.Spec.WorkersBringRoles():
 		out.Plan = target
-		out.block("a plain update narrows the workers' role at once, while workers that gossip still need it: a new one then never joins, and a rebooted one no longer updates its hosts block (MU102)")
+		out.block("a plain update removes IAM permissions from the workers' role at once, while workers that gossip still need them: a new one then never joins, and a rebooted one no longer updates its hosts block (MU102)")
 	case release == cluster.Release136 && cut != "":
 		out.block("%s", cut)
 		if leaves {

@@ -58,11 +58,11 @@ func (r Rule) CanBlock() string {
 
 // Outlook describes in two sentences what a finding can block and what resolves it.
 func (r Rule) Outlook() string {
-	text := "Can block: " + strings.ReplaceAll(r.CanBlock(), "to ", "the move to ") + "."
+	text := "Can block: " + strings.ReplaceAll(r.CanBlock(), "to ", "the migration to ") + "."
 	if r.GoneAfter == Stays {
-		return text + " Stays until somebody mends it."
+		return text + " Stays until it is fixed."
 	}
-	return text + " Gone after the move to " + string(r.GoneAfter) + "."
+	return text + " Gone after the migration to " + string(r.GoneAfter) + "."
 }
 
 // The values of [Rule.Blocks].

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package machine boots Debian with systemd and cloud-init in namespaces, as a stand-in for a virtual machine.
+// Package machine boots Debian with systemd and cloud-init in namespaces, as a fake virtual machine.
 //
 // A machine's disk is an overlay over a read-only image, and survives reboots. Its only interface is a veth whose other
 // end is in the caller's network namespace, which routes between machines. The kernel is shared, so a machine gets a
