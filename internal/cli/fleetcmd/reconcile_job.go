@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -55,9 +54,6 @@ func (o *jobFlags) check() error {
 	return nil
 }
 
-// userInfo matches a URL with credentials.
-var userInfo = regexp.MustCompile(`://[^/\s|]*@`)
-
 func (o *reconcileOptions) manifest(s console.Streams, f wave.File) (job.Manifest, error) {
 	if err := o.job.check(); err != nil {
 		return job.Manifest{}, err
@@ -67,8 +63,8 @@ func (o *reconcileOptions) manifest(s console.Streams, f wave.File) (job.Manifes
 	for _, name := range slices.Sorted(maps.Keys(o.each.contexts)) {
 		cfg.Args = append(cfg.Args, "--context="+name+"="+o.each.contexts[name])
 	}
-	if slices.ContainsFunc(cfg.Args, userInfo.MatchString) {
-		return job.Manifest{}, console.Usagef("a gate has credentials in its URL, which all who see the Job could read; use --gate-exec with --env-secret")
+	if name, ok := o.each.gates.WithSecret(); ok {
+		return job.Manifest{}, console.Usagef("gate %q contains a secret, which anybody who can read the Job would see; put it into --env-secret, and have a --gate-exec command read it from the environment", name)
 	}
 	if slices.ContainsFunc(f.Members(), func(m wave.Member) bool { return strings.HasPrefix(m.State, "file://") }) {
 		fmt.Fprintln(s.Err, "muster: the fleet has state in directories, which pods see only if you mount them at the same paths")

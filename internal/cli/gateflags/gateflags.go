@@ -4,6 +4,8 @@ package gateflags
 
 import (
 	"cmp"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/gate"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Flags describe gates.
@@ -63,4 +66,22 @@ func (o *Flags) Args() (args []string) {
 		args = append(args, "--gate-timeout="+o.within.String())
 	}
 	return args
+}
+
+// userInfo matches a URL with a user name, which may be a token.
+var userInfo = regexp.MustCompile(`://[^/\s|]*@`)
+
+// WithSecret returns the name of a gate whose command or URL contains a secret; false if there is none.
+func (o *Flags) WithSecret() (string, bool) {
+	texts := slices.Clone(o.execs)
+	for _, text := range o.prometheus {
+		nameAndURL, _, _ := strings.Cut(text, "|") // in a query, token="x" is a label
+		texts = append(texts, nameAndURL)
+	}
+	for _, text := range texts {
+		if name, rest, _ := strings.Cut(text, "="); words.HasSecret(rest) || userInfo.MatchString(rest) {
+			return name, true
+		}
+	}
+	return "", false
 }

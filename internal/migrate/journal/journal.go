@@ -54,7 +54,7 @@ type Entry struct {
 	Action string    `json:"action,omitempty"`
 	// Result is the outcome's or the gate's verdict in one word.
 	Result string `json:"result,omitempty"`
-	// Detail is for people and for evidence. It holds no secrets.
+	// Detail is for people and for evidence. [Journal.Append] redacts secrets in it.
 	Detail json.RawMessage `json:"detail,omitempty"`
 	By     string          `json:"by"`    // who holds the lock
 	Token  uint64          `json:"token"` // the lock's fencing token
@@ -175,6 +175,10 @@ func (j *Journal) Entries() []Entry {
 // Transient errors of the store are retried until ctx ends. A write whose response was lost is recognised by reading it
 // back, so that no entry is written twice. The error wraps [ErrFenced] if another process writes the journal.
 func (j *Journal) Append(ctx context.Context, w Writer, e Entry) (Entry, error) {
+	var err error
+	if e.Detail, err = redact(e.Detail); err != nil {
+		return Entry{}, fmt.Errorf("append to journal %s: %w", j.dir, err)
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	e.Seq = uint64(len(j.entries)) + 1

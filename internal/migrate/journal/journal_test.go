@@ -165,3 +165,17 @@ func remove(t *testing.T, s store.Store, key string) {
 		t.Fatal(err)
 	}
 }
+
+func TestSecretsAreRedactedBeforeAnEntryIsStored(t *testing.T) {
+	const facts = `"facts":[{"value":"secretsmanager:GetSecretValue"}]`
+	s := &mem.Store{}
+	j := opened(t, s)
+	appended(t, j, writer, Entry{Kind: Outcome, Detail: json.RawMessage(
+		`{"error":"got {\"password\": \"sesame\"}",` + facts + `,"new":[{"field":"http://x?a=1\u0026api_key=sesame"}]}`)}, Entry{Kind: Ended})
+	want := `{"error":"got {\"password\": (secret)}",` + facts + `,"new":[{"field":"http://x?a=1\u0026api_key=(secret)"}]}`
+	for _, e := range []Entry{j.Entries()[0], opened(t, s).Entries()[0]} {
+		if diff := cmp.Diff(want, string(e.Detail)); diff != "" {
+			t.Errorf("detail (-want +got):\n%s", diff)
+		}
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // outputLog keeps the last lines of an action's output. It is safe for concurrent
@@ -24,6 +26,7 @@ const (
 )
 
 func (l *outputLog) say(line string) {
+	line = words.Redact(line)
 	if len(line) > maxLine {
 		line = strings.ToValidUTF8(line[:maxLine], "") + " …"
 	}

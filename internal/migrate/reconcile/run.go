@@ -27,6 +27,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	if err := cfg.validate(); err != nil {
 		return Result{}, err
 	}
+	cfg.Progress = redactedProgress{cfg.Progress}
 	name := cfg.Plan.Problem.Cluster
 	reason := fmt.Sprintf("plan %s, %s -> %s, %s", RunID(cfg.Plan), cfg.Plan.Problem.From, cfg.Plan.Problem.To, cfg.Direction)
 	if last, err := lock.Inspect(ctx, cfg.Store, LockKey(name)); err == nil && last.Abandoned(time.Now()) {

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/child"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -26,6 +27,8 @@ const (
 	checkTimeout = 30 * time.Second
 	// maxOutput bounds the output kept as evidence, in bytes.
 	maxOutput = 400
+	// maxBuffered bounds the output that is read. It is redacted before it is cut, since a cut could part a secret from its name.
+	maxBuffered = 16 << 10
 )
 
 // Exec parses a gate from NAME=COMMAND. The command is split at spaces, with quotes as
@@ -34,7 +37,7 @@ const (
 func Exec(text string) (reconcile.Gate, error) {
 	name, command, ok := strings.Cut(text, "=")
 	if !ok || name == "" {
-		return reconcile.Gate{}, fmt.Errorf("%q; want NAME=COMMAND", text)
+		return reconcile.Gate{}, fmt.Errorf("%q; want NAME=COMMAND", words.Redact(text))
 	}
 	argv, err := splitWords(command)
 	if err != nil {
@@ -72,7 +75,8 @@ func runCommand(ctx context.Context, argv []string) (report.Verdict, string) {
 }
 
 func evidence(what string, out []byte) string {
-	text := strings.ToValidUTF8(strings.TrimSpace(string(out)), "?")
+	text := words.Redact(strings.TrimSpace(string(out)))
+	text = strings.ToValidUTF8(text[max(0, len(text)-maxOutput):], "?")
 	if text == "" {
 		return what
 	}
@@ -84,7 +88,7 @@ type tailBuffer struct{ last []byte }
 
 func (t *tailBuffer) Write(p []byte) (int, error) {
 	t.last = append(t.last, p...)
-	if n := len(t.last) - maxOutput; n > 0 {
+	if n := len(t.last) - maxBuffered; n > 0 {
 		t.last = bytes.Clone(t.last[n:])
 	}
 	return len(p), nil
@@ -92,7 +96,7 @@ func (t *tailBuffer) Write(p []byte) (int, error) {
 
 // splitWords splits a command into words at spaces. Single or double quotes keep words
 // together; a backslash escapes the next character. Nothing is expanded.
-func splitWords(command string) (words []string, err error) {
+func splitWords(command string) (argv []string, err error) {
 	var word strings.Builder
 	inWord, escaped := false, false
 	quote := rune(0)
@@ -111,7 +115,7 @@ func splitWords(command string) (words []string, err error) {
 			quote, inWord = r, true
 		case unicode.IsSpace(r):
 			if inWord {
-				words = append(words, word.String())
+				argv = append(argv, word.String())
 				word.Reset()
 				inWord = false
 			}
@@ -121,10 +125,10 @@ func splitWords(command string) (words []string, err error) {
 		}
 	}
 	if quote != 0 || escaped {
-		return nil, fmt.Errorf("%q ends inside a quote", command)
+		return nil, fmt.Errorf("%q ends inside a quote", words.Redact(command))
 	}
 	if inWord {
-		words = append(words, word.String())
+		argv = append(argv, word.String())
 	}
-	return words, nil
+	return argv, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // maxResponse bounds a response body, in bytes.
@@ -116,6 +117,9 @@ func (q query) run(ctx context.Context) ([]float64, error) {
 		req.SetBasicAuth(q.user.Username(), password)
 	}
 	resp, err := http.DefaultClient.Do(req)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		failed.URL, _, _ = strings.Cut(failed.URL, "?") // a parameter of any name may be a key
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +145,7 @@ func parseSamples(status string, body []byte) ([]float64, error) {
 		return nil, fmt.Errorf("%s, and no answer of a Prometheus server", status)
 	}
 	if answer.Status != "success" {
-		return nil, fmt.Errorf("%s: %s", status, truncate(answer.Error))
+		return nil, fmt.Errorf("%s: %s", status, truncate(words.Redact(answer.Error)))
 	}
 	var points [][2]json.RawMessage
 	switch answer.Data.ResultType {

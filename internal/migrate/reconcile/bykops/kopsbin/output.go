@@ -82,7 +82,7 @@ func (l *lineWriter) line(raw []byte) {
 	case text == "":
 		return
 	}
-	text = words.Clip(redact(text), maxLine*4)
+	text = words.Clip(words.Redact(text), maxLine*4)
 	if l.see != nil {
 		l.see(text)
 	}

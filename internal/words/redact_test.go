@@ -1,4 +1,4 @@
-package kopsbin
+package words
 
 import (
 	"crypto/ed25519"
@@ -18,10 +18,11 @@ func TestSecretsAreRedactedHoweverTheyAreWritten(t *testing.T) {
 		`Authorization: Basic c2VzYW1l`:                         `Authorization: Basic (secret)`,
 		`the password is sesame`:                                `the password is (secret)`,
 		`https://b/x?X-Amz-Credential=a/b&X-Amz-Signature=c&d`:  `https://b/x?X-Amz-Credential=(secret)&X-Amz-Signature=(secret)&d`,
+		`Post "http://prom/q?api_key=sesame": refused`:          `Post "http://prom/q?api_key=(secret)": refused`,
 		`got eyJhIjoxfQ.eyJiIjoyfQ.c2ln`:                        `got (secret)`,
 		`the security token included in the request is expired`: `the security token included in the request is expired`,
 	} {
-		if got := redact(line); got != want {
+		if got := Redact(line); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
@@ -33,16 +34,32 @@ func TestAKeyIsRedactedLineByLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	line := strings.Split(string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), "\n")[1]
-	if got, want := redact("cloud-init[812]: "+line), "cloud-init[812]: (secret)"; got != want {
+	if got, want := Redact("cloud-init[812]: "+line), "cloud-init[812]: (secret)"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	for _, line := range []string{
+		"ExpiredToken: The security token included in the request is expired",
+		"--token-file /etc/token password_file=/etc/password",
+		"/home/Ann/Projects/Infrastructure2026/Clusters/Production",
 		"sha256 " + strings.Repeat("0a", 32),
 		"LaunchTemplate/control-plane-us-east-1a.masters.atlas.k8s.local",
 		"AnErrorWhoseNameIsAsLongAsALineOfAKeyAndSaysWhatIsWrong",
 	} {
-		if got := redact(line); got != line {
+		if got := Redact(line); got != line {
 			t.Errorf("got  %s\nwant %s", got, line)
+		}
+	}
+}
+
+func TestAReferenceToASecretIsNoSecret(t *testing.T) {
+	for text, want := range map[string]bool{
+		`curl -H "Authorization: Bearer sesame" http://x`:          true,
+		`check --password=sesame --user=$USER`:                     true,
+		`sh -c 'curl -H "Authorization: Bearer $TOKEN" http://x'`:  false,
+		`sh -c 'check --password="${PASSWORD}" --token $(cat /t)'`: false,
+	} {
+		if got := HasSecret(text); got != want {
+			t.Errorf("HasSecret(%s) = %v", text, got)
 		}
 	}
 }

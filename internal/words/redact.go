@@ -1,0 +1,69 @@
+package words
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	secretName  = `[a-z0-9_.-]*(?:secret|token|password|passwd|(?:private|access|api)[_-]?key)[a-z0-9_.-]*`
+	secretValue = `(?:"[^"]+"|'[^']+'|["']?[^\s"',;]+)`
+)
+
+// secrets match what kOps prints when it shows differences, machines on their consoles, and the operator's own checks. The
+// first group of each stays.
+var secrets = []*regexp.Regexp{
+	regexp.MustCompile(`(?i)(\bbearer\s+|authorization["']?:\s*["']?basic\s+)` + secretValue),
+	regexp.MustCompile(`(?i)(` + secretName + `["']?\s*[:=]\s*)` + secretValue),
+	regexp.MustCompile(`(?i)((?:^|\s)--?` + secretName + `\s+)` + secretValue),
+	regexp.MustCompile(`(?i)(\bpass(?:word|phrase) is\s+)` + secretValue),
+	regexp.MustCompile(`(?i)([?&](?:[a-z-]*signature|[a-z-]*credential|sig)=)[^\s"'&]+`),
+	regexp.MustCompile(`()\b(?:(?:AKIA|ASIA)[A-Z0-9]{12,}|gh[pousr]_\w{20,}|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+)`),
+	regexp.MustCompile(`(://)[^\s/@]+:[^\s/@]+@`),
+}
+
+// longWord matches what may be a line of a key in PEM, or a whole one in base64. Lines come one by one, and a console
+// may begin in the middle of a key, so the line that announces one is no help.
+var longWord = regexp.MustCompile(`[\w+/.-]{48,}=*`)
+
+// encoded tells base64 from digests, paths and the names of errors.
+func encoded(word string) bool {
+	if strings.HasPrefix(word, "/") && !slices.Contains([]int{64, 70, 76}, len(word)) { // line lengths of PEM, OpenSSH and MIME
+		return false
+	}
+	return !strings.ContainsAny(word, "_.-") && strings.ContainsAny(word, "0123456789+") &&
+		word != strings.ToLower(word) && word != strings.ToUpper(word)
+}
+
+// harmless matches names that are not followed by a secret: those of a file, and error codes such as AWS's ExpiredToken.
+var harmless = regexp.MustCompile(`(?i:[_-](?:file|path|dir))["']?\s*[:=]?\s*$|^(?:Expired|Invalid|Missing)[A-Za-z.]+: $`)
+
+// Redact replaces what looks like a password, token or key with "(secret)". It is for text that other programs wrote, and
+// has to be applied before such text is shortened.
+func Redact(text string) string {
+	for _, re := range secrets {
+		text = re.ReplaceAllStringFunc(text, func(match string) string {
+			name := re.FindStringSubmatch(match)[1]
+			if harmless.MatchString(name) {
+				return match
+			}
+			return name + "(secret)"
+		})
+	}
+	return longWord.ReplaceAllStringFunc(text, func(word string) string {
+		if encoded(word) {
+			return "(secret)"
+		}
+		return word
+	})
+}
+
+// shellReference matches a shell variable or command substitution.
+var shellReference = regexp.MustCompile(`["']?\$(?:\w+|\{\w+\}|\([^)]*\))["']?`)
+
+// HasSecret reports whether a command line or URL contains a secret. A reference such as $TOKEN is none.
+func HasSecret(text string) bool {
+	text = shellReference.ReplaceAllString(text, "(secret)")
+	return Redact(text) != text
+}
