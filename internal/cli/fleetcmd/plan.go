@@ -84,6 +84,11 @@ func (o *planOptions) run(ctx context.Context, s console.Streams, patterns []str
 	if err := o.check(); err != nil {
 		return err
 	}
+	if o.output != "text" && o.output != "yaml" {
+		if err := (waveFile{o.output}).checkOverwrite(ctx, s); err != nil {
+			return err
+		}
+	}
 	found, err := o.candidates(ctx, s, patterns)
 	if err != nil {
 		return err

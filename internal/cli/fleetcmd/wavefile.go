@@ -68,3 +68,24 @@ func (w waveFile) open(ctx context.Context, s console.Streams, named ...string) 
 	}
 	return f, nil
 }
+
+// checkOverwrite refuses to replace a file that is not a wave file, or the wave file of a fleet in progress: without it,
+// that fleet could no longer be paused or resumed.
+func (w waveFile) checkOverwrite(ctx context.Context, s console.Streams) error {
+	exists, err := s.CheckOverwrite(ctx, w.path, wave.Format)
+	if !exists {
+		return err
+	}
+	f, err := w.open(ctx, s)
+	inProgress := false
+	if err == nil {
+		inProgress, err = f.InProgress(ctx)
+	}
+	switch {
+	case err != nil:
+		return console.Usagef("-o %s: cannot tell whether its fleet is in progress: %w; give another name", w.path, err)
+	case inProgress:
+		return console.Usagef("-o %s is the wave file of fleet %s, which has started and not finished; give another name, and first stop that fleet with: %s", w.path, f.Short(), w.command("pause"))
+	}
+	return nil
+}

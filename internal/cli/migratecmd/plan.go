@@ -64,6 +64,9 @@ With -f it reads a manifest alone and takes the cluster for what its spec says;
 			if err != nil {
 				return err
 			}
+			if err := o.checkOutputFile(cmd.Context(), s, files...); err != nil {
+				return err
+			}
 			m, err := s.ReadManifest(cmd.Context(), files...)
 			if err != nil {
 				return err
@@ -141,6 +144,18 @@ func (o *planOptions) format() (format, file string, err error) {
 		return f, o.output, nil
 	}
 	return "", "", console.Usagef("-o %q; want text, json, yaml, html, mermaid, dot, or a file that ends in .yaml, .json, .html, .mmd or .dot", o.output)
+}
+
+// checkOutputFile refuses a file of -o that the command reads, or that is YAML or JSON and not a plan.
+func (o *planOptions) checkOutputFile(ctx context.Context, s console.Streams, inputs ...string) error {
+	format, file, err := o.format()
+	if err != nil || file == "" {
+		return err
+	}
+	if err = console.CheckNotInput(file, append(inputs, o.diff)...); err == nil && (format == "yaml" || format == "json") {
+		_, err = s.CheckOverwrite(ctx, file, plan.Format)
+	}
+	return err
 }
 
 // answer finds the plan, and prints it or what was asked about it.

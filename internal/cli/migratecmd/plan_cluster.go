@@ -41,6 +41,9 @@ The file carries a digest of every observation that the plan was made from.
 			if err != nil {
 				return err
 			}
+			if err := o.checkOutputFile(cmd.Context(), s, via.Kubeconfig); err != nil {
+				return err
+			}
 			seen, err := flags.Observe(cmd.Context(), s, statestore.CloudTimeout)
 			if err != nil {
 				return err

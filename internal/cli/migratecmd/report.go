@@ -2,6 +2,7 @@ package migratecmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,6 +95,9 @@ func (o *reportOptions) report(ctx context.Context, s console.Streams) error {
 	if err != nil {
 		return err
 	}
+	if err := o.checkOutputFile(ctx, s, format, path); err != nil {
+		return err
+	}
 	var key ssh.Signer
 	if o.signKey != "" {
 		if path == "" {
@@ -131,6 +135,18 @@ func (o *reportOptions) report(ctx context.Context, s console.Streams) error {
 	}
 	fmt.Fprintf(s.Err, "muster: wrote %s.sig, by %s\n", path, ssh.FingerprintSHA256(key.PublicKey()))
 	return nil
+}
+
+// checkOutputFile refuses to overwrite the signing key, or a JSON file that is not a report.
+func (o *reportOptions) checkOutputFile(ctx context.Context, s console.Streams, format, path string) error {
+	if path == "" {
+		return nil
+	}
+	err := cmp.Or(console.CheckNotInput(path, o.signKey), console.CheckNotInput(path+".sig", o.signKey))
+	if err == nil && format == "json" {
+		_, err = s.CheckOverwrite(ctx, path, report.MigrationFormat)
+	}
+	return err
 }
 
 // migration reads a run and makes its report.

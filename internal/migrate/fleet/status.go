@@ -103,6 +103,16 @@ func (f Fleet) Status(ctx context.Context) (Status, error) {
 	return s, ctx.Err()
 }
 
+// InProgress reports whether the fleet has been started or paused, and has waves left.
+func (f Fleet) InProgress(ctx context.Context) (bool, error) {
+	c, err := f.control(ctx)
+	if err != nil || c.Fleet == "" {
+		return false, err
+	}
+	s, err := f.Status(ctx)
+	return s.Passed < s.Waves, err
+}
+
 func (s Status) state(halted, open bool) State {
 	switch {
 	case len(s.In(wave.Unknown)) > 0:
