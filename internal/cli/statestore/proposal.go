@@ -9,12 +9,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/aymanbagabas/go-udiff"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // Proposal is a change to what a store holds of a cluster, not agreed to yet.
@@ -117,6 +120,7 @@ func (p Proposal) Apply(ctx context.Context, s console.Streams, yes bool) (settl
 	if err := p.show(s.Out); err != nil {
 		return false, err // what nobody could see is not written
 	}
+	p.warnIfLocked(ctx, s.Err)
 	if agreed, err := Consent(ctx, s, yes); !agreed || err != nil {
 		return false, err
 	}
@@ -133,6 +137,18 @@ func (p Proposal) Apply(ctx context.Context, s console.Streams, yes bool) (settl
 	}
 	fmt.Fprintln(s.Err, "nodes change when kOps next updates the cluster")
 	return true, nil
+}
+
+// warnIfLocked warns that a migration is running. It does not refuse: a run holds the lock while it waits for some edits.
+func (p Proposal) warnIfLocked(ctx context.Context, w io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	switch l, err := lock.Inspect(ctx, p.Store, reconcile.LockKey(p.Now.Name)); {
+	case err != nil:
+		fmt.Fprintf(w, "warning: cannot tell whether a migration of %s is running: %v\n", p.Now.Name, err)
+	case l.Held(time.Now()):
+		fmt.Fprintf(w, "warning: a migration of %s is running, locked by %s; it stops at a change of the spec that it did not ask for\n", p.Now.Name, console.Cell(l.String()))
+	}
 }
 
 // Consent asks on a terminal whether to write what was shown; elsewhere --yes is the

@@ -13,6 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 func TestTheNameOfAClusterComesFromAnArgumentOrAFlag(t *testing.T) {
@@ -158,5 +160,17 @@ func TestAProposalIsChecked(t *testing.T) {
 				t.Errorf("got %v; want a refusal: %v", err, tt.refused)
 			}
 		})
+	}
+}
+
+func TestAChangeDuringAMigrationIsWarnedOf(t *testing.T) {
+	p, st := proposed(t, specOf("None"), specOf("None")+"  secretStore: x\n")
+	if _, err := lock.Acquire(t.Context(), st, reconcile.LockKey("atlas.k8s.local"), "bob@ci", "a plan"); err != nil {
+		t.Fatal(err)
+	}
+	var errs bytes.Buffer
+	_, err := p.Apply(t.Context(), console.Streams{Out: io.Discard, Err: &errs}, false)
+	if want := "warning: a migration of atlas.k8s.local is running, locked by bob@ci"; err != nil || !strings.HasPrefix(errs.String(), want) {
+		t.Errorf("got %q, %v; want %q", &errs, err, want)
 	}
 }
