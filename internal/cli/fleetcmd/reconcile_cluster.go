@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/fleet"
 	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
+	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/child"
 )
@@ -149,9 +150,17 @@ func (o *clusterFlags) cross(ctx context.Context, m wave.Member, news ticker) er
 	}
 	err = child.Run(ctx, cmd, tidyTime)
 	if exit := new(exec.ExitError); errors.As(err, &exit) {
-		return cmp.Or(unfailed[exit.ExitCode()], errors.New(cmp.Or(complaint, "muster reconcile: "+exit.Error())))
+		return exitError(exit.ExitCode(), cmp.Or(complaint, "muster reconcile: "+exit.Error()))
 	}
 	return err
+}
+
+// exitError returns what an exit code of muster reconcile and its error message mean for the fleet.
+func exitError(code int, message string) error {
+	if code == 1 && strings.Contains(message, lock.ErrLost.Error()) { // it has no exit code of its own
+		return fmt.Errorf("%w: %s", fleet.ErrKilled, message)
+	}
+	return cmp.Or(unfailed[code], errors.New(message))
 }
 
 // lineWriter calls each with every complete line.

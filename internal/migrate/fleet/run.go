@@ -33,7 +33,7 @@ type Config struct {
 var (
 	ErrWaits  = errors.New("it waits for a person")
 	ErrLocked = errors.New("another process was first")
-	ErrKilled = errors.New("its process was killed")
+	ErrKilled = errors.New("its process was killed or lost its lock")
 )
 
 // ErrHalted ends a run: a wave has more failures than it tolerates, and what was under way has ended.
@@ -201,7 +201,7 @@ func (r *runner) move(ctx context.Context, c Control, all []Standing, turn wave.
 		free := s.Phase == wave.Waiting && rest == ""
 		t.parked = t.parked && free && s.run.Begun && s.run.Ended == reconcile.EndedHolding
 		switch {
-		case t.running, due && s.locked:
+		case t.running, due && s.InUse:
 			errs = append(errs, r.passPause(ctx, s, rest))
 		case due && free && !t.parked:
 			errs = append(errs, r.start(ctx, s))

@@ -30,8 +30,7 @@ type Standing struct {
 
 	member  wave.Member
 	run     reconcile.Status
-	entries int  // in its journal
-	locked  bool // by a process that may live
+	entries int // in its journal
 }
 
 // String returns the phase and its reason.
@@ -184,7 +183,7 @@ func (s *Standing) read(ctx context.Context, w *reconcile.Watcher) error {
 	if err != nil {
 		return err
 	}
-	s.locked = l.Held(time.Now()) && !l.Orphaned()
+	s.InUse = l.Held(time.Now()) && !l.Orphaned()
 	r, err := w.Read(ctx)
 	if err != nil {
 		return err
@@ -226,7 +225,7 @@ func (s *Standing) judge(c Control, unread error) (wave.Phase, string) {
 	case s.run.Holding():
 		next, _ := s.run.Next()
 		return wave.Holding, "waits for approval of " + step + s.DowntimeNotice(next)
-	case s.locked:
+	case s.InUse:
 		return wave.Moving, cmp.Or(step, "locked by "+s.run.Lock.Owner)
 	case s.run.Ended == reconcile.EndedHolding && s.run.Begun:
 		return wave.Waiting, s.run.Why // what only a person can do

@@ -111,7 +111,7 @@ func (f Fleet) Amend(ctx context.Context, now Status, skip []string, retry bool)
 		return nil
 	}
 	for _, s := range now.Clusters {
-		if s.locked && !s.Phase.Ended() && (retry || slices.Contains(skip, s.Name)) {
+		if s.InUse && !s.Phase.Ended() && (retry || slices.Contains(skip, s.Name)) {
 			return fmt.Errorf("let the clusters under way end first: %w", s.Locked())
 		}
 	}

@@ -26,6 +26,8 @@ type Position struct {
 	Begun bool  `json:"begun"` // its journal has entries
 	// Retried: it has failed before. Until it is done, it keeps others from beginning as its failure did.
 	Retried bool `json:"retried,omitempty"`
+	// InUse: a process that may be alive holds its lock. It then counts against the budget even if it has failed or is skipped.
+	InUse bool `json:"-"`
 }
 
 // Turn is what follows from the positions of a wave's clusters.
@@ -34,10 +36,12 @@ type Turn struct {
 	Due []int
 	// Halted: more have failed than the wave tolerates. Those that have begun go on, since half-way is no place to stay.
 	Halted bool
+	// Deferred: a cluster cannot begin yet, because somebody works on one that has ended.
+	Deferred bool
 }
 
 // Passed reports whether the next wave may begin.
-func (t Turn) Passed() bool { return !t.Halted && len(t.Due) == 0 }
+func (t Turn) Passed() bool { return !t.Halted && !t.Deferred && len(t.Due) == 0 }
 
 // Turn gives the places of the budget to the first clusters of the wave that have not ended.
 func (w Wave) Turn(b Budget, at []Position) Turn {
@@ -62,7 +66,25 @@ func (w Wave) Turn(b Budget, at []Position) Turn {
 	if failed+retried > w.Tolerate {
 		t.Due = slices.DeleteFunc(t.Due, func(i int) bool { return !at[i].Begun && !at[i].Retried })
 	}
+	w.deferForLocked(b, at, &t)
 	return t
+}
+
+// deferForLocked keeps due clusters from beginning while their places are taken by failed or skipped clusters that somebody
+// finishes or rolls back by hand.
+func (w Wave) deferForLocked(b Budget, at []Position, t *Turn) {
+	clusters, away := 0, 0
+	for i, p := range at {
+		if p.InUse && (p.Phase == Failed || p.Phase == Skipped) {
+			clusters, away = clusters+1, away+w.Members[i].away()
+		}
+	}
+	t.Due = slices.DeleteFunc(t.Due, func(i int) bool {
+		clusters, away = clusters+1, away+w.Members[i].away()
+		deferred := !at[i].Begun && (clusters > b.Clusters || b.NodesAway > 0 && away > b.NodesAway)
+		t.Deferred = t.Deferred || deferred
+		return deferred
+	})
 }
 
 // Minutes returns how long the wave takes by its plans' figures, if nothing waits for people or for the hours.
