@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
@@ -119,6 +120,25 @@ func (o *Operator) serve(ctx context.Context, lb taggedBalancer, s service, list
 	} else if group, err = o.targetGroup(ctx, lb, s); err != nil {
 		return err
 	}
+	// Elastic Load Balancing is eventually consistent: any call may fail to find a target group that was just created.
+	for deadline := time.Now().Add(newTargetGroupTimeout); ; {
+		err := o.connectTargetGroup(ctx, lb, s, group, at >= 0)
+		if at >= 0 || !errors.Is(err, cloud.ErrNotFound) || time.Now().After(deadline) {
+			return err
+		}
+		select {
+		case <-time.After(o.poll):
+		case <-ctx.Done():
+			return errors.Join(err, context.Cause(ctx))
+		}
+	}
+}
+
+// newTargetGroupTimeout bounds the wait until a new target group is found.
+const newTargetGroupTimeout = 2 * time.Minute
+
+// connectTargetGroup configures a target group, attaches it to the control plane, and creates its listener unless it has one.
+func (o *Operator) connectTargetGroup(ctx context.Context, lb taggedBalancer, s service, group string, hasListener bool) error {
 	if err := o.adoptable(ctx, group, s, lb.tags[tagRevision]); err != nil {
 		return err
 	}
@@ -131,10 +151,10 @@ func (o *Operator) serve(ctx context.Context, lb taggedBalancer, s service, list
 	}); err != nil {
 		return err
 	}
-	if err := o.attachTargetGroup(ctx, group); err != nil || at >= 0 {
+	if err := o.attachTargetGroup(ctx, group); err != nil || hasListener {
 		return err
 	}
-	_, err = change(ctx, createListener, aws.ToString(lb.LoadBalancerArn), o.elbv2.CreateListener, &elbv2.CreateListenerInput{
+	_, err := change(ctx, createListener, aws.ToString(lb.LoadBalancerArn), o.elbv2.CreateListener, &elbv2.CreateListenerInput{
 		LoadBalancerArn: lb.LoadBalancerArn, Protocol: types.ProtocolEnumTcp, Port: &s.port,
 		DefaultActions: []types.Action{{Type: types.ActionTypeEnumForward, TargetGroupArn: &group}},
 	})

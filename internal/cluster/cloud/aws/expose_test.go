@@ -192,3 +192,23 @@ func TestExposeServesEachPortFromEveryZone(t *testing.T) {
 		t.Errorf("changes (-want +got):\n%s", diff)
 	}
 }
+
+func TestExposeWaitsUntilANewTargetGroupIsFound(t *testing.T) {
+	notFound := queryError(400, "TargetGroupNotFound", "One or more target groups not found")
+	for _, action := range []string{"DescribeTags", "ModifyTargetGroupAttributes", "CreateListener"} {
+		t.Run(action, func(t *testing.T) {
+			f := exposable("sg-api-elb")
+			answers := []answer{notFound, notFound, {status: 200}}
+			if tags := f.answers[action]; len(tags) > 0 { // the load balancer's are read first
+				answers = []answer{tags[0], notFound, notFound, tags[0]}
+			}
+			f.answers[action] = answers
+			if err := operatorOn(t, f).Expose(t.Context(), cloud.Exposure{Balancer: "arn:lb/api"}); err != nil {
+				t.Error(err)
+			}
+			if created, listeners := f.times("CreateTargetGroup"), f.times("CreateListener"); created != 1 || listeners == 0 {
+				t.Errorf("created %d target groups and %d listeners", created, listeners)
+			}
+		})
+	}
+}
