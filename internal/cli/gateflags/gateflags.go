@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/gate"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
 // Flags describe gates.
@@ -79,7 +79,7 @@ func (o *Flags) WithSecret() (string, bool) {
 		texts = append(texts, nameAndURL)
 	}
 	for _, text := range texts {
-		if name, rest, _ := strings.Cut(text, "="); words.HasSecret(rest) || userInfo.MatchString(rest) {
+		if name, rest, _ := strings.Cut(text, "="); redact.HasSecret(rest) || userInfo.MatchString(rest) {
 			return name, true
 		}
 	}

@@ -176,7 +176,7 @@ func (j *Journal) Entries() []Entry {
 // back, so that no entry is written twice. The error wraps [ErrFenced] if another process writes the journal.
 func (j *Journal) Append(ctx context.Context, w Writer, e Entry) (Entry, error) {
 	var err error
-	if e.Detail, err = redact(e.Detail); err != nil {
+	if e.Detail, err = redactDetail(e.Detail); err != nil {
 		return Entry{}, fmt.Errorf("append to journal %s: %w", j.dir, err)
 	}
 	j.mu.Lock()

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"regexp"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
 // verbatim are the fields of a detail that are not redacted. Muster writes them itself, and a resumed run compares them with
@@ -15,8 +15,8 @@ var verbatim = map[string]bool{"facts": true, "steps": true}
 // jsonString matches a string in valid JSON.
 var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 
-// redact removes secrets from every string of an entry's detail, at any depth, so that no writer has to remember it.
-func redact(detail json.RawMessage) (json.RawMessage, error) {
+// redactDetail removes secrets from every string of an entry's detail, at any depth, so that no writer has to remember it.
+func redactDetail(detail json.RawMessage) (json.RawMessage, error) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(detail, &fields) != nil { // not an object
 		return redactStrings(detail), nil
@@ -40,7 +40,7 @@ func redactStrings(value json.RawMessage) json.RawMessage {
 		if json.Unmarshal(quoted, &text) != nil {
 			return quoted // Append refuses the entry
 		}
-		redacted := words.Redact(text)
+		redacted := redact.Text(text)
 		if redacted == text {
 			return quoted
 		}

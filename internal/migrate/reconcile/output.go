@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
 // outputLog keeps the last lines of an action's output. It is safe for concurrent
@@ -26,7 +26,7 @@ const (
 )
 
 func (l *outputLog) say(line string) {
-	line = words.Redact(line)
+	line = redact.Text(line)
 	if len(line) > maxLine {
 		line = strings.ToValidUTF8(line[:maxLine], "") + " …"
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
 // stop ends a leg early although nothing is wrong with the run itself: a gate did not
@@ -18,7 +18,7 @@ func (s stop) Error() string { return s.Ended + ": " + s.Why }
 const abortRequested = "abort asked for"
 
 func stopf(format string, args ...any) error {
-	return stop{Ended: EndedStopped, Why: words.Redact(fmt.Sprintf(format, args...))}
+	return stop{Ended: EndedStopped, Why: redact.Text(fmt.Sprintf(format, args...))}
 }
 
 // stopBlind ends a run that cannot observe the cluster: unknown is not pass.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/child"
+	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -37,7 +37,7 @@ const (
 func Exec(text string) (reconcile.Gate, error) {
 	name, command, ok := strings.Cut(text, "=")
 	if !ok || name == "" {
-		return reconcile.Gate{}, fmt.Errorf("%q; want NAME=COMMAND", words.Redact(text))
+		return reconcile.Gate{}, fmt.Errorf("%q; want NAME=COMMAND", redact.Text(text))
 	}
 	argv, err := splitWords(command)
 	if err != nil {
@@ -75,7 +75,7 @@ func runCommand(ctx context.Context, argv []string) (report.Verdict, string) {
 }
 
 func evidence(what string, out []byte) string {
-	text := words.Redact(strings.TrimSpace(string(out)))
+	text := redact.Text(strings.TrimSpace(string(out)))
 	text = strings.ToValidUTF8(text[max(0, len(text)-maxOutput):], "?")
 	if text == "" {
 		return what
@@ -125,7 +125,7 @@ func splitWords(command string) (argv []string, err error) {
 		}
 	}
 	if quote != 0 || escaped {
-		return nil, fmt.Errorf("%q ends inside a quote", words.Redact(command))
+		return nil, fmt.Errorf("%q ends inside a quote", redact.Text(command))
 	}
 	if inWord {
 		argv = append(argv, word.String())

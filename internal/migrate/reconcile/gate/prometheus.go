@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // maxResponse bounds a response body, in bytes.
@@ -145,7 +145,7 @@ func parseSamples(status string, body []byte) ([]float64, error) {
 		return nil, fmt.Errorf("%s, and no answer of a Prometheus server", status)
 	}
 	if answer.Status != "success" {
-		return nil, fmt.Errorf("%s: %s", status, truncate(words.Redact(answer.Error)))
+		return nil, fmt.Errorf("%s: %s", status, truncate(redact.Text(answer.Error)))
 	}
 	var points [][2]json.RawMessage
 	switch answer.Data.ResultType {

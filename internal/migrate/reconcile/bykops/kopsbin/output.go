@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/words"
 )
 
@@ -82,7 +83,7 @@ func (l *lineWriter) line(raw []byte) {
 	case text == "":
 		return
 	}
-	text = words.Clip(words.Redact(text), maxLine*4)
+	text = words.Clip(redact.Text(text), maxLine*4)
 	if l.see != nil {
 		l.see(text)
 	}

@@ -1,4 +1,4 @@
-package words
+package redact
 
 import (
 	"crypto/ed25519"
@@ -22,7 +22,7 @@ func TestSecretsAreRedactedHoweverTheyAreWritten(t *testing.T) {
 		`got eyJhIjoxfQ.eyJiIjoyfQ.c2ln`:                        `got (secret)`,
 		`the security token included in the request is expired`: `the security token included in the request is expired`,
 	} {
-		if got := Redact(line); got != want {
+		if got := Text(line); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
@@ -34,7 +34,7 @@ func TestAKeyIsRedactedLineByLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	line := strings.Split(string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), "\n")[1]
-	if got, want := Redact("cloud-init[812]: "+line), "cloud-init[812]: (secret)"; got != want {
+	if got, want := Text("cloud-init[812]: "+line), "cloud-init[812]: (secret)"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	for _, line := range []string{
@@ -45,7 +45,7 @@ func TestAKeyIsRedactedLineByLine(t *testing.T) {
 		"LaunchTemplate/control-plane-us-east-1a.masters.atlas.k8s.local",
 		"AnErrorWhoseNameIsAsLongAsALineOfAKeyAndSaysWhatIsWrong",
 	} {
-		if got := Redact(line); got != line {
+		if got := Text(line); got != line {
 			t.Errorf("got  %s\nwant %s", got, line)
 		}
 	}

@@ -1,4 +1,5 @@
-package words
+// Package redact removes secrets from text that other programs wrote. It is pure.
+package redact
 
 import (
 	"regexp"
@@ -39,9 +40,8 @@ func encoded(word string) bool {
 // harmless matches names that are not followed by a secret: those of a file, and error codes such as AWS's ExpiredToken.
 var harmless = regexp.MustCompile(`(?i:[_-](?:file|path|dir))["']?\s*[:=]?\s*$|^(?:Expired|Invalid|Missing)[A-Za-z.]+: $`)
 
-// Redact replaces what looks like a password, token or key with "(secret)". It is for text that other programs wrote, and
-// has to be applied before such text is shortened.
-func Redact(text string) string {
+// Text replaces what looks like a password, token or key with "(secret)". Apply it before a text is shortened.
+func Text(text string) string {
 	for _, re := range secrets {
 		text = re.ReplaceAllStringFunc(text, func(match string) string {
 			name := re.FindStringSubmatch(match)[1]
@@ -65,5 +65,5 @@ var shellReference = regexp.MustCompile(`["']?\$(?:\w+|\{\w+\}|\([^)]*\))["']?`)
 // HasSecret reports whether a command line or URL contains a secret. A reference such as $TOKEN is none.
 func HasSecret(text string) bool {
 	text = shellReference.ReplaceAllString(text, "(secret)")
-	return Redact(text) != text
+	return Text(text) != text
 }
