@@ -44,7 +44,8 @@ command to type. Nothing has failed.
 ` + console.ExitCodes,
 	}
 	cmd.AddCommand(newReconcileCluster(s), newReconcileLab(s), newReconcileStatus(s), newReconcilePause(s), newReconcileResume(s),
-		newReconcileApprove(s), newReconcileRelease(s), newReconcileAbort(s), newReconcileRollback(s), newReconcileUnlock(s))
+		newReconcileApprove(s), newReconcileRelease(s), newReconcileLimit(s),
+		newReconcileAbort(s), newReconcileRollback(s), newReconcileUnlock(s))
 	return cmd
 }
 

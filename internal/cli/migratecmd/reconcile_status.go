@@ -67,6 +67,9 @@ func printStatus(w io.Writer, at runState, f runFlags) {
 		row("approved", fmt.Sprintf("step %d (%s%s), %s UTC %s; withdraw with: muster reconcile approve %s --step %[1]d --withdraw",
 			a.Step, a.ID, irreversibleNotice(a.Irreversible), a.At.UTC().Format(time.DateTime), console.Cell(a.String()), f.Args()))
 	}
+	if c := st.Control.MaxAway; c != nil {
+		row("limit", console.Cell(fmt.Sprintf("--max-away %s, set %s", c.Value, c.Request)))
+	}
 	row("go on", f.nextCommand(at))
 }
 

@@ -214,6 +214,9 @@ func (r *runner) start(ctx context.Context, s Standing) error {
 	if err := r.passPause(ctx, s, ""); err != nil {
 		return err
 	}
+	if err := r.recordShare(ctx, s); err != nil {
+		return err
+	}
 	unlocking, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	if err := lock.BreakOrphaned(unlocking, r.Stores[s.member.State], reconcile.LockKey(s.Name)); err != nil {

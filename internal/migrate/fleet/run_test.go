@@ -137,3 +137,13 @@ func TestNoWavePassesWithAJournalThatCannotBeRead(t *testing.T) {
 		s.ends(Blind, "duddwwww")
 	})
 }
+
+func TestAClusterIsToldItsShareOfTheNodesAway(t *testing.T) {
+	play(t, wave.Options{Budget: wave.Budget{NodesAway: 2}}, func(s *scene) {
+		s.ends(Holding, "hwwwwwww")
+		want := reconcile.FleetShare{ID: s.Short(), Workers: 1}
+		if got := s.status().Clusters[0].run.Control.Fleet; got == nil || *got != want {
+			t.Errorf("share %v; want %v", got, want)
+		}
+	})
+}

@@ -22,6 +22,14 @@ type Control struct {
 	Released []Release `json:"released,omitempty"`
 	// MaxAway replaces the plan's limit on workers that are replaced at once; nil if nobody has changed it.
 	MaxAway *MaxAwayRequest `json:"maxAway,omitempty"`
+	// Fleet is set by a fleet that limits the nodes away in all its clusters together.
+	Fleet *FleetShare `json:"fleet,omitempty"`
+}
+
+// FleetShare is a cluster's part of a fleet's --max-nodes-away.
+type FleetShare struct {
+	ID      string `json:"id"`
+	Workers int    `json:"workers"`
 }
 
 // MaxAwayRequest changes how many workers a run replaces at once.
