@@ -156,6 +156,9 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	}
+	if err := d.recheckApproval(ctx, s); err != nil {
+		return err
+	}
 	if expected := d.downtime(s); !expected.IsZero() {
 		d.Progress.Note("API downtime: " + expected.Description)
 	}

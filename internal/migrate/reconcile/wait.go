@@ -50,6 +50,22 @@ func (d *driver) checkControl(ctx context.Context, s plan.Planned) error {
 	}
 }
 
+// recheckApproval ends the run if a step's approval was withdrawn during the checks before the step, which can take minutes.
+// It does not wait for a new approval, since those checks would be outdated by then.
+func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
+	if !s.Hold {
+		return nil
+	}
+	c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
+	if err != nil {
+		return stopBlind(ctx, err)
+	}
+	if _, ok := c.Approval(d.at.leg.Number, s); !ok {
+		return stop{Ended: EndedHolding, Why: fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, ApproveCommand(d.Called, s))}
+	}
+	return nil
+}
+
 // waitReason returns what the run must wait for and how a person lifts it; empty if
 // it may continue.
 func (d *driver) waitReason(c Control, s plan.Planned) (ended, why, how string) {
