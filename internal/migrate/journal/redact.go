@@ -8,9 +8,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
-// verbatim are the fields of a detail that are not redacted. Muster writes them itself, and a resumed run compares them with
-// the cluster or carries them out.
-var verbatim = map[string]bool{"facts": true, "steps": true}
+// verbatim are the fields of a detail that are not redacted. Muster writes them itself, without secrets, and a resumed run
+// compares them with the cluster or carries them out.
+var verbatim = map[string]bool{"facts": true, "steps": true, "identity": true, "flags": true}
 
 // jsonString matches a string in valid JSON.
 var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
