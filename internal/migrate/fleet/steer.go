@@ -43,7 +43,7 @@ func (f Fleet) passPause(ctx context.Context, s Standing, why string) error {
 
 // recordShare tells a cluster's run how many workers the fleet counts for it, so that nobody raises its limit unawares.
 func (f Fleet) recordShare(ctx context.Context, s Standing) error {
-	share := reconcile.FleetShare{ID: f.Short(), Workers: max(1, s.member.Plan.Problem.MaxAway)}
+	share := reconcile.FleetShare{ID: f.Short(), Workers: s.member.Plan.Problem.MostAway()}
 	if was := s.run.Control.Fleet; f.Budget.NodesAway == 0 || was != nil && *was == share {
 		return nil
 	}
