@@ -1,21 +1,77 @@
 package kube
 
-import "k8s.io/client-go/tools/clientcmd"
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 
-// Servers returns the API server of each context of a kubeconfig, which is found as [Config] says. Errors are *ConfigError.
-func Servers(kubeconfig string) (map[string]string, error) {
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+)
+
+// Contexts are the contexts of a kubeconfig.
+type Contexts struct {
+	// Current is the name of the current context; empty if there is none.
+	Current string
+	// Servers has the URL of each context's API server.
+	Servers map[string]string
+}
+
+// ReadContexts reads the contexts of a kubeconfig, which is found as [Config] says. Errors are *ConfigError.
+func ReadContexts(kubeconfig string) (Contexts, error) {
+	config, err := loadingRules(kubeconfig).Load()
+	if err != nil {
+		return Contexts{}, &ConfigError{oneLine(err)}
+	}
+	all := Contexts{Current: config.CurrentContext, Servers: make(map[string]string)}
+	for name, c := range config.Contexts {
+		if cluster := config.Clusters[c.Cluster]; cluster != nil {
+			all.Servers[name] = cluster.Server
+		}
+	}
+	return all, nil
+}
+
+func loadingRules(kubeconfig string) *clientcmd.ClientConfigLoadingRules {
 	silenceLibraries()
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = kubeconfig
+	return rules
+}
+
+// Alias returns a value of $KUBECONFIG in which the selected context has another name, for a program that has no --context.
+// That may take a temporary file, which holds only names, and which remove removes.
+func (cfg Config) Alias(name string) (kubeconfig string, remove func(), err error) {
+	rules := loadingRules(cfg.Kubeconfig)
+	files := strings.Join(rules.GetLoadingPrecedence(), string(filepath.ListSeparator))
+	if cfg.Context == "" || cfg.Context == name {
+		return files, func() {}, nil
+	}
 	config, err := rules.Load()
 	if err != nil {
-		return nil, &ConfigError{oneLine(err)}
+		return "", nil, &ConfigError{oneLine(err)}
 	}
-	servers := make(map[string]string)
-	for name, c := range config.Contexts {
-		if cluster := config.Clusters[c.Cluster]; cluster != nil {
-			servers[name] = cluster.Server
-		}
+	selected := config.Contexts[cfg.Context]
+	if selected == nil {
+		return "", nil, &ConfigError{fmt.Errorf("context %q does not exist", cfg.Context)}
 	}
-	return servers, nil
+	data, err := clientcmd.Write(clientcmdapi.Config{Contexts: map[string]*clientcmdapi.Context{
+		name: {Cluster: selected.Cluster, AuthInfo: selected.AuthInfo},
+	}})
+	if err != nil {
+		return "", nil, err
+	}
+	file, err := os.CreateTemp("", "muster-context-")
+	if err != nil {
+		return "", nil, fmt.Errorf("pass on context %q: %w", cfg.Context, err)
+	}
+	remove = func() { _ = os.Remove(file.Name()) } // one that stays does no harm
+	_, err = file.Write(data)
+	if err = errors.Join(err, file.Close()); err != nil {
+		remove()
+		return "", nil, fmt.Errorf("pass on context %q: %w", cfg.Context, err)
+	}
+	return file.Name() + string(filepath.ListSeparator) + files, remove, nil // the first file that defines a name wins
 }

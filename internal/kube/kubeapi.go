@@ -74,10 +74,7 @@ var silenceLibraries = sync.OnceFunc(func() { klog.SetSlogLogger(slog.New(slog.D
 
 // Open reads the kubeconfig and makes no request. Errors are *ConfigError.
 func Open(cfg Config) (*Client, error) {
-	silenceLibraries()
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath = cfg.Kubeconfig
-	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: cfg.Context}).ClientConfig()
+	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(loadingRules(cfg.Kubeconfig), &clientcmd.ConfigOverrides{CurrentContext: cfg.Context}).ClientConfig()
 	switch {
 	case clientcmd.IsEmptyConfig(err) && cfg.Kubeconfig != "":
 		return nil, &ConfigError{fmt.Errorf("%s has no current context with a cluster", cfg.Kubeconfig)}
@@ -86,6 +83,10 @@ func Open(cfg Config) (*Client, error) {
 	case err != nil:
 		return nil, &ConfigError{oneLine(err)}
 	}
+	return newClient(config)
+}
+
+func newClient(config *rest.Config) (*Client, error) {
 	base, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
 		return nil, &ConfigError{oneLine(err)}

@@ -135,7 +135,9 @@ func (s *scene) acting(args ...string) []string {
 	if s.probePods {
 		probing = []string{"--probe-image", probeImage}
 	}
-	return slices.Concat([]string{"reconcile"}, args, []string{"--yes", "--interval", "1s"}, probing)
+	// A run would remember the short ones that some commands add.
+	timeouts := []string{"--join-timeout", "5m", "--drain-timeout", "15m", "--apply-timeout", "2h"}
+	return slices.Concat([]string{"reconcile"}, args[:1], timeouts, args[1:], []string{"--yes", "--interval", "1s"}, probing)
 }
 
 // command is a running or finished muster.

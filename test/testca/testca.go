@@ -71,8 +71,14 @@ func (a *Authority) Issue(t testing.TB, serverNames ...string) tls.Certificate {
 // Client returns a certificate for a user of Kubernetes in a group.
 func (a *Authority) Client(t testing.TB, user, group string) tls.Certificate {
 	t.Helper()
+	return a.ClientUntil(t, user, group, time.Time{})
+}
+
+// ClientUntil is Client with an expiry; zero is the default.
+func (a *Authority) ClientUntil(t testing.TB, user, group string, expires time.Time) tls.Certificate {
+	t.Helper()
 	key := newKey(t)
-	client := &x509.Certificate{Subject: pkix.Name{CommonName: user, Organization: []string{group}}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	client := &x509.Certificate{NotAfter: expires, Subject: pkix.Name{CommonName: user, Organization: []string{group}}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	return tls.Certificate{Certificate: [][]byte{sign(t, client, a.Cert, &key.PublicKey, a.Key).Raw}, PrivateKey: key}
 }
 
@@ -103,7 +109,7 @@ func newKey(t testing.TB) *ecdsa.PrivateKey {
 func sign(t testing.TB, template, parent *x509.Certificate, pub *ecdsa.PublicKey, key crypto.Signer) *x509.Certificate {
 	t.Helper()
 	template.SerialNumber = big.NewInt(time.Now().UnixNano())
-	template.NotBefore, template.NotAfter = cmp.Or(template.NotBefore, time.Now().Add(-time.Hour)), time.Now().Add(24*time.Hour)
+	template.NotBefore, template.NotAfter = cmp.Or(template.NotBefore, time.Now().Add(-time.Hour)), cmp.Or(template.NotAfter, time.Now().Add(24*time.Hour))
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, pub, key)
 	must(t, err)
 	cert, err := x509.ParseCertificate(der)

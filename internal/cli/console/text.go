@@ -11,6 +11,9 @@ import (
 	"unicode/utf8"
 )
 
+// WarningPrefix begins a line on standard error that a command which runs another one passes on.
+const WarningPrefix = "Warning: "
+
 // Count says how many there are of something: "1 node", "2 nodes".
 func Count(n int, one, many string) string {
 	if n == 1 {

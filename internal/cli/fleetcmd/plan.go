@@ -85,7 +85,7 @@ func (o *planOptions) run(ctx context.Context, s console.Streams, patterns []str
 		return err
 	}
 	if o.output != "text" && o.output != "yaml" {
-		if err := (waveFile{o.output}).checkOverwrite(ctx, s); err != nil {
+		if err := (waveFile{path: o.output}).checkOverwrite(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -126,7 +126,7 @@ func (o *planOptions) write(s console.Streams, f wave.File) error {
 		if err := maybe.WriteFile(o.output, data, 0o644); err != nil {
 			return console.Usagef("write the waves to %s: %w", o.output, err)
 		}
-		next = console.Next(waveFile{o.output}.command("reconcile"))
+		next = console.Next(waveFile{path: o.output}.command("reconcile"))
 	}
 	printWaves(s, f)
 	_, err = fmt.Fprint(s.Out, "\n"+next)

@@ -51,6 +51,7 @@ that is left waits for you or for the hours (exit 3).
 			if err := o.check(cmd); err != nil {
 				return err
 			}
+			o.file.reconcileArgs = o.repeatedArgs(cmd.Flags())
 			inJob := cmd.Flags().Changed("index")
 			o.each.wait = inJob || o.each.wait || !cmd.Flags().Changed("wait") && console.IsTerminal(s.Err)
 			if o.output == "yaml" {
@@ -117,7 +118,7 @@ func (o *reconcileOptions) runHere(ctx context.Context, s console.Streams, f fle
 	if err != nil {
 		return err
 	}
-	missing := o.each.missing(ctx, o.left(f, at))
+	missing := o.each.missing(ctx, f.Stores, o.left(f, at))
 	if !o.yes {
 		return o.preview(s, f, at, missing)
 	}
@@ -144,7 +145,7 @@ func (o *reconcileOptions) runIndex(ctx context.Context, s console.Streams, f fl
 		if err != nil {
 			return err
 		}
-		if missing := o.each.missing(ctx, o.left(f, at)); len(missing) > 0 {
+		if missing := o.each.missing(ctx, f.Stores, o.left(f, at)); len(missing) > 0 {
 			return console.UsageError{Err: missing[0]}
 		}
 	}

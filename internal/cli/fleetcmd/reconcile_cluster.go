@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/gateflags"
+	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/fleet"
 	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
@@ -73,7 +75,7 @@ func (o *clusterFlags) passedArgs() (args []string) {
 func (o *clusterFlags) context(cluster string) string { return cmp.Or(o.contexts[cluster], cluster) }
 
 // missing returns what would fail the clusters one after the other.
-func (o *clusterFlags) missing(ctx context.Context, members []wave.Member) (all []error) {
+func (o *clusterFlags) missing(ctx context.Context, stores map[string]store.Store, members []wave.Member) (all []error) {
 	if len(members) == 0 {
 		return nil
 	}
@@ -89,13 +91,13 @@ func (o *clusterFlags) missing(ctx context.Context, members []wave.Member) (all 
 	if _, err := kopsbin.Find(ctx, o.kops, members[0].State); err != nil {
 		all = append(all, err)
 	}
-	servers, err := kube.Servers(o.kubeconfig)
+	contexts, err := kube.ReadContexts(o.kubeconfig)
 	if err != nil {
 		return append(all, err)
 	}
 	reached := make(map[string]string) // clusters by server
 	for _, m := range members {
-		server := servers[o.context(m.Name)]
+		server := contexts.Servers[o.context(m.Name)]
 		if server == "" {
 			all = append(all, fmt.Errorf("the kubeconfig has no context %q; run kops export kubeconfig %[2]s, or give --context %[2]s=CONTEXT", o.context(m.Name), m.Name))
 		} else if other := reached[server]; other != "" {
@@ -103,7 +105,8 @@ func (o *clusterFlags) missing(ctx context.Context, members []wave.Member) (all 
 		}
 		reached[server] = m.Name
 	}
-	return all
+	found := slices.DeleteFunc(slices.Clone(members), func(m wave.Member) bool { return contexts.Servers[o.context(m.Name)] == "" })
+	return append(all, o.checkContexts(ctx, stores, found)...)
 }
 
 // args returns the command line that moves a cluster by the plan on standard input.
@@ -138,7 +141,7 @@ func (o *clusterFlags) cross(ctx context.Context, m wave.Member, news ticker) er
 		if text, ok := strings.CutPrefix(line, "muster: "); ok {
 			complaint = text
 		}
-		if o.verbose {
+		if o.verbose || strings.HasPrefix(line, console.WarningPrefix) {
 			news.Note(m.Name + " | " + line)
 		}
 	}}

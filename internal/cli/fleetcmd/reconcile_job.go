@@ -105,12 +105,12 @@ func (o *reconcileOptions) jobClient(s console.Streams, f wave.File) (*job.Clien
 	if err != nil {
 		return nil, err
 	}
-	servers, err := kube.Servers(o.each.kubeconfig)
+	contexts, err := kube.ReadContexts(o.each.kubeconfig)
 	if err != nil {
 		return nil, err
 	}
 	for _, member := range f.Members() {
-		if servers[o.each.context(member.Name)] == servers[o.job.context] {
+		if contexts.Servers[o.each.context(member.Name)] == contexts.Servers[o.job.context] {
 			return nil, console.Refusef("the Job would run on %s and drain its own nodes; choose a --job-context outside the fleet", member.Name)
 		}
 	}

@@ -72,7 +72,7 @@ func stepList(numbers []int) string {
 
 // advice says what a fleet waits for and what to type; empty if it needs nobody.
 func (w waveFile) advice(at fleet.Status) string {
-	goOn := w.command("reconcile") + " --yes"
+	goOn := w.command("reconcile") + w.reconcileArgs + " --yes"
 	switch at.State {
 	case fleet.Halted, fleet.Incomplete:
 		return fmt.Sprintf("%s failed; mend the cause, then: %s --retry (or --skip NAME)", console.Count(len(at.In(wave.Failed)), "cluster has", "clusters have"), goOn)

@@ -16,7 +16,11 @@ import (
 )
 
 // waveFile is the flag that names a fleet.
-type waveFile struct{ path string }
+type waveFile struct {
+	path string
+	// reconcileArgs are the further flags of a printed muster fleet reconcile.
+	reconcileArgs string
+}
 
 func (w *waveFile) addTo(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&w.path, "plan", "", "wave `file` that muster fleet plan wrote")

@@ -43,6 +43,9 @@ func (o *Flags) For(cluster string) (all []reconcile.Gate, err error) {
 		parse func(string) (reconcile.Gate, error)
 	}{{"gate-exec", o.execs, gate.Exec}, {"gate-prometheus", o.prometheus, gate.Prometheus}} {
 		for _, text := range kind.texts {
+			if text == "" { // it drops the gates that a run remembers
+				continue
+			}
 			g, err := kind.parse(strings.ReplaceAll(text, "{cluster}", cluster))
 			if err != nil {
 				return nil, console.Usagef("--%s: %w", kind.flag, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/gateflags"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/labctl"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -54,6 +56,8 @@ command to type. Nothing has failed.
 type runFlags struct {
 	statestore.Flags
 	dir string
+	// resumeArgs are the flags that a printed command needs to resume the run; see [flagMemory.args].
+	resumeArgs string
 }
 
 func (f *runFlags) AddTo(cmd *cobra.Command) {
@@ -103,6 +107,17 @@ type reconcileOptions struct {
 	verbose bool
 	gates   gateflags.Flags
 	missing error // what --yes would need and a dry run does not
+
+	flags       flagMemory
+	past        history
+	removeAlias func() // nil unless kops was given a temporary file
+}
+
+// isDry reports whether nothing will be changed.
+func (o *reconcileOptions) isDry() bool { return !o.yes || o.shadow }
+
+func (o *reconcileOptions) addExecutor(cmd *cobra.Command) {
+	o.flags.add(cmd, o.executorFlags.addTo, false)
 }
 
 func (o *reconcileOptions) addCommon(cmd *cobra.Command) {
@@ -111,7 +126,7 @@ func (o *reconcileOptions) addCommon(cmd *cobra.Command) {
 	f.BoolVar(&o.wait, "wait", false, "keep running while waiting for approval or paused (default: on a terminal)")
 	f.StringVarP(&o.output, "output", "o", "text", "text or json")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "every gate gets a line, and what actions say")
-	o.gates.AddTo(cmd)
+	o.flags.add(cmd, o.gates.AddTo, true)
 }
 
 func newReconcileCluster(s console.Streams) *cobra.Command {
@@ -123,6 +138,9 @@ func newReconcileCluster(s console.Streams) *cobra.Command {
 with the plan that is under way. Without --yes it shows the steps that are left, what
 they need and what would be done, and changes nothing: read-only credentials are
 enough. --shadow asks every gate besides.
+
+Every start verifies that the kubeconfig, the cloud account and the state store belong
+to the cluster (exit 2 if not). A run remembers its flags; those that you pass win.
 
 Refused (exit 4) are a plan that was made from another state of the cluster, and
 one that only a person can go through on its cloud; the refusal says how. A
@@ -140,7 +158,7 @@ does not wait exits where it needs approval or is paused (exit 3).
 	}
 	o.Flags.AddTo(cmd)
 	o.addPlan(cmd)
-	o.executorFlags.addTo(cmd)
+	o.addExecutor(cmd)
 	return cmd
 }
 
@@ -203,7 +221,7 @@ it is at.
 	}
 	o.runFlags.AddTo(cmd)
 	o.addCommon(cmd)
-	o.executorFlags.addTo(cmd)
+	o.addExecutor(cmd)
 	cmd.Flags().StringVar(&why, "why", "", "the `reason`, for the journal")
 	return cmd
 }
@@ -237,7 +255,7 @@ Where no order of steps back keeps every node's way, it is refused (exit 4).
 	}
 	o.runFlags.AddTo(cmd)
 	o.addCommon(cmd)
-	o.executorFlags.addTo(cmd)
+	o.addExecutor(cmd)
 	cmd.Flags().StringVar(&to, "to", "0", "the `step` of the plan behind which to end, by number or name; 0 is where it began (default: that of the rollback under way, else 0)")
 	return cmd
 }
@@ -248,11 +266,7 @@ func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d rep
 	if err := console.CheckOutput(o.output, "text", "json"); err != nil {
 		return err
 	}
-	if err := o.check(); err != nil && o.dir == "" { // a lab has timeouts of its own
-		return err
-	}
-	gates, err := o.gates.For(o.Name)
-	if err != nil {
+	if _, err := o.checkFlags(); err != nil {
 		return err
 	}
 	st, err := o.Open(ctx, s)
@@ -263,14 +277,15 @@ func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d rep
 	if err != nil {
 		return err
 	}
-	if d == report.Forward {
-		done, err := o.isDone(ctx, st, file)
-		if err != nil {
-			return err
-		}
-		if done {
-			return o.reportNothing(s)
-		}
+	if o.past, err = readHistory(ctx, st, file); err != nil {
+		return err
+	}
+	if d == report.Forward && o.past.status.Over == reconcile.EndedDone {
+		return o.reportNothing(s)
+	}
+	gates, err := o.restoreFlags(s.Err, d)
+	if err != nil {
+		return err
 	}
 	// An abort replaces nothing, and a run that was begun has to end somehow.
 	if why := file.Problem.ByHand(); why != "" && d != report.Abort {
@@ -287,12 +302,18 @@ func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d rep
 		}
 		cfg.To = step.Number
 	}
-	if err := o.configure(ctx, &cfg, st); err != nil {
+	err = o.configure(ctx, s.Err, &cfg)
+	if o.removeAlias != nil {
+		defer o.removeAlias()
+	}
+	if err != nil {
 		return err
 	}
-	if !o.yes || o.shadow {
+	if o.isDry() {
 		return o.preview(ctx, s, cfg)
 	}
+	cfg.Flags = o.flags.save()
+	o.resumeArgs = o.flags.args()
 	result, err := o.runLive(ctx, s, cfg)
 	left := o.findLeftovers(ctx, result, file.Problem)
 	if o.output == "json" && result.Ended != "" {
@@ -311,20 +332,45 @@ func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d rep
 	return err
 }
 
-// isDone reports whether a plan has been carried out to its end. Only the state store
-// is asked.
-func (o *reconcileOptions) isDone(ctx context.Context, st store.Store, file plan.File) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
-	defer cancel()
-	r, err := reconcile.Read(ctx, st, o.Name, reconcile.RunID(file))
-	if errors.Is(err, store.ErrNotFound) {
-		return false, nil
+// checkFlags refuses values that make no sense, and returns the operator's own gates.
+func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
+	if err := o.check(); err != nil && o.dir == "" { // a lab has timeouts of its own
+		return nil, err
 	}
+	return o.gates.For(o.Name)
+}
+
+// restoreFlags adds the flags that the run remembers to those that were given, and returns the operator's own gates.
+func (o *reconcileOptions) restoreFlags(w io.Writer, d report.Direction) ([]reconcile.Gate, error) {
+	if err := o.flags.restore(w, o.past, d); err != nil {
+		return nil, err
+	}
+	if err := o.flags.checkComplete(); err != nil && o.isDry() {
+		warnf(w, "%v", err)
+	} else if err != nil {
+		return nil, err
+	}
+	gates, err := o.checkFlags()
 	if err != nil {
-		return false, err
+		return nil, fmt.Errorf("%w; the run remembers that flag, so pass it with another value", err)
 	}
-	at, err := r.Status(lock.State{})
-	return at.Over == reconcile.EndedDone, err
+	return gates, nil
+}
+
+// rememberedArgs returns the flags with which a run would be resumed on this machine; see [flagMemory.args].
+func rememberedArgs(h history) string {
+	var o reconcileOptions
+	cmd := new(cobra.Command)
+	o.addCommon(cmd)
+	o.addExecutor(cmd)
+	if o.flags.restore(io.Discard, h, h.status.Leg.Direction) != nil {
+		return "" // the command itself reports it
+	}
+	// A context that is passed has to exist, whereas one that is remembered need not.
+	if contexts, _ := kube.ReadContexts(o.kubeconfig); contexts.Servers[o.context] == "" {
+		o.context = ""
+	}
+	return o.flags.args()
 }
 
 // planFile returns the plan of --plan, or else the one under way.

@@ -118,6 +118,9 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg r
 	if err != nil {
 		return err
 	}
+	if o.missing != nil {
+		p.Lacks = append(p.Lacks, o.missing.Error())
+	}
 	if o.output == "json" {
 		if err := console.WriteJSON(s.Out, p); err != nil {
 			return err
@@ -130,16 +133,14 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg r
 		return console.Refusal{Err: errors.New(p.Refused)}
 	case p.Over != "" || o.output == "json":
 		return nil
-	case o.shadow:
-		fmt.Fprintln(s.Out, "\ngates were asked; nothing was changed")
-	default:
-		fmt.Fprintln(s.Out)
-		for _, what := range p.Lacks {
-			fmt.Fprintf(s.Out, "missing   %s\n", what)
-		}
-		if o.missing != nil {
-			fmt.Fprintf(s.Out, "missing   %v\n", o.missing)
-		}
+	}
+	fmt.Fprintln(s.Out)
+	for _, what := range p.Lacks {
+		fmt.Fprintf(s.Out, "missing   %s\n", what)
+	}
+	if o.shadow {
+		fmt.Fprintln(s.Out, "gates were asked; nothing was changed")
+	} else {
 		fmt.Fprintln(s.Out, "nothing was changed; add --yes")
 	}
 	return nil

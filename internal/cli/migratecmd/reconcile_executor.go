@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -53,7 +54,7 @@ func (x *executorFlags) addTo(cmd *cobra.Command) {
 	f.StringVar(&x.kops, "kops", "", "the kops `binary` that applies the cluster; a script has to exec it, or it outlives a muster that is killed (default: $KOPS, then PATH)")
 	f.StringVar(&x.kopsBefore, "kops-before", "", "the kops `binary` that made the cluster as it was, for the way back")
 	f.StringVar(&x.kubeconfig, "kubeconfig", "", "`file` that leads to the cluster's API (default: $KUBECONFIG, else ~/.kube/config)")
-	f.StringVar(&x.context, "context", "", "`name` of the kubeconfig's context (default: its current one)")
+	f.StringVar(&x.context, "context", "", "`name` of the kubeconfig's context; it has to lead to the cluster (default: the current one if it does, else the one with the cluster's name)")
 	f.StringVar(&x.targetDir, "target-dir", "", "`directory` that kops update cluster --target=terraform wrote, to be looked at before it is applied")
 	f.StringSliceVar(&x.confirmed, "confirmed", nil, "`steps`, by name, that you have seen done, of those that no look at a cluster shows (plans via terraform)")
 	f.DurationVar(&x.interval, "interval", 0, "pause between two observations of the cluster, each about 20 requests on AWS (default 5s; 30s on Hetzner and via terraform)")
@@ -81,9 +82,10 @@ func (x *executorFlags) check() error {
 	return checkListFlags(&x.list)
 }
 
-// configure sets what carries the plan out, and what measures meanwhile.
-func (o *reconcileOptions) configure(ctx context.Context, cfg *reconcile.Config, st store.Store) error {
-	via := cfg.Plan.Problem.Via
+// configure verifies the cluster, and sets what carries the plan out and what measures meanwhile. Warnings go to w. The caller
+// calls o.removeAlias.
+func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reconcile.Config) error {
+	via, st := cfg.Plan.Problem.Via, cfg.Store
 	if (via == plan.Lab) != (o.dir != "") {
 		if via == plan.Lab {
 			return console.Usagef("the plan is for a lab; name it with --dir DIR")
@@ -104,22 +106,40 @@ func (o *reconcileOptions) configure(ctx context.Context, cfg *reconcile.Config,
 		return err
 	}
 	provider, err := cloudopen.Provider(ctx, seen.Spec, cloudopen.Config{Getenv: os.Getenv, Timeout: statestore.CloudTimeout})
-	if errors.Is(err, cloud.ErrUsage) {
+	if errors.Is(err, cloud.ErrUsage) || errors.Is(err, cloud.ErrDenied) {
 		return console.UsageError{Err: err}
 	}
 	if err != nil {
 		return err
 	}
-	r := liveCluster{flags: o.executorFlags, state: o.State, called: o.Args(), store: st, spec: seen.Spec, before: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dry: !o.yes || o.shadow}
+	switch seen.Cloud, err = (liveCluster{provider: provider}).observeCloud(ctx); {
+	case err == nil:
+		err = o.verifyCluster(ctx, w, cfg, seen, provider)
+	case !o.isDry() && ctx.Err() == nil && o.past.endsAtOnce(*cfg): // reporting that takes no cloud
+		provider, cfg.Identity, err = unobservable{provider, err}, o.past.last().Identity, nil
+	case errors.Is(err, cloud.ErrUsage), errors.Is(err, cloud.ErrDenied), errors.Is(err, cloud.ErrNotFound):
+		err = console.UsageError{Err: err}
+	}
+	if err != nil {
+		return err
+	}
+	r := liveCluster{flags: o.executorFlags, state: o.State, called: o.Args(), store: st, spec: seen.Spec, before: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dry: o.isDry()}
 	cfg.StepGates = r.hostsGates
 	if via == plan.Terraform {
 		r.controllers = &bykops.Asked{Controllers: bykops.Forwarded{Cluster: r.spec.Name, Via: r.via()}}
 		cfg.Executor = byhand.New(byhand.Config{Problem: cfg.Plan.Problem, Look: r.look, TargetDir: o.targetDir, Confirmed: o.confirmed, Within: o.apply, Every: o.interval})
-	} else if cfg.Executor, o.missing, err = r.kops(ctx); err != nil {
-		return err
+	} else {
+		if !r.dry {
+			if r.kopsKubeconfig, o.removeAlias, err = r.via().Alias(o.Name); err != nil {
+				return err
+			}
+		}
+		if cfg.Executor, err = r.kops(ctx); err != nil {
+			return err
+		}
 	}
-	if !r.dry {
-		cfg.Vantages, cfg.Unmeasured = r.vantages(ctx)
+	if !r.dry && seen.Cloud != nil {
+		cfg.Vantages, cfg.Unmeasured = r.vantages(ctx, w, seen.Cloud)
 	}
 	return nil
 }
@@ -142,6 +162,8 @@ type liveCluster struct {
 	provider cloud.Provider
 	problem  plan.Problem
 	dry      bool // nothing will be changed
+	// kopsKubeconfig is $KUBECONFIG for kops, in which the verified context has the cluster's name.
+	kopsKubeconfig string
 	// controllers are asked where the load balancer's word is not enough; nil if another
 	// executor asks.
 	controllers *bykops.Asked
@@ -177,8 +199,8 @@ func (r liveCluster) via() kube.Config {
 }
 
 // kops makes the executor that works with the operator's kops. A dry run does without
-// the cluster's API; missing is then why it cannot be reached.
-func (r liveCluster) kops(ctx context.Context) (_ *bykops.Executor, missing, err error) {
+// the cluster's API.
+func (r liveCluster) kops(ctx context.Context) (_ *bykops.Executor, err error) {
 	cfg := bykops.Config{
 		Problem: r.problem, Store: r.store, Provider: r.provider, Overlay: bykops.Gossip{Spec: r.spec, Via: r.via()},
 		Controllers: bykops.Forwarded{Cluster: r.spec.Name, Via: r.via()},
@@ -186,31 +208,36 @@ func (r liveCluster) kops(ctx context.Context) (_ *bykops.Executor, missing, err
 	}
 	cfg.Kops, cfg.NoKops = kopsbin.Find(ctx, r.flags.kops, r.state)
 	if cfg.NoKops != nil && r.flags.kops != "" {
-		return nil, nil, console.UsageError{Err: cfg.NoKops}
+		return nil, console.UsageError{Err: cfg.NoKops}
 	}
 	if r.flags.kopsBefore != "" {
 		cfg.Before, err = kopsbin.FindBefore(ctx, r.flags.kopsBefore, r.state, r.problem, r.spec, r.before)
 		if err != nil {
-			return nil, nil, console.Usagef("--kops-before: %w", err)
+			return nil, console.Usagef("--kops-before: %w", err)
+		}
+	}
+	for _, k := range []*kopsbin.Kops{cfg.Kops, cfg.Before} {
+		if k != nil {
+			k.Kubeconfig = r.kopsKubeconfig
 		}
 	}
 	if client, err := r.client(); err == nil {
 		cfg.Kube = client
-	} else if missing = err; !r.dry {
-		return nil, nil, missing
+	} else if !r.dry {
+		return nil, err
 	}
 	if r.spec.Cloud == cluster.AWS {
 		operator, err := aws.NewOperator(ctx, aws.Config{Cluster: r.spec.Name, Region: cloudopen.Region(r.spec)})
 		if err != nil {
-			return nil, nil, console.UsageError{Err: err}
+			return nil, console.UsageError{Err: err}
 		}
 		cfg.Machines, cfg.Infrastructure, cfg.List.Subnets = operator, operator, operator
 	}
 	executor, err := bykops.New(cfg)
 	if err != nil {
-		return nil, nil, console.UsageError{Err: err}
+		return nil, console.UsageError{Err: err}
 	}
-	return executor, missing, nil
+	return executor, nil
 }
 
 func (r liveCluster) client() (typed.Client, error) {

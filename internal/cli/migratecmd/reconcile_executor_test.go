@@ -3,6 +3,7 @@ package migratecmd
 import (
 	"context"
 	"errors"
+	"io"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -45,7 +46,7 @@ func TestWhatNeverAnswersEndsAReconcileBeforeItBegins(t *testing.T) {
 		{"a state store", func(ctx context.Context) error {
 			var o reconcileOptions
 			o.Name = "atlas.k8s.local"
-			return o.configure(ctx, &reconcile.Config{Plan: plan.File{Plan: plan.Plan{Problem: plan.Problem{Via: plan.Kops}}}}, &silent{})
+			return o.configure(ctx, io.Discard, &reconcile.Config{Store: &silent{}, Plan: plan.File{Plan: plan.Plan{Problem: plan.Problem{Via: plan.Kops}}}})
 		}, statestore.Timeout},
 		{"a cloud", func(ctx context.Context) error {
 			_, err := liveCluster{provider: &silent{}}.observeCloud(ctx)

@@ -27,6 +27,14 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg r
 	result, err = reconcile.Run(ctx, cfg)
 	end()
 	shown.Wait()
+	if result.Ended == "" { // the journal may not have the plan or the target of a rollback yet
+		if o.plan != "" {
+			o.resumeArgs += " --plan " + console.Quote(o.plan)
+		}
+		if cfg.Direction == report.Back {
+			o.resumeArgs += fmt.Sprint(" --to ", cfg.To)
+		}
+	}
 	if ctx.Err() != nil && err != nil {
 		fmt.Fprintf(s.Err, "what was under way is tidied up or journalled; go on with: %s\n", o.resumeCommand(cfg.Direction))
 	}
@@ -35,13 +43,14 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg r
 
 // resumeCommand returns the command that continues a run.
 func (f *runFlags) resumeCommand(d report.Direction) string {
+	args := f.Args() + f.resumeArgs
 	switch {
 	case d == report.Back || d == report.Abort:
-		return fmt.Sprintf("muster reconcile %s %s --yes", map[report.Direction]string{report.Back: "rollback", report.Abort: "abort"}[d], f.Args())
+		return fmt.Sprintf("muster reconcile %s %s --yes", map[report.Direction]string{report.Back: "rollback", report.Abort: "abort"}[d], args)
 	case f.dir != "":
-		return "muster reconcile lab " + f.Args() + " --yes"
+		return "muster reconcile lab " + args + " --yes"
 	default:
-		return "muster reconcile cluster " + f.Args() + " --yes"
+		return "muster reconcile cluster " + args + " --yes"
 	}
 }
 

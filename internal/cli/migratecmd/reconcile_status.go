@@ -88,7 +88,8 @@ func (f *runFlags) wayBack(at runState) string {
 		return "nothing to undo"
 	}
 	see := "muster reconcile rollback " + f.Args()
-	if at.record.Plan.Problem.Via == plan.Kops && slices.ContainsFunc(way.Steps, func(id string) bool { return strings.HasPrefix(id, "restore-") }) {
+	if at.record.Plan.Problem.Via == plan.Kops && !strings.Contains(f.resumeArgs, " --kops-before ") &&
+		slices.ContainsFunc(way.Steps, func(id string) bool { return strings.HasPrefix(id, "restore-") }) {
 		see += " --kops-before KOPS"
 	}
 	return fmt.Sprintf("%s; shown, as it is from now on, by: %s", strings.Join(way.Steps, ", "), see)

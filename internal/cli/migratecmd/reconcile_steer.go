@@ -44,7 +44,11 @@ func (f *runFlags) runState(ctx context.Context, s console.Streams) (runState, e
 		return out, err
 	}
 	out.args = f.Args()
-	out.status, err = out.record.Status(l)
+	if out.status, err = out.record.Status(l); err != nil {
+		return out, err
+	}
+	starts, err := out.record.Starts()
+	f.resumeArgs = rememberedArgs(history{out.status, starts})
 	return out, err
 }
 

@@ -1,15 +1,11 @@
 package migratecmd
 
 import (
-	"cmp"
 	"context"
-	"crypto/x509"
-	"errors"
 	"fmt"
+	"io"
 	"net/netip"
-	"net/url"
 	"slices"
-	"strconv"
 
 	"k8s.io/client-go/rest"
 
@@ -24,26 +20,18 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/vantage"
 )
 
-// vantages returns the places to measure from, and those that cannot measure, with reasons.
-func (r liveCluster) vantages(ctx context.Context) ([]reconcile.Vantage, []report.Unmeasured) {
-	nowhere := func(err error) []report.Unmeasured {
-		return []report.Unmeasured{{Vantage: "operator", Why: err.Error()}, {Vantage: "workers", Why: err.Error()}}
-	}
+// vantages returns the places to measure from, and those that cannot measure, with reasons. It warns if the operator's
+// machine is one of the latter.
+func (r liveCluster) vantages(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]reconcile.Vantage, []report.Unmeasured) {
 	api, err := kube.Open(r.via())
 	if err != nil {
-		return nil, nowhere(err)
-	}
-	roots, server, err := kubeconfigTarget(api.Rest)
-	if err != nil {
-		return nil, nowhere(err)
-	}
-	seen, err := r.observeCloud(ctx)
-	if err != nil {
-		return nil, nowhere(err)
+		warnf(w, "API availability is not measured, so the run will not stop at downtime: there is no usable kubeconfig")
+		return nil, []report.Unmeasured{{Vantage: "operator", Why: err.Error()}, {Vantage: "workers", Why: err.Error()}}
 	}
 	workers, noWorkers := r.workerVantages(api.Rest, seen)
-	operator, missing, err := vantage.NewOperator(ctx, r.apiName(), roots, append([]probe.Target{server}, balancerTargets(seen)...), r.flags.probeEvery)
+	operator, missing, err := vantage.NewOperator(ctx, api.Rest, r.apiName(), balancerTargets(seen), r.flags.probeEvery)
 	if err != nil {
+		warnf(w, "API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
 		return workers, slices.Concat(missing, []report.Unmeasured{{Vantage: "operator", Why: err.Error()}}, noWorkers)
 	}
 	return append([]reconcile.Vantage{operator}, workers...), append(missing, noWorkers...)
@@ -87,26 +75,6 @@ func preferPrivate(all []probe.Target) []probe.Target {
 		return all
 	}
 	return private
-}
-
-// kubeconfigTarget returns the server of a kubeconfig, and the authorities to check API servers by.
-func kubeconfigTarget(config *rest.Config) (*x509.CertPool, probe.Target, error) {
-	if err := rest.LoadTLSFiles(config); err != nil {
-		return nil, probe.Target{}, err
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(config.CAData) {
-		return nil, probe.Target{}, errors.New("the kubeconfig has no certificate authority to check the API server by")
-	}
-	u, err := url.Parse(config.Host)
-	if err != nil || u.Hostname() == "" {
-		return nil, probe.Target{}, errors.New("the kubeconfig's server is no URL")
-	}
-	port, err := strconv.ParseUint(cmp.Or(u.Port(), "443"), 10, 16)
-	if err != nil {
-		return nil, probe.Target{}, fmt.Errorf("the kubeconfig's server has the port %q", u.Port())
-	}
-	return roots, probe.Target{Path: vantage.Kubeconfig, Host: u.Hostname(), Port: uint16(port)}, nil
 }
 
 // balancerTargets returns each address of the API's load balancers.

@@ -71,6 +71,16 @@ func (f *Flags) Args() string {
 	return console.Quote(f.Name) + " --state " + console.Quote(f.State)
 }
 
+// ExportCommand returns the command with which kOps writes a context of the cluster, with new credentials, into a kubeconfig;
+// into the default one if that is empty.
+func (f *Flags) ExportCommand(kubeconfig string) string {
+	command := "kops export kubeconfig " + f.Args()
+	if kubeconfig != "" {
+		command += " --kubeconfig " + console.Quote(kubeconfig)
+	}
+	return command + " --admin"
+}
+
 // RequireName refuses flags without the name of a cluster.
 func (f *Flags) RequireName() error {
 	if f.Name == "" {

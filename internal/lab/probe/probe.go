@@ -67,6 +67,9 @@ type Config struct {
 	Timeout time.Duration
 	// Retries is how many new connections are tried at once when a probe's was cut; see [Sample.Passable]. Default none.
 	Retries int
+	// Send replaces the direct request of a probe, and has to bound it. ServerName, HostsFile, Roots and Timeout are then
+	// unused. Default none.
+	Send func(context.Context, Target) error
 }
 
 // Sample is the result of one probe.
@@ -167,6 +170,9 @@ func cut(err error) bool {
 
 // Once makes one probe of t and returns its error.
 func (c Config) Once(ctx context.Context, t Target) error {
+	if c.Send != nil {
+		return c.Send(ctx, t)
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	conn, err := c.dial(ctx, t)

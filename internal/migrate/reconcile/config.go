@@ -28,6 +28,9 @@ type Config struct {
 	// Called names the cluster in suggested commands, with the flags they need.
 	// Default: the cluster's name.
 	Called string
+	// Identity and Flags are recorded in the journal for the next start; see [Record.Starts].
+	Identity report.Identity
+	Flags    []report.Flag
 
 	// Direction is forward along the plan, back, or abort. Default forward.
 	Direction report.Direction

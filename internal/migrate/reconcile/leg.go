@@ -14,7 +14,7 @@ import (
 // chooseLeg returns the leg to follow: the one in progress, or a new one.
 func (d *driver) chooseLeg(ctx context.Context, to report.Direction, after int) (report.Begun, error) {
 	b := report.Begun{
-		Plan: d.Plan.ID, Program: d.Program, Unmeasured: d.Unmeasured,
+		Plan: d.Plan.ID, Program: d.Program, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags,
 		Leg: d.at.leg.Number, Direction: d.at.leg.Direction, After: d.at.leg.After, Steps: d.at.leg.Steps,
 	}
 	if b.Direction == report.Forward {

@@ -67,3 +67,9 @@ func HasSecret(text string) bool {
 	text = shellReference.ReplaceAllString(text, "(secret)")
 	return Text(text) != text
 }
+
+// privateURL matches a URL with a user or a query, either of which may be a credential.
+var privateURL = regexp.MustCompile(`://[^/\s|]*@|://[^\s|]*\?`)
+
+// MayHaveSecret is [HasSecret] for a value that is stored or printed whole, where a doubt is enough not to.
+func MayHaveSecret(value string) bool { return HasSecret(value) || privateURL.MatchString(value) }

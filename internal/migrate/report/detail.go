@@ -38,6 +38,27 @@ type Begun struct {
 	Facts []plan.Fact `json:"facts,omitempty"`
 	// Nodes are the machines that were alive; nil if the executor cannot list them.
 	Nodes []Machine `json:"nodes,omitempty"`
+	// Identity is the cluster that this start was verified against; zero for a lab, and in journals of earlier releases.
+	Identity Identity `json:"identity,omitzero"`
+	// Flags are those of the command line that a resume uses again.
+	Flags []Flag `json:"flags,omitempty"`
+}
+
+// Identity tells a cluster from another one of the same name.
+type Identity struct {
+	// API is a digest of the URL, server name and CA by which its API server was reached.
+	API string `json:"api,omitempty"`
+	// Account and LaunchTemplates are IDs on AWS.
+	Account         string   `json:"account,omitempty"`
+	LaunchTemplates []string `json:"launchTemplates,omitempty"`
+}
+
+// Flag is a flag of the command line. It has no values if they may hold a secret.
+type Flag struct {
+	Name   string   `json:"name"`
+	Values []string `json:"values,omitempty"`
+	// Local is the key under which the values are kept on the machine that the run was started on.
+	Local string `json:"local,omitempty"`
 }
 
 // Machine is a live machine of a group.

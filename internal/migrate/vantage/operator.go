@@ -13,11 +13,15 @@ package vantage
 
 import (
 	"context"
-	"crypto/x509"
 	"fmt"
+	"net/url"
+	"slices"
 	"sync"
 	"time"
 
+	"k8s.io/client-go/rest"
+
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -28,52 +32,69 @@ type Operator struct{ cfg probe.Config }
 
 var _ reconcile.Vantage = Operator{}
 
-// Paths of the operator's machine only.
-const (
-	Kubeconfig   probe.Path = "kubeconfig"    // the server in the kubeconfig
-	ControlPlane probe.Path = "control-plane" // a control-plane node's own address
-)
+// Kubeconfig is the path from the operator's machine to the server in the kubeconfig.
+const Kubeconfig probe.Path = "kubeconfig"
 
 // DefaultEvery is the pause between two probes of a path. Ten a second, as in a lab, are too many over the internet.
 const DefaultEvery = 500 * time.Millisecond
 
-// tryTimeout bounds the first probe of a target.
-const tryTimeout = 5 * time.Second
+const (
+	// tryTimeout bounds the first probe of a path, and probeTimeout the others.
+	tryTimeout   = 5 * time.Second
+	probeTimeout = 2 * time.Second
+)
 
-// NewOperator probes each target once and returns a vantage point for those that answer. The others are reported as
-// not measured: that an operator's machine cannot reach a private address is no outage. It fails if none answers.
-// every is the pause between two probes of a path.
-func NewOperator(ctx context.Context, serverName string, roots *x509.CertPool, targets []probe.Target, every time.Duration) (Operator, []report.Unmeasured, error) {
-	cfg := probe.Config{ServerName: serverName, Roots: roots, Interval: every, Timeout: tryTimeout}
-	errs := make([]error, len(targets))
+// NewOperator probes the kubeconfig's server and each address once, and returns a vantage point for those that answer. The
+// others are reported as not measured: that an operator's machine cannot reach a private address is no outage. It fails if
+// none answers. Addresses have to present serverName; every is the pause between two probes of a path.
+func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string, addresses []probe.Target, every time.Duration) (Operator, []report.Unmeasured, error) {
+	targets := append([]probe.Target{{Path: Kubeconfig}}, addresses...)
+	configs := []*rest.Config{kubeconfig}
+	for _, t := range addresses {
+		config := rest.AnonymousClientConfig(kubeconfig) // keeps the proxy and the CA; the credentials are for its own server
+		config.Host, config.ServerName = "https://"+t.Addr.String(), serverName
+		configs = append(configs, config)
+	}
+	probers, errs := make([]kube.Prober, len(targets)), make([]error, len(targets))
 	var all sync.WaitGroup
-	for i, t := range targets {
-		all.Go(func() { errs[i] = cfg.Once(ctx, t) })
+	for i, config := range configs {
+		all.Go(func() { probers[i], errs[i] = tryPath(ctx, config) })
 	}
 	all.Wait()
 	if err := ctx.Err(); err != nil {
 		return Operator{}, nil, err
 	}
-	cfg.Timeout = 0 // the prober's default
+	cfg := probe.Config{Interval: every, Send: func(ctx context.Context, t probe.Target) error {
+		return probers[slices.Index(targets, t)].Probe(ctx)
+	}}
 	var missing []report.Unmeasured
 	for i, t := range targets {
 		if errs[i] == nil {
 			cfg.Targets = append(cfg.Targets, t)
 			continue
 		}
-		missing = append(missing, report.Unmeasured{Vantage: fmt.Sprintf("operator, %s at %s", t.Path, targetText(t)), Why: errs[i].Error()})
+		at := configs[i].Host
+		if u, err := url.Parse(at); err == nil && u.Host != "" {
+			at = u.Host
+		}
+		missing = append(missing, report.Unmeasured{Vantage: fmt.Sprintf("operator, %s at %s", t.Path, at), Why: errs[i].Error()})
 	}
 	if len(cfg.Targets) == 0 {
-		return Operator{}, missing, fmt.Errorf("the API answers this machine on none of %d paths", len(targets))
+		return Operator{}, missing, fmt.Errorf("the API server does not answer this machine: %w", errs[0])
 	}
 	return Operator{cfg}, missing, nil
 }
 
-func targetText(t probe.Target) string {
-	if t.Addr.IsValid() {
-		return t.Addr.String()
+// tryPath returns the prober of a path that answers.
+func tryPath(ctx context.Context, config *rest.Config) (kube.Prober, error) {
+	first, err := kube.NewProber(config, tryTimeout)
+	if err == nil {
+		err = first.Probe(ctx)
 	}
-	return fmt.Sprintf("%s:%d", t.Host, t.Port)
+	if err != nil {
+		return kube.Prober{}, err
+	}
+	return kube.NewProber(config, probeTimeout)
 }
 
 // Name implements [reconcile.Vantage].

@@ -30,7 +30,7 @@ var denied = map[string]string{
 	"IncompleteSignature":         "",
 	"AuthFailure":                 "check the access key and the machine's clock",
 	"SignatureDoesNotMatch":       "check the secret key and the machine's clock",
-	"RequestExpired":              "check the machine's clock",
+	"RequestExpired":              "the session has expired; log in again, or check the machine's clock", // EC2's code for both
 	"InvalidSignatureException":   "check the secret key and the machine's clock",
 	"ExpiredToken":                "the session has expired; log in again",
 	"ExpiredTokenException":       "the session has expired; log in again",

@@ -29,6 +29,9 @@ type Kops struct {
 	Version string
 	// State is the state store's URL, passed as KOPS_STATE_STORE. Required.
 	State string
+	// Kubeconfig is passed as KUBECONFIG. `kops update cluster` reads the control plane's version through the context with the
+	// cluster's name (v1.36.2:cmd/kops/update_cluster.go, checkControlPlaneRunningVersion). Default: that of the environment.
+	Kubeconfig string
 	// Start runs it with arguments until it exits, with its output to out. Required.
 	// [Find] sets it to run the binary at Path by package child: on Linux it does
 	// not outlive this process, whereas the cluster's lock does for its term.
@@ -171,6 +174,9 @@ func (k *Kops) process(ctx context.Context, args []string, out, errs io.Writer) 
 	cmd := exec.Command(k.Path, args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "KOPS_STATE_STORE=") })
 	cmd.Env = append(cmd.Env, "KOPS_STATE_STORE="+k.State)
+	if k.Kubeconfig != "" {
+		cmd.Env = append(cmd.Env, "KUBECONFIG="+k.Kubeconfig) // the last one counts
+	}
 	cmd.Stdout, cmd.Stderr = out, errs
 	return child.Run(ctx, cmd, interruptGrace)
 }

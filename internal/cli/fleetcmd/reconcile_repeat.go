@@ -1,0 +1,43 @@
+package fleetcmd
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/redact"
+)
+
+// onceOnly are the flags that a printed command does not repeat, or has anyway.
+var onceOnly = []string{"plan", "yes", "retry", "skip", "index", "output"}
+
+// repeatedArgs returns the flags that were given, each after a space, for the command that continues the fleet: clusters that
+// have not begun remember none. A value that may hold a secret is left for the operator to fill in.
+func (o *reconcileOptions) repeatedArgs(flags *pflag.FlagSet) string {
+	var b strings.Builder
+	flags.Visit(func(f *pflag.Flag) {
+		values := []string{f.Value.String()}
+		switch list, isList := f.Value.(pflag.SliceValue); {
+		case slices.Contains(onceOnly, f.Name):
+			return
+		case isList:
+			values = list.GetSlice()
+		case f.Name == "context":
+			values = nil
+			for _, name := range slices.Sorted(maps.Keys(o.each.contexts)) {
+				values = append(values, name+"="+o.each.contexts[name])
+			}
+		}
+		for _, v := range values {
+			if redact.MayHaveSecret(v) {
+				v, _ = pflag.UnquoteUsage(f)
+			}
+			fmt.Fprintf(&b, " --%s=%s", f.Name, console.Quote(v))
+		}
+	})
+	return b.String()
+}

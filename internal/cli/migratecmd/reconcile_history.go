@@ -1,0 +1,98 @@
+package migratecmd
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// history is what the journal of a plan's run says before a command carries it on. It is zero if the plan has not been begun.
+type history struct {
+	status reconcile.Status
+	starts []report.Begun
+}
+
+func readHistory(ctx context.Context, st store.Store, file plan.File) (h history, err error) {
+	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
+	defer cancel()
+	r, err := reconcile.Read(ctx, st, file.Problem.Cluster, reconcile.RunID(file))
+	if errors.Is(err, store.ErrNotFound) {
+		return h, nil
+	}
+	if err != nil {
+		return h, err
+	}
+	if h.status, err = r.Status(lock.State{}); err != nil {
+		return h, err
+	}
+	h.starts, err = r.Starts()
+	return h, err
+}
+
+// last returns the most recent start; zero if there is none.
+func (h history) last() report.Begun {
+	if len(h.starts) == 0 {
+		return report.Begun{}
+	}
+	return h.starts[len(h.starts)-1]
+}
+
+// lastIn returns the most recent start in a direction; zero if there is none.
+func (h history) lastIn(d report.Direction) report.Begun {
+	for _, b := range slices.Backward(h.starts) {
+		if b.Direction == d {
+			return b
+		}
+	}
+	return report.Begun{}
+}
+
+// resumes reports whether a run continues in the direction that it was stopped in.
+func (h history) resumes(cfg reconcile.Config) bool {
+	_, unfinished := h.status.Next()
+	return unfinished && h.status.Leg.Direction == cfg.Direction
+}
+
+// endsAtOnce reports whether a run will do nothing but report that it is paused or waits for approval.
+func (h history) endsAtOnce(cfg reconcile.Config) bool {
+	return h.resumes(cfg) && !cfg.Wait && h.status.Control.Abort == nil && (h.status.Holding() || h.status.Control.Paused != nil)
+}
+
+// canDoWithout reports whether a run may begin although it cannot use the API now.
+func (h history) canDoWithout(api preflight.API, cfg reconcile.Config) bool {
+	next, _ := h.status.Next()
+	switch {
+	case cfg.Plan.Problem.Via == plan.Terraform: // the API is only measured and read
+		return true
+	case !api.Verified || !api.Down:
+		return false
+	case cfg.Direction != report.Forward || h.status.Control.Abort != nil: // these may be what brings the API back
+		return true
+	}
+	return h.resumes(cfg) && h.status.Begun && !cfg.Plan.Problem.Downtime(next.ID).IsZero()
+}
+
+// minutesLeft estimates how long a run takes from here. Undoing steps takes about as long as they did.
+func (h history) minutesLeft(cfg reconcile.Config) (minutes int) {
+	var steps []plan.Planned
+	switch reached := h.status.Reached; {
+	case h.resumes(cfg):
+		steps = h.status.Leg.Steps[h.status.Leg.Done:]
+	case cfg.Direction == report.Forward:
+		steps = cfg.Plan.Steps[reached:]
+	case cfg.Direction == report.Back:
+		steps = cfg.Plan.Steps[min(cfg.To, reached):reached]
+	}
+	for _, s := range steps {
+		minutes += s.Cost.Minutes
+	}
+	return minutes
+}

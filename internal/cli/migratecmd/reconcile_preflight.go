@@ -1,0 +1,120 @@
+package migratecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// verifyCluster verifies that state store, cloud account and kubeconfig are those of the named cluster, and tries their
+// credentials. It sets o.context to the context that it selects, and cfg.Identity. seen has the cloud's observation.
+func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *reconcile.Config, seen *observe.Cluster, provider cloud.Provider) error {
+	c := preflight.Cluster{Name: o.Name, Authorities: seen.Authorities(), Cloud: seen.Cloud, Earlier: o.past.last().Identity, Export: o.ExportCommand(o.kubeconfig)}
+	if err := c.VerifyCloud(cfg.Store.URL()); err != nil {
+		return console.UsageError{Err: err}
+	}
+	given, before := kube.Config{Kubeconfig: o.kubeconfig, Context: o.context}, ""
+	if o.flags.isRestored("context") {
+		given.Context, before = "", o.context
+	}
+	api, err := c.SelectContext(ctx, given, before)
+	switch {
+	case errors.As(err, new(*preflight.MismatchError)):
+		return console.UsageError{Err: err}
+	case err != nil:
+		return err
+	}
+	o.context, cfg.Identity = api.Config.Context, c.Identity(api)
+	left := time.Duration(o.past.minutesLeft(*cfg)) * time.Minute
+	switch {
+	case api.Err == nil:
+	case o.isDry() && cfg.Plan.Problem.Via != plan.Terraform:
+		o.missing = api.Err
+	case o.past.canDoWithout(api, *cfg):
+		warnf(w, "%v", api.Err)
+	default:
+		return console.UsageError{Err: api.Err}
+	}
+	if api.Verified {
+		fmt.Fprintln(w, describeTarget(api, cfg.Identity))
+	}
+	if api.Err == nil && expiresWithin(api.Expires, left) {
+		warnf(w, "the credentials of context %q expire in %s, and the remaining steps take about %s without waiting for approval. "+
+			"Renew them first: %s=%dh", o.context, roundMinutes(time.Until(api.Expires)), roundMinutes(left), c.Export, adminHours(left))
+	}
+	warnOfCloudSession(ctx, w, provider, left)
+	return nil
+}
+
+// adminHours returns a lifetime for a certificate that leaves room for slow steps, and is at least kOps's default.
+func adminHours(left time.Duration) int { return max(18, 2*int(left.Hours()+1)) }
+
+func describeTarget(api preflight.API, id report.Identity) string {
+	line := fmt.Sprintf("Cluster: context %s (verified)", console.Cell(console.OrNotSet(api.Config.Context)))
+	if id.Account != "" {
+		line += ", AWS account " + id.Account
+	}
+	if left := time.Until(api.Expires); left > 0 {
+		line += ". Its credentials expire in " + roundMinutes(left)
+	}
+	return line + "."
+}
+
+// cloudSession is a provider that knows whether its credentials expire.
+type cloudSession interface {
+	Session(ctx context.Context) (expires time.Time, temporary bool)
+}
+
+// shortestSession is how long an STS session lasts by default.
+const shortestSession = time.Hour
+
+func warnOfCloudSession(ctx context.Context, w io.Writer, provider cloud.Provider, left time.Duration) {
+	session, ok := provider.(cloudSession)
+	if !ok {
+		return
+	}
+	const advice = "They are read only once. Use credentials that renew themselves: AWS_PROFILE with SSO, role_arn or credential_process."
+	switch expires, temporary := session.Session(ctx); {
+	case expiresWithin(expires, left):
+		warnf(w, "the AWS credentials expire in %s, and the remaining steps take about %s. %s", roundMinutes(time.Until(expires)), roundMinutes(left), advice)
+	case temporary && expires.IsZero() && left > shortestSession/2:
+		warnf(w, "the AWS credentials are temporary and do not say when they expire, and the remaining steps take about %s. %s", roundMinutes(left), advice)
+	}
+}
+
+// expiresWithin allows for a run that takes a quarter longer than estimated.
+func expiresWithin(expires time.Time, left time.Duration) bool {
+	return !expires.IsZero() && time.Until(expires) < left+left/4
+}
+
+func roundMinutes(d time.Duration) string {
+	if days := int(d.Hours() / 24); days > 2 {
+		return fmt.Sprintf("%d days", days)
+	}
+	return words.Minutes(max(0, int(d.Minutes())))
+}
+
+func warnf(w io.Writer, format string, args ...any) {
+	fmt.Fprintln(w, console.WarningPrefix+fmt.Sprintf(format, args...))
+}
+
+// unobservable is a cloud whose account could not be verified. Nothing may be done with it, even if it starts to answer.
+type unobservable struct {
+	cloud.Provider
+	err error
+}
+
+// Observe implements [cloud.Provider].
+func (u unobservable) Observe(context.Context) (*cloud.Observation, error) { return nil, u.err }

@@ -1,0 +1,65 @@
+package migratecmd
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+func TestOnlyAnnouncedDowntimeARollbackAndAnAbortBeginWithoutTheAPI(t *testing.T) {
+	single := plan.Problem{Via: plan.Kops, Cloud: cluster.AWS, Groups: []plan.Group{{Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}}}}
+	within := func(step string) history {
+		return history{status: reconcile.Status{Begun: true, Leg: reconcile.Leg{Direction: report.Forward, Steps: []plan.Planned{{ID: step}}}}}
+	}
+	down := preflight.API{Verified: true, Down: true}
+	for _, tt := range []struct {
+		name string
+		past history
+		to   report.Direction
+		api  preflight.API
+		want bool
+	}{
+		{"a start", history{}, report.Forward, down, false},
+		{"a resume among the workers", within(plan.StepRollWorkers), report.Forward, down, false},
+		{"a resume while the only control-plane node is replaced", within(plan.StepRollControlPlane), report.Forward, down, true},
+		{"a rollback", within(plan.StepRollWorkers), report.Back, down, true},
+		{"an abort", within(plan.StepRollWorkers), report.Abort, down, true},
+		{"a rollback with rejected credentials", within(plan.StepRollWorkers), report.Back, preflight.API{Verified: true}, false},
+		{"a rollback through an unverified context", within(plan.StepRollWorkers), report.Back, preflight.API{Down: true}, false},
+	} {
+		if got := tt.past.canDoWithout(tt.api, reconcile.Config{Direction: tt.to, Plan: plan.File{Plan: plan.Plan{Problem: single}}}); got != tt.want {
+			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestAWSCredentialsThatMayExpireDuringTheRunAreWarnedOf(t *testing.T) {
+	in := func(d time.Duration) string { return time.Now().Add(d).Format(time.RFC3339) }
+	for _, tt := range []struct{ token, expires, want string }{
+		{"", "", ""},
+		{"session", in(5 * time.Hour), ""},
+		{"session", in(40*time.Minute + 50*time.Second), "expire in 40 min, and the remaining steps take about 1 h 14 min"},
+		{"session", "", "do not say when they expire"},
+	} {
+		for name, value := range map[string]string{
+			"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_SESSION_TOKEN": tt.token, "AWS_CREDENTIAL_EXPIRATION": tt.expires, "AWS_PROFILE": "",
+		} {
+			t.Setenv(name, value)
+		}
+		provider, err := aws.New(t.Context(), aws.Config{Region: "us-east-1"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		if warnOfCloudSession(t.Context(), &out, provider, 74*time.Minute); (out.Len() == 0) != (tt.want == "") || !strings.Contains(out.String(), tt.want) {
+			t.Errorf("token %q until %q: %q; want %q", tt.token, tt.expires, &out, tt.want)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package kube
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/client-go/rest"
+)
+
+// Prober checks whether an API server answers. It connects as kubectl would, through the same proxy and with the same TLS
+// settings and credentials, but opens a new connection each time: an established one hides a load balancer that accepts no more.
+type Prober struct{ client *Client }
+
+// NewProber returns a prober whose requests take at most timeout. That does not include the time that an exec plugin takes to
+// renew the credentials, which is no downtime. Errors are *ConfigError.
+func NewProber(config *rest.Config, timeout time.Duration) (Prober, error) {
+	config = rest.CopyConfig(config)
+	config.NextProtos = []string{"http/1.1"}
+	if config.Proxy == nil { // client-go's default; with one that is set, it shares the transport with no other client
+		config.Proxy = utilnet.NewProxierWithNoProxyCIDR(http.ProxyFromEnvironment)
+	}
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return singleUse{next, timeout} })
+	client, err := newClient(config)
+	return Prober{client}, err
+}
+
+// Probe sends one request. A server that rejects the credentials has answered.
+func (p Prober) Probe(ctx context.Context) error {
+	_, err := p.client.Read(ctx, "version", nil, 0)
+	if status, ok := errors.AsType[*StatusError](err); ok && status.Denied() {
+		return nil
+	}
+	return err
+}
+
+// singleUse gives each request a connection and a deadline of its own. It discards the body of the response.
+type singleUse struct {
+	next    http.RoundTripper
+	timeout time.Duration
+}
+
+// RoundTrip implements [http.RoundTripper].
+func (s singleUse) RoundTrip(req *http.Request) (*http.Response, error) {
+	ctx, cancel := context.WithTimeout(req.Context(), s.timeout)
+	defer cancel()
+	req = req.Clone(ctx)
+	req.Close = true
+	resp, err := s.next.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	_ = resp.Body.Close() // the status is all that matters
+	resp.Body = http.NoBody
+	return resp, nil
+}
