@@ -70,6 +70,7 @@ var ErrLost = errors.New("the lock was lost")
 type Lock struct {
 	store   store.Store
 	key     string
+	holder  State // as it was acquired; it never changes
 	state   State
 	version store.Version
 }
@@ -104,6 +105,7 @@ func Acquire(ctx context.Context, s store.Store, key, owner, reason string) (*Lo
 	l := &Lock{store: s, key: key, version: version, state: State{
 		Owner: owner, Reason: reason, Since: now, Expires: now.Add(Term), Token: state.Token + 1, PIDSpace: pidSpace(),
 	}}
+	l.holder = l.state
 	if err := l.write(ctx); err != nil {
 		if errors.Is(err, store.ErrConflict) {
 			// Another owner was faster; name it.
@@ -145,7 +147,7 @@ func Inspect(ctx context.Context, s store.Store, key string) (State, error) {
 }
 
 // Break releases the lock at key whoever holds it, and returns its previous state. The previous holder finds out at its
-// next renewal, or at its next write under the token.
+// next [Lock.Check] or renewal.
 func Break(ctx context.Context, s store.Store, key string) (State, error) {
 	now := time.Now()
 	return breakIf(ctx, s, key, func(state State) bool { return state.Held(now) || state.Abandoned(now) })
@@ -190,6 +192,20 @@ func (l *Lock) Token() uint64 { return l.state.Token }
 
 // Owner returns the owner that was given to Acquire.
 func (l *Lock) Owner() string { return l.state.Owner }
+
+// Check reads the lock, and returns [ErrLost] if it was broken, was taken, or has expired. Expiry is judged by the wall
+// clock, which also runs while the machine is suspended.
+func (l *Lock) Check(ctx context.Context) error {
+	switch state, _, err := read(ctx, l.store, l.key); {
+	case err != nil:
+		return err
+	case !l.holder.sameHolder(state):
+		return fmt.Errorf("check lock %s: %w: it was broken or taken", l.key, ErrLost)
+	case !state.Held(time.Now()):
+		return fmt.Errorf("check lock %s: %w: it expired at %s", l.key, ErrLost, state.Expires.Format(time.RFC3339))
+	}
+	return nil
+}
 
 // Keep renews the lock until ctx ends, and then returns nil with the lock still held. It returns [ErrLost] as soon as
 // another owner has the lock or it could not be renewed before it expired: nothing more may then be done under it.
