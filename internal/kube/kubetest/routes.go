@@ -102,9 +102,9 @@ func (s *Server) discovery(handle handleFunc) {
 }
 
 func (s *Server) nodeRoutes(handle handleFunc) {
-	handle("GET /api/v1/nodes", func(*http.Request) (any, *metav1.Status) {
+	handle("GET /api/v1/nodes", func(r *http.Request) (any, *metav1.Status) {
 		list := corev1.NodeList{}
-		for _, name := range slices.Sorted(maps.Keys(s.nodes)) {
+		for _, name := range page(r, &list.ListMeta, slices.Collect(maps.Keys(s.nodes))) {
 			list.Items = append(list.Items, *s.nodes[name])
 		}
 		return list, nil
@@ -157,6 +157,17 @@ func (s *Server) nodeRoutes(handle handleFunc) {
 	handle("PATCH /api/v1/nodes/{name}/status", patch)
 }
 
+// page sorts keys and returns those that a request's limit and continue select. It sets the list's continue token.
+func page(r *http.Request, list *metav1.ListMeta, keys []string) []string {
+	slices.Sort(keys)
+	from, _ := slices.BinarySearch(keys, r.URL.Query().Get("continue"))
+	keys = keys[from:]
+	if limit, err := strconv.Atoi(r.URL.Query().Get("limit")); err == nil && limit > 0 && limit < len(keys) {
+		list.Continue, keys = keys[limit], keys[:limit]
+	}
+	return keys
+}
+
 func decode(body io.Reader, target any) *metav1.Status {
 	if err := json.NewDecoder(body).Decode(target); err != nil {
 		return status(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error())
@@ -207,11 +218,14 @@ func (s *Server) podRoutes(handle handleFunc) {
 		}
 		node, byNode := strings.CutPrefix(r.URL.Query().Get("fieldSelector"), "spec.nodeName=")
 		out := corev1.PodList{}
-		for _, k := range slices.Sorted(maps.Keys(s.pods)) {
-			p := s.pods[k]
+		var keys []string
+		for k, p := range s.pods {
 			if (ns == "" || p.Namespace == ns) && (!byNode || p.Spec.NodeName == node) && selector.Matches(labels.Set(p.Labels)) {
-				out.Items = append(out.Items, *p)
+				keys = append(keys, k)
 			}
+		}
+		for _, k := range page(r, &out.ListMeta, keys) {
+			out.Items = append(out.Items, *s.pods[k])
 		}
 		return out, nil
 	}

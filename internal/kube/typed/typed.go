@@ -23,10 +23,16 @@ type Client interface {
 	PolicyV1() Policy
 }
 
+// qps is the default rate of requests. At client-go's 5 a second, a few parallel drains would delay everything else.
+const qps = 100
+
 // New returns clients that share their connections. It makes no request.
 func New(config *rest.Config) (Client, error) {
 	config = rest.CopyConfig(config)
 	config.UserAgent = rest.DefaultKubernetesUserAgent() // by which the API server names who changed a field
+	if config.QPS == 0 {
+		config.QPS, config.Burst = qps, 2*qps
+	}
 	shared, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -21,21 +23,38 @@ const (
 	labelExclude       = "node.kubernetes.io/exclude-from-external-load-balancers"
 )
 
+// The words of [AnnotationCordoned], which say what to revert.
+const (
+	markCordoned = "true"
+	markLabelled = "labelled"
+)
+
+func hasMark(node *corev1.Node, mark string) bool {
+	return slices.Contains(strings.Split(node.Annotations[AnnotationCordoned], ","), mark)
+}
+
+// CordonedByMuster reports whether [Cordon] made a node unschedulable.
+func CordonedByMuster(node *corev1.Node) bool {
+	return node.Spec.Unschedulable && hasMark(node, markCordoned)
+}
+
 // Cordon makes a node unschedulable and removes it from the load balancers of
-// Services. A node that is already cordoned belongs to somebody else and is left
-// unchanged.
+// Services. A cordon or a label that is there already remains somebody else's.
 func Cordon(ctx context.Context, client typed.Client, name string) error {
 	err := change(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
-		if node.Spec.Unschedulable {
+		_, labelled := node.Labels[labelExclude]
+		if node.Spec.Unschedulable && labelled {
 			return nil, nil
 		}
-		mark := "true"
 		meta = map[string]any{}
-		if _, has := node.Labels[labelExclude]; !has {
-			meta["labels"] = map[string]any{labelExclude: ""}
-			mark = "true,labelled"
+		var marks []string
+		if !node.Spec.Unschedulable || hasMark(node, markCordoned) {
+			marks = append(marks, markCordoned)
 		}
-		meta["annotations"] = map[string]any{AnnotationCordoned: mark}
+		if !labelled || hasMark(node, markLabelled) {
+			meta["labels"], marks = map[string]any{labelExclude: ""}, append(marks, markLabelled)
+		}
+		meta["annotations"] = map[string]any{AnnotationCordoned: strings.Join(marks, ",")}
 		return meta, map[string]any{"unschedulable": true}
 	})
 	if err != nil {
@@ -48,15 +67,17 @@ func Cordon(ctx context.Context, client typed.Client, name string) error {
 // is no error.
 func Uncordon(ctx context.Context, client typed.Client, name string) error {
 	err := change(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
-		mark, ours := node.Annotations[AnnotationCordoned]
-		if !ours {
+		if _, ours := node.Annotations[AnnotationCordoned]; !ours {
 			return nil, nil
 		}
-		meta = map[string]any{"annotations": map[string]any{AnnotationCordoned: nil}}
-		if mark == "true,labelled" {
+		meta, spec = map[string]any{"annotations": map[string]any{AnnotationCordoned: nil}}, map[string]any{}
+		if hasMark(node, markLabelled) {
 			meta["labels"] = map[string]any{labelExclude: nil}
 		}
-		return meta, map[string]any{"unschedulable": nil}
+		if hasMark(node, markCordoned) {
+			spec["unschedulable"] = nil
+		}
+		return meta, spec
 	})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("uncordon node %s: %w", name, err)

@@ -52,3 +52,21 @@ func TestANodeThatItsKubeletChangesMeanwhileIsCordonedMarkedAndFreedAllTheSame(t
 		}
 	}
 }
+
+func TestACordonExcludesANodeFromLoadBalancers(t *testing.T) {
+	const label = "node.kubernetes.io/exclude-from-external-load-balancers"
+	for _, cordonedBefore := range []bool{false, true} {
+		s := kubetest.New()
+		n := kubetest.ReadyNode(node, "us-east-1a")
+		n.Spec.Unschedulable = cordonedBefore
+		s.PutNode(n)
+		err := drain.Cordon(t.Context(), s.Client(t), node)
+		if _, excluded := s.Node(node).Labels[label]; err != nil || !excluded || drain.CordonedByMuster(s.Node(node)) == cordonedBefore {
+			t.Errorf("cordoned before: %t; after the cordon: %+v, %v", cordonedBefore, s.Node(node).ObjectMeta, err)
+		}
+		err = drain.Uncordon(t.Context(), s.Client(t), node)
+		if n := s.Node(node); err != nil || len(n.Labels) > 0 || n.Spec.Unschedulable != cordonedBefore {
+			t.Errorf("cordoned before: %t; after the uncordon: %+v, %v", cordonedBefore, n, err)
+		}
+	}
+}

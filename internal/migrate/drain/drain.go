@@ -12,7 +12,8 @@
 // are evicted too, and reported by name.
 //
 // Invariants: a node cordoned by somebody else is never uncordoned here; Node
-// returns nil only if no evictable pod is left, or the node is gone.
+// returns nil only if no evictable pod is left, the node is gone, or the pods that are
+// left were evicted from an unreachable node and their grace period has ended.
 package drain
 
 import (
@@ -23,6 +24,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -48,9 +50,11 @@ type Config struct {
 	RetryInterval time.Duration
 }
 
+// DefaultRetryInterval is the default of [Config.RetryInterval].
+const DefaultRetryInterval = 5 * time.Second
+
 const (
-	defaultTimeout       = 15 * time.Minute
-	defaultRetryInterval = 5 * time.Second
+	defaultTimeout = 15 * time.Minute
 	// progressInterval is how often a waiting drain reports what it waits for.
 	progressInterval = 30 * time.Second
 	// diagnosisTimeout bounds listing what blocked, after the drain's own deadline.
@@ -109,7 +113,7 @@ var errNodeGone = errors.New("the node is gone")
 // drained. say receives progress one line at a time, never concurrently. A drain
 // that did not complete returns a [*BlockedError].
 func Node(ctx context.Context, c Config, name string, say func(line string)) error {
-	c.Timeout, c.RetryInterval = cmp.Or(c.Timeout, defaultTimeout), cmp.Or(c.RetryInterval, defaultRetryInterval)
+	c.Timeout, c.RetryInterval = cmp.Or(c.Timeout, defaultTimeout), cmp.Or(c.RetryInterval, DefaultRetryInterval)
 	within, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	switch err := Cordon(within, c.Client, name); {
@@ -151,6 +155,8 @@ func Node(ctx context.Context, c Config, name string, say func(line string)) err
 type drainer struct {
 	Config
 	node string
+	// unreachable is true while the node's kubelet does not report.
+	unreachable atomic.Bool
 
 	mu  sync.Mutex // serializes calls of say from the pods' goroutines
 	say func(string)
@@ -173,7 +179,7 @@ func (d *drainer) evictable(ctx context.Context) ([]corev1.Pod, error) {
 	}), err
 }
 
-// evict evicts all pods in parallel and waits until each is gone or has failed.
+// evict evicts all pods in parallel and waits until they are gone.
 func (d *drainer) evict(ctx context.Context) error {
 	pods, err := d.evictable(ctx)
 	if err != nil {
@@ -183,46 +189,75 @@ func (d *drainer) evict(ctx context.Context) error {
 	var evictions sync.WaitGroup
 	for n, p := range pods {
 		if metav1.GetControllerOf(&p) == nil {
-			d.sayf("%s/%s belongs to no controller: nothing makes it anew elsewhere", p.Namespace, p.Name)
+			d.sayf("%s/%s belongs to no controller: nothing recreates it elsewhere", p.Namespace, p.Name)
 		}
 		evictions.Go(func() { errs[n] = d.evictPod(ctx, p) })
 	}
 	evictions.Wait()
-	return errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	return d.awaitDeletion(ctx, pods)
 }
 
-// evictPod retries until the eviction is accepted, then waits until the pod is
-// gone. A pod recreated under the same name, as a StatefulSet does, is a different
-// one: UIDs are compared. Calls that the API server does not answer are retried.
+// evictPod retries until the eviction is accepted or the pod is gone. Calls that the API server does not answer are retried.
 func (d *drainer) evictPod(ctx context.Context, p corev1.Pod) error {
-	accepted, lastErr := false, error(nil)
 	for {
-		if !accepted {
-			err := d.Client.PolicyV1().Evict(ctx, &policyv1.Eviction{
-				ObjectMeta:    metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
-				DeleteOptions: &metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(p.UID))},
-			})
-			switch {
-			case err == nil, apierrors.IsNotFound(err):
-				accepted = true
-			case !retryable(err):
-				return fmt.Errorf("evict %s/%s: %w", p.Namespace, p.Name, err)
-			}
+		err := d.Client.PolicyV1().Evict(ctx, &policyv1.Eviction{
+			ObjectMeta:    metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
+			DeleteOptions: &metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(p.UID))},
+		})
+		switch {
+		case err == nil, apierrors.IsNotFound(err):
+			return nil
+		case !retryable(err):
+			return fmt.Errorf("evict %s/%s: %w", p.Namespace, p.Name, err)
 		}
 		now, err := d.Client.CoreV1().Pods(p.Namespace).Get(ctx, p.Name, metav1.GetOptions{})
-		switch {
-		case apierrors.IsNotFound(err), err == nil && now.UID != p.UID:
-			d.sayf("evicted %s/%s", p.Namespace, p.Name)
+		if apierrors.IsNotFound(err) || err == nil && now.UID != p.UID {
 			return nil
-		case ctx.Err() == nil:
-			lastErr = err
 		}
 		select {
 		case <-time.After(d.RetryInterval):
 		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// awaitDeletion waits until evicted pods are gone, with one request a round however many they are. A pod recreated under the
+// same name, as a StatefulSet does, is a different one: UIDs are compared.
+func (d *drainer) awaitDeletion(ctx context.Context, evicted []corev1.Pod) error {
+	var lastErr error
+	for pause := d.RetryInterval / 5; ; pause = min(2*pause, d.RetryInterval) {
+		present, err := Pods(ctx, d.Client, d.node)
+		if ctx.Err() == nil {
+			lastErr = err
+		}
+		evicted = slices.DeleteFunc(evicted, func(p corev1.Pod) bool {
+			left := err != nil || slices.ContainsFunc(present, func(q corev1.Pod) bool {
+				return q.Namespace == p.Namespace && q.Name == p.Name && q.UID == p.UID && !d.abandoned(q)
+			})
+			if !left {
+				d.sayf("evicted %s/%s", p.Namespace, p.Name)
+			}
+			return !left
+		})
+		if len(evicted) == 0 {
+			return nil
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
 			return errors.Join(ctx.Err(), lastErr)
 		}
 	}
+}
+
+// abandoned reports whether a pod's grace period has ended on a node whose kubelet is unreachable. Nobody will confirm
+// that it has stopped, so it would stay Terminating for as long as its instance exists.
+func (d *drainer) abandoned(p corev1.Pod) bool {
+	return d.unreachable.Load() && p.DeletionTimestamp != nil && time.Now().After(p.DeletionTimestamp.Time)
 }
 
 // retryable reports whether a failed eviction may succeed later: there was no
@@ -248,11 +283,14 @@ func (d *drainer) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 			return
 		case <-tick.C:
 		}
-		_, err := d.Client.CoreV1().Nodes().Get(ctx, d.node, metav1.GetOptions{})
+		node, err := d.Client.CoreV1().Nodes().Get(ctx, d.node, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			cancel(errNodeGone)
 			return
 		}
+		d.unreachable.Store(err == nil && slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown
+		}))
 		if time.Since(reported) < progressInterval {
 			continue
 		}

@@ -16,15 +16,21 @@ import (
 // and move once.
 const ScheduledTaint = "kops.k8s.io/scheduled-for-update"
 
+// IsScheduled reports whether a node has [ScheduledTaint].
+func IsScheduled(node *corev1.Node) bool {
+	return slices.ContainsFunc(node.Spec.Taints, isScheduledTaint)
+}
+
+func isScheduledTaint(t corev1.Taint) bool { return t.Key == ScheduledTaint }
+
 // MarkScheduled puts [ScheduledTaint] on a node or removes it. A node that does not exist
 // is no error.
 func MarkScheduled(ctx context.Context, client typed.Client, name string, scheduled bool) error {
 	err := change(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
-		marked := func(t corev1.Taint) bool { return t.Key == ScheduledTaint }
-		if slices.ContainsFunc(node.Spec.Taints, marked) == scheduled {
+		if IsScheduled(node) == scheduled {
 			return nil, nil
 		}
-		taints := slices.DeleteFunc(slices.Clone(node.Spec.Taints), marked)
+		taints := slices.DeleteFunc(slices.Clone(node.Spec.Taints), isScheduledTaint)
 		if scheduled {
 			taints = append(taints, corev1.Taint{Key: ScheduledTaint, Effect: corev1.TaintEffectPreferNoSchedule})
 		}
