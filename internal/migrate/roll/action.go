@@ -1,0 +1,67 @@
+package roll
+
+import (
+	"fmt"
+	"strings"
+)
+
+// verb is the kind of an action. An outdated instance goes through detach (with surge only), deregister, drain and
+// terminate, in this order.
+type verb string
+
+const (
+	detach     verb = "detach"
+	deregister verb = "deregister"
+	drain      verb = "drain"
+	terminate  verb = "terminate"
+
+	// taint marks a group's outdated nodes, so that evicted pods avoid them and move only once.
+	taint verb = "taint"
+	// withhold and admit keep a new control-plane instance out of the API load balancer until its API server is ready.
+	withhold verb = "withhold"
+	admit    verb = "admit"
+)
+
+// action is one change to the cluster.
+type action struct {
+	verb     verb
+	group    string
+	instance Instance // zero for taint
+	// nodes are the names of the Nodes to taint.
+	nodes []string
+	// reason is the evidence for a termination.
+	reason string
+	// successor is a detached, up-to-date instance that takes a terminated one's place, so that the group launches none.
+	// A rollback finds such instances.
+	successor string
+}
+
+// String describes the action as it begins.
+func (a action) String() string {
+	id := a.instance.ID
+	switch a.verb {
+	case detach:
+		return fmt.Sprintf("detaching %s: %s launches a replacement, and its load balancers stop sending to %s", id, a.group, id)
+	case deregister:
+		return "deregistering " + id + " from its load balancers"
+	case drain:
+		return "draining node " + a.instance.Node.Name
+	case terminate:
+		return fmt.Sprintf("terminating %s: %s", id, a.reason)
+	case taint:
+		return fmt.Sprintf("tainting the outdated nodes of %s: %s", a.group, summarize(a.nodes, ", "))
+	case withhold:
+		return "keeping " + id + " out of the load balancer until its API server is ready"
+	default:
+		return "registering " + id + " with the load balancer"
+	}
+}
+
+// summarize joins the first few of some items.
+func summarize(items []string, separator string) string {
+	const most = 3
+	if len(items) > most {
+		return fmt.Sprintf("%s%sand %d more", strings.Join(items[:most], separator), separator, len(items)-most)
+	}
+	return strings.Join(items, separator)
+}

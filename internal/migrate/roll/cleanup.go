@@ -1,0 +1,125 @@
+package roll
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// cleanup is what returns one group's nodes to service.
+type cleanup struct {
+	group    string
+	uncordon []string
+	register []Instance
+	// attach are the old instances that go back into the group, in place of the surplus ones, which never registered.
+	attach, surplus []string
+	// detached are the old instances that stay detached, because their replacements have registered.
+	detached []string
+	untaint  []string
+}
+
+// cleanups decides how to return the nodes in progress to service. It is a pure function of the view. Whatever has a Node
+// stays, whether or not it works: it may run pods, and somebody may want to examine it.
+func cleanups(v *view) (all []cleanup) {
+	for _, g := range v.groups {
+		if !g.rolled {
+			continue
+		}
+		c := cleanup{group: g.Name}
+		var detached []string
+		for _, i := range g.members {
+			touched := i.Outdated && (i.inProgress() || v.history.find(i.ID) != nil)
+			switch {
+			case i.did(terminate):
+				continue
+			case touched && i.Detached:
+				c.register = append(c.register, i.Instance) // its replacement may not work
+				detached = append(detached, i.ID)
+			case touched:
+				c.register = append(c.register, i.Instance)
+				c.attach = append(c.attach, i.ID) // completes an Attach that was interrupted, and otherwise does nothing
+			case i.began(withhold) || i.Target != nil && !i.Target.Registered:
+				c.register = append(c.register, i.Instance)
+			case !i.Outdated && !i.Detached && !i.Stopped && v.evidence(i) != "":
+				c.surplus = append(c.surplus, i.ID)
+			}
+			if i.Node != nil && (touched || i.Node.CordonedByRoll) {
+				c.uncordon = append(c.uncordon, i.Node.Name)
+			}
+			if i.Node != nil && (i.Node.Tainted || v.history.tainted[i.Node.Name]) {
+				c.untaint = append(c.untaint, i.Node.Name)
+			}
+		}
+		n := min(len(detached), len(c.surplus)+g.missing())
+		c.attach, c.detached = append(c.attach, detached[:n]...), detached[n:]
+		if g.ControlPlane || g.Budget.Surge == 0 && n == 0 {
+			c.attach = nil
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// CleanUp returns the nodes in progress to service, after [Roll.Run] has failed or its process has died. It uncordons them,
+// registers them with their load balancers, and attaches them again in place of new instances that never registered. It
+// returns a note on what stays as it is.
+func (r *Roll) CleanUp(ctx context.Context) (note string, err error) {
+	v := r.observe(ctx)
+	var errs []error
+	if v.Unknown != "" {
+		// An earlier snapshot is good enough to undo something. Each termination needs a fresh one anyway.
+		errs = append(errs, errors.New(v.Unknown))
+		v = newView(r.last, r.history, r.Options)
+	}
+	if err := r.Supervisor.CheckLock(ctx); err != nil {
+		return "", err
+	}
+	all := cleanups(v)
+	// The most urgent comes first, in case time runs out.
+	for _, c := range all {
+		for _, node := range c.uncordon {
+			errs = append(errs, r.Cluster.Uncordon(ctx, node))
+		}
+	}
+	var detached []string
+	for _, c := range all {
+		for _, i := range c.register {
+			errs = append(errs, r.Cloud.Register(ctx, i))
+		}
+		if len(c.attach) > 0 {
+			errs = append(errs, r.Cloud.Attach(ctx, c.group, c.attach, c.surplus, r.confirmTermination))
+		}
+		detached = append(detached, c.detached...)
+	}
+	for _, c := range all {
+		errs = append(errs, r.taint(ctx, c.untaint, false))
+	}
+	if len(detached) > 0 {
+		note = fmt.Sprintf("still running, but detached from their instance groups because replacements have registered: %s; the next run continues with them", summarize(detached, ", "))
+	}
+	return note, errors.Join(errs...)
+}
+
+// confirmTermination allows the termination of a surplus instance, by a fresh snapshot: it may have registered meanwhile.
+func (r *Roll) confirmTermination(ctx context.Context, id string) error {
+	v := r.observe(ctx)
+	if v.Unknown != "" {
+		return fmt.Errorf("%s is not terminated: %s", id, v.Unknown)
+	}
+	for _, g := range v.groups {
+		at := slices.IndexFunc(g.members, func(i *instanceView) bool { return i.ID == id })
+		if at < 0 {
+			continue
+		}
+		reason, ok := v.mayTerminate(g, g.members[at])
+		if !ok {
+			return fmt.Errorf("%s is not terminated: it has registered as a Node meanwhile", id)
+		}
+		if err := r.Supervisor.Terminating(id, reason); err != nil {
+			return err
+		}
+		return r.Supervisor.CheckLock(ctx)
+	}
+	return fmt.Errorf("%s is not terminated: the cloud no longer lists it", id)
+}

@@ -1,0 +1,105 @@
+package roll
+
+import (
+	"context"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+)
+
+// Config configures a roll. All interfaces are required.
+type Config struct {
+	Options
+	Cluster    Cluster
+	Cloud      Cloud
+	Supervisor Supervisor
+	// Interval is the pause between two observations while nothing happens.
+	Interval time.Duration
+	// PostDrainDelay is the pause between a drain and the termination, in which the network catches up with the evictions.
+	PostDrainDelay time.Duration
+}
+
+// Options are what the roll's decisions depend on, apart from the cluster.
+type Options struct {
+	// ControlPlane selects the control plane instead of the workers.
+	ControlPlane bool
+	// Canary ends the roll when each group has one new node that is available.
+	Canary bool
+	// JoinTimeout bounds how long a node, or the cluster, may fail validation.
+	JoinTimeout time.Duration
+	// MinReady is how long a node, or the cluster, must pass validation before the roll relies on it.
+	MinReady time.Duration
+	// TerminateSerially is for a [Cloud] whose Terminate must not be called concurrently.
+	TerminateSerially bool
+	Journal           Journal
+	// Orders are read from the [Supervisor] before each observation.
+	Orders
+}
+
+// Orders are what an operator can change while a roll runs.
+type Orders struct {
+	// MaxAway is the limit for workers; zero means the spec's.
+	MaxAway limit.Amount
+	// Pause makes the roll finish the replacements in progress, and return [ErrPaused].
+	Pause bool
+}
+
+// Journal is what earlier processes of the same migration recorded.
+type Journal struct {
+	// Original holds the IDs of the instances that ran when the migration began. If it is nil, all count as original.
+	Original map[string]bool
+	// FailedBefore holds the subjects of the validation failures at that time.
+	FailedBefore map[string]bool
+	// Unfinished are the replacements of this step that began and did not finish.
+	Unfinished []Replacement
+	// Terminating holds the IDs of the instances whose termination was recorded.
+	Terminating map[string]bool
+}
+
+// Replacement names an outdated instance that is replaced.
+type Replacement struct{ Group, ID string }
+
+// Cluster observes a cluster and changes its Nodes. Its methods are idempotent and safe for concurrent use, and have
+// deadlines of their own.
+type Cluster interface {
+	// Observe returns a complete snapshot, or an error.
+	Observe(ctx context.Context) (Snapshot, error)
+	// Drain cordons a node and evicts its pods.
+	Drain(ctx context.Context, node string, log func(string)) error
+	// Uncordon reverts Drain's cordon, and nobody else's.
+	Uncordon(ctx context.Context, node string) error
+	// Taint adds or removes the taint of nodes that are scheduled for replacement.
+	Taint(ctx context.Context, node string, tainted bool) error
+}
+
+// Cloud changes instances. Its methods are idempotent and safe for concurrent use, and have deadlines of their own. An
+// instance that no longer exists is not an error.
+type Cloud interface {
+	// Detach takes an instance out of its group, which launches another. It is called only for a budget with surge.
+	Detach(ctx context.Context, i Instance) error
+	// Attach reverts Detach, and then terminates surplus instances until the group has its former size. It calls confirm
+	// right before each termination, and keeps the instance if that fails.
+	Attach(ctx context.Context, group string, detached, surplus []string, confirm func(ctx context.Context, id string) error) error
+	// Deregister returns when no load balancer sends to an instance, and the instance can be terminated.
+	Deregister(ctx context.Context, i Instance, log func(string)) error
+	// Register reverts Deregister.
+	Register(ctx context.Context, i Instance) error
+	// Terminate terminates an instance. Unless it is detached, its group gets another.
+	Terminate(ctx context.Context, i Instance, log func(string)) error
+}
+
+// Supervisor records and steers a roll. An error from any method stops the roll. CheckLock and Log are called concurrently.
+type Supervisor interface {
+	// Orders returns the operator's current orders.
+	Orders(ctx context.Context) (Orders, error)
+	// CheckLock fails unless this process holds the cluster's lock. It is called right before each change.
+	CheckLock(ctx context.Context) error
+	// Begin records that a replacement begins or is resumed.
+	Begin(r Replacement) error
+	// Terminating records that an instance is about to be terminated, and why.
+	Terminating(id, reason string) error
+	// Finish records that replacements are complete, and makes the supervisor's own checks.
+	Finish(ctx context.Context, done []Replacement, p Progress) error
+	// Log reports what the roll does or waits for.
+	Log(line string)
+}

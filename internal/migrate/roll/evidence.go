@@ -1,0 +1,32 @@
+package roll
+
+// mayTerminate is the only place that decides whether an instance may be terminated. It returns the evidence, which is
+// printed and journaled with the termination.
+//
+// For a control-plane instance, the rest of the control plane must be complete and available, so that etcd keeps its quorum.
+func (v *view) mayTerminate(g *groupView, i *instanceView) (reason string, ok bool) {
+	reason = v.evidence(i)
+	return reason, reason != "" && (!g.ControlPlane || len(v.controlPlaneFailures(i.ID)) == 0)
+}
+
+// evidence says why no pod can be running on an instance; empty if one may be. That an instance has no Node is no evidence
+// by itself: somebody may have deleted the Node of a working machine, or the API server may be another cluster's.
+func (v *view) evidence(i *instanceView) string {
+	// Only a snapshot from after the drain shows that the node is still cordoned, and how the rest of the cluster is now.
+	drained := i.did(drain) && !v.Time.Before(i.done[drain])
+	switch {
+	case drained && (i.Node == nil || i.Node.Cordoned):
+		return "it was drained"
+	case i.Node != nil || !v.knowsNodes:
+		return ""
+	case v.Journal.Terminating[i.ID]:
+		return "it was drained before the run was interrupted"
+	case i.Warm:
+		return "it is in the warm pool and is not a node"
+	case i.Stopped:
+		return "it is stopped and is not a node"
+	case v.launchedByRun(i.ID) && !i.registered:
+		return "it was launched during this run and never registered as a Node"
+	}
+	return ""
+}

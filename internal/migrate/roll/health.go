@@ -1,0 +1,72 @@
+package roll
+
+import (
+	"fmt"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// The rules in this file are those of kOps's cluster validation (v1.36.2:pkg/validation).
+
+const (
+	clusterCritical = "system-cluster-critical"
+	nodeCritical    = "system-node-critical"
+)
+
+// NodeProblem returns why a Node's conditions fail validation; empty if they pass. A cordon is not a problem.
+func NodeProblem(n *corev1.Node) string {
+	ready := false
+	for _, c := range n.Status.Conditions {
+		if c.Type == corev1.NodeNetworkUnavailable && c.Status == corev1.ConditionTrue {
+			return "has the condition NetworkUnavailable"
+		}
+		ready = ready || c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	}
+	if !ready {
+		return "is not Ready"
+	}
+	return ""
+}
+
+// PodFailure returns why a pod fails validation; false if it passes. Only critical pods can fail.
+func PodFailure(p *corev1.Pod) (Failure, bool) {
+	priority := p.Spec.PriorityClassName
+	if priority != clusterCritical && priority != nodeCritical || p.Status.Phase == corev1.PodSucceeded {
+		return Failure{}, false
+	}
+	f := Failure{Subject: fmt.Sprintf("%s pod %s/%s", priority, p.Namespace, p.Name)}
+	var notReady []string
+	for _, c := range p.Status.ContainerStatuses {
+		switch {
+		case c.Ready:
+		case c.State.Waiting != nil && c.State.Waiting.Reason != "":
+			notReady = append(notReady, c.Name+": "+c.State.Waiting.Reason)
+		default:
+			notReady = append(notReady, c.Name)
+		}
+	}
+	switch {
+	case p.Status.Phase == corev1.PodPending:
+		f.Reason = "is pending"
+	case p.Status.Phase == corev1.PodUnknown:
+		f.Reason = "is in phase Unknown"
+	case len(notReady) > 0:
+		f.Reason = "is not ready"
+	default:
+		return Failure{}, false
+	}
+	if len(notReady) > 0 {
+		f.Reason += " (" + strings.Join(notReady, ", ") + ")"
+	}
+	return f, true
+}
+
+// BelongsToNode reports whether a pod's failure is its node's rather than the whole cluster's. Beside the node-critical
+// pods, these are the ones that cannot move: those of DaemonSets, and static pods.
+func BelongsToNode(p *corev1.Pod) bool {
+	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
+	owner := metav1.GetControllerOf(p)
+	return p.Spec.NodeName != "" && (p.Spec.PriorityClassName == nodeCritical || static || owner != nil && owner.Kind == "DaemonSet")
+}

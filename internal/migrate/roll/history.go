@@ -1,0 +1,191 @@
+package roll
+
+import (
+	"slices"
+	"time"
+)
+
+// history is what a roll remembers from one snapshot to the next.
+type history struct {
+	instances map[string]*record
+	// replacements have begun and not finished, oldest first.
+	replacements []*replacement
+	// tainting holds the groups whose nodes are being tainted, and tainted the Nodes for which that has been tried.
+	tainting, tainted map[string]bool
+	// outdatedInARow counts, by group, the latest new instances that were outdated from the start.
+	outdatedInARow map[string]int
+
+	running    int       // actions in progress
+	observed   bool      // there has been a complete snapshot
+	progressed time.Time // when a replacement last advanced
+	failed     time.Time // when the cluster as a whole last failed validation, or could not be observed
+}
+
+// record is the history of one instance. Times are zero while they do not apply.
+type record struct {
+	// fresh instances were launched so recently that they may still be booting.
+	fresh        bool
+	registered   bool // it has had a Node
+	wasAvailable bool
+	healthySince time.Time
+	failingSince time.Time
+
+	// running is the action in progress; empty if there is none.
+	running verb
+	// done holds when each kind of action last succeeded.
+	done map[verb]time.Time
+	// successor is true once the instance has been chosen to take another's place.
+	successor bool
+}
+
+// began reports whether an action is in progress or has succeeded.
+func (r *record) began(v verb) bool { return r.running == v || r.did(v) }
+
+func (r *record) did(v verb) bool { return !r.done[v].IsZero() }
+
+// replacement is a [Replacement] in progress.
+type replacement struct {
+	Replacement
+	// began is zero for one that an earlier process began, and this one has not continued.
+	began time.Time
+}
+
+func newHistory(now time.Time, unfinished []Replacement) *history {
+	h := &history{
+		instances: map[string]*record{}, tainting: map[string]bool{}, tainted: map[string]bool{}, outdatedInARow: map[string]int{},
+		progressed: now,
+	}
+	for _, r := range unfinished {
+		h.replacements = append(h.replacements, &replacement{Replacement: r})
+	}
+	return h
+}
+
+// observe adds a snapshot.
+func (h *history) observe(s Snapshot, o Options) {
+	if s.Unknown != "" || len(s.Failures) > 0 || s.Etcd != "" {
+		h.failed = s.Time
+	}
+	if s.Unknown != "" {
+		return
+	}
+	for _, g := range s.Groups {
+		for _, i := range g.Instances {
+			h.recordOf(g, i, s.Time, o).observe(i, s.Time, o)
+		}
+	}
+	h.observed = true
+}
+
+// recordOf returns the record of an instance, and creates one for a new instance.
+func (h *history) recordOf(g Group, i Instance, now time.Time, o Options) *record {
+	// Some clouds give a new instance the ID of the one that it replaces.
+	if r := h.instances[i.ID]; r != nil && (i.Outdated || !r.began(terminate) || r.running != "") {
+		return r
+	}
+	r := &record{fresh: h.observed || now.Sub(i.Launched) < o.JoinTimeout, done: map[verb]time.Time{}}
+	h.instances[i.ID] = r
+	switch {
+	case !h.observed && len(h.replacements) == 0:
+		// As in kOps, one successful validation is enough for a cluster in which nothing is being replaced.
+		r.healthySince = now.Add(-o.MinReady)
+	case h.observed && i.Outdated:
+		h.outdatedInARow[g.Name]++
+	case h.observed:
+		h.outdatedInARow[g.Name] = 0
+	}
+	return r
+}
+
+func (r *record) observe(i Instance, now time.Time, o Options) {
+	r.registered = r.registered || i.Node != nil
+	switch {
+	case i.Warm:
+		r.fresh = true // it boots when it leaves the pool
+	case !i.healthy():
+		r.healthySince = time.Time{}
+	case r.healthySince.IsZero():
+		r.healthySince = now
+	}
+	switch {
+	case r.available(now, o):
+		r.wasAvailable, r.failingSince = true, time.Time{}
+	case r.failingSince.IsZero() && !i.Warm:
+		r.failingSince = now
+	}
+}
+
+// available reports whether the instance has passed validation for long enough to be counted on.
+func (r *record) available(now time.Time, o Options) bool {
+	return !r.healthySince.IsZero() && now.Sub(r.healthySince) >= o.MinReady
+}
+
+// overdue reports whether the instance has been failing validation for too long.
+func (r *record) overdue(now time.Time, o Options) bool {
+	return r.healthySince.IsZero() && !r.failingSince.IsZero() && now.Sub(r.failingSince) >= o.JoinTimeout
+}
+
+// find returns the replacement of an instance; nil if none has begun.
+func (h *history) find(id string) *replacement {
+	if at := slices.IndexFunc(h.replacements, func(r *replacement) bool { return r.ID == id }); at >= 0 {
+		return h.replacements[at]
+	}
+	return nil
+}
+
+// isFirst reports whether an action is this process's first of a replacement.
+func (h *history) isFirst(a action) bool {
+	r := h.find(a.instance.ID)
+	return a.instance.Outdated && !a.instance.Warm && (r == nil || r.began.IsZero())
+}
+
+// begin records that an action begins.
+func (h *history) begin(a action, now time.Time) {
+	h.running++
+	if a.verb == taint {
+		h.tainting[a.group] = true
+		for _, node := range a.nodes {
+			h.tainted[node] = true
+		}
+		return
+	}
+	id := a.instance.ID
+	h.instances[id].running = a.verb
+	delete(h.instances[id].done, a.verb)
+	if a.successor != "" {
+		h.instances[a.successor].successor = true
+	}
+	if !h.isFirst(a) {
+		return
+	}
+	if h.find(id) == nil {
+		h.replacements = append(h.replacements, &replacement{Replacement: Replacement{Group: a.group, ID: id}})
+	}
+	h.find(id).began = now
+}
+
+// end records that an action has ended.
+func (h *history) end(a action, succeeded bool, now time.Time) {
+	h.running--
+	if a.verb == taint {
+		delete(h.tainting, a.group)
+		return
+	}
+	r := h.instances[a.instance.ID]
+	r.running = ""
+	if succeeded {
+		r.done[a.verb] = now
+	}
+	if a.instance.Outdated {
+		h.progressed = now
+	}
+}
+
+// finish records that a replacement is complete.
+func (h *history) finish(done *replacement, now time.Time) {
+	h.replacements = slices.DeleteFunc(h.replacements, func(r *replacement) bool { return r == done })
+	h.progressed = now
+}
+
+// busy reports whether an action is in progress.
+func (h *history) busy() bool { return h.running > 0 }

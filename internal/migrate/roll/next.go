@@ -1,0 +1,192 @@
+package roll
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+)
+
+// decision is what a roll does next.
+type decision struct {
+	// finished are replacements that are now complete. A decision that has some has no actions, so that the supervisor's
+	// checks come before the next replacement.
+	finished []*replacement
+	actions  []action
+	// waiting says what the roll waits for, other than its own actions.
+	waiting string
+	// stop is why the roll cannot go on.
+	stop string
+	// done is true when nothing is left to do, paused when the roll may end although something is.
+	done, paused bool
+}
+
+// maxOutdatedInARow is how many new instances of a group in a row may be outdated. One or two can have been requested
+// before the launch template changed; with more the roll would never end.
+const maxOutdatedInARow = 2
+
+// next decides what a roll does next. It is a pure function of the view.
+func next(v *view) decision {
+	idle := !v.history.busy()
+	stalled := idle && v.Time.Sub(v.history.progressed) >= v.JoinTimeout+v.MinReady
+	switch {
+	case v.Unknown != "" && stalled:
+		return decision{stop: fmt.Sprintf("the cluster could not be observed within %v: %s", v.JoinTimeout, v.Unknown)}
+	case v.Unknown != "":
+		return decision{waiting: v.Unknown}
+	case v.Fatal != "":
+		return decision{stop: v.Fatal}
+	}
+	timedOut := func(failures []Failure) decision {
+		return decision{stop: fmt.Sprintf("the cluster did not pass validation within %v: %s", v.JoinTimeout, v.describe(failures))}
+	}
+	if overdue := v.overdue(); len(overdue) > 0 {
+		return timedOut(overdue)
+	}
+	for _, g := range v.groups {
+		if g.rolled && v.history.outdatedInARow[g.Name] > maxOutdatedInARow {
+			return decision{stop: "the new instances of " + g.Name + " are outdated, too, so the replacement would never end"}
+		}
+	}
+	blockers := v.blockers()
+	if finished := v.finished(len(blockers) > 0); len(finished) > 0 {
+		return decision{finished: finished}
+	}
+	if actions := newScheduler(v, len(blockers) > 0).schedule(); len(actions) > 0 {
+		return decision{actions: actions}
+	}
+	pending := v.pending(blockers)
+	switch {
+	case idle && len(blockers) == 0 && !slices.ContainsFunc(v.groups, v.hasWork):
+		return decision{done: true}
+	case idle && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinished() > 0 }):
+		return decision{paused: true}
+	case stalled && len(pending) == 0:
+		return timedOut([]Failure{{"a new node", "keeps failing validation soon after it has passed"}})
+	case stalled:
+		return timedOut(pending)
+	}
+	return decision{waiting: v.describe(pending)}
+}
+
+// finished returns the replacements that are complete: the old instance is gone, another is available in its place, and
+// the cluster passes validation. Validation is not waited for while disposable instances are left, which may be its cause.
+func (v *view) finished(blocked bool) (all []*replacement) {
+	if blocked && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.countStatus(disposable) > 0 }) {
+		return nil
+	}
+	for _, g := range v.groups {
+		gone := slices.DeleteFunc(slices.Clone(g.gone), func(r *replacement) bool {
+			old := v.history.instances[r.ID]
+			return old != nil && old.running != ""
+		})
+		n := min(len(gone), g.unfinished()-g.away())
+		all = append(all, gone[:max(n, 0)]...)
+	}
+	return all
+}
+
+// scheduler chooses the actions for one view. It counts what it has chosen, so that the actions fit the limits together.
+type scheduler struct {
+	*view
+	blocked bool // the cluster fails validation
+	actions []action
+
+	free        int  // replacements that may begin, in all groups together
+	freeDrains  int  // nodes that may be taken out of service, in all groups together
+	terminating bool // a termination is in progress
+}
+
+func newScheduler(v *view, blocked bool) *scheduler {
+	s := &scheduler{view: v, blocked: blocked, freeDrains: v.total}
+	newNodes, away := 0, 0
+	for _, g := range v.groups {
+		if g.rolled {
+			newNodes += g.newNodes()
+			s.freeDrains -= g.countStatus(leaving)
+		}
+		if v.hasWork(g) {
+			away += max(g.away(), g.unfinished())
+		}
+	}
+	s.free = limit.Batch(newNodes, v.total) - away
+	for _, r := range v.history.instances {
+		s.terminating = s.terminating || r.running == terminate
+	}
+	return s
+}
+
+func (s *scheduler) schedule() []action {
+	var groups []*groupScheduler
+	for _, g := range s.groups {
+		if g.rolled {
+			gs := newGroupScheduler(s, g)
+			gs.admitNew()
+			gs.emptyWarmPool()
+			gs.continueReplacements()
+			groups = append(groups, gs)
+		}
+	}
+	if s.Pause || s.free <= 0 {
+		return s.actions
+	}
+	for _, c := range s.candidates(groups) {
+		if s.free > 0 && c.group.begin(c.instance) {
+			s.free--
+		}
+	}
+	return s.actions
+}
+
+type candidate struct {
+	group    *groupScheduler
+	instance *instanceView
+}
+
+// candidates returns the instances whose replacement may begin, in order.
+func (s *scheduler) candidates(groups []*groupScheduler) (all []candidate) {
+	unfinished := make(map[string]bool, len(s.history.replacements))
+	for _, r := range s.history.replacements {
+		unfinished[r.ID] = true
+	}
+	urgency := func(i *instanceView) int {
+		switch {
+		case i.status == disposable:
+			return 0
+		case unfinished[i.ID]: // an earlier process may have deregistered it
+			return 1
+		case i.Node.Cordoned: // it takes no pods anyway
+			return 2
+		}
+		return 3
+	}
+	for _, g := range groups {
+		if !s.wantsMore(g.groupView) || len(g.warm) > 0 {
+			continue
+		}
+		for _, i := range g.members {
+			if i.Outdated && !i.inProgress() && (i.status == available || i.status == disposable) {
+				all = append(all, candidate{group: g, instance: i})
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(urgency(a.instance), urgency(b.instance)), s.compare(a, b))
+	})
+	return all
+}
+
+// compare orders workers by group, the largest first because it takes longest. It orders control-plane nodes by their
+// addresses as text, in descending order.
+//
+// A control-plane node that still gossips resolves api.internal to all old addresses, in the ascending order in which
+// protokube writes them (kOps v1.35.1, protokube/pkg/gossip/dns/hosts/hosts.go:178), and nobody updates that list during
+// the roll. Its clients, such as Cilium, would wait 10 s at each terminated address before they try the next. In this order
+// the first address works for as long as any node uses it.
+func (s *scheduler) compare(a, b candidate) int {
+	if s.ControlPlane {
+		return cmp.Compare(b.instance.Addr, a.instance.Addr)
+	}
+	return cmp.Or(cmp.Compare(b.group.Desired, a.group.Desired), cmp.Compare(a.group.Name, b.group.Name), cmp.Compare(a.instance.ID, b.instance.ID))
+}

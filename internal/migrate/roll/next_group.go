@@ -1,0 +1,167 @@
+package roll
+
+import (
+	"slices"
+
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+)
+
+// groupScheduler is the part of a [scheduler] for one group.
+type groupScheduler struct {
+	*groupView
+	all *scheduler
+
+	free      int // replacements that may begin
+	freeSurge int // instances that may be detached
+	// spare is how many available nodes the group can do without.
+	spare int
+	// successors are the detached, up-to-date instances that no termination has claimed, and unmatched is how many of them
+	// no instance is leaving for.
+	successors []*instanceView
+	unmatched  int
+}
+
+func newGroupScheduler(all *scheduler, g *groupView) *groupScheduler {
+	s := &groupScheduler{groupView: g, all: all}
+	s.free = limit.Batch(g.newNodes(), g.budget.Total()) - max(g.away(), g.unfinished())
+	s.freeSurge = g.budget.Surge - g.count(func(i *instanceView) bool { return i.inProgress() && i.detached() })
+	s.spare = g.countStatus(available) - g.Desired
+	// A group that can surge loses no capacity before a new node has shown that the launch template works.
+	if g.budget.Surge == 0 || g.newNodes() > 0 {
+		s.spare += g.budget.Unavailable
+	}
+	for _, i := range g.members {
+		if !i.Outdated && i.Detached && i.status == available && !i.successor {
+			s.successors = append(s.successors, i)
+		}
+	}
+	s.unmatched = len(s.successors) - g.count(func(i *instanceView) bool { return i.status == leaving && !i.detached() })
+	return s
+}
+
+func (s *groupScheduler) add(v verb, i *instanceView) {
+	s.all.actions = append(s.all.actions, action{verb: v, group: s.Name, instance: i.Instance})
+}
+
+// admitNew keeps new control-plane instances out of the API load balancer until they can answer.
+//
+// Auto Scaling registers an instance at launch, and kOps's health check of port 443 is a TCP connection
+// (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go). kube-apiserver accepts connections while it waits for etcd, and answers
+// none, so a share of all clients' connections would hang.
+func (s *groupScheduler) admitNew() {
+	for _, i := range s.members {
+		switch t := i.Target; {
+		case t == nil || i.Outdated || i.running != "" || i.did(admit):
+		case t.APIServerReady && (!t.Registered || i.did(withhold)):
+			s.add(admit, i)
+		case !t.APIServerReady && t.Registered && i.status == joining && !i.did(withhold):
+			s.add(withhold, i)
+		}
+	}
+}
+
+// emptyWarmPool terminates the outdated instances of the warm pool, which the group would take before it launches any.
+func (s *groupScheduler) emptyWarmPool() {
+	for _, i := range s.warm {
+		if !i.began(terminate) && !s.all.Pause {
+			s.terminate(i)
+		}
+	}
+}
+
+// begin begins the replacement of an instance, if the limits and the state of the cluster allow it.
+func (s *groupScheduler) begin(i *instanceView) bool {
+	if s.free <= 0 || i.status == available && s.all.blocked {
+		return false
+	}
+	switch {
+	case i.status == available && s.unmatched <= 0 && s.freeSurge > 0:
+		s.freeSurge--
+		s.add(detach, i)
+	case s.takeOutOfService(i):
+		s.unmatched--
+		s.add(deregister, i)
+	default:
+		return false
+	}
+	s.free--
+	s.taintOutdated()
+	return true
+}
+
+// continueReplacements adds the next action of each replacement in progress.
+func (s *groupScheduler) continueReplacements() {
+	for _, i := range s.members {
+		switch {
+		case !i.inProgress() || i.running != "":
+		case !i.did(deregister):
+			// This is not held up: for a detached instance the load balancers' delay passes while its replacement boots.
+			s.add(deregister, i)
+			s.taintOutdated()
+		case s.all.evidence(i) != "" && i.status != joining:
+			s.terminate(i)
+		case i.Node == nil || s.all.history.tainting[s.Name] || i.did(drain) && i.Node.Cordoned:
+		case s.takeOutOfService(i):
+			s.add(drain, i)
+		case !i.detached() && !s.all.blocked && s.spare < 0 && s.freeSurge > 0:
+			// An earlier process began without surge, or the spare node has failed since.
+			s.freeSurge--
+			s.add(detach, i)
+		}
+	}
+}
+
+// takeOutOfService reports whether the cluster can do without an instance now, and if so counts it as gone.
+func (s *groupScheduler) takeOutOfService(i *instanceView) bool {
+	if len(s.all.controlPlaneFailures(i.ID)) > 0 {
+		return false
+	}
+	broken := !i.healthy() && (i.status == leaving || i.status == disposable)
+	switch {
+	case i.status == leaving:
+		return broken || !s.all.blocked && s.spare >= 0
+	case s.all.freeDrains <= 0:
+		return false
+	case broken:
+	case s.all.blocked || s.spare <= 0 || i.status != available:
+		return false
+	default:
+		s.spare--
+	}
+	s.all.freeDrains--
+	return true
+}
+
+func (s *groupScheduler) terminate(i *instanceView) {
+	reason, ok := s.all.mayTerminate(s.groupView, i)
+	if !i.detached() && len(s.all.controlPlaneFailures(i.ID)) > 0 {
+		return // its replacement might not be able to join
+	}
+	swap := len(s.successors) > 0 && !i.detached() && !i.Warm
+	// Attaching a successor changes the group's sizes, which two calls must not do at once.
+	if !ok || s.all.terminating && (swap || s.all.TerminateSerially) {
+		return
+	}
+	a := action{verb: terminate, group: s.Name, instance: i.Instance, reason: reason}
+	if swap {
+		a.successor, s.successors = s.successors[0].ID, s.successors[1:]
+	}
+	s.all.actions, s.all.terminating = append(s.all.actions, a), true
+}
+
+// taintOutdated taints the group's outdated nodes, each once.
+func (s *groupScheduler) taintOutdated() {
+	h := s.all.history
+	if h.tainting[s.Name] || slices.ContainsFunc(s.all.actions, func(a action) bool { return a.verb == taint && a.group == s.Name }) {
+		return
+	}
+	var nodes []string
+	for _, i := range s.members {
+		if i.Outdated && i.Node != nil && !i.Node.Tainted && !i.Node.Cordoned && !h.tainted[i.Node.Name] {
+			nodes = append(nodes, i.Node.Name)
+		}
+	}
+	if len(nodes) > 0 {
+		s.all.actions = append(s.all.actions, action{verb: taint, group: s.Name, nodes: nodes})
+	}
+}

@@ -1,0 +1,60 @@
+package roll
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+)
+
+// Progress is how far a roll has come.
+type Progress struct {
+	// Done of Total nodes have been replaced, or were up to date.
+	Done, Total int
+	// Left is the estimated time until all are; 0 if there is no estimate.
+	Left time.Duration
+}
+
+func (p Progress) String() string {
+	text := fmt.Sprintf("%d of %d nodes are up to date", p.Done, p.Total)
+	if p.Left > 0 {
+		text += fmt.Sprintf(", about %.0f min left", max(p.Left.Minutes(), 1))
+	}
+	return text
+}
+
+// pace measures how long replacements take.
+type pace struct {
+	n   int
+	sum time.Duration
+}
+
+// add counts a replacement. One that an earlier process began has no start, and is left out.
+func (p *pace) add(began, ended time.Time) {
+	if !began.IsZero() {
+		p.n++
+		p.sum += ended.Sub(began)
+	}
+}
+
+func (p *pace) progress(v *view) Progress {
+	var progress Progress
+	left, width := 0, 0
+	for _, g := range v.groups {
+		if g.rolled {
+			progress.Done += max(min(g.newNodes(), g.Desired-g.outdated()), 0)
+			progress.Total += g.Desired
+			left += g.outdated()
+			width += min(g.budget.Total(), g.outdated())
+		}
+	}
+	if p.n == 0 {
+		return progress
+	}
+	for done := progress.Done; left > 0; {
+		batch := limit.Batch(done, min(width, v.total))
+		progress.Left += p.sum / time.Duration(p.n)
+		done, left = done+batch, left-batch
+	}
+	return progress
+}

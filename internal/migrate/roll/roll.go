@@ -1,0 +1,221 @@
+package roll
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// ErrPaused reports that a roll ended on [Orders.Pause], with no replacement in progress.
+var ErrPaused = errors.New("the roll is paused")
+
+// waitLogInterval is how often, at most, a roll reports what it waits for.
+const waitLogInterval = 30 * time.Second
+
+// Roll is one rolling replacement. It is not safe for concurrent use.
+type Roll struct {
+	Config
+	history *history
+	// last is the last complete snapshot.
+	last Snapshot
+	// results receives the result of each action from its goroutine.
+	results chan result
+	pace    pace
+}
+
+type result struct {
+	action
+	err error
+}
+
+// New returns a roll. It calls nothing.
+func New(c Config) *Roll {
+	return &Roll{Config: c, history: newHistory(time.Now(), c.Journal.Unfinished), results: make(chan result)}
+}
+
+// Run replaces instances until none is outdated and the cluster passes validation. It returns when all its actions have
+// ended. After an error other than [ErrPaused], [Roll.CleanUp] returns the nodes in progress to service.
+func (r *Roll) Run(ctx context.Context) error {
+	// A failure cancels the actions that wait. The others are calls that are better completed than cut off.
+	waits, cancelWaits := context.WithCancel(ctx)
+	defer func() {
+		cancelWaits()
+		for r.history.busy() {
+			_ = r.record(<-r.results) // the first error is the cause
+		}
+	}()
+	r.history.progressed = time.Now()
+	waiting, logged := "", time.Now()
+	for {
+		var err error
+		if r.Orders, err = r.Supervisor.Orders(ctx); err != nil {
+			return err
+		}
+		v := r.observe(ctx)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		took := time.Since(v.Time)
+		d := next(v)
+		if len(d.finished) > 0 {
+			if err := r.finish(ctx, v, d.finished); err != nil {
+				return err
+			}
+			continue
+		}
+		switch {
+		case d.done:
+			return nil
+		case d.paused:
+			return ErrPaused
+		case d.stop != "":
+			return errors.New(d.stop)
+		case d.waiting != "" && d.waiting != waiting && time.Since(logged) >= waitLogInterval:
+			r.Supervisor.Log("waiting: " + d.waiting)
+			waiting, logged = d.waiting, time.Now()
+		}
+		for _, a := range d.actions {
+			if err := r.start(ctx, waits, a); err != nil {
+				return err
+			}
+		}
+		if err := r.await(ctx, took); err != nil {
+			return err
+		}
+	}
+}
+
+// observe takes a snapshot and adds it to the history.
+func (r *Roll) observe(ctx context.Context) *view {
+	began := time.Now()
+	s, err := r.Cluster.Observe(ctx)
+	if err != nil {
+		s = Snapshot{Unknown: err.Error()}
+	}
+	if s.Time = began; err == nil {
+		r.last = s
+	}
+	r.history.observe(s, r.Options)
+	return newView(s, r.history, r.Options)
+}
+
+// await returns when the next observation is due: after the interval, or half of it if an action has ended. It pauses for at
+// least as long as the last observation took, so that a large cluster's API server is not asked all the time.
+func (r *Roll) await(ctx context.Context, took time.Duration) error {
+	earliest := time.Now().Add(max(took, r.Interval/2))
+	due := time.NewTimer(max(r.Interval, took))
+	defer due.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-due.C:
+			return nil
+		case res := <-r.results:
+			if err := r.record(res); err != nil {
+				return err
+			}
+			due.Reset(time.Until(earliest))
+		}
+	}
+}
+
+// start announces an action, and performs it in a goroutine that ends by sending to r.results.
+func (r *Roll) start(ctx, waits context.Context, a action) error {
+	if err := r.Supervisor.CheckLock(ctx); err != nil {
+		return err
+	}
+	if r.history.isFirst(a) {
+		if err := r.Supervisor.Begin(Replacement{Group: a.group, ID: a.instance.ID}); err != nil {
+			return err
+		}
+	}
+	if a.verb == terminate {
+		if err := r.Supervisor.Terminating(a.instance.ID, a.reason); err != nil {
+			return err
+		}
+	} else {
+		r.Supervisor.Log(a.String())
+	}
+	if a.verb != terminate && a.verb != detach {
+		ctx = waits
+	}
+	r.history.begin(a, time.Now())
+	go func() { r.results <- result{a, r.perform(ctx, a)} }()
+	return nil
+}
+
+func (r *Roll) perform(ctx context.Context, a action) error {
+	i, log := a.instance, r.Supervisor.Log
+	switch a.verb {
+	case detach:
+		return r.Cloud.Detach(ctx, i)
+	case deregister, withhold:
+		return r.Cloud.Deregister(ctx, i, log)
+	case admit:
+		return r.Cloud.Register(ctx, i)
+	case drain:
+		if err := r.Cluster.Drain(ctx, i.Node.Name, log); err != nil {
+			return err
+		}
+		return sleep(ctx, r.PostDrainDelay)
+	case taint:
+		if err := r.taint(ctx, a.nodes, true); err != nil {
+			log("evicted pods may move more than once: " + err.Error())
+		}
+		return nil
+	case terminate:
+		if err := r.Supervisor.CheckLock(ctx); err != nil {
+			return err
+		}
+		if a.successor == "" {
+			return r.Cloud.Terminate(ctx, i, log)
+		}
+		log(fmt.Sprintf("attaching %s to %s again, in place of %s", a.successor, a.group, i.ID))
+		return r.Cloud.Attach(ctx, a.group, []string{a.successor}, []string{i.ID}, func(ctx context.Context, _ string) error {
+			return r.Supervisor.CheckLock(ctx)
+		})
+	}
+	return fmt.Errorf("unknown action %q", a.verb)
+}
+
+// taint changes the taints of nodes, and stops at the first error.
+func (r *Roll) taint(ctx context.Context, nodes []string, tainted bool) error {
+	for _, node := range nodes {
+		if err := r.Cluster.Taint(ctx, node, tainted); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// record adds the result of an action to the history, and returns its error.
+func (r *Roll) record(res result) error {
+	r.history.end(res.action, res.err == nil, time.Now())
+	return res.err
+}
+
+func (r *Roll) finish(ctx context.Context, v *view, finished []*replacement) error {
+	done := make([]Replacement, len(finished))
+	for n, f := range finished {
+		done[n] = f.Replacement
+		r.pace.add(f.began, v.Time)
+	}
+	if err := r.Supervisor.Finish(ctx, done, r.pace.progress(v)); err != nil {
+		return err
+	}
+	for _, f := range finished {
+		r.history.finish(f, time.Now())
+	}
+	return nil
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	}
+}

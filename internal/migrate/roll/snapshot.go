@@ -1,0 +1,108 @@
+package roll
+
+import (
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+)
+
+// Snapshot is one observation of a cluster.
+type Snapshot struct {
+	// Time is when the observation began. The roll sets it.
+	Time time.Time
+	// Unknown says why the observation is incomplete. If it is set, the fields below are not used.
+	Unknown string
+	// Fatal is a reason to stop at once, because waiting cannot help.
+	Fatal string
+
+	// Groups are the instance groups of the control plane, and those of the workers that the roll may replace.
+	Groups []Group
+	// Failures concern the whole cluster, such as a system-cluster-critical pod that is not ready.
+	Failures []Failure
+	// Etcd says why the API server does not consider etcd ready; empty if it does.
+	Etcd string
+}
+
+// Failure is one reason why a cluster does not pass validation.
+type Failure struct {
+	// Subject is what fails, such as "pod kube-system/coredns-0". It stays the same while Reason changes.
+	Subject string
+	// Reason continues the sentence, such as "is pending".
+	Reason string
+}
+
+func (f Failure) String() string { return f.Subject + " " + f.Reason }
+
+// Group is an instance group.
+type Group struct {
+	Name         string
+	ControlPlane bool
+	// Desired is how many nodes it should have. For the control plane it is at least what the spec says.
+	Desired int
+	// Budget is what its spec's rollingUpdate allows.
+	Budget limit.Budget
+	// Instances leaves out those that are shutting down.
+	Instances []Instance
+}
+
+// Instance is a machine of a group.
+type Instance struct {
+	ID       string
+	Addr     string    // private IP address
+	Launched time.Time // zero if unknown
+	// Outdated instances are to be replaced.
+	Outdated bool
+	// Detached instances still run, but no longer count for their group's size.
+	Detached bool
+	// Stopped instances do not run.
+	Stopped bool
+	// Warm instances wait in the group's warm pool. They are not nodes.
+	Warm bool
+	// Node is nil if the instance has not registered.
+	Node *Node
+	// Target is set for a control-plane instance that the roll keeps out of the API load balancer while it boots.
+	Target *Target
+}
+
+// Node is the Kubernetes Node of an instance.
+type Node struct {
+	Name string
+	// Problem says why the node fails validation, such as "is not Ready"; empty if it passes.
+	Problem string
+	// Cordoned is true whoever cordoned it, CordonedByRoll only if Muster did.
+	Cordoned, CordonedByRoll bool
+	// Tainted nodes have kOps's taint for nodes that are scheduled for replacement.
+	Tainted bool
+}
+
+// Target is a control-plane instance as a target of the API load balancer.
+type Target struct {
+	Registered     bool
+	APIServerReady bool
+}
+
+// failure returns why an instance fails validation; false if it passes.
+func (i Instance) failure() (Failure, bool) {
+	switch {
+	case i.Stopped:
+		return Failure{"instance " + i.ID, "is stopped"}, true
+	case i.Node == nil:
+		return Failure{"instance " + i.ID, "has not registered as a Node"}, true
+	case i.Node.Problem != "":
+		return Failure{"node " + i.Node.Name, i.Node.Problem}, true
+	}
+	return Failure{}, false
+}
+
+func (i Instance) healthy() bool { return !i.Stopped && i.Node != nil && i.Node.Problem == "" }
+
+// missing returns how many instances the group has yet to launch.
+func (g Group) missing() int {
+	n := g.Desired
+	for _, i := range g.Instances {
+		if !i.Detached && !i.Warm {
+			n--
+		}
+	}
+	return max(n, 0)
+}

@@ -1,0 +1,144 @@
+package roll
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Validate returns all failures of a cluster, as `kops validate cluster` would report them.
+func (s Snapshot) Validate() []Failure {
+	failures := slices.Concat(s.Failures, s.etcdFailures())
+	for _, g := range s.Groups {
+		if g.missing() > 0 {
+			failures = append(failures, g.shortage())
+		}
+		for _, i := range g.Instances {
+			if f, fails := i.failure(); fails && !i.Warm {
+				failures = append(failures, f)
+			}
+		}
+	}
+	return failures
+}
+
+func (s Snapshot) etcdFailures() []Failure {
+	if s.Etcd == "" {
+		return nil
+	}
+	return []Failure{{"etcd", "is not ready: " + s.Etcd}}
+}
+
+func (g Group) shortage() Failure {
+	return Failure{"instance group " + g.Name, fmt.Sprintf("has %d of %d instances", g.Desired-g.missing(), g.Desired)}
+}
+
+// unavailable says why an instance is not available.
+func (v *view) unavailable(i *instanceView) Failure {
+	f, fails := i.failure()
+	switch {
+	case i.status == terminated:
+		return Failure{"instance " + i.ID, "has not shut down yet"}
+	case fails:
+		return f
+	case i.status == leaving:
+		return Failure{"node " + i.Node.Name, "is being replaced"}
+	}
+	return Failure{"node " + i.Node.Name, fmt.Sprintf("has not passed validation for %v yet", v.MinReady)}
+}
+
+// blockers returns the failures that keep the roll from taking any working node out of service. As in kOps
+// (v1.36.2:pkg/instancegroups/instancegroups.go, hasFailureRelevantToGroup), these are the failures of the whole cluster,
+// of the control plane, and of the groups that are being replaced.
+func (v *view) blockers() []Failure {
+	failures := slices.Concat(v.Failures, v.etcdFailures())
+	for _, g := range v.groups {
+		// The roll is the cause of as many missing instances as it has unfinished replacements.
+		if (g.ControlPlane || v.hasWork(g)) && g.missing() > g.unfinished() {
+			failures = append(failures, g.shortage())
+		}
+		for _, i := range v.watched(g) {
+			if i.status == failing || i.status == joining && !g.rolled {
+				failures = append(failures, v.unavailable(i))
+			}
+		}
+	}
+	if len(failures) == 0 && v.Time.Sub(v.history.failed) < v.MinReady {
+		return []Failure{{"the cluster", fmt.Sprintf("has not passed validation for %v yet", v.MinReady)}}
+	}
+	return failures
+}
+
+// watched returns the instances of a group whose failures concern the roll. In a group that is done, these are the ones
+// that the run has launched: a fault of the new launch template may show late.
+func (v *view) watched(g *groupView) []*instanceView {
+	switch {
+	case g.ControlPlane || v.hasWork(g):
+		return g.members
+	case g.rolled:
+		return slices.DeleteFunc(slices.Clone(g.members), func(i *instanceView) bool { return i.Outdated || !v.launchedByRun(i.ID) })
+	}
+	return nil
+}
+
+// controlPlaneFailures returns why the control plane could not do without an instance, which may be a worker. It must
+// have all its instances, and every other one must be available, so that etcd keeps its quorum.
+func (v *view) controlPlaneFailures(without string) []Failure {
+	failures := v.etcdFailures()
+	for _, g := range v.groups {
+		if !g.ControlPlane {
+			continue
+		}
+		if g.missing() > 0 {
+			failures = append(failures, g.shortage())
+		}
+		for _, i := range g.members {
+			if i.ID != without && i.status != available {
+				failures = append(failures, v.unavailable(i))
+			}
+		}
+	}
+	return failures
+}
+
+// pending returns everything that the roll may be waiting for, the gravest first.
+func (v *view) pending(blockers []Failure) []Failure {
+	failures := slices.Clone(blockers)
+	for _, g := range v.groups {
+		if !v.hasWork(g) && !g.ControlPlane {
+			continue
+		}
+		if g.missing() > 0 && g.missing() <= g.unfinished() {
+			failures = append(failures, g.shortage())
+		}
+		for _, i := range g.members {
+			booting, lingering := i.status == joining && !i.healthy(), i.status == terminated && i.running == ""
+			if g.rolled && (booting || lingering || i.status == disposable) {
+				failures = append(failures, v.unavailable(i))
+			}
+		}
+	}
+	return failures
+}
+
+// overdue returns the failures of the watched instances that have not worked for [Options.JoinTimeout].
+func (v *view) overdue() (failures []Failure) {
+	for _, g := range v.groups {
+		for _, i := range v.watched(g) {
+			if i.status == failing && i.overdue(v.Time, v.Options) {
+				failures = append(failures, v.unavailable(i))
+			}
+		}
+	}
+	return failures
+}
+
+// describe joins failures, and marks those that the migration did not cause.
+func (v *view) describe(failures []Failure) string {
+	lines := make([]string, len(failures))
+	for n, f := range failures {
+		if lines[n] = f.String(); v.Journal.FailedBefore[f.Subject] {
+			lines[n] += " (it was failing before the migration began)"
+		}
+	}
+	return summarize(lines, "; ")
+}

@@ -1,0 +1,187 @@
+package roll
+
+import (
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+)
+
+// status is what an instance means to the roll.
+type status int
+
+const (
+	// available: it has passed validation for [Options.MinReady].
+	available status = iota
+	// joining: it is new and has not been available yet. It takes up a place within the limit, and holds up nothing else.
+	joining
+	// failing: it does not pass validation, which holds up the roll.
+	failing
+	// disposable: it is outdated and does not work, and either this run launched it or it is stopped. It is replaced
+	// first, whether or not the cluster passes validation: that is how a rollback removes a broken node.
+	disposable
+	// leaving: the roll has begun to take it out of service.
+	leaving
+	// terminated: the cloud still lists it.
+	terminated
+)
+
+// instanceView is an instance with its history.
+type instanceView struct {
+	Instance
+	*record
+	status status
+}
+
+// detached also holds while the cloud does not show the detachment yet.
+func (i *instanceView) detached() bool { return i.Detached || i.began(detach) }
+
+// inProgress reports whether the instance's replacement has begun.
+func (i *instanceView) inProgress() bool {
+	return i.status == leaving || i.status != terminated && i.Outdated && i.detached()
+}
+
+// groupView is a group with its history.
+type groupView struct {
+	Group
+	// rolled is true for a group of the role that the roll replaces.
+	rolled  bool
+	budget  limit.Budget
+	members []*instanceView
+	// warm are the outdated instances of its warm pool.
+	warm []*instanceView
+	// gone are the unfinished replacements whose old instance is no longer there.
+	gone []*replacement
+}
+
+func (g *groupView) count(match func(*instanceView) bool) (n int) {
+	for _, i := range g.members {
+		if match(i) {
+			n++
+		}
+	}
+	return n
+}
+
+func (g *groupView) countStatus(s status) int {
+	return g.count(func(i *instanceView) bool { return i.status == s })
+}
+
+// newNodes counts the up-to-date nodes that are available.
+func (g *groupView) newNodes() int {
+	return g.count(func(i *instanceView) bool { return !i.Outdated && i.status == available })
+}
+
+func (g *groupView) outdated() int {
+	return g.count(func(i *instanceView) bool { return i.Outdated && i.status != terminated })
+}
+
+// away counts the nodes that are away, whoever is the cause: those in progress, or the places that no settled node fills.
+// A disposable instance keeps its place until its own turn.
+func (g *groupView) away() int {
+	filled := g.count(func(i *instanceView) bool {
+		return (i.status == available || i.status == disposable) && !i.inProgress()
+	})
+	return max(g.Desired-filled, g.count((*instanceView).inProgress))
+}
+
+// unfinished counts the replacements that have begun.
+func (g *groupView) unfinished() int {
+	return len(g.gone) + g.countStatus(terminated) + g.count((*instanceView).inProgress)
+}
+
+// view is a snapshot, interpreted with the roll's history.
+type view struct {
+	Snapshot
+	Options
+	history *history
+	groups  []*groupView
+	// total is how many nodes may be away in all groups together.
+	total int
+	// knowsNodes is true if any instance has a Node, which shows that the API server is this cluster's.
+	knowsNodes bool
+}
+
+func newView(s Snapshot, h *history, o Options) *view {
+	v := &view{Snapshot: s, Options: o, history: h}
+	byName := make(map[string]*groupView, len(s.Groups))
+	present := map[string]bool{}
+	for _, g := range s.Groups {
+		gv := &groupView{Group: g, rolled: g.ControlPlane == o.ControlPlane}
+		for _, i := range g.Instances {
+			iv := &instanceView{Instance: i, record: h.instances[i.ID]}
+			v.knowsNodes = v.knowsNodes || i.Node != nil
+			switch {
+			case !i.Warm:
+				iv.status = v.statusOf(gv, iv)
+				gv.members = append(gv.members, iv)
+				present[i.ID] = i.Outdated
+			case i.Outdated && gv.rolled:
+				gv.warm = append(gv.warm, iv)
+			}
+		}
+		v.groups, byName[g.Name] = append(v.groups, gv), gv
+	}
+	for _, r := range h.replacements {
+		if g := byName[r.Group]; g != nil && !present[r.ID] {
+			g.gone = append(g.gone, r)
+		}
+	}
+	v.resolveLimits()
+	return v
+}
+
+func (v *view) statusOf(g *groupView, i *instanceView) status {
+	ours := g.rolled && i.Outdated
+	switch {
+	case ours && i.began(terminate):
+		return terminated
+	case ours && (i.began(drain) || i.began(deregister) && !i.detached() || i.Node != nil && i.Node.CordonedByRoll):
+		return leaving
+	case ours && i.Node == nil && v.Journal.Terminating[i.ID]:
+		return leaving
+	case i.available(v.Time, v.Options):
+		return available
+	case ours && !i.healthy() && (i.Stopped || v.launchedByRun(i.ID) && (i.Node != nil || !v.mayBeBooting(i))):
+		return disposable
+	case v.mayBeBooting(i):
+		return joining
+	}
+	return failing
+}
+
+func (v *view) mayBeBooting(i *instanceView) bool {
+	return i.fresh && !i.wasAvailable && (!i.Outdated || v.launchedByRun(i.ID)) && !i.overdue(v.Time, v.Options)
+}
+
+// launchedByRun reports whether an instance was launched after the migration began.
+func (v *view) launchedByRun(id string) bool {
+	return v.Journal.Original != nil && !v.Journal.Original[id]
+}
+
+// resolveLimits sets the budgets and the total. Control-plane nodes go one at a time and without surge: each is a member
+// of etcd, whose volumes its replacement needs.
+func (v *view) resolveLimits() {
+	var workers []limit.Group
+	for _, g := range v.groups {
+		if !g.ControlPlane {
+			workers = append(workers, limit.Group{Name: g.Name, Size: g.Desired, Spec: g.Budget})
+		}
+	}
+	limits := limit.Resolve(v.MaxAway, workers)
+	if v.total = limits.Total; v.ControlPlane {
+		v.total = 1
+	}
+	for _, g := range v.groups {
+		if g.budget = limits.Groups[g.Name]; g.ControlPlane {
+			g.budget = limit.Budget{Unavailable: 1}
+		}
+	}
+}
+
+// hasWork reports whether the roll has something to begin or to finish in a group.
+func (v *view) hasWork(g *groupView) bool {
+	return g.rolled && (v.wantsMore(g) || g.unfinished() > 0 || len(g.warm) > 0)
+}
+
+// wantsMore reports whether further replacements are to begin in a group.
+func (v *view) wantsMore(g *groupView) bool {
+	return g.rolled && g.outdated() > 0 && (!v.Canary || g.newNodes() == 0)
+}
