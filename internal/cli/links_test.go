@@ -82,7 +82,7 @@ func TestFactsStandOnThePageWhereOneLooksForThem(t *testing.T) {
 	for page, facts := range map[string][]string{
 		"README.md":           {"Exit codes:"},
 		"docs/rehearse.md":    {"## Faults"},
-		"docs/migrate.md":     {"**Holds.**", "**Refused**", "operator-policy --changes", "pods/eviction"},
+		"docs/migrate.md":     {"## Approvals", "**Refused**", "operator-policy --changes", "pods/eviction"},
 		"docs/audit.md":       {"muster explain", "--accept FILE", "## Permissions"},
 		"docs/gossip.md":      {"## Findings", "It refuses (exit 4)"},
 		"docs/state-store.md": {"only over the version that was read", "**Look-alikes.**"},

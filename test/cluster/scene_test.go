@@ -137,7 +137,7 @@ func (s *scene) acting(args ...string) []string {
 	}
 	// A run would remember the short ones that some commands add.
 	timeouts := []string{"--join-timeout", "5m", "--drain-timeout", "15m", "--apply-timeout", "2h"}
-	return slices.Concat([]string{"reconcile"}, args[:1], timeouts, args[1:], []string{"--yes", "--interval", "1s"}, probing)
+	return slices.Concat([]string{"reconcile"}, args[:1], timeouts, args[1:], []string{"--yes", "--interval", "1s", "--min-ready", "1s", "--post-drain-delay", "0s"}, probing)
 }
 
 // command is a running or finished muster.

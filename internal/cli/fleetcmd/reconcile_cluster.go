@@ -22,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/fleet"
 	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/child"
 )
@@ -42,7 +43,8 @@ func (o *clusterFlags) addTo(cmd *cobra.Command) {
 	o.gates.AddTo(cmd)
 	o.passed.StringVar(&o.kops, "kops", "", "the kops `binary` that applies the clusters (default: $KOPS, then PATH)")
 	o.passed.String("probe-image", "", same)
-	for _, name := range []string{"interval", "probe-interval", "join-timeout", "drain-timeout"} {
+	o.passed.StringSlice("ignore-pod", nil, same)
+	for _, name := range []string{"interval", "probe-interval", "join-timeout", "drain-timeout", "min-ready", "post-drain-delay"} {
 		o.passed.Duration(name, 0, same)
 	}
 	f := cmd.Flags()
@@ -59,13 +61,23 @@ func (o *clusterFlags) check() (err error) {
 			err = console.Usagef("--%s %v; want a time such as 90s or 15m", f.Name, d)
 		}
 	})
+	patterns, _ := o.passed.GetStringSlice("ignore-pod") // addTo has defined it
+	for _, pattern := range patterns {
+		if bad := bykops.CheckPodPattern(pattern); bad != nil {
+			return console.Usagef("--ignore-pod: %w", bad)
+		}
+	}
 	return err
 }
 
 func (o *clusterFlags) passedArgs() (args []string) {
 	o.passed.VisitAll(func(f *pflag.Flag) {
+		value := f.Value.String()
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			value = strings.Join(list.GetSlice(), ",")
+		}
 		if f.Changed {
-			args = append(args, "--"+f.Name+"="+f.Value.String())
+			args = append(args, "--"+f.Name+"="+value)
 		}
 	})
 	return args

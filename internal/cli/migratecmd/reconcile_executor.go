@@ -44,6 +44,9 @@ type executorFlags struct {
 	interval   time.Duration
 	join       time.Duration
 	drain      time.Duration
+	minReady   time.Duration
+	postDrain  time.Duration
+	ignorePods []string
 	apply      time.Duration
 	list       bykops.List
 }
@@ -58,7 +61,10 @@ func (x *executorFlags) addTo(cmd *cobra.Command) {
 	f.StringVar(&x.targetDir, "target-dir", "", "`directory` that kops update cluster --target=terraform wrote, to be looked at before it is applied")
 	f.StringSliceVar(&x.confirmed, "confirmed", nil, "`steps`, by name, that you have seen done, of those that no look at a cluster shows (plans via terraform)")
 	f.DurationVar(&x.interval, "interval", 0, "pause between two observations of the cluster, each about 20 requests on AWS (default 5s; 30s on Hetzner and via terraform)")
-	f.DurationVar(&x.join, "join-timeout", 5*time.Minute, "how long a new node may take from its start until it works; then it is removed and the run stops")
+	f.DurationVar(&x.join, "join-timeout", 15*time.Minute, "how long a new node, or the cluster, may fail validation during a rolling replacement; then the run stops")
+	f.DurationVar(&x.minReady, "min-ready", 10*time.Second, "how long a new node, and the cluster, must pass validation before the next node is drained")
+	f.DurationVar(&x.postDrain, "post-drain-delay", 5*time.Second, "pause between draining a node and terminating its instance")
+	f.StringSliceVar(&x.ignorePods, "ignore-pod", nil, "critical `pods` that validation ignores, as NAMESPACE/NAME, in which * matches any text")
 	f.DurationVar(&x.drain, "drain-timeout", 15*time.Minute, "how long one node may take to be drained, its pods' grace periods included; then the run stops")
 	f.DurationVar(&x.apply, "apply-timeout", 2*time.Hour, "how long a step may take to be applied by somebody else; then the run stops (plans via terraform)")
 	f.StringVar(&x.probeImage, "probe-image", "", "`image` with muster as its entry point, to measure from workers with (default: workers do not measure)")
@@ -71,9 +77,17 @@ func (x *executorFlags) check() error {
 		flag string
 		is   time.Duration
 		zero bool // 0 is allowed
-	}{{"interval", x.interval, true}, {"join-timeout", x.join, false}, {"drain-timeout", x.drain, false}, {"apply-timeout", x.apply, false}} {
+	}{
+		{"interval", x.interval, true}, {"join-timeout", x.join, false}, {"drain-timeout", x.drain, false}, {"apply-timeout", x.apply, false},
+		{"min-ready", x.minReady, true}, {"post-drain-delay", x.postDrain, true},
+	} {
 		if d.is < 0 || d.is == 0 && !d.zero {
 			return console.Usagef("--%s %v; want a time such as 90s or 15m", d.flag, d.is)
+		}
+	}
+	for _, pattern := range x.ignorePods {
+		if err := bykops.CheckPodPattern(pattern); err != nil {
+			return console.Usagef("--ignore-pod: %w", err)
 		}
 	}
 	if x.probeEvery < minInterval {
@@ -205,6 +219,7 @@ func (r liveCluster) kops(ctx context.Context) (_ *bykops.Executor, err error) {
 		Problem: r.problem, Store: r.store, Provider: r.provider, Overlay: bykops.Gossip{Spec: r.spec, Via: r.via()},
 		Controllers: bykops.Forwarded{Cluster: r.spec.Name, Via: r.via()},
 		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval, List: r.flags.list,
+		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods,
 	}
 	cfg.Kops, cfg.NoKops = kopsbin.Find(ctx, r.flags.kops, r.state)
 	if cfg.NoKops != nil && r.flags.kops != "" {

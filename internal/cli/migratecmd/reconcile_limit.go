@@ -80,7 +80,11 @@ func (at runState) workerGroups(ctx context.Context) ([]limit.Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	policies, err := limit.ReadPolicies(stored.Manifest())
+	spec, err := stored.Parse()
+	if err != nil {
+		return nil, err
+	}
+	policies, err := limit.Policies(spec)
 	if err != nil {
 		return nil, console.Usagef("%s: %w", p.Cluster, err)
 	}

@@ -25,6 +25,12 @@ func printPreview(w io.Writer, p reconcile.Preview) {
 	if p.Refused != "" {
 		return
 	}
+	for _, f := range p.Failing {
+		fmt.Fprintf(w, "failing   %s\n", f)
+	}
+	if len(p.Failing) > 0 {
+		fmt.Fprintf(w, "          %s\n", reconcile.FailureAdvice)
+	}
 	if said := p.Control.Abort; said != nil {
 		fmt.Fprintf(w, "abort     asked for %s: --yes ends the run here; muster reconcile resume takes that back\n", said)
 	}

@@ -98,6 +98,8 @@ type Action struct {
 	// Do carries out the action, or continues one interrupted by a crash. It reports
 	// progress to say, without secrets. nil for an action that only checks.
 	Do func(ctx context.Context, say func(line string)) error
+	// Roll takes the place of Do and Abort in the action [RollID].
+	Roll *Roll
 	// Gates must pass afterwards, in order.
 	Gates []Gate
 	// Abort cleans up when Do failed or a gate did not pass: it uncordons, or
@@ -105,6 +107,9 @@ type Action struct {
 	// if there is nothing to clean up.
 	Abort func(ctx context.Context) (evidence string, err error)
 }
+
+// onlyChecks reports whether the action changes nothing.
+func (a Action) onlyChecks() bool { return a.Do == nil && a.Roll == nil }
 
 // DefaultLimit bounds an action without a limit of its own.
 const DefaultLimit = 15 * time.Minute
@@ -122,23 +127,26 @@ type Gate struct {
 }
 
 // Await checks until the gate passes or times out. An unknown verdict after a
-// failure, as of a last check cut short by the timeout, does not replace it: the
-// gate still fails, with both reasons.
+// failure does not replace it: the gate still fails, with both reasons. A check that
+// the timeout cut short does not replace an earlier one at all.
 func (g Gate) Await(ctx context.Context) report.Gate {
 	began := time.Now()
 	every := cmp.Or(g.Every, time.Second)
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(g.Within, singleCheckTimeout))
 	defer cancel()
 	failure := "" // reason of the last definite failure
+	var answer report.Gate
 	for {
 		verdict, reason := g.Check(ctx)
 		switch {
+		case verdict != report.Pass && ctx.Err() != nil && answer.Verdict != "":
+			verdict, reason = answer.Verdict, answer.Reason
 		case verdict == report.Fail:
 			failure = reason
 		case verdict == report.Unknown && failure != "":
 			verdict, reason = report.Fail, fmt.Sprintf("%s; the last look could not be taken: %s", failure, reason)
 		}
-		answer := report.Gate{Name: g.Name, Verdict: verdict, Reason: reason, Took: time.Since(began)}
+		answer = report.Gate{Name: g.Name, Verdict: verdict, Reason: reason, Took: time.Since(began)}
 		if verdict == report.Pass {
 			return answer
 		}

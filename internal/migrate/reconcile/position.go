@@ -23,6 +23,12 @@ type position struct {
 	facts []plan.Fact
 	// nodes are the machines living then; nil if none were observed.
 	nodes []report.Machine
+	// original holds the IDs of the machines that ran when the first leg began; nil if none were observed.
+	original map[string]bool
+	// failedBefore holds the subjects of what failed validation then.
+	failedBefore map[string]bool
+	// terminating holds the IDs of the instances whose termination was journaled since the last step ended.
+	terminating map[string]bool
 	// completed are the IDs of all completed steps of all legs.
 	completed []string
 	// reached is the last step of the plan that was begun and not undone; 0 if none.
@@ -72,10 +78,26 @@ func (p *position) apply(f plan.File, e journal.Entry) error {
 	case e.Kind == journal.Intent:
 		p.closeAction(e.Action)
 		p.open = append(p.open, e)
+	case e.Kind == journal.Outcome && e.Result == resultDone && e.Action == RollID:
+		p.open = nil // with the replacements that it found it did not need
 	case e.Kind == journal.Outcome && e.Result == resultDone:
 		p.closeAction(e.Action)
+	case e.Kind == journal.Note && e.Result == resultTerminating:
+		var d report.NoteDetail
+		err := detail(e, &d)
+		p.terminating = with(p.terminating, d.Instance)
+		return err
 	}
 	return nil
+}
+
+// with adds a key to a set, which may be nil.
+func with(set map[string]bool, key string) map[string]bool {
+	if set == nil {
+		set = map[string]bool{}
+	}
+	set[key] = true
+	return set
 }
 
 // closeAction removes an action from the open ones.
@@ -109,6 +131,14 @@ func (p *position) begin(f plan.File, e journal.Entry) error {
 	}
 	if d.Nodes != nil {
 		p.nodes = d.Nodes
+	}
+	if d.Leg == 1 {
+		for _, m := range d.Nodes {
+			p.original = with(p.original, m.Name)
+		}
+		for _, f := range d.Failing {
+			p.failedBefore = with(p.failedBefore, f.Subject)
+		}
 	}
 	p.updateReached()
 	return nil
@@ -145,7 +175,10 @@ func (p *position) finish(e journal.Entry) error {
 	if p.nodes != nil {
 		p.nodes = append(difference(p.nodes, d.Gone), d.Born...)
 	}
-	p.begun, p.open = false, nil
+	for id := range p.terminating {
+		delete(p.original, id) // some clouds use an ID again
+	}
+	p.begun, p.open, p.terminating = false, nil, nil
 	p.completed = append(p.completed, s.ID)
 	p.leg.Done++
 	p.bridges = slices.DeleteFunc(slices.Clone(p.bridges), func(b plan.Planned) bool { return b.Ends(s.ID) })
@@ -203,8 +236,12 @@ func (p *position) halfDone() string {
 	return p.leg.Steps[p.leg.Done].ID
 }
 
-// resultDone is the result of a successful outcome.
-const resultDone = "done"
+const (
+	// resultDone is the result of a successful outcome.
+	resultDone = "done"
+	// resultTerminating is the result of the note that precedes the termination of an instance.
+	resultTerminating = "terminating"
+)
 
 func detail(e journal.Entry, into any) error {
 	if len(e.Detail) == 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -24,6 +25,8 @@ type Preview struct {
 	Control Control `json:"control"`
 	// Lacks is what is missing for the run to begin, one line each.
 	Lacks []string `json:"lacks,omitempty"`
+	// Failing is what fails cluster validation before the migration has begun.
+	Failing []report.Failure `json:"failing,omitempty"`
 	// Refused is why the run would not begin; empty if it would.
 	Refused string `json:"refused,omitempty"`
 	// Changed lists facts that differ from what was expected, one line each.
@@ -94,7 +97,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	case err != nil && !errors.Is(err, errReadOnly):
 		return p, err
 	}
-	p.Lacks = d.lacks(begun)
+	p.Lacks, p.Failing = d.lacks(begun), d.validate(ctx)
 	if begun.Leg != d.at.leg.Number {
 		d.at.leg = Leg{Number: begun.Leg, Direction: begun.Direction, After: begun.After, Steps: begun.Steps}
 		if begun.Direction == report.Forward {
@@ -136,6 +139,9 @@ func (d *driver) preview(ctx context.Context, s plan.Planned, shadow bool) (Prev
 	}
 	if err != nil {
 		step.Unknown = err.Error()
+	}
+	if i := slices.IndexFunc(actions, func(a Action) bool { return a.Roll != nil }); i >= 0 {
+		actions = slices.Replace(actions, i, i+1, actions[i].Roll.Expected...)
 	}
 	for _, a := range actions {
 		p := PreviewAction{ID: a.ID, What: a.What, Group: a.Group, Node: a.Node, Writes: a.Writes, Gates: []report.Gate{}}

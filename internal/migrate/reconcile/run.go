@@ -45,7 +45,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	defer cancel(nil)
 	context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })
 	d := &driver{
-		Config: cfg, cluster: name, id: RunID(cfg.Plan), alive: alive, loseLock: loseLock,
+		Config: cfg, cluster: name, id: RunID(cfg.Plan), alive: alive, loseLock: loseLock, held: held,
 		writer: journal.Writer{By: held.Owner(), Token: held.Token()},
 	}
 	renewing, stopRenewing := context.WithCancel(alive)
@@ -76,6 +76,7 @@ type driver struct {
 	cluster, id string
 	alive       context.Context // see [Run]
 	loseLock    context.CancelCauseFunc
+	held        *lock.Lock
 	writer      journal.Writer
 
 	journal   *journal.Journal
@@ -103,6 +104,7 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 	if begun, err = d.tidied(ctx, begun, d.Direction, d.To); err != nil {
 		return Result{}, err
 	}
+	begun.Failing = d.validate(ctx)
 	if err := d.begin(ctx, begun); err != nil {
 		return Result{}, err
 	}

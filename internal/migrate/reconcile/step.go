@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,8 +54,8 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 	looked := make(map[string]bool) // actions without Do whose gates have passed
 	rounds := make(map[string]int)
 	for {
-		if changed := d.Plan.Problem.ChangedByOthers(s.ID, d.at.facts, d.world.Facts); len(changed) > 0 {
-			return stop{Ended: EndedStopped, Why: "somebody else changed the cluster in the middle of the step", Changed: changed}
+		if err := d.checkUnchanged(s); err != nil {
+			return err
 		}
 		a, ok, err := d.nextAction(ctx, s, looked, d.readTimeout(s, len(rounds) > 0))
 		switch {
@@ -71,14 +70,29 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 		if err := d.checkControl(ctx, s); err != nil {
 			return err
 		}
-		if err := d.perform(ctx, s, a); err != nil {
+		perform := d.perform
+		if a.Roll != nil {
+			perform = d.performRoll
+		}
+		switch err := perform(ctx, s, a); {
+		case errors.Is(err, errRollPaused):
+			rounds[a.ID]--
+		case err != nil:
 			return err
 		}
-		looked[a.ID] = a.Do == nil
+		looked[a.ID] = a.onlyChecks()
 		if err := d.lookFor(ctx, d.readTimeout(s, true)); err != nil {
 			return stopBlind(ctx, err)
 		}
 	}
+}
+
+// checkUnchanged stops the run if something has changed that the step does not change itself.
+func (d *driver) checkUnchanged(s plan.Planned) error {
+	if changed := d.Plan.Problem.ChangedByOthers(s.ID, d.at.facts, d.world.Facts); len(changed) > 0 {
+		return stop{Ended: EndedStopped, Why: "somebody else changed the cluster in the middle of the step", Changed: changed}
+	}
+	return nil
 }
 
 // maxRounds bounds how often a run repeats one action of a step, which something
@@ -94,7 +108,7 @@ func (d *driver) nextAction(ctx context.Context, s plan.Planned, looked map[stri
 		return Action{}, false, fmt.Errorf("lay out step %d, %s: %w", s.Number, s.ID, err)
 	}
 	for _, a := range left {
-		if a.Do != nil || !looked[a.ID] {
+		if !a.onlyChecks() || !looked[a.ID] {
 			return a, true, nil
 		}
 	}
@@ -116,15 +130,16 @@ func (d *driver) actions(ctx context.Context, s plan.Planned) ([]Action, error) 
 // but whose gates have not passed.
 func (d *driver) unverified(ctx context.Context, s plan.Planned, left []Action) ([]Action, error) {
 	var begun []UnverifiedAction
+	isLeft := func(id string) bool { return slices.ContainsFunc(left, func(a Action) bool { return a.ID == id }) }
 	for _, e := range d.at.open {
-		if slices.ContainsFunc(left, func(a Action) bool { return a.ID == e.Action }) {
-			continue
-		}
 		b := UnverifiedAction{ID: e.Action}
 		if err := detail(e, &b.Intent); err != nil {
 			return nil, err
 		}
-		begun = append(begun, b)
+		// A roll continues the replacements that were begun.
+		if !isLeft(b.ID) && (b.Node == "" || !isLeft(RollID)) {
+			begun = append(begun, b)
+		}
 	}
 	if v, ok := d.Executor.(Verifier); ok && len(begun) > 0 {
 		return v.Verify(ctx, s, begun)
@@ -222,102 +237,4 @@ func (d *driver) finishStep(s plan.Planned) error {
 		o.Gone, o.Born = difference(d.at.nodes, d.world.Nodes), difference(d.world.Nodes, d.at.nodes)
 	}
 	return d.write(journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Result: resultDone}, o)
-}
-
-// perform carries out one action and checks its gates. Where it does not succeed,
-// the action's Abort runs, after an interruption too, but not after the
-// loss of the lock.
-func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
-	e := journal.Entry{Step: report.StepKey(s), Action: a.ID}
-	e.Kind = journal.Intent
-	err := d.write(e, report.Intent{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces})
-	if err != nil {
-		return err
-	}
-	d.Progress.Acting(a)
-	output := &outputLog{progress: d.Progress}
-	var out report.Outcome
-	failure := ""
-	if failed := d.do(ctx, a, output); failed != nil {
-		out.Error = failed.Error()
-		failure = out.Error
-	} else {
-		failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
-	}
-	turn := Result{} // set while it is a person's turn
-	if a.Person && failure != "" && err == nil {
-		if turn, err = resultOf(d.awaitPerson(ctx, s, a, failure)); turn.Ended == "" && err == nil {
-			failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
-		}
-	}
-	if cause := context.Cause(d.alive); cause != nil {
-		return cause
-	}
-	e.Kind, e.Result = journal.Outcome, resultDone
-	if failure != "" || err != nil || ctx.Err() != nil {
-		e.Result = cmp.Or(turn.Ended, EndedStopped)
-		if ctx.Err() != nil {
-			e.Result, failure = EndedInterrupted, "interrupted"
-		}
-		out.Evidence = d.abort(a)
-	}
-	out.Said, out.Availability = output.lines(), d.meter.Take()
-	if turn.Ended == "" {
-		d.Progress.Outcome(a, failure)
-	}
-	switch err = errors.Join(err, d.write(e, out)); {
-	case err != nil:
-		return err
-	case turn.Ended != "" && ctx.Err() == nil:
-		return stop(turn)
-	case failure != "":
-		return stopf("%s", withEvidence(a, failure, out))
-	}
-	return context.Cause(ctx)
-}
-
-// withEvidence says why an action did not succeed, and what its Abort found.
-func withEvidence(a Action, failure string, out report.Outcome) string {
-	if failure == out.Error {
-		failure = a.What + ": " + failure
-	}
-	switch {
-	case strings.Contains(out.Evidence, "\n"):
-		return failure + "\n" + out.Evidence
-	case out.Evidence != "":
-		return failure + "; " + out.Evidence
-	}
-	return failure
-}
-
-// do runs an action's Do within its limit.
-func (d *driver) do(ctx context.Context, a Action, output *outputLog) error {
-	if a.Do == nil {
-		return nil
-	}
-	limit := a.Limit
-	if limit <= 0 {
-		limit = DefaultLimit
-	}
-	doing, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	err := a.Do(doing, output.say)
-	if err != nil && doing.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("not done after %v: %w", limit, err)
-	}
-	return err
-}
-
-// abort runs an action's Abort and returns its evidence.
-func (d *driver) abort(a Action) string {
-	if a.Abort == nil {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(d.alive, cleanupTimeout)
-	defer cancel()
-	evidence, err := a.Abort(ctx)
-	if err != nil {
-		return strings.TrimPrefix(fmt.Sprintf("%s; tidying up did not succeed: %v", evidence, err), "; ")
-	}
-	return evidence
 }

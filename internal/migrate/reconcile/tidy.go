@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -40,21 +41,33 @@ func (d *driver) tidyUp(ctx context.Context) (tidied bool, err error) {
 		if i < 0 || actions[i].Abort == nil {
 			continue
 		}
-		a := actions[i]
-		d.Progress.Note("tidying up after what was begun and is not gone on with: " + a.What)
-		tidying, cancel := context.WithTimeout(ctx, cleanupTimeout)
-		evidence, err := a.Abort(tidying)
-		cancel()
-		if err != nil {
-			return tidied, fmt.Errorf("tidy up after %s: %w", a.What, err)
-		}
-		tidied = true
-		e.Kind, e.Result, e.Detail = journal.Outcome, EndedStopped, nil
-		if err := d.write(e, report.Outcome{Error: "not gone on with: another direction was taken", Evidence: evidence}); err != nil {
+		if err := d.abandon(ctx, s, actions[i], actions[i].Abort, cleanupTimeout); err != nil {
 			return tidied, err
 		}
+		tidied = true
+	}
+	// A roll is asked whether or not it is open: earlier releases journaled only its replacements.
+	if i := slices.IndexFunc(actions, func(a Action) bool { return a.Roll != nil }); i >= 0 {
+		roller, _, err := d.newRoller(s, actions[i], &outputLog{progress: d.Progress})
+		if err != nil {
+			return tidied, err
+		}
+		return true, d.abandon(ctx, s, actions[i], roller.CleanUp, rollCleanupTimeout)
 	}
 	return tidied, nil
+}
+
+// abandon cleans up after an unfinished action, and journals that.
+func (d *driver) abandon(ctx context.Context, s plan.Planned, a Action, cleanUp func(context.Context) (string, error), timeout time.Duration) error {
+	d.Progress.Note("cleaning up after an unfinished action: " + a.What)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	evidence, err := cleanUp(ctx)
+	if err != nil {
+		return fmt.Errorf("clean up after %s: %w", a.What, err)
+	}
+	e := journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Action: a.ID, Result: EndedStopped}
+	return d.write(e, report.Outcome{Error: "not finished: the run changed its direction", Evidence: evidence})
 }
 
 // halfDoneActions returns a step's actions, those that are left and those that are done

@@ -73,7 +73,7 @@ func TestNoLegBeginsWhileNothingTidiesUpAfterTheOneBefore(t *testing.T) {
 		s.during("roll-workers", func(a *Action) {
 			a.Abort = func(context.Context) (string, error) { return "", errors.New("the API does not answer") }
 		})
-		if _, err := Run(t.Context(), s.cfg); err == nil || !strings.Contains(err.Error(), "tidy up after replace nodes-a-1: the API does not answer") {
+		if _, err := Run(t.Context(), s.cfg); err == nil || !strings.Contains(err.Error(), "clean up after replace nodes-a-1: the API does not answer") {
 			t.Errorf("%v; want what could not be tidied up", err)
 		}
 		if p := s.position(t); p.leg.Direction != report.Forward || len(p.open) != 1 {

@@ -38,6 +38,8 @@ type Begun struct {
 	Facts []plan.Fact `json:"facts,omitempty"`
 	// Nodes are the machines that were alive; nil if the executor cannot list them.
 	Nodes []Machine `json:"nodes,omitempty"`
+	// Failing is what failed cluster validation before the first leg.
+	Failing []Failure `json:"failing,omitempty"`
 	// Identity is the cluster that this start was verified against; zero for a lab, and in journals of earlier releases.
 	Identity Identity `json:"identity,omitzero"`
 	// Flags are those of the command line that a resume uses again.
@@ -60,6 +62,14 @@ type Flag struct {
 	// Local is the key under which the values are kept on the machine that the run was started on.
 	Local string `json:"local,omitempty"`
 }
+
+// Failure is one reason why a cluster does not pass validation.
+type Failure struct {
+	Subject string `json:"subject"` // such as "node i-0123"
+	Reason  string `json:"reason"`  // such as "is not Ready"
+}
+
+func (f Failure) String() string { return f.Subject + " " + f.Reason }
 
 // Machine is a live machine of a group.
 type Machine struct {
@@ -112,6 +122,8 @@ type Asked struct {
 // NoteDetail is the detail of a person's command: an approval, a pause.
 type NoteDetail struct {
 	What string `json:"what"`
+	// Instance is set in the note that announces its termination, which is no person's command.
+	Instance string `json:"instance,omitempty"`
 }
 
 // Ended is the detail of an entry that ends a run. The entry's result is done, returned (by a way back), stopped,

@@ -284,6 +284,13 @@ func (b *builder) gateAnswered(e journal.Entry, d Asked) error {
 }
 
 func (b *builder) commanded(e journal.Entry, d NoteDetail) error {
+	if d.Instance != "" {
+		a, _, err := b.action(e)
+		if err == nil {
+			a.Said = append(a.Said, d.What)
+		}
+		return err
+	}
 	b.m.Said = append(b.m.Said, Command{At: e.Time, By: e.By, What: cmp.Or(d.What, e.Result), Direction: b.leg.Direction, Step: e.Step})
 	return nil
 }

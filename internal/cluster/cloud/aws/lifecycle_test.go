@@ -1,6 +1,7 @@
 package aws_test
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -212,7 +213,7 @@ func TestUndoSurgeNeverLeavesFewerInstancesThanBefore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := &fakeAWS{answers: tt.answers}
-			err := operatorOn(t, f).UndoSurge(t.Context(), asgName, []string{"i-old"}, []string{"i-new"})
+			err := operatorOn(t, f).UndoSurge(t.Context(), asgName, []string{"i-old"}, []string{"i-new"}, confirmed)
 			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 				t.Errorf("got %v, want %q", err, tt.err)
 			}
@@ -223,11 +224,24 @@ func TestUndoSurgeNeverLeavesFewerInstancesThanBefore(t *testing.T) {
 	}
 }
 
+func TestUndoSurgeKeepsAnInstanceWhoseTerminationIsNotConfirmed(t *testing.T) {
+	f := &fakeAWS{answers: map[string][]answer{
+		"DescribeInstances":         {instancesPage("", machine("i-old", "running", "2", ""))},
+		"DescribeAutoScalingGroups": {groupOf("", "", "i-b InService 2", "i-new InService 3")},
+	}}
+	registered := errors.New("it has registered")
+	err := operatorOn(t, f).UndoSurge(t.Context(), asgName, []string{"i-old"}, []string{"i-new"}, func(context.Context, string) error { return registered })
+	want := []string{"CreateOrUpdateTags muster.dev/sizes 2 2 2", "UpdateAutoScalingGroup 2 2 3", "AttachInstances i-old", "UpdateAutoScalingGroup 2 3 3", "DeleteTags muster.dev/sizes"}
+	if diff := cmp.Diff(want, f.changes()); diff != "" || !errors.Is(err, registered) {
+		t.Errorf("%v; changes (-want +got):\n%s", err, diff)
+	}
+}
+
 // What earlier releases were killed in the middle of is put right, too.
 func TestASmallestSizeThatAnEarlierReleaseLoweredIsRestored(t *testing.T) {
 	f := &fakeAWS{answers: map[string][]answer{"DescribeInstances": {instancesPage("", machine("i-old", "running", "2", asgName))}, "DescribeAutoScalingInstances": {memberships("i-old InService 2")},
 		"DescribeAutoScalingGroups": {groupOf("", "<member><Key>muster.dev/min-size</Key><Value>2</Value></member>", "i-old InService 2")}}}
-	if err := operatorOn(t, f).UndoSurge(t.Context(), asgName, []string{"i-old"}, nil); err != nil {
+	if err := operatorOn(t, f).UndoSurge(t.Context(), asgName, []string{"i-old"}, nil, confirmed); err != nil {
 		t.Error(err)
 	}
 	if diff := cmp.Diff([]string{"UpdateAutoScalingGroup 2", "DeleteTags muster.dev/min-size"}, f.changes()); diff != "" {
@@ -246,3 +260,5 @@ func TestDeregisteringWhatWasNeverRegistered(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func confirmed(context.Context, string) error { return nil }

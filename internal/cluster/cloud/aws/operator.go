@@ -103,7 +103,7 @@ var changes = map[action]string{
 	deleteTags:          "forget a group's sizes when they are put back",
 	deleteVersions:      "versions of launch templates from before",
 	deregisterInstances: "take a control-plane node out of the classic load balancer",
-	deregisterTargets:   "take a control-plane node out of the load balancer",
+	deregisterTargets:   "deregister an instance from its load balancers",
 	describeMembers:     "which group an instance is in",
 	describeTemplates:   "whose a launch template is",
 	detachInstances:     "start the new instance before the old one goes",

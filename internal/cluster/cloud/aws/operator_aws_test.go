@@ -62,7 +62,7 @@ func TestAWSReplacesAnInstanceAndUndoesIt(t *testing.T) {
 		t.Fatalf("after a detach: %v", n)
 	}
 	young := slices.DeleteFunc(ids(g), func(id string) bool { return slices.Contains(before, id) })
-	twice(t, "undo the surge", func() error { return o.UndoSurge(t.Context(), g.ID, []string{first}, young) })
+	twice(t, "undo the surge", func() error { return o.UndoSurge(t.Context(), g.ID, []string{first}, young, confirmed) })
 	g = group()
 	if diff := cmp.Diff(before, ids(g)); diff != "" {
 		t.Errorf("instances after the surge was taken back (-want +got):\n%s", diff)
@@ -107,7 +107,7 @@ func TestAWSTouchesNothingOfAnotherCluster(t *testing.T) {
 	for what, do := range map[string]func() error{
 		"terminate": func() error { return o.Terminate(t.Context(), g.Instances[0].ID) },
 		"detach":    func() error { return o.Detach(t.Context(), g.Instances[0].ID) },
-		"surge":     func() error { return o.UndoSurge(t.Context(), g.ID, []string{g.Instances[0].ID}, nil) },
+		"surge":     func() error { return o.UndoSurge(t.Context(), g.ID, []string{g.Instances[0].ID}, nil, confirmed) },
 		"put":       func() error { return o.PutPolicy(t.Context(), "nodes."+w.Cluster, "p", "{}") },
 		"delete":    func() error { return o.DeletePolicy(t.Context(), "nodes."+w.Cluster, "nodes."+w.Cluster) },
 		"versions":  func() error { _, err := o.DropVersions(t.Context(), g.Template.ID, "1"); return err },

@@ -14,8 +14,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// Deregister removes an instance from all load balancers of its group, and waits until none sends it connections, until
-// ctx ends. kOps waits without a deadline here.
+// Deregister removes an instance from all load balancers of its group, or of the group that it was detached from. It waits
+// until none sends it connections, or ctx ends. kOps waits without a deadline here.
 func (o *Operator) Deregister(ctx context.Context, id string) error {
 	targets, classics, err := o.registrations(ctx, id)
 	if err != nil {
@@ -74,14 +74,17 @@ func (o *Operator) Register(ctx context.Context, id string) error {
 	return nil
 }
 
-// registrations returns the target groups and classic load balancers of an instance's group; none if the instance is
-// terminated or in no group.
+// registrations returns the target groups and classic load balancers of an instance's group, or of the group that it was
+// detached from; none if the instance is terminated.
 func (o *Operator) registrations(ctx context.Context, id string) (targets, classics []string, err error) {
 	i, err := o.instance(ctx, id)
 	if err != nil || i == nil {
 		return nil, nil, err
 	}
 	in, err := o.memberOf(ctx, id)
+	if in.group == "" {
+		in.group = tagsOf(i.Tags)[tagDetached]
+	}
 	if err != nil || in.group == "" {
 		return nil, nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
@@ -21,6 +22,9 @@ const (
 	tagSizes = "muster.dev/sizes"
 	tagMin   = "muster.dev/min-size"
 )
+
+// maxAttach is how many instances one call can attach (Auto Scaling API Reference, AttachInstances).
+const maxAttach = 20
 
 // sizes are a group's.
 type sizes struct{ min, desired, max int32 }
@@ -46,14 +50,17 @@ func (o *Operator) scalingGroup(ctx context.Context, name string) (types.AutoSca
 // UndoSurge reverts [Operator.Detach]: it attaches the old instances to their group again, and then terminates as many of
 // those that did not join, without replacement. An old one that is gone stays so, and what was started for it stays, too: the
 // group never has fewer instances than before. If none can be put back, nothing changes.
-func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []string) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, o.timeout)
-	defer cancel()
+//
+// It calls confirm right before each termination. If that fails the instance stays, and the group is larger by one. It waits,
+// until ctx ends, for instances that load balancers are still deregistering.
+func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) error) (err error) {
 	defer func() { err = wrap(err, "put %v back into %s", old, group) }()
 	back, gone, err := o.attachable(ctx, group, old)
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, o.timeout*time.Duration(1+len(remove)))
+	defer cancel()
 	g, err := o.scalingGroup(ctx, group)
 	if err != nil {
 		return err
@@ -75,12 +82,14 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 		if err := o.resize(ctx, group, sizes{min(was.min, now), now, max(was.max, room)}); err != nil {
 			return err
 		}
-		if _, err := change(ctx, attachInstances, group, o.autoscaling.AttachInstances, &autoscaling.AttachInstancesInput{AutoScalingGroupName: &group, InstanceIds: back}); err != nil {
-			// Its image may be gone, for one, which AttachInstances wants to exist.
-			was.desired = max(was.desired, now)
-			return errors.Join(gone, err, o.restoreSizes(ctx, group, was))
+		for ids := range slices.Chunk(back, maxAttach) {
+			if _, err := change(ctx, attachInstances, group, o.autoscaling.AttachInstances, &autoscaling.AttachInstancesInput{AutoScalingGroupName: &group, InstanceIds: ids}); err != nil {
+				// Its image may be gone, for one, which AttachInstances wants to exist.
+				was.desired = max(was.desired, int32(len(inside)))
+				return errors.Join(gone, err, o.restoreSizes(ctx, group, was))
+			}
+			inside = append(inside, ids...)
 		}
-		inside = append(inside, back...)
 	}
 	for _, id := range remove {
 		if len(inside) <= int(was.desired) {
@@ -88,6 +97,10 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 		}
 		at := slices.Index(inside, id)
 		if at < 0 {
+			continue
+		}
+		if err := confirm(ctx, id); err != nil {
+			gone = errors.Join(gone, err)
 			continue
 		}
 		_, err := change(ctx, terminateMember, id, o.autoscaling.TerminateInstanceInAutoScalingGroup,

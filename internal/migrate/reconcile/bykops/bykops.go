@@ -2,20 +2,15 @@
 // operator's own kops binary, the cloud's API and the cluster's API.
 //
 // kOps renders: templates, node configurations, roles and add-ons change only
-// through `kops update`, with the flags that the plan shows. On AWS this package does
-// the rest itself, instance by instance: it drains and replaces nodes and checks that
-// the new ones joined by the new path. On other clouds it drains a node, and
-// `kops delete instance` replaces its machine.
+// through `kops update`, with the flags that the plan shows. Package roll replaces
+// instances: through Auto Scaling on AWS, and through `kops delete instance` elsewhere.
 //
 // It does not decide the order of steps: the plan does, and package reconcile follows
 // it.
 //
 // # Invariants
 //
-//   - On AWS no old node is drained before its group has as many other Ready nodes as the
-//     spec's rollingUpdate requires; elsewhere none before every new one is Ready.
-//   - A new node counts only when its Node is Ready, its instance is of the new
-//     generation, and its template does not boot through gossip.
+//   - An observation that may lack instances, groups or load balancers is an error, never a result.
 //   - What an earlier run left half done (an instance detached, a node cordoned, a
 //     temporary IAM policy) is read from the cloud, the cluster or the store, never from memory
 //     alone.
@@ -27,6 +22,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -37,7 +33,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube/typed"
-	"github.com/muster-dev/muster/internal/migrate/drain"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -49,8 +44,8 @@ import (
 type Machines interface {
 	// Detach takes an instance out of its group, which then starts another.
 	Detach(ctx context.Context, id string) error
-	// UndoSurge removes instances that did not join and reattaches old ones.
-	UndoSurge(ctx context.Context, group string, old, remove []string) error
+	// UndoSurge attaches old instances again, and terminates others in their place, each if confirm allows it.
+	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(ctx context.Context, id string) error) error
 	// Deregister returns when no load balancer sends to the instance.
 	Deregister(ctx context.Context, id string) error
 	// Register undoes a Deregister.
@@ -103,10 +98,18 @@ type Config struct {
 	// List is for plans along a list of addresses.
 	List List
 
-	// JoinWithin bounds the time from a new node's start until it is Ready. Default
-	// 5 minutes. If too short, a slow image stops the run; if too long, a broken
-	// template is noticed late.
+	// JoinWithin bounds how long a new node, or the cluster, may fail validation. Default
+	// 15 minutes, as in kOps. If too short, a slow image stops the run; if too long, a
+	// broken template is noticed late.
 	JoinWithin time.Duration
+	// MinReady is how long a node, or the cluster, must pass validation before a roll relies
+	// on it. With 0, a pod that crashes soon after its start may be missed.
+	MinReady time.Duration
+	// PostDrainDelay is the pause between a drain and the termination. With 0, connections
+	// to evicted pods may be cut.
+	PostDrainDelay time.Duration
+	// IgnorePods are patterns of NAMESPACE/NAME, as for [path.Match], of pods that validation ignores.
+	IgnorePods []string
 	// DrainWithin bounds one drain. Default 15 minutes, as in kOps.
 	DrainWithin time.Duration
 	// Poll is the interval between observations. Default 5 seconds, or [kops.Facts.Poll].
@@ -125,7 +128,19 @@ func (c Config) validate() error {
 	need(c.Provider != nil, "no cloud")
 	need(c.Problem.Endpoints != plan.Addresses || c.Problem.HoldsAddresses() && c.List.Subnets != nil, "muster holds the addresses of a list only on AWS, and where there is no load balancer; make the plan --via terraform, whose steps your own pipeline carries out while muster waits, or with --endpoints load-balancer")
 	need((c.Machines == nil) == (c.Infrastructure == nil), "half of what changes AWS")
+	for _, pattern := range c.IgnorePods {
+		faults = append(faults, CheckPodPattern(pattern))
+	}
 	return errors.Join(faults...)
+}
+
+// CheckPodPattern checks an element of [Config.IgnorePods].
+func CheckPodPattern(pattern string) error {
+	namespace, name, _ := strings.Cut(pattern, "/")
+	if _, err := path.Match(pattern, ""); err != nil || namespace == "" || name == "" || strings.Contains(name, "/") {
+		return fmt.Errorf("%q names no pods; want NAMESPACE/NAME, in which * matches any text, such as 'kube-system/metrics-server-*'", words.Short(pattern))
+	}
+	return nil
 }
 
 // Executor carries out a plan. It implements [reconcile.Executor].
@@ -148,7 +163,7 @@ func New(c Config) (*Executor, error) {
 	if err := c.validate(); err != nil {
 		return nil, fmt.Errorf("carry out by kops: %w", err)
 	}
-	c.JoinWithin = cmp.Or(c.JoinWithin, 5*time.Minute)
+	c.JoinWithin = cmp.Or(c.JoinWithin, 15*time.Minute)
 	c.DrainWithin = cmp.Or(c.DrainWithin, 15*time.Minute)
 	c.Poll = cmp.Or(c.Poll, kops.On(c.Problem.Cloud).Poll, 5*time.Second)
 	return &Executor{Config: c, completed: map[string]bool{}}, nil
@@ -178,6 +193,9 @@ func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, bridged 
 	}
 	if seen.Cloud == nil {
 		return nil, false, fmt.Errorf("look at the machines of %s: %s", e.Problem.Cluster, seen.Blind)
+	}
+	if gap, incomplete := seen.Cloud.Incomplete(); incomplete {
+		return nil, false, fmt.Errorf("the observation of %s is incomplete: %s", e.Problem.Cluster, gap)
 	}
 	e.askControllers(ctx, seen.Cloud)
 	return seen, len(e.rolesWithPolicy(seen.Cloud)) > 0, nil
@@ -256,9 +274,9 @@ func (e *Executor) steps() map[string]layout {
 		plan.StepUpdateWorkers:        e.updateWorkers,
 		plan.StepUpdateWorkersHeld:    e.updateWorkers,
 		plan.StepUpdateControlPlane:   e.updateControlPlane,
-		plan.StepCanary:               e.canary,
-		plan.StepRollWorkers:          e.rollWorkers,
-		plan.StepRollControlPlane:     e.rollControlPlane,
+		plan.StepCanary:               e.replaceInstances,
+		plan.StepRollWorkers:          e.replaceInstances,
+		plan.StepRollControlPlane:     e.thenUnpinDNSController(e.replaceInstances),
 		plan.StepRestoreWorkers:       e.restore(cluster.RoleNode),
 		plan.StepRestoreControlPlane:  e.restore(cluster.RoleControlPlane),
 		plan.StepRemoveDNSController:  e.removeDNSController,
@@ -270,10 +288,9 @@ func (e *Executor) steps() map[string]layout {
 	if e.Machines == nil {
 		maps.Copy(all, e.stepsByName())
 	}
-	for _, id := range []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepCanary, plan.StepRollWorkers} {
+	for _, id := range []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld} {
 		all[id] = e.guardedByDNSController(all[id])
 	}
-	all[plan.StepRollControlPlane] = e.withPinnedDNSController(all[plan.StepRollControlPlane])
 	return e.withList(all)
 }
 
@@ -302,6 +319,24 @@ func (e *Executor) noKops() error {
 
 // errNoBefore reports that [Config.Before] is needed.
 var errNoBefore = errors.New("the way back needs the kOps that made the cluster; name its binary with --kops-before")
+
+// group returns an observed group by name.
+func (w world) group(name string) (cloud.Group, bool) {
+	for _, g := range w.Cloud.Groups {
+		if g.Name == name {
+			return g, true
+		}
+	}
+	return cloud.Group{}, false
+}
+
+// size returns how many instances of a role are running.
+func (w world) size(role cluster.Role) (n int) {
+	for _, g := range w.groups(role) {
+		n += len(g.Living())
+	}
+	return n
+}
 
 // groups returns the observed groups of a role sorted by name, as kOps does.
 func (w world) groups(role cluster.Role) (all []cloud.Group) {
@@ -343,25 +378,6 @@ func (e *Executor) wait(ctx context.Context, what string, look func(context.Cont
 				return fmt.Errorf("%s: not within the time given: %s", what, last)
 			}
 			return fmt.Errorf("%s: %w", what, context.Cause(ctx))
-		}
-	}
-}
-
-// drain drains a node. Errors are retried within DrainWithin, except blocked pods,
-// which are a definite result.
-func (e *Executor) drain(ctx context.Context, node string, say func(string)) error {
-	began := time.Now()
-	for {
-		left := e.DrainWithin - time.Since(began)
-		err := drain.Node(ctx, drain.Config{Client: e.Kube, Timeout: max(left, time.Second), RetryInterval: e.Poll}, node, say)
-		var blocked *drain.BlockedError
-		if err == nil || ctx.Err() != nil || left <= 0 || errors.As(err, &blocked) && len(blocked.Pods) > 0 {
-			return err
-		}
-		say("trying again: " + words.Line(err.Error()))
-		select {
-		case <-time.After(e.Poll):
-		case <-ctx.Done():
 		}
 	}
 }

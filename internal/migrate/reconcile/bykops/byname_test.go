@@ -204,7 +204,7 @@ func TestElsewhereACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing
 		f := s.plan(cluster.None)
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true })
 		for range 2 {
-			if r := s.carry(f, reconcile.Config{}, reconcile.EndedStopped); s.deleted != 1 || !strings.Contains(r.Why, "is no Ready node") {
+			if r := s.carry(f, reconcile.Config{}, reconcile.EndedStopped); s.deleted != 1 || !strings.Contains(r.Why, "has not registered as a Node") {
 				t.Fatalf("%d machines deleted: %s", s.deleted, r.Why)
 			}
 		}

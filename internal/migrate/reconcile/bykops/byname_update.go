@@ -18,22 +18,14 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-// stepsByName returns the layouts that differ outside AWS, where kOps updates all groups at once and is told machines by name.
+// stepsByName returns the layouts that differ outside AWS, where kOps updates all groups at once.
 func (e *Executor) stepsByName() map[string]layout {
-	roll := func(role cluster.Role) layout {
-		return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-			return e.rollByName(ctx, w, s, role)
-		}
-	}
 	return map[string]layout{
 		plan.StepMakeBalancer:        e.nameBalancer,
 		plan.StepUpdateWorkers:       e.updateAll,
 		plan.StepUpdateControlPlane:  e.updateAll,
 		plan.StepRestoreWorkers:      e.restoreAll,
 		plan.StepRestoreControlPlane: e.restoreAll,
-		plan.StepCanary:              roll(cluster.RoleNode),
-		plan.StepRollWorkers:         roll(cluster.RoleNode),
-		plan.StepRollControlPlane:    roll(cluster.RoleControlPlane),
 	}
 }
 

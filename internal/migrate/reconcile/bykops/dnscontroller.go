@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/words"
 )
 
@@ -121,12 +122,27 @@ func (e *Executor) guardedByDNSController(step layout) layout {
 				}
 				return do(ctx, say)
 			}
-			if a.Node == "" { // the next replacement checks for itself
-				a.Gates = append(a.Gates, e.dnsControllerGate())
-			}
+			a.Gates = append(a.Gates, e.dnsControllerGate())
 		}
 		return actions, err
 	}
+}
+
+// validateDNSController makes a roll of workers wait until dns-controller is available, and stop if it is no longer kept.
+// A rollback is never held up.
+func (c *rollCluster) validateDNSController(ctx context.Context, w world, s *roll.Snapshot) error {
+	if c.step.Back || rolledRole(c.step) != cluster.RoleNode || !c.dependsOnKeptDNSController(w) {
+		return nil
+	}
+	switch status, err := c.dnsController(ctx); {
+	case err != nil:
+		return err
+	case !status.Kept():
+		s.Fatal = c.lostDNSController(status).Error()
+	case !status.Available:
+		s.Failures = append(s.Failures, roll.Failure{Subject: "dns-controller", Reason: "is not available: " + dnsControllerUnavailable})
+	}
+	return nil
 }
 
 // awaitDNSController waits until dns-controller is available. It fails at once if dns-controller is no longer kept.

@@ -10,10 +10,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
 // A rollback replaces control-plane nodes without gossip by ones that gossip. dns-controller publishes only through the protokube on its
@@ -22,32 +24,52 @@ import (
 
 // pinsDNSController reports whether a step is such a rollback. The replacement of a single node needs no pin.
 func (e *Executor) pinsDNSController(w world, s plan.Planned) bool {
-	return s.Back && s.ID == plan.StepRollControlPlane && e.Kube != nil && !w.Spec.UsesNoneDNS() && w.size(cluster.RoleControlPlane) > 1
+	return s.Back && s.ID == plan.StepRollControlPlane && e.Kube != nil && !w.Spec.UsesNoneDNS() && w.controlPlaneSize() > 1
 }
 
-// withPinnedDNSController adds the pin to the replacement of the control plane.
-func (e *Executor) withPinnedDNSController(roll layout) layout {
+// pinningCloud places dns-controller after each termination of such a rollback.
+type pinningCloud struct {
+	roll.Cloud
+	cluster *rollCluster
+}
+
+func (p pinningCloud) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
+	if err := p.Cloud.Terminate(ctx, i, log); err != nil || !p.cluster.pinsDNSController(*p.cluster.last.Load(), p.cluster.step) {
+		return err
+	}
+	return p.cluster.placeDNSController(ctx, log)
+}
+
+// resumePinning places dns-controller if an earlier process ended between a termination and that.
+func (r *roller) resumePinning(ctx context.Context) error {
+	if !r.step.Back || !r.ControlPlane || len(r.Journal.Terminating) == 0 {
+		return nil
+	}
+	seen, _, err := r.e.observe(ctx)
+	if err != nil {
+		return err
+	}
+	w := world{Cluster: seen}
+	stillThere := func(g cloud.Group) bool {
+		return slices.ContainsFunc(r.e.outdated(g), func(i cloud.Instance) bool { return r.Journal.Terminating[i.ID] })
+	}
+	if !r.e.pinsDNSController(w, r.step) || slices.ContainsFunc(w.groups(cluster.RoleControlPlane), stillThere) {
+		return nil
+	}
+	return r.e.placeDNSController(ctx, r.Supervisor.Log)
+}
+
+// thenUnpinDNSController ends the replacement of the control plane by removing a pin that an interrupted run has left.
+func (e *Executor) thenUnpinDNSController(replace layout) layout {
 	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-		actions, err := roll(ctx, w, s)
-		if err != nil || !e.pinsDNSController(w, s) {
+		actions, err := replace(ctx, w, s)
+		if err != nil || len(actions) > 0 || !e.pinsDNSController(w, s) {
 			return actions, err
 		}
-		for i := range actions {
-			if a, do := &actions[i], actions[i].Do; do != nil {
-				a.Limit = max(a.Limit, reconcile.DefaultLimit) + controlPlaneTimeout
-				a.Do = func(ctx context.Context, say func(string)) error {
-					if err := do(ctx, say); err != nil {
-						return err
-					}
-					return e.placeDNSController(ctx, say)
-				}
-			}
+		if pinned, err := dnscontroller.PinnedTo(ctx, e.Kube); err == nil && pinned != "" || w.begun {
+			return []reconcile.Action{e.unpinDNSController()}, nil
 		}
-		// An interrupted run may have left it pinned.
-		if pinned, err := dnscontroller.PinnedTo(ctx, e.Kube); len(actions) == 0 && (err == nil && pinned != "" || w.begun) {
-			actions = append(actions, e.unpinDNSController())
-		}
-		return actions, nil
+		return nil, nil
 	}
 }
 
@@ -94,17 +116,17 @@ func (e *Executor) restoredControlPlaneNodes(ctx context.Context) (hostnames []s
 	if err != nil {
 		return nil, false, err
 	}
+	nodes, err := e.listNodes(ctx)
+	if err != nil {
+		return nil, false, err
+	}
 	for _, g := range (world{Cluster: seen}).groups(cluster.RoleControlPlane) {
-		members, err := e.members(ctx, g)
-		if err != nil {
-			return nil, false, err
-		}
-		for _, m := range members {
-			switch {
-			case isOutdated(m.Instance):
+		for _, i := range g.Living() {
+			switch n := nodes.of(i); {
+			case isOutdated(i):
 				oldLeft = true
-			case m.node != nil:
-				hostnames = append(hostnames, cmp.Or(m.node.Labels[corev1.LabelHostname], m.node.Name))
+			case n != nil:
+				hostnames = append(hostnames, cmp.Or(n.Labels[corev1.LabelHostname], n.Name))
 			}
 		}
 	}

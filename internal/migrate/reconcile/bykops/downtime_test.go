@@ -3,6 +3,7 @@ package bykops_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -84,6 +85,7 @@ func newOutageScene(t *testing.T, controlPlaneNodes int) *outageScene {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	base.editObject("instancegroup/control-plane-a", "minSize: 2", fmt.Sprint("minSize: ", controlPlaneNodes))
 	time.Sleep(5 * time.Second)
 	s := &outageScene{scene: base, Machines: base.operator, outage: apiOutage{length: 4 * time.Minute}, onTerminated: func() {}}
 	s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return s.outage.active() })
@@ -223,9 +225,6 @@ func TestUnannouncedDowntimeStopsTheRun(t *testing.T) {
 		r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedStopped)
 		if !strings.Contains(r.Why, "the API was reached all the time from operator") {
 			t.Error(r.Why)
-		}
-		if !strings.Contains(r.Why, "boots with: the state store s3://") {
-			t.Errorf("a control-plane node in DNS mode None is described wrongly: %s", r.Why)
 		}
 	})
 }

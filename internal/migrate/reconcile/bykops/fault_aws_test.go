@@ -38,7 +38,7 @@ func (s *scene) untouched(before cloud.Group) {
 	}
 }
 
-var canary, roll = plan.Planned{ID: "canary"}, plan.Planned{ID: "roll-workers"}
+var canary, rollWorkers = plan.Planned{ID: "canary"}, plan.Planned{ID: "roll-workers"}
 
 func TestAWSACanaryThatNeverJoinsIsRemoved(t *testing.T) {
 	s, _ := fromScratch(t)
@@ -46,7 +46,7 @@ func TestAWSACanaryThatNeverJoinsIsRemoved(t *testing.T) {
 	before := s.group("nodes-a")
 	s.booter.Refuse(func(_ cloud.Group, i cloud.Instance) bool { return i.Generation == cloud.GenerationNew })
 	o := follow(t, s.quick(func(c *bykops.Config) { c.JoinWithin = 2 * time.Second }), canary, nil)
-	if !strings.Contains(o.trouble, "joined by the new path: fail") || !strings.Contains(o.trouble, "has not registered") {
+	if !strings.Contains(o.trouble, "has not registered") {
 		t.Errorf("stopped by %q", o.trouble)
 	}
 	for _, part := range []string{"a new node of nodes-a, from what is seen: joins", "boots with: addresses, servers [https://10.9.0.250:3988/]", "console of i-"} {
@@ -60,14 +60,14 @@ func TestAWSACanaryThatNeverJoinsIsRemoved(t *testing.T) {
 	}
 }
 
-func TestAWSACanaryThatJoinsByTheOldPathIsRemoved(t *testing.T) {
+func TestAWSNoCanaryIsLaunchedFromATemplateThatGossips(t *testing.T) {
 	s, w := fromScratch(t)
 	again := workers
 	again.Hash = "another" // a new generation that still gossips
 	w.Update(again)
 	before := s.group("nodes-a")
 	o := follow(t, s.quick(func(c *bykops.Config) { c.JoinWithin = 2 * time.Second }), canary, nil)
-	if !strings.Contains(o.trouble, "its template leads through the old path: gossip") {
+	if !strings.Contains(o.trouble, "does not have the API's addresses (it boots by: gossip)") {
 		t.Errorf("stopped by %q", o.trouble)
 	}
 	s.untouched(before)
@@ -103,11 +103,11 @@ func TestAWSADisruptionBudgetThatBlocksForEverStopsTheRoll(t *testing.T) {
 	s.update("1.36.2")
 	s.kube.PutBudget(webBudget(), 0)
 	old := running(s.group("nodes-a"))
-	o := follow(t, s.quick(func(c *bykops.Config) { c.DrainWithin = 2 * time.Second }), roll, nil)
+	o := follow(t, s.quick(func(c *bykops.Config) { c.DrainWithin = 2 * time.Second }), rollWorkers, nil)
 	if !strings.Contains(o.trouble, "PodDisruptionBudget shop/web") || !strings.Contains(o.trouble, "shop/web-"+old[0]) {
 		t.Errorf("stopped by %q", o.trouble)
 	}
-	if !strings.Contains(o.evidence, old[0]+" works on outside its group") {
+	if !strings.Contains(o.evidence, "replacements have registered: "+old[0]) {
 		t.Errorf("evidence: %q", o.evidence)
 	}
 	for _, id := range old {
@@ -116,7 +116,7 @@ func TestAWSADisruptionBudgetThatBlocksForEverStopsTheRoll(t *testing.T) {
 		}
 	}
 	s.kube.DropBudgets()
-	if o := follow(t, s.quick(nil), roll, nil); o.trouble != "" || o.acted[0] != "replace/"+old[0] {
+	if o := follow(t, s.quick(nil), rollWorkers, nil); o.trouble != "" || o.acted[0] != "replace/"+old[0] {
 		t.Errorf("once the budget is gone: %+v", o)
 	}
 	if n := generations(s.see().Cloud); n[cloud.GenerationOld] != 3 || len(running(s.group("nodes-a"))) != 2 {
@@ -149,7 +149,7 @@ func TestAWSAnInstanceThatVanishesWhileItIsDrainedIsReplacedAllTheSame(t *testin
 		s.kube.DropBudgets()
 		gone <- err
 	}()
-	o := follow(t, s.quick(nil), roll, nil)
+	o := follow(t, s.quick(nil), rollWorkers, nil)
 	if err := <-gone; err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +164,7 @@ func TestAWSANodeOfTheOldGenerationThatIsBornDuringTheRollIsReplaced(t *testing.
 	g := s.group("nodes-a")
 	old := running(g)
 	added := false
-	o := follow(t, s.quick(nil), roll, func(string) {
+	o := follow(t, s.quick(nil), rollWorkers, func(string) {
 		if added {
 			return
 		}

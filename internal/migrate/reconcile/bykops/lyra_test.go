@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
 const lyra = `apiVersion: kops.k8s.io/v1alpha2
@@ -147,10 +149,16 @@ func follow(t *testing.T, e *bykops.Executor, step plan.Planned, after func(id s
 		if len(left) == 0 {
 			return o
 		}
-		a := left[0]
-		o.acted = append(o.acted, a.ID)
+		a, sup := left[0], &follower{outcome: &o, after: after}
+		if a.Roll != nil {
+			// No instance is original, so each counts as launched by the run.
+			roller := a.Roll.New(sup, roll.Journal{Original: map[string]bool{}})
+			a.Do, a.Abort = func(ctx context.Context, _ func(string)) error { return roller.Run(ctx) }, roller.CleanUp
+		} else {
+			o.acted = append(o.acted, a.ID)
+		}
 		if a.Do != nil {
-			if err := a.Do(ctx, func(line string) { o.said = append(o.said, line) }); err != nil {
+			if err := a.Do(ctx, sup.Log); err != nil {
 				o.trouble = err.Error()
 			}
 		}
@@ -169,12 +177,41 @@ func follow(t *testing.T, e *bykops.Executor, step plan.Planned, after func(id s
 			}
 			return o
 		}
-		if after != nil {
+		if after != nil && a.Roll == nil {
 			after(a.ID)
 		}
 	}
 	t.Fatalf("no end after %v", o.acted)
 	return o
+}
+
+// follower is the [roll.Supervisor] of follow.
+type follower struct {
+	*outcome
+	after func(id string)
+	mu    sync.Mutex // guards said
+}
+
+func (*follower) Orders(context.Context) (roll.Orders, error) { return roll.Orders{}, nil }
+func (*follower) CheckLock(context.Context) error             { return nil }
+func (*follower) Terminating(string, string) error            { return nil }
+
+func (f *follower) Begin(r roll.Replacement) error {
+	f.acted = append(f.acted, "replace/"+r.ID)
+	return nil
+}
+
+func (f *follower) Finish(_ context.Context, done []roll.Replacement, _ roll.Progress) error {
+	if f.after != nil {
+		f.after("replace/" + done[0].ID)
+	}
+	return nil
+}
+
+func (f *follower) Log(line string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.said = append(f.said, line)
 }
 
 func await(ctx context.Context, g reconcile.Gate) (v report.Verdict, why string) {

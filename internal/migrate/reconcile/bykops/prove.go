@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
 // proof records what workers reached. It is stored, so that a run resumed after a crash
@@ -91,19 +93,23 @@ func (e *Executor) proveGroups(ctx context.Context, addrs []netip.Addr, ports []
 	}
 	p := proof{Addrs: addrs, At: time.Now().UTC().Truncate(time.Second)}
 	w := world{Cluster: seen}
+	nodes, err := e.listNodes(ctx)
+	if err != nil {
+		return err
+	}
 	for _, g := range w.groups(cluster.RoleNode) {
-		members, err := e.members(ctx, g)
-		if err != nil {
-			return err
+		living := g.Living()
+		if len(living) == 0 {
+			continue // an empty group has no node to lose
 		}
-		at := slices.IndexFunc(members, member.ready)
+		at := slices.IndexFunc(living, func(i cloud.Instance) bool {
+			n := nodes.of(i)
+			return n != nil && roll.NodeProblem(n) == "" && !n.Spec.Unschedulable
+		})
 		if at < 0 {
-			if len(members) == 0 {
-				continue // an empty group has no node to lose
-			}
 			return fmt.Errorf("no worker of %s is Ready, so none can be asked", g.Name)
 		}
-		node := members[at].node
+		node := nodes.of(living[at])
 		if err := e.probeFrom(ctx, node.Name, w.pauseImage(g.Name, node), addrs, ports); err != nil {
 			return fmt.Errorf("from %s of %s: %w", node.Name, g.Name, err)
 		}

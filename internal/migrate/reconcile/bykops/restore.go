@@ -17,11 +17,11 @@ func unchanged(g cloud.Group, i cloud.Instance) string {
 	return fmt.Sprintf("%s stays: its template version %s holds what version %s does", i.ID, i.Version, g.Template.Version)
 }
 
-// replaceReason explains on a rollback, where some nodes may never have been touched,
+// rollbackReason explains on a rollback, where some nodes may never have been touched,
 // why an instance is replaced.
-func (p rollout) replaceReason(g cloud.Group, i cloud.Instance) string {
+func rollbackReason(g cloud.Group, i cloud.Instance) string {
 	switch {
-	case !p.back || g.Template.Version == "":
+	case g.Template.Version == "":
 		return ""
 	case i.Generation == cloud.GenerationOld && i.Version != "":
 		return fmt.Sprintf(", whose template version %s differs from version %s", i.Version, g.Template.Version)
@@ -41,7 +41,7 @@ func (e *Executor) restored(w world, role cluster.Role) (report.Verdict, string)
 		for _, i := range g.Living() {
 			switch {
 			case isOutdated(i):
-				says = append(says, "to be replaced: "+i.ID+rollout{back: true}.replaceReason(g, i))
+				says = append(says, "to be replaced: "+i.ID+rollbackReason(g, i))
 			case i.Version != "" && i.Version != g.Template.Version:
 				says = append(says, unchanged(g, i))
 			}

@@ -5,218 +5,184 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
-// perGroup calls layOut for each group that has outdated workers, unless a person has
-// to replace them.
-func (e *Executor) perGroup(ctx context.Context, w world, s plan.Planned, layOut func(g cloud.Group, p rollout, left []cloud.Instance) ([]reconcile.Action, error)) (all []reconcile.Action, err error) {
+// controlPlaneTimeout is the least time that a new control-plane node gets until its etcd members, its API server and its
+// load balancer targets are healthy. Unlike a worker it has to attach volumes.
+const controlPlaneTimeout = 15 * time.Minute
+
+// rolledRole returns the role whose instances a step replaces; empty if it replaces none.
+func rolledRole(s plan.Planned) cluster.Role {
+	switch s.ID {
+	case plan.StepCanary, plan.StepRollWorkers:
+		return cluster.RoleNode
+	case plan.StepRollControlPlane:
+		return cluster.RoleControlPlane
+	}
+	return ""
+}
+
+// replaceInstances lays out the steps that replace instances: one roll, after what has to come before it.
+func (e *Executor) replaceInstances(ctx context.Context, w world, s plan.Planned) (actions []reconcile.Action, err error) {
+	role := rolledRole(s)
 	if s.Back {
-		if expected, err := e.requireRestored(w, cluster.RoleNode); err != nil {
+		if expected, err := e.requireRestored(w, role); err != nil {
 			return expected, err
 		}
 	}
-	for _, g := range w.groups(cluster.RoleNode) {
-		p, err := rolloutOf(w.Manifest, g.Name, g.Desired)
-		if err != nil {
-			return nil, err
-		}
-		p.back = s.Back
-		if len(outdatedWarm(g)) > 0 {
-			all = append(all, e.renewWarmPool(g))
-		}
-		left := outdated(g)
-		if len(left) == 0 {
-			continue
-		}
-		if why := p.manualReason(g); why != "" {
-			all = append(all, e.manualReplacement(g, why))
-			continue
-		}
-		actions, err := layOut(g, p, left)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, actions...)
+	policies, err := limit.Policies(w.Spec)
+	if err != nil {
+		return nil, err
 	}
-	return all, nil
-}
-
-// canary returns, per group, one new node beside the old ones and then the
-// replacement of the old node that it surges for.
-func (e *Executor) canary(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	return e.perGroup(ctx, w, s, func(g cloud.Group, p rollout, left []cloud.Instance) ([]reconcile.Action, error) {
-		members, err := e.members(ctx, g)
-		if err != nil && !errors.Is(err, errNoKube) { // a dry run may do without
+	nodes, err := e.listNodes(ctx)
+	if err != nil && !errors.Is(err, errNoKube) { // a dry run may do without
+		return nil, err
+	}
+	var expected []reconcile.Action
+	for _, g := range w.groups(role) {
+		if e.needsRefill(w, g) {
+			actions = append(actions, e.refill(w, g))
+		}
+		if why := e.manualReason(g, policies[g.Name]); why != "" {
+			if len(e.outdated(g)) > 0 {
+				actions = append(actions, e.manualReplacement(g, why))
+			}
+			continue
+		}
+		if err := e.checkGenerations(g); err != nil {
 			return nil, err
 		}
-		proven := false
-		for _, m := range members {
-			proven = proven || !isOutdated(m.Instance) && m.ready()
-		}
-		switch {
-		case !proven:
-			return []reconcile.Action{e.startCanary(g, left[0], p), e.replaceWorker(g, left[0], p)}, nil
-		case left[0].Detached:
-			return []reconcile.Action{e.replaceWorker(g, left[0], p)}, nil
-		}
-		return nil, nil
-	})
+		expected = append(expected, e.expectedReplacements(g, nodes, s)...)
+	}
+	if len(expected) == 0 {
+		return actions, nil
+	}
+	return append(actions, e.rollAction(s, expected)), nil
 }
 
-// manualReason says why a person has to replace a group's nodes; empty if nobody
-// has to.
-func (p rollout) manualReason(g cloud.Group) string {
+// expectedReplacements returns what a step would replace in a group, for a dry run. The roll chooses the order.
+func (e *Executor) expectedReplacements(g cloud.Group, nodes nodeIndex, s plan.Planned) (all []reconcile.Action) {
+	left, canary := e.outdated(g), s.ID == plan.StepCanary
+	if canary {
+		proven := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
+			n := nodes.of(i)
+			return !e.isOutdated(g, i) && n != nil && roll.NodeProblem(n) == ""
+		})
+		if at := slices.IndexFunc(left, func(i cloud.Instance) bool { return i.Detached }); at >= 0 {
+			left = left[at : at+1]
+		} else if proven {
+			left = nil
+		}
+		left = left[:min(len(left), 1)]
+	}
+	for _, i := range outdatedWarm(g) {
+		all = append(all, reconcile.Action{ID: "warm-pool/" + i.ID, Group: g.Name, What: fmt.Sprintf("terminate %s in the warm pool of %s", i.ID, g.Name)})
+	}
+	for _, i := range left {
+		a := reconcile.ReplacementAction(roll.Replacement{Group: g.Name, ID: i.ID}, canary)
+		if s.Back {
+			a.What += rollbackReason(g, i)
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+func (e *Executor) rollAction(s plan.Planned, expected []reconcile.Action) reconcile.Action {
+	return reconcile.Action{ID: reconcile.RollID, What: s.Title, Roll: &reconcile.Roll{
+		Expected: expected,
+		New:      func(sup roll.Supervisor, j roll.Journal) reconcile.Roller { return e.newRoller(s, sup, j) },
+	}}
+}
+
+// roller is a roll, with what a migration by kOps adds to it.
+type roller struct {
+	*roll.Roll
+	e    *Executor
+	step plan.Planned
+}
+
+func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal) *roller {
+	observer := &rollCluster{Executor: e, step: s}
+	c := roll.Config{
+		Options: roll.Options{
+			ControlPlane: rolledRole(s) == cluster.RoleControlPlane, Canary: s.ID == plan.StepCanary,
+			JoinTimeout: e.JoinWithin, MinReady: e.MinReady, TerminateSerially: e.Machines == nil, Journal: j,
+		},
+		Cluster: observer, Cloud: autoScaling{e.Machines, observer}, Supervisor: sup, Interval: e.Poll, PostDrainDelay: e.PostDrainDelay,
+	}
+	if e.Machines == nil {
+		c.Cloud = kopsDelete{observer}
+	}
+	if c.ControlPlane {
+		c.JoinTimeout = max(c.JoinTimeout, controlPlaneTimeout)
+		c.Cloud = pinningCloud{c.Cloud, observer}
+	}
+	c.JoinTimeout += kops.On(e.Problem.Cloud).Admits
+	return &roller{Roll: roll.New(c), e: e, step: s}
+}
+
+// Run implements [reconcile.Roller].
+func (r *roller) Run(ctx context.Context) error {
+	if r.e.Kube == nil {
+		return errNoKube
+	}
+	if err := r.resumePinning(ctx); err != nil {
+		return err
+	}
+	return r.Roll.Run(ctx)
+}
+
+// CleanUp implements [reconcile.Roller]. It first gathers why new instances have not joined, since it may terminate them.
+func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
+	if r.e.Kube == nil {
+		return "", errNoKube
+	}
+	evidence = r.e.diagnose(ctx, rolledRole(r.step))
+	note, err := r.Roll.CleanUp(ctx)
+	return evidence + note, err
+}
+
+// manualReason says why the operator has to replace a group's nodes; empty if the roll does.
+func (e *Executor) manualReason(g cloud.Group, p limit.Policy) string {
 	switch {
-	case p.manual:
+	case p.Manual:
 		return "rollingUpdate.drainAndTerminate is false"
-	case g.ID == "":
-		return "no Auto Scaling group starts its nodes"
+	case g.ID == "" && e.Machines != nil:
+		return "no Auto Scaling group launches the nodes"
 	}
 	return ""
 }
 
 func (e *Executor) manualReplacement(g cloud.Group, why string) reconcile.Action {
-	return e.personAction("by-hand/"+g.Name, fmt.Sprintf("%s of %s: replace its nodes yourself, then run again", why, g.Name), func(w world) (bool, string) {
+	return e.personAction("by-hand/"+g.Name, fmt.Sprintf("%s for %s: replace its nodes yourself, then run again", why, g.Name), func(w world) (bool, string) {
 		g, _ := w.group(g.Name)
-		return len(outdated(g)) == 0, fmt.Sprintf("%d nodes of the old generation", len(outdated(g)))
+		return len(e.outdated(g)) == 0, fmt.Sprintf("%d nodes are outdated", len(e.outdated(g)))
 	})
 }
 
-// startCanary starts one new instance from the current template. The old instance loses
-// its place in the group, and behind the group's load balancers, and goes on as a node.
-func (e *Executor) startCanary(g cloud.Group, i cloud.Instance, p rollout) reconcile.Action {
-	return reconcile.Action{
-		ID: "join/" + i.ID, Group: g.Name, Node: i.ID, Canary: true,
-		What: fmt.Sprintf("start one instance of %s from its new template, beside %s", g.Name, i.ID),
-		Do: func(ctx context.Context, say func(string)) error {
-			if err := e.Machines.Detach(ctx, i.ID); err != nil {
-				return err
-			}
-			say(fmt.Sprintf("%s left its group and goes on as a node, behind no load balancer of the group; %s starts another in its place", i.ID, g.ID))
-			return nil
-		},
-		Gates: []reconcile.Gate{e.verdictGate("joined by the new path", e.JoinWithin, func(ctx context.Context, w world) (report.Verdict, string) {
-			return e.joined(ctx, w, g.Name, 1, p.back)
-		})},
-		Abort: func(ctx context.Context) (string, error) { return e.undoSurge(ctx, g.Name, i.ID, p.back) },
-	}
-}
+var _ reconcile.Validator = (*Executor)(nil)
 
-func nodeName(m member) string {
-	if m.node != nil {
-		return m.node.Name
+// Validate implements [reconcile.Validator].
+func (e *Executor) Validate(ctx context.Context) (failures []report.Failure, err error) {
+	if e.Kube == nil {
+		return nil, nil // a dry run reports that as missing
 	}
-	return m.ID
-}
-
-// rollWorkers returns the replacement of every outdated worker. It is called again
-// after each, so that one started meanwhile from an old template is replaced too.
-func (e *Executor) rollWorkers(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	return e.perGroup(ctx, w, s, func(g cloud.Group, p rollout, left []cloud.Instance) (all []reconcile.Action, err error) {
-		if left, err = e.unregisteredFirst(ctx, g, left); err != nil {
-			return nil, err
-		}
-		for _, i := range left {
-			all = append(all, e.replaceWorker(g, i, p))
-		}
-		return all, nil
-	})
-}
-
-// unregisteredFirst sorts instances without a node first: replacing them loses nothing,
-// and a group that waits for them to register may wait forever.
-func (e *Executor) unregisteredFirst(ctx context.Context, g cloud.Group, left []cloud.Instance) ([]cloud.Instance, error) {
-	members, err := e.members(ctx, g)
-	if errors.Is(err, errNoKube) { // a dry run may do without
-		return left, nil
+	s, err := (&rollCluster{Executor: e}).Observe(ctx)
+	for _, f := range s.Validate() {
+		failures = append(failures, report.Failure(f))
 	}
-	if err != nil {
-		return nil, err
-	}
-	unregistered := func(i cloud.Instance) bool {
-		return slices.ContainsFunc(members, func(m member) bool { return m.ID == i.ID && m.node == nil })
-	}
-	var first, then []cloud.Instance
-	for _, i := range left {
-		if unregistered(i) {
-			first = append(first, i)
-		} else {
-			then = append(then, i)
-		}
-	}
-	return append(first, then...), nil
-}
-
-// replaceWorker replaces one worker.
-func (e *Executor) replaceWorker(g cloud.Group, i cloud.Instance, p rollout) reconcile.Action {
-	return reconcile.Action{
-		ID: "replace/" + i.ID, Group: g.Name, Node: i.ID, Replaces: 1,
-		What:  fmt.Sprintf("replace %s of %s", i.ID, g.Name) + p.replaceReason(g, i),
-		Limit: e.JoinWithin + e.DrainWithin + 2*time.Minute,
-		Do:    func(ctx context.Context, say func(string)) error { return e.replace(ctx, g.Name, i.ID, p, say) },
-		Gates: []reconcile.Gate{e.verdictGate("the group is whole", e.JoinWithin, func(ctx context.Context, w world) (report.Verdict, string) {
-			return e.groupComplete(ctx, w, g.Name, i.ID, p)
-		})},
-		Abort: func(ctx context.Context) (string, error) { return e.undoSurge(ctx, g.Name, i.ID, p.back) },
-	}
-}
-
-// replace replaces one worker, resuming where an earlier run left off: it surges, and
-// once enough other nodes are Ready it drains and terminates the worker.
-func (e *Executor) replace(ctx context.Context, group, id string, p rollout, say func(string)) error {
-	m, err := e.startSurge(ctx, group, id, p, say)
-	if err != nil || m == nil {
-		return err
-	}
-	joining, cancel := context.WithTimeout(ctx, e.JoinWithin)
-	defer cancel()
-	reported := ""
-	err = e.wait(joining, fmt.Sprintf("wait until %s can do without %s", group, id), func(ctx context.Context) (string, error) {
-		pending, err := e.sparePending(ctx, group, id, p)
-		if pending != reported && pending != "" {
-			say(pending)
-			reported = pending
-		}
-		return pending, err
-	})
-	if err != nil {
-		return err
-	}
-	if err := e.drain(ctx, nodeName(*m), say); err != nil {
-		return err
-	}
-	return e.end(ctx, group, id, p, say)
-}
-
-// groupComplete judges a group after a termination: the instance is gone, and enough
-// nodes are Ready.
-func (e *Executor) groupComplete(ctx context.Context, w world, group, gone string, p rollout) (report.Verdict, string) {
-	g, ok := w.group(group)
-	if !ok {
-		return report.Unknown, "the group was not observed"
-	}
-	members, err := e.members(ctx, g)
-	if err != nil {
-		return report.Unknown, err.Error()
-	}
-	ready := 0
-	for _, m := range members {
-		if m.ID == gone {
-			return report.Fail, gone + " is still there"
-		}
-		if m.ready() {
-			ready++
-		}
-	}
-	if need := g.Desired - p.unavailable; ready < need {
-		return report.Fail, fmt.Sprintf("%d of %d nodes are Ready", ready, need)
-	}
-	return e.joined(ctx, w, group, 1, p.back)
+	slices.SortFunc(failures, func(a, b report.Failure) int { return strings.Compare(a.Subject, b.Subject) })
+	return failures, err
 }

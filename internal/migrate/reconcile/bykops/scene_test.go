@@ -44,21 +44,22 @@ func TestMain(m *testing.M) {
 // scene is a cluster in an emulated AWS, with a Kubernetes, machines that boot
 // and a stand-in kops.
 type scene struct {
-	t        *testing.T
-	name     string
-	state    string
-	store    store.Store
-	provider cloud.Provider
-	operator hands
-	kube     *kubetest.Server
-	booter   *kopstest.Booter
-	overlay  *fakeOverlay
-	kops     string                             // the binary; empty where it is not a process
-	create   bool                               // plans may ask for a load balancer
-	find     func(version string) *kopsbin.Kops // one of a release
-	list     bykops.List
-	roles    *roleKeeper   // in front of kube; nil where no roles are written
-	poll     time.Duration // of executors; 0: 250 ms, as long as the emulator takes for a look
+	t          *testing.T
+	name       string
+	state      string
+	store      store.Store
+	provider   cloud.Provider
+	operator   hands
+	kube       *kubetest.Server
+	booter     *kopstest.Booter
+	stopBooter func()
+	overlay    *fakeOverlay
+	kops       string                             // the binary; empty where it is not a process
+	create     bool                               // plans may ask for a load balancer
+	find       func(version string) *kopsbin.Kops // one of a release
+	list       bykops.List
+	roles      *roleKeeper   // in front of kube; nil where no roles are written
+	poll       time.Duration // of executors; 0: 250 ms, as long as the emulator takes for a look
 }
 
 // hands are what changes a cloud.
@@ -128,7 +129,8 @@ func (s *scene) boot(every time.Duration) {
 	ctx, stop := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(ctx) })
-	s.t.Cleanup(func() { stop(); running.Wait() })
+	s.stopBooter = func() { stop(); running.Wait() }
+	s.t.Cleanup(s.stopBooter)
 	if err := s.booter.Settled(s.t.Context()); err != nil {
 		s.t.Fatal(err)
 	}

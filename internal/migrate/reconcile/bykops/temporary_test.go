@@ -153,8 +153,8 @@ func TestARunWaitsForDNSControllerToBeRescheduled(t *testing.T) {
 		}
 		cordon(true)
 		time.Sleep(time.Minute)
-		time.AfterFunc(7*time.Minute, func() { cordon(false) })
-		if r, told := s.leg(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone || !strings.Contains(told.String(), "waiting for dns-controller") {
+		time.AfterFunc(4*time.Minute, func() { cordon(false) })
+		if r, told := s.leg(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone || !strings.Contains(told.String(), "waiting: dns-controller is not available") {
 			t.Errorf("%+v\n%s", r, told)
 		}
 	})

@@ -20,76 +20,52 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 		return nil, err
 	}
 	w := world{Cluster: seen, bridged: bridged, begun: true}
+	rolling := false
 	for _, b := range begun {
+		if isOfRoll(s, b) {
+			rolling = true
+			continue
+		}
 		a, err := e.rebuild(ctx, w, s, b)
 		if err != nil {
 			return nil, fmt.Errorf("step %s: %w", s.ID, err)
 		}
-		if a == nil {
-			continue
-		}
-		a.Do = nil
-		if s.ID == plan.StepRollControlPlane { // the gates may not pass without these
-			a.Limit = controlPlaneTimeout + lookTimeout
-			a.Do = func(ctx context.Context, say func(string)) (err error) {
-				if e.Machines != nil {
-					err = e.admitAll(ctx, b.Group)
-				}
-				if err == nil && e.pinsDNSController(w, s) {
-					err = e.placeDNSController(ctx, say)
-				}
-				return err
-			}
-		}
-		all = append(all, *a)
+		a.What, a.Do = b.What, nil
+		all = append(all, a)
+	}
+	// A roll with nothing left to replace still waits until the last replacement works. That needs its instance first.
+	if rolling && !slices.ContainsFunc(w.groups(rolledRole(s)), func(g cloud.Group) bool { return e.needsRefill(w, g) }) {
+		all = append(all, e.rollAction(s, nil))
 	}
 	return all, nil
 }
 
-// rebuild returns an action as it was before it was done; nil for one that was undone
-// meanwhile, which Actions returns again.
-func (e *Executor) rebuild(ctx context.Context, w world, s plan.Planned, b reconcile.UnverifiedAction) (*reconcile.Action, error) {
+// isOfRoll reports whether an action is a roll or a part of one. Journals of earlier releases have other kinds than today's.
+func isOfRoll(s plan.Planned, b reconcile.UnverifiedAction) bool {
+	kind, _, _ := strings.Cut(b.ID, "/")
+	return rolledRole(s) != "" && slices.Contains([]string{reconcile.RollID, "replace", "join", "delete", "warm-pool"}, kind)
+}
+
+// rebuild returns an action as it was before it was done.
+func (e *Executor) rebuild(ctx context.Context, w world, s plan.Planned, b reconcile.UnverifiedAction) (reconcile.Action, error) {
 	kind, id, _ := strings.Cut(b.ID, "/")
 	g, _ := w.group(b.Group)
-	at := slices.IndexFunc(g.Instances, func(i cloud.Instance) bool { return i.ID == id })
-	var a reconcile.Action
 	switch kind {
-	case "join":
-		if !slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool { return !isOutdated(i) }) {
-			return nil, nil
-		}
-		a = e.startCanary(g, cloud.Instance{ID: id}, rollout{back: s.Back})
-	case "replace":
-		if at >= 0 && !isOutdated(g.Instances[at]) {
-			return nil, nil // its template version is current again
-		}
-		if s.ID == plan.StepRollControlPlane {
-			a = e.controlPlaneReplacement(g, cloud.Instance{ID: id}, rollout{})
-			break
-		}
-		p, err := rolloutOf(w.Manifest, g.Name, g.Desired)
-		if err != nil {
-			return nil, err
-		}
-		p.back = s.Back
-		a = e.replaceWorker(g, cloud.Instance{ID: id}, p)
-	case "delete", "refill", "roll": // the last is in journals of the first release
-		return e.verifyByName(w, g, b), nil
+	case "refill":
+		return e.refill(w, g), nil
 	case "by-hand":
-		a = e.manualReplacement(g, "")
+		g.Name = id
+		return e.manualReplacement(g, ""), nil
 	case "classic":
-		a = e.deleteClassic(id)
-	default:
-		laid, err := e.steps()[s.ID](ctx, w, s)
-		if err != nil {
-			return nil, err
-		}
-		n := slices.IndexFunc(laid, func(a reconcile.Action) bool { return a.ID == b.ID })
-		if n < 0 {
-			return nil, fmt.Errorf("action %s was begun by another muster", b.ID)
-		}
-		a = laid[n]
+		return e.deleteClassic(id), nil
 	}
-	a.What = b.What
-	return &a, nil
+	laid, err := e.steps()[s.ID](ctx, w, s)
+	if err != nil {
+		return reconcile.Action{}, err
+	}
+	n := slices.IndexFunc(laid, func(a reconcile.Action) bool { return a.ID == b.ID })
+	if n < 0 {
+		return reconcile.Action{}, fmt.Errorf("action %s was begun by another muster", b.ID)
+	}
+	return laid[n], nil
 }

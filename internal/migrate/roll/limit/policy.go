@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/spec"
 )
 
 // Policy is an instance group's spec.rollingUpdate, with the cluster's for the fields that it leaves out.
@@ -26,6 +25,19 @@ func PolicyOf(g cluster.Group) (p Policy, err error) {
 		return Policy{}, fmt.Errorf("rollingUpdate.maxUnavailable of %s: %w", g.Name, err)
 	}
 	return p, nil
+}
+
+// Policies returns the policies of all instance groups, by name.
+func Policies(c *cluster.Cluster) (map[string]Policy, error) {
+	policies := make(map[string]Policy, len(c.Groups))
+	for _, g := range c.Groups {
+		p, err := PolicyOf(g)
+		if err != nil {
+			return nil, err
+		}
+		policies[g.Name] = p
+	}
+	return policies, nil
 }
 
 func parseOptional(text string) (*Amount, error) {
@@ -49,49 +61,4 @@ func (p Policy) Budget(size int, canSurge bool) Budget {
 		b.Unavailable = max(b.Unavailable, 1) // with both 0 nothing could be replaced
 	}
 	return b
-}
-
-// rollingUpdate is the field as a manifest has it.
-type rollingUpdate struct {
-	DrainAndTerminate *bool  `yaml:"drainAndTerminate"`
-	MaxSurge          string `yaml:"maxSurge"`
-	MaxUnavailable    string `yaml:"maxUnavailable"`
-}
-
-// ReadPolicies returns the policies of the instance groups in a cluster's manifest, by name.
-func ReadPolicies(manifest []byte) (map[string]Policy, error) {
-	var ofCluster rollingUpdate
-	ofGroups := map[string]rollingUpdate{}
-	for _, d := range spec.Documents(manifest) {
-		var doc struct {
-			Kind     string
-			Metadata struct{ Name string }
-			Spec     struct {
-				RollingUpdate rollingUpdate `yaml:"rollingUpdate"`
-			}
-		}
-		if err := spec.Decode(d.Data, &doc); err != nil {
-			return nil, fmt.Errorf("read rollingUpdate: %w", err)
-		}
-		switch doc.Kind {
-		case "Cluster":
-			ofCluster = doc.Spec.RollingUpdate
-		case "InstanceGroup":
-			ofGroups[doc.Metadata.Name] = doc.Spec.RollingUpdate
-		}
-	}
-	policies := make(map[string]Policy, len(ofGroups))
-	for name, own := range ofGroups {
-		drain := cmp.Or(own.DrainAndTerminate, ofCluster.DrainAndTerminate)
-		p, err := PolicyOf(cluster.Group{Name: name, RollingUpdate: cluster.RollingUpdate{
-			MaxSurge:       cmp.Or(own.MaxSurge, ofCluster.MaxSurge),
-			MaxUnavailable: cmp.Or(own.MaxUnavailable, ofCluster.MaxUnavailable),
-			Manual:         drain != nil && !*drain,
-		}})
-		if err != nil {
-			return nil, err
-		}
-		policies[name] = p
-	}
-	return policies, nil
 }

@@ -56,32 +56,27 @@ func TestBudgetsAreThoseOfKops(t *testing.T) {
 		{name: "unlike kOps, no surge outside AWS", cluster: "maxSurge: 5", noSurge: true, want: Budget{0, 1}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			data := manifest(test.cluster, test.group)
-			policies, err := ReadPolicies(data)
-			if err != nil {
-				t.Fatal(err)
-			}
-			c, err := cluster.Parse("a.yaml", data)
-			if err != nil {
-				t.Fatal(err)
-			}
-			parsed, err := PolicyOf(c.Groups[0])
-			if err != nil {
-				t.Fatal(err)
-			}
-			for by, p := range map[string]Policy{"ReadPolicies": policies["nodes"], "PolicyOf": parsed} {
-				if got := p.Budget(10, !test.noSurge); got != test.want || p.Manual != test.manual {
-					t.Errorf("%s: got %+v, manual %t; want %+v, manual %t", by, got, p.Manual, test.want, test.manual)
-				}
+			p, err := policyOf(t, manifest(test.cluster, test.group))
+			if got := p.Budget(10, !test.noSurge); err != nil || got != test.want || p.Manual != test.manual {
+				t.Errorf("got %+v, manual %t, %v; want %+v, manual %t", got, p.Manual, err, test.want, test.manual)
 			}
 		})
 	}
 }
 
+func policyOf(t *testing.T, manifest []byte) (Policy, error) {
+	t.Helper()
+	c, err := cluster.Parse("a.yaml", manifest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return PolicyOf(c.Groups[0])
+}
+
 func TestAnUnreadableAmountIsNamed(t *testing.T) {
 	for _, field := range []string{"maxSurge", "maxUnavailable"} {
 		for _, value := range []string{"some", "-1", "1.5"} {
-			_, err := ReadPolicies(manifest("", field+": "+value))
+			_, err := policyOf(t, manifest("", field+": "+value))
 			if err == nil || !strings.Contains(err.Error(), "rollingUpdate."+field+" of nodes") {
 				t.Errorf("%s: %s: got %v; want the field and the group", field, value, err)
 			}

@@ -24,8 +24,13 @@ func (p FakeAWS) Detach(ctx context.Context, id string) error {
 }
 
 // UndoSurge implements bykops.Machines. Like the real one it ends no more instances than come back.
-func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []string) error {
-	var gone error
+func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) error) error {
+	var refused, gone error
+	remove = slices.DeleteFunc(slices.Clone(remove), func(id string) bool {
+		err := confirm(ctx, id)
+		refused = errors.Join(refused, err)
+		return err != nil
+	})
 	err := p.Change(ctx, func(s *FakeState) error {
 		gone = nil
 		g := s.Groups[s.group(group)] // which is told by its ID
@@ -37,6 +42,7 @@ func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []stri
 				continue
 			}
 			back = back || i.Detached
+			i.Out = i.Out && !i.Detached // AttachInstances registers it
 			i.Detached = false
 		}
 		members := 0
@@ -54,7 +60,7 @@ func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []stri
 		s.fill(g.Name)
 		return nil
 	})
-	return errors.Join(gone, err)
+	return errors.Join(refused, gone, err)
 }
 
 // Deregister implements bykops.Machines.

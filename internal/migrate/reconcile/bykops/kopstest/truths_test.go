@@ -25,7 +25,7 @@ import (
 type hands interface {
 	cloud.Provider
 	Detach(ctx context.Context, id string) error
-	UndoSurge(ctx context.Context, group string, old, remove []string) error
+	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) error) error
 	Terminate(ctx context.Context, id string) error
 }
 
@@ -53,7 +53,7 @@ var rules = []struct {
 		return h.Detach(ctx, ids["first"])
 	}, "old old | new | old"},
 	{"it comes back, and its replacement goes", func(ctx context.Context, h hands, g cloud.Group, ids map[string]string) error {
-		return h.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["warm"]})
+		return h.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["warm"]}, confirmed)
 	}, "old old | new |"},
 	{"what ends in the warm pool is made anew", func(ctx context.Context, h hands, g cloud.Group, _ map[string]string) error {
 		return h.Terminate(ctx, g.Warm()[0].ID)
@@ -68,7 +68,7 @@ var rules = []struct {
 		return h.Detach(ctx, ids["first"])
 	}, "new old | new | not found"},
 	{"nor come back, and then nothing goes for it", func(ctx context.Context, h hands, g cloud.Group, ids map[string]string) error {
-		return h.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["second"]})
+		return h.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["second"]}, confirmed)
 	}, "new old | new | not found"},
 }
 
@@ -209,3 +209,5 @@ func checkHealth(t *testing.T, h hands, truly bool) {
 		t.Errorf("targets %+v and %+v; want %d healthy ones on port 3988, which answers", api.Targets, config.Targets, want)
 	}
 }
+
+func confirmed(context.Context, string) error { return nil }

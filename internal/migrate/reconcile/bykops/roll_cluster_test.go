@@ -27,7 +27,7 @@ func TestADrainRetriesRequestsThatTheAPIServerDoesNotAnswer(t *testing.T) {
 	}
 	api.Break(true)
 	tried := false
-	err = e.drain(t.Context(), "i-1", func(line string) {
+	err = (&rollCluster{Executor: e}).Drain(t.Context(), "i-1", func(line string) {
 		if strings.HasPrefix(line, "trying again") {
 			tried = true
 			api.Break(false)

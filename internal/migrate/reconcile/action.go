@@ -1,0 +1,145 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// checkLock reads the lock, and ends the run if it is no longer this process's. Renewal alone would notice that up to 40 s
+// later. It is safe for concurrent use.
+func (d *driver) checkLock(ctx context.Context) error {
+	_, err := retry(ctx, func(ctx context.Context) (struct{}, error) {
+		err := d.held.Check(ctx)
+		if errors.Is(err, lock.ErrLost) {
+			d.loseLock(err)
+			err = nil
+		}
+		return struct{}{}, err
+	})
+	return cmp.Or(context.Cause(d.alive), err)
+}
+
+// announce checks the lock, and then journals and reports that an action begins.
+func (d *driver) announce(ctx context.Context, s plan.Planned, a Action) error {
+	if err := d.checkLock(ctx); err != nil {
+		return err
+	}
+	return d.writeIntent(s, a)
+}
+
+func (d *driver) writeIntent(s plan.Planned, a Action) error {
+	e := journal.Entry{Kind: journal.Intent, Step: report.StepKey(s), Action: a.ID}
+	if err := d.write(e, report.Intent{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces}); err != nil {
+		return err
+	}
+	d.Progress.Acting(a)
+	return nil
+}
+
+// perform carries out one action and checks its gates. Where it does not succeed,
+// the action's Abort runs, after an interruption too, but not after the
+// loss of the lock.
+func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
+	err := d.announce(ctx, s, a)
+	if err != nil {
+		return err
+	}
+	output := &outputLog{progress: d.Progress}
+	var out report.Outcome
+	failure := ""
+	if failed := d.do(ctx, a, output); failed != nil {
+		out.Error = failed.Error()
+		failure = out.Error
+	} else {
+		failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
+	}
+	turn := Result{} // set while it is a person's turn
+	if a.Person && failure != "" && err == nil {
+		if turn, err = resultOf(d.awaitPerson(ctx, s, a, failure)); turn.Ended == "" && err == nil {
+			failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
+		}
+	}
+	if cause := context.Cause(d.alive); cause != nil {
+		return cause
+	}
+	e := journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Action: a.ID, Result: resultDone}
+	if failure != "" || err != nil || ctx.Err() != nil {
+		e.Result = cmp.Or(turn.Ended, EndedStopped)
+		if ctx.Err() != nil {
+			e.Result, failure = EndedInterrupted, "interrupted"
+		}
+		if a.Abort != nil {
+			out.Evidence = d.cleanUp(a.Abort, cleanupTimeout)
+		}
+	}
+	out.Said, out.Availability = output.lines(), d.meter.Take()
+	if turn.Ended == "" {
+		d.Progress.Outcome(a, failure)
+	}
+	switch err = errors.Join(err, d.write(e, out)); {
+	case err != nil:
+		return err
+	case turn.Ended != "" && ctx.Err() == nil:
+		return stop(turn)
+	case failure != "":
+		return stopf("%s", withEvidence(a, failure, out))
+	}
+	return context.Cause(ctx)
+}
+
+// withEvidence says why an action did not succeed, and what its Abort found.
+func withEvidence(a Action, failure string, out report.Outcome) string {
+	if failure == out.Error {
+		failure = a.What + ": " + failure
+	}
+	return appendEvidence(failure, out.Evidence)
+}
+
+func appendEvidence(failure, evidence string) string {
+	switch {
+	case strings.Contains(evidence, "\n"):
+		return failure + "\n" + evidence
+	case evidence != "":
+		return failure + "; " + evidence
+	}
+	return failure
+}
+
+// do runs an action's Do within its limit.
+func (d *driver) do(ctx context.Context, a Action, output *outputLog) error {
+	if a.Do == nil {
+		return nil
+	}
+	limit := a.Limit
+	if limit <= 0 {
+		limit = DefaultLimit
+	}
+	doing, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := a.Do(doing, output.say)
+	if err != nil && doing.Err() != nil && ctx.Err() == nil {
+		return fmt.Errorf("not done after %v: %w", limit, err)
+	}
+	return err
+}
+
+// cleanUp cleans up after an action, also after an interruption, and returns the evidence.
+func (d *driver) cleanUp(cleanUp func(context.Context) (string, error), timeout time.Duration) string {
+	ctx, cancel := context.WithTimeout(d.alive, timeout)
+	defer cancel()
+	evidence, err := cleanUp(ctx)
+	if err != nil {
+		return strings.TrimPrefix(fmt.Sprintf("%s; the cleanup failed: %s", evidence, words.Line(err.Error())), "; ")
+	}
+	return evidence
+}

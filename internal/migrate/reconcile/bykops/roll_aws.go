@@ -1,0 +1,57 @@
+package bykops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+)
+
+// deregisterTimeout bounds the wait for load balancers to deregister an instance. A target group's deregistration delay can
+// be an hour, and kOps waits without a deadline.
+const deregisterTimeout = 65 * time.Minute
+
+// autoScaling is the [roll.Cloud] of Auto Scaling groups.
+type autoScaling struct {
+	machines Machines
+	cluster  *rollCluster
+}
+
+func (a autoScaling) Detach(ctx context.Context, i roll.Instance) error {
+	if err := a.machines.Detach(ctx, i.ID); !errors.Is(err, cloud.ErrNotFound) {
+		return err
+	}
+	return nil // Cluster Autoscaler or the termination handler was first
+}
+
+func (a autoScaling) Attach(ctx context.Context, group string, detached, surplus []string, confirm func(context.Context, string) error) error {
+	g, ok := a.cluster.last.Load().group(group)
+	if !ok {
+		return fmt.Errorf("instance group %s was not observed", group)
+	}
+	ctx, cancel := context.WithTimeout(ctx, deregisterTimeout)
+	defer cancel()
+	return a.machines.UndoSurge(ctx, g.ID, detached, surplus, confirm)
+}
+
+// Deregister leaves a single control-plane node registered: there is no other to send to.
+func (a autoScaling) Deregister(ctx context.Context, i roll.Instance, _ func(string)) error {
+	if w := a.cluster.last.Load(); w.controlPlaneSize() == 1 && a.cluster.step.ID == plan.StepRollControlPlane {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, deregisterTimeout)
+	defer cancel()
+	return a.machines.Deregister(ctx, i.ID)
+}
+
+func (a autoScaling) Register(ctx context.Context, i roll.Instance) error {
+	return a.machines.Register(ctx, i.ID)
+}
+
+func (a autoScaling) Terminate(ctx context.Context, i roll.Instance, _ func(string)) error {
+	return a.machines.Terminate(ctx, i.ID)
+}

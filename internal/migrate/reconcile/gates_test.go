@@ -1,0 +1,24 @@
+package reconcile
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+func TestACheckThatItsTimeoutCutsShortDoesNotHideTheReason(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := Gate{Within: 63 * time.Second, Every: 5 * time.Second, Check: func(ctx context.Context) (report.Verdict, string) {
+			if !sleep(ctx, 7*time.Second) {
+				return report.Unknown, "context deadline exceeded"
+			}
+			return report.Unknown, "the launch template cannot be read"
+		}}
+		if got := g.Await(t.Context()); got.Verdict != report.Unknown || got.Reason != "the launch template cannot be read (after 1m3s)" {
+			t.Errorf("got %+v", got)
+		}
+	})
+}

@@ -1,0 +1,198 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+)
+
+// RollID is the ID of the action that replaces a step's instances.
+const RollID = "roll"
+
+// Roll is an action's rolling replacement. Each replacement in it is journaled as an action of its own, and followed by
+// the gates that follow every action. Unlike other actions, they overlap.
+type Roll struct {
+	// Expected are the replacements that it would make now; see [ReplacementAction].
+	Expected []Action
+	// New prepares the roll. It calls nothing.
+	New func(roll.Supervisor, roll.Journal) Roller
+}
+
+// Roller is a [roll.Roll].
+type Roller interface {
+	Run(ctx context.Context) error
+	CleanUp(ctx context.Context) (evidence string, err error)
+}
+
+// ReplacementAction describes one replacement of a roll.
+func ReplacementAction(r roll.Replacement, canary bool) Action {
+	return Action{ID: "replace/" + r.ID, What: "replace " + r.ID + " of " + r.Group, Group: r.Group, Node: r.ID, Canary: canary, Replaces: 1}
+}
+
+// ValidationGate is the name under which a roll's cluster validation is journaled.
+const ValidationGate = "cluster validation"
+
+// rollCleanupTimeout bounds the cleanup of a roll. An instance can be attached again only when its load balancers have
+// deregistered it, which takes five minutes by default.
+const rollCleanupTimeout = 12 * time.Minute
+
+// supervisor is the [roll.Supervisor] of a run.
+type supervisor struct {
+	d      *driver
+	step   plan.Planned
+	output *outputLog
+	// replacements are the ones that are expected or in the journal, by instance.
+	replacements map[string]Action
+	// begun are the ones that this process has begun and not finished.
+	begun []Action
+	// checked is true once the common gates have passed.
+	checked bool
+}
+
+// newRoller prepares an action's roll, to continue from what the journal holds.
+func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller, *supervisor, error) {
+	sup := &supervisor{d: d, step: s, output: output, replacements: map[string]Action{}}
+	for _, expected := range a.Roll.Expected {
+		sup.replacements[expected.Node] = expected
+	}
+	j := roll.Journal{Original: d.at.original, FailedBefore: d.at.failedBefore, Terminating: maps.Clone(d.at.terminating)}
+	for _, e := range d.at.open {
+		var i report.Intent
+		if err := detail(e, &i); err != nil {
+			return nil, nil, err
+		}
+		// Earlier releases journaled a canary's launch as an action that replaces nothing.
+		if i.Node != "" && i.Replaces > 0 {
+			sup.replacements[i.Node] = Action{ID: e.Action, What: i.What, Group: i.Group, Node: i.Node, Canary: i.Canary, Replaces: i.Replaces}
+			j.Unfinished = append(j.Unfinished, roll.Replacement{Group: i.Group, ID: i.Node})
+		}
+	}
+	return a.Roll.New(sup, j), sup, nil
+}
+
+// errRollPaused is how performRoll ends when the operator has asked for a pause or an abort.
+var errRollPaused = errors.New("the roll was paused")
+
+// performRoll is [driver.perform] for an action with a roll.
+func (d *driver) performRoll(ctx context.Context, s plan.Planned, a Action) error {
+	if err := d.announce(ctx, s, a); err != nil {
+		return err
+	}
+	output := &outputLog{progress: d.Progress}
+	roller, sup, err := d.newRoller(s, a, output)
+	if err != nil {
+		return err
+	}
+	if err = roller.Run(ctx); err == nil && !sup.checked {
+		err = sup.checkGates(ctx, a)
+	}
+	if cause := context.Cause(d.alive); cause != nil {
+		return cause
+	}
+	e := journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Action: a.ID, Result: resultDone}
+	var out report.Outcome
+	stopped, _ := errors.AsType[stop](err)
+	switch {
+	case err == nil:
+		d.Progress.Outcome(a, "")
+	case errors.Is(err, roll.ErrPaused):
+		e.Result, err = EndedPaused, errRollPaused
+	default:
+		if stopped.Ended == "" {
+			stopped = stop{Ended: EndedStopped, Why: err.Error()}
+		}
+		if e.Result, out.Error = EndedStopped, stopped.Why; ctx.Err() != nil {
+			e.Result, out.Error = EndedInterrupted, "interrupted"
+		}
+		d.Progress.Outcome(a, out.Error)
+		out.Evidence = d.cleanUp(roller.CleanUp, rollCleanupTimeout)
+		stopped.Why = appendEvidence(out.Error, out.Evidence)
+		err = stopped
+	}
+	for _, unfinished := range sup.begun {
+		if err := d.write(journal.Entry{Kind: journal.Outcome, Step: e.Step, Action: unfinished.ID, Result: e.Result}, report.Outcome{}); err != nil {
+			return err
+		}
+	}
+	out.Said, out.Availability = output.lines(), d.meter.Take()
+	if err := d.write(e, out); err != nil {
+		return err
+	}
+	return err
+}
+
+func (s *supervisor) action(r roll.Replacement) Action {
+	if a, ok := s.replacements[r.ID]; ok {
+		return a
+	}
+	return ReplacementAction(r, s.step.ID == plan.StepCanary)
+}
+
+func (s *supervisor) Orders(ctx context.Context) (roll.Orders, error) {
+	d := s.d
+	c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
+	return roll.Orders{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.at.leg.Direction != report.Abort}, err
+}
+
+func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock(ctx) }
+
+func (s *supervisor) Log(line string) { s.output.say(line) }
+
+func (s *supervisor) Begin(r roll.Replacement) error {
+	a := s.action(r)
+	s.begun = append(s.begun, a)
+	return s.d.writeIntent(s.step, a)
+}
+
+func (s *supervisor) Terminating(id, reason string) error {
+	what := "terminating " + id + ": " + reason
+	e := journal.Entry{Kind: journal.Note, Step: report.StepKey(s.step), Action: RollID, Result: resultTerminating}
+	if err := s.d.write(e, report.NoteDetail{What: what, Instance: id}); err != nil {
+		return err
+	}
+	s.d.Progress.Note(what)
+	return nil
+}
+
+func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll.Progress) error {
+	d := s.d
+	validated := Gate{Name: ValidationGate, Check: func(context.Context) (report.Verdict, string) { return report.Pass, p.String() }}
+	first := s.action(done[0])
+	first.Gates = []Gate{validated}
+	if err := s.checkGates(ctx, first); err != nil {
+		return err
+	}
+	for _, r := range done {
+		a := s.action(r)
+		e := journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s.step), Action: a.ID, Result: resultDone}
+		if err := d.write(e, report.Outcome{Availability: d.meter.Take()}); err != nil {
+			return err
+		}
+		s.begun = slices.DeleteFunc(s.begun, func(b Action) bool { return b.ID == a.ID })
+		d.Progress.Outcome(a, "")
+	}
+	d.Progress.Note(p.String())
+	if err := d.lookFor(ctx, d.readTimeout(s.step, true)); err != nil {
+		return err
+	}
+	return d.checkUnchanged(s.step)
+}
+
+// checkGates returns a [stop] if one of an action's gates does not pass.
+func (s *supervisor) checkGates(ctx context.Context, a Action) error {
+	switch failure, err := s.d.checkGates(ctx, s.step, a, s.d.gatesOf(s.step, a)); {
+	case err != nil:
+		return err
+	case failure != "":
+		return stopf("%s", failure)
+	}
+	s.checked = true
+	return context.Cause(ctx)
+}
