@@ -350,7 +350,9 @@ func (w *world) checkLimit() {
 		// A new machine can take the place of any old one, so a detached machine that is drained may be covered by one that
 		// was launched for another.
 		drained := func(m *machine) bool { return m.drained && m.cordonedBy != "" && m.works() }
-		uncovered := g.count(func(m *machine) bool { return drained(m) && !m.Detached || m.replacesOwed && time.Now().Before(m.joins) })
+		uncovered := g.count(func(m *machine) bool {
+			return drained(m) && !m.Detached || m.replacesOwed && time.Now().Before(m.joins)
+		})
 		unavailable += max(g.count(drained), g.owed+uncovered)
 	}
 	w.mostAway = max(w.mostAway, limit.Resolve(w.orders.MaxAway, workers).Total)
