@@ -32,7 +32,6 @@ containerd:
 kubelet: {anonymousAuth: false, cgroupDriver: cgroupfs}
 kubeProxy:
   conntrackMaxPerCore: 0 # the setting is the host's
-  clusterCIDR: "" # with masquerading, one of some 20,000 probes timed out on a cluster at rest
 ntp: {managed: false}
 updatePolicy: external
 nodeTerminationHandler: {enabled: false}

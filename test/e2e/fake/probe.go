@@ -26,7 +26,7 @@ const (
 // TARGET MILLISECONDS ok|ERROR.
 func runNodeProbe(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("node-probe", flag.ExitOnError)
-	api, web, report := flags.String("api", "", "URL"), flags.String("web", "", "URL"), flags.String("report", "", "UDP address")
+	api, web, report := flags.String("api", "", "URL"), flags.String("web", "", "TCP address"), flags.String("report", "", "UDP address")
 	_ = flags.Parse(args) // exits on error
 
 	ca, err := os.ReadFile(serviceAccount + "ca.crt")
@@ -48,8 +48,8 @@ func runNodeProbe(ctx context.Context, args []string) error {
 
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	for tick := time.Tick(probeInterval); ; {
-		for target, url := range map[string]string{"api": *api, "web": *web} {
+	probe := func(target, url string) {
+		for tick := time.Tick(probeInterval); ctx.Err() == nil; <-tick {
 			requests.Go(func() {
 				start, result := time.Now(), "ok"
 				if err := get(ctx, client, url); err != nil {
@@ -60,11 +60,26 @@ func runNodeProbe(ctx context.Context, args []string) error {
 				}
 			})
 		}
-		select {
-		case <-tick:
-		case <-ctx.Done():
-			return nil
+	}
+	requests.Go(func() { probe("api", *api) })
+	awaitService(ctx, *web)
+	probe("web", "http://"+*web+"/")
+	return nil
+}
+
+// awaitService returns once a cluster IP accepts connections.
+//
+// It connects from ports below the ephemeral range. An attempt before kube-proxy has written its rules leaves a conntrack
+// entry without translation for two minutes, and a later request from the same port would inherit it and time out.
+func awaitService(ctx context.Context, addr string) {
+	const firstPort, ports = 20000, 5000
+	for n, tick := 0, time.Tick(probeInterval); ctx.Err() == nil; n++ {
+		dialer := net.Dialer{Timeout: time.Second, LocalAddr: &net.TCPAddr{Port: firstPort + n%ports}}
+		if conn, err := dialer.DialContext(ctx, "tcp", addr); err == nil {
+			conn.Close()
+			return
 		}
+		<-tick
 	}
 }
 

@@ -67,5 +67,5 @@ spec:
         args:
         # Reading an object needs etcd's quorum.
         - --api=https://api.internal.atlas.k8s.local/api/v1/namespaces/kube-system/serviceaccounts/node-probe
-        - --web=http://100.64.0.80/
+        - --web=100.64.0.80:80
         - --report=172.20.0.2:9000
