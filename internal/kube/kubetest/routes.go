@@ -14,6 +14,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -28,6 +30,9 @@ func (s *Server) routes() http.Handler {
 			}
 			retryAfter := s.retryAfter
 			s.mu.Unlock()
+			if failure == nil && strings.HasPrefix(r.Header.Get("Accept"), runtime.ContentTypeProtobuf) && writeProtobufList(w, body) {
+				return
+			}
 			w.Header().Set("Content-Type", "application/json")
 			if failure != nil {
 				if failure.Code == http.StatusTooManyRequests && retryAfter > 0 {
@@ -155,6 +160,23 @@ func (s *Server) nodeRoutes(handle handleFunc) {
 	}
 	handle("PATCH /api/v1/nodes/{name}", patch)
 	handle("PATCH /api/v1/nodes/{name}/status", patch)
+}
+
+// writeProtobufList writes a list of Nodes or pods as the real server does for a client that prefers that, which is much
+// faster to decode than JSON. It returns false for any other body.
+func writeProtobufList(w http.ResponseWriter, body any) bool {
+	var list runtime.Object
+	switch l := body.(type) {
+	case corev1.NodeList:
+		l.APIVersion, l.Kind, list = "v1", "NodeList", &l
+	case corev1.PodList:
+		l.APIVersion, l.Kind, list = "v1", "PodList", &l
+	default:
+		return false
+	}
+	w.Header().Set("Content-Type", runtime.ContentTypeProtobuf)
+	_ = protobuf.NewSerializer(nil, nil).Encode(list, w) // the client may have disconnected
+	return true
 }
 
 // page sorts keys and returns those that a request's limit and continue select. It sets the list's continue token.

@@ -17,10 +17,12 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube/kubetest"
+	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
@@ -184,13 +186,17 @@ func measureRoll(t *testing.T, workers int) (f rollFigures) {
 			g.register(i.ID)
 		}
 		g.cloudCalls.Store(0)
+		api, err := typed.New(&rest.Config{Host: "http://api.example.net", Transport: g})
+		if err != nil {
+			t.Fatal(err)
+		}
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		began, told := time.Now(), &story{t: t}
 		r, _ := reconcile.Run(ctx, reconcile.Config{
 			Plan: small, Store: s.store, Owner: "test", Progress: &stopAfter{story: told, step: plan.StepRollWorkers, stop: stop},
 			Executor: s.executor(small, func(c *bykops.Config) {
-				c.Provider, c.Machines, c.Kube = g, g, kubetest.ClientBy(t, "", g)
+				c.Provider, c.Machines, c.Kube = g, g, api
 				c.JoinWithin, c.DrainWithin, c.Poll, c.MinReady, c.PostDrainDelay = 0, 0, 0, 10*time.Second, 5*time.Second
 			}),
 		})
