@@ -44,6 +44,7 @@ var scenarios = []scenario{
 	{"sweep-3", clusterSpec{controlPlaneNodes: 3, workerImages: bothImages}, sweep},
 	{"guide-3", threeControlPlaneNodes, followKopsGuide},
 	{"guide-faults-1", clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}, injectFaultsIntoKopsGuide},
+	{"versus-kops-1", oneControlPlaneNode, compareWithKops},
 }
 
 // results are the last lines of the output: e2e NAME ok|FAIL FIGURES...
