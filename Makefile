@@ -19,6 +19,8 @@ CROSSING ?= ^TestCrossing
 BY135 := AndBack|Kops135|Classic
 CLUSTERENV = MUSTER_BIN=$(CURDIR)/bin ETCD=$(CURDIR)/bin/etcd KUBE_APISERVER=$(CURDIR)/bin/kube-apiserver \
   KUBE_CONTROLLER_MANAGER=$(CURDIR)/bin/kube-controller-manager
+KOPSENV = MUSTER_AWS=1 KOPS=$(CURDIR)/bin/kops-1.36 \
+  KOPS_CHANNEL=$$(cd test/cluster/kops-1.36 && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable $(CLUSTERENV)
 LONGLAB := ^TestLab(Faults|RollsBack|WithBridges|EverySample)
 # golangci-lint is what vets.
 GOTEST := $(GOTESTSUM) -- -vet=off
@@ -105,7 +107,7 @@ test-broken: build moto ## twenty clusters with one thing broken each: audit nam
 test-cluster: test-cluster-labs test-cluster-reconcile ## on real control planes, which are built the first time
 
 test-cluster-labs: build kubernetes ## labs with kube-apiserver on each control-plane node, and etcd (network namespaces)
-	$(CLUSTERENV) $(GOTEST) -count=1 -timeout 20m -p 1 -skip '^TestFleet|^TestBroken|$(COMMANDS)|^TestCrossing' ./test/cluster
+	$(CLUSTERENV) $(GOTEST) -count=1 -timeout 20m -p 1 -skip '^TestFleet|^TestBroken|$(COMMANDS)|^TestCrossing|VersusKops' ./test/cluster
 
 test-cluster-reconcile: build kubernetes moto ## muster reconcile as a command: machines on an emulated AWS, a real API server
 	MUSTER_AWS=1 $(CLUSTERENV) $(GOTEST) -count=1 -timeout 30m -p 1 -run '$(COMMANDS)' ./test/cluster
@@ -167,10 +169,11 @@ test-kops: bin/kops-1.35 ## gossip clusters of the real kOps 1.35 cross by the r
 
 test-kops-samples: build kubernetes kops moto ## those of them that begin with a sample and need no second kOps
 	@rm -f bin/crossings
-	@MUSTER_AWS=1 KOPS=$(CURDIR)/bin/kops-1.36 CROSSINGS=$(CURDIR)/bin/crossings \
-	  KOPS_CHANNEL=$$(cd test/cluster/kops-1.36 && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable \
-	  $(CLUSTERENV) $(GOTEST) -count=1 -timeout 90m -p 1 -run '$(CROSSING)' -skip '$(BY135)' ./test/cluster; \
+	@CROSSINGS=$(CURDIR)/bin/crossings $(KOPSENV) $(GOTEST) -count=1 -timeout 90m -p 1 -run '$(CROSSING)' -skip '$(BY135)' ./test/cluster; \
 	  status=$$?; sort -s -r -k1,1 bin/crossings 2>/dev/null; exit $$status
+
+test-versus-kops: build kubernetes kops moto ## kops rolling-update and muster reconcile on a cluster with one fault at a time: Muster stops no later
+	$(KOPSENV) $(GOTEST) -count=1 -timeout 30m -run '^TestVersusKops' ./test/cluster
 
 bin/etcd: test/cluster/etcd/go.mod
 	cd $(<D) && go build -ldflags='-s -w' -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
@@ -236,6 +239,10 @@ bench: build ## time to the last hosts block, CPU and memory per peer
 bench-balancer: build ## muster-agent's balancer against HAProxy in one run: bench NAME VALUE UNIT, ratio NAME VALUE
 	@MUSTER_BIN=$(CURDIR)/bin go test -count=1 -timeout 15m -v ./test/bench/balancer | grep -E '^ *(bench|ratio) |^(FAIL|panic|ok|---)|SKIPPED'
 
+bench-roll: build kubernetes kops moto ## the replacement of workers, in virtual time and beside kops rolling-update: roll NAME VALUE
+	@MUSTER_BENCH=1 $(KOPSENV) go test -vet=off -count=1 -timeout 30m -p 1 -run '^TestBenchRoll' -v $(CROSSINGS) ./test/cluster | \
+	  grep -E '^ *roll |^(FAIL|panic|ok|---)|SKIPPED'
+
 fuzz-legacy: ## the decoders of kOps's overlays, ten minutes each unless FUZZTIME says otherwise
 	@$(MAKE) --no-print-directory fuzz FUZZDIRS='internal/gossip/weave internal/gossip/legacy internal/gossip/kopsmemberlist' \
 	  FUZZTIME=$(if $(filter command line environment,$(origin FUZZTIME)),$(FUZZTIME),10m)
@@ -255,4 +262,4 @@ fuzz: ## every fuzzer for FUZZTIME (default 20s)
 clean: ## remove what build made
 	rm -rf bin packaging/man packaging/completion
 
-.PHONY: help build demo test test-computes test-unit test-race test-mesh test-clouds test-kills test-aws test-aws-looks test-aws-crossings moto test-lab test-faults test-broken test-cluster test-cluster-labs test-cluster-reconcile test-fleet test-browser chromium kubernetes kops test-kops test-kops-samples e2e-programs test-e2e test-address test-failover test-soak test-churn test-week test-protokube test-duties test-systemd cross test-elsewhere packages test-packages lint lint-scripts bench bench-aws bench-balancer fuzz fuzz-legacy clean
+.PHONY: help build demo test test-computes test-unit test-race test-mesh test-clouds test-kills test-aws test-aws-looks test-aws-crossings moto test-lab test-faults test-broken test-cluster test-cluster-labs test-cluster-reconcile test-fleet test-browser chromium kubernetes kops test-kops test-kops-samples test-versus-kops e2e-programs test-e2e test-address test-failover test-soak test-churn test-week test-protokube test-duties test-systemd cross test-elsewhere packages test-packages lint lint-scripts bench bench-aws bench-balancer bench-roll fuzz fuzz-legacy clean
