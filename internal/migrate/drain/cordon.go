@@ -33,9 +33,10 @@ func hasMark(node *corev1.Node, mark string) bool {
 	return slices.Contains(strings.Split(node.Annotations[AnnotationCordoned], ","), mark)
 }
 
-// CordonedByMuster reports whether [Cordon] made a node unschedulable.
-func CordonedByMuster(node *corev1.Node) bool {
-	return node.Spec.Unschedulable && hasMark(node, markCordoned)
+// IsDraining reports whether Muster has begun to drain a node that is still cordoned, whoever cordoned it first.
+func IsDraining(node *corev1.Node) bool {
+	_, annotated := node.Annotations[AnnotationCordoned]
+	return node.Spec.Unschedulable && annotated
 }
 
 // Cordon makes a node unschedulable and removes it from the load balancers of
@@ -43,7 +44,7 @@ func CordonedByMuster(node *corev1.Node) bool {
 func Cordon(ctx context.Context, client typed.Client, name string) error {
 	err := change(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
 		_, labelled := node.Labels[labelExclude]
-		if node.Spec.Unschedulable && labelled {
+		if IsDraining(node) && labelled {
 			return nil, nil
 		}
 		meta = map[string]any{}

@@ -61,7 +61,7 @@ func TestACordonExcludesANodeFromLoadBalancers(t *testing.T) {
 		n.Spec.Unschedulable = cordonedBefore
 		s.PutNode(n)
 		err := drain.Cordon(t.Context(), s.Client(t), node)
-		if _, excluded := s.Node(node).Labels[label]; err != nil || !excluded || drain.CordonedByMuster(s.Node(node)) == cordonedBefore {
+		if _, excluded := s.Node(node).Labels[label]; err != nil || !excluded || !drain.IsDraining(s.Node(node)) {
 			t.Errorf("cordoned before: %t; after the cordon: %+v, %v", cordonedBefore, s.Node(node).ObjectMeta, err)
 		}
 		err = drain.Uncordon(t.Context(), s.Client(t), node)

@@ -44,7 +44,7 @@ func cleanups(v *view) (all []cleanup) {
 			case !i.Outdated && !i.Detached && !i.Stopped && v.evidence(i) != "":
 				c.surplus = append(c.surplus, i.ID)
 			}
-			if i.Node != nil && (touched || i.Node.CordonedByRoll) {
+			if i.Node != nil && (touched || i.Node.Draining) {
 				c.uncordon = append(c.uncordon, i.Node.Name)
 			}
 			if i.Node != nil && (i.Node.Tainted || v.history.tainted[i.Node.Name]) {

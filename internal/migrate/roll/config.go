@@ -25,6 +25,8 @@ type Options struct {
 	ControlPlane bool
 	// Canary ends the roll when each group has one new node that is available.
 	Canary bool
+	// Rollback lets the roll replace broken nodes that the migration launched, instead of stopping at them.
+	Rollback bool
 	// JoinTimeout bounds how long a node, or the cluster, may fail validation.
 	JoinTimeout time.Duration
 	// MinReady is how long a node, or the cluster, must pass validation before the roll relies on it.

@@ -63,7 +63,7 @@ func next(v *view) decision {
 	case idle && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinished() > 0 }):
 		return decision{paused: true}
 	case stalled && len(pending) == 0:
-		return timedOut([]Failure{{"a new node", "keeps failing validation soon after it has passed"}})
+		return decision{stop: fmt.Sprintf("no replacement has advanced for %v; a new node may keep failing soon after it passes validation", v.JoinTimeout)}
 	case stalled:
 		return timedOut(pending)
 	}

@@ -107,8 +107,20 @@ func (s *groupScheduler) continueReplacements() {
 			// An earlier process began without surge, or the spare node has failed since.
 			s.freeSurge--
 			s.add(detach, i)
+		case !i.detached() && !s.all.blocked && s.waitsForItself():
+			s.add(drain, i)
+			return
 		}
 	}
+}
+
+// waitsForItself reports whether the group lacks nothing but the nodes that the roll has taken out of service, and none of
+// them is being worked on. That happens when the limit is lowered below their number; they then go one at a time.
+func (s *groupScheduler) waitsForItself() bool {
+	isBusy := func(i *instanceView) bool { return i.running != "" || i.did(drain) }
+	leavingNodes := s.countStatus(leaving)
+	return leavingNodes > 1 && s.countStatus(available)+leavingNodes == len(s.members) && s.missing() == 0 && s.count(isBusy) == 0 &&
+		!slices.ContainsFunc(s.all.actions, func(a action) bool { return a.group == s.Name })
 }
 
 // takeOutOfService reports whether the cluster can do without an instance now, and if so counts it as gone.

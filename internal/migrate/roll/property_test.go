@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
@@ -14,12 +15,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
-var seed = flag.Uint64("roll.seed", 0, "the only seed of TestRandomFaults..., whose transcript is then printed")
+var (
+	runs = flag.Uint64("roll.runs", 10_000, "how many seeds TestRandomFaultsBreakNoInvariant runs")
+	seed = flag.Uint64("roll.seed", 0, "its only seed, whose transcript is then printed")
+)
 
 // The world checks the invariants: no registered node is terminated undrained or without the lock, etcd keeps its quorum,
 // and no more nodes are away than the limit. Once the faults have ended, the roll must complete.
 func TestRandomFaultsBreakNoInvariant(t *testing.T) {
-	first, last := uint64(1), uint64(10_000)
+	first, last := uint64(1), *runs
 	if *seed != 0 {
 		first, last = *seed, *seed
 	}
@@ -66,6 +70,9 @@ func newFaults(t *testing.T, n uint64, total *tally) *faults {
 	if f.options.ControlPlane = r.IntN(3) == 0; f.options.ControlPlane {
 		f.outdateControlPlane()
 	}
+	if f.options.Rollback = r.IntN(4) == 0; f.options.Rollback {
+		clear(f.journal.Original) // the migration has launched them all
+	}
 	f.launch = func(m *machine) {
 		m.joins = time.Now().Add(time.Duration(20+r.IntN(60)) * time.Second)
 		switch n := r.IntN(25); {
@@ -76,14 +83,18 @@ func newFaults(t *testing.T, n uint64, total *tally) *faults {
 			m.problem = cniCrash
 		}
 	}
+	// Concurrent calls come in any order, so their luck depends on their name and time and not on the next random number.
+	unlucky := func(what string, oneIn uint32) bool {
+		return !f.calm && crc32.ChecksumIEEE(fmt.Append(nil, n, what, time.Since(f.began)))%oneIn == 0
+	}
 	f.hook = func(call string) error {
-		if !f.calm && r.IntN(30) == 0 {
+		if unlucky(call, 31) {
 			f.total["failed call"]++
 			return errors.New(call + " failed, or its answer is incomplete")
 		}
 		return nil
 	}
-	f.losesAnswer = func() bool { return !f.calm && r.IntN(40) == 0 }
+	f.losesAnswer = func(call string) bool { return unlucky("answer to "+call, 41) }
 	for range r.IntN(6) {
 		kind := faultKinds[r.IntN(len(faultKinds))]
 		f.at(time.Duration(r.IntN(300))*time.Second, kind, func() { f.inject(kind) })

@@ -161,7 +161,7 @@ func (r *Roll) perform(ctx context.Context, a action) error {
 		}
 		return sleep(ctx, r.PostDrainDelay)
 	case taint:
-		if err := r.taint(ctx, a.nodes, true); err != nil {
+		if err := r.taint(ctx, a.nodes, true); err != nil && ctx.Err() == nil {
 			log("evicted pods may move more than once: " + err.Error())
 		}
 		return nil

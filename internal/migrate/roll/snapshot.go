@@ -69,8 +69,8 @@ type Node struct {
 	Name string
 	// Problem says why the node fails validation, such as "is not Ready"; empty if it passes.
 	Problem string
-	// Cordoned is true whoever cordoned it, CordonedByRoll only if Muster did.
-	Cordoned, CordonedByRoll bool
+	// Cordoned is true whoever cordoned it, and Draining if a roll has also begun to drain it.
+	Cordoned, Draining bool
 	// Tainted nodes have kOps's taint for nodes that are scheduled for replacement.
 	Tainted bool
 }

@@ -46,7 +46,11 @@ var worlds = map[string]struct {
 		w.at(3*time.Minute+9*time.Second, "the new node's CNI pod crashes", func() { w.machine("i-05").problem = cniCrash })
 		w.at(5*time.Minute+time.Second, "it recovers", func() { w.machine("i-05").problem = "" })
 	}},
-	"kops-node-not-ready":          {surge, []int{2}, func(w *world) { w.machine("i-05").problem = "is not Ready" }},
+	"kops-node-not-ready": {surge, []int{2}, func(w *world) { w.machine("i-05").problem = "is not Ready" }},
+	"kops-recent-node-not-ready": {surge, []int{2}, func(w *world) {
+		w.machine("i-05").problem = "is not Ready"
+		delete(w.journal.Original, "i-05")
+	}},
 	"kops-old-instance-not-joined": {surge, []int{2}, func(w *world) { w.machine("i-05").nodeDeleted = true }},
 	"kops-control-plane-not-ready": {surge, []int{2}, func(w *world) { w.machine("i-02").problem = "is not Ready" }},
 	"kops-group-too-small": {limit.Budget{Unavailable: 3}, []int{4}, func(w *world) {
@@ -127,7 +131,7 @@ var worlds = map[string]struct {
 }
 
 func TestTranscripts(t *testing.T) {
-	rolls := map[string]roll.Options{"canary": {Canary: true}, "workers": {}, "control-plane": {ControlPlane: true}}
+	rolls := map[string]roll.Options{"canary": {Canary: true}, "workers": {}, "back": {Rollback: true}, "control-plane": {ControlPlane: true}}
 	transcript.Each(t, func(t *testing.T, story transcript.Story) {
 		begin := worlds[path.Base(t.Name())]
 		synctest.Test(t, func(t *testing.T) {

@@ -14,8 +14,8 @@ const (
 	joining
 	// failing: it does not pass validation, which holds up the roll.
 	failing
-	// disposable: it is outdated and does not work, and either this run launched it or it is stopped. It is replaced
-	// first, whether or not the cluster passes validation: that is how a rollback removes a broken node.
+	// disposable: it is outdated and stopped, or it is a broken node of the migration that is being rolled back. It is
+	// replaced first, whether or not the cluster passes validation.
 	disposable
 	// leaving: the roll has begun to take it out of service.
 	leaving
@@ -133,13 +133,15 @@ func (v *view) statusOf(g *groupView, i *instanceView) status {
 	switch {
 	case ours && i.began(terminate):
 		return terminated
-	case ours && (i.began(drain) || i.began(deregister) && !i.detached() || i.Node != nil && i.Node.CordonedByRoll):
+	case ours && (i.began(drain) || i.began(deregister) && !i.detached() || i.Node != nil && i.Node.Draining):
 		return leaving
 	case ours && i.Node == nil && v.Journal.Terminating[i.ID]:
 		return leaving
 	case i.available(v.Time, v.Options):
 		return available
-	case ours && !i.healthy() && (i.Stopped || v.launchedByRun(i.ID) && (i.Node != nil || !v.mayBeBooting(i))):
+	case ours && i.Stopped:
+		return disposable
+	case ours && v.Rollback && v.launchedByRun(i.ID) && !i.healthy() && (i.Node != nil || !v.mayBeBooting(i)):
 		return disposable
 	case v.mayBeBooting(i):
 		return joining

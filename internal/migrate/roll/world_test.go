@@ -30,7 +30,7 @@ type world struct {
 	// hook is called before each call of the roll, with the lock held. An error fails the call.
 	hook func(call string) error
 	// losesAnswer makes a call fail after it has taken effect.
-	losesAnswer func() bool
+	losesAnswer func(call string) bool
 	// launch configures each new machine.
 	launch     func(*machine)
 	drainTime  time.Duration
@@ -186,7 +186,7 @@ func (w *world) call(ctx context.Context, name, id string, effect func(*group, *
 	if g, m := w.find(id); m != nil {
 		effect(g, m)
 	}
-	if w.losesAnswer != nil && w.losesAnswer() {
+	if w.losesAnswer != nil && w.losesAnswer(name) {
 		return errors.New(name + ": no answer")
 	}
 	return nil
@@ -214,7 +214,7 @@ func (w *world) Observe(ctx context.Context) (roll.Snapshot, error) {
 		for _, m := range g.machines {
 			i := m.Instance
 			if m.registered() && !w.otherAPI {
-				i.Node = &roll.Node{Name: m.ID, Problem: m.problem, Cordoned: m.cordonedBy != "", CordonedByRoll: m.cordonedBy == "roll", Tainted: m.tainted}
+				i.Node = &roll.Node{Name: m.ID, Problem: m.problem, Cordoned: m.cordonedBy != "", Draining: m.drained && m.cordonedBy != "", Tainted: m.tainted}
 			}
 			if g.controlPlane {
 				i.Target = &roll.Target{Registered: !m.outOfLB, APIServerReady: i.Node != nil}

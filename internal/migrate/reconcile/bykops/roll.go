@@ -117,7 +117,7 @@ func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal
 	observer := &rollCluster{Executor: e, step: s}
 	c := roll.Config{
 		Options: roll.Options{
-			ControlPlane: rolledRole(s) == cluster.RoleControlPlane, Canary: s.ID == plan.StepCanary,
+			ControlPlane: rolledRole(s) == cluster.RoleControlPlane, Canary: s.ID == plan.StepCanary, Rollback: s.Back,
 			JoinTimeout: e.JoinWithin, MinReady: e.MinReady, TerminateSerially: e.Machines == nil, Journal: j,
 		},
 		Cluster: observer, Cloud: autoScaling{e.Machines, observer}, Supervisor: sup, Interval: e.Poll, PostDrainDelay: e.PostDrainDelay,

@@ -91,7 +91,7 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index no
 	// The Node of a terminated instance stays Ready for a while.
 	works := map[string]bool{}
 	for _, n := range index.all {
-		works[n.Name] = roll.NodeProblem(n) == "" && !drain.CordonedByMuster(n)
+		works[n.Name] = roll.NodeProblem(n) == "" && !drain.IsDraining(n)
 	}
 	err = c.eachPod(ctx, func(p *corev1.Pod) {
 		node := p.Spec.NodeName
@@ -169,7 +169,7 @@ func (c *rollCluster) group(inv *inventory, g cloud.Group, p limit.Policy, rolle
 		if n := inv.nodes[i.ID]; n != nil {
 			instance.Node = &roll.Node{
 				Name: n.Name, Problem: cmp.Or(roll.NodeProblem(n), inv.podProblems[n.Name]),
-				Cordoned: n.Spec.Unschedulable, CordonedByRoll: drain.CordonedByMuster(n), Tainted: drain.IsScheduled(n),
+				Cordoned: n.Spec.Unschedulable, Draining: drain.IsDraining(n), Tainted: drain.IsScheduled(n),
 			}
 		}
 		if group.ControlPlane {
