@@ -58,7 +58,7 @@ var faults = []fault{
 	},
 	{
 		name: "instance group is short of an instance", inject: loseAnInstance,
-		kops: `InstanceGroup "` + workerGroup + `" did not have enough nodes`, muster: workerGroup + `.*\b2 of .*3\b`,
+		kops: `InstanceGroup "` + workerGroup + `" did not have enough nodes`, muster: workerGroup + ` has Launch suspended`,
 	},
 	{
 		name: "CNI pod crashes on new nodes", defect: crashingCNI, kind: newWorkers,
