@@ -26,11 +26,11 @@ func TestClusterReconcilesByWayOfHybridWhateverComesBetween(t *testing.T) {
 	s.kopsFails()
 	s.killed(` update cluster .*\n`)
 	s.canaryNeverJoins(before)
-	s.interrupted(`left its group and goes on`)
+	s.interrupted(`deregistering i-`)
 	s.blockedForEver(s.secondOperator())
 	s.killed(`evicted shop/web-i-`)
 	s.specEdited()
-	s.killed(`ending i-`)
+	s.killed(`terminating i-\w+: it was drained`)
 	s.runPlan("plan.yaml")
 	s.wantReplaced(before, cluster.RoleNode)
 	s.checkKubernetes()
@@ -133,7 +133,7 @@ func (s *scene) canaryNeverJoins(before map[string][]string) {
 	s.Helper()
 	s.booter.Refuse(func(_ cloud.Group, i cloud.Instance) bool { return i.Generation == cloud.GenerationNew })
 	s.wantStop(func() *command { return s.reconcile(nil, "--join-timeout", "15s") },
-		`gate "joined by the new path": fail: `, "has not registered", "a new node of nodes-us-east-1a, from what is seen: joins", "console of i-")
+		"did not pass validation within 15s: ", "has not registered", "a new node of nodes-us-east-1a, from what is seen: joins", "console of i-")
 	s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
 	s.noCordon()
 	for _, g := range s.observe().Cloud.Groups {
@@ -218,7 +218,7 @@ func (s *scene) noCordon() {
 // specEdited: the spec is changed in the middle of the roll, and then restored.
 func (s *scene) specEdited() {
 	s.Helper()
-	c := s.runUntil(`starting an instance beside|other nodes of .* are Ready`)
+	c := s.runUntil(`(?m)^ +replace i-`)
 	key := store.Layout(s.name).Config()
 	before, err := s.store.Get(s.Context(), key)
 	if err != nil {

@@ -56,7 +56,7 @@ func (o *clusterFlags) checkContext(ctx context.Context, st store.Store, m wave.
 	if err != nil {
 		return ctx.Err()
 	}
-	if c.Authorities = seen.Authorities(); len(c.Authorities) == 0 || c.Recognizes(config) {
+	if c.Authorities = kube.ParseCertificates(seen.CABundle()); len(c.Authorities) == 0 || c.Recognizes(config) {
 		return nil
 	}
 	provider, err := cloudopen.Provider(ctx, seen.Spec, cloudopen.Config{Getenv: os.Getenv, Timeout: statestore.CloudTimeout})

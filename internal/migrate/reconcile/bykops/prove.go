@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
 // proof records what workers reached. It is stored, so that a run resumed after a crash
@@ -104,7 +104,7 @@ func (e *Executor) proveGroups(ctx context.Context, addrs []netip.Addr, ports []
 		}
 		at := slices.IndexFunc(living, func(i cloud.Instance) bool {
 			n := nodes.of(i)
-			return n != nil && roll.NodeProblem(n) == "" && !n.Spec.Unschedulable
+			return n != nil && health.NodeProblem(n) == "" && !n.Spec.Unschedulable
 		})
 		if at < 0 {
 			return fmt.Errorf("no worker of %s is Ready, so none can be asked", g.Name)

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
@@ -77,7 +78,7 @@ func (e *Executor) expectedReplacements(g cloud.Group, nodes nodeIndex, s plan.P
 	if canary {
 		proven := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
 			n := nodes.of(i)
-			return !e.isOutdated(g, i) && n != nil && roll.NodeProblem(n) == ""
+			return !e.isOutdated(g, i) && n != nil && health.NodeProblem(n) == ""
 		})
 		if at := slices.IndexFunc(left, func(i cloud.Instance) bool { return i.Detached }); at >= 0 {
 			left = left[at : at+1]

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/migrate/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 	"github.com/muster-dev/muster/internal/words"
 )
@@ -91,17 +92,17 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index no
 	// The Node of a terminated instance stays Ready for a while.
 	works := map[string]bool{}
 	for _, n := range index.all {
-		works[n.Name] = roll.NodeProblem(n) == "" && !drain.IsDraining(n)
+		works[n.Name] = health.NodeProblem(n) == "" && !drain.IsDraining(n)
 	}
 	err = c.eachPod(ctx, func(p *corev1.Pod) {
 		node := p.Spec.NodeName
 		if p.Namespace == metav1.NamespaceSystem && isPodReady(p) && isNamedAfterNode(p) {
 			inv.readyStaticPods[p.Name] = true
 		}
-		f, fails := roll.PodFailure(p)
+		f, fails := health.PodFailure(p)
 		switch {
 		case !fails || c.ignores(p):
-		case !roll.BelongsToNode(p):
+		case !health.BelongsToNode(p):
 			failures = append(failures, f)
 		case inv.owned[node]:
 			inv.podProblems[node] = cmp.Or(inv.podProblems[node], "has a "+f.Subject+" that "+f.Reason)
@@ -168,7 +169,7 @@ func (c *rollCluster) group(inv *inventory, g cloud.Group, p limit.Policy, rolle
 		}
 		if n := inv.nodes[i.ID]; n != nil {
 			instance.Node = &roll.Node{
-				Name: n.Name, Problem: cmp.Or(roll.NodeProblem(n), inv.podProblems[n.Name]),
+				Name: n.Name, Problem: cmp.Or(health.NodeProblem(n), inv.podProblems[n.Name]),
 				Cordoned: n.Spec.Unschedulable, Draining: drain.IsDraining(n), Tainted: drain.IsScheduled(n),
 			}
 		}

@@ -1,4 +1,4 @@
-package roll_test
+package health_test
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
 // The cases follow kOps v1.36.2, pkg/validation/node_conditions.go.
@@ -25,7 +25,7 @@ func TestNodeProblem(t *testing.T) {
 				n.Status.Conditions = append(n.Status.Conditions, corev1.NodeCondition{Type: condition, Status: status})
 			}
 		}
-		if got := roll.NodeProblem(n); got != test.want {
+		if got := health.NodeProblem(n); got != test.want {
 			t.Errorf("Ready=%s NetworkUnavailable=%s: got %q, want %q", test.ready, test.networkUnavailable, got, test.want)
 		}
 	}
@@ -48,7 +48,7 @@ func TestPodFailure(t *testing.T) {
 		{"system-node-critical", "Running", crashing, "system-node-critical pod shop/a is not ready (agent: CrashLoopBackOff)"},
 		{"system-node-critical", "Failed", []corev1.ContainerStatus{{Name: "agent"}}, "system-node-critical pod shop/a is not ready (agent)"},
 	} {
-		f, fails := roll.PodFailure(&corev1.Pod{
+		f, fails := health.PodFailure(&corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a"},
 			Spec:       corev1.PodSpec{PriorityClassName: test.priority},
 			Status:     corev1.PodStatus{Phase: test.phase, ContainerStatuses: test.containers},

@@ -1,4 +1,5 @@
-package roll
+// Package health judges Nodes and pods by the rules of kOps's cluster validation (v1.36.2:pkg/validation). It is pure.
+package health
 
 import (
 	"fmt"
@@ -6,9 +7,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-)
 
-// The rules in this file are those of kOps's cluster validation (v1.36.2:pkg/validation).
+	"github.com/muster-dev/muster/internal/migrate/roll"
+)
 
 const (
 	clusterCritical = "system-cluster-critical"
@@ -31,12 +32,12 @@ func NodeProblem(n *corev1.Node) string {
 }
 
 // PodFailure returns why a pod fails validation; false if it passes. Only critical pods can fail.
-func PodFailure(p *corev1.Pod) (Failure, bool) {
+func PodFailure(p *corev1.Pod) (roll.Failure, bool) {
 	priority := p.Spec.PriorityClassName
 	if priority != clusterCritical && priority != nodeCritical || p.Status.Phase == corev1.PodSucceeded {
-		return Failure{}, false
+		return roll.Failure{}, false
 	}
-	f := Failure{Subject: fmt.Sprintf("%s pod %s/%s", priority, p.Namespace, p.Name)}
+	f := roll.Failure{Subject: fmt.Sprintf("%s pod %s/%s", priority, p.Namespace, p.Name)}
 	var notReady []string
 	for _, c := range p.Status.ContainerStatuses {
 		switch {
@@ -55,7 +56,7 @@ func PodFailure(p *corev1.Pod) (Failure, bool) {
 	case len(notReady) > 0:
 		f.Reason = "is not ready"
 	default:
-		return Failure{}, false
+		return roll.Failure{}, false
 	}
 	if len(notReady) > 0 {
 		f.Reason += " (" + strings.Join(notReady, ", ") + ")"
