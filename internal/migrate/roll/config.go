@@ -13,7 +13,7 @@ type Config struct {
 	Cluster    Cluster
 	Cloud      Cloud
 	Supervisor Supervisor
-	// Interval is the pause between two observations while nothing happens.
+	// Interval is the time from one observation to the next while nothing happens.
 	Interval time.Duration
 	// PostDrainDelay is the pause between a drain and the termination, in which the network catches up with the evictions.
 	PostDrainDelay time.Duration

@@ -100,11 +100,11 @@ func (r *Roll) observe(ctx context.Context) *view {
 	return newView(s, r.history, r.Options)
 }
 
-// await returns when the next observation is due: after the interval, or half of it if an action has ended. It pauses for at
-// least as long as the last observation took, so that a large cluster's API server is not asked all the time.
+// await returns when the next observation is due: an interval after the last one began, or half of it if an action has
+// ended. It pauses for at least as long as the last one took, so that a large cluster's API server is not asked all the time.
 func (r *Roll) await(ctx context.Context, took time.Duration) error {
-	earliest := time.Now().Add(max(took, r.Interval/2))
-	due := time.NewTimer(max(r.Interval, took))
+	earliest := time.Now().Add(max(r.Interval/2-took, took))
+	due := time.NewTimer(max(r.Interval-took, took))
 	defer due.Stop()
 	for {
 		select {
