@@ -128,7 +128,7 @@ type Gate struct {
 
 // Await checks until the gate passes or times out. An unknown verdict after a
 // failure does not replace it: the gate still fails, with both reasons. A check that
-// the timeout cut short does not replace an earlier one at all.
+// the timeout cut short does not replace the reason why an earlier one was unknown.
 func (g Gate) Await(ctx context.Context) report.Gate {
 	began := time.Now()
 	every := cmp.Or(g.Every, time.Second)
@@ -139,12 +139,12 @@ func (g Gate) Await(ctx context.Context) report.Gate {
 	for {
 		verdict, reason := g.Check(ctx)
 		switch {
-		case verdict != report.Pass && ctx.Err() != nil && answer.Verdict != "":
-			verdict, reason = answer.Verdict, answer.Reason
 		case verdict == report.Fail:
 			failure = reason
 		case verdict == report.Unknown && failure != "":
 			verdict, reason = report.Fail, fmt.Sprintf("%s; the last look could not be taken: %s", failure, reason)
+		case verdict == report.Unknown && ctx.Err() != nil && answer.Reason != "":
+			reason = answer.Reason
 		}
 		answer = report.Gate{Name: g.Name, Verdict: verdict, Reason: reason, Took: time.Since(began)}
 		if verdict == report.Pass {
