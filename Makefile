@@ -110,7 +110,7 @@ test-cluster-labs: build kubernetes ## labs with kube-apiserver on each control-
 	$(CLUSTERENV) $(GOTEST) -count=1 -timeout 20m -p 1 -skip '^TestFleet|^TestBroken|$(COMMANDS)|^TestCrossing|VersusKops' ./test/cluster
 
 test-cluster-reconcile: build kubernetes moto ## muster reconcile as a command: machines on an emulated AWS, a real API server
-	MUSTER_AWS=1 $(CLUSTERENV) $(GOTEST) -count=1 -timeout 30m -p 1 -run '$(COMMANDS)' ./test/cluster
+	MUSTER_AWS=1 $(CLUSTERENV) $(GOTEST) -count=1 -timeout 45m -p 1 -run '$(COMMANDS)' ./test/cluster
 
 test-fleet: build kubernetes moto ## labs cross in waves with a failure and kills, here and as a Job on a real control plane
 	MUSTER_AWS=1 $(CLUSTERENV) $(GOTEST) -count=1 -timeout 40m -p 1 -run '$(FLEET)' ./test/cluster

@@ -86,7 +86,7 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
 	if turn.Ended == "" {
 		d.Progress.Outcome(a, failure)
 	}
-	switch err = errors.Join(err, d.write(e, out)); {
+	switch err = inOneLine(err, d.write(e, out)); {
 	case err != nil:
 		return err
 	case turn.Ended != "" && ctx.Err() == nil:

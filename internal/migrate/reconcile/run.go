@@ -63,7 +63,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	ending, done := context.WithTimeout(alive, cleanupTimeout)
 	defer done()
-	return result, errors.Join(err, held.Release(ending))
+	return result, inOneLine(err, held.Release(ending))
 }
 
 // cleanupTimeout bounds each thing done after an interruption or a failure (an
@@ -219,7 +219,7 @@ func (d *driver) end(ctx context.Context, r Result, err error) (Result, error) {
 		// The store may be what failed; nothing depends on this entry.
 		r.Ended, e.Why = EndedStopped, err.Error()
 	}
-	return r, errors.Join(err, d.write(journal.Entry{Kind: journal.Ended, Result: r.Ended}, e))
+	return r, inOneLine(err, d.write(journal.Entry{Kind: journal.Ended, Result: r.Ended}, e))
 }
 
 // next returns the leg's next step; false after the last.

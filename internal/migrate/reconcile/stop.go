@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,4 +36,12 @@ func resultOf(err error) (Result, error) {
 		return Result(s), nil
 	}
 	return Result{}, err
+}
+
+// inOneLine is [errors.Join] for two errors, without its line break.
+func inOneLine(first, second error) error {
+	if first == nil || second == nil {
+		return cmp.Or(first, second)
+	}
+	return fmt.Errorf("%w; %w", first, second)
 }
