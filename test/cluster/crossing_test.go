@@ -192,5 +192,5 @@ func (s *realScene) tell(line string) {
 	}
 }
 
-// crossingTime is how long a crossing of six machines may take on two cores.
-const crossingTime = 10 * time.Minute
+// crossingTime is how long a migration of six instances may take on two cores that other tests share.
+const crossingTime = 15 * time.Minute

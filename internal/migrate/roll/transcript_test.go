@@ -116,6 +116,11 @@ var worlds = map[string]struct {
 			}
 		})
 	}},
+	"resume-after-deregistration": {surge, []int{1}, func(w *world) {
+		m := w.machine("i-03")
+		m.Outdated, m.outOfLB, m.problem = true, true, "is not a target of the load balancer"
+		w.journal.Unfinished = []roll.Replacement{{Group: "control-plane-c", ID: m.ID}}
+	}},
 	"another-clusters-api": {surge, []int{2}, func(w *world) { w.otherAPI = true }},
 	"lock-lost": {surge, []int{2}, func(w *world) {
 		w.at(4*time.Minute, "somebody breaks the lock", func() { w.lockLost = true })

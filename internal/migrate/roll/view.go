@@ -137,6 +137,8 @@ func (v *view) statusOf(g *groupView, i *instanceView) status {
 		return leaving
 	case ours && i.Node == nil && v.Journal.Terminating[i.ID]:
 		return leaving
+	case ours && g.ControlPlane && !i.healthy() && v.history.find(i.ID) != nil:
+		return leaving // an earlier process has deregistered it, which fails validation
 	case i.available(v.Time, v.Options):
 		return available
 	case ours && i.Stopped:
