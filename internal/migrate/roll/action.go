@@ -36,7 +36,7 @@ type action struct {
 	successor string
 }
 
-// String describes the action as it begins.
+// String describes an action as it begins. A termination is announced by the [Supervisor] instead.
 func (a action) String() string {
 	id := a.instance.ID
 	switch a.verb {
@@ -46,8 +46,6 @@ func (a action) String() string {
 		return "deregistering " + id + " from its load balancers"
 	case drain:
 		return "draining node " + a.instance.Node.Name
-	case terminate:
-		return fmt.Sprintf("terminating %s: %s", id, a.reason)
 	case taint:
 		return fmt.Sprintf("tainting the outdated nodes of %s: %s", a.group, summarize(a.nodes, ", "))
 	case withhold:
