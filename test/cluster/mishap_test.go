@@ -28,7 +28,7 @@ func TestClusterReconcilesByWayOfHybridWhateverComesBetween(t *testing.T) {
 	s.canaryNeverJoins(before)
 	s.interrupted(`deregistering i-`)
 	s.blockedForEver(s.secondOperator())
-	s.killed(`evicted shop/web-i-`)
+	s.killed(`evicted shop/web-i-`, linger)
 	s.specEdited()
 	s.killed(`terminating i-\w+: it was drained`)
 	s.runPlan("plan.yaml")
@@ -45,7 +45,10 @@ func TestClusterReconcilesByWayOfHybridWhateverComesBetween(t *testing.T) {
 	s.checkReport(s.report(), 3, 3)
 }
 
-// reconcile_ starts the command that begins or resumes a migration.
+// linger keeps a run at one worker while the test acts. Each of the three workers is needed for another disruption.
+const linger = "--post-drain-delay=8s"
+
+// reconcile starts the command that begins or resumes a migration.
 func (s *scene) reconcile(env []string, more ...string) *command {
 	s.Helper()
 	return s.muster(env, append(s.acting("cluster", "--plan", "plan.yaml"), more...)...)
@@ -115,9 +118,9 @@ func (s *scene) kopsFails() {
 }
 
 // killed: the process is killed after a pattern in its output. Its lock stays until an operator breaks it.
-func (s *scene) killed(pattern string) {
+func (s *scene) killed(pattern string, more ...string) {
 	s.Helper()
-	c := s.runUntil(pattern)
+	c := s.runUntil(pattern, more...)
 	if err := c.cmd.Process.Kill(); err != nil {
 		s.Fatal(err)
 	}
@@ -163,7 +166,7 @@ func (s *scene) interrupted(pattern string) {
 // returns the run, which waits.
 func (s *scene) secondOperator() *command {
 	s.Helper()
-	c := s.runUntil(`step +\d/\d`, "--wait", "--drain-timeout", "10s")
+	c := s.runUntil(`step +\d/\d`, "--wait", "--drain-timeout", "10s", linger)
 	s.do(5, "reconcile", "cluster", "--yes")
 	s.do(0, "reconcile", "pause", "--why", "a second operator")
 	if !c.waitOutput(`paused by .*: a second operator`) {
@@ -218,7 +221,7 @@ func (s *scene) noCordon() {
 // specEdited: the spec is changed in the middle of the roll, and then restored.
 func (s *scene) specEdited() {
 	s.Helper()
-	c := s.runUntil(`(?m)^ +replace i-`)
+	c := s.runUntil(`(?m)^ +replace i-`, linger)
 	key := store.Layout(s.name).Config()
 	before, err := s.store.Get(s.Context(), key)
 	if err != nil {

@@ -83,14 +83,23 @@ func (r *Roll) CleanUp(ctx context.Context) (note string, err error) {
 		}
 	}
 	var detached []string
+	registered := false
+	confirm := func(ctx context.Context, id string) (bool, error) {
+		ok, err := r.confirmTermination(ctx, id)
+		registered = registered || !ok && err == nil
+		return ok, err
+	}
 	for _, c := range all {
 		for _, i := range c.register {
 			errs = append(errs, r.Cloud.Register(ctx, i))
 		}
 		if len(c.attach) > 0 {
-			errs = append(errs, r.Cloud.Attach(ctx, c.group, c.attach, c.surplus, r.confirmTermination))
+			errs = append(errs, r.Cloud.Attach(ctx, c.group, c.attach, c.surplus, confirm))
 		}
 		detached = append(detached, c.detached...)
+	}
+	if registered && errors.Join(errs...) == nil {
+		return r.CleanUp(ctx) // an old instance is detached again
 	}
 	for _, c := range all {
 		errs = append(errs, r.taint(ctx, c.untaint, false))
@@ -101,11 +110,11 @@ func (r *Roll) CleanUp(ctx context.Context) (note string, err error) {
 	return note, errors.Join(errs...)
 }
 
-// confirmTermination allows the termination of a surplus instance, by a fresh snapshot: it may have registered meanwhile.
-func (r *Roll) confirmTermination(ctx context.Context, id string) error {
+// confirmTermination reports whether a surplus instance may be terminated, by a fresh snapshot: it may have registered meanwhile.
+func (r *Roll) confirmTermination(ctx context.Context, id string) (bool, error) {
 	v := r.observe(ctx)
 	if v.Unknown != "" {
-		return fmt.Errorf("%s is not terminated: %s", id, v.Unknown)
+		return false, fmt.Errorf("%s is not terminated: %s", id, v.Unknown)
 	}
 	for _, g := range v.groups {
 		at := slices.IndexFunc(g.members, func(i *instanceView) bool { return i.ID == id })
@@ -114,12 +123,13 @@ func (r *Roll) confirmTermination(ctx context.Context, id string) error {
 		}
 		reason, ok := v.mayTerminate(g, g.members[at])
 		if !ok {
-			return fmt.Errorf("%s is not terminated: it has registered as a Node meanwhile", id)
+			return false, nil
 		}
 		if err := r.Supervisor.Terminating(id, reason); err != nil {
-			return err
+			return false, err
 		}
-		return r.Supervisor.CheckLock(ctx)
+		err := r.Supervisor.CheckLock(ctx)
+		return err == nil, err
 	}
-	return fmt.Errorf("%s is not terminated: the cloud no longer lists it", id)
+	return false, fmt.Errorf("%s is not terminated: the cloud no longer lists it", id)
 }

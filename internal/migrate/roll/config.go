@@ -80,8 +80,8 @@ type Cloud interface {
 	// Detach takes an instance out of its group, which launches another. It is called only for a budget with surge.
 	Detach(ctx context.Context, i Instance) error
 	// Attach reverts Detach, and then terminates surplus instances until the group has its former size. It calls confirm
-	// right before each termination, and keeps the instance if that fails.
-	Attach(ctx context.Context, group string, detached, surplus []string, confirm func(ctx context.Context, id string) error) error
+	// right before each termination, and unless that returns true keeps the instance and detaches an old one again.
+	Attach(ctx context.Context, group string, detached, surplus []string, confirm func(ctx context.Context, id string) (bool, error)) error
 	// Deregister returns when no load balancer sends to an instance, and the instance can be terminated.
 	Deregister(ctx context.Context, i Instance, log func(string)) error
 	// Register reverts Deregister.

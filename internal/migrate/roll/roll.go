@@ -5,13 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // ErrPaused reports that a roll ended on [Orders.Pause], with no replacement in progress.
 var ErrPaused = errors.New("the roll is paused")
 
-// waitLogInterval is how often, at most, a roll reports what it waits for.
-const waitLogInterval = 30 * time.Second
+const (
+	// waitLogInterval is how often, at most, a roll reports what it waits for.
+	waitLogInterval = 30 * time.Second
+	// minPause lets actions that end together share the next observation.
+	minPause = 100 * time.Millisecond
+	// observationBurst is how many observations may follow each other closely. One replacement needs about that many.
+	observationBurst = 5
+)
 
 // Roll is one rolling replacement. It is not safe for concurrent use.
 type Roll struct {
@@ -21,7 +29,9 @@ type Roll struct {
 	last Snapshot
 	// results receives the result of each action from its goroutine.
 	results chan result
-	pace    pace
+	// observations allows two in each interval, on average.
+	observations *rate.Limiter
+	pace         pace
 }
 
 type result struct {
@@ -31,7 +41,10 @@ type result struct {
 
 // New returns a roll. It calls nothing.
 func New(c Config) *Roll {
-	return &Roll{Config: c, history: newHistory(time.Now(), c.Journal.Unfinished), results: make(chan result)}
+	return &Roll{
+		Config: c, history: newHistory(time.Now(), c.Journal.Unfinished), results: make(chan result),
+		observations: rate.NewLimiter(rate.Every(c.Interval/2), observationBurst),
+	}
 }
 
 // Run replaces instances until none is outdated and the cluster passes validation. It returns when all its actions have
@@ -80,7 +93,7 @@ func (r *Roll) Run(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := r.await(ctx, took); err != nil {
+		if err := r.await(ctx, v, took); err != nil {
 			return err
 		}
 	}
@@ -100,11 +113,12 @@ func (r *Roll) observe(ctx context.Context) *view {
 	return newView(s, r.history, r.Options)
 }
 
-// await returns when the next observation is due: an interval after the last one began, or half of it if an action has
-// ended. It pauses for at least as long as the last one took, so that a large cluster's API server is not asked all the time.
-func (r *Roll) await(ctx context.Context, took time.Duration) error {
-	earliest := time.Now().Add(max(r.Interval/2-took, took))
-	due := time.NewTimer(max(r.Interval-took, took))
+// await returns when the next observation is due: an interval after the last one began, or sooner if an action has ended or
+// something has passed validation for long enough. So that a large cluster's APIs are not asked all the time, it pauses for
+// at least as long as the last observation took, and keeps to the rate of r.observations.
+func (r *Roll) await(ctx context.Context, v *view, took time.Duration) error {
+	earliest := time.Now().Add(max(took, minPause, r.observations.Reserve().Delay()))
+	due := time.NewTimer(max(time.Until(earliest), time.Until(v.minReadyEnds(v.Time.Add(r.Interval)))))
 	defer due.Stop()
 	for {
 		select {
@@ -173,8 +187,9 @@ func (r *Roll) perform(ctx context.Context, a action) error {
 			return r.Cloud.Terminate(ctx, i, log)
 		}
 		log(fmt.Sprintf("attaching %s to %s again, in place of %s", a.successor, a.group, i.ID))
-		return r.Cloud.Attach(ctx, a.group, []string{a.successor}, []string{i.ID}, func(ctx context.Context, _ string) error {
-			return r.Supervisor.CheckLock(ctx)
+		return r.Cloud.Attach(ctx, a.group, []string{a.successor}, []string{i.ID}, func(ctx context.Context, _ string) (bool, error) {
+			err := r.Supervisor.CheckLock(ctx)
+			return err == nil, err
 		})
 	}
 	return fmt.Errorf("unknown action %q", a.verb)

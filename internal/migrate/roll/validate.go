@@ -3,6 +3,7 @@ package roll
 import (
 	"fmt"
 	"slices"
+	"time"
 )
 
 // Validate returns all failures of a cluster, as `kops validate cluster` would report them.
@@ -130,6 +131,23 @@ func (v *view) overdue() (failures []Failure) {
 		}
 	}
 	return failures
+}
+
+// minReadyEnds returns when an instance or the cluster will next have passed validation for [Options.MinReady], or latest
+// if that is sooner.
+func (v *view) minReadyEnds(latest time.Time) time.Time {
+	consider := func(since time.Time) {
+		if end := since.Add(v.MinReady); end.After(v.Time) && end.Before(latest) {
+			latest = end
+		}
+	}
+	for _, g := range v.groups {
+		for _, i := range g.members {
+			consider(i.healthySince)
+		}
+	}
+	consider(v.history.failed)
+	return latest
 }
 
 // describe joins failures, and marks those that the migration did not cause.

@@ -278,7 +278,7 @@ func (w *world) Detach(ctx context.Context, i roll.Instance) error {
 	})
 }
 
-func (w *world) Attach(ctx context.Context, _ string, detached, surplus []string, confirm func(context.Context, string) error) (err error) {
+func (w *world) Attach(ctx context.Context, _ string, detached, surplus []string, confirm func(context.Context, string) (bool, error)) (err error) {
 	for _, id := range detached {
 		attached := false
 		if err := w.call(ctx, "attach", id, func(g *group, m *machine) {
@@ -292,9 +292,11 @@ func (w *world) Attach(ctx context.Context, _ string, detached, surplus []string
 		if !attached || len(surplus) == 0 {
 			continue
 		}
-		refused := confirm(ctx, surplus[0])
-		if refused == nil {
+		ok, refused := confirm(ctx, surplus[0])
+		if ok {
 			refused = w.Terminate(ctx, roll.Instance{ID: surplus[0]}, nil)
+		} else {
+			refused = errors.Join(refused, w.call(ctx, "detach again", id, func(_ *group, m *machine) { m.Detached = true }))
 		}
 		err, surplus = errors.Join(err, refused), surplus[1:]
 	}

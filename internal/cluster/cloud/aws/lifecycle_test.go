@@ -225,15 +225,29 @@ func TestUndoSurgeNeverLeavesFewerInstancesThanBefore(t *testing.T) {
 }
 
 func TestUndoSurgeKeepsAnInstanceWhoseTerminationIsNotConfirmed(t *testing.T) {
-	f := &fakeAWS{answers: map[string][]answer{
-		"DescribeInstances":         {instancesPage("", machine("i-old", "running", "2", ""))},
-		"DescribeAutoScalingGroups": {groupOf("", "", "i-b InService 2", "i-new InService 3")},
-	}}
-	registered := errors.New("it has registered")
-	err := operatorOn(t, f).UndoSurge(t.Context(), asgName, []string{"i-old"}, []string{"i-new"}, func(context.Context, string) error { return registered })
-	want := []string{"CreateOrUpdateTags muster.dev/sizes 2 2 2", "UpdateAutoScalingGroup 2 2 3", "AttachInstances i-old", "UpdateAutoScalingGroup 2 3 3", "DeleteTags muster.dev/sizes"}
-	if diff := cmp.Diff(want, f.changes()); diff != "" || !errors.Is(err, registered) {
-		t.Errorf("%v; changes (-want +got):\n%s", err, diff)
+	for name, tt := range map[string]struct {
+		detach answer
+		sizes  string
+	}{
+		"the group keeps its size":             {answer{200, ""}, "2 2 2"},
+		"it grows if the old one cannot leave": {queryError(400, "ValidationError", "no"), "2 3 3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := &fakeAWS{answers: map[string][]answer{
+				"DescribeInstances":            {instancesPage("", machine("i-old", "running", "2", ""))},
+				"DescribeAutoScalingGroups":    {groupOf("", "", "i-b InService 2", "i-new InService 3")},
+				"DescribeAutoScalingInstances": {memberships(), memberships(), memberships("i-old Pending 2"), memberships("i-old InService 2")},
+				"DetachInstances":              {tt.detach},
+			}}
+			err := operatorOn(t, f).UndoSurge(t.Context(), asgName, []string{"i-old"}, []string{"i-new"}, func(context.Context, string) (bool, error) { return false, nil })
+			want := []string{
+				"CreateOrUpdateTags muster.dev/sizes 2 2 2", "UpdateAutoScalingGroup 2 2 3", "AttachInstances i-old", "DetachInstances i-old true",
+				"UpdateAutoScalingGroup " + tt.sizes, "DeleteTags muster.dev/sizes",
+			}
+			if diff := cmp.Diff(want, f.changes()); diff != "" || (err == nil) != (tt.detach.status == 200) {
+				t.Errorf("%v; changes (-want +got):\n%s", err, diff)
+			}
+		})
 	}
 }
 
@@ -261,4 +275,4 @@ func TestDeregisteringWhatWasNeverRegistered(t *testing.T) {
 	}
 }
 
-func confirmed(context.Context, string) error { return nil }
+func confirmed(context.Context, string) (bool, error) { return true, nil }

@@ -51,15 +51,16 @@ func (o *Operator) scalingGroup(ctx context.Context, name string) (types.AutoSca
 // those that did not join, without replacement. An old one that is gone stays so, and what was started for it stays, too: the
 // group never has fewer instances than before. If none can be put back, nothing changes.
 //
-// It calls confirm right before each termination. If that fails the instance stays, and the group is larger by one. It waits,
-// until ctx ends, for instances that load balancers are still deregistering.
-func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) error) (err error) {
+// It calls confirm right before each termination. Unless that returns true the instance stays, and an old one is detached
+// again, so that the group keeps its size. It waits, until ctx ends, for instances that load balancers are still
+// deregistering.
+func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) (err error) {
 	defer func() { err = wrap(err, "put %v back into %s", old, group) }()
 	back, gone, err := o.attachable(ctx, group, old)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, o.timeout*time.Duration(1+len(remove)))
+	ctx, cancel := context.WithTimeout(ctx, o.timeout*time.Duration(2+len(remove)))
 	defer cancel()
 	g, err := o.scalingGroup(ctx, group)
 	if err != nil {
@@ -99,7 +100,7 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 		if at < 0 {
 			continue
 		}
-		if err := confirm(ctx, id); err != nil {
+		if ok, err := confirm(ctx, id); !ok {
 			gone = errors.Join(gone, err)
 			continue
 		}
@@ -110,9 +111,31 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 		}
 		inside = slices.Delete(inside, at, at+1)
 	}
+	detached, err := o.shrink(ctx, group, back[:min(len(back), max(len(inside)-int(was.desired), 0))])
 	// Never fewer than there are: the group would choose which to end, and the oldest first.
-	was.desired = max(was.desired, int32(len(inside)))
-	return errors.Join(gone, o.restoreSizes(ctx, group, was))
+	was.desired = max(was.desired, int32(len(inside)-detached))
+	return errors.Join(gone, err, o.restoreSizes(ctx, group, was))
+}
+
+// shrink detaches instances that were just attached, without replacement, and returns how many it has detached. They still
+// have the tag of [Operator.Detach].
+func (o *Operator) shrink(ctx context.Context, group string, ids []string) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	for n, id := range ids {
+		err := o.await(ctx, "instance "+id+" is in service", func(ctx context.Context) (bool, error) {
+			in, err := o.memberOf(ctx, id)
+			return in.state == types.LifecycleStateInService, err
+		})
+		if err == nil {
+			_, err = change(ctx, detachInstances, id, o.autoscaling.DetachInstances,
+				&autoscaling.DetachInstancesInput{AutoScalingGroupName: &group, InstanceIds: []string{id}, ShouldDecrementDesiredCapacity: aws.Bool(true)})
+		}
+		if err != nil {
+			return n, fmt.Errorf("the group is larger than before: %w", err)
+		}
+	}
+	return len(ids), nil
 }
 
 // attachable returns which instances can be put into a group, and an error that names those that are gone. It waits for

@@ -45,7 +45,7 @@ type Machines interface {
 	// Detach takes an instance out of its group, which then starts another.
 	Detach(ctx context.Context, id string) error
 	// UndoSurge attaches old instances again, and terminates others in their place, each if confirm allows it.
-	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(ctx context.Context, id string) error) error
+	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(ctx context.Context, id string) (bool, error)) error
 	// Deregister returns when no load balancer sends to the instance.
 	Deregister(ctx context.Context, id string) error
 	// Register undoes a Deregister.

@@ -37,7 +37,7 @@ func (m killableMachines) Detach(ctx context.Context, id string) error {
 	return m.fuse.Around(func() error { return m.hands.Detach(ctx, id) })
 }
 
-func (m killableMachines) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) error) error {
+func (m killableMachines) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) error {
 	return m.fuse.Around(func() error { return m.hands.UndoSurge(ctx, group, old, remove, confirm) })
 }
 

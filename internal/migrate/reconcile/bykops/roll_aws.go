@@ -28,7 +28,7 @@ func (a autoScaling) Detach(ctx context.Context, i roll.Instance) error {
 	return nil // Cluster Autoscaler or the termination handler was first
 }
 
-func (a autoScaling) Attach(ctx context.Context, group string, detached, surplus []string, confirm func(context.Context, string) error) error {
+func (a autoScaling) Attach(ctx context.Context, group string, detached, surplus []string, confirm func(context.Context, string) (bool, error)) error {
 	g, ok := a.cluster.last.Load().group(group)
 	if !ok {
 		return fmt.Errorf("instance group %s was not observed", group)

@@ -25,7 +25,7 @@ var errNoSurge = errors.New("only Auto Scaling groups can surge")
 
 func (kopsDelete) Detach(context.Context, roll.Instance) error { return errNoSurge }
 
-func (kopsDelete) Attach(context.Context, string, []string, []string, func(context.Context, string) error) error {
+func (kopsDelete) Attach(context.Context, string, []string, []string, func(context.Context, string) (bool, error)) error {
 	return errNoSurge
 }
 

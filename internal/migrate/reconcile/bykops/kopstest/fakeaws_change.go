@@ -24,12 +24,14 @@ func (p FakeAWS) Detach(ctx context.Context, id string) error {
 }
 
 // UndoSurge implements bykops.Machines. Like the real one it ends no more instances than come back.
-func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) error) error {
+func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) error {
 	var refused, gone error
 	remove = slices.DeleteFunc(slices.Clone(remove), func(id string) bool {
-		err := confirm(ctx, id)
-		refused = errors.Join(refused, err)
-		return err != nil
+		ok, err := confirm(ctx, id)
+		if refused = errors.Join(refused, err); !ok && len(old) > 0 {
+			old = old[1:] // it ends up detached
+		}
+		return !ok
 	})
 	err := p.Change(ctx, func(s *FakeState) error {
 		gone = nil

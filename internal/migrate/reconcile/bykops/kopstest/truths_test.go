@@ -25,7 +25,7 @@ import (
 type hands interface {
 	cloud.Provider
 	Detach(ctx context.Context, id string) error
-	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) error) error
+	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) error
 	Terminate(ctx context.Context, id string) error
 }
 
@@ -51,6 +51,9 @@ var rules = []struct {
 	}, "old old | new | old"},
 	{"to leave again is nothing", func(ctx context.Context, h hands, _ cloud.Group, ids map[string]string) error {
 		return h.Detach(ctx, ids["first"])
+	}, "old old | new | old"},
+	{"it stays out if its replacement must not go", func(ctx context.Context, h hands, g cloud.Group, ids map[string]string) error {
+		return h.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["warm"]}, func(context.Context, string) (bool, error) { return false, nil })
 	}, "old old | new | old"},
 	{"it comes back, and its replacement goes", func(ctx context.Context, h hands, g cloud.Group, ids map[string]string) error {
 		return h.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["warm"]}, confirmed)
@@ -210,4 +213,4 @@ func checkHealth(t *testing.T, h hands, truly bool) {
 	}
 }
 
-func confirmed(context.Context, string) error { return nil }
+func confirmed(context.Context, string) (bool, error) { return true, nil }
