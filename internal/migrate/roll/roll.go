@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"golang.org/x/time/rate"
 )
 
 // ErrPaused reports that a roll ended on [Orders.Pause], with no replacement in progress.
@@ -17,8 +15,9 @@ const (
 	waitLogInterval = 30 * time.Second
 	// minPause lets actions that end together share the next observation.
 	minPause = 100 * time.Millisecond
-	// observationBurst is how many observations may follow each other closely. One replacement needs about that many.
-	observationBurst = 5
+	// observationBurst is how many observations may follow each other without a pause. The end of one replacement and the
+	// beginning of the next need about that many.
+	observationBurst = 4
 )
 
 // Roll is one rolling replacement. It is not safe for concurrent use.
@@ -29,9 +28,9 @@ type Roll struct {
 	last Snapshot
 	// results receives the result of each action from its goroutine.
 	results chan result
-	// observations allows two in each interval, on average.
-	observations *rate.Limiter
-	pace         pace
+	// The next observation is due at due, and must not begin before earliest.
+	earliest, due time.Time
+	pace          pace
 }
 
 type result struct {
@@ -41,10 +40,7 @@ type result struct {
 
 // New returns a roll. It calls nothing.
 func New(c Config) *Roll {
-	return &Roll{
-		Config: c, history: newHistory(time.Now(), c.Journal.Unfinished), results: make(chan result),
-		observations: rate.NewLimiter(rate.Every(c.Interval/2), observationBurst),
-	}
+	return &Roll{Config: c, history: newHistory(time.Now(), c.Journal.Unfinished), results: make(chan result)}
 }
 
 // Run replaces instances until none is outdated and the cluster passes validation. It returns when all its actions have
@@ -61,23 +57,10 @@ func (r *Roll) Run(ctx context.Context) error {
 	r.history.progressed = time.Now()
 	waiting, logged := "", time.Now()
 	for {
-		var err error
-		if r.Orders, err = r.Supervisor.Orders(ctx); err != nil {
-			return err
-		}
-		v := r.observe(ctx)
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		took := time.Since(v.Time)
-		d := next(v)
-		if len(d.finished) > 0 {
-			if err := r.finish(ctx, v, d.finished); err != nil {
-				return err
-			}
-			continue
-		}
+		v, d, err := r.decide(ctx)
 		switch {
+		case err != nil:
+			return err
 		case d.done:
 			return nil
 		case d.paused:
@@ -93,8 +76,36 @@ func (r *Roll) Run(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := r.await(ctx, v, took); err != nil {
+		if err := r.await(ctx, v); err != nil {
 			return err
+		}
+	}
+}
+
+// decide observes the cluster, has the supervisor finish the replacements that are complete, and returns what to do next.
+func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
+	var expires time.Time // of v
+	for {
+		if r.Orders, err = r.Supervisor.Orders(ctx); err != nil {
+			return nil, d, err
+		}
+		if time.Now().Before(expires) && !r.ControlPlane {
+			// The supervisor took less time than an observation does, so a new one would be little more current.
+			v = newView(v.Snapshot, r.history, r.Options)
+		} else {
+			v = r.observe(ctx)
+			took := time.Since(v.Time)
+			expires = time.Now().Add(took)
+			r.scheduleObservation(took)
+		}
+		if ctx.Err() != nil {
+			return nil, d, context.Cause(ctx)
+		}
+		if d = next(v); len(d.finished) == 0 {
+			return v, d, nil
+		}
+		if err := r.finish(ctx, v, d.finished); err != nil {
+			return nil, d, err
 		}
 	}
 }
@@ -113,12 +124,22 @@ func (r *Roll) observe(ctx context.Context) *view {
 	return newView(s, r.history, r.Options)
 }
 
-// await returns when the next observation is due: an interval after the last one began, or sooner if an action has ended or
-// something has passed validation for long enough. So that a large cluster's APIs are not asked all the time, it pauses for
-// at least as long as the last observation took, and keeps to the rate of r.observations.
-func (r *Roll) await(ctx context.Context, v *view, took time.Duration) error {
-	earliest := time.Now().Add(max(took, minPause, r.observations.Reserve().Delay()))
-	due := time.NewTimer(max(time.Until(earliest), time.Until(v.minReadyEnds(v.Time.Add(r.Interval)))))
+// scheduleObservation follows an observation that has just ended. On average a roll makes at most two in each interval, and
+// pauses for as long as they take, so that a large cluster's APIs are not asked all the time.
+func (r *Roll) scheduleObservation(took time.Duration) {
+	r.due = time.Now().Add(max(r.Interval-took, took))
+	period := max(r.Interval/2, 2*took)
+	if rested := time.Now().Add(-observationBurst * period); r.earliest.Before(rested) {
+		r.earliest = rested
+	}
+	r.earliest = r.earliest.Add(period)
+}
+
+// await returns when the next observation is due, or sooner if an action has ended or something has passed validation for
+// long enough.
+func (r *Roll) await(ctx context.Context, v *view) error {
+	earliest := time.Now().Add(max(minPause, time.Until(r.earliest)))
+	due := time.NewTimer(max(time.Until(earliest), time.Until(v.minReadyEnds(r.due))))
 	defer due.Stop()
 	for {
 		select {

@@ -90,6 +90,7 @@ var worlds = map[string]struct {
 			}
 		}
 	}},
+	"slow-observations": {surge, []int{2}, func(w *world) { w.observeTime = 4 * time.Second }},
 	"limit-changes": {surge, []int{6}, func(w *world) {
 		w.at(6*time.Minute+time.Second, "the limit becomes 3", func() { w.orders.MaxAway = limit.Amount{N: 3} })
 	}},

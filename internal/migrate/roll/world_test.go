@@ -32,14 +32,15 @@ type world struct {
 	// losesAnswer makes a call fail after it has taken effect.
 	losesAnswer func(call string) bool
 	// launch configures each new machine.
-	launch     func(*machine)
-	drainTime  time.Duration
-	otherAPI   bool // the kubeconfig leads to another cluster
-	lockLost   bool
-	journal    roll.Journal
-	mostAway   int // the largest limit that has been in effect
-	transcript strings.Builder
-	quiet      bool
+	launch      func(*machine)
+	observeTime time.Duration
+	drainTime   time.Duration
+	otherAPI    bool // the kubeconfig leads to another cluster
+	lockLost    bool
+	journal     roll.Journal
+	mostAway    int // the largest limit that has been in effect
+	transcript  strings.Builder
+	quiet       bool
 }
 
 type group struct {
@@ -202,6 +203,7 @@ func (w *world) enter(ctx context.Context, name string) error {
 }
 
 func (w *world) Observe(ctx context.Context) (roll.Snapshot, error) {
+	time.Sleep(w.observeTime)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err := w.enter(ctx, "observe"); err != nil {

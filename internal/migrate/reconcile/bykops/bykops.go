@@ -26,6 +26,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -147,6 +148,7 @@ func CheckPodPattern(pattern string) error {
 type Executor struct {
 	Config
 	answers answerMemory
+	recent  atomic.Pointer[recentWorld]
 
 	mu        sync.Mutex      // guards what follows
 	completed map[string]bool // steps whose change succeeded in this process, which nothing else shows
@@ -203,10 +205,11 @@ func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, bridged 
 
 // Look implements [reconcile.Executor].
 func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
-	seen, _, err := e.observe(ctx)
+	recent, err := e.observeOrReuse(ctx)
 	if err != nil {
 		return reconcile.World{}, err
 	}
+	seen := recent.Cluster
 	p, facts, err := e.withoutPolicy(seen).Problem(e.Problem.Options())
 	if err != nil {
 		return reconcile.World{}, err
@@ -236,11 +239,14 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	if !ok {
 		return nil, fmt.Errorf("step %s: no executor by kops carries it out", s.ID)
 	}
-	seen, bridged, err := e.observe(ctx)
+	w, err := e.observeOrReuse(ctx)
 	if err != nil {
 		return nil, err
 	}
-	actions, err := layOut(ctx, world{Cluster: seen, bridged: bridged}, s)
+	actions, err := layOut(ctx, w, s)
+	if len(actions) > 0 {
+		e.forgetRecent() // they are about to change the cluster
+	}
 	if err != nil {
 		return actions, fmt.Errorf("step %s: %w", s.ID, err)
 	}

@@ -150,6 +150,7 @@ func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
 	if r.e.Kube == nil {
 		return "", errNoKube
 	}
+	defer r.e.forgetRecent()
 	evidence = r.e.diagnose(ctx, rolledRole(r.step))
 	note, err := r.Roll.CleanUp(ctx)
 	return evidence + note, err

@@ -27,11 +27,10 @@ type rollCluster struct {
 func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*lookTimeout)
 	defer cancel()
-	seen, _, err := c.observe(ctx)
+	w, err := c.observeAndKeep(ctx)
 	if err != nil {
 		return roll.Snapshot{}, err
 	}
-	w := world{Cluster: seen}
 	s, err := c.snapshot(ctx, w)
 	if err != nil {
 		return roll.Snapshot{}, errors.New(words.Line(err.Error()))

@@ -15,6 +15,7 @@ var _ reconcile.Verifier = (*Executor)(nil)
 
 // Verify implements [reconcile.Verifier]. The actions keep their Abort.
 func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile.UnverifiedAction) (all []reconcile.Action, err error) {
+	e.forgetRecent() // the actions may be cleaned up
 	seen, bridged, err := e.observe(ctx)
 	if err != nil {
 		return nil, err
