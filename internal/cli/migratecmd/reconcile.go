@@ -1,26 +1,13 @@
 package migratecmd
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cli/gateflags"
-	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/labctl"
-	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
 // NewReconcile returns muster reconcile.
@@ -49,84 +36,6 @@ command to type. Nothing has failed.
 		newReconcileApprove(s), newReconcileRelease(s), newReconcileLimit(s),
 		newReconcileAbort(s), newReconcileRollback(s), newReconcileUnlock(s))
 	return cmd
-}
-
-// runFlags name the cluster whose plan is carried out: one in a state store, or
-// a lab, which has a store of its own.
-type runFlags struct {
-	statestore.Flags
-	dir string
-	// resumeArgs are the flags that a printed command needs to resume the run; see [flagMemory.args].
-	resumeArgs string
-}
-
-func (f *runFlags) AddTo(cmd *cobra.Command) {
-	f.Flags.AddTo(cmd)
-	cmd.Flags().StringVar(&f.dir, "dir", "", "the lab's `directory`, for a plan that is carried out on a lab")
-}
-
-// resolve finds out which cluster in which store is meant.
-func (f *runFlags) resolve(cmd *cobra.Command, args []string) error {
-	if f.dir == "" {
-		return f.ParseName(cmd, args)
-	}
-	if len(args) > 0 {
-		return console.Usagef("%s: --dir names the cluster already, the lab's; leave %q out", cmd.CommandPath(), args[0])
-	}
-	dir, err := filepath.Abs(f.dir)
-	if err != nil {
-		return err
-	}
-	name := labctl.StoredCluster(dir)
-	if st, err := (labctl.Client{Dir: dir}).Status(cmd.Context()); err == nil {
-		name = st.Cluster
-	} else if name == "" {
-		return console.Usagef("no lab answers: %w --dir %s", err, f.dir)
-	}
-	f.dir, f.Name, f.State = dir, name, "file://"+labctl.StoreDir(dir)
-	return os.MkdirAll(labctl.StoreDir(dir), 0o755)
-}
-
-// Args returns the arguments that name the same cluster in another command.
-func (f *runFlags) Args() string {
-	if f.dir != "" {
-		return "--dir " + console.Quote(f.dir)
-	}
-	return f.Flags.Args()
-}
-
-// reconcileOptions are the flags of commands that carry something out.
-type reconcileOptions struct {
-	runFlags
-	executorFlags
-	plan    string
-	yes     bool
-	shadow  bool
-	wait    bool
-	output  string
-	verbose bool
-	gates   gateflags.Flags
-	missing error // what --yes would need and a dry run does not
-
-	flags       flagMemory
-	past        history
-	removeAlias func() // nil unless kops was given a temporary file
-}
-
-// isDry reports whether nothing will be changed.
-func (o *reconcileOptions) isDry() bool { return !o.yes || o.shadow }
-
-func (o *reconcileOptions) addExecutor(cmd *cobra.Command) {
-	o.flags.add(cmd, o.executorFlags.addTo, false)
-}
-
-func (o *reconcileOptions) addCommon(cmd *cobra.Command) {
-	f := cmd.Flags()
-	f.BoolVar(&o.yes, "yes", false, "do it; without, show what would be done and change nothing")
-	f.BoolVar(&o.wait, "wait", false, "keep running while waiting for approval or paused (default: on a terminal)")
-	f.StringVarP(&o.output, "output", "o", "text", "text or json")
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "every gate gets a line, and what actions say")
-	o.flags.add(cmd, o.gates.AddTo, true)
 }
 
 func newReconcileCluster(s console.Streams) *cobra.Command {
@@ -186,12 +95,6 @@ keeps lock and journal in its own directory.
 	cmd.Flags().StringVar(&o.dir, "dir", labctl.DefaultDir(), "the lab's `directory`")
 	o.addPlan(cmd)
 	return cmd
-}
-
-func (o *reconcileOptions) addPlan(cmd *cobra.Command) {
-	o.addCommon(cmd)
-	cmd.Flags().StringVar(&o.plan, "plan", "", "plan `file` that muster plan wrote (default: the plan under way)")
-	cmd.Flags().BoolVar(&o.shadow, "shadow", false, "ask all gates once, and change nothing")
 }
 
 func newReconcileAbort(s console.Streams) *cobra.Command {
@@ -258,148 +161,4 @@ Where no order of steps back keeps every node's way, it is refused (exit 4).
 	o.addExecutor(cmd)
 	cmd.Flags().StringVar(&to, "to", "0", "the `step` of the plan behind which to end, by number or name; 0 is where it began (default: that of the rollback under way, else 0)")
 	return cmd
-}
-
-// carryOut carries a plan out in one direction, or shows what that would do.
-func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d report.Direction, to string) error {
-	ctx := cmd.Context()
-	if err := console.CheckOutput(o.output, "text", "json"); err != nil {
-		return err
-	}
-	if _, err := o.checkFlags(); err != nil {
-		return err
-	}
-	st, err := o.Open(ctx, s)
-	if err != nil {
-		return err
-	}
-	file, err := o.planFile(ctx, s, st)
-	if err != nil {
-		return err
-	}
-	if o.past, err = readHistory(ctx, st, file); err != nil {
-		return err
-	}
-	if d == report.Forward && o.past.status.Over == reconcile.EndedDone {
-		return o.reportNothing(s)
-	}
-	gates, err := o.restoreFlags(s.Err, d)
-	if err != nil {
-		return err
-	}
-	// An abort replaces nothing, and a run that was begun has to end somehow.
-	if why := file.Problem.ByHand(); why != "" && d != report.Abort {
-		return console.Refusef("%s", why)
-	}
-	cfg := reconcile.Config{
-		Plan: file, Store: st, Owner: lock.Self(), Program: daemon.Version(), Called: o.Args(), Direction: d, Gates: gates,
-		Wait: o.wait || !cmd.Flags().Changed("wait") && console.IsTerminal(s.Err),
-	}
-	if d == report.Back && to != "0" {
-		step, err := file.Find(to)
-		if err != nil {
-			return console.Usagef("--to: %w", err)
-		}
-		cfg.To = step.Number
-	}
-	err = o.configure(ctx, s.Err, &cfg)
-	if o.removeAlias != nil {
-		defer o.removeAlias()
-	}
-	if err != nil {
-		return err
-	}
-	if o.isDry() {
-		return o.preview(ctx, s, cfg)
-	}
-	cfg.Flags = o.flags.save()
-	o.resumeArgs = o.flags.args()
-	result, err := o.runLive(ctx, s, cfg)
-	left := o.findLeftovers(ctx, result, file.Problem)
-	if o.output == "json" && result.Ended != "" {
-		err = errors.Join(err, console.WriteJSON(s.Out, struct {
-			reconcile.Result
-			leftovers
-		}{result, left}))
-	}
-	if err != nil {
-		return o.withAdvice(err)
-	}
-	err = o.reportEnd(s, result, cfg)
-	if o.output != "json" {
-		o.printLeftovers(s.Out, left)
-	}
-	return err
-}
-
-// checkFlags refuses values that make no sense, and returns the operator's own gates.
-func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
-	if err := o.check(); err != nil && o.dir == "" { // a lab has timeouts of its own
-		return nil, err
-	}
-	return o.gates.For(o.Name)
-}
-
-// restoreFlags adds the flags that the run remembers to those that were given, and returns the operator's own gates.
-func (o *reconcileOptions) restoreFlags(w io.Writer, d report.Direction) ([]reconcile.Gate, error) {
-	if err := o.flags.restore(w, o.past, d); err != nil {
-		return nil, err
-	}
-	if err := o.flags.checkComplete(); err != nil && o.isDry() {
-		warnf(w, "%v", err)
-	} else if err != nil {
-		return nil, err
-	}
-	gates, err := o.checkFlags()
-	if err != nil {
-		return nil, fmt.Errorf("%w; the run remembers that flag, so pass it with another value", err)
-	}
-	return gates, nil
-}
-
-// rememberedArgs returns the flags with which a run would be resumed on this machine; see [flagMemory.args].
-func rememberedArgs(h history) string {
-	var o reconcileOptions
-	cmd := new(cobra.Command)
-	o.addCommon(cmd)
-	o.addExecutor(cmd)
-	if o.flags.restore(io.Discard, h, h.status.Leg.Direction) != nil {
-		return "" // the command itself reports it
-	}
-	// A context that is passed has to exist, whereas one that is remembered need not.
-	if contexts, _ := kube.ReadContexts(o.kubeconfig); contexts.Servers[o.context] == "" {
-		o.context = ""
-	}
-	return o.flags.args()
-}
-
-// planFile returns the plan of --plan, or else the one under way.
-func (o *reconcileOptions) planFile(ctx context.Context, s console.Streams, st store.Store) (plan.File, error) {
-	if o.plan != "" {
-		data, err := s.ReadText(ctx, o.plan)
-		if err != nil {
-			return plan.File{}, console.Usagef("--plan: %w", err)
-		}
-		f, err := plan.Read(ctx, o.plan, data, o.Name)
-		if err != nil {
-			return f, err
-		}
-		if r, err := o.current(ctx, st); err == nil && r.Plan.ID == f.ID {
-			return f, nil // it has begun, and can at least be rolled back
-		}
-		return f, f.Reprove(ctx, o.plan)
-	}
-	r, err := o.current(ctx, st)
-	return r.Plan, err
-}
-
-// current reads the run under way, or else the last one.
-func (f *runFlags) current(ctx context.Context, st store.Store) (reconcile.Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
-	defer cancel()
-	r, err := reconcile.Current(ctx, st, f.Name)
-	if errors.Is(err, reconcile.ErrNoRun) {
-		return r, console.Usagef("no plan of %s has been begun; make one with muster plan, then muster reconcile with --plan FILE", f.Name)
-	}
-	return r, err
 }

@@ -1,0 +1,94 @@
+package migratecmd
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-dev/muster/internal/cli/gateflags"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// reconcileOptions are the flags of commands that carry something out.
+type reconcileOptions struct {
+	runFlags
+	executorFlags
+	plan    string
+	yes     bool
+	shadow  bool
+	wait    bool
+	output  string
+	verbose bool
+	gates   gateflags.Flags
+	missing error // what --yes would need and a dry run does not
+
+	flags       flagMemory
+	past        history
+	removeAlias func() // nil unless kops was given a temporary file
+}
+
+// isDry reports whether nothing will be changed.
+func (o *reconcileOptions) isDry() bool { return !o.yes || o.shadow }
+
+func (o *reconcileOptions) addExecutor(cmd *cobra.Command) {
+	o.flags.add(cmd, o.executorFlags.addTo, false)
+}
+
+func (o *reconcileOptions) addCommon(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.BoolVar(&o.yes, "yes", false, "do it; without, show what would be done and change nothing")
+	f.BoolVar(&o.wait, "wait", false, "keep running while waiting for approval or paused (default: on a terminal)")
+	f.StringVarP(&o.output, "output", "o", "text", "text or json")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "every gate gets a line, and what actions say")
+	o.flags.add(cmd, o.gates.AddTo, true)
+}
+
+func (o *reconcileOptions) addPlan(cmd *cobra.Command) {
+	o.addCommon(cmd)
+	cmd.Flags().StringVar(&o.plan, "plan", "", "plan `file` that muster plan wrote (default: the plan under way)")
+	cmd.Flags().BoolVar(&o.shadow, "shadow", false, "ask all gates once, and change nothing")
+}
+
+// checkFlags refuses values that make no sense, and returns the operator's own gates.
+func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
+	if err := o.check(); err != nil && o.dir == "" { // a lab has timeouts of its own
+		return nil, err
+	}
+	return o.gates.For(o.Name)
+}
+
+// restoreFlags adds the flags that the run remembers to those that were given, and returns the operator's own gates.
+func (o *reconcileOptions) restoreFlags(w io.Writer, d report.Direction) ([]reconcile.Gate, error) {
+	if err := o.flags.restore(w, o.past, d); err != nil {
+		return nil, err
+	}
+	if err := o.flags.checkComplete(); err != nil && o.isDry() {
+		warnf(w, "%v", err)
+	} else if err != nil {
+		return nil, err
+	}
+	gates, err := o.checkFlags()
+	if err != nil {
+		return nil, fmt.Errorf("%w; the run remembers that flag, so pass it with another value", err)
+	}
+	return gates, nil
+}
+
+// rememberedArgs returns the flags with which a run would be resumed on this machine; see [flagMemory.args].
+func rememberedArgs(h history) string {
+	var o reconcileOptions
+	cmd := new(cobra.Command)
+	o.addCommon(cmd)
+	o.addExecutor(cmd)
+	if o.flags.restore(io.Discard, h, h.status.Leg.Direction) != nil {
+		return "" // the command itself reports it
+	}
+	// A context that is passed has to exist, whereas one that is remembered need not.
+	if contexts, _ := kube.ReadContexts(o.kubeconfig); contexts.Servers[o.context] == "" {
+		o.context = ""
+	}
+	return o.flags.args()
+}
