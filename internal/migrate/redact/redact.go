@@ -15,7 +15,7 @@ const (
 // secrets match what kOps prints when it shows differences, machines on their consoles, and the operator's own checks. The
 // first group of each stays.
 var secrets = []*regexp.Regexp{
-	regexp.MustCompile(`(?i)(\bbearer\s+|authorization["']?:\s*["']?basic\s+)` + secretValue),
+	regexp.MustCompile(`(?i)(\bbearer\s+|authorization["']?:\s*["']?(?:basic|token)\s+)` + secretValue),
 	regexp.MustCompile(`(?i)(` + secretName + `["']?\s*[:=]\s*)` + secretValue),
 	regexp.MustCompile(`(?i)((?:^|\s)--?` + secretName + `\s+)` + secretValue),
 	regexp.MustCompile(`(?i)(\bpass(?:word|phrase) is\s+)` + secretValue),
@@ -37,19 +37,10 @@ func encoded(word string) bool {
 		word != strings.ToLower(word) && word != strings.ToUpper(word)
 }
 
-// harmless matches names that are not followed by a secret: those of a file, and error codes such as AWS's ExpiredToken.
-var harmless = regexp.MustCompile(`(?i:[_-](?:file|path|dir))["']?\s*[:=]?\s*$|^(?:Expired|Invalid|Missing)[A-Za-z.]+: $`)
-
 // Text replaces what looks like a password, token or key with "(secret)". Apply it before a text is shortened.
 func Text(text string) string {
 	for _, re := range secrets {
-		text = re.ReplaceAllStringFunc(text, func(match string) string {
-			name := re.FindStringSubmatch(match)[1]
-			if harmless.MatchString(name) {
-				return match
-			}
-			return name + "(secret)"
-		})
+		text = replaceValues(re, text)
 	}
 	return longWord.ReplaceAllStringFunc(text, func(word string) string {
 		if encoded(word) {
@@ -57,6 +48,26 @@ func Text(text string) string {
 		}
 		return word
 	})
+}
+
+// replaceValues replaces what follows the first group in each match. A harmless value is searched again, since it may be the
+// name of a secret, or contain one.
+func replaceValues(re *regexp.Regexp, text string) string {
+	var b strings.Builder
+	for {
+		at := re.FindStringSubmatchIndex(text)
+		if at == nil {
+			return b.String() + text
+		}
+		label, value := text[at[2]:at[3]], text[at[3]:at[1]]
+		b.WriteString(text[:at[3]])
+		if isHarmless(label, value) {
+			text = text[at[3]:]
+			continue
+		}
+		b.WriteString("(secret)")
+		text = text[at[1]:]
+	}
 }
 
 // shellReference matches a shell variable or command substitution.

@@ -63,3 +63,45 @@ func TestAReferenceToASecretIsNoSecret(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCauseOfAnErrorStaysAfterANameThatMentionsSecretsOrTokens(t *testing.T) {
+	for _, line := range []string{
+		`pod kube-system/external-secrets-abc: is pending`,
+		`evict external-secrets/external-secrets-7d9f8-x7k2p: Internal error occurred`,
+		`list PodDisruptionBudgets of external-secrets: etcdserver: leader changed`,
+		`is not ready (secrets-store: CrashLoopBackOff, token-refresher: ErrImagePull)`,
+		`gate "check-token": fail: exit code 1`,
+		`look at secrets.k8s.local: throttled`,
+		`failed to get API token: operation error ec2imds: GetToken`,
+		`read secret: not found`,
+		`invalid bearer token, service account token has expired`,
+		`up=http://token-metrics:9090|up|> 0`,
+		`Get "https://secretsmanager.us-east-1.amazonaws.com:443/": EOF`,
+	} {
+		if got := Text(line); got != line {
+			t.Errorf("got  %s\nwant %s", got, line)
+		}
+	}
+}
+
+func TestASecretIsRedactedNextToAHarmlessName(t *testing.T) {
+	for line, want := range map[string]string{
+		`external-secrets: password: sesame`:        `external-secrets: password: (secret)`,
+		"secret:\n  password: sesame":               "secret:\n  password: (secret)",
+		`http://token-metrics:9090/?api_key=sesame`: `http://token-metrics:9090/?api_key=(secret)`,
+		`token_file=/etc/token&password=sesame`:     `token_file=/etc/token&password=(secret)`,
+		`gossip-secret: sesame is in use`:           `gossip-secret: (secret) is in use`,
+		`secret-access-key: sesame`:                 `secret-access-key: (secret)`,
+		`token-of-prod: s3same`:                     `token-of-prod: (secret)`,
+		`"external-secrets": "sesame"`:              `"external-secrets": (secret)`,
+		`external-secrets=sesame`:                   `external-secrets=(secret)`,
+		`DB_SECRET_PROD: sesame`:                    `DB_SECRET_PROD: (secret)`,
+		`db-password-prod: sesame`:                  `db-password-prod: (secret)`,
+		`password: invalid`:                         `password: (secret)`,
+		`Authorization: Token sesame`:               `Authorization: Token (secret)`,
+	} {
+		if got := Text(line); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}
