@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
@@ -113,7 +114,7 @@ func (d *driver) performRoll(ctx context.Context, s plan.Planned, a Action) erro
 		}
 		d.Progress.Outcome(a, out.Error)
 		out.Evidence = d.cleanUp(roller.CleanUp, rollCleanupTimeout)
-		stopped.Why = appendEvidence(out.Error, out.Evidence)
+		stopped.Why = redact.Text(appendEvidence(out.Error, out.Evidence))
 		err = stopped
 	}
 	for _, unfinished := range sup.begun {
