@@ -133,10 +133,20 @@ func (d *driver) do(ctx context.Context, a Action, output *outputLog) error {
 	return err
 }
 
-// cleanUp cleans up after an action, also after an interruption, and returns the evidence.
+// cleanupLockTimeout keeps a state store that does not answer from using up the time of a cleanup.
+const cleanupLockTimeout = 10 * time.Second
+
+// cleanUp cleans up after an action, also after an interruption, and returns the evidence. It does nothing if the
+// lock is lost. If the lock cannot be read it still cleans up: the state store may be what failed.
 func (d *driver) cleanUp(cleanUp func(context.Context) (string, error), timeout time.Duration) string {
 	ctx, cancel := context.WithTimeout(d.alive, timeout)
 	defer cancel()
+	checking, checked := context.WithTimeout(ctx, cleanupLockTimeout)
+	defer checked()
+	if err := d.held.Check(checking); errors.Is(err, lock.ErrLost) {
+		d.loseLock(err)
+		return ""
+	}
 	evidence, err := cleanUp(ctx)
 	if err != nil {
 		return strings.TrimPrefix(fmt.Sprintf("%s; the cleanup failed: %s", evidence, words.Line(err.Error())), "; ")

@@ -112,6 +112,38 @@ func TestLosingTheLockEndsTheActionWithoutCleanup(t *testing.T) {
 	})
 }
 
+// The action returns long before the next renewal would notice that the lock is gone.
+func TestNeitherAnActionNorACleanupBeginsOnceTheLockIsBroken(t *testing.T) {
+	for name, result := range map[string]error{"the action succeeds": nil, "the action fails": errors.New("refused")} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScene()
+				s.release(t)
+				done := 0
+				s.during("canary", func(a *Action) {
+					do := a.Do
+					a.Do = func(ctx context.Context, say func(string)) error {
+						err := do(ctx, say)
+						done = len(s.backend.t.Trace)
+						_, broken := lock.Break(ctx, s.store, LockKey("atlas.k8s.local"))
+						return errors.Join(err, broken, result)
+					}
+				})
+				if _, err := Run(t.Context(), s.cfg); !errors.Is(err, lock.ErrLost) {
+					t.Errorf("got %v; want that the lock was lost", err)
+				}
+				if later := s.backend.t.Trace[done:]; len(later) > 0 || len(s.executor.aborted) > 0 {
+					t.Errorf("without the lock it did %v and cleaned up %v", later, s.executor.aborted)
+				}
+				// A fleet takes a run that has stopped for a failed cluster.
+				if ended := s.position(t).ended; ended != "" {
+					t.Errorf("without the lock it journaled that the run is %s", ended)
+				}
+			})
+		})
+	}
+}
+
 // faulty is a store that does not answer for a while.
 type faulty struct {
 	store.Store
