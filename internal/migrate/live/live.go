@@ -180,7 +180,7 @@ func (v *View) line(format string, args ...any) {
 
 // Started implements [reconcile.Progress].
 func (v *View) Started(l reconcile.Leg) {
-	v.update(func(m *model) { m.leg, m.began = l, time.Now() })
+	v.update(func(m *model) { m.startLeg(l, time.Now()) })
 	what := map[report.Direction]string{report.Forward: "", report.Back: "way back: ", report.Abort: "abort: "}[l.Direction]
 	steps := "steps"
 	if len(l.Steps) == 1 {

@@ -20,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
 func planned() plan.File {
@@ -60,7 +61,7 @@ func TestDrawnLines(t *testing.T) {
 		tell(v, "draining i-2")
 		want := `────────────────────────────────────────────────────────────────────────────────────────────────
  run    atlas.k8s.local   gossip -> none   step 1/2   1m30s
- groups nodes-a   1 of 3 replaced   boots by addresses   alive: new old (gossip)
+ groups nodes-a   1 of 3 replaced   1 in progress   boots by addresses   alive: new old (gossip)
  world  workers gossip+none, templates none
  now    replace i-2
           draining i-2
@@ -296,4 +297,71 @@ func TestATerminalThatHungUpIsNotReadWithoutPause(t *testing.T) {
 			t.Errorf("1000 reads took %s, want a pause after each", took)
 		}
 	})
+}
+
+// rollAtOnce sends the events of a roll that has begun to replace ten workers of two groups, and has finished one.
+func rollAtOnce(v *View, f plan.File) {
+	v.Started(reconcile.Leg{Number: 1, Direction: report.Forward, Steps: f.Steps})
+	v.Step(f.Steps[0])
+	v.Acting(reconcile.Action{ID: reconcile.RollID, What: f.Steps[0].Title})
+	var world reconcile.World
+	for _, g := range f.Problem.Groups {
+		world.Facts = append(world.Facts, plan.Fact{Subject: g.Name, What: generationsFact, Value: "new old (gossip)"}, plan.Fact{Subject: g.Name, What: bootFact, Value: "addresses"})
+	}
+	v.Looked(world)
+	var begun []reconcile.Action
+	for i := range 10 {
+		begun = append(begun, reconcile.ReplacementAction(roll.Replacement{Group: f.Problem.Groups[i%2].Name, ID: fmt.Sprintf("i-0123456789abcdef%d", i)}, false))
+		v.Acting(begun[i])
+	}
+	v.Said("waiting: node i-0fedcba9876543210 has a system-node-critical pod kube-system/cilium-x7k2p that is not ready (cilium-agent: CrashLoopBackOff)")
+	v.Gate(begun[0].Node, report.Gate{Name: reconcile.ValidationGate, Verdict: report.Pass, Reason: roll.Progress{Done: 3, Total: 300, Left: 58 * time.Minute}.String()})
+	v.Outcome(begun[0], "")
+	v.Measured([]report.Availability{
+		{Path: probe.LoadBalancer + " 172.20.100.250", Vantage: "operator", Sent: 149000, Failed: 440, Longest: 21960},
+		{Path: probe.ByName, Vantage: "workers of nodes-us-east-1a", Sent: 50},
+	})
+}
+
+func TestSeveralReplacementsAtOnceFitEightyColumns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := planned()
+		f.Problem.Groups = []plan.Group{{Name: "nodes-us-east-1a", Live: map[string]int{"gossip": 150}}, {Name: "nodes-us-east-1b", Live: map[string]int{"gossip": 150}}}
+		terminal := &fakeTerminal{width: 80}
+		v := New(Config{Out: terminal, Plan: f, Replaced: map[string]int{"nodes-us-east-1a": 1, "nodes-us-east-1b": 1}})
+		v.interactive, v.screen.size = true, func() (int, int) { return 80, 24 }
+		rollAtOnce(v, f)
+		want := `atlas.k8s.local   gossip -> none   2 steps, 0 done
+step  1/2  replace the workers
+            done: replace i-0123456789abcdef0 of nodes-us-east-1a
+───────────────────────────────────────────────────────────────────────────────
+ run    atlas.k8s.local   gossip -> none   step 1/2   0s
+ groups nodes-us-east-1a   2 of 150 replaced   4 in progress
+        nodes-us-east-1b   1 of 150 replaced   5 in progress
+ nodes  3 of 300 nodes are up to date, about 58 min left
+ now    replacing 9 nodes: i-0123456789abcdef1, i-0123456789abcdef2 and 7 more
+          waiting: node i-0fedcba9876543210 has a system-node-critical pod
+          kube-system/cilium-x7k2p that is not ready (cilium-agent:
+          CrashLoopBackOff)
+ paths  load-balancer 172.20.100.250 149000 sent  440 failed  longest gap 22 s
+        name                             50 sent  0 failed  longest gap none
+ failed █
+ next   2  narrow the role (waits for approval)`
+		if got := strings.Join(terminal.text(), "\n"); got != want {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
+		}
+	})
+}
+
+func TestARunThatIsResumedWhereItNeedsApprovalShowsThatStepAndItsKey(t *testing.T) {
+	f := planned()
+	v := New(Config{Out: &bytes.Buffer{}, Plan: f, Keys: []Key{{Rune: 'h', Does: "approve", Holding: true}}})
+	v.Started(reconcile.Leg{Number: 1, Direction: report.Forward, Steps: f.Steps, Done: 1})
+	v.Waiting("step 2 waits for approval", "approve it")
+	got := strings.Join(v.model.lines(79, 23, time.Now()), "\n")
+	for _, want := range []string{"step 1/2", "next   2  narrow the role", "h approve"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing:\n%s", want, got)
+		}
+	}
 }

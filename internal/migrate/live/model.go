@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -21,7 +20,9 @@ type model struct {
 	began       time.Time
 	step        plan.Planned
 	action      string
-	activeGroup string // the group of the current action
+	activeGroup string             // the group of the current action
+	replacing   []reconcile.Action // replacements in progress, oldest first
+	progress    string             // nodes done and time left in the step's roll
 	said        string
 	gates       []report.Gate // the last few, oldest first
 	groups      []group
@@ -49,8 +50,9 @@ const (
 )
 
 const (
-	maxGates   = 3
-	historyLen = 40 // seconds
+	maxGates     = 3
+	maxSaidLines = 3
+	historyLen   = 40 // seconds
 )
 
 func newModel(cfg Config) model {
@@ -75,15 +77,33 @@ func (m *model) setWorld(w reconcile.World) {
 	}
 }
 
-func (m *model) startStep(s plan.Planned) {
-	m.step, m.action, m.activeGroup, m.said, m.waiting, m.gates = s, "", "", "", "", nil
+// startLeg begins after the last step that is done: a run that is resumed may wait for approval before it starts a step.
+func (m *model) startLeg(l reconcile.Leg, now time.Time) {
+	if m.leg, m.began = l, now; l.Done > 0 {
+		m.startStep(plan.Planned{Number: l.Steps[l.Done-1].Number})
+	}
 }
 
+func (m *model) startStep(s plan.Planned) {
+	m.step, m.progress = s, ""
+	m.startAction(reconcile.Action{})
+}
+
+// startAction shows an action in place of the one before. Only replacements overlap.
 func (m *model) startAction(a reconcile.Action) {
-	m.action, m.activeGroup, m.said, m.waiting, m.gates = describe(a), a.Group, "", "", nil
+	if a.Replaces == 0 || len(m.replacing) == 0 {
+		m.action, m.activeGroup, m.said, m.waiting, m.gates, m.replacing = describe(a), a.Group, "", "", nil, nil
+	}
+	if a.Replaces > 0 {
+		m.replacing = append(m.replacing, a)
+	}
 }
 
 func (m *model) gate(g report.Gate) {
+	if g.Name == reconcile.ValidationGate && g.Verdict == report.Pass {
+		m.progress = g.Reason
+		return
+	}
 	if m.gates = append(m.gates, g); len(m.gates) > maxGates {
 		m.gates = m.gates[1:]
 	}
@@ -95,7 +115,20 @@ func (m *model) endAction(a reconcile.Action, problem string) {
 			m.groups[i].replaced += a.Replaces
 		}
 	}
-	m.action, m.said = "", ""
+	m.replacing = slices.DeleteFunc(m.replacing, func(r reconcile.Action) bool { return r.ID == a.ID || a.ID == reconcile.RollID })
+	if len(m.replacing) == 0 {
+		m.action, m.said = "", ""
+	}
+}
+
+// inProgress counts a group's nodes that are being replaced.
+func (m *model) inProgress(g group) (n int) {
+	for _, a := range m.replacing {
+		if a.Group == g.name {
+			n += a.Replaces
+		}
+	}
+	return n
 }
 
 // setPaths sets what probes have measured so far. It is called once a second.
@@ -132,7 +165,7 @@ func (m *model) lines(width, height int, now time.Time) []string {
 	for gates := maxGates - 1; gates >= 0 && len(top)+1+len(rest) > height; gates-- {
 		rest = m.lowerLines(width, gates)
 	}
-	all := slices.Concat(top, m.groupLines(height-len(top)-len(rest)), rest)
+	all := slices.Concat(top, m.groupLines(width, height-len(top)-len(rest)), rest)
 	for i, l := range all {
 		all[i] = truncate(l, width)
 	}
@@ -142,21 +175,27 @@ func (m *model) lines(width, height int, now time.Time) []string {
 // lowerLines returns the lines below the groups, with at most the given number of gates.
 func (m *model) lowerLines(width, gates int) (lines []string) {
 	add := func(head, format string, args ...any) { lines = append(lines, row(head, format, args...)) }
+	if m.progress != "" {
+		add("nodes", "%s", m.progress)
+	}
 	m.worldLines(add, width)
-	m.nowLines(add, gates)
-	m.pathLines(add)
+	m.nowLines(add, width-headWidth, gates)
+	m.pathLines(add, width-headWidth)
 	add("next", "%s", m.nextText())
 	m.keyLines(add)
 	return lines
 }
 
+// headWidth is the width of a line's heading.
+const headWidth = 8
+
 // row formats a line with a heading; a continuation line has an empty one.
 func row(head, format string, args ...any) string {
-	return fmt.Sprintf(" %-7s", head) + fmt.Sprintf(format, args...)
+	return fmt.Sprintf(" %-*s", headWidth-1, head) + fmt.Sprintf(format, args...)
 }
 
 // groupLines returns a line for each group, in at most room lines.
-func (m *model) groupLines(room int) (lines []string) {
+func (m *model) groupLines(width, room int) (lines []string) {
 	shown := m.groups
 	if len(shown) > max(room, 1) {
 		shown = slices.Clone(shown)
@@ -169,7 +208,7 @@ func (m *model) groupLines(room int) (lines []string) {
 	}
 	head := "groups"
 	for _, g := range shown {
-		lines = append(lines, row(head, "%s", g.line(nameWidth)))
+		lines = append(lines, row(head, "%s", g.line(nameWidth, width-headWidth, m.inProgress(g))))
 		head = ""
 	}
 	if left := len(m.groups) - len(shown); left > 0 {
@@ -192,7 +231,7 @@ func (m *model) groupLines(room int) (lines []string) {
 // groupRank sorts groups: those where something happens first, those that are done last.
 func (m *model) groupRank(g group) int {
 	switch {
-	case g.name == m.activeGroup || g.replaced > 0 && g.replaced < g.size:
+	case g.name == m.activeGroup || m.inProgress(g) > 0 || g.replaced > 0 && g.replaced < g.size:
 		return 0
 	case g.replaced == 0:
 		return 1
@@ -243,17 +282,21 @@ func (m *model) holding() bool {
 }
 
 // nowLines adds the current action and its last gates.
-func (m *model) nowLines(add func(head, format string, args ...any), gates int) {
+func (m *model) nowLines(add func(head, format string, args ...any), width, gates int) {
 	switch {
 	case m.waiting != "":
 		add("now", "WAITS: %s", m.waiting)
+	case len(m.replacing) > 1:
+		add("now", "%s", describeReplacements(m.replacing, width))
+	case len(m.replacing) == 1:
+		add("now", "%s", describe(m.replacing[0]))
 	case m.action != "":
 		add("now", "%s", m.action)
 	default:
 		add("now", "%s", cmp.Or(m.step.Title, "looks at the cluster"))
 	}
-	if m.said != "" {
-		add("", "  %s", m.said)
+	for _, line := range wrap(m.said, width-2, maxSaidLines) {
+		add("", "  %s", line)
 	}
 	head := "gates"
 	for _, g := range m.gates[max(len(m.gates)-gates, 0):] {
@@ -262,8 +305,27 @@ func (m *model) nowLines(add func(head, format string, args ...any), gates int) 
 	}
 }
 
-// pathLines adds a line for each path, and the failures of the last seconds.
-func (m *model) pathLines(add func(head, format string, args ...any)) {
+// describeReplacements counts replacements, and names as many of their nodes as fit.
+func describeReplacements(all []reconcile.Action, width int) string {
+	count := fmt.Sprintf("replacing %d nodes", len(all))
+	text, names := count, []string(nil)
+	for _, a := range all {
+		names = append(names, a.Node)
+		longer := count + ": " + strings.Join(names, ", ")
+		if more := len(all) - len(names); more > 0 {
+			longer += fmt.Sprintf(" and %d more", more)
+		}
+		if len(longer) > width {
+			break
+		}
+		text = longer
+	}
+	return text
+}
+
+// pathLines adds a line for each path, and the failures of the last seconds. Without room it leaves out the number of probe
+// sources and then shortens names, so that no figure is cut.
+func (m *model) pathLines(add func(head, format string, args ...any), width int) {
 	if len(m.paths) == 0 {
 		return
 	}
@@ -276,10 +338,19 @@ func (m *model) pathLines(add func(head, format string, args ...any)) {
 		byPath[a.Path] = append(byPath[a.Path], a)
 	}
 	slices.Sort(order)
-	head := "paths"
+	var names, figures, short []string
 	for _, path := range order {
 		sent, failed, longest := sumPaths(byPath[path])
-		add(head, "%-14s %6d sent from %-8s  %d failed   longest gap %s", path, sent, places(len(byPath[path])), failed, formatMillis(longest))
+		names = append(names, fmt.Sprintf("%-14s", path))
+		figures = append(figures, fmt.Sprintf(" %6d sent from %-8s  %d failed   longest gap %s", sent, places(len(byPath[path])), failed, formatMillis(longest)))
+		short = append(short, fmt.Sprintf(" %6d sent  %d failed  longest gap %s", sent, failed, formatMillis(longest)))
+	}
+	if widest(names)+widest(figures) > width {
+		figures = short
+	}
+	head, nameWidth := "paths", max(min(widest(names), width-widest(figures)), 1)
+	for i, name := range names {
+		add(head, "%-*s%s", nameWidth, truncate(strings.TrimSpace(name), nameWidth), figures[i])
 		head = ""
 	}
 	add("failed", "%s", Sparkline(m.failures))
@@ -314,56 +385,20 @@ func (m *model) nextText() string {
 	}
 }
 
-// line returns the line of a group, with its name padded to nameWidth characters.
-func (g group) line(nameWidth int) string {
+// line returns the line of a group, with its name padded to nameWidth characters. It leaves out the details that do not fit.
+func (g group) line(nameWidth, width, inProgress int) string {
 	parts := []string{fmt.Sprintf("%-*s   %d of %d replaced", nameWidth, g.name, g.replaced, g.size)}
+	if inProgress > 0 {
+		parts = append(parts, fmt.Sprintf("%d in progress", inProgress))
+	}
 	if v := g.facts[bootFact]; v != "" {
 		parts = append(parts, "boots by "+v)
 	}
 	if v := g.facts[generationsFact]; v != "" {
 		parts = append(parts, "alive: "+v)
 	}
+	for len(parts) > 1 && len(strings.Join(parts, "   ")) > width {
+		parts = parts[:len(parts)-1]
+	}
 	return strings.Join(parts, "   ")
-}
-
-// Sparkline renders non-negative numbers as bars, the highest of which stands for 7 and more.
-func Sparkline(numbers []int) string {
-	bars := []rune("▁▂▃▄▅▆▇█")
-	var b strings.Builder
-	for _, n := range numbers {
-		b.WriteRune(bars[min(n, len(bars)-1)])
-	}
-	return b.String()
-}
-
-func formatMillis(ms float64) string {
-	if ms == 0 {
-		return "none"
-	}
-	return fmt.Sprintf("%.0f ms", ms)
-}
-
-// truncate returns text as one line of at most width characters.
-func truncate(text string, width int) string {
-	r := []rune(sanitize(text))
-	if len(r) <= width {
-		return strings.TrimRight(string(r), " ")
-	}
-	if width < 1 {
-		return ""
-	}
-	return string(r[:width-1]) + "…"
-}
-
-// sanitize removes characters that control a terminal.
-func sanitize(text string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n' || r == '\t':
-			return ' '
-		case unicode.IsControl(r) || unicode.In(r, unicode.Bidi_Control):
-			return -1
-		}
-		return r
-	}, text)
 }
