@@ -58,17 +58,23 @@ func newReconcileRelease(s console.Streams) *cobra.Command {
 		func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
 			next, ok := at.status.NextUnapproved()
 			_, repeated := at.status.LastApproved()
-			if ok && !repeated && !next.Irreversible && at.status.Ended != reconcile.EndedStopped {
+			if ok && !repeated && !next.Irreversible && at.isRunning() {
 				return at.approve(ctx, next, w)
 			}
 			return at.approveCurrent(ctx, w)
 		})
 	cmd.Long = `release approves the step at which a run waits, as muster reconcile approve does.
 
-It also gives a run its first approval ahead of time, unless that step is
-irreversible or the run has stopped on a failure. Any other approval ahead of
+While a run is in progress and not paused, it also gives the run's first approval
+ahead of time, unless that step is irreversible. Any other approval ahead of
 time needs muster reconcile approve --step.`
 	return cmd
+}
+
+// isRunning reports whether a process is carrying the run out. If none is, whoever types release may mean "resume".
+func (at runState) isRunning() bool {
+	st := at.status
+	return st.Lock.Held(time.Now()) && !st.Lock.OwnerGone() && st.Control.Paused == nil
 }
 
 // approveCurrent approves the step that the run waits at. If the run has passed an approval and does not wait for another,
@@ -79,8 +85,11 @@ func (at runState) approveCurrent(ctx context.Context, w reconcile.Request) (str
 		return at.approve(ctx, next, w)
 	}
 	var advice string
-	if st.Ended == reconcile.EndedStopped {
+	switch {
+	case st.Ended == reconcile.EndedStopped:
 		advice = "; it has stopped on a failure, see: muster reconcile status " + at.args
+	case !at.isRunning():
+		advice = "; it is not running, see: muster reconcile status " + at.args
 	}
 	if later, ok := st.NextUnapproved(); ok {
 		advice += fmt.Sprintf("; to approve step %d (%s%s) ahead of time: %s", later.Number, later.ID, irreversibleNotice(later.Irreversible), reconcile.ApproveCommand(at.args, later))

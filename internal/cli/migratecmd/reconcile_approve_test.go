@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -26,6 +27,8 @@ type storedRun struct {
 	file    plan.File
 	journal *journal.Journal
 	done    int
+	out     strings.Builder // of all commands
+	held    *lock.Lock      // nil while no process runs it
 }
 
 func newStoredRun(t *testing.T, steps ...plan.Planned) *storedRun {
@@ -64,25 +67,38 @@ func (r *storedRun) write(e journal.Entry, detail any) {
 	r.must(err)
 }
 
-// play takes one event: the run starts or finishes its next step or fails, or somebody types a command.
+// play takes one event: the run starts or finishes its next step, its process ends, or somebody types a command.
 func (r *storedRun) play(event string) error {
 	r.t.Helper()
 	key := report.StepKey(r.file.Steps[r.done])
 	switch event {
 	case "start":
+		if r.held == nil {
+			var err error
+			r.held, err = lock.Acquire(r.t.Context(), r.store, reconcile.LockKey("atlas.k8s.local"), "ada", "a test")
+			r.must(err)
+		}
 		r.write(journal.Entry{Kind: journal.Intent, Step: key}, report.Intent{})
 	case "finish":
 		r.write(journal.Entry{Kind: journal.Outcome, Step: key, Result: "done"}, report.Outcome{})
 		r.done++
-	case "fail":
-		r.write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedStopped}, report.Ended{})
+	case reconcile.EndedStopped, reconcile.EndedInterrupted:
+		r.write(journal.Entry{Kind: journal.Ended, Result: event}, report.Ended{})
+		r.must(r.held.Release(r.t.Context()))
+	case "die":
+		_, err := lock.Break(r.t.Context(), r.store, reconcile.LockKey("atlas.k8s.local"))
+		r.must(err)
 	default:
-		cmd := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-		cmd.AddCommand(NewReconcile(console.Streams{Out: io.Discard, Err: io.Discard}))
-		cmd.SetArgs(strings.Fields("reconcile " + event + " atlas.k8s.local --state " + r.state))
-		return cmd.ExecuteContext(r.t.Context())
+		return r.execute("reconcile " + event + " atlas.k8s.local --state " + r.state)
 	}
 	return nil
+}
+
+func (r *storedRun) execute(args string) error {
+	cmd := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
+	cmd.AddCommand(NewReconcile(console.Streams{Out: &r.out, Err: io.Discard}))
+	cmd.SetArgs(strings.Fields(args))
+	return cmd.ExecuteContext(r.t.Context())
 }
 
 func (r *storedRun) control() reconcile.Control {
@@ -110,8 +126,8 @@ func TestOnlyTheIntendedStepIsApproved(t *testing.T) {
 		{"release again during the step", atStep2 + "release,start,release", "2 narrow", false},
 		{"release again after the step", atStep2 + "release,start,finish,start,release", "2 narrow", false},
 		{"release again before the irreversible step", atStep4 + "release,start,release", "2 narrow,4 narrow", false},
-		{"release after a failure", "start,fail,release", "", true},
-		{"release after an interrupt", "start,interrupt,release", "", true},
+		{"release after a failure", "start,stopped,release", "", true},
+		{"release after an interrupt", "start,interrupted,release", "", true},
 		{"release during a pause", "start,pause,release", "", true},
 		{"release after the process died", "start,die,release", "", true},
 		{"withdraw one", "approve --step 2,approve --step 5,approve --withdraw --step 5", "2 narrow", false},
@@ -142,6 +158,7 @@ func TestOnlyTheIntendedStepIsApproved(t *testing.T) {
 
 func TestReleaseDoesNotApproveAnIrreversibleStepAheadOfTime(t *testing.T) {
 	r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "scrub", Hold: true, Irreversible: true})
+	r.must(r.play("start"))
 	if err := r.play("release"); err == nil || len(r.control().Released) > 0 {
 		t.Errorf("release returned %v and approved %v; want a refusal", err, r.control().Released)
 	}
