@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -44,6 +46,7 @@ func printStatus(w io.Writer, at runState, f runFlags) {
 			begun = "   (begun)"
 		}
 		row("next", fmt.Sprintf("step %d, %s%s", next.Number, next.Title, begun))
+		row("progress", rollProgress(at))
 		row("downtime", p.Downtime(next.ID).Description)
 	}
 	if !live {
@@ -71,6 +74,20 @@ func printStatus(w io.Writer, at runState, f runFlags) {
 		row("limit", console.Cell(fmt.Sprintf("--max-away %s, set %s", c.Value, c.Request)))
 	}
 	row("go on", f.nextCommand(at))
+}
+
+// rollProgress returns the nodes done and the time left, as the roll of the step in progress last journaled them.
+func rollProgress(at runState) string {
+	for _, e := range slices.Backward(at.record.Entries) {
+		var gate report.Asked
+		switch {
+		case !at.status.Begun, e.Kind == journal.Intent && e.Action == "": // the start of the step
+			return ""
+		case e.Kind == journal.Gate && json.Unmarshal(e.Detail, &gate) == nil && gate.Name == reconcile.ValidationGate:
+			return fmt.Sprintf("%s (at %s UTC)", console.Cell(gate.Reason), e.Time.UTC().Format(time.DateTime))
+		}
+	}
+	return ""
 }
 
 // wayBack returns what the plan has proven about a way back from where a run stands.

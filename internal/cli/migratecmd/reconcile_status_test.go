@@ -1,0 +1,48 @@
+package migratecmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+func (r *storedRun) status() string {
+	r.t.Helper()
+	r.out.Reset()
+	r.must(r.play("status"))
+	return r.out.String()
+}
+
+func TestStatusShowsTheProgressOfTheCurrentStepsRoll(t *testing.T) {
+	r := newStoredRun(t, plan.Planned{ID: "canary"}, plan.Planned{ID: "roll"})
+	r.must(r.play("start"))
+	for _, progress := range []string{"1 of 40 nodes are up to date, about 60 min left", "2 of 40 nodes are up to date, about 55 min left"} {
+		e := journal.Entry{Kind: journal.Gate, Step: report.StepKey(r.file.Steps[0]), Action: "replace/i-1", Result: string(report.Pass)}
+		r.write(e, report.Asked{Name: reconcile.ValidationGate, Reason: progress})
+	}
+	if got, want := r.status(), "\nprogress   2 of 40 nodes are up to date, about 55 min left (at "; !strings.Contains(got, want) {
+		t.Errorf("status lacks %q:\n%s", want, got)
+	}
+	r.must(r.play("finish"))
+	r.must(r.play("start"))
+	if got := r.status(); strings.Contains(got, "progress") {
+		t.Errorf("status shows the progress of the step before:\n%s", got)
+	}
+}
+
+func TestAnApprovalIsWithdrawnByTheCommandThatStatusPrints(t *testing.T) {
+	r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "scrub", Hold: true, Irreversible: true})
+	r.must(r.play("approve --step scrub"))
+	shown := r.status()
+	_, command, _ := strings.Cut(shown, "withdraw with: muster ")
+	if command, _, _ = strings.Cut(command, "\n"); !strings.Contains(shown, "step 2 (scrub, which cannot be undone)") || command == "" {
+		t.Fatalf("status does not show the approval:\n%s", shown)
+	}
+	if r.must(r.execute(command)); len(r.control().Released) > 0 {
+		t.Errorf("%v is still approved after: muster %s", r.control().Released, command)
+	}
+}
