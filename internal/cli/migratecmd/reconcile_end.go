@@ -126,7 +126,7 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg r
 			return err
 		}
 	} else {
-		printPreview(s.Out, p)
+		printPreview(s.Out, p, o.Args())
 	}
 	switch {
 	case p.Refused != "":

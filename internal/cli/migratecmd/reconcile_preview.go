@@ -13,8 +13,8 @@ import (
 // needWords say whether what a step needs is so.
 var needWords = map[cloud.Answer]string{cloud.Yes: "that is so", cloud.No: "that is not so", cloud.Unknown: "that is not known"}
 
-// printPreview shows what a run would do.
-func printPreview(w io.Writer, p reconcile.Preview) {
+// printPreview shows what a run would do. args name the cluster in suggested commands.
+func printPreview(w io.Writer, p reconcile.Preview, args string) {
 	if p.Over != "" {
 		fmt.Fprintf(w, "nothing to do: %s\n", p.Over)
 		return
@@ -32,10 +32,10 @@ func printPreview(w io.Writer, p reconcile.Preview) {
 		fmt.Fprintf(w, "          %s\n", reconcile.FailureAdvice)
 	}
 	if said := p.Control.Abort; said != nil {
-		fmt.Fprintf(w, "abort     asked for %s: --yes ends the run here; muster reconcile resume takes that back\n", said)
+		fmt.Fprintf(w, "abort     asked for %s: --yes ends the run here; withdraw it with: muster reconcile resume %s\n", said, args)
 	}
 	if said := p.Control.Paused; said != nil {
-		fmt.Fprintf(w, "paused    %s: --yes does nothing before muster reconcile resume\n", said)
+		fmt.Fprintf(w, "paused    %s: --yes does nothing until you run: muster reconcile resume %s\n", said, args)
 	}
 	fmt.Fprintf(w, "%s   run %s   %s   %s left\n\n", p.Cluster, p.Run, p.Direction, console.Count(len(p.Steps), "step", "steps"))
 	for i, s := range p.Steps {

@@ -23,9 +23,18 @@ func TestADryRunShowsConditionsInWordsAndDocumentsInFull(t *testing.T) {
          }
 `
 	var got strings.Builder
-	printPreview(&got, reconcile.Preview{Steps: []reconcile.PreviewStep{step}})
+	printPreview(&got, reconcile.Preview{Steps: []reconcile.PreviewStep{step}}, "atlas.k8s.local")
 	if !strings.HasSuffix(got.String(), want) {
 		t.Errorf("got\n%s\nwant it to end in%s", &got, want)
+	}
+}
+
+func TestADryRunNamesTheClusterInTheCommandThatResumesIt(t *testing.T) {
+	const args = "atlas.k8s.local --state s3://state"
+	var got strings.Builder
+	printPreview(&got, reconcile.Preview{Control: reconcile.Control{Paused: &reconcile.Request{}, Abort: &reconcile.Request{}}}, args)
+	if strings.Count(got.String(), ": muster reconcile resume "+args+"\n") != 2 {
+		t.Errorf("got\n%s\nwant a whole command for the pause and for the abort", &got)
 	}
 }
 

@@ -120,7 +120,7 @@ func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, err
 	}
 	way, err := d.Plan.Rollback(ctx, states, d.at.reached, to)
 	if err != nil {
-		return nil, &RefusedError{Why: err.Error(), Next: "see how far back the plan goes: muster plan --explain"}
+		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: muster reconcile status " + d.Called}
 	}
 	if unholds(d.Plan.Problem, to) {
 		return withUnhold(way.Steps), nil
