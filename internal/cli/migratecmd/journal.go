@@ -79,7 +79,7 @@ func (f *runFlags) entries(ctx context.Context, st store.Store, run string) (rec
 // printJournal prints a line for each entry, below its step, and that below its day and
 // person.
 func printJournal(w io.Writer, r reconcile.Record) {
-	fmt.Fprintf(w, "run %s   %s   %s -> %s   %d entries, chain intact\n", r.ID, r.Plan.Problem.Cluster, r.Plan.Problem.From, r.Plan.Problem.To, len(r.Entries))
+	fmt.Fprintf(w, "run %s   %s   %s -> %s   %s, chain intact\n", r.ID, r.Plan.Problem.Cluster, r.Plan.Problem.From, r.Plan.Problem.To, console.Count(len(r.Entries), "entry", "entries"))
 	under, step := "", ""
 	for _, e := range r.Entries {
 		if now := e.Time.UTC().Format(time.DateOnly) + " (times in UTC)   by " + e.By; now != under {

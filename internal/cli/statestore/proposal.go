@@ -145,9 +145,9 @@ func (p Proposal) warnIfLocked(ctx context.Context, w io.Writer) {
 	defer cancel()
 	switch l, err := lock.Inspect(ctx, p.Store, reconcile.LockKey(p.Now.Name)); {
 	case err != nil:
-		fmt.Fprintf(w, "warning: cannot tell whether a migration of %s is running: %v\n", p.Now.Name, err)
+		fmt.Fprintf(w, console.WarningPrefix+"cannot tell whether a migration of %s is running: %v\n", p.Now.Name, err)
 	case l.Held(time.Now()):
-		fmt.Fprintf(w, "warning: a migration of %s is running, locked by %s; it stops at a change of the spec that it did not ask for\n", p.Now.Name, console.Cell(l.String()))
+		fmt.Fprintf(w, console.WarningPrefix+"a migration of %s is running, locked by %s; it stops at a change of the spec that it did not ask for\n", p.Now.Name, console.Cell(l.String()))
 	}
 }
 

@@ -170,7 +170,7 @@ func TestAChangeDuringAMigrationIsWarnedOf(t *testing.T) {
 	}
 	var errs bytes.Buffer
 	_, err := p.Apply(t.Context(), console.Streams{Out: io.Discard, Err: &errs}, false)
-	if want := "warning: a migration of atlas.k8s.local is running, locked by bob@ci"; err != nil || !strings.HasPrefix(errs.String(), want) {
+	if want := "Warning: a migration of atlas.k8s.local is running, locked by bob@ci"; err != nil || !strings.HasPrefix(errs.String(), want) {
 		t.Errorf("got %q, %v; want %q", &errs, err, want)
 	}
 }
