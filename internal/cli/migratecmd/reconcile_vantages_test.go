@@ -2,6 +2,8 @@ package migratecmd
 
 import (
 	"net/netip"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"k8s.io/client-go/rest"
@@ -31,5 +33,14 @@ func TestAGroupWithoutWorkersIsNotWaitedFor(t *testing.T) {
 	}})
 	if len(all) != 1 || all[0].Name() != "workers of web" || len(missing) != 1 || missing[0].Vantage != "workers of batch" {
 		t.Errorf("measures from %v and not from %v; want the workers of web, and not those of batch", all, missing)
+	}
+}
+
+func TestAvailabilityThatCannotBeMeasuredIsWarnedOf(t *testing.T) {
+	r := liveCluster{flags: executorFlags{kubeconfig: filepath.Join(t.TempDir(), "missing")}, spec: &cluster.Cluster{Name: "atlas.k8s.local"}}
+	var warnings strings.Builder
+	all, missing := r.vantages(t.Context(), &warnings, &cloud.Observation{})
+	if len(all) > 0 || len(missing) == 0 || !strings.Contains(warnings.String(), "API availability is not measured") {
+		t.Errorf("measures from %v and not from %v, and warns %q", all, missing, &warnings)
 	}
 }

@@ -1,0 +1,61 @@
+package cli_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cli"
+	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// The emulator's account has a cluster of the same name as the one on which the run began.
+func TestAWSARunIsNotResumedInAnotherAccount(t *testing.T) {
+	const sample, state = "gossip-1.35", "s3://kops-state"
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	awstest.LoadSample(t, root, awstest.Start(t), sample)
+	name, path := awstest.SampleCluster(t, root, sample), filepath.Join(t.TempDir(), "plan.json")
+	t.Setenv("KUBECONFIG", os.DevNull)
+	muster := func(exit int, want string, args ...string) {
+		t.Helper()
+		var out bytes.Buffer
+		if code := cli.Main(append(args, name, "--state", state), strings.NewReader(""), &out, &out); code != exit || !strings.Contains(out.String(), want) {
+			t.Fatalf("muster %s: exit %d; want %d and %q\n%s", strings.Join(args, " "), code, exit, want, &out)
+		}
+	}
+	muster(cli.ExitOK, "wrote", "plan", "cluster", "-o", path)
+	data, err := os.ReadFile(path)
+	must(err)
+	file, err := plan.Read(t.Context(), path, data, name)
+	must(err)
+	st, err := open.Store(t.Context(), state, open.Config{Getenv: os.Getenv})
+	must(err)
+	dir := store.Layout(name).Muster("runs", reconcile.RunID(file))
+	_, err = st.Put(t.Context(), dir+"/plan.json", data, store.Absent)
+	must(err)
+	j, err := journal.Open(t.Context(), st, dir+"/journal")
+	must(err)
+	begun, err := json.Marshal(report.Begun{Plan: file.ID, Leg: 1, Direction: report.Forward, Identity: report.Identity{Account: "111111111111"}})
+	must(err)
+	_, err = j.Append(t.Context(), journal.Writer{By: "ada", Token: 1}, journal.Entry{Kind: journal.Begun, Detail: begun})
+	must(err)
+
+	for _, command := range []string{"cluster", "cluster --shadow", "cluster --yes", "rollback --yes", "abort --yes"} {
+		muster(cli.ExitUsage, "began in AWS account 111111111111, and these credentials are for 123456789012", strings.Fields("reconcile "+command)...)
+	}
+	muster(cli.ExitOK, "1 entry", "journal")
+}
