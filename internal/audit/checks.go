@@ -159,7 +159,7 @@ func policyFindings(in Input, r *Report, role cloud.Role, terms iam.Terms, held 
 	if len(unclear) > 0 {
 		r.addFinding("MU204", role.Name, "%s", strings.Join(unclear, ", "))
 	}
-	why, unread := in.gap("permissions", role.Name)
+	why, unread := in.gap(cloud.GapPermissions, role.Name)
 	if unread {
 		r.addFinding("MU204", role.Name, "%s", why)
 	}

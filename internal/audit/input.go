@@ -172,7 +172,7 @@ func (in Input) absent(what, subject string) (why string, absent bool) {
 // address that no observed instance has may then still be in use.
 func (in Input) instancesUnread() (why string, missing bool) {
 	for _, g := range in.Cloud.Gaps {
-		if g.What == "instances" || g.What == "instance groups" {
+		if g.What == cloud.GapInstances || g.What == cloud.GapGroups {
 			return g.Why, true
 		}
 	}
@@ -230,7 +230,7 @@ func (in Input) balancerAddrs() (addrs []netip.Addr, known bool) {
 	if in.Cloud == nil {
 		return nil, false
 	}
-	_, missing := in.gap("load balancers", "")
+	_, missing := in.gap(cloud.GapLoadBalancers, "")
 	known = !missing
 	for _, lb := range in.Cloud.LoadBalancers {
 		addrs = append(addrs, lb.Addresses...)

@@ -102,9 +102,9 @@ func (in Input) group(name string, role cluster.Role) Group {
 	out := Group{Name: name, Role: role}
 	seen, ok := in.observed(name)
 	if !ok {
-		why, missing := in.gap("groups", name)
+		why, missing := in.gap(cloud.GapScalingGroups, name)
 		if !missing {
-			why, missing = in.gap("instance groups", name)
+			why, missing = in.gap(cloud.GapGroups, name)
 		}
 		if !missing {
 			why = "the cloud has no such group"
@@ -180,7 +180,7 @@ func (in Input) firstBoot(g cloud.Group) Verdict {
 func (c *chain) start(boot *cloud.BootConfig) bool {
 	c.path = bootconfig.Path(boot)
 	if boot == nil {
-		why, missing := c.in.gap("boot configuration", c.group.Name)
+		why, missing := c.in.gap(cloud.GapBoot, c.group.Name)
 		if !missing {
 			why = "the user-data was not read"
 		}

@@ -170,7 +170,7 @@ func (c *chain) targets() {
 	}
 	balancers := c.balancers()
 	if len(balancers) == 0 {
-		if why, missing := c.in.gap("load balancers", ""); missing {
+		if why, missing := c.in.gap(cloud.GapLoadBalancers, ""); missing {
 			c.add(LinkAPI, Undecided, "%s", why)
 		} else {
 			c.add(LinkAPI, Broken, "no load balancer stands in front of the API")
@@ -256,7 +256,7 @@ func (c *chain) target(link string, port int, balancers []cloud.LoadBalancer) {
 	}
 	if best == nil {
 		for _, lb := range balancers {
-			if why, missing := c.in.gap("listeners", lb.Name); missing {
+			if why, missing := c.in.gap(cloud.GapListeners, lb.Name); missing {
 				c.add(link, Undecided, "%s", why)
 				return
 			}
@@ -270,7 +270,7 @@ func (c *chain) target(link string, port int, balancers []cloud.LoadBalancer) {
 			undecided++
 		}
 	}
-	switch why, missing := c.in.gap("target health", name); {
+	switch why, missing := c.in.gap(cloud.GapHealth, name); {
 	case best.Healthy() > 0:
 		c.add(link, Holds, "%d of %d targets healthy on port %d (%s)", serving, len(best.Targets), port, best.Check)
 	case serving > 0:

@@ -138,7 +138,7 @@ func (in Input) readyCloud(out *Readiness, target cluster.Topology) {
 		addrs, known := api.balancerAddrs()
 		switch {
 		case len(seen.LoadBalancers) == 0:
-			if why, missing := in.gap("load balancers", ""); missing {
+			if why, missing := in.gap(cloud.GapLoadBalancers, ""); missing {
 				out.Unknown = append(out.Unknown, "load balancers: "+why)
 			} else if in.Spec.API.LoadBalancer != nil {
 				out.block("the spec asks for a load balancer and the cloud has none: workers would get no address")

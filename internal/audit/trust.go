@@ -149,7 +149,7 @@ func (c *chain) permissions() {
 		c.noRole(name)
 		return
 	}
-	why, missing := c.in.gap("permissions", name)
+	why, missing := c.in.gap(cloud.GapPermissions, name)
 	if missing && len(role.Policies) == 0 {
 		c.add(LinkPermissions, Undecided, "%s: %s", name, why)
 		return
@@ -189,7 +189,7 @@ func (c *chain) permissions() {
 
 // noRole adds the link for a role that was not read.
 func (c *chain) noRole(name string) {
-	why, missing := c.in.gap("permissions", name)
+	why, missing := c.in.gap(cloud.GapPermissions, name)
 	if !missing {
 		why = "the template names no role that was read"
 	}

@@ -114,7 +114,7 @@ func permission(r cloud.Role, f Facts, d decision) Permission {
 	if unclear > 0 && out.Breadth == "narrow" {
 		out.Breadth = unknown
 	}
-	if slices.ContainsFunc(f.Seen.Gaps, func(g cloud.Gap) bool { return g.What == "permissions" && g.Subject == r.Name }) && out.Breadth == "narrow" {
+	if slices.ContainsFunc(f.Seen.Gaps, func(g cloud.Gap) bool { return g.What == cloud.GapPermissions && g.Subject == r.Name }) && out.Breadth == "narrow" {
 		out.Breadth = unknown
 	}
 	out.Line = holdingsText(r) + excessText(idle, wider, unclear)

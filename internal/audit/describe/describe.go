@@ -253,7 +253,7 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision decision)
 		switch owner, stale := ownerOf(addresses(b), f); {
 		case len(stale) == 0:
 			r.leads += " (" + owner + ")"
-		case f.Seen == nil, slices.ContainsFunc([]string{"addresses", "load balancers", "instances", "instance groups"}, func(what string) bool { return hasGap(f.Seen.Gaps, what) }):
+		case f.Seen == nil, slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, func(what string) bool { return hasGap(f.Seen.Gaps, what) }):
 			r.leads += " (whose they are was not seen)"
 		case owner != "":
 			r.leads += " (" + owner + "; " + strings.Join(stale, " ") + " of nothing that was seen)"
@@ -393,7 +393,7 @@ func (d *Description) setAttention(f Facts) {
 			}
 		}
 	}
-	if f.Spec.API.LoadBalancer == nil && len(ofAPI) == 0 && !slices.ContainsFunc(d.Unknown, func(g cloud.Gap) bool { return g.What == "load balancers" }) {
+	if f.Spec.API.LoadBalancer == nil && len(ofAPI) == 0 && !slices.ContainsFunc(d.Unknown, func(g cloud.Gap) bool { return g.What == cloud.GapLoadBalancers }) {
 		add("no load balancer: workers cannot leave gossip before there is one, or a list of addresses")
 	}
 }

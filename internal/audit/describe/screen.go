@@ -83,7 +83,7 @@ func (s *screen) list(head string, items []string) {
 func (s *screen) balancers(d *Description) {
 	if len(d.LoadBalancers) == 0 {
 		s.line("")
-		if hasGap(d.Unknown, "load balancers") || hasGap(d.Unknown, "cloud") {
+		if hasGap(d.Unknown, cloud.GapLoadBalancers) || hasGap(d.Unknown, "cloud") {
 			s.line("LOAD BALANCER  unknown")
 		} else {
 			s.line("LOAD BALANCER  none")

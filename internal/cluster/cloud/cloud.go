@@ -71,12 +71,6 @@ type Gap struct {
 	Absent bool `json:"absent,omitempty"`
 }
 
-// GapForeignBoot is the What of a [Gap] for a template that boots into another cluster.
-const GapForeignBoot = "foreign boot configuration"
-
-// GapWarmPool is the What of a [Gap] for a group whose warm pool could not be read.
-const GapWarmPool = "warm pool"
-
 // String returns the gap on one line.
 func (g Gap) String() string {
 	if g.Subject == "" {

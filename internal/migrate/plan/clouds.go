@@ -155,7 +155,7 @@ func roleOf(c *cluster.Cluster, g cloud.Group) cluster.Role {
 // machinesUnseen returns a gap that may hide machines.
 func machinesUnseen(o *cloud.Observation) (cloud.Gap, bool) {
 	for _, g := range o.Gaps {
-		if g.What == "instances" || g.What == "instance groups" || g.What == "groups" {
+		if g.What == cloud.GapInstances || g.What == cloud.GapGroups || g.What == cloud.GapScalingGroups {
 			return g, true
 		}
 	}

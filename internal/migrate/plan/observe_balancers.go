@@ -40,7 +40,7 @@ func (w *observer) balancers(c *cluster.Cluster) {
 		w.answers(lb, ports, func(s *State, yes bool) { s.Config = yes })
 	}
 	for _, g := range w.o.Gaps {
-		if g.What == "load balancers" && !w.state.Network {
+		if g.What == cloud.GapLoadBalancers && !w.state.Network {
 			w.fork(branch{"there is no network load balancer", func(*State) {}},
 				branch{"there is a network load balancer that serves the API", func(s *State) { s.Network, s.API = true, true }})
 		}

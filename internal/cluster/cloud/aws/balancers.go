@@ -56,7 +56,7 @@ func (l *lookup) balancersOf(ctx context.Context, targets []string) []cloud.Load
 	}
 	groups, err := l.targetGroups(ctx, &elbv2.DescribeTargetGroupsInput{TargetGroupArns: targets})
 	if err != nil {
-		l.gap("load balancers", "", err)
+		l.gap(cloud.GapLoadBalancers, "", err)
 		return nil
 	}
 	var arns []string
@@ -68,14 +68,14 @@ func (l *lookup) balancersOf(ctx context.Context, targets []string) []cloud.Load
 	}
 	balancers, err := l.networkBalancers(ctx, &elbv2.DescribeLoadBalancersInput{LoadBalancerArns: arns})
 	if err != nil {
-		l.gap("load balancers", "", err)
+		l.gap(cloud.GapLoadBalancers, "", err)
 		return nil
 	}
 	joined, err := withTags(ctx, &l.recorder, l.elbv2.DescribeTags, balancers)
 	switch {
 	case err != nil:
 		if len(balancers) > 1 { // then it is not known which is the API's
-			l.gap("load balancers", "", err)
+			l.gap(cloud.GapLoadBalancers, "", err)
 		}
 		for _, lb := range balancers {
 			joined = append(joined, taggedBalancer{LoadBalancer: lb})
@@ -94,7 +94,7 @@ func (l *lookup) tagged(ctx context.Context) []taggedBalancer {
 		all, err = withTags(ctx, &l.recorder, l.elbv2.DescribeTags, balancers)
 	}
 	if err != nil {
-		l.gap("load balancers", "", err)
+		l.gap(cloud.GapLoadBalancers, "", err)
 		return nil
 	}
 	return slices.DeleteFunc(all, func(lb taggedBalancer) bool {
@@ -172,7 +172,7 @@ func (l *lookup) interfaces(ctx context.Context, name string) []netip.Addr {
 	for {
 		out, err := call(ctx, &l.recorder, describeInterfaces, "ELB net/"+name+"/*", l.ec2.DescribeNetworkInterfaces, in)
 		if err != nil {
-			l.gap("addresses", name, err)
+			l.gap(cloud.GapAddresses, name, err)
 			return nil
 		}
 		for _, n := range out.NetworkInterfaces {
@@ -194,7 +194,7 @@ func (l *lookup) interfaces(ctx context.Context, name string) []netip.Addr {
 		}
 	}
 	if len(all) == 0 {
-		l.gap("addresses", name, errors.New("no network interface is described as ELB net/"+name+"/...; a new load balancer has none for some minutes"))
+		l.gap(cloud.GapAddresses, name, errors.New("no network interface is described as ELB net/"+name+"/...; a new load balancer has none for some minutes"))
 	}
 	slices.SortFunc(all, netip.Addr.Compare)
 	return slices.Compact(all)
@@ -206,7 +206,7 @@ func (l *lookup) listeners(ctx context.Context, arn, name string) []cloud.Listen
 	for {
 		out, err := call(ctx, &l.recorder, describeListeners, name, l.elbv2.DescribeListeners, in)
 		if err != nil {
-			l.gap("listeners", name, err)
+			l.gap(cloud.GapListeners, name, err)
 			return nil
 		}
 		found = append(found, out.Listeners...)
@@ -241,7 +241,7 @@ func appendTargets(targets, more []cloud.Target) []cloud.Target {
 func (l *lookup) targetsBehind(ctx context.Context, arn, name string) (checks map[string]string, targets map[string][]cloud.Target) {
 	groups, err := l.targetGroups(ctx, &elbv2.DescribeTargetGroupsInput{LoadBalancerArn: aws.String(arn)})
 	if err != nil {
-		l.gap("target health", name, err)
+		l.gap(cloud.GapHealth, name, err)
 		return nil, nil
 	}
 	var mu sync.Mutex // guards the maps
@@ -249,7 +249,7 @@ func (l *lookup) targetsBehind(ctx context.Context, arn, name string) (checks ma
 	forEach(groups, func(g types.TargetGroup) {
 		health, err := l.health(ctx, g)
 		if err != nil {
-			l.gap("target health", name, err)
+			l.gap(cloud.GapHealth, name, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()

@@ -19,7 +19,7 @@ import (
 func (l *lookup) classics(ctx context.Context, joined []string) []cloud.LoadBalancer {
 	found, err := l.classicBalancers(ctx, &elb.DescribeLoadBalancersInput{PageSize: aws.Int32(400)})
 	if err != nil {
-		l.gap("load balancers", "", err)
+		l.gap(cloud.GapLoadBalancers, "", err)
 		return nil
 	}
 	var candidates []string
@@ -31,7 +31,7 @@ func (l *lookup) classics(ctx context.Context, joined []string) []cloud.LoadBala
 	own, err := l.ownClassics(ctx, candidates)
 	if err != nil {
 		if own = joined; len(joined) != 1 { // then it is not known which is the API's
-			l.gap("load balancers", "", err)
+			l.gap(cloud.GapLoadBalancers, "", err)
 		}
 	}
 	all := l.describeClassics(ctx, slices.DeleteFunc(found, func(lb types.LoadBalancerDescription) bool {
@@ -95,10 +95,10 @@ func (l *lookup) describeClassics(ctx context.Context, found []types.LoadBalance
 // classic describes a classic load balancer, all of whose listeners have the same instances.
 func (l *lookup) classic(ctx context.Context, lb types.LoadBalancerDescription) cloud.LoadBalancer {
 	name := aws.ToString(lb.LoadBalancerName)
-	l.gap("addresses", name, errors.New("a classic load balancer has no addresses that last"))
+	l.gap(cloud.GapAddresses, name, errors.New("a classic load balancer has no addresses that last"))
 	targets, err := l.classicHealth(ctx, name)
 	if err != nil {
-		l.gap("target health", name, err)
+		l.gap(cloud.GapHealth, name, err)
 	}
 	out := cloud.LoadBalancer{
 		ID:             name,

@@ -62,9 +62,9 @@ func (l *lookup) machines(ctx context.Context) ([]*group, error) {
 	case groupErr != nil && ecErr != nil:
 		return nil, groupErr
 	case groupErr != nil:
-		l.gap("groups", "", groupErr)
+		l.gap(cloud.GapScalingGroups, "", groupErr)
 	case ecErr != nil:
-		l.gap("instances", "", ecErr)
+		l.gap(cloud.GapInstances, "", ecErr)
 	case len(groups) == 0 && len(machines) == 0:
 		return nil, fmt.Errorf("no Auto Scaling group and no instance is tagged %s=%s; is the region right? %w", tagCluster, l.cluster, cloud.ErrNotFound)
 	}
@@ -307,7 +307,7 @@ func (l *lookup) resolve(g *group, templates *templateSet) {
 		err = errors.New("no Auto Scaling group of this name; what starts its instances is not known")
 	}
 	if err != nil {
-		l.gap("boot configuration", g.Name, err)
+		l.gap(cloud.GapBoot, g.Name, err)
 	} else {
 		l.resolveTemplate(g, next, templates)
 	}
@@ -343,7 +343,7 @@ func (l *lookup) resolveTemplate(g *group, next *version, templates *templateSet
 	}
 	// A bastion boots without kOps.
 	if next.boot == nil && g.Role != cluster.RoleBastion {
-		l.gap("boot configuration", g.Name, fmt.Errorf("launch template %s version %d: %w", next.template.name, next.number, next.fault))
+		l.gap(cloud.GapBoot, g.Name, fmt.Errorf("launch template %s version %d: %w", next.template.name, next.number, next.fault))
 	}
 	if b := next.boot; b != nil && b.Cluster != l.cluster {
 		l.gap(cloud.GapForeignBoot, g.Name, fmt.Errorf("launch template %s boots into cluster %q", next.template.name, b.Cluster))

@@ -58,12 +58,12 @@ func (l *lookup) network(ctx context.Context, groups []*group, balancers []cloud
 		}
 	}
 	if ids = unique(ids); len(ids) == 0 {
-		l.gap("network rules", "", errors.New("no security group of an instance or load balancer could be read"))
+		l.gap(cloud.GapNetwork, "", errors.New("no security group of an instance or load balancer could be read"))
 		return cloud.Network{Partial: true}
 	}
 	sgs, err := l.securityGroups(ctx, ids)
 	if err != nil {
-		l.gap("network rules", "", err)
+		l.gap(cloud.GapNetwork, "", err)
 		return cloud.Network{Partial: true}
 	}
 	return networkRules(parties, sgs)

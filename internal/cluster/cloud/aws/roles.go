@@ -43,7 +43,7 @@ func (l *lookup) roles(ctx context.Context, groups []*group) ([]cloud.Role, map[
 	forEach(slices.Sorted(maps.Keys(users)), func(name string) {
 		role, err := l.roleOf(ctx, name)
 		if err != nil {
-			l.gap("permissions", name, err)
+			l.gap(cloud.GapPermissions, name, err)
 			return
 		}
 		mu.Lock()
@@ -83,14 +83,14 @@ func (l *lookup) permissions(ctx context.Context, role *cloud.Role) {
 		func() {
 			names, err := l.inlineNames(ctx, role.Name)
 			if err != nil {
-				l.gap("permissions", role.Name, err)
+				l.gap(cloud.GapPermissions, role.Name, err)
 				return
 			}
 			role.Policies = map[string]string{}
 			for _, name := range names {
 				text, err := l.inline(ctx, role.Name, name)
 				if err != nil {
-					l.gap("permissions", role.Name, err)
+					l.gap(cloud.GapPermissions, role.Name, err)
 					continue
 				}
 				role.Policies[name] = text
@@ -99,7 +99,7 @@ func (l *lookup) permissions(ctx context.Context, role *cloud.Role) {
 		func() {
 			var err error
 			if role.Managed, err = l.attached(ctx, role.Name); err != nil {
-				l.gap("permissions", role.Name, err)
+				l.gap(cloud.GapPermissions, role.Name, err)
 			}
 		},
 	)

@@ -185,7 +185,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		sets      []scaleSet
 	)
 	err := s.Look(ctx,
-		survey.Part{What: survey.WhatGroups, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapGroups, Look: func(ctx context.Context) (err error) {
 			if sets, err = p.scaleSets(ctx); err != nil {
 				return err
 			}
@@ -193,11 +193,11 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 			roles = p.roles(ctx, s, sets)
 			return nil
 		}},
-		survey.Part{What: survey.WhatLoadBalancers, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
 			balancers, err = p.loadBalancers(ctx, s)
 			return err
 		}},
-		survey.Part{What: survey.WhatNetwork, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
 			nsgs, err = p.securityGroups(ctx)
 			return err
 		}},
@@ -209,7 +209,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
-		Network:       network(nsgs, sets, balancers, s.Missing(survey.WhatNetwork) || s.Missing(survey.WhatGroups)),
+		Network:       network(nsgs, sets, balancers, s.Missing(cloud.GapNetwork) || s.Missing(cloud.GapGroups)),
 		Roles:         roles,
 	}), nil
 }

@@ -32,13 +32,13 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) ([]cloud
 		if len(public) > 0 {
 			addrs, err := p.publicAddrs(ctx)
 			if err != nil {
-				s.Gap(survey.WhatAddresses, b.Name, err.Error())
+				s.Gap(cloud.GapAddresses, b.Name, err.Error())
 			}
 			for _, id := range public {
 				b.Addresses = append(b.Addresses, survey.Addr(addrs[id]))
 			}
 		}
-		s.Gap(survey.WhatHealth, b.Name, "Azure tells how the targets of a load balancer are in its metrics alone")
+		s.Gap(cloud.GapHealth, b.Name, "Azure tells how the targets of a load balancer are in its metrics alone")
 		out = append(out, b)
 	}
 	return out, nil

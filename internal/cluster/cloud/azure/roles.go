@@ -29,7 +29,7 @@ func (p *Provider) roles(ctx context.Context, s *survey.Survey, sets []scaleSet)
 		}
 		list, err := p.assignments(ctx, set.principal)
 		if err != nil {
-			s.Gap(survey.WhatPermissions, set.group, err.Error())
+			s.Gap(cloud.GapPermissions, set.group, err.Error())
 			return nil
 		}
 		r := &cloud.Role{Name: set.name, Roles: []cluster.Role{set.role}, Kind: cloud.KindBinding}

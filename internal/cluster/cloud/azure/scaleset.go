@@ -151,7 +151,7 @@ func (p *Provider) group(ctx context.Context, s *survey.Survey, set *scaleSet) c
 	}
 	got, err := get[virtualMachineScaleSet](ctx, p, p.ofSet(set.name, computeVersion+"&$expand=userData"))
 	if err = rest.Classify("read the user-data of "+set.name, err); err != nil {
-		s.Gap(survey.WhatBoot, set.group, err.Error())
+		s.Gap(cloud.GapBoot, set.group, err.Error())
 		g.Template.ID = set.name
 	} else {
 		g.Template = s.Template(set.group, set.name, decodeUserData(got.Properties.VirtualMachineProfile.UserData), unreadable)
@@ -162,7 +162,7 @@ func (p *Provider) group(ctx context.Context, s *survey.Survey, set *scaleSet) c
 	}
 	machines, err := p.machines(ctx, *set)
 	if err != nil {
-		s.Gap(survey.WhatInstances, set.group, err.Error())
+		s.Gap(cloud.GapInstances, set.group, err.Error())
 		return g
 	}
 	for _, m := range machines {

@@ -67,7 +67,7 @@ func (v Vendor) groups(t *testing.T) {
 func (v Vendor) boot(t *testing.T) {
 	o := v.observe(t, Small())
 	for _, g := range o.Groups {
-		gap := hasGap(o, "boot configuration", g.Name)
+		gap := hasGap(o, cloud.GapBoot, g.Name)
 		if !v.UserData {
 			if g.Template.Boot != nil || !gap {
 				t.Errorf("group %s: boot %+v, a gap: %v; this vendor gives no user-data", g.Name, g.Template.Boot, gap)
@@ -162,7 +162,7 @@ func (v Vendor) balancer(t *testing.T) {
 	if len(lb.Listeners) != len(ports) {
 		t.Errorf("listeners %+v, want ports %v", lb.Listeners, ports)
 	}
-	if !v.Health && !hasGap(o, "target health", lb.Name) {
+	if !v.Health && !hasGap(o, cloud.GapHealth, lb.Name) {
 		t.Errorf("health is unknown, and no gap says so: %v", o.Gaps)
 	}
 }
@@ -174,7 +174,7 @@ func (v Vendor) withoutBalancer(t *testing.T) {
 	if len(o.LoadBalancers) != 0 {
 		t.Errorf("load balancers out of nowhere: %+v", o.LoadBalancers)
 	}
-	if hasGap(o, "load balancers", "") {
+	if hasGap(o, cloud.GapLoadBalancers, "") {
 		t.Errorf("none is taken for unknown: %v", o.Gaps)
 	}
 }

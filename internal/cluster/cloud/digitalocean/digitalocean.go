@@ -121,15 +121,15 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		firewalls []godo.Firewall
 	)
 	err := s.Look(ctx,
-		survey.Part{What: survey.WhatInstances, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) (err error) {
 			droplets, err = p.droplets(ctx)
 			return err
 		}},
-		survey.Part{What: survey.WhatLoadBalancers, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
 			balancers, err = p.loadBalancers(ctx)
 			return err
 		}},
-		survey.Part{What: survey.WhatNetwork, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
 			firewalls, err = allPages(ctx, "list firewalls", p.client.Firewalls.List)
 			return err
 		}},
@@ -138,13 +138,13 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		return nil, err
 	}
 	for _, lb := range balancers {
-		s.Gap(survey.WhatHealth, lb.Name, "the API of DigitalOcean does not say how the targets of a load balancer are")
+		s.Gap(cloud.GapHealth, lb.Name, "the API of DigitalOcean does not say how the targets of a load balancer are")
 	}
 	groups := s.Groups(machines(droplets), unreadable)
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
-		Network:       network(droplets, balancers, firewalls, s.Missing(survey.WhatNetwork) || s.Missing(survey.WhatInstances)),
+		Network:       network(droplets, balancers, firewalls, s.Missing(cloud.GapNetwork) || s.Missing(cloud.GapInstances)),
 		Roles:         s.Tokens(groups),
 	}), nil
 }

@@ -85,7 +85,7 @@ func (s *session) loadBalancers(ctx context.Context, sv *survey.Survey) ([]cloud
 func (s *session) listener(ctx context.Context, sv *survey.Survey, f forwardingRule, port int) cloud.Listener {
 	l := cloud.Listener{Port: port, Protocol: strings.ToLower(f.IPProtocol)}
 	if err := s.backend(ctx, cmp.Or(f.BackendService, f.Target), &l); err != nil {
-		sv.Gap(survey.WhatHealth, f.Name, err.Error())
+		sv.Gap(cloud.GapHealth, f.Name, err.Error())
 	}
 	return l
 }

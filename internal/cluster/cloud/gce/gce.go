@@ -187,27 +187,27 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		policy    policy
 	)
 	err = s.Look(ctx,
-		survey.Part{What: survey.WhatInstances, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) (err error) {
 			list, err = in.instances(ctx)
 			return err
 		}},
-		survey.Part{What: survey.WhatGroups, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapGroups, Look: func(ctx context.Context) (err error) {
 			managers, err = in.managers(ctx)
 			return err
 		}},
-		survey.Part{What: survey.WhatBoot, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapBoot, Look: func(ctx context.Context) (err error) {
 			templates, err = in.templates(ctx)
 			return err
 		}},
-		survey.Part{What: survey.WhatLoadBalancers, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
 			balancers, err = in.loadBalancers(ctx, s)
 			return err
 		}},
-		survey.Part{What: survey.WhatNetwork, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
 			firewalls, err = in.firewalls(ctx)
 			return err
 		}},
-		survey.Part{What: survey.WhatPermissions, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapPermissions, Look: func(ctx context.Context) (err error) {
 			policy, err = in.policy(ctx)
 			return err
 		}},
@@ -217,10 +217,10 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	}
 	groups := assemble(s, p.config.Cluster, list, managers, templates)
 	var roles []cloud.Role // unknown without the project's policy
-	if !s.Missing(survey.WhatPermissions) {
+	if !s.Missing(cloud.GapPermissions) {
 		roles = in.roles(ctx, s, groups, policy)
 	}
-	partial := s.Missing(survey.WhatNetwork) || s.Missing(survey.WhatInstances)
+	partial := s.Missing(cloud.GapNetwork) || s.Missing(cloud.GapInstances)
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,

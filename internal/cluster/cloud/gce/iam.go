@@ -62,7 +62,7 @@ func (s *session) roles(ctx context.Context, sv *survey.Survey, groups []cloud.G
 	for _, name := range bucketsOf(groups) {
 		var p policy
 		if err := s.get(ctx, "read the permissions on bucket "+name, s.config.Storage+"/b/"+url.PathEscape(name)+"/iam", nil, &p); err != nil {
-			sv.Gap(survey.WhatPermissions, "gs://"+name, err.Error())
+			sv.Gap(cloud.GapPermissions, "gs://"+name, err.Error())
 			continue
 		}
 		buckets[name] = p

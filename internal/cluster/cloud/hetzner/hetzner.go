@@ -114,15 +114,15 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		firewalls []*hcloud.Firewall
 	)
 	err := s.Look(ctx,
-		survey.Part{What: survey.WhatInstances, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) (err error) {
 			machines, err = p.machines(ctx, "")
 			return err
 		}},
-		survey.Part{What: survey.WhatLoadBalancers, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
 			balancers, err = p.loadBalancers(ctx)
 			return err
 		}},
-		survey.Part{What: survey.WhatNetwork, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
 			firewalls, err = p.firewalls(ctx)
 			return err
 		}},
@@ -134,7 +134,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
-		Network:       network(machines, balancers, firewalls, s.Missing(survey.WhatNetwork)),
+		Network:       network(machines, balancers, firewalls, s.Missing(cloud.GapNetwork)),
 		Roles:         s.Tokens(groups),
 	}), nil
 }

@@ -46,7 +46,7 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey, in *sess
 		}
 		floating, err := p.floating(ctx, in, lb.VipPortID)
 		if err != nil {
-			s.Gap(survey.WhatAddresses, lb.Name, err.Error())
+			s.Gap(cloud.GapAddresses, lb.Name, err.Error())
 		}
 		if len(floating) > 0 {
 			b.Scheme = "public"
@@ -90,10 +90,10 @@ func readListeners(ctx context.Context, s *survey.Survey, client *gophercloud.Se
 	for _, l := range list {
 		listener := cloud.Listener{Port: l.ProtocolPort, Protocol: strings.ToLower(l.Protocol)}
 		if listener.Targets, err = members(ctx, client, l.DefaultPoolID); err != nil {
-			s.Gap(survey.WhatHealth, lb.Name, err.Error())
+			s.Gap(cloud.GapHealth, lb.Name, err.Error())
 		}
 		if listener.Check, err = check(ctx, client, l.DefaultPoolID); err != nil {
-			s.Gap(survey.WhatHealth, lb.Name, err.Error())
+			s.Gap(cloud.GapHealth, lb.Name, err.Error())
 		}
 		out = append(out, listener)
 	}

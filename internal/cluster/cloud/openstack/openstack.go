@@ -214,15 +214,15 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		secGroups []securityGroup
 	)
 	err = s.Look(ctx,
-		survey.Part{What: survey.WhatInstances, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) (err error) {
 			list, err = p.servers(ctx, in)
 			return err
 		}},
-		survey.Part{What: survey.WhatLoadBalancers, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
 			balancers, err = p.loadBalancers(ctx, s, in)
 			return err
 		}},
-		survey.Part{What: survey.WhatNetwork, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
 			secGroups, err = p.securityGroups(ctx, in)
 			return err
 		}},
@@ -236,7 +236,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
-		Network:       p.network(list, secGroups, s.Missing(survey.WhatNetwork) || s.Missing(survey.WhatInstances)),
+		Network:       p.network(list, secGroups, s.Missing(cloud.GapNetwork) || s.Missing(cloud.GapInstances)),
 		Roles:         s.Tokens(groups),
 	}), nil
 }

@@ -64,7 +64,7 @@ func (p *Provider) listeners(ctx context.Context, s *survey.Survey, b *lb.LB, fr
 	stats, err := p.balancers.ListBackendStats(&lb.ZonedAPIListBackendStatsRequest{Zone: b.Zone, LBID: b.ID},
 		scw.WithContext(ctx), scw.WithAllPages())
 	if err = rest.Classify("list backend statistics of "+b.Name, err); err != nil {
-		s.Gap(survey.WhatHealth, b.Name, err.Error())
+		s.Gap(cloud.GapHealth, b.Name, err.Error())
 	} else {
 		for _, st := range stats.BackendServersStats {
 			health[[2]string{st.BackendID, st.IP}] = st
@@ -95,7 +95,7 @@ func (p *Provider) unfiltered(ctx context.Context, s *survey.Survey, b *lb.LB, f
 		r, err := p.balancers.ListACLs(&lb.ZonedAPIListACLsRequest{Zone: b.Zone, FrontendID: f.ID}, scw.WithContext(ctx))
 		switch port := int(f.InboundPort); {
 		case err != nil:
-			s.Gap(survey.WhatNetwork, b.Name, rest.Classify(fmt.Sprintf("list ACLs of port %d", port), err).Error())
+			s.Gap(cloud.GapNetwork, b.Name, rest.Classify(fmt.Sprintf("list ACLs of port %d", port), err).Error())
 		case len(r.ACLs) == 0:
 			rules = append(rules, cloud.Rule{From: cloud.PartyWorld, To: cloud.PartyLoadBalancer, Protocol: "tcp", Low: port, High: port, Name: b.Name})
 		}

@@ -192,22 +192,22 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		network   = cloud.Network{Partial: true}
 	)
 	err := s.Look(ctx,
-		survey.Part{What: survey.WhatInstances, Look: func(ctx context.Context) error {
+		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) error {
 			servers, unseen := p.servers(ctx)
 			if unseen != nil && len(servers) == 0 {
 				return unseen
 			}
 			var err error
 			if machines, err = p.machines(ctx, servers); err != nil {
-				s.Gap(survey.WhatAddresses, "", err.Error()) // continue with the addresses in the list
+				s.Gap(cloud.GapAddresses, "", err.Error()) // continue with the addresses in the list
 			}
 			p.userData(ctx, s, servers, machines)
 			if network, err = p.network(ctx, servers); err != nil {
-				s.Gap(survey.WhatNetwork, "", err.Error())
+				s.Gap(cloud.GapNetwork, "", err.Error())
 			}
 			return unseen
 		}},
-		survey.Part{What: survey.WhatLoadBalancers, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
 			balancers, open, err = p.loadBalancers(ctx, s)
 			return err
 		}},
@@ -328,7 +328,7 @@ func (p *Provider) userData(ctx context.Context, s *survey.Survey, servers []*in
 			machines[i].UserData, err = io.ReadAll(r)
 		}
 		if err = rest.Classify("read user-data", err); err != nil && !errors.Is(err, cloud.ErrNotFound) {
-			s.Gap(survey.WhatBoot, server.Name, err.Error())
+			s.Gap(cloud.GapBoot, server.Name, err.Error())
 		}
 		return nil
 	})

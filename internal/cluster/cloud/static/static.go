@@ -76,9 +76,9 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	o := cloud.Observation{Network: cloud.Network{Partial: true}, LoadBalancers: f.balancers()}
 	o.Groups = s.Groups(f.machines(), "a file of machines does not say what they boot with")
 	for _, lb := range o.LoadBalancers {
-		s.Gap(survey.WhatHealth, lb.Name, "a file of machines does not say what stands behind a load balancer")
+		s.Gap(cloud.GapHealth, lb.Name, "a file of machines does not say what stands behind a load balancer")
 	}
-	s.Gap(survey.WhatNetwork, "", "a file of machines does not say who may reach whom")
-	s.Gap(survey.WhatPermissions, "", "a file of machines does not say what they may do")
+	s.Gap(cloud.GapNetwork, "", "a file of machines does not say who may reach whom")
+	s.Gap(cloud.GapPermissions, "", "a file of machines does not say what they may do")
 	return s.Finish(o), nil
 }

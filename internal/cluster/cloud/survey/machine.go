@@ -50,7 +50,7 @@ func (s *Survey) Groups(machines []Machine, unreadable string) []cloud.Group {
 	byName := map[string][]Machine{}
 	for _, m := range machines {
 		if m.Group == "" {
-			s.Gap(WhatGroups, m.ID, "the instance is tagged with the cluster and with no group")
+			s.Gap(cloud.GapGroups, m.ID, "the instance is tagged with the cluster and with no group")
 			continue
 		}
 		byName[m.Group] = append(byName[m.Group], m)
@@ -109,13 +109,13 @@ func generation(m, newest Machine) cloud.Generation {
 func (s *Survey) Template(group, id string, userData []byte, unreadable string) cloud.Template {
 	t := cloud.Template{ID: id}
 	if userData == nil {
-		s.Gap(WhatBoot, group, unreadable)
+		s.Gap(cloud.GapBoot, group, unreadable)
 		return t
 	}
 	t.Hash = bootconfig.Hash(userData)
 	boot, err := bootconfig.Parse(userData)
 	if err != nil {
-		s.addGap(cloud.Gap{What: WhatBoot, Subject: group, Why: err.Error(), Absent: errors.Is(err, bootconfig.ErrEmpty)})
+		s.addGap(cloud.Gap{What: cloud.GapBoot, Subject: group, Why: err.Error(), Absent: errors.Is(err, bootconfig.ErrEmpty)})
 		return t
 	}
 	t.Boot = boot
@@ -135,7 +135,7 @@ func (s *Survey) Tokens(groups []cloud.Group) (roles []cloud.Role) {
 	for i := range groups {
 		g := &groups[i]
 		if g.Template.Boot == nil {
-			s.Gap(WhatPermissions, g.Name, "its user-data cannot be read, so neither can the tokens in it")
+			s.Gap(cloud.GapPermissions, g.Name, "its user-data cannot be read, so neither can the tokens in it")
 			continue
 		}
 		names := slices.Clone(g.Template.Boot.Credentials)

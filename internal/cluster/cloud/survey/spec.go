@@ -28,7 +28,7 @@ func Judge(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observ
 	if on.Groups || !on.UpdatesAll {
 		return
 	}
-	unlisted := slices.ContainsFunc(o.Gaps, func(g cloud.Gap) bool { return g.What == WhatInstances })
+	unlisted := slices.ContainsFunc(o.Gaps, func(g cloud.Gap) bool { return g.What == cloud.GapInstances })
 	for _, want := range spec.Groups {
 		at, found := slices.BinarySearchFunc(o.Groups, want.Name, func(g cloud.Group, name string) int { return strings.Compare(g.Name, name) })
 		if !found {
@@ -57,7 +57,7 @@ func Judge(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observ
 		}
 		if g.Template.Boot != nil && !slices.ContainsFunc(g.Instances, func(in cloud.Instance) bool { return in.Generation == cloud.GenerationNew }) {
 			g.Template.Boot, g.Template.Hash = nil, ""
-			o.Gaps = append(o.Gaps, cloud.Gap{What: WhatBoot, Subject: g.Name, Why: "all its machines are outdated, and the cloud has no template of the next"})
+			o.Gaps = append(o.Gaps, cloud.Gap{What: cloud.GapBoot, Subject: g.Name, Why: "all its machines are outdated, and the cloud has no template of the next"})
 		}
 	}
 }
@@ -67,7 +67,7 @@ func Judge(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observ
 func addStrays(spec *cluster.Cluster, o *cloud.Observation) {
 	for _, g := range o.Groups {
 		if len(g.Existing()) > 0 && !slices.ContainsFunc(spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name }) {
-			o.Gaps = append(o.Gaps, cloud.Gap{What: WhatGroups, Subject: g.Name,
+			o.Gaps = append(o.Gaps, cloud.Gap{What: cloud.GapGroups, Subject: g.Name,
 				Why: "the spec has no such group, so kOps cannot replace the machines of " + g.Name + "; create the group again, or drain and delete them"})
 		}
 	}

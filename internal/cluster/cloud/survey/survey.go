@@ -28,18 +28,6 @@ const Deadline = 2 * time.Minute
 // maxParallel bounds concurrent calls of [Each]: fast enough for a thousand machines, below every vendor's rate limit.
 const maxParallel = 8
 
-// The values of [cloud.Gap.What] that all providers share.
-const (
-	WhatInstances     = "instances"
-	WhatGroups        = "instance groups"
-	WhatBoot          = "boot configuration"
-	WhatLoadBalancers = "load balancers"
-	WhatHealth        = "target health"
-	WhatNetwork       = "network rules"
-	WhatAddresses     = "addresses"
-	WhatPermissions   = "permissions"
-)
-
 // Survey is an observation in progress. Its methods are safe for concurrent use.
 type Survey struct {
 	cluster string
@@ -118,7 +106,7 @@ func (s *Survey) Finish(o cloud.Observation) *cloud.Observation {
 	o.Cluster, o.Cloud, o.Calls = s.cluster, s.cloud, s.log.Calls()
 	for _, lb := range o.LoadBalancers {
 		if len(Addrs(lb.Addresses)) == 0 {
-			s.gaps = append(s.gaps, cloud.Gap{What: WhatAddresses, Subject: lb.Name, Why: "the load balancer has none yet"})
+			s.gaps = append(s.gaps, cloud.Gap{What: cloud.GapAddresses, Subject: lb.Name, Why: "the load balancer has none yet"})
 		}
 	}
 	addContained(&o)
