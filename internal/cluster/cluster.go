@@ -224,6 +224,9 @@ type Group struct {
 	// RollingUpdate is spec.rollingUpdate, with the cluster's for the fields that it leaves out.
 	RollingUpdate RollingUpdate
 
+	// Karpenter is true when spec.manager says that Karpenter launches the nodes, and no Auto Scaling group.
+	Karpenter bool
+
 	// SuspendProcesses is spec.suspendProcesses, which every update applies to the Auto Scaling group.
 	SuspendProcesses []string
 	// ExternalLoadBalancers is true when spec.externalLoadBalancers has an entry.

@@ -315,6 +315,7 @@ func (r *reader) group(root field, cluster string, byDefault RollingUpdate) Grou
 	g.Profile = spec.at("iam").at("profile").text()
 	g.Image = spec.at("image").text()
 	g.RollingUpdate = rollingUpdate(spec, byDefault)
+	g.Karpenter = spec.at("manager").text() == "Karpenter"
 	for _, f := range spec.at("suspendProcesses").list() {
 		g.SuspendProcesses = append(g.SuspendProcesses, f.text())
 	}
