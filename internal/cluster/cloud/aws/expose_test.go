@@ -194,8 +194,11 @@ func TestExposeServesEachPortFromEveryZone(t *testing.T) {
 }
 
 func TestExposeWaitsUntilANewTargetGroupIsFound(t *testing.T) {
-	notFound := queryError(400, "TargetGroupNotFound", "One or more target groups not found")
-	for _, action := range []string{"DescribeTags", "ModifyTargetGroupAttributes", "CreateListener"} {
+	byELB := queryError(400, "TargetGroupNotFound", "One or more target groups not found")
+	for action, notFound := range map[string]answer{
+		"DescribeTags": byELB, "ModifyTargetGroupAttributes": byELB, "CreateListener": byELB,
+		"AttachLoadBalancerTargetGroups": queryError(400, "ValidationError", "Provided Target Groups may not be valid. Please ensure they exist and try again."),
+	} {
 		t.Run(action, func(t *testing.T) {
 			f := exposable("sg-api-elb")
 			answers := []answer{notFound, notFound, {status: 200}}

@@ -52,7 +52,8 @@ func missing(code, message string) bool {
 	case "NoSuchEntity", "InvalidInstance":
 		return true
 	case "ValidationError":
-		return strings.Contains(message, "not found") || strings.Contains(message, "is not part of Auto Scaling group")
+		return strings.Contains(message, "not found") || strings.Contains(message, "is not part of Auto Scaling group") ||
+			strings.Contains(message, "Provided Target Groups may not be valid") // from AttachLoadBalancerTargetGroups
 	}
 	return strings.HasSuffix(code, "NotFound") || strings.HasSuffix(code, "NotFoundException")
 }
