@@ -66,14 +66,19 @@ func (o *Operator) Detach(ctx context.Context, id string) error {
 	case strings.HasPrefix(string(in.state), "Terminat"):
 		return fmt.Errorf("detach instance %s: its group ends it: %w", id, cloud.ErrNotFound)
 	}
+	return wrap(o.tagAndDetach(ctx, in.group, id, false), "detach instance %s from %s", id, in.group)
+}
+
+// tagAndDetach detaches an instance that is in service. With decrement its group launches no replacement.
+func (o *Operator) tagAndDetach(ctx context.Context, group, id string, decrement bool) error {
 	if _, err := change(ctx, markInstance, id, o.ec2.CreateTags, &ec2.CreateTagsInput{
-		Resources: []string{id}, Tags: []ec2types.Tag{{Key: aws.String(tagDetached), Value: &in.group}},
+		Resources: []string{id}, Tags: []ec2types.Tag{{Key: aws.String(tagDetached), Value: &group}},
 	}); err != nil {
-		return fmt.Errorf("detach instance %s from %s: %w", id, in.group, err)
+		return err
 	}
-	_, err = change(ctx, detachInstances, id, o.autoscaling.DetachInstances,
-		&autoscaling.DetachInstancesInput{AutoScalingGroupName: &in.group, InstanceIds: []string{id}, ShouldDecrementDesiredCapacity: aws.Bool(false)})
-	return wrap(err, "detach instance %s from %s", id, in.group)
+	_, err := change(ctx, detachInstances, id, o.autoscaling.DetachInstances,
+		&autoscaling.DetachInstancesInput{AutoScalingGroupName: &group, InstanceIds: []string{id}, ShouldDecrementDesiredCapacity: &decrement})
+	return err
 }
 
 // Terminate terminates an instance, of a warm pool, too. Its group, if any, starts a replacement. A missing instance is not an

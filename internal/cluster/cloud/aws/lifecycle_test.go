@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 )
 
 const scalingGroup = `<AutoScalingGroups><member><AutoScalingGroupName>nodes-a.lyra.k8s.local</AutoScalingGroupName>
@@ -62,7 +63,10 @@ func (f *fakeAWS) changes() []string {
 	})
 }
 
-const asgName = "nodes-a.lyra.k8s.local"
+const (
+	asgName = "nodes-a.lyra.k8s.local"
+	tagOld  = "CreateTags i-old kops.k8s.io/detached-from-asg " + asgName
+)
 
 // Auto Scaling knows what EC2 does not: EC2 says "running" while a lifecycle hook delays an instance's end, and of what waits
 // in a warm pool.
@@ -140,7 +144,7 @@ func TestAnInstanceThatEndsBetweenTwoListsIsNotLiving(t *testing.T) {
 
 func TestDetachGoesByTheLifecycle(t *testing.T) {
 	running := instancesPage("", machine("i-old", "running", "2", asgName))
-	done := []string{"CreateTags i-old kops.k8s.io/detached-from-asg " + asgName, "DetachInstances i-old false"}
+	done := []string{tagOld, "DetachInstances i-old false"}
 	for name, tt := range map[string]struct {
 		ec2   answer
 		group []answer
@@ -241,13 +245,53 @@ func TestUndoSurgeKeepsAnInstanceWhoseTerminationIsNotConfirmed(t *testing.T) {
 			}}
 			err := operatorOn(t, f).UndoSurge(t.Context(), asgName, []string{"i-old"}, []string{"i-new"}, func(context.Context, string) (bool, error) { return false, nil })
 			want := []string{
-				"CreateOrUpdateTags muster.dev/sizes 2 2 2", "UpdateAutoScalingGroup 2 2 3", "AttachInstances i-old", "DetachInstances i-old true",
+				"CreateOrUpdateTags muster.dev/sizes 2 2 2", "UpdateAutoScalingGroup 2 2 3", "AttachInstances i-old", tagOld, "DetachInstances i-old true",
 				"UpdateAutoScalingGroup " + tt.sizes, "DeleteTags muster.dev/sizes",
 			}
 			if diff := cmp.Diff(want, f.changes()); diff != "" || (err == nil) != (tt.detach.status == 200) {
 				t.Errorf("%v; changes (-want +got):\n%s", err, diff)
 			}
 		})
+	}
+}
+
+func TestAGroupGetsItsSizeBackWhereverUndoSurgeWasInterrupted(t *testing.T) {
+	const saved = "<member><Key>muster.dev/sizes</Key><Value>2 2 2</Value></member>"
+	restored := []string{"UpdateAutoScalingGroup 2 2 2", "DeleteTags muster.dev/sizes"}
+	detachedAgain := append([]string{tagOld, "DetachInstances i-old true"}, restored...)
+	attached := groupOf("", saved, "i-b InService 2", "i-new InService 3", "i-old InService 2")
+	operator := func(group answer) (*fakeAWS, *aws.Operator) {
+		f := &fakeAWS{answers: map[string][]answer{
+			"DescribeInstances":         {instancesPage("", machine("i-old", "running", "2", asgName))},
+			"DescribeAutoScalingGroups": {group}, "DescribeAutoScalingInstances": {memberships("i-old InService 2")},
+		}}
+		return f, operatorOn(t, f)
+	}
+	for name, tt := range map[string]struct {
+		group answer
+		want  []string
+	}{
+		"not at all":                    {groupOf("", "", "i-b InService 2", "i-new InService 3", "i-old InService 2"), nil},
+		"before a replacement launched": {groupOf("", saved, "i-b InService 2"), restored},
+		"before AttachInstances":        {groupOf("", saved, "i-b InService 2", "i-new InService 3"), restored},
+		"after AttachInstances":         {attached, detachedAgain},
+		"after the termination":         {groupOf("", saved, "i-b InService 2", "i-new Terminating 3", "i-old InService 2"), restored},
+		"after DetachInstances":         {groupOf("", saved, "i-b InService 2", "i-new InService 3", "i-old Detaching 2"), restored},
+		"and the group has grown since": {groupOf("", saved, "i-b InService 2", "i-c InService 3", "i-new InService 3"),
+			[]string{"UpdateAutoScalingGroup 2 3 3", "DeleteTags muster.dev/sizes"}},
+	} {
+		f, o := operator(tt.group)
+		err := o.RestoreSize(t.Context(), asgName, []string{"i-old"})
+		if diff := cmp.Diff(tt.want, f.changes()); diff != "" || err != nil {
+			t.Errorf("interrupted %s: %v; changes (-want +got):\n%s", name, err, diff)
+		}
+	}
+
+	// A rollback repeats UndoSurge, by when the new instance may have registered and so has to stay.
+	f, o := operator(attached)
+	err := o.UndoSurge(t.Context(), asgName, []string{"i-old"}, nil, confirmed)
+	if diff := cmp.Diff(detachedAgain, f.changes()); diff != "" || err != nil {
+		t.Errorf("repeated: %v; changes (-want +got):\n%s", err, diff)
 	}
 }
 
@@ -260,6 +304,27 @@ func TestASmallestSizeThatAnEarlierReleaseLoweredIsRestored(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{"UpdateAutoScalingGroup 2", "DeleteTags muster.dev/min-size"}, f.changes()); diff != "" {
 		t.Errorf("changes (-want +got):\n%s", diff)
+	}
+}
+
+func TestADetachedInstanceIsDeregisteredFromItsFormerGroupsTargetGroups(t *testing.T) {
+	health := func(state string) answer {
+		return elbv2Answer("DescribeTargetHealth", "<TargetHealthDescriptions><member><Target><Id>i-old</Id></Target><TargetHealth><State>"+state+
+			"</State></TargetHealth></member></TargetHealthDescriptions>")
+	}
+	f := &fakeAWS{answers: map[string][]answer{
+		"DescribeInstances":         {instancesPage("", instance("i-old", "10.0.0.9", "KubernetesCluster", "lyra.k8s.local", "kops.k8s.io/detached-from-asg", asgName))},
+		"DescribeAutoScalingGroups": {groupOf("<TargetGroupARNs><member>arn:shop</member></TargetGroupARNs>", "")},
+		"DescribeTargetHealth":      {health("healthy"), health("draining"), health("draining"), health("unused")},
+	}}
+	if err := operatorOn(t, f).Deregister(t.Context(), "i-old"); err != nil {
+		t.Error(err)
+	}
+	if diff := cmp.Diff([]string{"DeregisterTargets arn:shop i-old"}, f.calls(map[string][]string{"DeregisterTargets": {"TargetGroupArn", "Targets.member.1.Id"}})); diff != "" {
+		t.Errorf("calls (-want +got):\n%s", diff)
+	}
+	if n := f.times("DescribeTargetHealth"); n != 4 {
+		t.Errorf("it returned after %d answers about the target, which is unused in the fourth", n)
 	}
 }
 

@@ -111,14 +111,39 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 		}
 		inside = slices.Delete(inside, at, at+1)
 	}
-	detached, err := o.shrink(ctx, group, back[:min(len(back), max(len(inside)-int(was.desired), 0))])
-	// Never fewer than there are: the group would choose which to end, and the oldest first.
-	was.desired = max(was.desired, int32(len(inside)-detached))
-	return errors.Join(gone, err, o.restoreSizes(ctx, group, was))
+	if begun {
+		back = old // the interrupted call may have attached any of them
+	}
+	return errors.Join(gone, o.shrinkTo(ctx, group, was, inside, back))
 }
 
-// shrink detaches instances that were just attached, without replacement, and returns how many it has detached. They still
-// have the tag of [Operator.Detach].
+// RestoreSize gives a group its former sizes if [Operator.UndoSurge] was interrupted, and otherwise changes nothing. It
+// terminates nothing: if the group has too many instances, it detaches some of the old ones.
+func (o *Operator) RestoreSize(ctx context.Context, group string, old []string) (err error) {
+	defer func() { err = wrap(err, "restore the size of %s", group) }()
+	ctx, cancel := context.WithTimeout(ctx, 2*o.timeout)
+	defer cancel()
+	g, err := o.scalingGroup(ctx, group)
+	if err != nil {
+		return err
+	}
+	was, begun := savedSizes(g)
+	if !begun {
+		return o.restoreMin(ctx, g)
+	}
+	return o.shrinkTo(ctx, group, was, members(g), old)
+}
+
+// shrinkTo restores a group's sizes, after it has detached as many of the candidates as the group has instances too many.
+func (o *Operator) shrinkTo(ctx context.Context, group string, to sizes, inside, candidates []string) error {
+	candidates = slices.DeleteFunc(slices.Clone(candidates), func(id string) bool { return !slices.Contains(inside, id) })
+	detached, err := o.shrink(ctx, group, candidates[:min(len(candidates), max(len(inside)-int(to.desired), 0))])
+	// Never fewer than there are: the group would choose which to terminate, and the oldest first.
+	to.desired = max(to.desired, int32(len(inside)-detached))
+	return errors.Join(err, o.restoreSizes(ctx, group, to))
+}
+
+// shrink detaches instances without replacement, and returns how many it has detached.
 func (o *Operator) shrink(ctx context.Context, group string, ids []string) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
@@ -128,8 +153,7 @@ func (o *Operator) shrink(ctx context.Context, group string, ids []string) (int,
 			return in.state == types.LifecycleStateInService, err
 		})
 		if err == nil {
-			_, err = change(ctx, detachInstances, id, o.autoscaling.DetachInstances,
-				&autoscaling.DetachInstancesInput{AutoScalingGroupName: &group, InstanceIds: []string{id}, ShouldDecrementDesiredCapacity: aws.Bool(true)})
+			err = o.tagAndDetach(ctx, group, id, true)
 		}
 		if err != nil {
 			return n, fmt.Errorf("the group is larger than before: %w", err)

@@ -47,6 +47,8 @@ type Machines interface {
 	Detach(ctx context.Context, id string) error
 	// UndoSurge attaches old instances again, and terminates others in their place, each if confirm allows it.
 	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(ctx context.Context, id string) (bool, error)) error
+	// RestoreSize gives a group its former size after an interrupted UndoSurge, for which it may detach old instances.
+	RestoreSize(ctx context.Context, group string, old []string) error
 	// Deregister returns when no load balancer sends to the instance.
 	Deregister(ctx context.Context, id string) error
 	// Register undoes a Deregister.

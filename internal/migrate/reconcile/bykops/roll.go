@@ -142,6 +142,9 @@ func (r *roller) Run(ctx context.Context) error {
 	if err := r.resumePinning(ctx); err != nil {
 		return err
 	}
+	if err := r.restoreGroupSizes(ctx); err != nil {
+		return err
+	}
 	return r.Roll.Run(ctx)
 }
 

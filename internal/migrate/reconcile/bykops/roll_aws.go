@@ -55,3 +55,35 @@ func (a autoScaling) Register(ctx context.Context, i roll.Instance) error {
 func (a autoScaling) Terminate(ctx context.Context, i roll.Instance, _ func(string)) error {
 	return a.machines.Terminate(ctx, i.ID)
 }
+
+// restoreGroupSizes repairs the groups in which an earlier process may have been interrupted while it attached instances.
+func (r *roller) restoreGroupSizes(ctx context.Context) error {
+	if r.e.Machines == nil || r.ControlPlane || len(r.Journal.Unfinished) == 0 {
+		return nil
+	}
+	old := map[string][]string{}
+	for _, u := range r.Journal.Unfinished {
+		old[u.Group] = append(old[u.Group], u.ID)
+	}
+	var w world
+	observing, cancel := context.WithTimeout(ctx, r.JoinTimeout)
+	defer cancel()
+	if err := r.e.wait(observing, "observe the instance groups", func(ctx context.Context) (_ string, err error) {
+		w.Cluster, _, err = r.e.observe(ctx)
+		return "", err
+	}); err != nil {
+		return err
+	}
+	for _, g := range w.Cloud.Groups {
+		if len(old[g.Name]) == 0 || g.ID == "" {
+			continue
+		}
+		if err := r.Supervisor.CheckLock(ctx); err != nil {
+			return err
+		}
+		if err := r.e.Machines.RestoreSize(ctx, g.ID, old[g.Name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -77,6 +77,20 @@ func (w world) staticPods() []string {
 	return parts
 }
 
+// checkBalancerObserved fails if a gap hides the API load balancer that the spec has, so that no target could be checked.
+// AWS answers "not found" to a request for several target groups or load balancers if one of them is missing.
+func (w world) checkBalancerObserved() error {
+	if _, observed := w.balancer(); observed || w.Spec.API.LoadBalancer == nil {
+		return nil
+	}
+	for _, gap := range w.Cloud.Gaps {
+		if gap.What == cloud.GapLoadBalancers {
+			return fmt.Errorf("the API load balancer was not observed: %s", gap)
+		}
+	}
+	return nil
+}
+
 // targetProblem says which load balancer listener does not send to a node; empty if
 // all do. A classic load balancer that kOps has emptied is ignored if there is another.
 func targetProblem(w world, i cloud.Instance) string {

@@ -44,8 +44,8 @@ func rewriting(next http.RoundTripper, rewrite func(path string, body []byte) []
 	})}
 }
 
-// withoutZone rewrites GCE's aggregated lists as they are while the zone of the group "third" is unreachable.
-func withoutZone(t *testing.T, path string, body []byte) []byte {
+// withoutZone rewrites GCE's aggregated lists as they are while the zone of a group is unreachable.
+func withoutZone(t *testing.T, group, path string, body []byte) []byte {
 	kind, aggregated := strings.CutPrefix(path, "/projects/golden/aggregated/")
 	if !aggregated || kind == "forwardingRules" {
 		return body
@@ -57,7 +57,7 @@ func withoutZone(t *testing.T, path string, body []byte) []byte {
 		t.Error(err)
 	}
 	zone := page.Items["zones/us-test1-a"]
-	zone[kind] = slices.DeleteFunc(zone[kind].([]any), func(item any) bool { return strings.Contains(item.(map[string]any)["name"].(string), "third") })
+	zone[kind] = slices.DeleteFunc(zone[kind].([]any), func(item any) bool { return strings.Contains(item.(map[string]any)["name"].(string), group) })
 	page.Items["zones/us-test1-c"] = map[string]any{"warning": map[string]any{"code": "UNREACHABLE"}}
 	body, _ = json.Marshal(page) // it was decoded from JSON
 	return body
@@ -66,22 +66,33 @@ func withoutZone(t *testing.T, path string, body []byte) []byte {
 // While one control-plane node is drained, another dies, and the cloud's answers leave it out.
 func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 	const url = "https://cloud.invalid"
-	for _, on := range []cluster.Cloud{cluster.GCE, cluster.Hetzner} {
-		t.Run(string(on), func(t *testing.T) {
+	for name, test := range map[string]struct {
+		on   cluster.Cloud
+		gap  bool
+		want string
+	}{
+		"gce, complete":                            {cluster.GCE, false, "did not pass validation"},
+		"gce, its zone is unreachable":             {cluster.GCE, true, "is incomplete"},
+		"hetzner, complete":                        {cluster.Hetzner, false, "did not pass validation"},
+		"hetzner, one list of servers is not JSON": {cluster.Hetzner, true, "did not pass validation"},
+	} {
+		on := test.on
+		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := sceneOn(t, gossipOn(t, on, "1").WithGroup(t, "second", cluster.RoleControlPlane, 1).WithGroup(t, "third", cluster.RoleControlPlane, 1), "1.35.2")
 				f := s.plan(cluster.None)
 				s.reconcileOnce(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, nil)
 
 				var dead, spoiled atomic.Bool
+				const victim = "second" // by its address it is not replaced first
 				via := rewriting(s.site, func(path string, body []byte) []byte {
 					switch {
-					case !dead.Load():
+					case !dead.Load() || !test.gap:
 						return body
 					case strings.HasSuffix(path, "/servers") && !spoiled.Swap(true):
 						return []byte("<html>a proxy's page</html>")
 					}
-					return withoutZone(t, path, body)
+					return withoutZone(t, victim, path, body)
 				})
 				var provider cloud.Provider
 				provider, err := hetzner.New(hetzner.Config{Cluster: s.name, Token: cloudtest.Secret, Endpoint: url, HTTP: via})
@@ -99,7 +110,10 @@ func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 						return answer, err
 					}
 					for _, g := range s.site.Inside().Groups {
-						if id := g.Instances[0].ID; g.Role == cluster.RoleControlPlane && id != s.kube.Nodes()[cordoned] {
+						if id := g.Instances[0].ID; g.Name == victim {
+							if id == s.kube.Nodes()[cordoned] {
+								t.Errorf("%s is the node that is drained", id)
+							}
 							s.site.Stop(id)
 							n := s.kube.Node(id)
 							n.Status.Conditions[0].Status = corev1.ConditionUnknown
@@ -119,7 +133,7 @@ func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 						return nil
 					}
 				})
-				if !dead.Load() || r.Ended != reconcile.EndedStopped {
+				if !dead.Load() || r.Ended != reconcile.EndedStopped || !strings.Contains(r.Why, test.want) {
 					t.Errorf("%+v\n%s", r, told)
 				}
 			})
@@ -141,4 +155,37 @@ func TestAControlPlaneGroupThatTheCloudDoesNotListCountsAsDown(t *testing.T) {
 			}}
 		}, "instance group control-plane-a has 0 of 2 instances")
 	})
+}
+
+// The gaps are the AWS provider's when one of its calls fails.
+func TestNoNodeIsDrainedWhileAWSLeavesPartOfTheClusterUnobserved(t *testing.T) {
+	noBalancers := func(o *cloud.Observation) { o.LoadBalancers = nil }
+	for name, test := range map[string]struct {
+		gap  cloud.Gap
+		hide func(*cloud.Observation)
+	}{
+		"DescribeAutoScalingGroups":       {cloud.Gap{What: cloud.GapScalingGroups}, func(o *cloud.Observation) { o.Groups[0].Desired, o.Groups[1].Desired = 0, 0 }},
+		"DescribeInstances":               {cloud.Gap{What: cloud.GapInstances}, func(*cloud.Observation) {}},
+		"DescribeLoadBalancers":           {cloud.Gap{What: cloud.GapLoadBalancers}, noBalancers},
+		"DescribeTargetGroups, not found": {cloud.Gap{What: cloud.GapLoadBalancers, Absent: true}, noBalancers},
+		"DescribeListeners":               {cloud.Gap{What: cloud.GapListeners}, func(o *cloud.Observation) { o.LoadBalancers[0].Listeners = nil }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, _ := slowScene(t, 2)
+				f := s.runToEndOf(plan.StepCanary)
+				test.gap.Why = "the call failed"
+				var detached atomic.Bool
+				s.wantStopWithoutLoss(f, func(c *bykops.Config) {
+					spyOn(func(string, string) { detached.Store(true) })(c)
+					c.Provider = editedProvider{c.Provider, func(o *cloud.Observation) {
+						if detached.Load() {
+							test.hide(o)
+							o.Gaps = append(o.Gaps, test.gap)
+						}
+					}}
+				}, "could not be observed", test.gap.String())
+			})
+		})
+	}
 }

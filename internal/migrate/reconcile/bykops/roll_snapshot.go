@@ -37,6 +37,9 @@ type inventory struct {
 
 // snapshot completes an observation of the cloud with what the API server reports.
 func (c *rollCluster) snapshot(ctx context.Context, w world) (s roll.Snapshot, err error) {
+	if err := w.checkBalancerObserved(); err != nil {
+		return s, err
+	}
 	index, err := c.listNodes(ctx)
 	if err != nil {
 		return s, err

@@ -3,6 +3,7 @@ package bykops_test
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -86,6 +87,16 @@ func (s *scene) resizeWorkers(p kopstest.FakeAWS, n int) {
 	time.Sleep(5 * time.Second)
 }
 
+// slowScene is a [fakeScene] with some workers whose instances register only every 20 s, which makes long waits cheap.
+func slowScene(t *testing.T, workers int) (*scene, kopstest.FakeAWS) {
+	t.Helper()
+	s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), nil, "")
+	s.resizeWorkers(p, workers)
+	s.poll = 20 * time.Second
+	s.boot(s.poll)
+	return s, p
+}
+
 func (s *scene) cordon(name string) {
 	n := s.kube.Node(name)
 	n.Spec.Unschedulable = true
@@ -137,7 +148,7 @@ func TestNewWorkersWithoutAPodNetworkStopTheCanary(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := fakeScene(t, nil, "")
+			s, _ := slowScene(t, 6)
 			s.booter.Refuse(func(_ cloud.Group, i cloud.Instance) bool {
 				n := kubetest.ReadyNode(i.ID, i.Zone)
 				fail(s, &n)
@@ -179,14 +190,41 @@ func TestPodPatterns(t *testing.T) {
 	}
 }
 
+// fakeControllers are kops-controllers that all answer, unless err is set.
+type fakeControllers struct{ err error }
+
+func (c fakeControllers) Answering(_ context.Context, nodes []netip.Addr) ([]netip.Addr, error) {
+	if c.err != nil {
+		return nil, c.err
+	}
+	return nodes, nil
+}
+
 func TestARollResumedWithAnotherClustersAPIServerTerminatesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
-		f := s.runToEndOf(plan.StepCanary)
-		other := kubetest.New()
-		other.PutNode(kubetest.ReadyNode("i-9999", "eu-west-1a"))
-		s.wantStopWithoutLoss(f, func(c *bykops.Config) { c.Kube = other.Client(t) }, "none of the API server's 1 Nodes is an instance of lyra.k8s.local")
-	})
+	for name, test := range map[string]struct{ trueHealth, fromHybrid bool }{
+		"from gossip":                         {},
+		"from gossip, port 3988 is unhealthy": {trueHealth: true},
+		"from hybrid":                         {trueHealth: true, fromHybrid: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, p := slowScene(t, 4)
+				if test.fromHybrid {
+					s.wantDone(s.plan(cluster.Hybrid), nil)
+				}
+				f := s.runToEndOf(plan.StepCanary)
+				if err := p.Change(t.Context(), func(st *kopstest.FakeState) error { st.TrueHealth = test.trueHealth; return nil }); err != nil {
+					t.Fatal(err)
+				}
+				other := kubetest.New()
+				other.PutNode(kubetest.ReadyNode("i-9999", "eu-west-1a"))
+				s.wantStopWithoutLoss(f, func(c *bykops.Config) {
+					c.Kube, c.Controllers = other.Client(t), fakeControllers{errors.New("no such node")}
+					spyOn(func(call, id string) { t.Errorf("%s %s", call, id) })(c)
+				}, "none of the API server's 1 Nodes is an instance of lyra.k8s.local")
+			})
+		})
+	}
 }
 
 func TestCordonedNodesAreDrainedOrLeftAlone(t *testing.T) {
@@ -217,7 +255,7 @@ func TestEveryTerminationIsPrecededByDeregistrationAndJournaled(t *testing.T) {
 	for surge, want := range map[string]string{"0": "deregister terminate", "1": "detach deregister terminate"} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := fakeScene(t, nil, "")
-			s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {maxSurge: "+surge+"}\n  role:")
+			s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {maxSurge: "+surge+"}\n  externalLoadBalancers: [{targetGroupArn: 'arn:shop'}]\n  role:")
 			old, calls := running(s.group("nodes-a")), map[string][]string{}
 			told := s.wantDone(s.plan(cluster.None), spyOn(func(call, id string) { calls[id] = append(calls[id], call) }))
 			record, err := reconcile.Current(t.Context(), s.store, s.name)
@@ -246,17 +284,25 @@ func TestAGroupWithoutDrainAndTerminateIsLeftToTheOperator(t *testing.T) {
 	})
 }
 
+// slowBoots makes every new instance take some time to register.
+func (s *scene) slowBoots(d time.Duration) {
+	launched := map[string]time.Time{}
+	s.booter.Refuse(func(_ cloud.Group, i cloud.Instance) bool {
+		if launched[i.ID].IsZero() {
+			launched[i.ID] = time.Now()
+		}
+		return time.Since(launched[i.ID]) < d
+	})
+}
+
 func TestANodeHasFifteenMinutesToJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
-		var slowUntil time.Time
-		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool {
-			if slowUntil.IsZero() {
-				slowUntil = time.Now().Add(14 * time.Minute)
-			}
-			return time.Now().Before(slowUntil)
-		})
+		s, p := slowScene(t, 2)
+		s.slowBoots(14 * time.Minute)
 		s.wantDone(s.plan(cluster.None), nil)
+		if born := s.remains(p).Born; born != 10 {
+			t.Errorf("%d instances were launched in all; want one replacement for each of five", born)
+		}
 	})
 }
 
@@ -378,6 +424,37 @@ func TestARollStopsAtOnceIfAutoScalingWouldLaunchNoReplacement(t *testing.T) {
 				}
 			}}
 		}, "resume-processes")
+	})
+}
+
+// interruptedUndo ends UndoSurge after AttachInstances.
+type interruptedUndo struct{ kopstest.FakeAWS }
+
+func (m interruptedUndo) UndoSurge(ctx context.Context, _ string, old, _ []string, _ func(context.Context, string) (bool, error)) error {
+	return errors.Join(errors.New("interrupted"), m.Change(ctx, func(st *kopstest.FakeState) error {
+		g := &st.Groups[1]
+		g.SavedSize, g.Size = g.Size, g.Size+len(old)
+		for n, i := range st.Instances {
+			st.Instances[n].Detached = i.Detached && !slices.Contains(old, i.ID)
+		}
+		return nil
+	}))
+}
+
+func TestAResumedRollRestoresTheSizeOfAGroupWhoseCleanupWasInterrupted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := slowScene(t, 2)
+		f := s.plan(cluster.None)
+		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true })
+		s.wantStopWithoutLoss(f, func(c *bykops.Config) { c.Machines = interruptedUndo{p} }, "has not registered as a Node")
+		if size := s.group("nodes-a").Desired; size != 3 {
+			t.Fatalf("the interrupted cleanup left a size of %d, want 3", size)
+		}
+		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
+		told := s.wantDone(f, nil)
+		if g := s.group("nodes-a"); g.Desired != 2 || len(g.Living()) != 2 || s.remains(p).Groups[1].SavedSize != 0 {
+			t.Errorf("nodes-a has %d of %d instances, want 2 of 2 and no saved size\n%s", len(g.Living()), g.Desired, told)
+		}
 	})
 }
 

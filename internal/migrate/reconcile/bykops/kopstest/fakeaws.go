@@ -60,6 +60,8 @@ type FakeGroup struct {
 	First     int      // the oldest version that is left
 	Balancers []string // names of those in front of it
 	Warm      int      // instances that wait in its warm pool
+	// SavedSize is the Size before an UndoSurge that was interrupted; otherwise 0. Only a test sets it.
+	SavedSize int `json:",omitempty"`
 }
 
 func (g FakeGroup) version() int { return g.First + len(g.Versions) - 1 }

@@ -65,6 +65,24 @@ func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []stri
 	return errors.Join(refused, gone, err)
 }
 
+// RestoreSize implements bykops.Machines.
+func (p FakeAWS) RestoreSize(ctx context.Context, group string, old []string) error {
+	if s, err := p.Read(ctx); err != nil || s.Groups[s.group(group)].SavedSize == 0 {
+		return err
+	}
+	return p.Change(ctx, func(s *FakeState) error {
+		g := &s.Groups[s.group(group)]
+		for _, id := range old {
+			if i := s.instance(id); i != nil && !i.Detached && g.Size > g.SavedSize {
+				i.Detached = true
+				g.Size--
+			}
+		}
+		g.SavedSize = 0
+		return nil
+	})
+}
+
 // Deregister implements bykops.Machines.
 func (p FakeAWS) Deregister(ctx context.Context, id string) error { return p.register(ctx, id, true) }
 
