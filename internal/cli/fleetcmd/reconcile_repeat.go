@@ -33,8 +33,8 @@ func (o *reconcileOptions) repeatedArgs(flags *pflag.FlagSet) string {
 			}
 		}
 		for _, v := range values {
-			if redact.MayHaveSecret(v) {
-				v, _ = pflag.UnquoteUsage(f)
+			if placeholder, _ := pflag.UnquoteUsage(f); redact.FlagMayHaveSecret(placeholder, v) {
+				v = placeholder
 			}
 			fmt.Fprintf(&b, " --%s=%s", f.Name, console.Quote(v))
 		}

@@ -108,7 +108,7 @@ func (m *flagMemory) save() (all []report.Flag) {
 		values := f.values()
 		switch {
 		case len(values) == 0:
-		case !f.isPath() && slices.ContainsFunc(values, redact.MayHaveSecret):
+		case !f.isPath() && slices.ContainsFunc(values, func(v string) bool { return redact.FlagMayHaveSecret(f.kind(), v) }):
 			f.lost = true
 			all = append(all, report.Flag{Name: f.Name})
 		case f.Name == commandFlag:

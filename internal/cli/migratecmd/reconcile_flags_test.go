@@ -94,6 +94,14 @@ func TestChecksAreRememberedButNotForARollback(t *testing.T) {
 	}
 }
 
+func TestACheckWhoseNameMentionsATokenIsRemembered(t *testing.T) {
+	newMachine(t)
+	h, first := startedWith(t, "--gate-exec=check-token=true", "--gate-prometheus=secrets-synced=http://prom|up|> 0")
+	if _, gates, _, err := start(t, h, report.Forward); err != nil || len(gates) != 2 || strings.Contains(first.flags.args(), "NAME=") {
+		t.Errorf("%d checks, %v, printed %q; want 2, and no placeholder", len(gates), err, first.flags.args())
+	}
+}
+
 func TestSecretsAndCommandsStayOutOfTheJournalAndAreAskedForAgain(t *testing.T) {
 	for _, tt := range []struct{ flag, value string }{
 		{"--gate-exec", "up=true sesame"},
