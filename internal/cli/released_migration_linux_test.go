@@ -70,7 +70,7 @@ func TestPlansOfAReleaseThatEndangerTheControlPlaneAreRefusedWithTheReason(t *te
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = f.Resumable(t.Context(), test.file, test.done)
+		err = f.Resumable(t.Context(), test.file, f.Problem.Cluster, test.done)
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s after %d steps: %v; want %q", test.file, test.done, err, test.want)
 		}

@@ -216,7 +216,7 @@ func (r liveCluster) via() kube.Config {
 // the cluster's API.
 func (r liveCluster) kops(ctx context.Context) (_ *bykops.Executor, err error) {
 	cfg := bykops.Config{
-		Problem: r.problem, Store: r.store, Provider: r.provider, Overlay: bykops.Gossip{Spec: r.spec, Via: r.via()},
+		Problem: r.problem, Called: r.called, Store: r.store, Provider: r.provider, Overlay: bykops.Gossip{Spec: r.spec, Via: r.via()},
 		Controllers: bykops.Forwarded{Cluster: r.spec.Name, Via: r.via()},
 		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval, List: r.flags.list,
 		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods,

@@ -119,6 +119,9 @@ func (p Problem) Again(name string) string {
 	if p.NoBridge {
 		command += " --no-bridge"
 	}
+	if p.CreateBalancer {
+		command += " --create-balancer"
+	}
 	if maxAway := p.Limit(); !maxAway.IsZero() {
 		command += " --max-away " + maxAway.String()
 	}

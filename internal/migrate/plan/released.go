@@ -21,8 +21,8 @@ func (f *File) completeReleasedStarts() {
 }
 
 // Resumable returns a [*FileError] if an earlier release made the plan, and the steps after the first done ones are not safe by this
-// model. where names the plan in the error.
-func (f File) Resumable(ctx context.Context, where string, done int) error {
+// model. In the error, where names the plan, and called names the cluster in a command.
+func (f File) Resumable(ctx context.Context, where, called string, done int) error {
 	if f.Model != releasedModel || done >= len(f.Steps) {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (f File) Resumable(ctx context.Context, where string, done int) error {
 		return nil
 	}
 	if refused, ok := errors.AsType[*FileError](refusal); ok {
-		refused.Next = fmt.Sprintf("roll the run back (muster reconcile rollback %s) or abort it, then make a new plan with muster plan", f.Problem.Cluster)
+		refused.Next = fmt.Sprintf("roll the run back (muster reconcile rollback %s) or abort it, then make a new plan with muster plan", called)
 	}
 	return refusal
 }

@@ -21,7 +21,7 @@ func (d *driver) chooseLeg(ctx context.Context, to report.Direction, after int) 
 		b.Steps = nil
 	}
 	if to == report.Forward {
-		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.at.stepsDone()); err != nil {
+		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.Called, d.at.stepsDone()); err != nil {
 			return b, err
 		}
 	}

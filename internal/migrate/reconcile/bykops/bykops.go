@@ -74,6 +74,8 @@ type Infrastructure interface {
 type Config struct {
 	// Problem is the plan's. Required.
 	Problem plan.Problem
+	// Called names the cluster in suggested commands, with the flags they need. Default: its name.
+	Called string
 	// Store is the cluster's state store. Required.
 	Store store.Store
 	// Provider observes the cloud. Required.
@@ -167,6 +169,7 @@ func New(c Config) (*Executor, error) {
 	if err := c.validate(); err != nil {
 		return nil, fmt.Errorf("carry out by kops: %w", err)
 	}
+	c.Called = cmp.Or(c.Called, c.Problem.Cluster)
 	c.JoinWithin = cmp.Or(c.JoinWithin, 15*time.Minute)
 	c.DrainWithin = cmp.Or(c.DrainWithin, 15*time.Minute)
 	c.Poll = cmp.Or(c.Poll, kops.On(c.Problem.Cloud).Poll, 5*time.Second)

@@ -88,7 +88,7 @@ const dnsControllerUnavailable = "its Deployment has no available pod; see kubec
 
 // lostDNSController returns the error for a dns-controller that is no longer kept, with what to do.
 func (e *Executor) lostDNSController(status dnscontroller.Status) error {
-	next := fmt.Sprintf("roll back (muster reconcile rollback %s), which has kOps deploy it again", e.Problem.Cluster)
+	next := fmt.Sprintf("roll back (muster reconcile rollback %s), which has kOps deploy it again", e.Called)
 	if len(status.Missing) == 0 {
 		next = "run " + status.KeepCommands() + ", then resume"
 	}
