@@ -119,7 +119,7 @@ func (p Problem) Again(name string) string {
 	if p.NoBridge {
 		command += " --no-bridge"
 	}
-	if p.CreateBalancer {
+	if p.CreateBalancer && len(p.Starts) > 0 && !p.origin().Network && !p.hasClassic() { // otherwise the spec implies it
 		command += " --create-balancer"
 	}
 	if maxAway := p.Limit(); !maxAway.IsZero() {
