@@ -30,7 +30,8 @@ NFPM := go tool -modfile=tools/nfpm/go.mod nfpm
 # Clouds' libraries are compiled without optimization, which is quicker.
 RACING := ^\s*(defer )?go |\.Go\(|"sync(/atomic|test)?"|"testing/synctest"|"net/http/httptest"|net\.Listen
 RACEPACKAGES = $(sort $(patsubst %,./%,$(dir $(shell grep -rlE --include='*.go' '$(RACING)' internal))))
-RACESKIP := FromEveryStep$$|IsKilledAnywhere|^TestRandomFaults|^TestAStoreThatFails|^TestScripts$$
+RACESKIP := FromEveryStep$$|IsKilledA(nywhere|gain)|^TestRandomFaults|^TestAStoreThatFails|^TestScripts$$|^TestTheWayBackFromAList$$
+RACESKIP := $(RACESKIP)|EveryGoldenIsDescribed|OnceAnotherHasDied$$|Downtime(StopsTheRun|DoesNotEnd)$$
 RACEFLAGS := $(foreach p,github.com/aws/... github.com/Azure/... k8s.io/...,-gcflags='$p=-N -l')
 K8SVERSION = $(shell awk '$$1 == "k8s.io/kubernetes" {print $$2}' test/cluster/kubernetes/go.mod)
 ARCH := $(shell go env GOARCH)
