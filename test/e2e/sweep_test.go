@@ -11,6 +11,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
+	"github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2/types"
 )
 
 // sweep pauses a migration after steps that change something, and injects every fault. The plan is proven, so the
@@ -44,7 +47,32 @@ func sweep(c *cluster) {
 	if !slices.Contains(selected, steps[len(steps)-1]) {
 		c.runUntil(len(steps))
 	}
+	// A new kops-controller is ready some health checks before the load balancer says so, which the audit asks.
+	c.await("healthy load balancer targets", time.Minute, c.targetsHealthy)
 	c.wantMigrated()
+}
+
+// targetsHealthy returns an error unless every control-plane instance is healthy in every target group.
+func (c *cluster) targetsHealthy() error {
+	api := elbv2.NewFromConfig(c.operator)
+	groups, err := api.DescribeTargetGroups(c.Context(), &elbv2.DescribeTargetGroupsInput{})
+	if err != nil {
+		return err
+	}
+	for _, g := range groups.TargetGroups {
+		health, err := api.DescribeTargetHealth(c.Context(), &elbv2.DescribeTargetHealthInput{TargetGroupArn: g.TargetGroupArn})
+		if err != nil {
+			return err
+		}
+		for _, i := range c.running(controlPlane) {
+			if !slices.ContainsFunc(health.TargetHealthDescriptions, func(t types.TargetHealthDescription) bool {
+				return *t.Target.Id == i.ID && t.TargetHealth.State == types.TargetHealthStateEnumHealthy
+			}) {
+				return fmt.Errorf("%s is not healthy on port %d", i.ID, *g.Port)
+			}
+		}
+	}
+	return nil
 }
 
 // selectSteps returns the steps that $E2E_SWEEP names: all, a list of IDs, or two that a number seeds.
