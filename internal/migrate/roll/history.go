@@ -91,6 +91,7 @@ func (h *history) recordOf(g Group, i Instance, now time.Time, o Options) *recor
 		r.healthySince = now.Add(-o.MinReady)
 	case h.observed && i.Outdated:
 		h.outdatedInARow[g.Name]++
+		h.progressed = now // it gets its time to register, and is replaced if it does not
 	case h.observed:
 		h.outdatedInARow[g.Name] = 0
 	}

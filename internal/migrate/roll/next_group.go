@@ -93,6 +93,9 @@ func (s *groupScheduler) begin(i *instanceView) bool {
 func (s *groupScheduler) continueReplacements() {
 	for _, i := range s.members {
 		switch {
+		case !i.inProgress() && s.holdsUp(i) && s.takeOutOfService(i):
+			s.add(deregister, i)
+			s.free = 0
 		case !i.inProgress() || i.running != "":
 		case !i.did(deregister):
 			// This is not held up: for a detached instance the load balancers' delay passes while its replacement boots.
@@ -112,6 +115,13 @@ func (s *groupScheduler) continueReplacements() {
 			return
 		}
 	}
+}
+
+// holdsUp reports whether a replacement in progress waits for the capacity that a disposable instance without a Node fails
+// to provide. That instance goes whatever the limit: no place would ever become free for it.
+func (s *groupScheduler) holdsUp(i *instanceView) bool {
+	return i.status == disposable && i.Node == nil && !s.ControlPlane && s.spare <= 0 &&
+		s.count(func(o *instanceView) bool { return o.inProgress() && o.status == available }) > 0
 }
 
 // waitsForItself reports whether the group lacks nothing but the nodes that the roll has taken out of service, and none of

@@ -72,6 +72,13 @@ var worlds = map[string]struct {
 	}},
 
 	"never-registers": {surge, []int{2}, func(w *world) { w.launch = func(m *machine) { m.joins = time.Time{} } }},
+	"outdated-instance-never-registers": {surge, []int{1}, func(w *world) {
+		w.at(61*time.Second, "Cluster Autoscaler's instance arrives", func() {
+			w.groups[3].desired++
+			m := w.newMachine(w.groups[3])
+			m.Outdated, m.joins = true, time.Time{}
+		})
+	}},
 	"registers-during-cleanup": {surge, []int{1}, func(w *world) {
 		w.launch = func(m *machine) { m.joins = time.Time{} }
 		w.hook = func(call string) error {

@@ -14,8 +14,8 @@ const (
 	joining
 	// failing: it does not pass validation, which holds up the roll.
 	failing
-	// disposable: it is outdated and stopped, or it is a broken node of the migration that is being rolled back. It is
-	// replaced first, whether or not the cluster passes validation.
+	// disposable: it is outdated, and is stopped, or was launched during the run and never registered, or is a broken node
+	// of the migration that is being rolled back. It is replaced first, whether or not the cluster passes validation.
 	disposable
 	// leaving: the roll has begun to take it out of service.
 	leaving
@@ -147,6 +147,8 @@ func (v *view) statusOf(g *groupView, i *instanceView) status {
 		return disposable
 	case v.mayBeBooting(i):
 		return joining
+	case ours && v.launchedByRun(i.ID) && !i.registered:
+		return disposable // an instance of the old launch template may be unable to boot after the update
 	}
 	return failing
 }
