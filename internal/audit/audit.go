@@ -47,6 +47,10 @@ type Report struct {
 	Assumed []string `json:"assumed,omitempty"`
 	// Unknown lists what could not be observed, one line each.
 	Unknown []string `json:"unknown"`
+	// Expect lists what a migration will do that the operator should know beforehand.
+	Expect []Expectation `json:"expect,omitempty"`
+	// NotChecked lists what can stop the upgrade and could not be checked, one line each.
+	NotChecked []string `json:"notChecked,omitempty"`
 }
 
 // Certificate is the serving certificate of a server.
@@ -57,14 +61,31 @@ type Certificate struct {
 
 // Run evaluates the input. Accepted findings stay in the report, marked as such.
 func Run(in Input, accepted []Acceptance) Report {
-	r := Report{
-		Cluster: in.Spec.Name, Topology: in.Topology(), TopologyBefore136: in.TopologyBefore136(), KopsVersion: in.Version, Cloud: in.Spec.Cloud,
-		Groups: in.Verdicts(), Findings: []Finding{}, Certificates: in.certificates(), Assumed: in.assumed(), Unknown: in.unobserved(),
+	r := in.newReport()
+	r.Groups, r.Certificates, r.Assumed, r.Unknown = in.Verdicts(), in.certificates(), in.assumed(), in.unobserved()
+	r.run(in, slices.Concat(dnsChecks, upgradeChecks))
+	for i := range r.Findings {
+		r.Findings[i].Accepted = accept(r.Findings[i], accepted, in.Now)
 	}
-	for _, check := range []func(Input, *Report){
-		deadline, migration, permissions, overlay, exposure, dependents, supplyChain, joinability, rebootFindings,
-	} {
-		check(in, &r)
+	return r
+}
+
+// dnsChecks are about how nodes find the API.
+var dnsChecks = []func(Input, *Report){
+	deadline, migration, permissions, overlay, exposure, dependents, supplyChain, joinability, rebootFindings,
+}
+
+func (in Input) newReport() Report {
+	return Report{
+		Cluster: in.Spec.Name, Topology: in.Topology(), TopologyBefore136: in.TopologyBefore136(), KopsVersion: in.Version, Cloud: in.Spec.Cloud,
+		Findings: []Finding{},
+	}
+}
+
+// run adds the findings of the checks, worst first.
+func (r *Report) run(in Input, checks []func(Input, *Report)) {
+	for _, check := range checks {
+		check(in, r)
 	}
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
 		all := Severities()
@@ -74,9 +95,7 @@ func Run(in Input, accepted []Acceptance) Report {
 	})
 	for i := range r.Findings {
 		in.setOutlook(&r.Findings[i])
-		r.Findings[i].Accepted = accept(r.Findings[i], accepted, in.Now)
 	}
-	return r
 }
 
 // addFinding adds a finding with the given rule ID and observation. IDs are

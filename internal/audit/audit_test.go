@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -357,7 +358,7 @@ items:
 		t.Fatal(err)
 	}
 	want := Manifest{Cilium: true, Terraform: true, Permissions: iam.Spec{Read: true, On: []iam.Feature{iam.Termination}}, ProtokubeRefs: []string{"spec.additionalUserData of group gpu", "spec.hooks of the cluster"}}
-	if diff := cmp.Diff(want, got); diff != "" {
+	if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(Manifest{}, "Spec")); diff != "" {
 		t.Errorf("ReadManifest (-want +got):\n%s", diff)
 	}
 	if _, err := ReadManifest([]byte("a: [")); err == nil {

@@ -36,6 +36,8 @@ type Input struct {
 	Hosts map[string]HostsFile
 	// Nodes holds what a running node shows of cloud-init, by instance group; nil if none was inspected.
 	Nodes map[string]cloudinit.Evidence
+	// Inspection is what only the checks of the upgrade need.
+	Inspection Inspection
 
 	// Strict makes a verdict unknown if any of its links is [Unseen].
 	Strict bool

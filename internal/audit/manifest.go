@@ -12,11 +12,15 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
 )
 
 // Manifest holds fields of a kOps manifest that matter for leaving gossip but not for
 // discovery.
 type Manifest struct {
+	// Spec has every field, for the checks of the upgrade.
+	Spec upgrade.Spec
+
 	Cilium bool
 	// CiliumEtcd: Cilium has an etcd of its own on the control plane (spec.networking.cilium.etcdManaged).
 	CiliumEtcd bool
@@ -47,6 +51,7 @@ func ReadManifest(data []byte) (m Manifest, err error) {
 			return m, fmt.Errorf("read the manifest: %s", oneLine(err))
 		}
 	}
+	m.Spec = upgrade.NewSpec(objects)
 	slices.Sort(m.ProtokubeRefs)
 	m.Permissions, err = iam.ReadSpec(data)
 	return m, err

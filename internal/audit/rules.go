@@ -71,7 +71,7 @@ var (
 	moves         = []Stage{ToHybrid, ToNone}
 	nodesAndMoves = []Stage{NewNodes, ToHybrid, ToNone}
 	noneAndLater  = []Stage{ToNone, ToKops137} // fields that every kOps refuses with None
-	upgrade       = []Stage{ToKops137}
+	kops137       = []Stage{ToKops137}
 )
 
 const (
@@ -92,7 +92,7 @@ func RuleOf(id string) (Rule, bool) {
 }
 
 var rules = []Rule{
-	{"MU101", Medium, upgrade, cluster.None, "gossip topology",
+	{"MU101", Medium, kops137, cluster.None, "gossip topology",
 		"kOps 1.37 refuses gossip clusters, and 1.36 is the only release that can move them", kops + "issues/18240",
 		"move to None while 1.36 is supported: muster rehearse -f SPEC --to none"},
 	{"MU102", Info, nil, cluster.Hybrid, "the next kOps changes how workers boot",
@@ -101,7 +101,7 @@ var rules = []Rule{
 	{"MU103", Low, nil, Stays, "kOps version unknown",
 		"what the spec means, and what nodes need, depends on the release that configured them", kopsDocs,
 		"see that the state store holds kops-version.txt, or that its version is one that muster knows"},
-	{"MU104", Low, upgrade, cluster.None, "the spec is ahead of the cluster",
+	{"MU104", Low, kops137, cluster.None, "the spec is ahead of the cluster",
 		"the spec says None and no update has applied it: the next kops update begins the move, whoever runs it and whatever for", kops + "pull/18651",
 		"carry the move out (muster plan cluster NAME --to none), or take the edit back until then"},
 
@@ -186,7 +186,7 @@ var rules = []Rule{
 	{"MU502", High, newNodes, Stays, "whether a new node would join is not known",
 		"unknown is not pass", kops + "issues/18461",
 		"give the audit what it could not read"},
-	{"MU503", Critical, upgrade, cluster.Hybrid, "a reboot would cut a live node off from the API, at once or later",
+	{"MU503", Critical, kops137, cluster.Hybrid, "a reboot would cut a live node off from the API, at once or later",
 		"the node either finds no API server after a reboot, or looks healthy with a hosts block that never changes again", kops + "pull/15145",
 		"do not reboot it; restore what the finding names, or replace the node"},
 	{"MU504", Low, nil, cluster.Hybrid, "whether a live node would reach the API after a reboot is not known",
@@ -211,7 +211,7 @@ var rules = []Rule{
 	{"MU604", High, noneAndLater, Stays, "instance groups of role APIServer",
 		"kOps refuses them with None", kops + "issues/18240",
 		"add control-plane capacity and delete the groups before the change"},
-	{"MU605", Medium, upgrade, Stays, "gossip fields in the spec",
+	{"MU605", Medium, kops137, Stays, "gossip fields in the spec",
 		"kOps 1.37 refuses them, even when empty", kops + "pull/18601",
 		"delete them once no node gossips any more"},
 	{"MU606", Medium, nil, Stays, "resources are Terraform's",

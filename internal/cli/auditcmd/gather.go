@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/words"
 )
 
@@ -47,8 +48,13 @@ func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in a
 	if err != nil {
 		return in, nil, err
 	}
+	var reader observe.API
 	if api != nil {
+		reader = api
 		seen.InspectNodes(ctx, api)
+	}
+	if err := seen.Inspect(ctx, reader); err != nil {
+		return in, nil, err
 	}
 	in = seen.Audit()
 	in.Version = cmp.Or(o.version, in.Version)

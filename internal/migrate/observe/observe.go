@@ -52,6 +52,11 @@ type Cluster struct {
 
 	// Nodes holds what a running node shows of cloud-init, by instance group; see [Cluster.InspectNodes].
 	Nodes map[string]cloudinit.Evidence
+	// Inspection is set by [Cluster.Inspect].
+	Inspection audit.Inspection
+
+	store    store.Store
+	provider cloud.Provider // nil unless it has answered
 }
 
 // Stored reads the state store. It fails if the spec cannot be read or the store cannot be listed; any other unreadable
@@ -61,7 +66,7 @@ func Stored(ctx context.Context, st store.Store, name string) (*Cluster, error) 
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Version: stored.KopsVersion, Manifest: stored.Manifest(), Configs: map[string]describe.NodeConfig{}, raw: map[string][]byte{}}
+	c := &Cluster{Version: stored.KopsVersion, Manifest: stored.Manifest(), Configs: map[string]describe.NodeConfig{}, raw: map[string][]byte{}, store: st}
 	c.readOnly = strings.HasPrefix(st.URL(), "swift://")
 	if c.Spec, err = stored.Parse(); err != nil {
 		return nil, err
@@ -86,10 +91,10 @@ func (c *Cluster) Look(ctx context.Context, p cloud.Provider) error {
 	case errors.Is(err, cloud.ErrUsage):
 		return err
 	case err != nil:
-		c.Cloud, c.Blind = nil, err.Error()
+		c.Cloud, c.Blind, c.provider = nil, err.Error(), nil
 	default:
 		survey.Judge(c.Spec, c.written, observation)
-		c.Cloud, c.Blind = observation, ""
+		c.Cloud, c.Blind, c.provider = observation, "", p
 	}
 	return nil
 }
@@ -170,7 +175,7 @@ func (c *Cluster) Facts() describe.Facts {
 
 // Audit returns the input of package audit, without the results of probes.
 func (c *Cluster) Audit() audit.Input {
-	in := audit.Input{Spec: c.Spec, Manifest: c.Features, Version: c.Version, Cloud: c.Cloud, Nodes: c.Nodes, Store: &audit.Store{
+	in := audit.Input{Spec: c.Spec, Manifest: c.Features, Version: c.Version, Cloud: c.Cloud, Nodes: c.Nodes, Inspection: c.Inspection, Store: &audit.Store{
 		NodeConfigs: map[string]audit.NodeConfig{}, Addons: c.Addons, Gaps: c.Gaps,
 	}}
 	for group, data := range c.raw {

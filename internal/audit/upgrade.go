@@ -1,0 +1,64 @@
+package audit
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+)
+
+// upgradeChecks find what a migration runs into apart from DNS: it also upgrades kOps, applies the whole spec, and replaces
+// every instance.
+var upgradeChecks = []func(Input, *Report){
+	inspectionGaps,
+}
+
+// Inspection holds what only the checks of the upgrade need, and a run therefore does not read again and again. A part that
+// was not read is zero.
+type Inspection struct {
+	// Gaps are the reads that failed.
+	Gaps []cloud.Gap
+}
+
+// Expectation is something that a migration will do, and that the operator should know beforehand.
+type Expectation struct {
+	Topic string `json:"topic"` // two or three words, such as "API downtime"
+	Text  string `json:"text"`
+}
+
+// Upgrade is the answer to whether a migration can start, as far as it does not depend on the order of its steps.
+type Upgrade struct {
+	Blockers   []Finding     `json:"blockers,omitempty"`
+	Expect     []Expectation `json:"expect,omitempty"`
+	NotChecked []string      `json:"notChecked,omitempty"`
+}
+
+// CheckUpgrade runs only the checks that decide whether a migration to a DNS mode can start.
+func CheckUpgrade(in Input, to cluster.Topology) Upgrade {
+	r := in.newReport()
+	r.run(in, upgradeChecks)
+	blockers := slices.DeleteFunc(r.Findings, func(f Finding) bool { return !f.BlocksMigrationTo(to) })
+	return Upgrade{Blockers: blockers, Expect: r.Expect, NotChecked: r.NotChecked}
+}
+
+// BlocksMigrationTo reports whether the finding has to be fixed before a migration to a DNS mode.
+func (f Finding) BlocksMigrationTo(to cluster.Topology) bool {
+	return f.Blocks == ToHybrid && to != cluster.Gossip || f.Blocks == ToNone && to == cluster.None
+}
+
+// expect adds to what the operator should expect.
+func (r *Report) expect(topic, format string, args ...any) {
+	r.Expect = append(r.Expect, Expectation{Topic: topic, Text: fmt.Sprintf(format, args...)})
+}
+
+// notChecked names something that can stop the upgrade and could not be checked.
+func (r *Report) notChecked(format string, args ...any) {
+	r.NotChecked = append(r.NotChecked, fmt.Sprintf(format, args...))
+}
+
+func inspectionGaps(in Input, r *Report) {
+	for _, line := range gapLines(in.Inspection.Gaps) {
+		r.notChecked("%s", line)
+	}
+}
