@@ -1,0 +1,131 @@
+package upgrade
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// OS is an operating system, as precise as nodeup tells them apart.
+type OS struct {
+	Distribution string // such as Ubuntu
+	Version      string // such as 24.04; empty where nodeup ignores the version
+}
+
+// String returns "Ubuntu 24.04" and the like.
+func (os OS) String() string { return strings.TrimSpace(os.Distribution + " " + os.Version) }
+
+// The distributions that [OSOf] recognises.
+const (
+	AmazonLinux  = "Amazon Linux"
+	Bottlerocket = "Bottlerocket"
+	CentOS       = "CentOS"
+	ContainerOS  = "Container-Optimized OS"
+	Debian       = "Debian"
+	Fedora       = "Fedora"
+	Flatcar      = "Flatcar"
+	RHEL         = "RHEL"
+	Rocky        = "Rocky Linux"
+	Ubuntu       = "Ubuntu"
+)
+
+// osSupport is what is known about one operating system.
+type osSupport struct {
+	os          OS
+	first, last cluster.Release // of the releases whose nodeup runs on it; last is 0 if 1.37 still does
+	oldGlibc    bool            // its glibc is older than 2.34
+	cgroupV1    bool            // it boots with cgroup v1 unless the image was changed
+}
+
+// operatingSystems has every system that nodeup of kOps 1.18 to 1.37 accepts. On any other, nodeup exits with "unsupported
+// distro" (v1.36.2:util/pkg/distributions/identify.go:110).
+//
+// The source is that file at every tag (v1.18.3:nodeup/pkg/distros/identify.go before it moved), and not the matrix in
+// docs/operations/images.md, which differs from the code for Ubuntu 16.04 and 26.04, Debian 13 and Fedora. A release stands for
+// its latest patch; a comment names the patch where earlier ones differ.
+var operatingSystems = []osSupport{
+	{os: OS{AmazonLinux, "2"}, first: 18, last: 35, oldGlibc: true, cgroupV1: true},
+	{os: OS{AmazonLinux, "2023"}, first: 27},
+	{os: OS{AmazonLinux, "2027"}, first: 37},
+	{os: OS{CentOS, "7"}, first: 18, last: 22, oldGlibc: true, cgroupV1: true},
+	{os: OS{CentOS, "8"}, first: 18, last: 22, oldGlibc: true, cgroupV1: true},
+	{os: OS{CentOS, "9"}, first: 35},
+	{os: OS{CentOS, "10"}, first: 35},
+	{os: OS{ContainerOS, ""}, first: 18},
+	{os: OS{Debian, "9"}, first: 18, last: 22, oldGlibc: true, cgroupV1: true},
+	{os: OS{Debian, "10"}, first: 18, last: 35, oldGlibc: true, cgroupV1: true},
+	{os: OS{Debian, "11"}, first: 21, oldGlibc: true}, // from 1.21.1
+	{os: OS{Debian, "12"}, first: 26},                 // from 1.26.3
+	{os: OS{Debian, "13"}, first: 32},                 // from 1.32.2, except 1.33.0
+	{os: OS{Fedora, "41"}, first: 31},
+	{os: OS{Fedora, "42"}, first: 35},
+	{os: OS{Fedora, "43"}, first: 35},
+	{os: OS{Fedora, "44"}, first: 35},
+	{os: OS{Flatcar, ""}, first: 18},
+	{os: OS{RHEL, "7"}, first: 18, last: 22, oldGlibc: true, cgroupV1: true},
+	{os: OS{RHEL, "8"}, first: 18, oldGlibc: true, cgroupV1: true},
+	{os: OS{RHEL, "9"}, first: 27},
+	{os: OS{RHEL, "10"}, first: 35},
+	{os: OS{Rocky, "8"}, first: 23, oldGlibc: true, cgroupV1: true}, // from 1.23.2
+	{os: OS{Rocky, "9"}, first: 30},
+	{os: OS{Rocky, "10"}, first: 35},
+	{os: OS{Ubuntu, "16.04"}, first: 18, last: 22, oldGlibc: true, cgroupV1: true},
+	{os: OS{Ubuntu, "18.04"}, first: 18, last: 27, oldGlibc: true, cgroupV1: true}, // except 1.23.0 and 1.23.1
+	{os: OS{Ubuntu, "20.04"}, first: 18, last: 35, oldGlibc: true, cgroupV1: true},
+	{os: OS{Ubuntu, "20.10"}, first: 20, last: 28, oldGlibc: true, cgroupV1: true},
+	{os: OS{Ubuntu, "21.04"}, first: 21, last: 28, oldGlibc: true, cgroupV1: true},
+	{os: OS{Ubuntu, "21.10"}, first: 22, last: 28},
+	{os: OS{Ubuntu, "22.04"}, first: 23},
+	{os: OS{Ubuntu, "24.04"}, first: 29},
+	{os: OS{Ubuntu, "25.10"}, first: 35},
+	{os: OS{Ubuntu, "26.04"}, first: 35}, // from 1.35.1
+}
+
+func (os OS) support() osSupport {
+	if i := slices.IndexFunc(operatingSystems, func(s osSupport) bool { return s.os == os }); i >= 0 {
+		return operatingSystems[i]
+	}
+	return osSupport{}
+}
+
+// Releases returns the first and the last of kOps 1.18 to 1.37 whose nodeup runs on the system; ok is false if none does.
+func (os OS) Releases() (first, last cluster.Release, ok bool) {
+	s := os.support()
+	if s.first != 0 && s.last == 0 {
+		s.last = cluster.Release137
+	}
+	return s.first, s.last, s.first != 0
+}
+
+// SupportedBy reports whether nodeup of the latest patch of a release, from 1.18 to 1.37, runs on the system.
+func (os OS) SupportedBy(r cluster.Release) bool {
+	first, last, ok := os.Releases()
+	return ok && first <= r && r <= last
+}
+
+// RunsContainerd reports whether the release binary of a containerd version starts on the system. nodeup installs the dynamically
+// linked one (v1.36.2:pkg/nodemodel/wellknownassets/containerd.go:34), which from 2.1 on needs glibc 2.34
+// (aws/amazon-vpc-cni-k8s#3789, kubesphere/kubekey#3244).
+func (os OS) RunsContainerd(major, minor int) bool {
+	return !os.support().oldGlibc || major < 2 || major == 2 && minor < 1
+}
+
+// RunsKubelet reports whether the kubelet of Kubernetes 1.minor starts on an unchanged image of the system. From 1.35 on the
+// kubelet refuses cgroup v1 unless failCgroupV1 is false (KEP-5573), for which kOps up to 1.37 has no field.
+func (os OS) RunsKubelet(minor int) bool { return !os.support().cgroupV1 || minor < 35 }
+
+// DefaultOS returns the system of an instance group without spec.image, for Kubernetes 1.minor and kOps's stable or alpha channel.
+// The channels list images for AWS, GCE and Azure (v1.37.0:channels/stable), kOps has the same systems built in for DigitalOcean,
+// Hetzner and Scaleway (v1.35.1:upup/pkg/fi/cloudup/populate_instancegroup_spec.go:56), and OpenStack has no default.
+func DefaultOS(cloud cluster.Cloud, minor int) (OS, bool) {
+	switch {
+	case cloud == cluster.OpenStack || minor < 18:
+		return OS{}, false
+	case minor < 27:
+		return OS{Ubuntu, "20.04"}, true
+	case minor < 32:
+		return OS{Ubuntu, "22.04"}, true
+	}
+	return OS{Ubuntu, "24.04"}, true
+}
