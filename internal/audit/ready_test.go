@@ -15,7 +15,7 @@ func TestReadyForKnowsTheVersionsThatNothingStartsFrom(t *testing.T) {
 		release cluster.Release
 		want    string // is in the way; empty if nothing is
 	}{
-		"a kOps of which plan knows nothing": {both(gossiping, kops("1.30.4")), cluster.Release136, "take the cluster to kOps 1.34 first"},
+		"a kOps of which plan knows nothing": {both(gossiping, kops("1.30.4")), cluster.Release136, "prints the upgrade path"},
 		"the same where no plan is needed":   {kops("1.33.0"), cluster.Release136, ""},
 		"a kOps newer than all":              {kops("1.38.0"), cluster.Release136, "use a newer muster"},
 		"Kubernetes 1.30 for 1.36":           {both(gossiping, kubernetes("v1.30.9")), cluster.Release136, "upgrade to Kubernetes 1.31 first"},

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -39,10 +38,25 @@ func (r Release) String() string { return "1." + strconv.Itoa(int(r)) }
 // MarshalText writes what String returns, so that JSON has "1.36".
 func (r Release) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// ParseRelease reads a kOps version such as "1.36", "v1.36.2" or
-// "1.37.0-beta.1". A release line whose rules are not known is an error, since
-// guessing them would be worse.
+// Known reports whether the release is one of [Releases].
+func (r Release) Known() bool { return Release134 <= r && r <= Release137 }
+
+// ParseRelease is [ParseAnyRelease] for callers that depend on the rules of the release: one that is not known is an error,
+// since guessing them would be worse.
 func ParseRelease(version string) (Release, error) {
+	r, err := ParseAnyRelease(version)
+	if err != nil || r.Known() {
+		return r, err
+	}
+	next := "use a newer muster"
+	if r < Release134 {
+		next = "muster audit cluster prints the upgrade path"
+	}
+	return 0, fmt.Errorf("kOps version %q is outside the releases that muster knows, %s to %s; %s", words.Short(version), Release134, Release137, next)
+}
+
+// ParseAnyRelease reads a kOps version such as "1.21", "v1.36.2" or "1.37.0-beta.1".
+func ParseAnyRelease(version string) (Release, error) {
 	text := strings.TrimPrefix(version, "v")
 	number, pre, _ := strings.Cut(text, "-")
 	parts := strings.Split(number, ".")
@@ -56,13 +70,6 @@ func ParseRelease(version string) (Release, error) {
 	}
 	minor, _ := strconv.Atoi(parts[1])
 	r := Release(minor)
-	if !slices.Contains(Releases(), r) {
-		next := "use a newer muster"
-		if r < Release134 {
-			next = "take the cluster to kOps " + Release134.String() + " first"
-		}
-		return 0, fmt.Errorf("kOps version %q is outside the releases that muster knows, %s to %s; %s", words.Short(version), Release134, Release137, next)
-	}
 	if r == Release137 && pre == "alpha.1" {
 		return Release136, nil
 	}

@@ -41,3 +41,14 @@ func (c *Cluster) TooOldFor(r Release) string {
 	}
 	return fmt.Sprintf("spec.kubernetesVersion: kOps %s updates no cluster with Kubernetes 1.%d; upgrade to Kubernetes 1.%d first, with the kOps that the cluster has", r, minor, oldest)
 }
+
+// KubernetesMinor returns the minor version of spec.kubernetesVersion, which is a version or the URL of a build with one in
+// its path (v1.36.2:pkg/apis/kops/util/versions.go:28).
+func (c *Cluster) KubernetesMinor() (minor int, ok bool) {
+	text := strings.TrimPrefix(strings.TrimSpace(c.KubernetesVersion), "v")
+	if _, rest, isURL := strings.Cut(text, "/v1."); isURL {
+		text = "1." + rest
+	}
+	_, err := fmt.Sscanf(text, "1.%d", &minor)
+	return minor, err == nil && minor >= 0
+}

@@ -1,0 +1,150 @@
+package upgrade
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Start is where an upgrade path begins.
+type Start struct {
+	Cluster *cluster.Cluster
+	Spec    Spec
+	// KopsVersion is the kOps that last updated the cluster; empty if unknown.
+	KopsVersion string
+	// Systems has the operating system of each instance group for which it is known.
+	Systems map[string]OS
+}
+
+// Versions are a release of kOps and a minor version of Kubernetes.
+type Versions struct {
+	Kops       cluster.Release
+	Kubernetes int
+}
+
+// MigrationMinimum returns the oldest versions from which a migration can start.
+func MigrationMinimum() Versions {
+	return Versions{Kops: cluster.Release134, Kubernetes: OldestKubernetes(cluster.Release136)}
+}
+
+// Path is the sequence of upgrades that takes a cluster to newer versions.
+type Path struct {
+	// Assumed lists the assumptions about where the path starts.
+	Assumed []string `json:"assumed,omitempty"`
+	// Stages is empty if the cluster is too old for any known path; Assumed then says why.
+	Stages []Stage `json:"stages"`
+}
+
+// Stage is one upgrade, which replaces every node.
+type Stage struct {
+	KopsVersion       string `json:"kopsVersion"`
+	KubernetesVersion string `json:"kubernetesVersion"`
+	// First is what has to be done or known before the commands are run.
+	First []Prerequisite `json:"first,omitempty"`
+	// Commands are to be run with this stage's kOps.
+	Commands []string `json:"commands"`
+	// ControlPlaneFirst is true if the commands replace the control plane before they update the workers' launch templates.
+	ControlPlaneFirst bool `json:"controlPlaneFirst"`
+}
+
+// String returns "kOps 1.29.2 with Kubernetes 1.29.15" and the like.
+func (s Stage) String() string {
+	return fmt.Sprintf("kOps %s with Kubernetes %s", s.KopsVersion, s.KubernetesVersion)
+}
+
+// Summary says in a clause how long the path is and how it begins.
+func (p *Path) Summary() string {
+	switch len(p.Stages) {
+	case 0:
+		return "upgrade to kOps " + OldestKops.String() + " first, as kOps's release notes describe"
+	case 1:
+		return fmt.Sprintf("upgrade first to %s", p.Stages[0])
+	}
+	return fmt.Sprintf("upgrade in %d stages, first to %s", len(p.Stages), p.Stages[0])
+}
+
+// FindPath returns the shortest path to at least the given versions. It is nil if the cluster has them, or if its Kubernetes
+// version cannot be read.
+//
+// Kubernetes goes one minor version a stage (v1.36.2:docs/operations/updates_and_upgrades.md:87), and kOps is upgraded along
+// the way, so a stage for kOps alone is needed only if Kubernetes is new enough already.
+func FindPath(start Start, goal Versions) *Path {
+	minor, ok := start.Cluster.KubernetesMinor()
+	release, err := cluster.ParseAnyRelease(start.KopsVersion)
+	if !ok || minor >= goal.Kubernetes && (err != nil || release >= goal.Kops) {
+		return nil
+	}
+	if oldest := OldestKubernetes(OldestKops); minor < oldest {
+		return &Path{Stages: []Stage{}, Assumed: []string{fmt.Sprintf("no path is known from a Kubernetes before 1.%d", oldest)}}
+	}
+	from, assumed := startingVersions(release, minor)
+	path, pending := &Path{Assumed: assumed}, newChecklist(start)
+	for last := false; !last; {
+		to := start.next(from, goal)
+		last = to.Kubernetes >= goal.Kubernetes
+		path.Stages = append(path.Stages, start.stage(from, to, pending.takeDue(from, to, last)))
+		from = to
+	}
+	return path
+}
+
+// startingVersions returns the versions that a path starts from, and what that assumes. release is 0 if it is not known.
+func startingVersions(release cluster.Release, minor int) (_ Versions, assumed []string) {
+	matching := Versions{Kops: max(cluster.Release(minor), OldestKops), Kubernetes: minor}
+	switch {
+	case release == 0:
+		return matching, []string{fmt.Sprintf("kOps %s last updated the cluster. If a newer one did, do not go back to an older one: --kops-version gives the path from there", matching.Kops)}
+	case minor+1 < OldestKubernetes(min(release, cluster.Release137)):
+		return matching, []string{fmt.Sprintf("the nodes run Kubernetes 1.%d, as the spec says. kOps %s does not run that, so the path starts from kOps %s, and its first update needs --allow-kops-downgrade", minor, release, matching.Kops)}
+	case minor > int(release):
+		assumed = append(assumed, fmt.Sprintf("the nodes run Kubernetes 1.%d, as the spec says, although kOps %s refuses that. If kubectl version shows an older one, put that into the spec and audit again", minor, release))
+	}
+	if release < OldestKops {
+		assumed = append(assumed, fmt.Sprintf("nothing has to change between kOps %s and %s; check that in kOps's release notes", release, OldestKops))
+	}
+	return Versions{Kops: release, Kubernetes: minor}, assumed
+}
+
+// next returns the versions of the stage after from.
+//
+// Up to 1.29 a stage has the kOps that was released for its Kubernetes, so that none is skipped. From there kOps has to gain
+// five releases or more in two stages, and takes them in equal steps.
+func (s Start) next(from, goal Versions) Versions {
+	minor := from.Kubernetes
+	if minor < goal.Kubernetes {
+		minor++
+	}
+	release := max(cluster.Release(minor), OldestKops)
+	switch {
+	case minor >= MigrationMinimum().Kubernetes && from.Kops < cluster.Release134:
+		release = max(release, cluster.Release135)
+	case minor == 30, minor >= 28 && s.Spec.Cluster.At("networking", "flannel").IsSet():
+		// kOps 1.28 to 1.31 refuse Flannel with Kubernetes 1.28 and later (v1.31.0:pkg/apis/kops/validation/validation.go:1146),
+		// and 1.32 accepts it again.
+		release = max(release, 32)
+	}
+	return Versions{Kops: max(release, from.Kops), Kubernetes: minor}
+}
+
+func (s Start) stage(from, to Versions, first []Prerequisite) Stage {
+	stage := Stage{
+		KopsVersion: s.kopsPatch(to.Kops), KubernetesVersion: words.Short(s.Cluster.KubernetesVersion), First: first,
+		// A kubelet of 1.31 crashes if its API server is older (v1.36.2:docs/tutorial/upgrading-kubernetes.md:7).
+		ControlPlaneFirst: to.Kubernetes >= 31,
+	}
+	if to.Kubernetes != from.Kubernetes {
+		stage.KubernetesVersion = fmt.Sprintf("1.%d.%d", to.Kubernetes, kubernetesPatches[to.Kubernetes])
+		stage.Commands = []string{s.editCommand(to.Kops, stage.KubernetesVersion)}
+	}
+	stage.Commands = append(stage.Commands, s.applyCommands(stage.ControlPlaneFirst)...)
+	return stage
+}
+
+// kopsPatch returns the latest known version of a release, or the cluster's own if that is newer: kOps refuses to go back.
+func (s Start) kopsPatch(r cluster.Release) string {
+	var own int
+	_, _ = fmt.Sscanf(strings.TrimPrefix(s.KopsVersion, "v"), r.String()+".%d", &own) // stays 0 for another release
+	return fmt.Sprintf("%s.%d", r, max(own, releaseLines[r].patch))
+}

@@ -1,0 +1,111 @@
+package upgrade
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// Prerequisite is something to do before a stage.
+type Prerequisite struct {
+	Text string `json:"text"`
+	// Source is TAG:PATH:LINE in kOps's repository, or a URL.
+	Source string `json:"source"`
+}
+
+// checklist has the changes that a path has not reached yet, so that each is listed once, at the last stage possible.
+type checklist struct {
+	start   Start
+	changes []pathChange
+	systems map[string]OS // by instance group, after the stages so far
+}
+
+func newChecklist(start Start) *checklist {
+	return &checklist{start: start, changes: slices.Concat(requiredChanges, changedBehaviour), systems: maps.Clone(start.Systems)}
+}
+
+// takeDue returns the prerequisites of the stage between two versions.
+func (c *checklist) takeDue(from, to Versions, last bool) []Prerequisite {
+	due := c.replaceImages(from.Kops, to.Kops, last)
+	c.changes = slices.DeleteFunc(c.changes, func(change pathChange) bool {
+		if !change.inEffect(to) || change.once && change.inEffect(from) {
+			return false
+		}
+		if fields := change.when(c.start); len(fields) > 0 {
+			text := strings.ReplaceAll(change.text, "FIELD", strings.Join(fields, ", "))
+			due = append(due, Prerequisite{Text: strings.ReplaceAll(text, "CLUSTER", c.start.Cluster.Name), Source: change.source})
+		}
+		return true
+	})
+	return append(due, c.skippedCilium(from.Kops, to.Kops)...)
+}
+
+// replaceImages returns the images to replace, with kOps from, because kOps to cannot boot them. The last stage also leaves the
+// systems that the migration's kOps cannot boot, which saves replacing every node once more.
+func (c *checklist) replaceImages(from, to cluster.Release, last bool) (due []Prerequisite) {
+	if last {
+		to = max(to, cluster.Release136)
+	}
+	var dropped []OS
+	groups := map[OS][]string{}
+	for _, name := range slices.Sorted(maps.Keys(c.systems)) {
+		os := c.systems[name]
+		if _, until, known := os.Releases(); known && until >= to {
+			continue
+		}
+		if groups[os] == nil {
+			dropped = append(dropped, os)
+		}
+		groups[os] = append(groups[os], name)
+	}
+	for _, os := range dropped {
+		successor := c.successor(os, max(from, OldestKops))
+		for _, name := range groups[os] {
+			c.systems[name] = successor
+		}
+		due = append(due, Prerequisite{
+			Text:   fmt.Sprintf("Change spec.image of %s to %s: kOps %s cannot boot %s.", nameGroups(groups[os], len(c.start.Cluster.Groups)), successor, to, os),
+			Source: "v1.36.2:util/pkg/distributions/identify.go",
+		})
+	}
+	return due
+}
+
+// successor returns the newest system that a release can boot in place of another: of the same distribution if there is one
+// that the migration's kOps supports too, else Ubuntu, which is kOps's default.
+func (c *checklist) successor(old OS, r cluster.Release) OS {
+	for _, os := range []OS{{AmazonLinux, "2023"}, {Debian, "12"}, {RHEL, "9"}, {Ubuntu, "24.04"}, {Ubuntu, "22.04"}} {
+		// v1.36.2:docs/releases/1.28-NOTES.md:37, fixed in 1.29
+		breaksCNI := os == OS{Ubuntu, "22.04"} && r < 29 && c.start.Spec.Cluster.At("networking", "amazonvpc").IsSet()
+		if os.SupportedBy(r) && !breaksCNI && (os.Distribution == old.Distribution || os.Distribution == Ubuntu) {
+			return os
+		}
+	}
+	return OS{Ubuntu, "20.04"}
+}
+
+func nameGroups(names []string, all int) string {
+	switch len(names) {
+	case 1:
+		return "instance group " + names[0]
+	case all:
+		return "every instance group"
+	}
+	return "instance groups " + strings.Join(names, ", ")
+}
+
+// skippedCilium warns of a stage in which kOps skips a minor version of Cilium. No path avoids that: no release of kOps has
+// Cilium 1.14 or 1.17.
+func (c *checklist) skippedCilium(from, to cluster.Release) []Prerequisite {
+	was, will := releaseLines[from].cilium, releaseLines[to].cilium
+	if !c.start.Spec.Cluster.At("networking", "cilium").IsSet() || was == 0 || will <= was+1 {
+		return nil
+	}
+	return []Prerequisite{{
+		Text:   fmt.Sprintf("Try this stage on a test cluster: kOps takes Cilium from 1.%d to 1.%d, and Cilium tests only upgrades by one minor version.", was, will),
+		Source: "https://docs.cilium.io/en/stable/operations/upgrade/",
+	}}
+}

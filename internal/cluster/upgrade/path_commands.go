@@ -1,0 +1,36 @@
+package upgrade
+
+import (
+	"fmt"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// editCommand returns the command that sets the Kubernetes version. Before kOps 1.27, --set is missing or behind a feature flag
+// (v1.26.6:cmd/kops/edit_cluster.go).
+func (s Start) editCommand(r cluster.Release, version string) string {
+	if r < 27 {
+		return fmt.Sprintf("kops edit cluster --name %s   # set kubernetesVersion: %s", s.Cluster.Name, version)
+	}
+	return fmt.Sprintf("kops edit cluster --name %s --set spec.kubernetesVersion=%s", s.Cluster.Name, version)
+}
+
+// applyCommands returns the commands that apply the spec and replace the nodes (v1.36.2:docs/tutorial/upgrading-kubernetes.md).
+func (s Start) applyCommands(controlPlaneFirst bool) []string {
+	kops := func(verb, flags string) string {
+		return fmt.Sprintf("kops %s cluster --name %s %s", verb, s.Cluster.Name, flags)
+	}
+	render, roll := kops("update", "--target terraform --out ."), kops("rolling-update", "--yes")
+	switch terraform := s.Spec.Cluster.At("target", "terraform").IsSet(); {
+	case terraform && controlPlaneFirst: // kops reconcile refuses Terraform
+		return []string{
+			render, "terraform apply -target=RESOURCE   # one -target for each control-plane group in terraform state list",
+			kops("rolling-update", "--instance-group-roles control-plane,apiserver --yes"), "terraform apply", roll,
+		}
+	case terraform:
+		return []string{render, "terraform apply", roll}
+	case controlPlaneFirst:
+		return []string{kops("reconcile", "--yes")}
+	}
+	return []string{kops("update", "--yes"), roll}
+}
