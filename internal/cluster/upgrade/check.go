@@ -1,0 +1,143 @@
+package upgrade
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// Kind is what a release of kOps does with a spec that has a [Problem].
+type Kind int
+
+// The kinds of problems.
+const (
+	// Refused means that kops update cluster fails.
+	Refused Kind = iota + 1
+	// Breaks means that kOps accepts the spec, but new nodes or add-ons do not work as before.
+	Breaks
+	// Unknown means that they may break, and the spec does not tell.
+	Unknown
+	// Changes means that the cluster works, but behaves differently.
+	Changes
+)
+
+// Blocks reports whether a problem of this kind has to be fixed before the upgrade.
+func (k Kind) Blocks() bool { return k == Refused || k == Breaks }
+
+// Problem is a difference between releases of kOps that affects a spec.
+type Problem struct {
+	// ID names the difference, such as file-addon.
+	ID string
+	// Since is the release that introduced the difference.
+	Since cluster.Release
+	Kind  Kind
+	// Group is the instance group that has the fields; empty for the Cluster object.
+	Group string
+	// Fields are paths in the v1alpha2 manifest. A difference that affects every cluster has none.
+	Fields []string
+	// Why says what happens, and Fix what to change. Each is a sentence without a final stop; Fix is empty if nothing has to.
+	Why, Fix string
+	// Edit are the flags of kops edit that make the change; none if it takes a decision.
+	Edit []string
+	// Roll is true if the cluster's present kOps has to apply the change, and replace the nodes, before the upgrade.
+	Roll bool
+	// Source is where kOps's repository shows the difference.
+	Source string
+}
+
+// Where names the object and its fields.
+func (p Problem) Where() string {
+	fields := strings.Join(p.Fields, ", ")
+	if p.Group == "" {
+		return fields
+	}
+	return "instance group " + p.Group + ": " + fields
+}
+
+// String returns where the problem is, and what happens.
+func (p Problem) String() string {
+	if len(p.Fields) == 0 {
+		return p.Why
+	}
+	return p.Where() + ": " + p.Why
+}
+
+// Same reports whether q is the same difference in the same object, perhaps found for another release.
+func (p Problem) Same(q Problem) bool { return p.ID == q.ID && p.Group == q.Group }
+
+// Commands returns the commands that fix the problem in the named cluster, for the kOps that the cluster has.
+func (p Problem) Commands(name string) []string {
+	object := "cluster"
+	if p.Group != "" {
+		object = "instancegroup " + p.Group
+	}
+	edit := "kops edit " + object + " --name " + name
+	for _, flag := range p.Edit {
+		if strings.Contains(flag, "[") { // a pattern to the shell
+			flag = "'" + flag + "'"
+		}
+		edit += " " + flag
+	}
+	if !p.Roll {
+		return []string{edit}
+	}
+	return []string{edit, "kops update cluster --name " + name + " --yes", "kops rolling-update cluster --name " + name + " --yes"}
+}
+
+// Check returns what a spec runs into when the given release updates it: the differences that kOps 1.35 and later introduced,
+// up to that release, one problem for each difference and object.
+//
+// It leaves out the DNS mode and the Kubernetes version, which [cluster.Cluster.Refusals] and [cluster.Cluster.TooOldFor]
+// judge, and operating systems, which [OS.SupportedBy] does.
+func Check(s Spec, release cluster.Release) []Problem {
+	var all []Problem
+	for _, d := range differences {
+		if release < d.since || d.last != 0 && release > d.last {
+			continue
+		}
+		for _, m := range d.find(subject{s, release}) {
+			p := d.problem(m, release)
+			if at := slices.IndexFunc(all, p.Same); at >= 0 {
+				all[at].Fields, all[at].Edit = union(all[at].Fields, p.Fields), union(all[at].Edit, p.Edit)
+			} else {
+				all = append(all, p)
+			}
+		}
+	}
+	return all
+}
+
+// difference is a row of the table.
+type difference struct {
+	id    string
+	since cluster.Release
+	last  cluster.Release // the last release that has it; 0 if all later ones do
+	kind  Kind
+	find  func(subject) []match
+	why   string // continues "kOps 1.36 "
+	fix   string
+	roll  bool
+	// source is a tag of kOps, a file and a line.
+	source string
+}
+
+func (d difference) problem(m match, release cluster.Release) Problem {
+	p := Problem{
+		ID: d.id, Since: d.since, Kind: d.kind, Group: m.group, Why: "kOps " + release.String() + " " + d.why, Fix: d.fix + m.detail,
+		Edit: m.edit, Roll: d.roll, Source: d.source,
+	}
+	if m.Path != "" {
+		p.Fields = []string{m.Path}
+	}
+	return p
+}
+
+func union(a, b []string) []string {
+	for _, s := range b {
+		if !slices.Contains(a, s) {
+			a = append(a, s)
+		}
+	}
+	return a
+}

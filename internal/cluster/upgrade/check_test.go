@@ -1,0 +1,155 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// specWith returns a spec of one instance group, with the given fields before the defaults.
+func specWith(t *testing.T, clusterFields, groupFields string) Spec {
+	t.Helper()
+	s, err := ParseSpec(fmt.Appendf(nil, `kind: Cluster
+spec: {<<: {cloudProvider: aws, kubernetesVersion: 1.33.5, authorization: {rbac: {}}}, %s}
+---
+kind: InstanceGroup
+metadata: {name: nodes}
+spec: {<<: {role: Node}, %s}
+`, clusterFields, groupFields))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+const (
+	oldKey    = `'plugins."io.containerd.grpc.v1.cri".registry.configs."r.example.com".auth.password': hunter2`
+	newKey    = `'plugins."io.containerd.cri.v1.images".registry.configs."r.example.com".auth.password': hunter2`
+	tlsKey    = `'plugins."io.containerd.grpc.v1.cri".registry.configs."r.example.com".tls.insecure_skip_verify': "true"`
+	pinned    = "version: 1.7.28, runc: {version: 1.3.0}"
+	karpenter = "karpenter: {enabled: true}"
+)
+
+// Each case names the differences that it has under 1.36 and under 1.37, apart from those of every cluster.
+var checkCases = []struct{ cluster, group, under136, under137 string }{
+	{"", "", "", ""},
+	{"masterKubelet: {podInfraContainerImage: pause}", "", "pod-infra-image", "pod-infra-image"},
+	{"", "kubelet: {podInfraContainerImage: pause}", "group-pod-infra-image", "group-pod-infra-image"},
+	{"cloudProvider: gce", "", "gce-zones", "gce-zones"},
+	{"cloudProvider: gce", "zones: [us-east1-b]", "", ""},
+	{"cloudProvider: azure, networking: {calico: {encapsulationMode: ipip}}", "", "azure-calico", "azure-calico"},
+	{"networking: {calico: {encapsulationMode: ipip}}", "", "", ""},
+	{"configBase: azureblob://state/a.k8s.local", "", "azure-store-url", "azure-store-url"},
+	{"configBase: azureblob://account/state/a.k8s.local", "", "", ""},
+	{"addons: [{manifest: 's3://a/b.yaml'}, {manifest: 'file:///a.yaml'}]", "", "file-addon", "file-addon"},
+	{"assets: {fileRepository: 's3://files'}", "", "file-repository asset-mirror", "asset-mirror"},
+	{"assets: {fileRepository: 'gs://files'}", "", "file-repository asset-mirror", "file-repository asset-mirror"},
+	{"networking: {calico: {bpfEnabled: true}}", "", "calico-bpf", "calico-bpf"},
+	{"etcdClusters: [{version: 3.4.13}, {version: 3.4.3}]", "", "etcd-3.4", "etcd-3.4"},
+	{"etcdClusters: [{version: 3.5.33}]", "", "etcd-version", ""},
+	{"etcdClusters: [{image: etcd}]", "", "", "etcd-image-without-version"},
+	{"etcdClusters: [{image: etcd, version: 3.8.0}]", "", "etcd-version", "etcd-image"},
+	{"etcdClusters: [{manager: {image: 'r:5000/etcd-manager:v3.0.20260531@sha256:00'}}]", "", "etcd-manager-image", "etcd-manager-image"},
+	{"etcdClusters: [{manager: {image: 'etcd-manager:v3.0.20260608'}}]", "", "", ""},
+	{"etcdClusters: [{manager: {image: 'etcd-manager:ours'}}]", "", "etcd-manager-custom-image", "etcd-manager-custom-image"},
+	{"containerd: {version: 1.5.9}", "", "runc", "runc containerd-version"},
+	{"containerd: {version: 2.1.0-rc.1}", "", "", "containerd-version"},
+	{"containerd: {configAdditions: {" + oldKey + "}}", "", "containerd-additions", "containerd-additions"},
+	{"containerd: {configAdditions: {" + oldKey + ", " + newKey + "}}", "", "", ""},
+	{"containerd: {configAdditions: {" + oldKey + "}}", "containerd: {configOverride: ''}", "", ""},
+	{"containerd: {configAdditions: {" + oldKey + "}, " + pinned + "}", "", "", "containerd-additions containerd-version"},
+	{"kubernetesVersion: 1.31.4", "containerd: {configAdditions: {" + oldKey + "}}", "", "containerd-additions"},
+	{`containerd: {configAdditions: {oom_score: 1, 'plugins."io.containerd.grpc.v1.cri".stream_idle_timeout': 1h}}`, "", "", ""},
+	{"kubernetesVersion: 1.31.4, containerd: {registryMirrors: {a: ['https://m']}, configAdditions: {" + tlsKey + "}}", "", "containerd-registry-tls", "containerd-additions"},
+	{"containerd: {" + pinned + "}", "containerd: {version: 2.1.4}", "containerd-group-version", "containerd-version"},
+	{"containerd: {registryMirrors: {a: ['https://m/v2/hub']}}", "", "mirror-path", ""},
+	{"containerd: {registryMirrors: {a: ['https://m/', 'https://m/hub/v2']}}", "", "", ""},
+	{"", "image: 075585003325/Flatcar-stable-3815.2.5-hvm", "containerd-of-image", "containerd-2.1-of-image"},
+	{"", "containerd: {nri: {enabled: true, pluginRequestTimeout: 0s}}", "", "nri-timeout"},
+	{"kubelet: {evictionHard: 'memory.available<1Gi,'}", "", "eviction-list", "eviction-list"},
+	{"kubelet: {evictionHard: 'memory.available<1Gi, nodefs.available<5%', evictionSoft: ''}", "", "", ""},
+	{"", "role: Master, kubelet: {featureGates: {ImageVolume: 'false'}}", "", "image-volume"},
+	{"kubelet: {featureGates: {ImageVolume: 'false'}}", "", "", ""},
+	{karpenter, "manager: Karpenter, minSize: 0", "karpenter-size", "karpenter-size karpenter-tags"},
+	{"", "minSize: 0, maxSize: 0", "", ""},
+	{"karpenter: {enabled: true, featureGates: NodeRepair=true}", "manager: Karpenter, minSize: 1", "karpenter-static-gate", "karpenter-static-gate karpenter-tags"},
+	{"", "manager: Karpenter, role: Bastion", "karpenter-role", "karpenter-role karpenter-disabled"},
+	{karpenter, "manager: Karpenter, mixedInstancesPolicy: {instanceRequirements: {cpu: {min: 1500m}}}", "", "karpenter-range karpenter-tags"},
+	{karpenter, "manager: Karpenter, mixedInstancesPolicy: {instanceRequirements: {excludedInstanceTypes: ['t*']}}", "", "karpenter-excluded-types karpenter-tags"},
+	{"networking: {kopeio: {}}", "", "", "kopeio"},
+	{"authorization: {}", "", "authorization", "authorization"},
+	{"awsLoadBalancerController: {enabled: true, version: v2.4.0}", "", "pinned-addon load-balancer-controller", "pinned-addon load-balancer-controller"},
+	{"hooks: [{manifest: ExecStart=/opt/kops/bin/channels apply}]", "", "channels-binary", "channels-binary"},
+	{"cloudProvider: hetzner", "", "hetzner-min-size", "hetzner-min-size"},
+}
+
+func TestCheckFindsEachDifferenceAndNotItsNearMisses(t *testing.T) {
+	general := []string{"packages", "components-1.36", "components-1.37"}
+	found := map[string]bool{}
+	for _, c := range checkCases {
+		for release, want := range map[cluster.Release]string{cluster.Release134: "", cluster.Release136: c.under136, cluster.Release137: c.under137} {
+			var ids []string
+			for _, p := range Check(specWith(t, c.cluster, c.group), release) {
+				found[p.ID] = true
+				if !slices.Contains(general, p.ID) {
+					ids = append(ids, p.ID)
+				}
+			}
+			if got := strings.Join(ids, " "); got != want {
+				t.Errorf("cluster {%s}, group {%s}, kOps %s: got %q, want %q", c.cluster, c.group, release, got, want)
+			}
+		}
+	}
+	for _, d := range differences {
+		if !found[d.id] {
+			t.Errorf("no case has %s", d.id)
+		}
+		if !strings.HasPrefix(d.source, "v"+d.since.String()+".") || d.kind != Changes && d.fix == "" {
+			t.Errorf("%s needs a fix, and a source in kOps %s", d.id, d.since)
+		}
+	}
+}
+
+func firstBlocker(t *testing.T, clusterFields, groupFields string) Problem {
+	t.Helper()
+	problems := Check(specWith(t, clusterFields, groupFields), cluster.Release136)
+	at := slices.IndexFunc(problems, func(p Problem) bool { return p.Kind.Blocks() })
+	if at < 0 {
+		t.Fatalf("cluster {%s}, group {%s}: no blocker", clusterFields, groupFields)
+	}
+	return problems[at]
+}
+
+func TestCommandsFixEveryFieldOfAProblemAtOnce(t *testing.T) {
+	for _, c := range []struct{ cluster, group, want string }{
+		{
+			"etcdClusters: [{version: 3.4.13}, {version: 3.4.13}]", "",
+			"kops edit cluster --name a '--set=spec.etcdClusters[0].version=3.5.21' '--set=spec.etcdClusters[1].version=3.5.21'; " +
+				"kops update cluster --name a --yes; kops rolling-update cluster --name a --yes",
+		},
+		{"", "manager: Karpenter, minSize: 0, maxSize: 0", "kops edit instancegroup nodes --name a --unset=spec.minSize --unset=spec.maxSize"},
+		{"addons: [{manifest: 'file:///a'}, {manifest: 'file:///b'}]", "", "kops edit cluster --name a --unset=spec.addons"},
+		{"addons: [{manifest: 'file:///a'}, {manifest: 's3://stays'}]", "", "kops edit cluster --name a"},
+	} {
+		if got := strings.Join(firstBlocker(t, c.cluster, c.group).Commands("a"), "; "); got != c.want {
+			t.Errorf("got  %s\nwant %s", got, c.want)
+		}
+	}
+}
+
+func TestMovedContainerdSettingsAreNamedWithoutTheirValues(t *testing.T) {
+	for old, want := range map[string]string{
+		`registry.configs."r.example.com".auth.password`: `plugins."io.containerd.cri.v1.images".registry.configs."r.example.com".auth.password`,
+		"sandbox_image":                         `plugins."io.containerd.cri.v1.images".pinned_images.sandbox`,
+		"containerd.snapshotter":                `plugins."io.containerd.cri.v1.images".snapshotter`,
+		"containerd.runtimes.kata.runtime_type": `plugins."io.containerd.cri.v1.runtime".containerd.runtimes.kata.runtime_type`,
+	} {
+		p := firstBlocker(t, `containerd: {configAdditions: {'plugins."io.containerd.grpc.v1.cri".`+old+`': hunter2}}`, "")
+		if !strings.HasSuffix(p.Fix, ": "+want) || strings.Contains(fmt.Sprintf("%#v", p), "hunter2") {
+			t.Errorf("%s: %#v; want the key %s and no value", old, p, want)
+		}
+	}
+}

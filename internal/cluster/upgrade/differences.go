@@ -1,0 +1,270 @@
+package upgrade
+
+import (
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// differences is what kOps changed, release by release, that can stop a cluster or surprise its operator. It was compiled from
+// the release notes, the API and its validation, the model, the add-ons and nodeup of 1.34.3, 1.35.1, 1.36.2 and 1.37.0.
+// test/upgrade compares the rows of kind Refused with the real binaries.
+var differences = slices.Concat(since135, since136, since137)
+
+var since135 = []difference{
+	{
+		id: "pod-infra-image", since: cluster.Release135, kind: Refused, find: podInfraImage,
+		why:    "refuses this field",
+		fix:    "remove it; to keep a pause image of your own, then set spec.containerd.sandboxImage with kOps 1.35 or newer",
+		source: "v1.35.1:pkg/apis/kops/validation/validation.go:920",
+	},
+	{
+		id: "gce-zones", since: cluster.Release135, kind: Refused, find: groupWithoutZones,
+		why:    "refuses an instance group without zones on GCE",
+		fix:    "list the zones in which its instances run",
+		source: "v1.35.1:pkg/apis/kops/validation/gce.go:48",
+	},
+	{
+		id: "azure-calico", since: cluster.Release135, kind: Refused, find: calicoWithoutVXLANOnAzure,
+		why:    "refuses any encapsulation but vxlan on Azure",
+		fix:    "remove the field: kOps 1.35 and newer then use vxlan",
+		source: "v1.35.1:pkg/apis/kops/validation/validation.go:1628",
+	},
+	{
+		id: "azure-store-url", since: cluster.Release135, kind: Refused, find: azureURLWithoutAccount,
+		why:    "reads the first part of an azureblob:// URL as the storage account",
+		fix:    "write it, and KOPS_STATE_STORE, as azureblob://ACCOUNT/CONTAINER/..., and unset AZURE_STORAGE_ACCOUNT; only kOps 1.35.1 and newer read that form",
+		source: "v1.35.1:util/pkg/vfs/context.go:493",
+	},
+	{
+		id: "group-pod-infra-image", since: cluster.Release135, kind: Changes, find: inEachGroup(groupPodInfraImage),
+		why:    "ignores this field",
+		fix:    "set spec.containerd.sandboxImage if nodes cannot pull the default pause image",
+		source: "v1.35.1:pkg/model/components/containerd.go:71",
+	},
+	{
+		id: "packages", since: cluster.Release135, kind: Changes, find: everyCluster,
+		why:    "does not install bridge-utils, conntrack, libltdl or pigz on nodes",
+		fix:    "add those that you use to spec.packages",
+		source: "v1.35.1:nodeup/pkg/model/packages.go",
+	},
+}
+
+var since136 = []difference{
+	{
+		id: "file-addon", since: cluster.Release136, kind: Refused, find: inEachItem("addons", fileAddon),
+		why:    "refuses file:// add-on manifests",
+		fix:    "remove the entry, which leaves the add-on running; to have kOps go on updating it, copy its files to the state store and list that URL instead",
+		source: "v1.36.2:pkg/apis/kops/validation/validation.go:184",
+	},
+	{
+		id: "file-repository", since: cluster.Release136, kind: Refused, find: unsupportedFileRepository,
+		why:    "refuses this URL of a file repository",
+		fix:    "set it to the repository's https:// URL",
+		source: "v1.36.2:pkg/apis/kops/validation/validation.go:791",
+	},
+	{
+		id: "calico-bpf", since: cluster.Release136, kind: Refused, find: calicoBPFWithKubeProxy,
+		why: "refuses kube-proxy beside Calico's eBPF mode (spec.networking.calico.bpfEnabled)",
+		fix: "set it to false, so that Calico alone implements Services", roll: true,
+		source: "v1.36.2:pkg/apis/kops/validation/validation.go:1704",
+	},
+	{
+		id: "etcd-3.4", since: cluster.Release136, kind: Refused, find: inEachItem("etcdClusters", etcdBefore35),
+		why: "no longer has etcd 3.4",
+		fix: "upgrade etcd to " + commonEtcd35 + "; do not remove the field instead, since the default can be 3.6 and etcd cannot skip a minor version", roll: true,
+		source: "v1.36.2:pkg/model/components/etcdmanager/options.go:78",
+	},
+	{
+		id: "etcd-version", since: cluster.Release136, kind: Refused, find: inEachItem("etcdClusters", etcdNotBundled),
+		why:    "does not have this version of etcd",
+		fix:    "set a version that it has: ",
+		source: "v1.36.2:pkg/model/components/etcdmanager/options.go:78",
+	},
+	{
+		id: "runc", since: cluster.Release136, kind: Refused, find: containerdWithoutRunc,
+		why: "needs spec.containerd.runc with every version of containerd, and no longer takes runc from one before 1.6",
+		fix: "remove the version, so that kOps chooses containerd and runc", roll: true,
+		source: "v1.36.2:pkg/nodemodel/wellknownassets/runc.go:41",
+	},
+	{
+		id: "karpenter-size", since: cluster.Release136, kind: Refused, find: inEachKarpenterGroup(sizeNotPositive),
+		why:    "refuses a size of 0 for a Karpenter group",
+		fix:    "remove it: without minSize and maxSize, Karpenter scales the group from zero",
+		source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:332",
+	},
+	{
+		id: "karpenter-static-gate", since: cluster.Release136, kind: Refused, find: inEachKarpenterGroup(staticWithoutGate),
+		why:    "refuses minSize for a Karpenter group unless spec.karpenter.featureGates has StaticCapacity=true",
+		fix:    "remove it, so that Karpenter goes on scaling the group",
+		source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:349",
+	},
+	{
+		id: "karpenter-role", since: cluster.Release136, kind: Refused, find: inEachKarpenterGroup(notAWSWorkers),
+		why:    "accepts Karpenter only for instance groups of role Node on AWS",
+		fix:    "remove it, so that kOps creates the group's instances",
+		source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:326",
+	},
+	{
+		id: "containerd-additions", since: cluster.Release136, kind: Breaks, find: inEachGroup(additionsOfVersion2),
+		why:    "writes containerd 2's configuration in a newer format, in which containerd ignores these settings of " + criPlugin,
+		fix:    "keep the old keys until the upgrade is over, and add these with the same values: ",
+		source: "v1.36.2:nodeup/pkg/model/containerd.go:499",
+	},
+	{
+		id: "containerd-registry-tls", since: cluster.Release136, kind: Breaks, find: inEachGroup(registryTLSWithMirrors),
+		why:    "writes registryMirrors to /etc/containerd/certs.d, and containerd 1 then rejects TLS settings of registries: no pod starts",
+		fix:    "remove the registry.configs.*.tls keys, and put their settings into /etc/containerd/certs.d/REGISTRY/hosts.toml with spec.fileAssets",
+		source: "v1.36.2:nodeup/pkg/model/containerd.go:554",
+	},
+	{
+		id: "containerd-group-version", since: cluster.Release136, last: cluster.Release136, kind: Breaks, find: inEachGroup(groupAheadOfContainerd),
+		why:    "writes a configuration for this version but installs the cluster's containerd 1, which cannot read it",
+		fix:    "remove it: it never chose the version that is installed",
+		source: "v1.36.2:nodeup/pkg/model/containerd.go:501",
+	},
+	{
+		id: "eviction-list", since: cluster.Release136, kind: Breaks, find: malformedEvictionLists,
+		why:    "has a nodeup that fails on an empty or incomplete entry in this list, so that no new node boots",
+		fix:    "remove the entry, or the extra comma",
+		source: "v1.36.2:nodeup/pkg/model/kubelet.go:519",
+	},
+	{
+		id: "etcd-manager-image", since: cluster.Release136, kind: Breaks, find: inEachItem("etcdClusters", managerWithoutGoRunner),
+		why:    "starts etcd-manager with /go-runner, which images before v3.0." + firstGoRunnerImage + " do not have: etcd does not start on a new control-plane node",
+		fix:    "remove it, so that kOps chooses the image",
+		source: "v1.36.2:pkg/model/components/etcdmanager/model.go:640",
+	},
+	{
+		id: "etcd-manager-custom-image", since: cluster.Release136, kind: Unknown, find: inEachItem("etcdClusters", managerOfUnknownAge),
+		why:    "needs /go-runner in this image, or etcd does not start",
+		fix:    "build it from etcd-manager v3.0." + firstGoRunnerImage + " or newer",
+		source: "v1.36.2:pkg/model/components/etcdmanager/model.go:640",
+	},
+	{
+		id: "containerd-of-image", since: cluster.Release136, last: cluster.Release136, kind: Unknown, find: inEachGroup(containerdOfImage),
+		why:    "needs containerd 2.0 or newer in the image",
+		fix:    "if the image has containerd 1, set spec.containerd.version to that version, and spec.containerd.runc.version",
+		source: "v1.36.2:nodeup/pkg/model/containerd.go:499",
+	},
+	{
+		id: "asset-mirror", since: cluster.Release136, kind: Unknown, find: either(isSet("assets", "fileRepository"), isSet("assets", "containerRegistry")),
+		why:    "needs its own files and images in your mirror",
+		fix:    "copy them with its kops get assets --copy",
+		source: "v1.36.2:docs/operations/asset-repository.md",
+	},
+	{
+		id: "pinned-addon", since: cluster.Release136, kind: Unknown, find: pinnedAddons,
+		why:    "writes this add-on's manifest for a newer version, whose flags a pinned image may not know",
+		fix:    "remove the pin, or compare it with the release notes",
+		source: "v1.36.2:upup/models/cloudup/resources/addons",
+	},
+	{
+		id: "components-1.36", since: cluster.Release136, last: cluster.Release136, kind: Changes, find: everyCluster,
+		why:    "upgrades etcd's patch version, CoreDNS and the cloud's add-ons unless they are pinned, and no longer sets fs.inotify.max_user_watches",
+		source: "v1.36.2:docs/releases/1.36-NOTES.md",
+	},
+	{
+		id: "authorization", since: cluster.Release136, kind: Changes, find: authorizationOmitted,
+		why:    "defaults to RBAC where older releases defaulted to AlwaysAllow",
+		fix:    "set rbac: {} or alwaysAllow: {}, whichever the cluster has",
+		source: "v1.36.2:pkg/apis/kops/v1alpha2/defaults.go:57",
+	},
+	{
+		id: "mirror-path", since: cluster.Release136, last: cluster.Release136, kind: Changes, find: mirrorsWithPath,
+		why:    "makes containerd append /v2 to a mirror's path, so that pulls miss the mirror and go to the registry itself",
+		fix:    "if nodes cannot reach the registry, write its hosts.toml with override_path by spec.fileAssets instead",
+		source: "v1.36.2:nodeup/pkg/model/containerd.go:758",
+	},
+	{
+		id: "channels-binary", since: cluster.Release136, kind: Changes, find: hooksThatRunChannels,
+		why:    "no longer installs " + channelsBinary + " on nodes",
+		fix:    "list the add-on in spec.addons instead",
+		source: "v1.36.2:docs/releases/1.36-NOTES.md",
+	},
+	{
+		id: "load-balancer-controller", since: cluster.Release136, kind: Changes, find: isTrue("awsLoadBalancerController", "enabled"),
+		why:    "upgrades the AWS Load Balancer Controller from version 2 to version 3",
+		source: "v1.36.2:docs/releases/1.36-NOTES.md",
+	},
+	{
+		id: "hetzner-min-size", since: cluster.Release136, kind: Changes, find: onHetzner,
+		why:    "no longer deletes servers on Hetzner when minSize is lowered",
+		fix:    "use kops delete instance",
+		source: "v1.36.2:docs/releases/1.36-NOTES.md",
+	},
+}
+
+var since137 = []difference{
+	{
+		id: "containerd-version", since: cluster.Release137, kind: Refused, find: containerdBefore21,
+		why:    "needs containerd 2.1.0 or newer",
+		fix:    "remove the version, so that kOps chooses containerd and runc",
+		source: "v1.37.0:pkg/apis/kops/validation/validation.go:1978",
+	},
+	{
+		id: "nri-timeout", since: cluster.Release137, kind: Refused, find: nriTimeoutNotPositive,
+		why:    "refuses a timeout that is not positive",
+		fix:    "remove it, so that containerd uses its default",
+		source: "v1.37.0:pkg/apis/kops/validation/validation.go:2049",
+	},
+	{
+		id: "kopeio", since: cluster.Release137, kind: Refused, find: isSet("networking", "kopeio"),
+		why: "no longer has Kopeio networking",
+		fix: "replace it with cni: {} and run the network add-on yourself, or move the workloads to a cluster with another CNI", roll: true,
+		source: "v1.37.0:pkg/apis/kops/validation/validation.go:1264",
+	},
+	{
+		id: "etcd-image-without-version", since: cluster.Release137, kind: Refused, find: inEachItem("etcdClusters", etcdImageWithoutVersion),
+		why:    "refuses an etcd image without a version",
+		fix:    "remove it with kOps 1.36, which ignores it; kOps 1.37 does not let you",
+		source: "v1.37.0:pkg/apis/kops/validation/validation.go:1623",
+	},
+	{
+		id: "karpenter-disabled", since: cluster.Release137, kind: Refused, find: inEachKarpenterGroup(karpenterDisabled),
+		why:    "refuses a Karpenter group unless spec.karpenter.enabled is true",
+		fix:    "let kOps install Karpenter with spec.karpenter.enabled, which needs IAM roles for service accounts and no node termination handler; or delete the group",
+		source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:358",
+	},
+	{
+		id: "karpenter-range", since: cluster.Release137, kind: Refused, find: inEachKarpenterGroup(invalidRanges),
+		why:    "refuses this range for a Karpenter group",
+		fix:    "use whole CPUs, nothing negative, and a max that is positive and not below min",
+		source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:372",
+	},
+	{
+		id: "karpenter-excluded-types", since: cluster.Release137, kind: Refused, find: inEachKarpenterGroup(invalidExclusions),
+		why:    "refuses this pattern for a Karpenter group",
+		fix:    "name instance types such as m5.large, or families such as m5.*",
+		source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:372",
+	},
+	{
+		id: "image-volume", since: cluster.Release137, kind: Breaks, find: imageVolumesDisabled,
+		why:    "mounts etcd's binaries as image volumes, so that etcd does not start without this feature gate",
+		fix:    "remove the entry",
+		source: "v1.37.0:pkg/model/components/etcdmanager/model.go:283",
+	},
+	{
+		id: "containerd-2.1-of-image", since: cluster.Release137, kind: Unknown, find: inEachGroup(containerdOfImage),
+		why:    "needs containerd 2.1 or newer in the image",
+		fix:    "check the nodes' CONTAINER-RUNTIME in kubectl get nodes -o wide",
+		source: "v1.37.0:pkg/apis/kops/cluster.go:992",
+	},
+	{
+		id: "karpenter-tags", since: cluster.Release137, kind: Unknown, find: isTrue("karpenter", "enabled"),
+		why:    "lets Karpenter launch and terminate only instances with the tag KubernetesCluster",
+		fix:    "add that tag, with the cluster's name, to each EC2NodeClass that you wrote yourself",
+		source: "v1.37.0:pkg/model/iam/iam_builder.go:1190",
+	},
+	{
+		id: "components-1.37", since: cluster.Release137, kind: Changes, find: everyCluster,
+		why:    "upgrades containerd to 2.3 and most add-ons unless they are pinned, and needs curl and xz in every image to download nodeup",
+		source: "v1.37.0:pkg/model/resources/nodeup.go:160",
+	},
+	{
+		id: "etcd-image", since: cluster.Release137, kind: Changes, find: inEachItem("etcdClusters", etcdImageWithVersion),
+		why:    "runs etcd from this image, which older releases ignored, and lets you change neither it nor the version",
+		fix:    "unless you want that, remove it with kOps 1.36",
+		source: "v1.37.0:pkg/model/components/etcdmanager/model.go:271",
+	},
+}

@@ -1,0 +1,201 @@
+package upgrade
+
+import (
+	"encoding/csv"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// usesContainerd2 reports whether a value of containerd.version, which may be absent, means containerd 2. The default depends
+// on Kubernetes (v1.36.2:pkg/model/components/containerd.go:49), and kOps 1.37 runs nothing older, whatever is pinned today.
+func (s subject) usesContainerd2(version match) bool {
+	switch {
+	case s.release >= cluster.Release137:
+		return true
+	case version.Text() != "":
+		return parseSemver(version.Text()).atLeast(2, 0)
+	default:
+		return !parseSemver(s.in("kubernetesVersion").Text()).before(1, 32)
+	}
+}
+
+// generatesConfig reports whether nodeup writes containerd's configuration for a group, and whether for containerd 2.
+func (s subject) generatesConfig(g Group) (generates, forContainerd2 bool) {
+	return !s.effective(g, "containerd", "configOverride").IsSet(), s.usesContainerd2(s.effective(g, "containerd", "version"))
+}
+
+// unpin adds the flags that remove containerd's version and what goes with it.
+func unpin(containerd match) match {
+	m := containerd.at("version").unset()
+	for _, key := range []string{"runc", "packages"} {
+		if other := containerd.at(key); other.IsSet() {
+			m = m.with(other.unset().edit...)
+		}
+	}
+	return m
+}
+
+func containerdWithoutRunc(s subject) []match {
+	c := s.in("containerd")
+	hasRunc := parseSemver(c.At("runc", "version").Text()).atLeast(1, 1) || c.At("runc", "packages").IsSet()
+	return unpin(c).when(parseSemver(c.At("version").Text()).before(1, 6) && !hasRunc && !c.At("skipInstall").IsTrue())
+}
+
+func containerdBefore21(s subject) (all []match) {
+	for _, c := range s.everywhere("containerd") {
+		all = append(all, unpin(c).when(parseSemver(c.At("version").Text()).before(2, 1))...)
+	}
+	return all
+}
+
+// groupAheadOfContainerd relies on kOps choosing the binary by the cluster's version alone
+// (v1.36.2:pkg/nodemodel/wellknownassets/containerd.go:38).
+func groupAheadOfContainerd(s subject, g Group) []match {
+	generates, forContainerd2 := s.generatesConfig(g)
+	installs1 := !s.bringsContainerd(g) && !s.usesContainerd2(s.in("containerd", "version")) && !s.in("containerd", "packages").IsSet()
+	return g.in("containerd", "version").unset().when(generates && forContainerd2 && installs1)
+}
+
+// bringsContainerd reports whether a group's nodes run the containerd of their image.
+func (s subject) bringsContainerd(g Group) bool {
+	os, _ := OSOf(g.Spec.At("image").Text())
+	return os.Distribution == Flatcar || os.Distribution == ContainerOS || s.effective(g, "containerd", "skipInstall").IsTrue()
+}
+
+func containerdOfImage(s subject, g Group) []match {
+	generates, forContainerd2 := s.generatesConfig(g)
+	needsImageVolumes := s.release >= cluster.Release137 && g.isControlPlane()
+	return g.in("image").when(s.bringsContainerd(g) && (generates && forContainerd2 || needsImageVolumes))
+}
+
+func nriTimeoutNotPositive(s subject) (all []match) {
+	for _, nri := range s.everywhere("containerd", "nri") {
+		for _, key := range []string{"pluginRequestTimeout", "pluginRegistrationTimeout"} {
+			timeout, err := time.ParseDuration(nri.At(key).Text())
+			all = append(all, nri.at(key).unset().when(nri.At("enabled").IsTrue() && err == nil && timeout <= 0)...)
+		}
+	}
+	return all
+}
+
+// mirrorsWithPath finds mirrors that need override_path, which only kOps 1.37 writes.
+func mirrorsWithPath(s subject) (all []match) {
+	hasPath := func(endpoint Field) bool {
+		u, err := url.Parse(endpoint.Text())
+		return err == nil && u.Host != "" && strings.Trim(u.Path, "/") != "" && !strings.HasSuffix(strings.TrimRight(u.Path, "/"), "/v2")
+	}
+	for _, c := range s.everywhere("containerd") {
+		mirrors := c.at("registryMirrors")
+		for _, endpoints := range mirrors.Entries() {
+			all = append(all, mirrors.when(!c.At("configOverride").IsSet() && slices.ContainsFunc(endpoints.Items(), hasPath))...)
+		}
+	}
+	return all
+}
+
+// The plugins of containerd 2 among which the settings of the first were divided.
+const (
+	criPlugin     = "io.containerd.grpc.v1.cri"
+	imagesPlugin  = "io.containerd.cri.v1.images"
+	runtimePlugin = "io.containerd.cri.v1.runtime"
+)
+
+// tomlKey is the path of a setting in containerd's configuration.
+type tomlKey []string
+
+// additionKeys returns the keys of configAdditions, split as nodeup splits them. Their values can be passwords.
+func additionKeys(additions Field) (keys []tomlKey) {
+	for text := range additions.Entries() {
+		r := csv.NewReader(strings.NewReader(text))
+		r.Comma = '.'
+		if key, err := r.Read(); err == nil {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+func (k tomlKey) String() string {
+	parts := slices.Clone(k)
+	for i, part := range parts {
+		if strings.Contains(part, ".") {
+			parts[i] = strconv.Quote(part)
+		}
+	}
+	return strings.Join(parts, ".")
+}
+
+// ofCRI returns the rest of a key below the old CRI plugin; nil for any other key.
+func (k tomlKey) ofCRI() tomlKey {
+	if len(k) < 3 || k[0] != "plugins" || k[1] != criPlugin {
+		return nil
+	}
+	return k[2:]
+}
+
+// inVersion3 returns the key that a setting of configuration version 2 has in version 3. containerd moves them itself only in a
+// file of version 2 (migrateConfig in containerd's plugins/cri/images/plugin.go and plugins/cri/runtime/plugin.go).
+func (k tomlKey) inVersion3() tomlKey {
+	rest := k.ofCRI()
+	if rest == nil {
+		return k
+	}
+	switch rest[0] {
+	case "disable_tcp_service", "stream_server_address", "stream_server_port", "stream_idle_timeout", "enable_tls_streaming", "x509_key_pair_streaming":
+		return k
+	case "sandbox_image":
+		return tomlKey{"plugins", imagesPlugin, "pinned_images", "sandbox"}
+	case "registry", "image_decryption", "max_concurrent_downloads", "image_pull_progress_timeout", "image_pull_with_sync_fs", "stats_collect_period":
+		return append(tomlKey{"plugins", imagesPlugin}, rest...)
+	case "containerd":
+		if len(rest) == 2 && slices.Contains([]string{"snapshotter", "disable_snapshot_annotations", "discard_unpacked_layers"}, rest[1]) {
+			return tomlKey{"plugins", imagesPlugin, rest[1]}
+		}
+	}
+	return append(tomlKey{"plugins", runtimePlugin}, rest...)
+}
+
+// additions returns the two places from which a group's nodes get configAdditions.
+func (s subject) additions(g Group) []match {
+	return []match{s.in("containerd", "configAdditions"), g.in("containerd", "configAdditions")}
+}
+
+// additionsOfVersion2 finds the keys that have moved, unless the spec has the new key too.
+func additionsOfVersion2(s subject, g Group) (all []match) {
+	if generates, forContainerd2 := s.generatesConfig(g); !generates || !forContainerd2 {
+		return nil
+	}
+	places := s.additions(g)
+	present := append(additionKeys(places[0].Field), additionKeys(places[1].Field)...)
+	for _, m := range places {
+		var missing []string
+		for _, key := range additionKeys(m.Field) {
+			if moved := key.inVersion3(); !slices.ContainsFunc(present, func(k tomlKey) bool { return slices.Equal(k, moved) }) {
+				missing = append(missing, moved.String())
+			}
+		}
+		m.detail = strings.Join(missing, ", ")
+		all = append(all, m.when(len(missing) > 0)...)
+	}
+	return all
+}
+
+func registryTLSWithMirrors(s subject, g Group) (all []match) {
+	generates, forContainerd2 := s.generatesConfig(g)
+	if !generates || forContainerd2 || !s.effective(g, "containerd", "registryMirrors").IsSet() {
+		return nil
+	}
+	isTLS := func(key tomlKey) bool {
+		rest := key.ofCRI()
+		return len(rest) > 4 && rest[0] == "registry" && rest[1] == "configs" && rest[3] == "tls"
+	}
+	for _, m := range s.additions(g) {
+		all = append(all, m.when(slices.ContainsFunc(additionKeys(m.Field), isTLS))...)
+	}
+	return all
+}

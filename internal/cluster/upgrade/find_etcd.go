@@ -1,0 +1,81 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// commonEtcd35 is a version of etcd 3.5 that every kOps from 1.34.0 on has.
+const commonEtcd35 = "3.5.21"
+
+// bundledEtcd returns the newest patch of each minor version of etcd that a release has. It takes the older patches too
+// (v1.36.2 and v1.37.0:pkg/model/components/etcd.go:32).
+func bundledEtcd(release cluster.Release) []semver {
+	if release >= cluster.Release137 {
+		return []semver{{3, 5, 35}, {3, 6, 16}, {3, 7, 3}}
+	}
+	return []semver{{3, 5, 31}, {3, 6, 12}}
+}
+
+// bringsEtcd reports whether an etcd cluster runs from an image of the user's, and may so have any version.
+func (s subject) bringsEtcd(etcd match) bool {
+	return s.release >= cluster.Release137 && etcd.At("image").Text() != ""
+}
+
+func etcdBefore35(s subject, etcd match) []match {
+	m := etcd.at("version")
+	return m.set(commonEtcd35).when(parseSemver(m.Text()).before(3, 5) && !s.bringsEtcd(etcd))
+}
+
+func etcdNotBundled(s subject, etcd match) []match {
+	m := etcd.at("version")
+	v, bundled := parseSemver(m.Text()), bundledEtcd(s.release)
+	has := func(newest semver) bool { return v[0] == newest[0] && v[1] == newest[1] && v[2] <= newest[2] }
+	if !v.atLeast(3, 5) || s.bringsEtcd(etcd) || slices.ContainsFunc(bundled, has) {
+		return nil
+	}
+	var ranges []string
+	for _, b := range bundled {
+		ranges = append(ranges, fmt.Sprintf("%d.%d.0 to %[1]d.%[2]d.%d", b[0], b[1], b[2]))
+	}
+	m.detail = strings.Join(ranges, ", ")
+	return []match{m}
+}
+
+func etcdImageWithoutVersion(_ subject, etcd match) []match {
+	image := etcd.at("image")
+	return image.unset().when(image.Text() != "" && etcd.At("version").Text() == "")
+}
+
+func etcdImageWithVersion(_ subject, etcd match) []match {
+	image := etcd.at("image")
+	return image.when(image.Text() != "" && etcd.At("version").Text() != "")
+}
+
+// firstGoRunnerImage is the date in the first version of etcd-manager whose image has /go-runner (etcd-manager#73).
+const firstGoRunnerImage = "20260608"
+
+// managerDate returns the date in a tag such as v3.0.20250917; empty if the image has no such tag.
+func managerDate(image string) string {
+	image, _, _ = strings.Cut(image, "@")
+	tag := image[strings.LastIndex(image, ":")+1:]
+	date, ok := strings.CutPrefix(strings.TrimPrefix(tag, "v"), "3.0.")
+	if !ok || len(date) != len(firstGoRunnerImage) || strings.Trim(date, "0123456789") != "" {
+		return ""
+	}
+	return date
+}
+
+func managerWithoutGoRunner(_ subject, etcd match) []match {
+	image := etcd.at("manager", "image")
+	date := managerDate(image.Text())
+	return image.unset().when(date != "" && date < firstGoRunnerImage)
+}
+
+func managerOfUnknownAge(_ subject, etcd match) []match {
+	image := etcd.at("manager", "image")
+	return image.when(image.Text() != "" && managerDate(image.Text()) == "")
+}

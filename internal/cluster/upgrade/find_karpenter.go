@@ -1,0 +1,93 @@
+package upgrade
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// inEachKarpenterGroup is the condition that holds for an instance group that Karpenter manages.
+func inEachKarpenterGroup(find func(subject, Group) []match) func(subject) []match {
+	return func(s subject) (all []match) {
+		for _, g := range s.Groups {
+			if g.Spec.At("manager").Text() == "Karpenter" {
+				all = append(all, find(s, g)...)
+			}
+		}
+		return all
+	}
+}
+
+func sizeNotPositive(_ subject, g Group) (all []match) {
+	for _, size := range []match{g.in("minSize"), g.in("maxSize")} {
+		n, err := strconv.Atoi(size.Text())
+		all = append(all, size.unset().when(err == nil && n <= 0)...)
+	}
+	return all
+}
+
+func staticWithoutGate(s subject, g Group) []match {
+	gates := s.in("karpenter", "featureGates").Text()
+	enabled := gates == ""
+	for gate := range strings.SplitSeq(gates, ",") {
+		if name, value, ok := strings.Cut(gate, "="); ok && strings.TrimSpace(name) == "StaticCapacity" {
+			enabled = strings.EqualFold(strings.TrimSpace(value), "true")
+		}
+	}
+	size, err := strconv.Atoi(g.in("minSize").Text())
+	return g.in("minSize").unset().when(err == nil && size > 0 && !enabled)
+}
+
+func notAWSWorkers(s subject, g Group) []match {
+	return g.in("manager").unset().when(!s.on(cluster.AWS) || g.role() != "Node")
+}
+
+func karpenterDisabled(s subject, g Group) []match {
+	return g.in("manager").when(!s.in("karpenter", "enabled").IsTrue())
+}
+
+// invalidRanges judges instanceRequirements in the units of a NodePool: CPUs, and MiB rounded towards the inside of the range.
+func invalidRanges(_ subject, g Group) (all []match) {
+	const mebibyte = 1 << 20
+	cpu, memory := g.in("mixedInstancesPolicy", "instanceRequirements", "cpu"), g.in("mixedInstancesPolicy", "instanceRequirements", "memory")
+	least, most := bounds(cpu.Field)
+	all = cpu.when(least != math.Trunc(least) || most != math.Trunc(most) || !validRange(least, most))
+	least, most = bounds(memory.Field)
+	return append(all, memory.when(least < 0 || !validRange(math.Ceil(least/mebibyte), math.Floor(most/mebibyte)))...)
+}
+
+func validRange(least, most float64) bool {
+	return 0 <= least && least <= min(most, math.MaxInt32) && most > 0 && (most <= math.MaxInt32 || math.IsInf(most, 1))
+}
+
+// bounds returns min and max of a range, which default to zero and infinity.
+func bounds(f Field) (least, most float64) {
+	least, _ = parseQuantity(f.At("min").Text())
+	most, ok := parseQuantity(f.At("max").Text())
+	if !ok {
+		most = math.Inf(1)
+	}
+	return least, most
+}
+
+// parseQuantity reads a Kubernetes quantity, such as 1500m or 4Gi.
+func parseQuantity(text string) (float64, bool) {
+	number := strings.TrimRight(text, "mkKMGTPEi")
+	unit, known := map[string]float64{
+		"m": 1e-3, "": 1, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "P": 1e15, "E": 1e18,
+		"Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30, "Ti": 1 << 40, "Pi": 1 << 50, "Ei": 1 << 60,
+	}[text[len(number):]]
+	value, err := strconv.ParseFloat(number, 64)
+	return value * unit, known && err == nil
+}
+
+// exclusion matches a family of instance types, or a label value.
+var exclusion = expression(`^(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.\*|[A-Za-z\d](?:[\w.-]{0,61}[A-Za-z\d])?)$`)
+
+func invalidExclusions(_ subject, g Group) []match {
+	m := g.in("mixedInstancesPolicy", "instanceRequirements", "excludedInstanceTypes")
+	return m.when(slices.ContainsFunc(m.Items(), func(f Field) bool { return !exclusion().MatchString(strings.TrimSpace(f.Text())) }))
+}

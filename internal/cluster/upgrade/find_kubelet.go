@@ -1,0 +1,51 @@
+package upgrade
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+func podInfraImage(s subject) (all []match) {
+	for _, kubelet := range []string{"kubelet", "masterKubelet"} {
+		m := s.in(kubelet, "podInfraContainerImage")
+		all = append(all, m.unset().when(m.Text() != "")...)
+	}
+	return all
+}
+
+func groupPodInfraImage(_ subject, g Group) []match {
+	m := g.in("kubelet", "podInfraContainerImage")
+	return m.when(m.Text() != "")
+}
+
+// evictionLists are the kubelet's lists of pairs, with what stands between key and value. As flags, which they were up to kOps
+// 1.35, they could have empty entries.
+var evictionLists = []struct{ field, separator string }{
+	{"evictionHard", "<"}, {"evictionSoft", "<"}, {"evictionSoftGracePeriod", "="}, {"evictionMinimumReclaim", "="},
+}
+
+func malformedEvictionLists(s subject) (all []match) {
+	for _, kubelet := range append(s.everywhere("kubelet"), s.in("masterKubelet")) {
+		for _, list := range evictionLists {
+			m := kubelet.at(list.field)
+			malformed := func(entry string) bool { return !strings.Contains(entry, list.separator) }
+			all = append(all, m.when(m.Text() != "" && slices.ContainsFunc(strings.Split(m.Text(), ","), malformed))...)
+		}
+	}
+	return all
+}
+
+// imageVolumesDisabled looks at the control plane's kubelet alone, since kOps's own entry there overrides spec.kubelet.
+func imageVolumesDisabled(s subject) (all []match) {
+	kubelets := []match{s.in("masterKubelet")}
+	for _, g := range s.Groups {
+		kubelets = append(kubelets, g.in("kubelet").when(g.isControlPlane())...)
+	}
+	for _, kubelet := range kubelets {
+		gate := kubelet.at("featureGates", "ImageVolume")
+		enabled, err := strconv.ParseBool(gate.Text())
+		all = append(all, gate.when(err == nil && !enabled)...)
+	}
+	return all
+}

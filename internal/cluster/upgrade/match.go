@@ -1,0 +1,153 @@
+package upgrade
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// subject is a spec, and the release that is to update it.
+type subject struct {
+	Spec
+	release cluster.Release
+}
+
+// match is a field to which a difference applies.
+type match struct {
+	Field
+	group  string   // empty for a field of the Cluster object
+	edit   []string // flags of kops edit
+	detail string   // continues the row's fix
+}
+
+// in returns a field of the Cluster object.
+func (s subject) in(keys ...string) match { return match{Field: s.Cluster.At(keys...)} }
+
+// in returns a field of the instance group.
+func (g Group) in(keys ...string) match { return match{Field: g.Spec.At(keys...), group: g.Name} }
+
+// at returns a field below m.
+func (m match) at(keys ...string) match { return match{Field: m.At(keys...), group: m.group} }
+
+// set adds the flag that gives the field a value.
+func (m match) set(value string) match { return m.with("--set=" + editPath(m.Path) + "=" + value) }
+
+// unset adds the flag that removes the field.
+func (m match) unset() match { return m.with("--unset=" + editPath(m.Path)) }
+
+func (m match) with(flags ...string) match {
+	m.edit = slices.Concat(m.edit, flags)
+	return m
+}
+
+// editPath returns a path as kops edit takes it, which is by the names of kOps's internal API.
+func editPath(path string) string {
+	return strings.Replace(path, "spec.masterKubelet.", "spec.controlPlaneKubelet.", 1)
+}
+
+// when returns m if the condition holds.
+func (m match) when(condition bool) []match {
+	if !condition {
+		return nil
+	}
+	return []match{m}
+}
+
+// everyCluster is the condition of a difference that depends on no field.
+func everyCluster(subject) []match { return []match{{}} }
+
+// isSet is the condition that the Cluster object has a field.
+func isSet(keys ...string) func(subject) []match {
+	return func(s subject) []match { return s.in(keys...).when(s.in(keys...).IsSet()) }
+}
+
+// isTrue is the condition that a field of the Cluster object is true.
+func isTrue(keys ...string) func(subject) []match {
+	return func(s subject) []match { return s.in(keys...).when(s.in(keys...).IsTrue()) }
+}
+
+// either is the condition that finds what each of the given ones finds.
+func either(conditions ...func(subject) []match) func(subject) []match {
+	return func(s subject) (all []match) {
+		for _, find := range conditions {
+			all = append(all, find(s)...)
+		}
+		return all
+	}
+}
+
+// inEachGroup is the condition that holds for an instance group that runs nodeup, which a bastion does not.
+func inEachGroup(find func(subject, Group) []match) func(subject) []match {
+	return func(s subject) (all []match) {
+		for _, g := range s.Groups {
+			if g.role() != "Bastion" {
+				all = append(all, find(s, g)...)
+			}
+		}
+		return all
+	}
+}
+
+// inEachItem is the condition that holds for an element of a list of the Cluster object.
+func inEachItem(list string, find func(subject, match) []match) func(subject) []match {
+	return func(s subject) (all []match) {
+		for _, item := range s.Cluster.At(list).Items() {
+			all = append(all, find(s, match{Field: item})...)
+		}
+		return all
+	}
+}
+
+// everywhere returns a field of the Cluster object and the field of the same path of each instance group.
+func (s subject) everywhere(keys ...string) []match {
+	all := []match{s.in(keys...)}
+	for _, g := range s.Groups {
+		all = append(all, g.in(keys...))
+	}
+	return all
+}
+
+// effective returns an instance group's field, or the cluster's if the group does not override it.
+func (s subject) effective(g Group, keys ...string) match {
+	if own := g.in(keys...); own.IsSet() {
+		return own
+	}
+	return s.in(keys...)
+}
+
+func (s subject) on(c cluster.Cloud) bool { return s.in("cloudProvider").Text() == string(c) }
+
+func (g Group) role() string { return g.Spec.At("role").Text() }
+
+func (g Group) isControlPlane() bool { return g.role() == "Master" || g.role() == "ControlPlane" }
+
+// semver is the major, minor and patch number of a version. It is nil for a text that is no version.
+type semver []int
+
+// parseSemver reads a version as tolerantly as kOps does: 2.1, v2.1.0 and 2.1.0-rc.1 are versions. The last is older than the others.
+func parseSemver(text string) semver {
+	text, _, _ = strings.Cut(strings.TrimPrefix(strings.TrimSpace(text), "v"), "+")
+	text, _, prerelease := strings.Cut(text, "-")
+	v := semver{0, 0, 0}
+	for i, part := range strings.SplitN(text, ".", len(v)) {
+		n, err := strconv.Atoi(part)
+		if err != nil {
+			return nil
+		}
+		v[i] = n
+	}
+	if prerelease {
+		v[2]--
+	}
+	return v
+}
+
+// before reports whether v is a version, and older than the given one.
+func (v semver) before(major, minor int) bool {
+	return v != nil && slices.Compare(v, semver{major, minor, 0}) < 0
+}
+
+// atLeast reports whether v is a version, and not older than the given one.
+func (v semver) atLeast(major, minor int) bool { return v != nil && !v.before(major, minor) }
