@@ -66,6 +66,9 @@ func Parse(file string, data []byte) (*Cluster, error) {
 func ParseAll(sources ...Source) (*Cluster, error) {
 	r := &reader{places: placed(sources), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
 	c := r.parse()
+	if len(r.faults) > 0 {
+		r.explainForeign()
+	}
 	if err := r.err(); err != nil {
 		return nil, err
 	}
@@ -117,6 +120,9 @@ func (r *reader) parse() *Cluster {
 	}
 	if len(roots) == 0 {
 		r.fault(0, `file is empty; put a kOps Cluster and its InstanceGroups there, as "kops get --name NAME -o yaml" prints them`)
+		return nil
+	}
+	if slices.ContainsFunc(roots, r.refusePlaceholders) {
 		return nil
 	}
 	var m manifest

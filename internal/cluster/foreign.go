@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Many people keep a template or Terraform's files in git, and no manifest. What the parser says of those does not help.
+
+const exportAdvice = `export the manifest with "kops get --name NAME -o yaml", or leave out -f and name the cluster`
+
+var (
+	terraformBlock = regexp.MustCompile(`(?m)^(?:(?:resource|data|module|variable|output|provider) +"[^"\n]+"[^\n:]*|locals *|terraform *)\{`)
+	terraformJSON  = regexp.MustCompile(`\A\s*\{[^{]*"(?:terraform_version|resource|locals|provider)"\s*:`)
+	// placeholder matches those of Go and Jinja templates, envsubst and Terraform's templatefile, and ERB.
+	placeholder = regexp.MustCompile(`\{\{[^\n]*?\}\}|\{%[^\n]*?%\}|[$%]\{[^}\n]+\}|<%[^\n]*?%>|\$[A-Z][A-Z_]{2,}\b`)
+)
+
+// explainForeign replaces the errors of a text that did not parse by one, if the text is not meant to be a manifest yet.
+func (r *reader) explainForeign() {
+	for _, p := range r.places {
+		if terraformBlock.Match(p.Data) && !bytes.Contains(p.Data, []byte("\nkind:")) || terraformJSON.Match(p.Data) {
+			r.faults, r.dropped = nil, 0
+			r.fault(p.before+1, "this is a Terraform file, not a kOps manifest; %s", exportAdvice)
+			return
+		}
+	}
+	for _, f := range r.faults {
+		if f.line == 0 {
+			continue
+		}
+		// The YAML parser may notice a placeholder only in the line after it.
+		p, line := r.at(f.line)
+		for _, n := range []int{line, line + 1, line - 1} {
+			if found := placeholder.Find(codeOfLine(p.Data, n)); found != nil {
+				r.refuseTemplate(p.before+n, string(found))
+				return
+			}
+		}
+	}
+}
+
+// codeOfLine returns a line without its comment.
+func codeOfLine(data []byte, number int) []byte {
+	for line := range bytes.Lines(data) {
+		if number--; number == 0 {
+			code, _, _ := bytes.Cut(line, []byte("#"))
+			return code
+		}
+	}
+	return nil
+}
+
+// decidingFields are fields on which a verdict depends, and in whose real values nothing looks like a placeholder. Scripts,
+// policies and file contents may have any text.
+var decidingFields = []string{"kubernetesVersion", "version", "image", "machineType", "configBase", "manager", "zone"}
+
+// refusePlaceholders finds the placeholders of a template that is valid YAML, and reports whether there is one.
+func (r *reader) refusePlaceholders(n *yaml.Node) bool {
+	for i, child := range n.Content {
+		isValue := n.Kind == yaml.MappingNode && i%2 == 1
+		switch {
+		case n.Kind == yaml.MappingNode && !isValue && child.Kind == yaml.MappingNode: // how YAML reads {{ .name }}
+			r.refuseTemplate(child.Line, "{{ … }}")
+		case isValue && slices.Contains(decidingFields, n.Content[i-1].Value) && placeholder.MatchString(child.Value):
+			r.refuseTemplate(child.Line, placeholder.FindString(child.Value))
+		case !r.refusePlaceholders(child):
+			continue
+		}
+		return true
+	}
+	return false
+}
+
+func (r *reader) refuseTemplate(line int, found string) {
+	r.faults, r.dropped = nil, 0
+	r.fault(line, "this is a template that has not been rendered (%s); render it first, for example with kops toolbox template, or %s",
+		words.Short(found), exportAdvice)
+}
