@@ -30,6 +30,15 @@ type Finding struct {
 	Accepted *Acceptance `json:"accepted,omitempty"`
 }
 
+// Summary returns the finding in one line: what was seen, and what to do. The cluster itself is not named as the subject.
+func (f Finding) Summary(clusterName string) string {
+	observed := f.Observed
+	if f.Subject != clusterName && !strings.Contains(observed, f.Subject) {
+		observed = f.Subject + ": " + observed
+	}
+	return fmt.Sprintf("%s %s; %s", f.ID, observed, f.Next)
+}
+
 // Report is the result of an audit.
 type Report struct {
 	Cluster  string           `json:"cluster"`
@@ -37,7 +46,8 @@ type Report struct {
 	// TopologyBefore136 is what it is if a kOps before 1.36 configured the cluster, where
 	// 1.36 makes something else of it and the version is not known.
 	TopologyBefore136 cluster.Topology `json:"topologyBefore136,omitempty"`
-	KopsVersion       string           `json:"kopsVersion"` // empty if unknown
+	KopsVersion       string           `json:"kopsVersion"`                 // empty if unknown
+	KubernetesVersion string           `json:"kubernetesVersion,omitempty"` // of the spec
 	Cloud             cluster.Cloud    `json:"cloud"`
 	Groups            []Group          `json:"groups"`
 	Findings          []Finding        `json:"findings"` // worst first
@@ -63,27 +73,25 @@ type Certificate struct {
 func Run(in Input, accepted []Acceptance) Report {
 	r := in.newReport()
 	r.Groups, r.Certificates, r.Assumed, r.Unknown = in.Verdicts(), in.certificates(), in.assumed(), in.unobserved()
-	r.run(in, slices.Concat(dnsChecks, upgradeChecks))
-	for i := range r.Findings {
-		r.Findings[i].Accepted = accept(r.Findings[i], accepted, in.Now)
-	}
+	r.run(in, accepted, slices.Concat(dnsChecks, upgradeChecks))
+	r.run(in, accepted, []func(Input, *Report){planRefusals})
 	return r
 }
 
 // dnsChecks are about how nodes find the API.
 var dnsChecks = []func(Input, *Report){
-	deadline, migration, permissions, overlay, exposure, dependents, supplyChain, joinability, rebootFindings,
+	planEffects, deadline, migration, permissions, overlay, exposure, dependents, supplyChain, joinability, rebootFindings,
 }
 
 func (in Input) newReport() Report {
 	return Report{
 		Cluster: in.Spec.Name, Topology: in.Topology(), TopologyBefore136: in.TopologyBefore136(), KopsVersion: in.Version, Cloud: in.Spec.Cloud,
-		Findings: []Finding{},
+		KubernetesVersion: in.Spec.KubernetesVersion, Findings: []Finding{},
 	}
 }
 
 // run adds the findings of the checks, worst first.
-func (r *Report) run(in Input, checks []func(Input, *Report)) {
+func (r *Report) run(in Input, accepted []Acceptance, checks []func(Input, *Report)) {
 	for _, check := range checks {
 		check(in, r)
 	}
@@ -95,6 +103,7 @@ func (r *Report) run(in Input, checks []func(Input, *Report)) {
 	})
 	for i := range r.Findings {
 		in.setOutlook(&r.Findings[i])
+		r.Findings[i].Accepted = accept(r.Findings[i], accepted, in.Now)
 	}
 }
 
@@ -113,14 +122,6 @@ func (r *Report) addFinding(id, subject, format string, args ...any) *Finding {
 func (r Report) Open(least Severity) []Finding {
 	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool {
 		return f.Accepted != nil || !f.Severity.AtLeast(least)
-	})
-}
-
-// NodesAtRisk returns the findings, accepted or not, by which a node has no way to the API,
-// would have none after a reboot, or is not known to find one when it is new.
-func (r Report) NodesAtRisk() []Finding {
-	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool {
-		return !slices.Contains([]string{"MU327", "MU501", "MU502", "MU503"}, f.ID)
 	})
 }
 

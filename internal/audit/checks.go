@@ -48,7 +48,7 @@ func migration(in Input, r *Report) {
 		case cluster.CodeNoLoadBalancer:
 			r.addFinding("MU602", spec.Name, "%s", f.Why)
 		case cluster.CodeLoadBalancerClass:
-			r.addFinding("MU601", spec.Name, "%s: %s", f.Path, f.Why)
+			r.addFinding("MU601", spec.Name, "%s: %s; the plan replaces it with an NLB", f.Path, f.Why)
 		case cluster.CodeEndsTLS:
 			f := r.addFinding("MU609", spec.Name, "%s is set", f.Path)
 			r.blocksIfBroken(in, f, LinkAPI)
@@ -86,7 +86,7 @@ func observedBalancers(in Input, r *Report) {
 	for _, lb := range in.Cloud.LoadBalancers {
 		if lb.Class == classic && !lb.Aside {
 			f := r.addFinding("MU601", lb.Name, "the spec asks for class Network, and the classic one is still there")
-			f.Severity, f.Blocks = Low, Nothing
+			f.Severity, f.GoneAfter, f.Next = Low, Stays, "delete it once no kubeconfig names it"
 		}
 	}
 }
@@ -142,15 +142,15 @@ const describeInstances = "ec2:DescribeInstances"
 
 // policyFindings reports on one role of workers, given its comparison with its needs.
 func policyFindings(in Input, r *Report, role cloud.Role, terms iam.Terms, held iam.Comparison) {
-	excess, unclear, unrevoked := splitHoldings(role, held)
+	excess, wider, unclear, unrevoked := splitHoldings(role, held)
 	if in.Spec.Cloud == cluster.AWS {
 		readPermissions(in, r, role, terms)
 	}
-	if len(excess) > 0 {
-		r.addFinding("MU202", role.Name, "%d permissions without need: %s", len(excess), strings.Join(excess, ", ")).GoneAfter = in.goneOnceNarrowed(role, func(rest cloud.Role) bool {
+	if len(excess)+len(wider) > 0 {
+		r.addFinding("MU202", role.Name, "%s", describeExcess(excess, wider)).GoneAfter = in.goneOnceNarrowed(role, func(rest cloud.Role) bool {
 			held, err := iam.CompareRole(in.Spec.Cloud, rest, terms)
-			excess, _, _ := splitHoldings(rest, held)
-			return err != nil || len(excess) > 0
+			excess, wider, _, _ := splitHoldings(rest, held)
+			return err != nil || len(excess)+len(wider) > 0
 		})
 	}
 	if len(unrevoked) > 0 {
@@ -174,21 +174,35 @@ func policyFindings(in Input, r *Report, role cloud.Role, terms iam.Terms, held 
 	}
 }
 
-// splitHoldings sorts what a role holds beyond its needs: excess permissions, those
+// describeExcess keeps apart what can be removed and what can only be narrowed: without the latter no node joins.
+func describeExcess(excess, wider []string) string {
+	var parts []string
+	if len(excess) > 0 {
+		parts = append(parts, "not needed: "+strings.Join(excess, ", "))
+	}
+	if len(wider) > 0 {
+		parts = append(parts, "needed, but wider than needed: "+strings.Join(wider, ", "))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// splitHoldings sorts what a role holds beyond its needs: excess permissions, those that are wider than needed, those
 // that could not be evaluated, and bindings that kOps made and does not revoke.
-func splitHoldings(role cloud.Role, held iam.Comparison) (excess, unclear, unrevoked []string) {
+func splitHoldings(role cloud.Role, held iam.Comparison) (excess, wider, unclear, unrevoked []string) {
 	for _, h := range held.Holdings {
 		switch {
 		case h.Standing == iam.Unclear, h.Standing == iam.Unknown:
 			unclear = append(unclear, h.What)
 		case h.Standing == iam.Needed:
+		case h.Standing == iam.Wider:
+			wider = append(wider, h.What)
 		case role.Kind == cloud.KindBinding && h.Standing == iam.Excess:
 			unrevoked = append(unrevoked, h.What)
 		default:
 			excess = append(excess, h.What)
 		}
 	}
-	return excess, unclear, unrevoked
+	return excess, wider, unclear, unrevoked
 }
 
 // neededLater reports whether workers still have a need after they leave gossip.

@@ -38,6 +38,8 @@ type Input struct {
 	Nodes map[string]cloudinit.Evidence
 	// Inspection is what only the checks of the upgrade need.
 	Inspection Inspection
+	// Plan is zero if there is nothing to migrate, or the planner was not asked.
+	Plan PlanOutline
 
 	// Strict makes a verdict unknown if any of its links is [Unseen].
 	Strict bool

@@ -3,13 +3,24 @@ package audit
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
-// Markdown returns the report as a page: verdicts, findings, what was not observed.
+// Markdown returns the report as a page: blockers, what to expect, verdicts, findings, what was not checked.
 func Markdown(r Report) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", cell(r.Cluster), r.Topology, cell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
+	fmt.Fprintf(&b, "%s\n\n", r.Verdict())
+	var blockers, expect []string
+	for _, f := range r.Blockers() {
+		blockers = append(blockers, f.Summary(r.Cluster))
+	}
+	for _, e := range r.Expect {
+		expect = append(expect, e.Topic+": "+e.Text)
+	}
+	writeList(&b, "Blockers", blockers)
+	writeList(&b, "What to expect", expect)
 	b.WriteString("## Would a new node join?\n\n| group | verdict | how | what decides |\n|---|---|---|---|\n")
 	for _, g := range r.Groups {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", cell(g.Name), g.Joinable, g.Path, cell(g.Deciding()))
@@ -31,18 +42,22 @@ func Markdown(r Report) string {
 		}
 		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s. %s. | %s | %s | %s |\n", f.ID, f.Link, cell(severity), cell(f.Subject), cell(f.Observed), cell(f.Why), f.Blocks, f.GoneAfter, cell(f.Next))
 	}
-	for _, section := range []struct {
-		title string
-		lines []string
-	}{{"Taken for granted", r.Assumed}, {"Not seen", r.Unknown}} {
-		if len(section.lines) > 0 {
-			b.WriteString("\n## " + section.title + "\n\n")
-		}
-		for _, line := range section.lines {
-			fmt.Fprintf(&b, "- %s\n", cell(line))
-		}
+	b.WriteString("\n")
+	writeList(&b, "Assumptions", r.Assumed)
+	writeList(&b, "Not checked", slices.Concat(r.NotChecked, r.Unknown))
+	return strings.TrimSuffix(b.String(), "\n")
+}
+
+// writeList writes a section, unless it is empty.
+func writeList(b *strings.Builder, title string, lines []string) {
+	if len(lines) == 0 {
+		return
 	}
-	return b.String()
+	fmt.Fprintf(b, "## %s\n\n", title)
+	for _, line := range lines {
+		fmt.Fprintf(b, "- %s\n", cell(line))
+	}
+	b.WriteString("\n")
 }
 
 // cell escapes text for one cell of a table.

@@ -70,7 +70,7 @@ func TestMarkdownKeepsItsTables(t *testing.T) {
 		}
 		columns = n
 	}
-	for _, want := range []string{"| after a reboot: does-not-join |", "accepted until 2026-12-31: ports are closed", "## Not seen", "&lt;script>"} {
+	for _, want := range []string{"| after a reboot: does-not-join |", "accepted until 2026-12-31: ports are closed", "## Not checked", "&lt;script>"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)
 		}

@@ -31,7 +31,7 @@ func TestVerdictsOnRealClusters(t *testing.T) {
 		{"none-1.36", Joins, cloud.BootAddresses, "", nil},
 		{"gossip-1.35-classic-lb", Joins, cloud.BootGossip, "",
 			[]string{"MU101 kOps 1.37 none", "MU201 nothing none", "MU202 nothing none", "MU205 nothing none",
-				"MU310 nothing none", "MU311 nothing none", "MU402 nothing none", "MU601 to hybrid stays"}},
+				"MU310 nothing none", "MU311 nothing none", "MU402 nothing none", "MU601 nothing none"}},
 		{"gossip-1.35-no-lb", Joins, cloud.BootGossip, "",
 			[]string{"MU101 kOps 1.37 none", "MU201 nothing none", "MU202 nothing none", "MU205 nothing none",
 				"MU310 nothing none", "MU311 nothing none", "MU402 nothing none", "MU602 to hybrid stays", "MU603 nothing stays"}},

@@ -37,7 +37,7 @@ type Upgrade struct {
 // CheckUpgrade runs only the checks that decide whether a migration to a DNS mode can start.
 func CheckUpgrade(in Input, to cluster.Topology) Upgrade {
 	r := in.newReport()
-	r.run(in, upgradeChecks)
+	r.run(in, nil, upgradeChecks)
 	blockers := slices.DeleteFunc(r.Findings, func(f Finding) bool { return !f.BlocksMigrationTo(to) })
 	return Upgrade{Blockers: blockers, Expect: r.Expect, NotChecked: r.NotChecked}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -76,8 +75,11 @@ func newAuditCluster(s console.Streams) *cobra.Command {
 	var o auditOptions
 	cmd := &cobra.Command{
 		Use:   "cluster [NAME] --state URL | -f SPEC",
-		Short: "Would a new node of each group join, and what is there that should not be?",
-		Long: `Cluster follows, for each instance group, the chain from a machine's first boot to
+		Short: "Can the cluster migrate, and what will that do?",
+		Long: `Cluster lists the blockers of a migration, which is also an upgrade to kOps 1.36 and
+replaces every node. Then it says what to expect, and what could not be checked.
+
+It follows, for each instance group, the chain from a machine's first boot to
 a node: template, boot configuration, endpoints, network rules, healthy targets of both
 services, certificate, permissions, node configuration. For live nodes it checks what a
 reboot needs: api.internal in /etc/hosts, and an API server there. Then it lists findings, worst first, with what
@@ -226,17 +228,17 @@ func printAudit(s console.Streams, r audit.Report, o auditOptions) error {
 	}
 }
 
-// nextCommands returns what to type next: an explanation of the worst finding that
-// nobody accepted; then the way out of gossip, unless something broken goes first.
-func nextCommands(r audit.Report, o auditOptions) (next []string) {
-	if open := r.Open(audit.Info); len(open) > 0 {
-		next = append(next, "muster explain "+open[0].ID)
+// nextCommands returns what to type next: an explanation of the first blocker, or else the plan.
+func nextCommands(r audit.Report, o auditOptions) []string {
+	switch blockers, open := r.Blockers(), r.Open(audit.Info); {
+	case len(blockers) > 0:
+		return []string{"muster explain " + blockers[0].ID}
+	case r.Topology == cluster.Gossip || r.Topology == cluster.Hybrid:
+		return []string{o.planTo(cluster.None)}
+	case len(open) > 0:
+		return []string{"muster explain " + open[0].ID}
 	}
-	blocked := slices.ContainsFunc(r.Findings, func(f audit.Finding) bool { return f.Severity == audit.Critical })
-	if !blocked && (r.Topology == cluster.Gossip || r.Topology == cluster.Hybrid) {
-		next = append(next, o.planTo(cluster.None))
-	}
-	return next
+	return nil
 }
 
 // planTo returns the command that plans the way of the same cluster to a topology.
@@ -263,7 +265,7 @@ func reportReady(s console.Streams, r audit.Readiness, o auditOptions) error {
 		}
 		rows := [][]string{{"becomes   ", r.Becomes}} // as wide as any, so that the texts line up in every answer
 		for _, line := range r.InTheWay {
-			rows = append(rows, []string{"in the way", line})
+			rows = append(rows, []string{"blocker", line})
 		}
 		for _, line := range r.Unknown {
 			rows = append(rows, []string{"unknown", line})

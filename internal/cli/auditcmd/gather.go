@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/words"
 )
 
@@ -56,8 +57,13 @@ func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in a
 	if err := seen.Inspect(ctx, reader); err != nil {
 		return in, nil, err
 	}
+	seen.Version = cmp.Or(o.version, seen.Version)
 	in = seen.Audit()
-	in.Version = cmp.Or(o.version, in.Version)
+	problem, _, err := seen.Problem(plan.Options{})
+	if err != nil {
+		problem = observe.ProblemOfSpec(in, plan.Options{})
+	}
+	in.Plan = observe.Outline(problem)
 	if seen.Blind != "" {
 		unseen = fmt.Errorf("could not look: %s", seen.Blind)
 	}
@@ -78,6 +84,7 @@ func gatherManifest(ctx context.Context, s console.Streams, o auditOptions) (in 
 		return in, console.Usagef("%s: %w", m.Name, err)
 	}
 	in.Spec, in.Version = m.Spec, o.version
+	in.Plan = observe.Outline(observe.ProblemOfSpec(in, plan.Options{}))
 	return in, nil
 }
 

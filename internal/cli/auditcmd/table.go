@@ -4,31 +4,43 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 )
 
-// auditTable prints the verdicts, findings, and what was not seen; then the verdict in
-// one line and what to type next, which stay on the screen.
+// auditTable prints the verdict, the blockers and what to expect, then the details. It ends with the verdict again and what
+// to type next, which stay on the screen.
 func auditTable(s console.Streams, r audit.Report, o auditOptions) error {
 	var page bytes.Buffer
-	width := s.Width()
 	section := func(title string, rows [][]string) {
 		if len(rows) > 0 {
 			fmt.Fprintf(&page, "\n%s\n", title)
-			console.FoldRowsTo(&page, rows, width)
+			console.FoldRowsTo(&page, rows, s.Width())
 		}
 	}
-	fmt.Fprintf(&page, "%s   %s   kOps %s   %s\n", r.Cluster, r.Topology, cmp.Or(r.KopsVersion, "unknown"), r.Cloud)
+	var staying, going []audit.Finding
+	for _, f := range r.Findings {
+		switch {
+		case f.IsBlocker():
+		case f.GoneAfter == audit.Stays:
+			staying = append(staying, f)
+		default:
+			going = append(going, f)
+		}
+	}
+	fmt.Fprintf(&page, "%s   %s   kOps %s   Kubernetes %s   %s\n%s\n",
+		r.Cluster, r.Topology, cmp.Or(r.KopsVersion, "unknown"), console.Cell(cmp.Or(r.KubernetesVersion, "unknown")), r.Cloud, r.Verdict())
+	section("BLOCKERS", blockerRows(r))
+	section("WHAT TO EXPECT", expectationRows(r.Expect))
 	section("WOULD A NEW NODE JOIN?   "+joinSummary(r), verdictRows(r.Groups))
-	section("FINDINGS   "+countSeverities(r), findingRows(r))
-	section("IN THE WAY", blockerRows(r.Findings))
-	section("TAKEN FOR GRANTED", lines(r.Assumed))
-	section("NOT SEEN", lines(r.Unknown))
-	fmt.Fprintln(&page)
-	console.FoldRowsTo(&page, [][]string{{"new nodes join?", joinSummary(r)}, {"findings", countSeverities(r)}}, width)
+	section("FINDINGS THAT STAY", findingRows(r.Cluster, staying, "BLOCKS", func(f audit.Finding) string { return f.Blocks.String() }))
+	section("FINDINGS THAT THE MIGRATION REMOVES", findingRows(r.Cluster, going, "GONE AFTER", func(f audit.Finding) string { return string(f.GoneAfter) }))
+	section("ASSUMPTIONS", lines(r.Assumed))
+	section("NOT CHECKED", lines(slices.Concat(r.NotChecked, r.Unknown)))
+	fmt.Fprintf(&page, "\n%s\nFindings: %s.\n", r.Verdict(), countSeverities(r))
 	if next := nextCommands(r, o); len(next) > 0 {
 		fmt.Fprint(&page, console.Next(next...))
 	}
@@ -61,43 +73,64 @@ func verdictRows(groups []audit.Group) (rows [][]string) {
 	return rows
 }
 
-// findingRows returns a row for each finding; findings that differ only in their subject
-// share one. The cluster itself is not named as a subject.
-func findingRows(r audit.Report) [][]string {
-	if len(r.Findings) == 0 {
+// similarFindings are findings that differ only in their subject.
+type similarFindings struct {
+	audit.Finding
+	subjects []string
+}
+
+// groupSimilar keeps the order of the findings. The cluster itself is not among the subjects, nor one that the text names.
+func groupSimilar(clusterName string, findings []audit.Finding) (all []similarFindings) {
+	at := map[audit.Finding]int{}
+	for _, f := range findings {
+		subject := f.Subject
+		if f.Accepted != nil {
+			f.Severity = "accepted"
+			f.Observed += fmt.Sprintf(" (accepted until %s: %s)", f.Accepted.Last(), f.Accepted.Reason)
+		}
+		f.Subject, f.Accepted = "", nil
+		i, seen := at[f]
+		if !seen {
+			i, at[f] = len(all), len(all)
+			all = append(all, similarFindings{Finding: f})
+		}
+		if subject != clusterName && !strings.Contains(f.Observed, subject) {
+			all[i].subjects = append(all[i].subjects, subject)
+		}
+	}
+	return all
+}
+
+func (f similarFindings) String() string {
+	if len(f.subjects) == 0 {
+		return f.Observed
+	}
+	return strings.Join(f.subjects, ", ") + ": " + f.Observed
+}
+
+// findingRows returns a table of findings with one more column.
+func findingRows(clusterName string, findings []audit.Finding, heading string, column func(audit.Finding) string) [][]string {
+	if len(findings) == 0 {
 		return nil
 	}
-	rows := [][]string{{"ID", "SEVERITY", "BLOCKS", "GONE AFTER", "WHAT"}}
-	at := map[string]int{}
-	for _, f := range r.Findings {
-		severity, seen := string(f.Severity), f.Observed
-		if f.Accepted != nil {
-			severity = "accepted"
-			seen += fmt.Sprintf(" (accepted until %s: %s)", f.Accepted.Last(), f.Accepted.Reason)
-		}
-		row := []string{f.ID, severity, f.Blocks.String(), string(f.GoneAfter), seen}
-		key := strings.Join(row, "\x00")
-		if i, ok := at[key]; ok {
-			rows[i][4] = strings.TrimSuffix(rows[i][4], ": "+seen) + ", " + f.Subject + ": " + seen
-			continue
-		}
-		at[key] = len(rows)
-		if f.Subject != r.Cluster {
-			row[4] = f.Subject + ": " + seen
-		}
-		rows = append(rows, row)
+	rows := [][]string{{"ID", "SEVERITY", heading, "WHAT"}}
+	for _, f := range groupSimilar(clusterName, findings) {
+		rows = append(rows, []string{f.ID, string(f.Severity), column(f.Finding), f.String()})
 	}
 	return rows
 }
 
-// blockerRows says for each kind of finding that blocks something why, and what to do.
-func blockerRows(findings []audit.Finding) (rows [][]string) {
-	said := map[string]bool{}
-	for _, f := range findings {
-		if f.Blocks != audit.Nothing && !said[f.ID] {
-			said[f.ID] = true
-			rows = append(rows, []string{f.ID, f.Blocks.String(), f.Why}, []string{"", "", "next: " + f.Next})
-		}
+// blockerRows says for each blocker what was seen and what to do.
+func blockerRows(r audit.Report) (rows [][]string) {
+	for _, f := range groupSimilar(r.Cluster, r.Blockers()) {
+		rows = append(rows, []string{f.ID, f.Title + ": " + f.String()}, []string{"", "fix: " + f.Next})
+	}
+	return rows
+}
+
+func expectationRows(all []audit.Expectation) (rows [][]string) {
+	for _, e := range all {
+		rows = append(rows, []string{e.Topic, e.Text})
 	}
 	return rows
 }

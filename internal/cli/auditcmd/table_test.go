@@ -35,8 +35,11 @@ func TestAnAuditWithManyFindingsFitsAPage(t *testing.T) {
 			t.Errorf("%d columns: %s", len(line)-1, line)
 		}
 	}
-	_, findings, _ := strings.Cut(text, "\nFINDINGS")
-	for what, want := range map[string]int{"MU501  critical  new nodes  stays       nodes-of-a-team-with-a-long-name-00,": 1, "MU501  new nodes": 1, "MU310  accepted  nothing    none        no password (accepted until 2026-12-31: closed)": 1, "with-a-long-name-39: same": 1} {
+	findings, _, _ := strings.Cut(text, "\nWOULD A NEW")
+	if !strings.Contains(text, "MU310  accepted  none        no password (accepted until 2026-12-31: closed)") {
+		t.Errorf("the accepted finding is missing:\n%s", text)
+	}
+	for what, want := range map[string]int{"Not ready to migrate: 1 blocker.": 1, "MU501  ": 1, "long-name-00,": 1, "with-a-long-name-39: same": 1, "fix: what to do": 1, "MU310": 0} {
 		if got := strings.Count(findings, what); got != want {
 			t.Errorf("%q is there %d times; want %d:\n%s", what, got, want, findings)
 		}

@@ -32,7 +32,7 @@ func auditTable(s console.Streams, rows []inventory.Row) {
 			counts = append(counts, fmt.Sprintf("%d %s", n, standing))
 		}
 	}
-	head := []string{"NAME", "TOPOLOGY", "KOPS", "FOR " + cluster.Deadline().Refused.String(), "NODES", "MINUTES", "IN THE WAY"}
+	head := []string{"NAME", "TOPOLOGY", "KOPS", "FOR " + cluster.Deadline().Refused.String(), "NODES", "MINUTES", "BLOCKER OR DOWNTIME"}
 	for _, url := range slices.Sorted(maps.Keys(byStore)) {
 		fmt.Fprintln(s.Out, url)
 		console.FoldRowsTo(s.Out, append([][]string{head}, byStore[url]...), s.Width())
@@ -56,7 +56,7 @@ func auditTable(s console.Streams, rows []inventory.Row) {
 func argsOf(r inventory.Row) string { return (&statestore.Flags{Name: r.Name, State: r.Store}).Args() }
 
 func auditCells(r inventory.Row) []string {
-	why := r.InTheWay
+	why := r.Remark()
 	if r.Error != "" && r.Error != why {
 		why += "; " + r.Error
 	}

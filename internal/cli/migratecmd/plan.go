@@ -11,9 +11,11 @@ import (
 	"github.com/google/renameio/v2/maybe"
 	"github.com/spf13/cobra"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/draw"
 	"github.com/muster-dev/muster/internal/node/daemon"
@@ -25,6 +27,7 @@ type planOptions struct {
 	means       planflags.Flags
 	output      string
 	clusterArgs string // the arguments that name the same cluster in another command
+	upgrade     audit.Upgrade
 
 	explain string
 	whyNot  string
@@ -76,6 +79,11 @@ With -f it reads a manifest alone and takes the cluster for what its spec says;
 			if err != nil {
 				return err
 			}
+			fields, err := audit.ReadManifest(m.Data)
+			if err != nil {
+				return console.Usagef("%s: %w", m.Name, err)
+			}
+			o.upgrade = observe.CheckUpgrade(audit.Input{Spec: m.Spec, Manifest: fields, Version: string(release)}, &problem)
 			return o.answer(cmd.Context(), s, problem, facts)
 		},
 	}
@@ -182,7 +190,10 @@ func (o *planOptions) answer(ctx context.Context, s console.Streams, p plan.Prob
 	if err := o.write(s, file, nil); err != nil {
 		return err
 	}
-	if found.Refused != nil {
+	switch {
+	case len(p.Blocked) > 1:
+		return console.Refusef("no plan for %s: %s; and %s", p.Cluster, p.Blocked[0], console.Count(len(p.Blocked)-1, "more blocker", "more blockers"))
+	case found.Refused != nil:
 		return console.Refusef("no plan for %s: %s", p.Cluster, found.Refused.Why)
 	}
 	return nil
@@ -195,7 +206,7 @@ func (o *planOptions) write(s console.Streams, f plan.File, story []string) erro
 	if err != nil {
 		return err
 	}
-	data, err := renderPlan(s, f, format, story)
+	data, err := o.render(s, f, format, story)
 	if err != nil {
 		return err
 	}
@@ -205,7 +216,7 @@ func (o *planOptions) write(s console.Streams, f plan.File, story []string) erro
 		}
 		return err
 	}
-	if _, err := fmt.Fprint(s.Out, planText(s, f)); err != nil {
+	if _, err := fmt.Fprint(s.Out, o.text(s, f)); err != nil {
 		return err
 	}
 	if f.Refused != nil && (format == "yaml" || format == "json") {
@@ -225,7 +236,7 @@ func (o *planOptions) write(s console.Streams, f plan.File, story []string) erro
 	return nil
 }
 
-func renderPlan(s console.Streams, f plan.File, format string, story []string) ([]byte, error) {
+func (o *planOptions) render(s console.Streams, f plan.File, format string, story []string) ([]byte, error) {
 	switch format {
 	case "json":
 		return f.JSON()
@@ -238,13 +249,18 @@ func renderPlan(s console.Streams, f plan.File, format string, story []string) (
 	case "dot":
 		return []byte(draw.Dot(f, story)), nil
 	default:
-		return []byte(planText(s, f)), nil
+		return []byte(o.text(s, f)), nil
 	}
 }
 
-// planText returns a plan as people read it: on their terminal, or else on a page.
-func planText(s console.Streams, f plan.File) string {
-	return console.FoldText(s.Fit(f.Text()))
+// text returns a plan as people read it: on their terminal, or else on a page.
+func (o *planOptions) text(s console.Streams, f plan.File) string {
+	var b strings.Builder
+	b.WriteString(console.FoldText(s.Fit(f.Text())))
+	if f.Refused == nil {
+		printUpgrade(&b, s.Width(), o.upgrade)
+	}
+	return b.String()
 }
 
 // answerWhyNot answers --why-not: as text, or as a drawing with the counterexample in it.

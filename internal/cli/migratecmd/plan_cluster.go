@@ -1,7 +1,7 @@
 package migratecmd
 
 import (
-	"fmt"
+	"context"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,6 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
 )
 
 func newPlanCluster(s console.Streams) *cobra.Command {
@@ -30,6 +32,10 @@ would settle it. It only reads.
 
 If the spec does not tell whether cloud-init rewrites /etc/hosts, or with --kubeconfig
 or --context, it also reads cloud-init's log on a node of each instance group.
+
+A migration also upgrades kOps and replaces every node. What that would break is a
+blocker, as in muster audit cluster, and there is no plan (exit 4). If the kubeconfig
+leads to the cluster, PodDisruptionBudgets are checked too.
 
 The file carries a digest of every observation that the plan was made from.
 ` + ideaHelp() + "\n" + console.ExitCodes,
@@ -57,7 +63,13 @@ The file carries a digest of every observation that the plan was made from.
 			if err != nil {
 				return err
 			}
-			warnOfLostNodes(s, seen.Audit())
+			if err := inspectForPlan(cmd.Context(), seen, via); err != nil {
+				return err
+			}
+			o.upgrade = observe.CheckUpgrade(seen.Audit(), &problem)
+			if len(problem.Blocked) == 0 {
+				warnOfBlockers(s, seen.Audit())
+			}
 			o.clusterArgs = "cluster " + flags.Args()
 			return o.answer(cmd.Context(), s, problem, facts)
 		},
@@ -69,14 +81,21 @@ The file carries a digest of every observation that the plan was made from.
 	return cmd
 }
 
-// warnOfLostNodes says where audit finds that a node would not join today. A plan's proof is
-// about the order of its steps, and knows nothing of hashes, certificates and network rules.
-func warnOfLostNodes(s console.Streams, in audit.Input) {
+// inspectForPlan uses the API only if the kubeconfig leads to the cluster. Otherwise the checks that need it say so.
+func inspectForPlan(ctx context.Context, seen *observe.Cluster, via kube.Config) error {
+	c := preflight.Cluster{Name: seen.Spec.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud}
+	api, err := c.SelectContext(ctx, via, "")
+	return inspect(ctx, seen, api.Config, err == nil && api.Verified && api.Err == nil)
+}
+
+// warnOfBlockers names the audit's blockers that leave a plan possible, such as a node that would not join today. A plan's
+// proof is about the order of its steps, and knows nothing of hashes, certificates and network rules.
+func warnOfBlockers(s console.Streams, in audit.Input) {
 	in.Now = time.Now()
 	r := audit.Run(in, nil)
 	for _, f := range r.Findings {
-		if f.ID == "MU501" || f.ID == "MU503" || f.ID == "MU506" && r.DropsHosts(f.Subject) {
-			fmt.Fprintf(s.Err, "warning: %s: %s (%s); see muster explain %s\n", f.Subject, f.Title, f.Observed, f.ID)
+		if f.IsBlocker() && f.ID != audit.NoLoadBalancer || f.ID == "MU506" && r.DropsHosts(f.Subject) {
+			warnf(s.Err, "%s: %s (%s); see muster explain %s", f.Subject, f.Title, f.Observed, f.ID)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestAPlanComesWithAWarningWhereAuditFindsThatNoNodeJoins(t *testing.T) {
 	} {
 		var said strings.Builder
 		seen := &cloud.Observation{Groups: []cloud.Group{{Name: "nodes", Role: cluster.RoleNode, Template: cloud.Template{Boot: tt.boot}}}}
-		warnOfLostNodes(console.Streams{Err: &said}, audit.Input{Spec: spec, Cloud: seen})
+		warnOfBlockers(console.Streams{Err: &said}, audit.Input{Spec: spec, Cloud: seen})
 		if got := said.String(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: said %q; want %q", name, got, tt.want)
 		}

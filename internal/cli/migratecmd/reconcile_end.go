@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -121,8 +122,14 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg r
 	if o.missing != nil {
 		p.Lacks = append(p.Lacks, o.missing.Error())
 	}
+	if p.Refused == "" && len(o.upgrade.Blockers) > 0 {
+		p.Refused = o.describeBlockers()
+	}
 	if o.output == "json" {
-		if err := console.WriteJSON(s.Out, p); err != nil {
+		if err := console.WriteJSON(s.Out, struct {
+			reconcile.Preview
+			audit.Upgrade
+		}{p, o.upgrade}); err != nil {
 			return err
 		}
 	} else {
@@ -134,6 +141,7 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg r
 	case p.Over != "" || o.output == "json":
 		return nil
 	}
+	printUpgrade(s.Out, s.Width(), o.upgrade)
 	fmt.Fprintln(s.Out)
 	for _, what := range p.Lacks {
 		fmt.Fprintf(s.Out, "missing   %s\n", what)

@@ -152,6 +152,12 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 			return err
 		}
 	}
+	if o.beginsMigration(*cfg) && seen.Cloud != nil {
+		seen.Adopt(provider, seen.Cloud)
+		if err := o.checkUpgrade(ctx, w, cfg, seen); err != nil {
+			return err
+		}
+	}
 	if !r.dry && seen.Cloud != nil {
 		cfg.Vantages, cfg.Unmeasured = r.vantages(ctx, w, seen.Cloud)
 	}

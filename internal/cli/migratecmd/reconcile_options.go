@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/gateflags"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -24,6 +25,9 @@ type reconcileOptions struct {
 	verbose bool
 	gates   gateflags.Flags
 	missing error // what --yes would need and a dry run does not
+
+	apiWorks bool          // the kubeconfig leads to the cluster, and its API answers
+	upgrade  audit.Upgrade // zero unless the run is about to begin
 
 	flags       flagMemory
 	past        history

@@ -36,7 +36,7 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 	case err != nil:
 		return err
 	}
-	o.context, cfg.Identity = api.Config.Context, c.Identity(api)
+	o.context, o.apiWorks, cfg.Identity = api.Config.Context, api.Verified && api.Err == nil, c.Identity(api)
 	left := time.Duration(o.past.minutesLeft(*cfg)) * time.Minute
 	switch {
 	case api.Err == nil:

@@ -93,10 +93,15 @@ func (c *Cluster) Look(ctx context.Context, p cloud.Provider) error {
 	case err != nil:
 		c.Cloud, c.Blind, c.provider = nil, err.Error(), nil
 	default:
-		survey.Judge(c.Spec, c.written, observation)
-		c.Cloud, c.Blind, c.provider = observation, "", p
+		c.Adopt(p, observation)
 	}
 	return nil
+}
+
+// Adopt is [Cluster.Look] for an observation that the provider has made already.
+func (c *Cluster) Adopt(p cloud.Provider, observation *cloud.Observation) {
+	survey.Judge(c.Spec, c.written, observation)
+	c.Cloud, c.Blind, c.provider = observation, "", p
 }
 
 // concurrentReads bounds the objects that are read at a time.

@@ -15,7 +15,11 @@ func (f File) Text() string {
 	p := f.Problem
 	if f.Refused != nil {
 		fmt.Fprintf(&b, "no plan   %s   %s -> %s   via %s\n\n", p.Cluster, p.From, p.To, p.Via)
-		b.WriteString(f.Refused.Text())
+		if len(p.Blocked) > 1 {
+			fmt.Fprintf(&b, "%d blockers:\n%s", len(p.Blocked), numbered(p.Blocked))
+		} else {
+			b.WriteString(f.Refused.Text())
+		}
 		return b.String()
 	}
 	if len(f.Steps) == 0 {

@@ -62,7 +62,7 @@ func prefixed(prefix, text string) string {
 
 // putNow says where the cluster is, what comes next, and what to type.
 func (it item) putNow(p *page.Page, args string) {
-	fine := "there is a plan, and no finding is in its way"
+	fine := "there is a plan, and no blocker"
 	if it.kind == ready {
 		fine = fmt.Sprintf("kOps %s may update it now", cluster.Deadline().Refused)
 	}

@@ -128,7 +128,7 @@ func (v view) putObstacles(p *page.Page) {
 		return
 	}
 	commonest := slices.SortedFunc(maps.Keys(clusters), func(a, b string) int { return cmp.Or(clusters[b]-clusters[a], cmp.Compare(a, b)) })
-	p.Put(`<section class="card"><h2>Most often in the way</h2><ol class="obstacles stuck">`)
+	p.Put(`<section class="card"><h2>Most common blockers</h2><ol class="obstacles stuck">`)
 	for _, what := range commonest[:min(len(commonest), maxObstacles)] {
 		p.Put(`<li style="--share:%d%%"><span>%s</span><span class="soft">%s</span></li>`, 100*clusters[what]/clusters[commonest[0]], what, words.Count(clusters[what], "cluster"))
 	}
@@ -151,7 +151,7 @@ func (v view) putFilters(p *page.Page, counts [kinds]int) {
 // putTable names its roles, since some browsers forget them for a table that is laid out as a grid.
 func (v view) putTable(p *page.Page, severalStores bool) {
 	p.Put(`<table id="clusters" role="table" aria-label="Clusters"><thead><tr role="row">`)
-	for _, head := range []string{"Cluster", "State", "Topology, kOps", "Now, or in the way", "Crossing"} {
+	for _, head := range []string{"Cluster", "State", "Topology, kOps", "Now, blocker or downtime", "Crossing"} {
 		p.Put(`<th role="columnheader">%s</th>`, head)
 	}
 	p.Put(`</tr></thead><tbody>`)

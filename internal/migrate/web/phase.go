@@ -55,7 +55,7 @@ func (m member) phase(failed string) phase {
 	case failed != "" && !done:
 		return phase{kind: needsYou, word: "failed", detail: failed}
 	case m.Standing == inventory.CanGo:
-		return phase{canGo, "can go", "", "plan cluster"}
+		return phase{canGo, "can go", m.Remark(), "plan cluster"}
 	case m.Standing == inventory.Stuck:
 		return phase{stuck, "stuck", m.InTheWay, "audit cluster"}
 	case m.lab || m.Name == "":

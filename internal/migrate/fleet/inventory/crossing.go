@@ -13,9 +13,10 @@ import (
 
 // crossing is what the planner says of a cluster. The zero value is that of one with hosted DNS, which has nothing to cross.
 type crossing struct {
-	plan  plan.Plan
-	facts []plan.Fact // nil unless the plan rests on the cluster's machines
-	doubt string      // why it does not
+	plan    plan.Plan
+	facts   []plan.Fact // nil unless the plan rests on the cluster's machines
+	doubt   string      // why it does not
+	outline audit.PlanOutline
 }
 
 // cross plans as muster plan cluster does; where that cannot, as muster plan -f does.
@@ -25,9 +26,12 @@ func (t *taker) cross(ctx context.Context, seen *observe.Cluster, in audit.Input
 	}
 	problem, facts, err := seen.Problem(t.Ask)
 	if err != nil {
-		release, _ := in.Applied()
-		problem, way.doubt = plan.FromSpec(seen.Spec, release, t.Ask), firstLine(err)
+		problem, way.doubt = observe.ProblemOfSpec(in, t.Ask), firstLine(err)
 	}
+	if problem.To == cluster.None {
+		way.outline = observe.Outline(problem)
+	}
+	observe.CheckUpgrade(in, &problem)
 	if seen.Cloud == nil {
 		way.doubt = "its cloud was not looked at"
 	}
@@ -46,7 +50,11 @@ func (w crossing) cost() *Cost {
 	if len(w.plan.Steps) == 0 {
 		return nil
 	}
-	return &Cost{Steps: len(w.plan.Steps), Replaced: w.plan.Replaced.Total, Minutes: w.plan.Cost.Minutes, FromSpec: w.facts == nil}
+	c := &Cost{Steps: len(w.plan.Steps), Replaced: w.plan.Replaced.Total, Minutes: w.plan.Cost.Minutes, FromSpec: w.facts == nil}
+	for _, s := range w.plan.Steps {
+		c.DowntimeMinutes += s.Downtime.Minutes
+	}
+	return c
 }
 
 // maxShapes bounds the plans that are remembered, some tens of KiB each.

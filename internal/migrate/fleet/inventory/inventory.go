@@ -173,12 +173,16 @@ func (t *taker) read(ctx context.Context, f folder) *result {
 			row.Error = "could not look: " + firstLine(err)
 		}
 	}
+	if err := seen.Inspect(ctx, nil); err != nil {
+		return nil
+	}
 	in := seen.Audit()
 	if !among(t.Select.topologies, in.Topology()) { // not earlier: the machines' templates have a say in it
 		return nil
 	}
-	t.audit(ctx, in, &row)
 	way := t.cross(ctx, seen, in)
+	in.Plan = way.outline
+	t.audit(ctx, in, &row)
 	row.Cost = way.cost()
 	row.Standing, row.InTheWay = row.judge(way)
 	return &result{row, way}

@@ -167,12 +167,12 @@ func TestStandings(t *testing.T) {
 		want    Standing
 	}{
 		"gossip is what the plan is for":  {gossips, nil, planned, CanGo},
-		"a plan mends the balancer":       {audit.Finding{ID: classicBalancer, Blocks: audit.ToHybrid}, nil, planned, CanGo},
+		"a plan mends the balancer":       {audit.Finding{ID: audit.NoLoadBalancer, Blocks: audit.ToHybrid}, nil, planned, CanGo},
 		"it mends no scripts":             {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid}, []string{"x"}, planned, Stuck},
 		"unless they are accepted":        {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid, Accepted: &audit.Acceptance{}}, nil, planned, CanGo},
 		"a lost node cannot be accepted":  {audit.Finding{ID: "MU501", Accepted: &audit.Acceptance{}}, nil, planned, Stuck},
 		"what is critical goes first":     {audit.Finding{Severity: audit.Critical, Blocks: audit.Nothing}, nil, planned, Stuck},
-		"unknown is not pass":             {audit.Finding{ID: joinUnknown, Blocks: audit.NewNodes}, []string{"x"}, planned, Unknown},
+		"unknown is not pass":             {audit.Finding{ID: "MU502", Blocks: audit.NewNodes}, []string{"x"}, planned, Unknown},
 		"nor is a plan from the spec":     {gossips, nil, crossing{plan: planned.plan, doubt: "x"}, Unknown},
 		"no plan":                         {gossips, nil, refused(), Stuck},
 		"no plan for want of seeing more": {gossips, nil, refused("x"), Unknown},

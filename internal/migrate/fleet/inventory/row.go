@@ -57,6 +57,8 @@ type Cost struct {
 	Steps    int `json:"steps"`
 	Replaced int `json:"replaced"` // nodes
 	Minutes  int `json:"minutes"`  // a planning figure, without holds
+	// DowntimeMinutes estimates the API downtime that the plan announces.
+	DowntimeMinutes int `json:"downtimeMinutes,omitempty"`
 	// FromSpec: the machines were not seen, and are taken to be as the spec says.
 	FromSpec bool `json:"fromSpec,omitempty"`
 }
@@ -73,6 +75,14 @@ func (c *Cost) Figures() (replaced, minutes string) {
 	return fmt.Sprint(about, c.Replaced), fmt.Sprint(about, c.Minutes)
 }
 
+// Remark returns the first blocker, or else the API downtime of the migration; empty if there is neither.
+func (r Row) Remark() string {
+	if r.InTheWay == "" && r.Cost != nil && r.Cost.DowntimeMinutes > 0 {
+		return fmt.Sprintf("API downtime of about %d min", r.Cost.DowntimeMinutes)
+	}
+	return r.InTheWay
+}
+
 // ReadyWord answers whether the cluster is ready: yes, no or unknown.
 func (r Row) ReadyWord() string {
 	switch {
@@ -84,13 +94,6 @@ func (r Row) ReadyWord() string {
 	return "unknown"
 }
 
-// The findings that do not make a cluster stuck, whatever they block.
-const (
-	joinUnknown     = "MU502" // it makes it unknown
-	classicBalancer = "MU601" // a plan, if there is one, mends these two
-	noBalancer      = "MU602"
-)
-
 // judge returns the standing of an audited cluster and the first thing in its way. What is known to be wrong goes before
 // what was not seen.
 func (r Row) judge(way crossing) (Standing, string) {
@@ -98,7 +101,8 @@ func (r Row) judge(way crossing) (Standing, string) {
 		return Ready, ""
 	}
 	planned := len(way.plan.Steps) > 0
-	if i := slices.IndexFunc(r.Findings, func(f audit.Finding) bool { return blocks(f, planned) }); i >= 0 {
+	blocks := func(f audit.Finding) bool { return f.IsBlocker() && (f.ID != audit.NoLoadBalancer || !planned) }
+	if i := slices.IndexFunc(r.Findings, blocks); i >= 0 {
 		return Stuck, r.Findings[i].ID + " " + r.Findings[i].Title
 	}
 	doubt := cmp.Or(append([]string{r.Error, way.doubt}, r.Readiness.Unknown...)...)
@@ -113,21 +117,6 @@ func (r Row) judge(way crossing) (Standing, string) {
 		return CanGo, ""
 	}
 	return Stuck, cmp.Or(r.Readiness.InTheWay...)
-}
-
-// blocks reports whether a finding has to be mended before a crossing begins.
-func blocks(f audit.Finding, planned bool) bool {
-	switch {
-	case f.ID == joinUnknown:
-		return false
-	case len(audit.Report{Findings: []audit.Finding{f}}.NodesAtRisk()) > 0:
-		return true
-	case f.Accepted != nil:
-		return false
-	case f.ID == classicBalancer, f.ID == noBalancer:
-		return !planned
-	}
-	return f.Severity == audit.Critical || f.Blocks != audit.Nothing && f.Blocks != audit.ToKops137
 }
 
 // firstLine returns the first of an error's lines; a spec with many faults has one for each.

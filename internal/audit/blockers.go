@@ -1,0 +1,112 @@
+package audit
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// PlanOutline is what the planner knows of a migration to None before it searches.
+type PlanOutline struct {
+	// Refusals are the reasons why there is no plan.
+	Refusals []string
+	// Downtime describes each API downtime that no order of steps avoids.
+	Downtime []string
+	// Replaced is the number of nodes that a migration replaces.
+	Replaced int
+}
+
+// IsBlocker reports whether a finding has to be fixed before a migration. Accepting it changes that only if it neither puts
+// a node at risk nor makes the planner refuse.
+func (f Finding) IsBlocker() bool {
+	switch {
+	case f.ID == joinUnknown:
+		return false
+	case f.putsNodesAtRisk():
+		return true
+	case f.Accepted != nil && !f.isAboutUpgrade():
+		return false
+	}
+	return f.Severity == Critical || f.Blocks != Nothing && f.Blocks != ToKops137
+}
+
+// Blockers returns the findings that have to be fixed before a migration.
+func (r Report) Blockers() []Finding {
+	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return !f.IsBlocker() })
+}
+
+// Verdict says in a sentence or two whether the cluster can migrate.
+func (r Report) Verdict() string {
+	blockers := map[[2]string]bool{} // those that differ only in their subject count once
+	for _, f := range r.Blockers() {
+		blockers[[2]string{f.ID, f.Observed}] = true
+	}
+	count := words.Count(len(blockers), "blocker")
+	const why = " kOps 1.37 does not support gossip."
+	switch gossips := r.Topology == cluster.Gossip || r.Topology == cluster.Hybrid; {
+	case !gossips && len(blockers) > 0:
+		return "The cluster does not use gossip, and has " + count + "."
+	case !gossips:
+		return "The cluster does not use gossip."
+	case len(blockers) > 0:
+		return "Not ready to migrate: " + count + "." + why
+	case slices.ContainsFunc(r.Groups, func(g Group) bool { return g.Joinable != Joins }):
+		return "No blocker was found, but it is not known whether new nodes join." + why
+	case len(r.NotChecked) > 0:
+		return "Ready to migrate, as far as was checked." + why
+	}
+	return "Ready to migrate." + why
+}
+
+// NodesAtRisk returns the findings, accepted or not, by which a node cannot reach the API, could not after a reboot, or is not
+// known to reach it when it is new.
+func (r Report) NodesAtRisk() []Finding {
+	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return !f.putsNodesAtRisk() })
+}
+
+// Findings that callers tell apart.
+const (
+	joinUnknown = "MU502"
+	// NoLoadBalancer is the blocker that a flag of the planner removes.
+	NoLoadBalancer = "MU602"
+)
+
+func (f Finding) putsNodesAtRisk() bool {
+	return slices.Contains([]string{"MU327", "MU501", joinUnknown, "MU503"}, f.ID)
+}
+
+// isAboutUpgrade reports whether a finding is of [upgradeChecks].
+func (f Finding) isAboutUpgrade() bool { return strings.HasPrefix(f.ID, "MU7") }
+
+// planRefusals keeps the audit from calling a cluster ready that the planner refuses. It runs last: most of the planner's
+// reasons have a finding of their own.
+func planRefusals(in Input, r *Report) {
+	if len(r.Blockers()) > 0 {
+		return
+	}
+	for _, why := range in.Plan.Refusals {
+		observed, next, found := strings.Cut(why, "; ")
+		if f := r.addFinding("MU700", in.Spec.Name, "%s", observed); found {
+			f.Next = next
+		}
+	}
+}
+
+// planEffects says what every migration does to a running cluster.
+func planEffects(in Input, r *Report) {
+	if in.Plan.Replaced == 0 {
+		return
+	}
+	for _, text := range in.Plan.Downtime {
+		r.expect("API downtime", "%s", text)
+	}
+	if len(in.Plan.Downtime) == 0 {
+		r.expect("API downtime", "none")
+	}
+	r.expect("Nodes replaced", "%d, workers first", in.Plan.Replaced)
+	if release, _ := in.Applied(); release < cluster.Release136 {
+		r.expect("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; a dry run of muster reconcile lists them", cluster.Release136)
+	}
+}

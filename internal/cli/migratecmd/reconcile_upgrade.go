@@ -1,0 +1,65 @@
+package migratecmd
+
+import (
+	"context"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// beginsMigration reports whether the run is about to take the first step of a migration. A later start is not checked again:
+// its blockers may be the run's own doing, and a run that has begun must be able to end.
+func (o *reconcileOptions) beginsMigration(cfg reconcile.Config) bool {
+	at := o.past.status
+	return cfg.Direction == report.Forward && cfg.Plan.Problem.To != cluster.Gossip && len(cfg.Plan.Steps) > 0 &&
+		at.Over == "" && at.Reached == 0 && !at.Begun && at.Control.Abort == nil
+}
+
+// checkUpgrade repeats the checks of muster plan, whose findings may have changed since and which a plan of an earlier release
+// has not had. It sets o.upgrade. Unless the run is dry, a blocker is a refusal.
+func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *reconcile.Config, seen *observe.Cluster) error {
+	if err := inspect(ctx, seen, kube.Config{Kubeconfig: o.kubeconfig, Context: o.context}, o.apiWorks); err != nil {
+		return err
+	}
+	in := seen.Audit()
+	in.Now = time.Now()
+	o.upgrade = audit.CheckUpgrade(in, cfg.Plan.Problem.To)
+	switch {
+	case o.isDry():
+		return nil
+	case len(o.upgrade.Blockers) > 0:
+		return console.Refusef("%s", o.describeBlockers())
+	}
+	printUpgrade(w, console.PageWidth, o.upgrade)
+	return nil
+}
+
+// describeBlockers returns the refusal that the blockers make.
+func (o *reconcileOptions) describeBlockers() string {
+	lines := make([]string, len(o.upgrade.Blockers))
+	for i, f := range o.upgrade.Blockers {
+		lines[i] = f.Summary(o.Name)
+	}
+	return "the migration cannot start, and nothing was changed: " + strings.Join(lines, "\n  ")
+}
+
+// inspect reads what the checks of the upgrade need; from the API only if it is known to be the cluster's.
+func inspect(ctx context.Context, seen *observe.Cluster, via kube.Config, verified bool) error {
+	if !verified {
+		return seen.Inspect(ctx, nil)
+	}
+	api, err := kube.Open(via)
+	if err != nil {
+		return err
+	}
+	defer api.Close()
+	return seen.Inspect(ctx, api)
+}

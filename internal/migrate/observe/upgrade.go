@@ -1,0 +1,42 @@
+package observe
+
+import (
+	"time"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// The audit and the planner do not import each other. These functions tell each what the other has found, so that both give
+// one answer for a cluster.
+
+// CheckUpgrade runs the audit's checks of the upgrade, and adds their blockers to the problem.
+func CheckUpgrade(in audit.Input, p *plan.Problem) audit.Upgrade {
+	if !p.Migrates() {
+		return audit.Upgrade{}
+	}
+	in.Now = time.Now()
+	u := audit.CheckUpgrade(in, p.To)
+	for _, f := range u.Blockers {
+		p.Blocked = append(p.Blocked, f.Summary(in.Spec.Name))
+	}
+	return u
+}
+
+// Outline returns what the audit reports of a problem whose goal is None.
+func Outline(p plan.Problem) (o audit.PlanOutline) {
+	if !p.Migrates() {
+		return o
+	}
+	o.Refusals, o.Replaced = p.Blocked, p.NodesToReplace()
+	for _, d := range p.UnavoidableDowntime() {
+		o.Downtime = append(o.Downtime, d.Description)
+	}
+	return o
+}
+
+// ProblemOfSpec returns the problem of a cluster that is assumed to be as its spec says.
+func ProblemOfSpec(in audit.Input, ask plan.Options) plan.Problem {
+	release, _ := in.Applied()
+	return plan.FromSpec(in.Spec, release, ask)
+}

@@ -1,0 +1,34 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// Migrates reports whether a plan for the problem would take a real cluster off gossip, or further off.
+func (p *Problem) Migrates() bool {
+	if p.Via == Lab || p.To == cluster.Gossip || p.From == cluster.Public || p.From == cluster.Private {
+		return false
+	}
+	return slices.ContainsFunc(p.Starts, func(s Start) bool { return !p.reached(s.State) })
+}
+
+// UnavoidableDowntime returns the API downtime that any migration to None has.
+func (p *Problem) UnavoidableDowntime() []Downtime {
+	all := []Downtime{p.classicDowntime()}
+	if slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Role == cluster.RoleControlPlane && g.outdated() > 0 }) {
+		all = append(all, p.controlPlaneDowntime())
+	}
+	return slices.DeleteFunc(all, Downtime.IsZero)
+}
+
+// NodesToReplace returns the number of nodes that were not launched for DNS mode None.
+func (p *Problem) NodesToReplace() (n int) {
+	for _, g := range p.Groups {
+		n += g.outdated()
+	}
+	return n
+}
+
+func (g Group) outdated() int { return g.Size() - g.Live[None.String()] - g.Live[List.String()] }
