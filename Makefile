@@ -143,6 +143,9 @@ KOPSBUILD := go build -tags=peer_name_alternative,peer_name_hash -gcflags='all=-
 bin/kops-%: test/cluster/kops-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ k8s.io/kops/cmd/kops
 
+# Its module needs a newer Go, which the go command downloads.
+bin/kops-1.37: export GOTOOLCHAIN := auto
+
 # What a release of kOps runs on nodes, and its channel.
 bin/e2e/kops-%/stable: test/cluster/kops-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$(@D)/ $$(go list tool | grep -v /kops$$) && \
