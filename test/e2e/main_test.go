@@ -40,6 +40,7 @@ var scenarios = []scenario{
 	{"rollback-middle-3", threeControlPlaneNodes, rollBackFromTheMiddle},
 	{"rollback-last-1", oneControlPlaneNode, rollBackFromTheLastStep},
 	{"rollback-last-3", threeControlPlaneNodes, rollBackFromTheLastStep},
+	{"blockers-1", oneControlPlaneNode, fixBlockersAndMigrate},
 	{"sweep-1", clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}, sweep},
 	{"sweep-3", clusterSpec{controlPlaneNodes: 3, workerImages: bothImages}, sweep},
 	{"guide-3", threeControlPlaneNodes, followKopsGuide},

@@ -89,6 +89,7 @@ func (c *cluster) wantMigrated() {
 	c.awaitHealthy(kops136)
 	c.wantProtokubeOn()
 	c.wantNoRollingUpdate(kops136)
+	c.run(kops136, "edit", "cluster", "--unset=spec.containerd") // kOps 1.37 refuses the version that this harness pins
 	c.run(muster, "audit", "cluster", "--ready-for", "1.37")
 }
 

@@ -85,6 +85,7 @@ type Cloud struct {
 	instances []*Instance
 	balancers balancers
 	denials   []Denial
+	writes    []string // of the operator
 }
 
 // New returns a cloud, and sets up its router.

@@ -33,7 +33,7 @@ type call struct {
 var (
 	credentialScope = regexp.MustCompile(`([\w-]+)/\d{8}/[\w-]+/([\w-]+)/aws4_request`)
 	bucketHost      = regexp.MustCompile(`^(.+)\.s3[.-]`)
-	readOnlyAction  = regexp.MustCompile(`^s3:|:(Describe|Get|List)`)
+	readOnlyAction  = regexp.MustCompile(`:(Describe|Get|List)`)
 )
 
 // parseCall reads a request, and leaves it ready to be sent to the emulator.
@@ -106,6 +106,13 @@ func (c *Cloud) Denials() []Denial {
 	return slices.Clone(c.denials)
 }
 
+// OperatorWrites returns the operator's calls so far that may have changed something, in S3 or elsewhere.
+func (c *Cloud) OperatorWrites() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.writes)
+}
+
 func (c *Cloud) serveHTTPS(w http.ResponseWriter, r *http.Request) {
 	if !isEndpoint(r.Host) {
 		c.Internet.ServeHTTP(w, r)
@@ -119,12 +126,17 @@ func (c *Cloud) serveHTTPS(w http.ResponseWriter, r *http.Request) {
 	if call.accessKey != OperatorKey && c.interceptInstanceCall(w, r, call) {
 		return
 	}
+	if call.accessKey == OperatorKey && !readOnlyAction.MatchString(call.action) {
+		c.mu.Lock()
+		c.writes = append(c.writes, call.action+" "+call.resource)
+		c.mu.Unlock()
+	}
 	if call.action == "elasticloadbalancing:DescribeTargetHealth" {
 		c.describeTargetHealth(w, r, call.form)
 		return
 	}
 	c.forward(w, r)
-	if !readOnlyAction.MatchString(call.action) {
+	if !readOnlyAction.MatchString(call.action) && !strings.HasPrefix(call.action, "s3:") {
 		wake(c.instancesChanged)
 		wake(c.balancersChanged)
 	}

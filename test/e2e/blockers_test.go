@@ -1,0 +1,71 @@
+//go:build linux
+
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// exitRefused is muster's exit code for a refusal.
+const exitRefused = 4
+
+// fixBlockersAndMigrate gives a cluster one blocker after the other, fixes each by typing the audit's advice, and migrates.
+func fixBlockersAndMigrate(c *cluster) {
+	c.must(os.MkdirAll(scratch("path"), 0o755))
+	c.must(os.Symlink(kops135, scratch("path", "kops")))
+	c.plan("none") // the plan of an operator who has not noticed the edits
+	for _, blocker := range []struct{ id, edit string }{
+		{"MU704", "spec.kubernetesVersion=1.35.0"},
+		{"MU701", "spec.addons[0].manifest=file:///etc/kubernetes/addons/own.yaml"},
+	} {
+		c.run(kops135, "edit", "cluster", "--set="+blocker.edit)
+		c.wantRefused(blocker.id)
+		c.followAdvice(blocker.id)
+	}
+	migrateToNone(c)
+}
+
+// wantRefused checks that plan and run refuse with a finding, and write neither to the state store nor to the cloud.
+func (c *cluster) wantRefused(id string) {
+	before := len(c.cloud.OperatorWrites())
+	for _, args := range [][]string{
+		{"plan", "cluster", "--to", "none", "-o", "refused.yaml"},
+		{"reconcile", "cluster", "--plan", "plan.yaml", "--kops", kops136, "--yes"},
+	} {
+		named := false
+		code := c.exitCode(c.command(muster, args...), func(line string) { named = named || strings.Contains(line, id) })
+		if code != exitRefused || !named {
+			c.Errorf("muster %s: exit code %d, names %s: %t; want a refusal that names it", args[0], code, id, named)
+		}
+	}
+	if writes := c.cloud.OperatorWrites()[before:]; len(writes) > 0 {
+		c.Errorf("the refusals changed something: %v", writes)
+	}
+}
+
+// kopsCommand matches a command in a finding's advice.
+var kopsCommand = regexp.MustCompile(`kops (edit|update|rolling-update|reconcile) [^;,]*`)
+
+// followAdvice types the commands of a finding into a shell in which kops is the cluster's release. Of several alternatives it
+// takes the last: nodes of this cloud have only one version of Kubernetes.
+func (c *cluster) followAdvice(id string) {
+	type finding struct{ ID, Next string }
+	var audit struct{ Findings []finding }
+	c.must(json.Unmarshal([]byte(c.output(muster, "audit", "cluster", "--output=json", "--fail-on=none", "--no-probes")), &audit))
+	at := slices.IndexFunc(audit.Findings, func(f finding) bool { return f.ID == id })
+	if at < 0 {
+		c.Fatalf("the audit does not have %s: %v", id, audit.Findings)
+	}
+	alternatives := strings.Split(audit.Findings[at].Next, "; or ")
+	commands := kopsCommand.FindAllString(alternatives[len(alternatives)-1], -1)
+	if len(commands) == 0 {
+		c.Fatalf("the advice of %s has no command: %s", id, audit.Findings[at].Next)
+	}
+	for _, command := range commands {
+		c.run("sh", "-c", "PATH="+scratch("path")+"; "+command)
+	}
+}
