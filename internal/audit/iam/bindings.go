@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -74,7 +75,21 @@ func PoliciesOf(role cloud.Role) ([]policy.Policy, error) {
 
 // PartitionOf returns the partition of the first ARN among the policies'
 // resources, or aws.
-func PartitionOf(policies []policy.Policy) string {
+func PartitionOf(policies []policy.Policy) string { return cmp.Or(namedPartition(policies), "aws") }
+
+// PartitionOfCluster returns the partition that a new policy of the cluster has to name; IAM refuses any other. One role
+// does not tell: that of workers without gossip has no ARN.
+func PartitionOfCluster(spec *cluster.Cluster, roles []cloud.Role) string {
+	for _, r := range roles {
+		held, _ := PoliciesOf(r) // an unreadable policy names none
+		if partition := namedPartition(held); partition != "" {
+			return partition
+		}
+	}
+	return cmp.Or(spec.AWSPartition(), "aws")
+}
+
+func namedPartition(policies []policy.Policy) string {
 	for _, p := range policies {
 		for _, s := range p.Statements {
 			for _, r := range s.Resource.Patterns {
@@ -84,7 +99,7 @@ func PartitionOf(policies []policy.Policy) string {
 			}
 		}
 	}
-	return "aws"
+	return ""
 }
 
 // grant is a cloud's role, and which nodes need it.

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 )
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -27,6 +28,7 @@ type termsOptions struct {
 	registry, accounts      bool
 	output                  string
 	specs                   []string // files
+	specPartition           string   // of the zones in those files
 }
 
 func (o *termsOptions) add(cmd *cobra.Command, formats string) {
@@ -76,6 +78,7 @@ func (o *termsOptions) terms(ctx context.Context, s console.Streams) (t iam.Term
 			return t, console.Usagef("%s: %w", m.Name, err)
 		}
 		o.topology, o.name = cmp.Or(o.topology, string(m.Spec.Topology(t.Release))), cmp.Or(o.name, m.Spec.Name)
+		o.specPartition = m.Spec.AWSPartition()
 	}
 	if t.Topology, err = cluster.ParseTopology(o.topology); err != nil {
 		return t, console.Usagef("--topology: %w", err)
@@ -240,7 +243,10 @@ kOps's role, each statement with who asks it and why. It changes nothing.
 
 Give it the cluster's manifest (kops get NAME -o yaml): networks of pods, add-ons and
 registries need permissions, and without the manifest they are left out. Without its
-network's permissions, new pods get no addresses.`,
+network's permissions, new pods get no addresses.
+
+Without --partition, ARNs are in the partition of the manifest's zones, else of --region,
+else of AWS_REGION or the AWS profile.`,
 		Example: "  muster iam render --spec atlas.yaml --kops-version 1.36 --state s3://kops-state -o terraform\n  muster iam render --topology none --kops-version 1.36 --name atlas.k8s.local --state s3://kops-state",
 		Args:    console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -253,18 +259,23 @@ network's permissions, new pods get no addresses.`,
 			if o.state = cmp.Or(o.state, os.Getenv("KOPS_STATE_STORE")); o.name == "" && len(o.specs) == 0 || o.state == "" {
 				return console.Usagef("--name and --state are missing: a policy that names neither would hold for any cluster")
 			}
-			if o.partition == "" {
-				o.partition = "aws"
-			}
 			t, err := o.terms(cmd.Context(), s)
 			if err != nil {
 				return err
+			}
+			if t.Partition == "" {
+				t.Partition = cmp.Or(o.specPartition, defaultPartition(cmd.Context(), o.region))
 			}
 			return render(s, t, o)
 		},
 	}
 	o.add(cmd, "json or terraform")
 	return cmd
+}
+
+// defaultPartition returns the partition of a region, or else of the one that the AWS CLI would use.
+func defaultPartition(ctx context.Context, region string) string {
+	return cluster.AWSPartition(cmp.Or(region, aws.ConfiguredRegion(ctx)))
 }
 
 // nothingNeeded says so, by whether the spec was read.

@@ -40,7 +40,8 @@ holds for every kOps cluster of the account, as a fleet needs it.
 
 ` + console.ExitCodes,
 		Args: console.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.partition = cmp.Or(o.partition, defaultPartition(cmd.Context(), ""))
 			p, err := o.policy()
 			if err != nil {
 				return err
@@ -60,7 +61,7 @@ holds for every kOps cluster of the account, as a fleet needs it.
 	cmd.Flags().StringVar(&o.state, "state", "", "`URL` of the state store, to be read too: s3://...")
 	cmd.Flags().BoolVar(&o.changes, "changes", false, "also what muster reconcile changes")
 	cmd.Flags().BoolVar(&o.addresses, "addresses", false, "also what a plan along a list changes: reservations in any subnet, and the control plane's role")
-	cmd.Flags().StringVar(&o.partition, "partition", "aws", "AWS `partition`, such as aws-us-gov")
+	cmd.Flags().StringVar(&o.partition, "partition", "", "AWS `partition`, such as aws-us-gov (default: that of AWS_REGION or the AWS profile, else aws)")
 	return cmd
 }
 

@@ -23,7 +23,7 @@ func (w *observer) permissions() {
 	}
 	may := cloud.Unknown
 	if role, seen := w.o.WorkersRole(w.spec); seen {
-		may = lookup(role, w.configObjects(), w.asksForRandomness())
+		may = lookup(role, w.stateStore(), w.asksForRandomness())
 	}
 	if may == cloud.Unknown {
 		w.fork(branch{"the workers' role allows what gossip needs at boot", func(s *State) { s.Lookup = true }},
@@ -65,8 +65,8 @@ func (w *observer) asksForRandomness() cloud.Answer {
 }
 
 // lookup reports whether an AWS role may do what a gossiping worker needs to boot: list
-// instances, read one of the objects and, if random says so, get random numbers.
-func lookup(role cloud.Role, objects []string, random cloud.Answer) cloud.Answer {
+// instances, read its node configuration in the state store and, if random says so, get random numbers.
+func lookup(role cloud.Role, store string, random cloud.Answer) cloud.Answer {
 	policies, err := iam.PoliciesOf(role)
 	if err != nil {
 		return cloud.Unknown
@@ -75,13 +75,8 @@ func lookup(role cloud.Role, objects []string, random cloud.Answer) cloud.Answer
 		return policy.Evaluate(policies, policy.Request{Action: action, Resource: resource})
 	}
 	reads := policy.Undecided
-	for _, object := range objects {
-		if d := may("s3:GetObject", object); d != policy.Undecided {
-			reads = d
-		}
-		if reads == policy.Allowed {
-			break
-		}
+	if store != "" {
+		reads = may("s3:GetObject", "arn:"+iam.PartitionOf(policies)+":s3:::"+store+"/igconfig/node/nodes/nodeupconfig.yaml")
 	}
 	needs := []policy.Decision{may("ec2:DescribeInstances", "*"), reads}
 	if seeds := may("kms:GenerateRandom", "*"); random == cloud.Yes {
@@ -100,16 +95,12 @@ func lookup(role cloud.Role, objects []string, random cloud.Answer) cloud.Answer
 	}
 }
 
-// configObjects returns the ARNs of an object that a gossiping worker reads at boot,
-// one per AWS partition; none if no template has the store's location.
-func (w *observer) configObjects() (arns []string) {
+// stateStore returns the cluster's place in the state store as BUCKET/PATH; empty if no template has it.
+func (w *observer) stateStore() string {
 	for _, g := range w.o.Groups {
 		if store := g.Template.Boot.StateStore(); store != "" {
-			for _, partition := range []string{"aws", "aws-cn", "aws-us-gov"} {
-				arns = append(arns, "arn:"+partition+":s3:::"+store+"/igconfig/node/nodes/nodeupconfig.yaml")
-			}
-			return arns
+			return store
 		}
 	}
-	return nil
+	return ""
 }

@@ -16,6 +16,7 @@ import (
 func TestRegionComesFromTheZones(t *testing.T) {
 	for zone, want := range map[string]string{
 		"us-east-1a": "us-east-1", "eu-central-1b": "eu-central-1", "us-gov-west-1a": "us-gov-west-1", "us-west-2-lax-1a": "us-west-2",
+		"cn-northwest-1a": "cn-northwest-1", "us-isob-east-1a": "us-isob-east-1", "eusc-de-east-1a": "eusc-de-east-1",
 		"ap-southeast-10c": "ap-southeast-10", "": "", "fsn1": "",
 	} {
 		if got := open.Region(&cluster.Cluster{Subnets: []cluster.Subnet{{}, {Zone: zone}}}); got != want {

@@ -32,7 +32,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	case "ExpiredToken", "ExpiredTokenException", "RequestExpired", "TokenRefreshRequired":
 		return &store.Fault{Where: s.url, What: "the credentials have expired", Next: "log in again (aws sso login, or a new session), then repeat the command", Err: store.ErrDenied}
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "UnrecognizedClientException":
-		return &store.Fault{Where: s.url, What: fmt.Sprintf("the server does not know these credentials (%s)", code), Next: "check AWS_PROFILE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY with S3_ENDPOINT", Err: store.ErrDenied}
+		return &store.Fault{Where: s.url, What: fmt.Sprintf("the server does not know these credentials (%s)", code), Next: "check AWS_PROFILE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY with S3_ENDPOINT" + s.partitionHint(), Err: store.ErrDenied}
 	case "RequestTimeTooSkewed":
 		return &store.Fault{Where: s.url, What: "this machine's clock is wrong", Next: "set it, then repeat the command", Err: store.ErrDenied}
 	case "PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException":
@@ -44,7 +44,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()): // a request's own timeout is transient
 		return fmt.Errorf("%s %s: %w", verb, where, err)
 	case code == "AccessDenied" || status == http.StatusForbidden:
-		return &store.Fault{Where: where, What: verb + " is denied", Next: "allow " + permissionFor(verb) + " on the bucket to these credentials", Err: store.ErrDenied}
+		return &store.Fault{Where: where, What: verb + " is denied", Next: "allow " + permissionFor(verb) + " on the bucket to these credentials" + s.partitionHint(), Err: store.ErrDenied}
 	case code == "NoSuchKey" || status == http.StatusNotFound:
 		return fmt.Errorf("%s %s: %w", verb, where, store.ErrNotFound)
 	case status == http.StatusPreconditionFailed, status == http.StatusConflict:
@@ -81,10 +81,19 @@ func permissionFor(verb string) string {
 	}
 }
 
+// partitionHint returns advice for an error that a bucket in another partition would cause: partitions share neither
+// buckets nor credentials.
+func (s *Store) partitionHint() string {
+	if !s.regionAssumed || s.endpoint != "" {
+		return ""
+	}
+	return "; for a bucket in China, GovCloud or another AWS partition, set AWS_REGION"
+}
+
 func (s *Store) noBucket(err error) error {
 	return &store.Fault{
 		Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket),
-		Next: "correct --state or KOPS_STATE_STORE", Err: errors.Join(store.ErrNotFound, err),
+		Next: "correct --state or KOPS_STATE_STORE" + s.partitionHint(), Err: errors.Join(store.ErrNotFound, err),
 	}
 }
 

@@ -73,6 +73,8 @@ type Store struct {
 	region   string
 	endpoint string // empty when it is Amazon
 	acl      types.ObjectCannedACL
+	// regionAssumed is true if no region is configured. Amazon then finds only buckets of the commercial partition.
+	regionAssumed bool
 }
 
 // Open finds credentials and, on Amazon, the bucket and its region.
@@ -114,7 +116,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 		return nil, s.noCredentials(err)
 	}
 	if cfg.Region == "" {
-		cfg.Region = fallbackRegion
+		cfg.Region, s.regionAssumed = fallbackRegion, true
 	}
 	s.connect(cfg)
 	if s.endpoint == "" {

@@ -89,12 +89,7 @@ func (e *Executor) policy(w world, role cluster.Role) (string, error) {
 	if state == "" {
 		return "", errors.New("no launch template says where the state store is")
 	}
-	partition := "aws"
-	for _, r := range w.Cloud.Roles {
-		if held, err := iam.PoliciesOf(r); err == nil && slices.Contains(r.Roles, role) {
-			partition = iam.PartitionOf(held)
-		}
-	}
+	partition := iam.PartitionOfCluster(w.Spec, w.Cloud.Roles)
 	before := iam.Terms{Role: role, Topology: cluster.Gossip, Release: cluster.Release135, Cluster: e.Problem.Cluster, Partition: partition, State: state}
 	after := before
 	after.Topology, after.Release = cluster.None, cluster.Release136

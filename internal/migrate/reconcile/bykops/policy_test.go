@@ -22,7 +22,7 @@ func TestTheTemporaryPolicyOfTheControlPlaneHasOnlyWhatItsNodesNeedToBoot(t *tes
 		cluster.RoleControlPlane: "kms:GenerateRandom",
 		cluster.RoleAPIServer:    "ec2:DescribeInstances ec2:DescribeRegions kms:GenerateRandom",
 	} {
-		document, err := e.policy(world{Cluster: &observe.Cluster{Cloud: seen}}, role)
+		document, err := e.policy(world{Cluster: &observe.Cluster{Spec: &cluster.Cluster{}, Cloud: seen}}, role)
 		actions := regexp.MustCompile(`(ec2|kms|s3|iam|autoscaling):[A-Z][A-Za-z*]+`).FindAllString(document, -1)
 		slices.Sort(actions)
 		if got := strings.Join(actions, " "); err != nil || got != want {
@@ -41,7 +41,7 @@ func TestTheBridgePolicyLetsAWorkerOf135ComeBackFromAReboot(t *testing.T) {
 			Instances: []cloud.Instance{{ID: "i-1", State: "running", Generation: cloud.GenerationOld, Boot: &cloud.BootConfig{ConfigBase: base, KopsVersion: "1.35.2"}}},
 		}}}
 		e := &Executor{Config: Config{Problem: plan.Problem{Cluster: "lyra.k8s.local"}}}
-		document, err := e.policy(world{Cluster: &observe.Cluster{Cloud: seen}}, cluster.RoleNode)
+		document, err := e.policy(world{Cluster: &observe.Cluster{Spec: &cluster.Cluster{}, Cloud: seen}}, cluster.RoleNode)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,6 +61,25 @@ func TestTheBridgePolicyLetsAWorkerOf135ComeBackFromAReboot(t *testing.T) {
 		}
 		if d := policy.Evaluate(held, policy.Request{Action: "s3:GetObject", Resource: "arn:aws:s3:::state/lyra.k8s.local/pki/private/kubernetes-ca/keyset.yaml"}); d == policy.Allowed {
 			t.Errorf("%s: the policy lets workers read the cluster's keys", base)
+		}
+	}
+}
+
+// IAM refuses a policy with an ARN of another partition.
+func TestTheTemporaryPolicyNamesTheClustersPartition(t *testing.T) {
+	const withoutARN = `{"Statement":{"Effect":"Allow","Action":"ec2:DescribeInstanceTypes","Resource":"*"}}`
+	seen := &cloud.Observation{
+		Groups: []cloud.Group{{Template: cloud.Template{Boot: &cloud.BootConfig{ConfigBase: "s3://state/lyra.k8s.local"}}}},
+		Roles:  []cloud.Role{{Roles: []cluster.Role{cluster.RoleNode}, Kind: cloud.KindPolicy, Policies: map[string]string{"nodes": withoutARN}}},
+	}
+	for zone, partition := range map[string]string{
+		"us-east-1a": "aws", "cn-northwest-1b": "aws-cn", "us-gov-west-1a": "aws-us-gov", "eusc-de-east-1a": "aws-eusc",
+		"us-iso-east-1a": "aws-iso", "us-isob-east-1a": "aws-iso-b", "eu-isoe-west-1a": "aws-iso-e", "us-isof-south-1a": "aws-iso-f",
+	} {
+		spec := &cluster.Cluster{Subnets: []cluster.Subnet{{Zone: zone}}}
+		document, err := (&Executor{}).policy(world{Cluster: &observe.Cluster{Spec: spec, Cloud: seen}}, cluster.RoleNode)
+		if n := strings.Count(document, `"arn:`); err != nil || n == 0 || strings.Count(document, `"arn:`+partition+":") != n {
+			t.Errorf("%s: %v; want only ARNs of %s in\n%s", zone, err, partition, document)
 		}
 	}
 }
