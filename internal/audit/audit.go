@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
 )
 
 // Finding is one violation of a [Rule].
@@ -57,6 +58,8 @@ type Report struct {
 	Assumed []string `json:"assumed,omitempty"`
 	// Unknown lists what could not be observed, one line each.
 	Unknown []string `json:"unknown"`
+	// UpgradePath leads to the versions from which a migration can start; nil unless the cluster has finding [TooOld].
+	UpgradePath *upgrade.Path `json:"upgradePath,omitempty"`
 	// Expect lists what a migration will do that the operator should know beforehand.
 	Expect []Expectation `json:"expect,omitempty"`
 	// NotChecked lists what can stop the upgrade and could not be checked, one line each.
@@ -80,7 +83,7 @@ func Run(in Input, accepted []Acceptance) Report {
 
 // dnsChecks are about how nodes find the API.
 var dnsChecks = []func(Input, *Report){
-	planEffects, deadline, migration, permissions, overlay, exposure, dependents, supplyChain, joinability, rebootFindings,
+	planEffects, deadline, migration, permissions, overlay, exposure, dependents, supplyChain, joinability, rebootFindings, unknownRelease,
 }
 
 func (in Input) newReport() Report {

@@ -28,11 +28,11 @@ func deadline(in Input, r *Report) {
 	release, _ = in.Applied()
 	if in.gossips() {
 		d := cluster.Deadline()
-		text := fmt.Sprintf("%s under kOps %s; %s refuses it", in.Topology(), release, d.Refused)
+		text := fmt.Sprintf("%s under kOps %s; %s refuses it", in.Topology(), in.nameRelease(release), d.Refused)
 		r.addFinding("MU101", in.Spec.Name, "%s", text)
 	}
 	if in.Topology() == cluster.Gossip && release < cluster.Release136 && in.Spec.Topology(cluster.Release136) == cluster.Hybrid {
-		r.addFinding("MU102", in.Spec.Name, "gossip under kOps %s, hybrid under %s", release, cluster.Release136)
+		r.addFinding("MU102", in.Spec.Name, "gossip under kOps %s, hybrid under %s", in.nameRelease(release), cluster.Release136)
 	}
 }
 
@@ -102,6 +102,10 @@ func permissions(in Input, r *Report) {
 		}
 		terms, ok := in.workerTerms(role)
 		if !ok {
+			continue
+		}
+		if isUnknownRelease(in.Version) {
+			unknownNeeds(in, r, role, terms)
 			continue
 		}
 		held, err := iam.CompareRole(in.Spec.Cloud, role, terms)

@@ -115,6 +115,8 @@ func (in Input) group(name string, role cluster.Role) Group {
 	foreign, isForeign := in.gap(cloud.GapForeignBoot, name)
 	absent, isAbsent := in.absent("boot configuration", name)
 	switch {
+	case isForeign && isUnknownRelease(in.Version): // its user-data may have another form
+		out.Verdict = conclude(cloud.BootUnknown, []Link{{LinkRelease, Undecided, unknownReleaseDetail(in.Version)}, {LinkBoot, Undecided, foreign}}, in.Strict)
 	case isForeign:
 		out.Verdict = conclude(cloud.BootUnknown, []Link{in.template(seen), {LinkBoot, Broken, foreign}}, in.Strict)
 	case isAbsent && seen.Template.ID == "":
@@ -172,6 +174,9 @@ func (in Input) firstBoot(g cloud.Group) Verdict {
 		c.certificate()
 		c.permissions()
 		c.hash()
+	}
+	if !c.doubtRelease(in.Version) {
+		c.doubtRelease(c.boot.KopsVersion)
 	}
 	return conclude(c.path, c.links, in.Strict)
 }

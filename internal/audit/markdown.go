@@ -20,6 +20,7 @@ func Markdown(r Report) string {
 		expect = append(expect, e.Topic+": "+e.Text)
 	}
 	writeList(&b, "Blockers", blockers)
+	writeUpgradePath(&b, r.UpgradePath)
 	writeList(&b, "What to expect", expect)
 	b.WriteString("## Would a new node join?\n\n| group | verdict | how | what decides |\n|---|---|---|---|\n")
 	for _, g := range r.Groups {

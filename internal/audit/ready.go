@@ -6,6 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
 )
 
 // Readiness says whether a kOps release can update the cluster.
@@ -21,6 +22,8 @@ type Readiness struct {
 	InTheWay []string `json:"inTheWay"`
 	// Unknown is what could not be observed but matters; it makes Ready false.
 	Unknown []string `json:"unknown"`
+	// UpgradePath leads to a Kubernetes that the release runs; nil if none is needed, or if [Report.UpgradePath] comes first.
+	UpgradePath *upgrade.Path `json:"upgradePath,omitempty"`
 }
 
 // ReadyFor evaluates whether anything breaks if kOps of the given release, 1.36 or
@@ -48,8 +51,8 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 		}
 	}
 	out.Becomes = in.becomes(target, release, out.Plan != "")
-	if why := in.outOfReach(release, out.Plan != ""); len(why) > 0 {
-		out.InTheWay, out.Plan = append(out.InTheWay, why...), ""
+	if why, path := in.outOfReach(r, release); len(why) > 0 {
+		out.InTheWay, out.Plan, out.UpgradePath = append(why, out.InTheWay...), "", path
 		out.Becomes = "nothing yet: what is in the way comes first"
 	}
 	if in.noneIsAhead() && release >= cluster.Release137 {
@@ -86,17 +89,21 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 	return out
 }
 
-// outOfReach returns the versions of the cluster from which neither the release nor a plan can start.
-func (in Input) outOfReach(release cluster.Release, needsPlan bool) (why []string) {
-	if old := in.Spec.TooOldFor(release); old != "" {
-		why = append(why, old)
+// outOfReach returns the versions of the cluster from which neither the release nor a plan can start, and the upgrade path
+// if they are too old.
+func (in Input) outOfReach(r Report, release cluster.Release) (why []string, path *upgrade.Path) {
+	if own, err := cluster.ParseAnyRelease(in.Version); err == nil && own > cluster.Release137 {
+		_, err := cluster.ParseRelease(in.Version)
+		return []string{err.Error()}, nil
 	}
-	if _, err := cluster.ParseRelease(in.Version); in.Version != "" && err != nil {
-		if nearest, _ := in.release(); needsPlan || nearest >= release {
-			why = append(why, err.Error())
-		}
+	if i := slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == TooOld }); i >= 0 {
+		return []string{r.Findings[i].Summary(r.Cluster)}, nil // the audit prints the path
 	}
-	return why
+	oldest := upgrade.OldestKubernetes(release)
+	if path = in.pathTo(upgrade.Versions{Kubernetes: oldest}); path != nil {
+		why = []string{fmt.Sprintf("the cluster has %s, and kOps %s needs at least Kubernetes 1.%d; %s", in.versions(), release, oldest, path.Summary())}
+	}
+	return why, path
 }
 
 // becomes describes the cluster after an update by the release.

@@ -15,12 +15,12 @@ func TestReadyForKnowsTheVersionsThatNothingStartsFrom(t *testing.T) {
 		release cluster.Release
 		want    string // is in the way; empty if nothing is
 	}{
-		"a kOps of which plan knows nothing": {both(gossiping, kops("1.30.4")), cluster.Release136, "prints the upgrade path"},
-		"the same where no plan is needed":   {kops("1.33.0"), cluster.Release136, ""},
+		"a kOps of which plan knows nothing": {both(gossiping, kops("1.30.4"), kubernetes("1.30.2")), cluster.Release136, "first to kOps 1.35.2 with Kubernetes 1.31.14"},
+		"the same without a Kubernetes":      {both(gossiping, kops("1.30.4")), cluster.Release136, "known only from a spec.kubernetesVersion"},
 		"a kOps newer than all":              {kops("1.38.0"), cluster.Release136, "use a newer muster"},
-		"Kubernetes 1.30 for 1.36":           {both(gossiping, kubernetes("v1.30.9")), cluster.Release136, "upgrade to Kubernetes 1.31 first"},
+		"Kubernetes 1.30 for 1.36":           {both(gossiping, kubernetes("v1.30.9")), cluster.Release136, "first to kOps 1.35.2 with Kubernetes 1.31.14"},
 		"Kubernetes 1.31 for 1.36":           {kubernetes("1.31.0"), cluster.Release136, ""},
-		"Kubernetes 1.31 for 1.37":           {kubernetes("1.31.0"), cluster.Release137, "upgrade to Kubernetes 1.32 first"},
+		"Kubernetes 1.31 for 1.37":           {kubernetes("1.31.0"), cluster.Release137, "first to kOps 1.36.2 with Kubernetes 1.32.13"},
 	} {
 		in := healthy()
 		tt.change(&in)
@@ -28,5 +28,13 @@ func TestReadyForKnowsTheVersionsThatNothingStartsFrom(t *testing.T) {
 		if got.Ready != (tt.want == "") || !strings.Contains(strings.Join(got.InTheWay, "\n"), tt.want) || got.Plan != "" || strings.Contains(got.Becomes, "muster plan") {
 			t.Errorf("%s: got %+v; want %q in the way, and no word of a plan", name, got, tt.want)
 		}
+	}
+}
+
+func TestAnOldKopsWithoutGossipBlocksNothingButIsNotKnownToBeReady(t *testing.T) {
+	in := healthy()
+	in.Version, in.Spec.KubernetesVersion = "1.33.0", "1.33.1"
+	if got := ReadyFor(in, Run(in, nil), cluster.Release136); got.Ready || len(got.InTheWay) != 0 || len(got.Unknown) != 1 {
+		t.Errorf("got %+v; want no blocker, and one reason why it is unknown", got)
 	}
 }

@@ -67,6 +67,9 @@ func (in Input) reboots(g cloud.Group) (all []Reboot) {
 		if c.start(boot) {
 			c.reboot(&r)
 		}
+		if c.doubtRelease(in.Version) {
+			r.Frozen = ""
+		}
 		r.Verdict = conclude(c.path, c.links, in.Strict)
 		if !r.Current || r.BrokenLink == LinkHostsFile {
 			all = append(all, r)

@@ -230,4 +230,7 @@ var rules = []Rule{
 	{"MU700", High, []Stage{ToNone}, Stays, "there is no plan",
 		"no order of steps is safe until that has changed", kops + "issues/18240",
 		"see muster plan"},
+	{"MU706", High, moves, Stays, "kOps or Kubernetes is too old to migrate",
+		"kOps 1.36 refuses Kubernetes before 1.31, and each older kOps runs only a few versions of Kubernetes", kopsDocs + "operations/updates_and_upgrades/",
+		"follow the upgrade path that muster audit cluster prints"},
 }

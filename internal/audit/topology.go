@@ -6,6 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
 )
 
 // Applied returns the release whose rules the cluster's nodes follow, and what says so;
@@ -77,6 +78,9 @@ func (in Input) assumed() []string {
 	r, from := in.Applied()
 	if from != "" || in.Version != "" {
 		return nil
+	}
+	if in.gossips() && in.pathTo(upgrade.MigrationMinimum()) != nil {
+		return nil // the upgrade path says which kOps it assumes
 	}
 	text := "kOps " + r.String() + " configured the cluster"
 	if in.TopologyBefore136() != "" {

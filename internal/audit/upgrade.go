@@ -12,6 +12,7 @@ import (
 // every instance.
 var upgradeChecks = []func(Input, *Report){
 	inspectionGaps,
+	oldVersions,
 }
 
 // Inspection holds what only the checks of the upgrade need, and a run therefore does not read again and again. A part that

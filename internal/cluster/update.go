@@ -27,21 +27,6 @@ func (c *Cluster) CutOffByUpdate(from Topology) string {
 	return "a control plane of kOps 1.36 no longer dials workers that gossip, and kOps's firewall on gce does not let them dial it: they never learn its new addresses"
 }
 
-// oldestKubernetes is the minor version of Kubernetes below which a release updates no cluster, though it takes the spec
-// (v1.36.2:upup/pkg/fi/cloudup/apply_cluster.go:79; for 1.37, kops#18598). kOps 1.35 still runs 1.29.
-var oldestKubernetes = map[Release]int{Release136: 31, Release137: 32}
-
-// TooOldFor returns why a release of kOps does not update the cluster with the Kubernetes that it has, and what to do;
-// empty if it does, or if the spec names no version.
-func (c *Cluster) TooOldFor(r Release) string {
-	var minor int
-	oldest := oldestKubernetes[r]
-	if _, err := fmt.Sscanf(strings.TrimPrefix(c.KubernetesVersion, "v"), "1.%d", &minor); err != nil || minor >= oldest {
-		return ""
-	}
-	return fmt.Sprintf("spec.kubernetesVersion: kOps %s updates no cluster with Kubernetes 1.%d; upgrade to Kubernetes 1.%d first, with the kOps that the cluster has", r, minor, oldest)
-}
-
 // KubernetesMinor returns the minor version of spec.kubernetesVersion, which is a version or the URL of a build with one in
 // its path (v1.36.2:pkg/apis/kops/util/versions.go:28).
 func (c *Cluster) KubernetesMinor() (minor int, ok bool) {

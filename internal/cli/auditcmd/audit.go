@@ -164,7 +164,7 @@ func (o auditOptions) check(ctx context.Context, s console.Streams) (accepted []
 		return nil, 0, console.Usagef("--ready-for %q; want 1.36 or 1.37", o.readyFor)
 	}
 	if o.version != "" {
-		if _, err := cluster.ParseRelease(o.version); err != nil {
+		if _, err := cluster.ParseAnyRelease(o.version); err != nil {
 			return nil, 0, console.Usagef("--kops-version: %w", err)
 		}
 	}
@@ -272,6 +272,7 @@ func reportReady(s console.Streams, r audit.Readiness, o auditOptions) error {
 		}
 		fmt.Fprintf(s.Out, "ready for kOps %s: %s\n", r.Release, answer)
 		console.FoldRowsTo(s.Out, rows, s.Width())
+		printUpgradePath(s.Out, s.Width(), r.UpgradePath)
 		if r.Plan != "" {
 			fmt.Fprint(s.Out, "\n"+console.Next(o.planTo(r.Plan)))
 		}

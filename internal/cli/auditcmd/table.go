@@ -34,6 +34,7 @@ func auditTable(s console.Streams, r audit.Report, o auditOptions) error {
 	fmt.Fprintf(&page, "%s   %s   kOps %s   Kubernetes %s   %s\n%s\n",
 		r.Cluster, r.Topology, cmp.Or(r.KopsVersion, "unknown"), console.Cell(cmp.Or(r.KubernetesVersion, "unknown")), r.Cloud, r.Verdict())
 	section("BLOCKERS", blockerRows(r))
+	printUpgradePath(&page, s.Width(), r.UpgradePath)
 	section("WHAT TO EXPECT", expectationRows(r.Expect))
 	section("WOULD A NEW NODE JOIN?   "+joinSummary(r), verdictRows(r.Groups))
 	section("FINDINGS THAT STAY", findingRows(r.Cluster, staying, "BLOCKS", func(f audit.Finding) string { return f.Blocks.String() }))

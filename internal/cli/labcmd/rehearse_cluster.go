@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/lab"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/rehearse"
 )
@@ -79,11 +80,12 @@ func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, 
 	if err != nil {
 		return err
 	}
+	in := seen.Audit()
+	observe.CheckVersions(in, &problem)
 	chosen, err := o.choose(ctx, s, problem, facts)
 	if err != nil {
 		return err
 	}
-	in := seen.Audit()
 	if err := fromNodes.AddTo(&in); err != nil {
 		return err
 	}

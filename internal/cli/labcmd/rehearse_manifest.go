@@ -3,8 +3,10 @@ package labcmd
 import (
 	"context"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/lab"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/rehearse"
 )
@@ -49,6 +51,11 @@ func (o *rehearseOptions) planOf(ctx context.Context, s console.Streams, m conso
 	if err != nil {
 		return plan.Plan{}, err
 	}
+	fields, err := audit.ReadManifest(m.Data)
+	if err != nil {
+		return plan.Plan{}, console.Usagef("%s: %w", m.Name, err)
+	}
+	observe.CheckVersions(audit.Input{Spec: m.Spec, Manifest: fields, Version: string(o.release)}, &problem)
 	return plan.Find(ctx, problem)
 }
 

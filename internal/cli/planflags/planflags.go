@@ -3,12 +3,14 @@
 package planflags
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
@@ -59,10 +61,26 @@ func (r *Release) AddTo(cmd *cobra.Command) {
 func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, _ []plan.Fact, err error) {
 	release := cluster.AssumedRelease
 	if r != "" {
-		if release, err = cluster.ParseRelease(string(r)); err != nil {
+		if release, err = r.parse(m.Spec); err != nil {
 			return plan.Problem{}, nil, console.Usagef("--kops-version: %w", err)
 		}
 	}
 	ask.Assumed = r == "" && ask.Via != plan.Lab
 	return plan.FromSpec(m.Spec, release, ask), plan.ManifestFacts(m.Spec.Name, m.Data, release.String()), nil
+}
+
+// parse accepts a release that is too old for a plan, so that the refusal can name the upgrade path, unless that release
+// cannot have configured the cluster.
+func (r Release) parse(c *cluster.Cluster) (cluster.Release, error) {
+	release, err := cluster.ParseAnyRelease(string(r))
+	if err != nil || release >= cluster.Release134 {
+		return cluster.ParseRelease(string(r))
+	}
+	switch minor, ok := c.KubernetesMinor(); {
+	case !ok:
+		return 0, fmt.Errorf("kOps %s is too old for a plan, and the manifest has no spec.kubernetesVersion from which to find the upgrade path", release)
+	case !upgrade.Runs(release, minor):
+		return 0, fmt.Errorf("kOps %s does not run the manifest's Kubernetes 1.%d; give the version in kops-version.txt of the state store", release, minor)
+	}
+	return release, nil
 }

@@ -88,7 +88,7 @@ func (p Problem) Commands(name string) []string {
 // Check returns what a spec runs into when the given release updates it: the differences that kOps 1.35 and later introduced,
 // up to that release, one problem for each difference and object.
 //
-// It leaves out the DNS mode and the Kubernetes version, which [cluster.Cluster.Refusals] and [cluster.Cluster.TooOldFor]
+// It leaves out the DNS mode and the Kubernetes version, which [cluster.Cluster.Refusals] and [Runs]
 // judge, and operating systems, which [OS.SupportedBy] does.
 func Check(s Spec, release cluster.Release) []Problem {
 	var all []Problem

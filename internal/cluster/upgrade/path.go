@@ -14,8 +14,8 @@ type Start struct {
 	Spec    Spec
 	// KopsVersion is the kOps that last updated the cluster; empty if unknown.
 	KopsVersion string
-	// Systems has the operating system of each instance group for which it is known.
-	Systems map[string]OS
+	// Systems returns the operating system of each instance group for which it is known. It is called only if there is a path.
+	Systems func() map[string]OS
 }
 
 // Versions are a release of kOps and a minor version of Kubernetes.
@@ -33,7 +33,7 @@ func MigrationMinimum() Versions {
 type Path struct {
 	// Assumed lists the assumptions about where the path starts.
 	Assumed []string `json:"assumed,omitempty"`
-	// Stages is empty if the cluster is too old for any known path; Assumed then says why.
+	// Stages is empty if the cluster's Kubernetes version is unreadable, or too old for any known path.
 	Stages []Stage `json:"stages"`
 }
 
@@ -58,26 +58,25 @@ func (s Stage) String() string {
 func (p *Path) Summary() string {
 	switch len(p.Stages) {
 	case 0:
-		return "upgrade to kOps " + OldestKops.String() + " first, as kOps's release notes describe"
+		return fmt.Sprintf("an upgrade path is known only from a spec.kubernetesVersion of 1.%d or later", OldestKubernetes(OldestKops))
 	case 1:
 		return fmt.Sprintf("upgrade first to %s", p.Stages[0])
 	}
 	return fmt.Sprintf("upgrade in %d stages, first to %s", len(p.Stages), p.Stages[0])
 }
 
-// FindPath returns the shortest path to at least the given versions. It is nil if the cluster has them, or if its Kubernetes
-// version cannot be read.
+// FindPath returns the shortest path to at least the given versions. It is nil unless the cluster is known to be older.
 //
 // Kubernetes goes one minor version a stage (v1.36.2:docs/operations/updates_and_upgrades.md:87), and kOps is upgraded along
 // the way, so a stage for kOps alone is needed only if Kubernetes is new enough already.
 func FindPath(start Start, goal Versions) *Path {
 	minor, ok := start.Cluster.KubernetesMinor()
 	release, err := cluster.ParseAnyRelease(start.KopsVersion)
-	if !ok || minor >= goal.Kubernetes && (err != nil || release >= goal.Kops) {
+	if (!ok || minor >= goal.Kubernetes) && (err != nil || release >= goal.Kops) {
 		return nil
 	}
-	if oldest := OldestKubernetes(OldestKops); minor < oldest {
-		return &Path{Stages: []Stage{}, Assumed: []string{fmt.Sprintf("no path is known from a Kubernetes before 1.%d", oldest)}}
+	if !ok || minor < OldestKubernetes(OldestKops) {
+		return &Path{Stages: []Stage{}}
 	}
 	from, assumed := startingVersions(release, minor)
 	path, pending := &Path{Assumed: assumed}, newChecklist(start)

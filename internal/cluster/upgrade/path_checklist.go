@@ -24,7 +24,7 @@ type checklist struct {
 }
 
 func newChecklist(start Start) *checklist {
-	return &checklist{start: start, changes: slices.Concat(requiredChanges, changedBehaviour), systems: maps.Clone(start.Systems)}
+	return &checklist{start: start, changes: slices.Concat(requiredChanges, changedBehaviour), systems: start.Systems()}
 }
 
 // takeDue returns the prerequisites of the stage between two versions.
@@ -40,7 +40,17 @@ func (c *checklist) takeDue(from, to Versions, last bool) []Prerequisite {
 		}
 		return true
 	})
-	return append(due, c.skippedCilium(from.Kops, to.Kops)...)
+	return slices.Concat(due, c.recentDifferences(from.Kops, to.Kops), c.skippedCilium(from.Kops, to.Kops))
+}
+
+// recentDifferences returns what [Check] knows to block the releases after from, up to to.
+func (c *checklist) recentDifferences(from, to cluster.Release) (due []Prerequisite) {
+	for _, p := range Check(c.start.Spec, to) {
+		if p.Kind.Blocks() && p.Since > from {
+			due = append(due, Prerequisite{Text: fmt.Sprintf("%s; %s.", p, p.Fix), Source: p.Source})
+		}
+	}
+	return due
 }
 
 // replaceImages returns the images to replace, with kOps from, because kOps to cannot boot them. The last stage also leaves the

@@ -34,3 +34,19 @@ func (s Start) applyCommands(controlPlaneFirst bool) []string {
 	}
 	return []string{kops("update", "--yes"), roll}
 }
+
+// CommandPatterns yields, with a heading, the commands of the first of each run of stages that are carried out alike.
+func (p *Path) CommandPatterns(yield func(heading string, commands []string) bool) {
+	for first, end := 0, 0; first < len(p.Stages); first = end {
+		for end < len(p.Stages) && p.Stages[end].ControlPlaneFirst == p.Stages[first].ControlPlaneFirst {
+			end++
+		}
+		heading := fmt.Sprintf("Stage %d, with kOps %s", first+1, p.Stages[first].KopsVersion)
+		if end > first+1 {
+			heading += fmt.Sprintf(", and likewise up to stage %d", end)
+		}
+		if !yield(heading+":", p.Stages[first].Commands) {
+			return
+		}
+	}
+}

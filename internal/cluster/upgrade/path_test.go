@@ -79,7 +79,10 @@ func startAt(t *testing.T, kops, kubernetes, fields string) Start {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Start{Cluster: &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, KubernetesVersion: kubernetes}, Spec: spec, KopsVersion: kops}
+	return Start{
+		Cluster: &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, KubernetesVersion: kubernetes},
+		Spec:    spec, KopsVersion: kops, Systems: func() map[string]OS { return nil },
+	}
 }
 
 func stagesOf(start Start) []Stage {
@@ -181,6 +184,7 @@ func TestAChangeIsListedOnceAndOnlyWhereItApplies(t *testing.T) {
 		{"nonMasqueradeCIDR: 10.64.0.0/10", "nonMasqueradeCIDR: 100.64.0.0/10", "serviceClusterIPRange", "1.28.7"},
 		{"metricsServer: {enabled: true}", "metricsServer: {enabled: true}, certManager: {enabled: true}", "metricsServer", "1.20.3"},
 		{"cloudConfig: {awsEBSCSIDriver: {enabled: false}}", "cloudConfig: {awsEBSCSIDriver: {enabled: true}}", "EBS CSI", "1.29.2"},
+		{"kubelet: {podInfraContainerImage: pause}", "kubelet: {}", "podInfraContainerImage", "1.35.2"},
 		{"karpenter: {enabled: true}", "karpenter: {enabled: false}", "Uninstall Karpenter", "1.35.2"},
 	} {
 		const other = "etcd's volumes" // the note on launch templates
@@ -222,7 +226,7 @@ func TestAnImageIsReplacedByOneThatBothReleasesBoot(t *testing.T) {
 		{OS{Flatcar, ""}, "", nil},
 	} {
 		start := startAt(t, "1.18.2", "1.18.9", tt.fields)
-		start.Systems = map[string]OS{"nodes": tt.os}
+		start.Systems = func() map[string]OS { return map[string]OS{"nodes": tt.os} }
 		var got []string
 		for _, s := range stagesOf(start) {
 			for _, p := range s.First {
@@ -245,7 +249,7 @@ func TestAPathSaysWhatItAssumes(t *testing.T) {
 		{"1.15.0", "1.15.3", "in 16 stages, first to kOps 1.18.3 with Kubernetes 1.16.15", "between kOps 1.15 and 1.18"},
 		{"1.28.5", "1.30.1", "first to kOps 1.35.2", "although kOps 1.28 refuses that"},
 		{"1.35.1", "1.25.1", "first to kOps 1.26.6", "--allow-kops-downgrade"},
-		{"1.8.1", "1.8.4", "to kOps 1.18 first", "no path is known"},
+		{"1.8.1", "1.8.4", "known only from", ""},
 		{"1.34.9", "1.30.1", "first to kOps 1.34.9 with Kubernetes 1.31.14", ""},
 		{"1.33.0", "1.33.4", "first to kOps 1.35.2 with Kubernetes 1.33.4", ""},
 	} {

@@ -23,6 +23,18 @@ func CheckUpgrade(in audit.Input, p *plan.Problem) audit.Upgrade {
 	return u
 }
 
+// CheckVersions is [CheckUpgrade] for a rehearsal: it adds only the blocker of a cluster that is too old for any plan.
+func CheckVersions(in audit.Input, p *plan.Problem) {
+	if !p.Migrates() {
+		return
+	}
+	for _, f := range audit.CheckUpgrade(in, p.To).Blockers {
+		if f.ID == audit.TooOld {
+			p.Blocked = append(p.Blocked, f.Summary(in.Spec.Name))
+		}
+	}
+}
+
 // Outline returns what the audit reports of a problem whose goal is None.
 func Outline(p plan.Problem) (o audit.PlanOutline) {
 	if !p.Migrates() {

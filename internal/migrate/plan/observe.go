@@ -92,9 +92,6 @@ func (p *Problem) blockers(c *cluster.Cluster, r cluster.Release) (all []string)
 	if why := p.cloudBlocker(c); why != "" {
 		all = append(all, why)
 	}
-	if why := c.TooOldFor(cluster.Release136); why != "" && p.From != p.To && p.Via != Lab {
-		all = append(all, why)
-	}
 	for _, f := range c.Refusals(p.To, cluster.Release136) {
 		switch f.Code {
 		case cluster.CodeNoLoadBalancer, cluster.CodeLoadBalancerClass, cluster.CodeBecomesHybrid, cluster.CodeWorkersStripped:

@@ -199,5 +199,8 @@ func (t *taker) audit(ctx context.Context, in audit.Input, row *Row) {
 	r := audit.Run(in, t.Accepted)
 	row.Cloud, row.Topology, row.KopsVersion = r.Cloud, r.Topology, r.KopsVersion
 	row.Findings, row.NotSeen = r.Findings, r.Unknown
+	if r.UpgradePath != nil {
+		row.UpgradeStages = len(r.UpgradePath.Stages)
+	}
 	row.Readiness = new(audit.ReadyFor(in, r, cluster.Deadline().Refused))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Standing is where a cluster stands on its way to the kOps that refuses gossip.
@@ -43,6 +44,8 @@ type Row struct {
 	InTheWay string `json:"inTheWay,omitempty"`
 	// Error is why its store or its cloud could not be read.
 	Error string `json:"error,omitempty"`
+	// UpgradeStages is the number of upgrades that the cluster needs before a migration can start.
+	UpgradeStages int `json:"upgradeStages,omitempty"`
 	// Cost is nil if there is no plan, or nothing to do.
 	Cost *Cost `json:"cost,omitempty"`
 
@@ -103,7 +106,7 @@ func (r Row) judge(way crossing) (Standing, string) {
 	planned := len(way.plan.Steps) > 0
 	blocks := func(f audit.Finding) bool { return f.IsBlocker() && (f.ID != audit.NoLoadBalancer || !planned) }
 	if i := slices.IndexFunc(r.Findings, blocks); i >= 0 {
-		return Stuck, r.Findings[i].ID + " " + r.Findings[i].Title
+		return Stuck, r.nameBlocker(r.Findings[i])
 	}
 	doubt := cmp.Or(append([]string{r.Error, way.doubt}, r.Readiness.Unknown...)...)
 	switch refused := way.plan.Refused; {
@@ -117,6 +120,18 @@ func (r Row) judge(way crossing) (Standing, string) {
 		return CanGo, ""
 	}
 	return Stuck, cmp.Or(r.Readiness.InTheWay...)
+}
+
+// nameBlocker names a cluster's first blocker, and the length of its upgrade path if it has one.
+func (r Row) nameBlocker(f audit.Finding) string {
+	name, stages := f.ID+" "+f.Title, words.Count(r.UpgradeStages, "upgrade stage")
+	switch {
+	case r.UpgradeStages == 0:
+		return name
+	case f.ID == audit.TooOld:
+		return name + ": " + stages
+	}
+	return name + "; " + audit.TooOld + " too old: " + stages
 }
 
 // firstLine returns the first of an error's lines; a spec with many faults has one for each.

@@ -1,0 +1,83 @@
+package audit
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// TooOld is the finding of a cluster that has a [Report.UpgradePath].
+const TooOld = "MU706"
+
+// oldVersions reports a cluster whose kOps or Kubernetes is too old for a migration to start.
+func oldVersions(in Input, r *Report) {
+	if !in.gossips() {
+		return
+	}
+	if _, ok := in.Spec.KubernetesMinor(); !ok && in.Spec.KubernetesVersion != "" {
+		r.notChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q names no version", words.Short(in.Spec.KubernetesVersion))
+	}
+	goal := upgrade.MigrationMinimum()
+	if r.UpgradePath = in.pathTo(goal); r.UpgradePath == nil {
+		return
+	}
+	r.Assumed = append(r.Assumed, r.UpgradePath.Assumed...)
+	f := r.addFinding(TooOld, in.Spec.Name, "the cluster has %s, and a migration needs at least kOps %s and Kubernetes 1.%d", in.versions(), goal.Kops, goal.Kubernetes)
+	if f.Next = r.UpgradePath.Summary(); len(r.UpgradePath.Stages) > 0 {
+		f.Next += " (muster audit cluster prints the upgrade path)"
+	}
+}
+
+// pathTo returns the upgrade path to at least the given versions; nil if the cluster has them.
+func (in Input) pathTo(goal upgrade.Versions) *upgrade.Path {
+	return upgrade.FindPath(upgrade.Start{Cluster: in.Spec, Spec: in.Manifest.Spec, KopsVersion: in.Version, Systems: in.systemsByGroup}, goal)
+}
+
+// systemsByGroup returns the operating system of each instance group that runs nodeup, if it is known.
+func (in Input) systemsByGroup() map[string]upgrade.OS {
+	systems := map[string]upgrade.OS{}
+	for _, g := range in.Manifest.Spec.Groups {
+		if os, ok := upgrade.OSOf(g.Spec.At("image").Text()); ok && g.Spec.At("role").Text() != string(cluster.RoleBastion) {
+			systems[g.Name] = os
+		}
+	}
+	return systems
+}
+
+// versions names the cluster's versions, as far as they are known.
+func (in Input) versions() string {
+	var known []string
+	if r, err := cluster.ParseAnyRelease(in.Version); err == nil {
+		known = append(known, "kOps "+r.String())
+	}
+	if minor, ok := in.Spec.KubernetesMinor(); ok {
+		known = append(known, fmt.Sprintf("Kubernetes 1.%d", minor))
+	}
+	return strings.Join(known, " and ")
+}
+
+// PathInstructions says how to read the stages of an upgrade path.
+const PathInstructions = "Finish each stage before the next. Make the changes listed for a stage beforehand, with the previous stage's kOps, " +
+	"unless they say otherwise. Then run the commands with the stage's kOps, from https://github.com/kubernetes/kops/releases."
+
+// writeUpgradePath writes the section of [Markdown] about the upgrade path, if there is one.
+func writeUpgradePath(b *strings.Builder, path *upgrade.Path) {
+	if path == nil || len(path.Stages) == 0 {
+		return
+	}
+	fmt.Fprintf(b, "## Upgrade path\n\n%s\n\n| stage | kOps | Kubernetes | first |\n|---|---|---|---|\n", PathInstructions)
+	for i, s := range path.Stages {
+		var first []string
+		for _, p := range s.First {
+			first = append(first, cell(p.Text))
+		}
+		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, cell(s.KubernetesVersion), strings.Join(first, "<br>"))
+	}
+	for heading, commands := range path.CommandPatterns {
+		fmt.Fprintf(b, "\n%s\n\n    %s\n", heading, strings.Join(commands, "\n    "))
+	}
+	b.WriteString("\n")
+}

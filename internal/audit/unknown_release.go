@@ -1,0 +1,83 @@
+package audit
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/audit/iam"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// LinkRelease is the link of a verdict on a release of kOps that is not one of [cluster.Releases]. It is always [Undecided].
+const LinkRelease = "kops-release"
+
+// isUnknownRelease reports whether a version names a release of kOps whose rules are not known.
+func isUnknownRelease(version string) bool {
+	r, err := cluster.ParseAnyRelease(version)
+	return err == nil && !r.Known()
+}
+
+// unknownReleaseDetail says why nothing is known about the nodes of a version.
+func unknownReleaseDetail(version string) string {
+	return fmt.Sprintf("Muster knows what nodes of kOps %s to %s need, but not those of %s", cluster.Release134, cluster.Release137, words.Short(version))
+}
+
+// doubtRelease makes the verdict unknown if the rules of a version are not known, because the links were evaluated by those of
+// another release. A role of kOps 1.21, for example, lacks kms:GenerateRandom, which nodeup calls only since 1.22.
+func (c *chain) doubtRelease(version string) (doubted bool) {
+	if !isUnknownRelease(version) {
+		return false
+	}
+	detail := unknownReleaseDetail(version)
+	for i, l := range c.links {
+		if l.State == Broken && l.Name != LinkScaling { // Auto Scaling is the same under every kOps
+			c.links[i].State, c.links[i].Detail = Undecided, "by the rules of the nearest known release: "+l.Detail
+			detail += "; check the link " + l.Name + " yourself"
+		}
+	}
+	c.links = slices.Insert(c.links, 0, Link{LinkRelease, Undecided, detail})
+	return true
+}
+
+// unknownRelease replaces the findings that [joinability] and [rebootFindings] have for each instance group by one for the cluster.
+func unknownRelease(in Input, r *Report) {
+	if in.Cloud == nil || !isUnknownRelease(in.Version) {
+		return
+	}
+	r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool {
+		return (f.ID == "MU502" || f.ID == "MU504") && strings.HasPrefix(f.Observed, LinkRelease+":")
+	})
+	r.addFinding("MU502", in.Spec.Name, "%s", unknownReleaseDetail(in.Version)).Next = in.unknownReleaseAdvice()
+}
+
+// unknownNeeds reports what a role of workers is allowed to read, but not what it lacks or has in excess.
+func unknownNeeds(in Input, r *Report, role cloud.Role, terms iam.Terms) {
+	r.addFinding("MU204", role.Name, "not compared with what nodes of kOps %s need", words.Short(in.Version)).Next = in.unknownReleaseAdvice()
+	if in.Spec.Cloud == cluster.AWS {
+		readPermissions(in, r, role, terms)
+	}
+}
+
+func (in Input) unknownReleaseAdvice() string {
+	if nearest, _ := in.release(); nearest == cluster.Release134 {
+		return "audit the cluster again when kOps " + nearest.String() + " or later has updated it"
+	}
+	return "use a newer muster"
+}
+
+// nameRelease returns the release that a text should name where the rules of applied stand in for those of an older kOps.
+func (in Input) nameRelease(applied cluster.Release) string {
+	r, err := cluster.ParseAnyRelease(in.Version)
+	minor, ok := in.Spec.KubernetesMinor()
+	switch {
+	case err == nil && r < cluster.Release134:
+		return r.String()
+	case err != nil && ok && minor < upgrade.OldestKubernetes(applied):
+		return "before " + cluster.Release136.String()
+	}
+	return applied.String()
+}

@@ -1,0 +1,47 @@
+package auditcmd
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// printUpgradePath prints the stages with what each needs first, and then the commands once for all stages that share them.
+func printUpgradePath(w io.Writer, width int, path *upgrade.Path) {
+	if path == nil || len(path.Stages) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "\nUPGRADE PATH   %s\n", words.Count(len(path.Stages), "stage"))
+	console.FoldRowsTo(w, [][]string{{audit.PathInstructions}}, width)
+	fmt.Fprintln(w)
+	console.FoldRowsTo(w, stageRows(path.Stages), width)
+	for heading, commands := range path.CommandPatterns {
+		fmt.Fprintf(w, "\n  %s\n", heading)
+		for _, command := range commands {
+			fmt.Fprintf(w, "    %s\n", command) // not folded, so that it can be copied
+		}
+	}
+}
+
+func stageRows(stages []upgrade.Stage) [][]string {
+	rows := [][]string{{"STAGE", "KOPS", "KUBERNETES", "", "FIRST"}}
+	for i, s := range stages {
+		number, kubernetes := strconv.Itoa(i+1), console.Cell(s.KubernetesVersion)
+		if len(s.First) == 0 {
+			rows = append(rows, []string{number, s.KopsVersion, kubernetes, "", "nothing"})
+		}
+		for j, p := range s.First {
+			row := []string{"", "", "", "-", console.Cell(p.Text)}
+			if j == 0 {
+				copy(row, []string{number, s.KopsVersion, kubernetes})
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
