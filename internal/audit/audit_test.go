@@ -167,6 +167,8 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU601": {both(hybrid, func(in *Input) { in.Spec.API.LoadBalancer.Class = cluster.LoadBalancerClassic }), hybrid},
 		"MU602": {both(gossiping, func(in *Input) { in.Spec.API.LoadBalancer = nil }), gossiping},
 		"MU700": {func(in *Input) { in.Plan.Refusals = []string{"a machine is stopped; start it"} }, none},
+		"MU704": {appliedKubernetes("1.34.2"), appliedKubernetes("1.35.0")},
+		"MU705": {appliedKubernetes("1.34.2"), appliedKubernetes("1.35.0")},
 		"MU706": {both(gossiping, func(in *Input) { in.Spec.KubernetesVersion = "1.30.9" }), gossiping},
 		"MU603": {func(in *Input) { in.Spec.Groups[0].MinSize = 1 }, none},
 		"MU604": {func(in *Input) {

@@ -13,11 +13,14 @@ import (
 var upgradeChecks = []func(Input, *Report){
 	inspectionGaps,
 	oldVersions,
+	pendingKubernetesVersion,
+	unappliedChanges,
 }
 
 // Inspection holds what only the checks of the upgrade need, and a run therefore does not read again and again. A part that
 // was not read is zero.
 type Inspection struct {
+	LastUpdate LastUpdate
 	// Gaps are the reads that failed.
 	Gaps []cloud.Gap
 }

@@ -141,6 +141,9 @@ type Template struct {
 	Permissions string `json:"permissions,omitempty"`
 	// Older counts the earlier versions that still exist, or that may exist if they were not all read.
 	Older int `json:"older"`
+	// MachineType and Image, an AMI ID, are read on AWS only; empty if unknown.
+	MachineType string `json:"-"`
+	Image       string `json:"-"`
 }
 
 // Generation says whether an instance was created from its group's current template. The contents count, not the

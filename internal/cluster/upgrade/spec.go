@@ -50,6 +50,9 @@ type Field struct {
 	node *yaml.Node
 }
 
+// NewField returns the root of any YAML document.
+func NewField(root *yaml.Node) Field { return Field{node: root} }
+
 // At returns the field below f.
 func (f Field) At(keys ...string) Field {
 	for _, key := range keys {

@@ -22,7 +22,9 @@ type Sources struct {
 const inspectTimeout = time.Minute
 
 // inspectors each set their part of c.Inspection, or add a gap to it. c.Cloud may be nil.
-var inspectors = []func(c *Cluster, ctx context.Context, from Sources){}
+var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
+	(*Cluster).inspectLastUpdate,
+}
 
 // Inspect reads what only the checks of the upgrade need, from the state store and the cloud that c was read from, and from
 // an API, which may be nil. Call it after [Cluster.Look]. It fails only if ctx ends.

@@ -336,6 +336,9 @@ func (l *lookup) resolveTemplate(g *group, next *version, templates *templateSet
 		Hash:    next.hash,
 		Boot:    next.boot,
 		Older:   next.template.older(next.number),
+
+		MachineType: next.machineType,
+		Image:       next.image,
 	}
 	g.profile, g.sgs = next.profile, next.sgs
 	if g.Role == "" && next.boot != nil {

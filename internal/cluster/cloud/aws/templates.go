@@ -79,6 +79,8 @@ type version struct {
 	fault    error // why boot is nil
 	profile  string
 	sgs      []string
+
+	machineType, image string
 }
 
 func (v *version) numberText() string { return strconv.FormatInt(v.number, 10) }
@@ -154,6 +156,7 @@ func (s *templateSet) add(in types.LaunchTemplateVersion, hasLatest bool) {
 	}
 	v.hash, v.boot, v.fault = readUserData(aws.ToString(d.UserData))
 	v.content = contentOf(d)
+	v.machineType, v.image = string(d.InstanceType), aws.ToString(d.ImageId)
 	if p := d.IamInstanceProfile; p != nil {
 		if v.profile = aws.ToString(p.Name); v.profile == "" {
 			v.profile = profileName(aws.ToString(p.Arn))

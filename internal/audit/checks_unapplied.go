@@ -1,0 +1,152 @@
+package audit
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/unapplied"
+)
+
+// LastUpdate is what the last `kops update cluster` wrote to the state store, and how much of it the control plane runs.
+type LastUpdate struct {
+	// Completed is nil if cluster-completed.spec does not exist or could not be read.
+	Completed *unapplied.Completed
+	// NodeConfigs are the readable nodeupconfig.yaml, by instance group.
+	NodeConfigs map[string][]byte
+	// Kubelets are the kubelet versions of the control-plane nodes, by instance ID; nil if the API was not read.
+	Kubelets map[string]string
+}
+
+// maxListedChanges bounds the changes in one line of text.
+const maxListedChanges = 8
+
+// UnappliedChanges returns the edits of the spec and of instance groups that no update has applied. The error says why the
+// list is incomplete.
+func (in Input) UnappliedChanges() (changes []unapplied.Change, err error) {
+	last := in.Inspection.LastUpdate
+	if last.Completed != nil {
+		changes, err = last.Completed.Compare(in.Manifest.Spec.Cluster)
+	}
+	groups := unapplied.CompareGroups(in.Manifest.Spec.Groups, last.NodeConfigs, in.Cloud)
+	// A group whose node configuration could not be read is not new.
+	groups = slices.DeleteFunc(groups, func(c unapplied.Change) bool {
+		return c.Field == "" && in.Store != nil && slices.ContainsFunc(in.Store.Gaps, func(g cloud.Gap) bool { return g.Subject == c.Group })
+	})
+	return append(changes, groups...), err
+}
+
+// unappliedChanges lists the edits that the next update will apply along with whatever it is run for.
+func unappliedChanges(in Input, r *Report) {
+	changes, err := in.UnappliedChanges()
+	if err != nil {
+		r.notChecked("unapplied changes: cluster-completed.spec: %v", err)
+	}
+	if len(changes) == 0 {
+		return
+	}
+	all := make([]string, len(changes))
+	for i, c := range changes {
+		all[i] = c.String()
+	}
+	r.addFinding("MU705", in.Spec.Name, "%s", strings.Join(all, "; "))
+	if more := len(all) - maxListedChanges; more > 0 {
+		all = append(all[:maxListedChanges], fmt.Sprintf("and %d more (MU705)", more))
+	}
+	r.expect("Unapplied changes", "the next update also applies: %s", strings.Join(all, "; "))
+}
+
+// pendingKubernetesVersion blocks a migration unless the control plane runs the spec's Kubernetes version. A migration replaces
+// workers first, and a kubelet must not be newer than the API server.
+func pendingKubernetesVersion(in Input, r *Report) {
+	want := unapplied.Version(in.Spec.KubernetesVersion)
+	applied := in.appliedKubernetesVersion(want)
+	if want == "" || applied == "" || !cluster.IsGossipName(in.Spec.Name) {
+		return
+	}
+	migrated := in.progress() == cluster.None
+	add := func(next, format string, args ...any) {
+		f := r.addFinding("MU704", in.Spec.Name, format, args...)
+		if f.Next = next; migrated {
+			f.Severity = Info // kOps's own upgrade starts with the control plane
+		}
+	}
+	if applied != want {
+		add(in.applyOrRevert(want, applied), "spec.kubernetesVersion is %s, but the control plane is configured for %s", want, applied)
+		return
+	}
+	kubelets := in.Inspection.LastUpdate.Kubelets
+	for _, id := range slices.Sorted(maps.Keys(kubelets)) {
+		if runs := unapplied.Version(kubelets[id]); isOlderVersion(runs, want) {
+			next := fmt.Sprintf("roll the control plane first, with %s: kops rolling-update cluster %s --instance-group-roles=control-plane,apiserver --yes",
+				in.lastKops(), in.Spec.Name)
+			add(next, "Kubernetes %s is in the launch templates, but control-plane node %s still runs %s", want, id, runs)
+			return
+		}
+	}
+	for _, i := range in.controlPlane() {
+		if !migrated && kubelets[i.ID] == "" && i.Generation != cloud.GenerationNew {
+			r.notChecked("Kubernetes version of control-plane instance %s, which may have been launched before the last update: "+
+				"it is read from its Node, with --kubeconfig or --context", i.ID)
+			return
+		}
+	}
+}
+
+// appliedKubernetesVersion returns the version that the control plane is configured for, preferring one that differs from want;
+// empty if unknown. An update that is limited to workers writes the completed spec, too, so node configurations come first.
+func (in Input) appliedKubernetesVersion(want string) (applied string) {
+	last := in.Inspection.LastUpdate
+	for _, g := range in.Spec.Groups {
+		if g.Role != cluster.RoleControlPlane && g.Role != cluster.RoleAPIServer {
+			continue
+		}
+		if applied = cmp.Or(unapplied.NodeVersion(last.NodeConfigs[g.Name]), applied); applied != "" && applied != want {
+			return applied
+		}
+	}
+	if applied == "" && last.Completed != nil {
+		return last.Completed.KubernetesVersion
+	}
+	return applied
+}
+
+// applyOrRevert returns the commands that resolve a pending Kubernetes version. Applying it is offered only for an upgrade that the
+// cluster's kOps supports, and only if that update does not start the migration.
+func (in Input) applyOrRevert(want, applied string) string {
+	revert := fmt.Sprintf("revert it: kops edit cluster %s --set spec.kubernetesVersion=%s", in.Spec.Name, applied)
+	kops := versionNumbers(cmp.Or(in.templatesVersion(), in.Version))
+	to, from := versionNumbers(want), versionNumbers(applied)
+	if !isOlderVersion(applied, want) || to[1] > kops[1] || to[1] > from[1]+1 || in.noneIsAhead() {
+		return revert
+	}
+	apply := "kops reconcile cluster %[1]s --yes"
+	if kops[1] < 31 { // which added kops reconcile
+		apply = "kops update cluster %[1]s --yes && kops rolling-update cluster %[1]s --yes"
+	}
+	return fmt.Sprintf("apply it first, with %s: %s; or %s", in.lastKops(), fmt.Sprintf(apply, in.Spec.Name), revert)
+}
+
+// lastKops names the kOps that configured the cluster's nodes.
+func (in Input) lastKops() string {
+	if version := cmp.Or(in.templatesVersion(), in.Version); version != "" {
+		return "kOps " + version
+	}
+	return "the kOps that last updated the cluster"
+}
+
+// versionNumbers returns major, minor and patch; what cannot be read is 0.
+func versionNumbers(version string) []int {
+	n := make([]int, 3)
+	_, _ = fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &n[0], &n[1], &n[2])
+	return n
+}
+
+func isOlderVersion(a, b string) bool {
+	x := versionNumbers(a)
+	return x[0] > 0 && slices.Compare(x, versionNumbers(b)) < 0
+}
