@@ -78,9 +78,13 @@ func either(conditions ...func(subject) []match) func(subject) []match {
 	}
 }
 
-// inEachGroup is the condition that holds for an instance group that runs nodeup, which a bastion does not.
+// inEachGroup is the condition that holds for an instance group that runs nodeup, which a bastion does not. A manifest
+// without instance groups is judged by a group that overrides nothing.
 func inEachGroup(find func(subject, Group) []match) func(subject) []match {
 	return func(s subject) (all []match) {
+		if len(s.Groups) == 0 {
+			return find(s, Group{Spec: Field{Path: "spec"}})
+		}
 		for _, g := range s.Groups {
 			if g.role() != "Bastion" {
 				all = append(all, find(s, g)...)
