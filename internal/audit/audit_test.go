@@ -170,6 +170,8 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU704": {appliedKubernetes("1.34.2"), appliedKubernetes("1.35.0")},
 		"MU705": {appliedKubernetes("1.34.2"), appliedKubernetes("1.35.0")},
 		"MU706": {both(gossiping, func(in *Input) { in.Spec.KubernetesVersion = "1.30.9" }), gossiping},
+		"MU701": {withFields(t, fileAddon), withFields(t, "")},
+		"MU702": {withFields(t, "containerd: {"+oldAdditions+"}"), withFields(t, "")},
 		"MU603": {func(in *Input) { in.Spec.Groups[0].MinSize = 1 }, none},
 		"MU604": {func(in *Input) {
 			in.Spec.Groups = append(in.Spec.Groups, cluster.Group{Name: "api", Role: cluster.RoleAPIServer, MinSize: 1, MaxSize: 1})

@@ -22,6 +22,10 @@ type Readiness struct {
 	InTheWay []string `json:"inTheWay"`
 	// Unknown is what could not be observed but matters; it makes Ready false.
 	Unknown []string `json:"unknown"`
+	// Expect is what the update changes without blocking it.
+	Expect []Expectation `json:"expect,omitempty"`
+	// NotChecked is what can go wrong and no observation could show; it does not change Ready.
+	NotChecked []string `json:"notChecked,omitempty"`
 	// UpgradePath leads to a Kubernetes that the release runs; nil if none is needed, or if [Report.UpgradePath] comes first.
 	UpgradePath *upgrade.Path `json:"upgradePath,omitempty"`
 }
@@ -68,6 +72,7 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 		out.block("%s", f)
 		out.Plan = "" // there is none before that has changed
 	}
+	in.readySpec(&out)
 	for _, f := range r.Findings {
 		switch f.ID {
 		case "MU501", "MU503":

@@ -69,6 +69,7 @@ func (r Rule) Outlook() string {
 var (
 	newNodes      = []Stage{NewNodes}
 	moves         = []Stage{ToHybrid, ToNone}
+	movesAndLater = []Stage{ToHybrid, ToNone, ToKops137}
 	nodesAndMoves = []Stage{NewNodes, ToHybrid, ToNone}
 	noneAndLater  = []Stage{ToNone, ToKops137} // fields that every kOps refuses with None
 	kops137       = []Stage{ToKops137}
@@ -230,6 +231,12 @@ var rules = []Rule{
 	{"MU700", High, []Stage{ToNone}, Stays, "there is no plan",
 		"no order of steps is safe until that has changed", kops + "issues/18240",
 		"see muster plan"},
+	{specRefused, High, movesAndLater, Stays, "kOps refuses the spec",
+		"a migration is also an upgrade to kOps 1.36, and stops halfway if kops update cluster fails", "https://kops.sigs.k8s.io/releases/1.36-notes/",
+		"change the field that is named"},
+	{specBreaks, High, movesAndLater, Stays, "nodes or add-ons break after the upgrade",
+		"kOps accepts the spec, so the error shows only on a new node", "https://kops.sigs.k8s.io/releases/1.36-notes/",
+		"change the field that is named"},
 	{"MU704", High, moves, Stays, "a Kubernetes version change is pending",
 		"a migration applies the whole spec and replaces workers first, so their kubelets would be newer than the API server", "https://kubernetes.io/releases/version-skew-policy/",
 		"apply the version first with the kOps that last updated the cluster, or revert it"},

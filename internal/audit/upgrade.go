@@ -11,6 +11,7 @@ import (
 // upgradeChecks find what a migration runs into apart from DNS: it also upgrades kOps, applies the whole spec, and replaces
 // every instance.
 var upgradeChecks = []func(Input, *Report){
+	specDifferences,
 	inspectionGaps,
 	oldVersions,
 	pendingKubernetesVersion,

@@ -116,9 +116,10 @@ var bootRows = []row{
 		Actions: []string{"ec2:DescribeInstances", "ec2:DescribeVolumes"}, Resources: everything,
 		Why: "proves that a worker which asks to join is the cluster's, finds etcd's volumes and gossip seeds",
 	}},
+	// etcd-manager v3.0.20260707: vendor/k8s.io/kops/util/pkg/vfs/s3context.go:318 is its only call.
 	{roles: control, to: cluster.Release136, need: Need{
-		Name: "KnowRegion", Boot: true, Caller: "etcd-manager", Actions: []string{"ec2:DescribeRegions"}, Resources: everything,
-		Why: "finds the region of volumes and stores; kOps 1.37 brings an etcd-manager that does without",
+		Name: "KnowRegion", Caller: "etcd-manager", Actions: []string{"ec2:DescribeRegions"}, Resources: everything,
+		Why: "looks for the backup bucket in each region if the bucket is another account's",
 	}},
 }
 

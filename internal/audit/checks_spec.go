@@ -1,0 +1,84 @@
+package audit
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
+)
+
+// The findings about differences between releases of kOps.
+const (
+	specRefused = "MU701"
+	specBreaks  = "MU702"
+)
+
+// specDifferences reports what kOps 1.36, with which a cluster migrates, and kOps 1.37 do with the spec apart from DNS.
+func specDifferences(in Input, r *Report) {
+	var first []upgrade.Problem
+	if in.progress() != cluster.None {
+		first = in.problems(cluster.Release136)
+		in.reportProblems(r, first, in.nextStage(moves))
+		in.describeUpgrade(r, first, cluster.Release136)
+	}
+	later := slices.DeleteFunc(in.problems(cluster.Release137), func(p upgrade.Problem) bool { return slices.ContainsFunc(first, p.Same) })
+	in.reportProblems(r, later, ToKops137)
+}
+
+// problems returns what the spec runs into under a release; nothing if there is no manifest.
+func (in Input) problems(release cluster.Release) []upgrade.Problem {
+	if !in.Manifest.Spec.Cluster.IsSet() {
+		return nil
+	}
+	return upgrade.Check(in.Manifest.Spec, release)
+}
+
+func (in Input) reportProblems(r *Report, problems []upgrade.Problem, blocks Stage) {
+	for _, p := range problems {
+		if id, ok := map[upgrade.Kind]string{upgrade.Refused: specRefused, upgrade.Breaks: specBreaks}[p.Kind]; ok {
+			f := r.addFinding(id, cmp.Or(p.Group, in.Spec.Name), "%s", p)
+			f.Blocks, f.Next = blocks, in.fixOf(p)
+		}
+	}
+}
+
+// fixOf returns what to change, and the commands.
+func (in Input) fixOf(p upgrade.Problem) string {
+	return p.Fix + ". With the kOps that the cluster has: " + strings.Join(p.Commands(in.Spec.Name), "; ")
+}
+
+// describeUpgrade adds what an upgrade to a release changes without blocking, and what the spec does not tell.
+func (in Input) describeUpgrade(r *Report, problems []upgrade.Problem, release cluster.Release) {
+	current, _ := in.release()
+	if current >= release || !in.Manifest.Spec.Cluster.IsSet() {
+		return
+	}
+	for _, p := range problems {
+		text := p.String()
+		if p.Fix != "" {
+			text += "; " + p.Fix
+		}
+		switch {
+		case p.Kind == upgrade.Changes && p.Since > current:
+			r.expect("kOps upgrade", "%s", text)
+		case p.Kind == upgrade.Unknown:
+			r.notChecked("%s", text)
+		}
+	}
+	r.notChecked("whether your own add-ons, hooks and workloads work with what kOps %s upgrades", release)
+}
+
+// readySpec adds to a readiness what the release does with the spec apart from DNS, and with the nodes' IAM roles.
+func (in Input) readySpec(out *Readiness) {
+	var r Report
+	problems := in.problems(out.Release)
+	in.reportProblems(&r, problems, Nothing)
+	for _, f := range r.Findings {
+		out.block("%s; %s (%s)", f.Observed, f.Next, f.ID)
+	}
+	in.describeUpgrade(&r, problems, out.Release)
+	in.describeRemovedPermissions(&r, out.Release)
+	out.Expect, out.NotChecked = append(out.Expect, r.Expect...), append(out.NotChecked, r.NotChecked...)
+}
