@@ -24,6 +24,9 @@ func oldVersions(in Input, r *Report) {
 	if r.UpgradePath = in.pathTo(goal); r.UpgradePath == nil {
 		return
 	}
+	if minor, _ := in.Spec.KubernetesMinor(); minor < goal.Kubernetes {
+		r.notChecked("whether workloads or the spec use APIs or feature gates that Kubernetes removes on the upgrade path")
+	}
 	r.Assumed = append(r.Assumed, r.UpgradePath.Assumed...)
 	f := r.addFinding(TooOld, in.Spec.Name, "the cluster has %s, and a migration needs at least kOps %s and Kubernetes 1.%d", in.versions(), goal.Kops, goal.Kubernetes)
 	if f.Next = r.UpgradePath.Summary(); len(r.UpgradePath.Stages) > 0 {

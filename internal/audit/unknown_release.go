@@ -36,7 +36,7 @@ func (c *chain) doubtRelease(version string) (doubted bool) {
 	for i, l := range c.links {
 		if l.State == Broken && l.Name != LinkScaling { // Auto Scaling is the same under every kOps
 			c.links[i].State, c.links[i].Detail = Undecided, "by the rules of the nearest known release: "+l.Detail
-			detail += "; check the link " + l.Name + " yourself"
+			detail += fmt.Sprintf("; under the nearest known release, the check %q would fail", l.Name)
 		}
 	}
 	c.links = slices.Insert(c.links, 0, Link{LinkRelease, Undecided, detail})

@@ -50,7 +50,7 @@ func ParseRelease(version string) (Release, error) {
 	}
 	next := "use a newer muster"
 	if r < Release134 {
-		next = "muster audit cluster prints the upgrade path"
+		next = "muster audit cluster prints the upgrade path of a gossip cluster"
 	}
 	return 0, fmt.Errorf("kOps version %q is outside the releases that muster knows, %s to %s; %s", words.Short(version), Release134, Release137, next)
 }

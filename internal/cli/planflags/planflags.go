@@ -61,7 +61,7 @@ func (r *Release) AddTo(cmd *cobra.Command) {
 func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, _ []plan.Fact, err error) {
 	release := cluster.AssumedRelease
 	if r != "" {
-		if release, err = r.parse(m.Spec); err != nil {
+		if release, err = r.parse(m.Spec, ask); err != nil {
 			return plan.Problem{}, nil, console.Usagef("--kops-version: %w", err)
 		}
 	}
@@ -71,9 +71,9 @@ func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, 
 
 // parse accepts a release that is too old for a plan, so that the refusal can name the upgrade path, unless that release
 // cannot have configured the cluster.
-func (r Release) parse(c *cluster.Cluster) (cluster.Release, error) {
+func (r Release) parse(c *cluster.Cluster, ask plan.Options) (cluster.Release, error) {
 	release, err := cluster.ParseAnyRelease(string(r))
-	if err != nil || release >= cluster.Release134 {
+	if err != nil || release >= cluster.Release134 || !ask.LeavesGossip(c.Topology(release)) {
 		return cluster.ParseRelease(string(r))
 	}
 	switch minor, ok := c.KubernetesMinor(); {

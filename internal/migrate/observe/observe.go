@@ -204,8 +204,8 @@ func (c *Cluster) Controller() cloud.Answer {
 	return cloud.No
 }
 
-// Problem returns the planning problem and the facts that it is based on. A version of kOps that is unreadable or too new is an
-// error of kind [cloud.ErrUsage]; one that is too old is a blocker of [CheckUpgrade].
+// Problem returns the planning problem and the facts that it is based on. An unknown version of kOps is an error of kind
+// [cloud.ErrUsage], except that a migration from one that is too old has a blocker of [CheckUpgrade].
 func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 	if c.Cloud == nil {
 		return plan.Problem{}, nil, fmt.Errorf("plan %s: its machines could not be seen: %s; plan -f takes its spec's word for a first look", c.Spec.Name, c.Blind)
@@ -214,7 +214,7 @@ func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 	release, from := in.Applied()
 	if c.Version != "" {
 		last, err := cluster.ParseAnyRelease(c.Version)
-		if last > cluster.Release137 {
+		if last > cluster.Release137 || !ask.LeavesGossip(in.Topology()) {
 			_, err = cluster.ParseRelease(c.Version)
 		}
 		if err != nil {

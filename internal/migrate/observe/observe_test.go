@@ -113,3 +113,16 @@ func TestPort3988AloneIsNotEnoughForCiliumWithAnEtcdOfItsOwn(t *testing.T) {
 		t.Error("something is to be exposed although both ports are served")
 	}
 }
+
+func TestAnOldKopsIsABlockerThatNamesTheFirstStage(t *testing.T) {
+	c := lyra(t, "1.28.5")
+	c.Spec.KubernetesVersion = "1.28.9"
+	p, _, err := c.Problem(plan.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	observe.CheckUpgrade(c.Audit(), &p)
+	if got, want := strings.Join(p.Blocked, "\n"), "first to kOps 1.29.2 with Kubernetes 1.29.15"; !strings.Contains(got, want) {
+		t.Errorf("got blockers %q, want %q", got, want)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
@@ -43,6 +44,12 @@ type Stored struct {
 	Controller cloud.Answer
 	// CiliumEtcd says that workers' Cilium needs the etcd on the control plane, which they reach by the load balancer, too.
 	CiliumEtcd bool
+}
+
+// LeavesGossip reports whether the options ask for a migration of a real cluster that gossips. The audit checks the versions of
+// such a cluster, and knows its upgrade path.
+func (a Options) LeavesGossip(from cluster.Topology) bool {
+	return (from == cluster.Gossip || from == cluster.Hybrid) && a.To != cluster.Gossip && a.Via != Lab
 }
 
 // problem returns the part of the problem that follows from spec and options alone.
@@ -91,6 +98,10 @@ func (p *Problem) blockers(c *cluster.Cluster, r cluster.Release) (all []string)
 	}
 	if why := p.cloudBlocker(c); why != "" {
 		all = append(all, why)
+	}
+	oldest := upgrade.OldestKubernetes(cluster.Release136)
+	if minor, ok := c.KubernetesMinor(); ok && minor < oldest && p.From != p.To && p.Via != Lab && !p.Options().LeavesGossip(p.From) {
+		all = append(all, fmt.Sprintf("kOps %s needs at least Kubernetes 1.%d; muster audit cluster --ready-for %[1]s prints the upgrade path", cluster.Release136, oldest))
 	}
 	for _, f := range c.Refusals(p.To, cluster.Release136) {
 		switch f.Code {
