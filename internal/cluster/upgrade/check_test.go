@@ -33,7 +33,7 @@ const (
 	karpenter = "karpenter: {enabled: true}"
 )
 
-// Each case names the differences that it has under 1.36 and under 1.37, apart from those of every cluster.
+// Each case names the differences that it has under 1.36 and under 1.37, apart from those of every cluster on its cloud.
 var checkCases = []struct{ cluster, group, under136, under137 string }{
 	{"", "", "", ""},
 	{"masterKubelet: {podInfraContainerImage: pause}", "", "pod-infra-image", "pod-infra-image"},
@@ -80,6 +80,7 @@ var checkCases = []struct{ cluster, group, under136, under137 string }{
 	{karpenter, "manager: Karpenter, mixedInstancesPolicy: {instanceRequirements: {cpu: {min: 1500m}}}", "", "karpenter-range karpenter-tags"},
 	{karpenter, "manager: Karpenter, mixedInstancesPolicy: {instanceRequirements: {excludedInstanceTypes: ['t*']}}", "", "karpenter-excluded-types karpenter-tags"},
 	{"networking: {kopeio: {}}", "", "", "kopeio"},
+	{"networking: {calico: {version: v3.29.0}}", "", "", "pinned-networking"},
 	{"authorization: {}", "", "authorization", "authorization"},
 	{"awsLoadBalancerController: {enabled: true, version: v2.4.0}", "", "pinned-addon load-balancer-controller", "pinned-addon load-balancer-controller"},
 	{"hooks: [{manifest: ExecStart=/opt/kops/bin/channels apply}]", "", "channels-binary", "channels-binary"},
@@ -87,7 +88,7 @@ var checkCases = []struct{ cluster, group, under136, under137 string }{
 }
 
 func TestCheckFindsEachDifferenceAndNotItsNearMisses(t *testing.T) {
-	general := []string{"packages", "components-1.36", "components-1.37"}
+	general := []string{"packages", "components-1.36", "components-1.37", "azure-addons", "gce-ssh-user"}
 	found := map[string]bool{}
 	for _, c := range checkCases {
 		for release, want := range map[cluster.Release]string{cluster.Release134: "", cluster.Release136: c.under136, cluster.Release137: c.under137} {

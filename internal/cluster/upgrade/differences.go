@@ -188,7 +188,13 @@ var since136 = []difference{
 		source: "v1.36.2:docs/releases/1.36-NOTES.md",
 	},
 	{
-		id: "hetzner-min-size", since: cluster.Release136, kind: Changes, find: onHetzner,
+		id: "azure-addons", since: cluster.Release136, kind: Changes, find: everyClusterOn(cluster.Azure),
+		why:    "installs Azure's cloud controller manager and disk CSI driver, and no longer writes a cloud configuration on nodes",
+		fix:    "remove those that you installed yourself",
+		source: "v1.36.2:docs/releases/1.36-NOTES.md",
+	},
+	{
+		id: "hetzner-min-size", since: cluster.Release136, kind: Changes, find: everyClusterOn(cluster.Hetzner),
 		why:    "no longer deletes servers on Hetzner when minSize is lowered",
 		fix:    "use kops delete instance",
 		source: "v1.36.2:docs/releases/1.36-NOTES.md",
@@ -255,6 +261,17 @@ var since137 = []difference{
 		why:    "lets Karpenter launch and terminate only instances with the tag KubernetesCluster",
 		fix:    "add that tag, with the cluster's name, to each EC2NodeClass that you wrote yourself",
 		source: "v1.37.0:pkg/model/iam/iam_builder.go:1190",
+	},
+	{
+		id: "pinned-networking", since: cluster.Release137, kind: Unknown, find: pinnedNetworking,
+		why:    "writes this CNI's manifest for a newer version, which a pinned image may not work with",
+		fix:    "remove the pin, or compare it with the release notes",
+		source: "v1.37.0:upup/models/cloudup/resources/addons",
+	},
+	{
+		id: "gce-ssh-user", since: cluster.Release137, kind: Changes, find: everyClusterOn(cluster.GCE),
+		why:    "gives the SSH key to the user ubuntu instead of admin on GCE's Ubuntu images",
+		source: "v1.37.0:pkg/model/gcemodel/autoscalinggroup.go:201",
 	},
 	{
 		id: "components-1.37", since: cluster.Release137, kind: Changes, find: everyCluster,

@@ -28,7 +28,10 @@ func azureURLWithoutAccount(s subject) []match {
 	return base.when(azure && strings.Count(strings.Trim(rest, "/"), "/") < 2)
 }
 
-func onHetzner(s subject) []match { return match{}.when(s.on(cluster.Hetzner)) }
+// everyClusterOn is the condition of a difference that depends on nothing but the cloud.
+func everyClusterOn(c cluster.Cloud) func(subject) []match {
+	return func(s subject) []match { return match{}.when(s.on(c)) }
+}
 
 func fileAddon(s subject, addon match) []match {
 	isFile := func(addon Field) bool { return strings.HasPrefix(addon.At("manifest").Text(), "file://") }
@@ -69,6 +72,9 @@ var pinnedAddons = either(
 	isSet("cloudConfig", "awsEBSCSIDriver", "version"),
 	isSet("karpenter", "image"),
 )
+
+// pinnedNetworking is [pinnedAddons] for kOps 1.37.
+var pinnedNetworking = either(isSet("networking", "calico", "version"), isSet("networking", "amazonvpc", "imageName"))
 
 const channelsBinary = "/opt/kops/bin/channels"
 
