@@ -176,6 +176,9 @@ test-kops-samples: build kubernetes kops moto ## those of them that begin with a
 	@CROSSINGS=$(CURDIR)/bin/crossings $(KOPSENV) $(GOTEST) -count=1 -timeout 90m -p 1 -run '$(CROSSING)' -skip '$(BY135)' ./test/cluster; \
 	  status=$$?; sort -s -r -k1,1 bin/crossings 2>/dev/null; exit $$status
 
+test-refusals: bin/kops-1.35 bin/kops-1.36 bin/kops-1.37 ## Muster and the real kOps 1.36 and 1.37 refuse the same generated specs; REFUSALS=missing asks only about new ones
+	KOPS_BINARIES=$(CURDIR)/bin REFUSALS=$(REFUSALS) go test -vet=off -count=1 -timeout 90m -v ./test/upgrade
+
 test-versus-kops: build kubernetes kops moto ## kops rolling-update and muster reconcile on a cluster with one fault at a time: Muster stops no later
 	$(KOPSENV) $(GOTEST) -count=1 -timeout 30m -run '^TestVersusKops' ./test/cluster
 
@@ -266,4 +269,4 @@ fuzz: ## every fuzzer for FUZZTIME (default 20s)
 clean: ## remove what build made
 	rm -rf bin packaging/man packaging/completion
 
-.PHONY: help build demo test test-computes test-unit test-race test-mesh test-clouds test-kills test-aws test-aws-looks test-aws-crossings moto test-lab test-faults test-broken test-cluster test-cluster-labs test-cluster-reconcile test-fleet test-browser chromium kubernetes kops test-kops test-kops-samples test-versus-kops e2e-programs test-e2e test-address test-failover test-soak test-churn test-week test-protokube test-duties test-systemd cross test-elsewhere packages test-packages lint lint-scripts bench bench-aws bench-balancer bench-roll fuzz fuzz-legacy clean
+.PHONY: help build demo test test-computes test-unit test-race test-mesh test-clouds test-kills test-aws test-aws-looks test-aws-crossings moto test-lab test-faults test-broken test-cluster test-cluster-labs test-cluster-reconcile test-fleet test-browser chromium kubernetes kops test-kops test-kops-samples test-refusals test-versus-kops e2e-programs test-e2e test-address test-failover test-soak test-churn test-week test-protokube test-duties test-systemd cross test-elsewhere packages test-packages lint lint-scripts bench bench-aws bench-balancer bench-roll fuzz fuzz-legacy clean
