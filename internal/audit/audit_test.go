@@ -179,6 +179,7 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU605": {func(in *Input) { in.Spec.DNSControllerGossip = &cluster.GossipConfig{} }, none},
 		"MU606": {func(in *Input) { in.Manifest.Terraform = true }, none},
 		"MU609": {func(in *Input) { in.Spec.API.LoadBalancer.EndsTLS = true }, none},
+		"MU707": {func(in *Input) { in.Spec.Groups[0].Image = "ubuntu/" + focalAMI }, none},
 		"MU607": {func(in *Input) { in.Spec.ExternalDNSProvider = "external-dns" }, none},
 		"MU608": {both(gossiping, func(in *Input) { in.Spec.Cloud, in.Spec.API.LoadBalancer = cluster.Hetzner, nil }),
 			both(gossiping, func(in *Input) { in.Spec.Cloud = cluster.Hetzner })},

@@ -73,6 +73,7 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 		out.Plan = "" // there is none before that has changed
 	}
 	in.readySpec(&out)
+	in.readyImages(&out)
 	for _, f := range r.Findings {
 		switch f.ID {
 		case "MU501", "MU503":

@@ -246,4 +246,7 @@ var rules = []Rule{
 	{"MU706", High, moves, Stays, "kOps or Kubernetes is too old to migrate",
 		"kOps 1.36 refuses Kubernetes before 1.31, and each older kOps runs only a few versions of Kubernetes", kopsDocs + "operations/updates_and_upgrades/",
 		"follow the upgrade path that muster audit cluster prints"},
+	{"MU707", High, []Stage{ToHybrid, ToNone, ToKops137}, Stays, "an instance group's image cannot boot",
+		"the migration replaces every instance, and a control-plane node is terminated before its successor boots", kops + "blob/v1.36.2/docs/operations/images.md",
+		"set spec.image to a supported image, then update the cluster and roll the instance group with its current kOps"},
 }

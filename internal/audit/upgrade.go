@@ -16,12 +16,17 @@ var upgradeChecks = []func(Input, *Report){
 	oldVersions,
 	pendingKubernetesVersion,
 	unappliedChanges,
+	checkImages,
 }
 
 // Inspection holds what only the checks of the upgrade need, and a run therefore does not read again and again. A part that
 // was not read is zero.
 type Inspection struct {
 	LastUpdate LastUpdate
+	// Images are the AMIs of the spec and of the launch templates, by ID.
+	Images map[string]cloud.Image
+	// OSImages holds status.nodeInfo.osImage of the Nodes, by instance ID.
+	OSImages map[string]string
 	// Gaps are the reads that failed.
 	Gaps []cloud.Gap
 }

@@ -176,6 +176,8 @@ type Instance struct {
 	Detached bool `json:"detached,omitempty"`
 	// Link is what kOps knows it by, where that is not its ID.
 	Link string `json:"-"`
+	// Image is the ID of the AMI that it was launched from; empty if unknown, and on other clouds.
+	Image string `json:"-"`
 }
 
 // BootPath is how an instance finds the control plane when it boots.

@@ -129,3 +129,23 @@ func DefaultOS(cloud cluster.Cloud, minor int) (OS, bool) {
 	}
 	return OS{Ubuntu, "24.04"}, true
 }
+
+// RecommendedOS returns the system to move to from one that is no longer supported: kOps's default since Kubernetes 1.32.
+func RecommendedOS() OS { return OS{Ubuntu, "24.04"} }
+
+// SupportedImage returns a spec.image of [RecommendedOS] on a cloud; empty where each installation has its own names. They are
+// those of v1.37.0:docs/operations/images.md, channels/stable and upup/pkg/fi/cloudup/populate_instancegroup_spec.go:59.
+func SupportedImage(cloud cluster.Cloud, arm bool) string {
+	arch, sku := "amd64", "server"
+	if arm {
+		arch, sku = "arm64", "server-arm64"
+	}
+	return map[cluster.Cloud]string{
+		cluster.AWS:          "ssm:/aws/service/canonical/ubuntu/server/24.04/stable/current/" + arch + "/hvm/ebs-gp3/ami-id",
+		cluster.Azure:        "Canonical:ubuntu-24_04-lts:" + sku + ":24.04.202606060",
+		cluster.DigitalOcean: "ubuntu-24-04-x64",
+		cluster.GCE:          "ubuntu-os-cloud/ubuntu-2404-noble-" + arch + "-v20260615",
+		cluster.Hetzner:      "ubuntu-24.04",
+		cluster.Scaleway:     "ubuntu_noble",
+	}[cloud]
+}

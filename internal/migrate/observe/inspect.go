@@ -24,6 +24,8 @@ const inspectTimeout = time.Minute
 // inspectors each set their part of c.Inspection, or add a gap to it. c.Cloud may be nil.
 var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectLastUpdate,
+	(*Cluster).inspectImages,
+	(*Cluster).inspectOperatingSystems,
 }
 
 // Inspect reads what only the checks of the upgrade need, from the state store and the cloud that c was read from, and from

@@ -19,6 +19,7 @@ type action string
 const (
 	describeGroups           action = "autoscaling:DescribeAutoScalingGroups"
 	describeWarmPool         action = "autoscaling:DescribeWarmPool"
+	describeImages           action = "ec2:DescribeImages"
 	describeInstances        action = "ec2:DescribeInstances"
 	describeTemplateVersions action = "ec2:DescribeLaunchTemplateVersions"
 	describeInterfaces       action = "ec2:DescribeNetworkInterfaces"
@@ -40,6 +41,7 @@ const (
 var permissions = map[action]string{
 	describeGroups:           "instance groups and which instances they hold",
 	describeWarmPool:         "instances that wait in a group's warm pool",
+	describeImages:           "whether an AMI still exists, and its operating system",
 	describeInstances:        "instances, detached ones too, and seeds",
 	describeTemplateVersions: "what instances boot with, by user-data",
 	describeInterfaces:       "addresses of the network load balancer",

@@ -223,6 +223,7 @@ func machineOf(i ec2types.Instance) machine {
 			Addr:    privateAddr(i),
 			Held:    heldAddrs(i, roleOf(tags)),
 			Version: tags[tagTemplateVersion],
+			Image:   aws.ToString(i.ImageId),
 		},
 		from:  templateRef{id: tags[tagTemplateID]},
 		group: tags[tagGroup],

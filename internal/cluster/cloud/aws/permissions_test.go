@@ -29,6 +29,7 @@ func TestThePermissionsAreTheCalls(t *testing.T) {
 	unbalanced := cloudtest.Small()
 	unbalanced.Balanced = false
 	called := map[string]bool{}
+	called["ec2:DescribeImages"] = true // by Images, which is not part of an observation
 	for _, api := range []http.Handler{
 		worldAPI{cloudtest.Small()},
 		worldAPI{unbalanced},

@@ -36,6 +36,12 @@ func goldenDir() string {
 	return ""
 }
 
+// supportedImages replaces the images of kOps's tests on which nodeup 1.36 does not run. Those tests boot nothing; ours do.
+var supportedImages = strings.NewReplacer(
+	"ubuntu-focal-20.04", "ubuntu-jammy-22.04", "ubuntu-2004-focal", "ubuntu-2204-jammy", "buntu-20.04", "buntu-22.04", "ubuntu_focal", "ubuntu_jammy",
+	"Canonical:UbuntuServer:18.04-LTS", "Canonical:0001-com-ubuntu-server-jammy:22_04-lts-gen2",
+)
+
 // ReadGolden reads what a release of kOps rendered, such as v1.36.2/gossip-hetzner, with pairs of old and new text replaced in
 // its manifest. Without it, it skips loudly.
 func ReadGolden(t testing.TB, name string, edits ...string) Golden {
@@ -48,7 +54,7 @@ func ReadGolden(t testing.TB, name string, edits ...string) Golden {
 		}
 		t.Skipf("SKIPPED: nothing was compared with what kOps renders, %s: %v", name, err)
 	}
-	g := Golden{Manifest: []byte(strings.NewReplacer(edits...).Replace(manifest))}
+	g := Golden{Manifest: []byte(strings.NewReplacer(edits...).Replace(supportedImages.Replace(manifest)))}
 	if g.Spec, err = cluster.Parse(name, g.Manifest); err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,207 @@
+package audit
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// checkImages finds the instance groups whose next instance would not boot under kOps 1.36 or 1.37. Bastions run no nodeup.
+func checkImages(in Input, r *Report) { in.checkImagesUpTo(cluster.Release137, r) }
+
+// readyImages adds the images that the release cannot boot.
+func (in Input) readyImages(out *Readiness) {
+	var r Report
+	in.checkImagesUpTo(out.Release, &r)
+	for _, f := range r.Findings {
+		out.block("%s: %s; %s (%s)", f.Subject, f.Observed, f.Next, f.ID)
+	}
+	out.NotChecked = append(out.NotChecked, r.NotChecked...)
+}
+
+func (in Input) checkImagesUpTo(last cluster.Release, r *Report) {
+	var doubts []cloud.Gap // which gapLines merges by image
+	for _, g := range in.Spec.Groups {
+		if g.Role == cluster.RoleBastion {
+			continue
+		}
+		c := imageCheck{in: in, report: r, last: last, group: g, os: in.osOfGroup(g)}
+		if c.reportUnusableAMI() || c.os.known && (c.reportUnsupportedOS() || c.reportOldGlibc()) || c.reportDeprecatedAMI() {
+			continue
+		}
+		if what, why := c.doubt(); why != "" {
+			doubts = append(doubts, cloud.Gap{What: what, Subject: g.Name, Why: why})
+		}
+	}
+	for _, line := range gapLines(doubts) {
+		r.notChecked("%s", line)
+	}
+}
+
+// imageCheck is the check of one instance group's image. Its report methods return whether they added a finding.
+type imageCheck struct {
+	in     Input
+	report *Report
+	last   cluster.Release // the last release to check for
+	group  cluster.Group
+	os     identifiedOS
+}
+
+func (c imageCheck) addFinding(next, format string, args ...any) *Finding {
+	f := c.report.addFinding("MU707", c.group.Name, format, args...)
+	f.Next = next
+	return f
+}
+
+// templateAMI returns the AMI of the group's launch template; the zero image if it was not described.
+func (c imageCheck) templateAMI() (id string, ami cloud.Image) {
+	seen, _ := c.in.observed(c.group.Name)
+	return seen.Template.Image, c.in.Inspection.Images[seen.Template.Image]
+}
+
+func (c imageCheck) reportUnusableAMI() bool {
+	id, ami := c.templateAMI()
+	wanted := c.in.Inspection.Images[c.group.Image]
+	switch {
+	case wanted.Unusable != "":
+		c.addFinding(c.changeImage(), "no instance can be launched: spec.image %s %s", c.group.Image, wanted.Unusable)
+	case ami.Unusable == "":
+		return false
+	case resolvesAnew(c.group.Image) || isAMI(c.group.Image):
+		next := fmt.Sprintf("update the launch template with %s: kops update cluster --name %s --yes", c.currentKops(), c.in.Spec.Name)
+		c.addFinding(next, "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
+	default:
+		c.addFinding(c.changeImage(), "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
+	}
+	return true
+}
+
+// reportDeprecatedAMI reports a name that kOps can no longer resolve, since it does not ask for deprecated AMIs (kops#14027).
+func (c imageCheck) reportDeprecatedAMI() bool {
+	id, ami := c.templateAMI()
+	if !ami.Unlisted || !strings.Contains(c.group.Image, "/") || !namesAMI(c.group.Image, ami) {
+		return false
+	}
+	next := fmt.Sprintf("name the same AMI by its ID, which replaces no instance: kops edit instancegroup %s --name %s --set spec.image=%s", c.group.Name, c.in.Spec.Name, id)
+	c.addFinding(next, `spec.image %s is deprecated, so kops update fails with "could not find Image"`, words.Clip(c.group.Image, maxImageName))
+	return true
+}
+
+func (c imageCheck) reportUnsupportedOS() bool {
+	switch {
+	case !c.os.SupportedBy(cluster.Release136) && (!c.os.SupportedBy(c.last) || c.in.progress() != cluster.None):
+		c.addFinding(c.changeImage(), "kOps 1.36 cannot boot %s (%s)", c.os.OS, c.os.source)
+	case !c.os.SupportedBy(c.last):
+		c.addFinding(c.changeImage(), "kOps 1.37 cannot boot %s (%s)", c.os.OS, c.os.source).Blocks = ToKops137
+	default:
+		return false
+	}
+	return true
+}
+
+// reportOldGlibc reports a system on which the containerd that comes with the upgrade does not start. kOps 1.37 requires 2.1
+// (v1.37.0:pkg/apis/kops/validation/validation.go:1980).
+func (c imageCheck) reportOldGlibc() bool {
+	_, applied, known := majorMinor(c.in.Version)
+	if !known {
+		applied = int(cluster.AssumedRelease)
+	}
+	if !c.lacksGlibc() || c.installsContainerd21(cluster.Release(applied)) {
+		return false
+	}
+	const text = "kOps %s installs containerd 2.1 or later, which needs a newer glibc than %s has (%s)"
+	switch {
+	case c.installsContainerd21(cluster.Release136):
+		c.addFinding(c.changeImage(), text, cluster.Release136, c.os.OS, c.os.source)
+	case c.last >= cluster.Release137:
+		c.addFinding(c.changeImage(), text, cluster.Release137, c.os.OS, c.os.source).Blocks = ToKops137
+	default:
+		return false
+	}
+	return true
+}
+
+// lacksGlibc reports whether the group gets containerd's release binary, and its system cannot run that of 2.1.
+func (c imageCheck) lacksGlibc() bool {
+	return !c.os.RunsContainerd(2, 1) && !c.containerd("skipInstall").IsTrue() && !c.containerd("packages").IsSet()
+}
+
+// installsContainerd21 reports whether a release up to 1.36 gives the group containerd 2.1 or later. That is the default from
+// kOps 1.34 and Kubernetes 1.32 on (v1.34.0:pkg/model/components/containerd.go).
+func (c imageCheck) installsContainerd21(r cluster.Release) bool {
+	if major, minor, pinned := majorMinor(c.containerd("version").Text()); pinned {
+		return major > 2 || major == 2 && minor >= 1
+	}
+	return r >= cluster.Release134 && c.in.kubernetesMinor() >= 32
+}
+
+// containerd returns a field of the group's spec.containerd, or else of the cluster's.
+func (c imageCheck) containerd(key string) upgrade.Field {
+	if f := c.spec().At("containerd", key); f.IsSet() {
+		return f
+	}
+	return c.in.Manifest.Spec.Cluster.At("containerd", key)
+}
+
+func (c imageCheck) spec() upgrade.Field {
+	groups := c.in.Manifest.Spec.Groups
+	if i := slices.IndexFunc(groups, func(g upgrade.Group) bool { return g.Name == c.group.Name }); i >= 0 {
+		return groups[i].Spec
+	}
+	return upgrade.Field{}
+}
+
+// doubt says what is not known about an image without a finding; empty if nothing. A containerd or a kubelet that the upgrade
+// does not change is no blocker: if the group works today, its image differs from the distribution's.
+func (c imageCheck) doubt() (what, why string) {
+	const verify = "; verify that a new instance joins"
+	switch {
+	case !c.os.known:
+		image := cmp.Or(words.Clip(c.group.Image, maxImageName), "the default image")
+		return "operating system", fmt.Sprintf("%s: %s; kOps 1.36 cannot boot Ubuntu 20.04, Debian 10, Amazon Linux 2 or anything older; %s",
+			image, c.os.source, "audit with --kubeconfig while a Node runs that image, or read OS-IMAGE in kubectl get nodes -o wide")
+	case c.lacksGlibc():
+		return "containerd", fmt.Sprintf("containerd 2.1 and later need a newer glibc than %s has%s", c.os.OS, verify)
+	case !c.os.RunsKubelet(c.in.kubernetesMinor()):
+		return "cgroup version", fmt.Sprintf("%s defaults to cgroup v1, which the kubelet refuses from Kubernetes 1.35 on%s", c.os.OS, verify)
+	}
+	return "", ""
+}
+
+// changeImage returns the commands that move the group to a supported image.
+func (c imageCheck) changeImage() string {
+	image := upgrade.SupportedImage(c.in.Spec.Cloud, c.isARM())
+	_, applied, known := majorMinor(c.in.Version)
+	if known && applied < int(cluster.Release137) && !upgrade.RecommendedOS().SupportedBy(cluster.Release(applied)) {
+		return fmt.Sprintf("change spec.image on the way to kOps 1.36; the upgrade path of muster audit cluster %s says at which stage", c.in.Spec.Name)
+	}
+	if partition := c.in.Spec.AWSPartition(); image == "" || partition != "" && partition != "aws" {
+		return fmt.Sprintf("set spec.image of %s to an image of %s, then update the cluster and roll the group with %s", c.group.Name, upgrade.RecommendedOS(), c.currentKops())
+	}
+	return fmt.Sprintf("move the group to %s with %s: kops edit instancegroup %[3]s --name %[4]s --set spec.image=%[5]s && "+
+		"kops update cluster --name %[4]s --yes && kops rolling-update cluster --name %[4]s --instance-group %[3]s --yes",
+		upgrade.RecommendedOS(), c.currentKops(), c.group.Name, c.in.Spec.Name, image)
+}
+
+func (c imageCheck) currentKops() string {
+	if _, minor, known := majorMinor(c.in.Version); known {
+		return "kOps " + cluster.Release(minor).String()
+	}
+	return "the cluster's current kOps"
+}
+
+// graviton matches the AWS instance types with ARM CPUs, such as m7g.large and im4gn.large.
+var graviton = regexp.MustCompile(`^(a1\.|[a-z]+\d+g)`)
+
+func (c imageCheck) isARM() bool {
+	_, ami := c.templateAMI()
+	return ami.ARM || strings.Contains(c.group.Image, "arm64") || strings.Contains(c.group.Image, "aarch64") ||
+		c.in.Spec.Cloud == cluster.AWS && graviton.MatchString(c.spec().At("machineType").Text())
+}

@@ -1,0 +1,137 @@
+package audit
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// identifiedOS is the operating system of an image, as far as anything tells.
+type identifiedOS struct {
+	upgrade.OS
+	known bool
+	// source says what told, or else why nothing did.
+	source string
+}
+
+// osOfGroup identifies the system that an instance group's instances get from the next kops update.
+func (in Input) osOfGroup(g cluster.Group) identifiedOS {
+	if isAMI(g.Image) {
+		return in.osOfAMI(g.Image)
+	}
+	if g.Image == "" && in.usesStandardChannel() {
+		if os, ok := upgrade.DefaultOS(in.Spec.Cloud, in.kubernetesMinor()); ok {
+			return identifiedOS{os, true, "spec.image is empty, and this is kOps's default for the cluster's Kubernetes version"}
+		}
+	}
+	seen, _ := in.observed(g.Name)
+	ami, described := in.Inspection.Images[seen.Template.Image]
+	applied := described && namesAMI(g.Image, ami)
+	running := in.osOfLaunchTemplate(seen)
+	os, named := upgrade.OSOf(g.Image)
+	switch {
+	case applied && (running.known || !named):
+		return running
+	case named && !described && !resolvesAnew(g.Image) && running.known && supports(running.OS) && !supports(os):
+		return identifiedOS{source: fmt.Sprintf("its name says %s, but %s; the edit may not have been applied", os, running.source)}
+	case named:
+		return identifiedOS{os, true, "spec.image is " + words.Clip(g.Image, maxImageName)}
+	case described && !resolvesAnew(g.Image): // the launch template has another image
+		return identifiedOS{source: silentName}
+	}
+	return running
+}
+
+const (
+	maxImageName = 160
+	silentName   = "its name does not tell"
+)
+
+func supports(os upgrade.OS) bool { return os.SupportedBy(cluster.Release136) }
+
+// osOfLaunchTemplate identifies the system that an instance launched now would have.
+func (in Input) osOfLaunchTemplate(g cloud.Group) identifiedOS {
+	if g.Template.Image != "" {
+		return in.osOfAMI(g.Template.Image)
+	}
+	current := slices.DeleteFunc(g.Living(), func(i cloud.Instance) bool { return i.Generation != cloud.GenerationNew })
+	if os := in.osOfNodes(current); os.known {
+		return os
+	}
+	return identifiedOS{source: silentName}
+}
+
+// osOfAMI identifies an AMI's system by the Nodes that run it, else by its name and description.
+func (in Input) osOfAMI(id string) identifiedOS {
+	var instances []cloud.Instance
+	if in.Cloud != nil {
+		for _, g := range in.Cloud.Groups {
+			instances = append(instances, slices.DeleteFunc(g.Living(), func(i cloud.Instance) bool { return i.Image != id })...)
+		}
+	}
+	os := in.osOfNodes(instances)
+	if ami, described := in.Inspection.Images[id]; !os.known && !described {
+		return identifiedOS{source: "the name of " + id + " was not read"}
+	} else if !os.known {
+		os.OS, os.known = upgrade.OSOf(ami.Name, ami.Description)
+		os.source = fmt.Sprintf("%s is named %q", id, words.Clip(ami.Name, maxImageName))
+	}
+	// The cluster was built from this AMI, so a system on which no nodeup ever ran cannot be the whole truth.
+	if _, _, ever := os.Releases(); os.known && !ever && len(instances) > 0 {
+		return identifiedOS{source: fmt.Sprintf("%s, yet instances run it, and no kOps since 1.18 supports %s", os.source, os.OS)}
+	}
+	return os
+}
+
+// osOfNodes identifies the system that the Nodes of some instances agree on.
+func (in Input) osOfNodes(instances []cloud.Instance) identifiedOS {
+	var reported []string
+	for _, i := range instances {
+		if text := in.Inspection.OSImages[i.ID]; text != "" && !slices.Contains(reported, text) {
+			reported = append(reported, text)
+		}
+	}
+	os, known := upgrade.OSOf(reported...)
+	if !known {
+		return identifiedOS{}
+	}
+	return identifiedOS{os, true, fmt.Sprintf("Nodes with that image report %q", words.Short(reported[0]))}
+}
+
+func isAMI(image string) bool { return strings.HasPrefix(image, "ami-") }
+
+// resolvesAnew reports whether each kops update may find another image for a spec.image.
+func resolvesAnew(image string) bool {
+	return image == "" || strings.HasPrefix(image, "ssm:") || strings.ContainsAny(image, "*?")
+}
+
+// namesAMI reports whether a spec.image is NAME or OWNER/NAME of an AMI (v1.36.2:upup/pkg/fi/cloudup/awsup/aws_cloud.go, resolveImage).
+func namesAMI(image string, ami cloud.Image) bool {
+	_, name, hasOwner := strings.Cut(image, "/")
+	return ami.Name != "" && (hasOwner && name == ami.Name || !hasOwner && image == ami.Name)
+}
+
+func (in Input) usesStandardChannel() bool {
+	return slices.Contains([]string{"", "stable", "alpha"}, in.Manifest.Spec.Cluster.At("channel").Text())
+}
+
+// kubernetesMinor returns the minor version of spec.kubernetesVersion. Without one, kOps 1.36 takes its own.
+func (in Input) kubernetesMinor() int {
+	// It may be a URL that ends in the version.
+	if _, minor, ok := majorMinor(path.Base(in.Spec.KubernetesVersion)); ok {
+		return minor
+	}
+	return int(cluster.Release136)
+}
+
+// majorMinor reads the beginning of a version such as v1.34.2.
+func majorMinor(version string) (major, minor int, ok bool) {
+	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d", &major, &minor)
+	return major, minor, err == nil
+}
