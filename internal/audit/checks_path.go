@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/words"
 )
@@ -24,7 +25,7 @@ func oldVersions(in Input, r *Report) {
 	if r.UpgradePath = in.pathTo(goal); r.UpgradePath == nil {
 		return
 	}
-	if minor, _ := in.Spec.KubernetesMinor(); minor < goal.Kubernetes {
+	if minor, _ := in.appliedSpec().KubernetesMinor(); minor < goal.Kubernetes {
 		r.notChecked("whether workloads or the spec use APIs or feature gates that Kubernetes removes on the upgrade path")
 	}
 	r.Assumed = append(r.Assumed, r.UpgradePath.Assumed...)
@@ -36,7 +37,20 @@ func oldVersions(in Input, r *Report) {
 
 // pathTo returns the upgrade path to at least the given versions; nil if the cluster has them.
 func (in Input) pathTo(goal upgrade.Versions) *upgrade.Path {
-	return upgrade.FindPath(upgrade.Start{Cluster: in.Spec, Spec: in.Manifest.Spec, KopsVersion: in.Version, Systems: in.systemsByGroup}, goal)
+	return upgrade.FindPath(upgrade.Start{Cluster: in.appliedSpec(), Spec: in.Manifest.Spec, KopsVersion: in.Version, Systems: in.systemsByGroup}, goal)
+}
+
+// appliedSpec returns the spec with the Kubernetes version that the control plane has, if a newer one was never applied: a path
+// from that one would skip versions.
+func (in Input) appliedSpec() *cluster.Cluster {
+	want := unapplied.Version(in.Spec.KubernetesVersion)
+	applied := in.appliedKubernetesVersion(want)
+	if !isOlderVersion(applied, want) {
+		return in.Spec
+	}
+	spec := *in.Spec
+	spec.KubernetesVersion = applied
+	return &spec
 }
 
 // systemsByGroup returns the operating system of each instance group that runs nodeup, if it is known.
@@ -56,7 +70,7 @@ func (in Input) versions() string {
 	if r, err := cluster.ParseAnyRelease(in.Version); err == nil {
 		known = append(known, "kOps "+r.String())
 	}
-	if minor, ok := in.Spec.KubernetesMinor(); ok {
+	if minor, ok := in.appliedSpec().KubernetesMinor(); ok {
 		known = append(known, fmt.Sprintf("Kubernetes 1.%d", minor))
 	}
 	return strings.Join(known, " and ")
