@@ -102,12 +102,20 @@ func (r *Report) run(in Input, accepted []Acceptance, checks []func(Input, *Repo
 		all := Severities()
 		return cmp.Or(
 			cmp.Compare(slices.Index(all, a.Severity), slices.Index(all, b.Severity)),
-			cmp.Compare(a.ID, b.ID), cmp.Compare(a.Subject, b.Subject))
+			cmp.Compare(a.sortKey(), b.sortKey()), cmp.Compare(a.Subject, b.Subject))
 	})
 	for i := range r.Findings {
 		in.setOutlook(&r.Findings[i])
 		r.Findings[i].Accepted = accept(r.Findings[i], accepted, in.Now)
 	}
+}
+
+// sortKey puts [TooOld] before the other findings of its severity, whose fixes need a newer kOps.
+func (f Finding) sortKey() string {
+	if f.ID == TooOld {
+		return ""
+	}
+	return f.ID
 }
 
 // addFinding adds a finding with the given rule ID and observation. IDs are

@@ -179,6 +179,9 @@ func (c imageCheck) doubt() (what, why string) {
 func (c imageCheck) changeImage() string {
 	image := upgrade.SupportedImage(c.in.Spec.Cloud, c.isARM())
 	_, applied, known := majorMinor(c.in.Version)
+	if !known { // the upgrade path assumes the kOps that was released for the cluster's Kubernetes
+		applied, known = c.in.Spec.KubernetesMinor()
+	}
 	if known && applied < int(cluster.Release137) && !upgrade.RecommendedOS().SupportedBy(cluster.Release(applied)) {
 		return fmt.Sprintf("change spec.image on the way to kOps 1.36; the upgrade path of muster audit cluster %s says at which stage", c.in.Spec.Name)
 	}

@@ -28,6 +28,11 @@ func oldVersions(in Input, r *Report) {
 	if minor, _ := in.appliedSpec().KubernetesMinor(); minor < goal.Kubernetes {
 		r.notChecked("whether workloads or the spec use APIs or feature gates that Kubernetes removes on the upgrade path")
 	}
+	for i, f := range r.Findings {
+		if f.ID == specRefused || f.ID == specBreaks { // the cluster's kOps may refuse their fixes
+			r.Findings[i].Next = "follow the upgrade path of " + TooOld + " first, and audit again"
+		}
+	}
 	r.Assumed = append(r.Assumed, r.UpgradePath.Assumed...)
 	f := r.addFinding(TooOld, in.Spec.Name, "the cluster has %s, and a migration needs at least kOps %s and Kubernetes 1.%d", in.versions(), goal.Kops, goal.Kubernetes)
 	if f.Next = r.UpgradePath.Summary(); len(r.UpgradePath.Stages) > 0 {
@@ -53,12 +58,13 @@ func (in Input) appliedSpec() *cluster.Cluster {
 	return &spec
 }
 
-// systemsByGroup returns the operating system of each instance group that runs nodeup, if it is known.
+// systemsByGroup returns the operating system of each instance group that runs nodeup, if it is known. A group without
+// spec.image follows kOps's default, and needs no change.
 func (in Input) systemsByGroup() map[string]upgrade.OS {
 	systems := map[string]upgrade.OS{}
-	for _, g := range in.Manifest.Spec.Groups {
-		if os, ok := upgrade.OSOf(g.Spec.At("image").Text()); ok && g.Spec.At("role").Text() != string(cluster.RoleBastion) {
-			systems[g.Name] = os
+	for _, g := range in.Spec.Groups {
+		if os := in.osOfGroup(g); os.known && g.Image != "" && g.Role != cluster.RoleBastion {
+			systems[g.Name] = os.OS
 		}
 	}
 	return systems
