@@ -26,7 +26,7 @@ func (f Finding) IsBlocker() bool {
 		return false
 	case f.putsNodesAtRisk():
 		return true
-	case f.Accepted != nil && !f.isAboutUpgrade():
+	case f.Accepted != nil && !f.IsAboutUpgrade():
 		return false
 	}
 	return f.Severity == Critical || f.Blocks != Nothing && f.Blocks != ToKops137
@@ -77,8 +77,8 @@ func (f Finding) putsNodesAtRisk() bool {
 	return slices.Contains([]string{"MU327", "MU501", joinUnknown, "MU503"}, f.ID)
 }
 
-// isAboutUpgrade reports whether a finding is of [upgradeChecks].
-func (f Finding) isAboutUpgrade() bool { return strings.HasPrefix(f.ID, "MU7") }
+// IsAboutUpgrade reports whether a finding is about the upgrade that comes with a migration, and not about DNS.
+func (f Finding) IsAboutUpgrade() bool { return strings.HasPrefix(f.ID, "MU7") }
 
 // planRefusals keeps the audit from calling a cluster ready that the planner refuses. It runs last: most of the planner's
 // reasons have a finding of their own.

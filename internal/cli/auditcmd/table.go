@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -33,7 +34,7 @@ func auditTable(s console.Streams, r audit.Report, o auditOptions) error {
 	}
 	fmt.Fprintf(&page, "%s   %s   kOps %s   Kubernetes %s   %s\n%s\n",
 		r.Cluster, r.Topology, cmp.Or(r.KopsVersion, "unknown"), console.Cell(cmp.Or(r.KubernetesVersion, "unknown")), r.Cloud, r.Verdict())
-	section("BLOCKERS", blockerRows(r))
+	printBlockers(&page, s.Width(), r)
 	printUpgradePath(&page, s.Width(), r.UpgradePath)
 	section("WHAT TO EXPECT", expectationRows(r.Expect))
 	section("WOULD A NEW NODE JOIN?   "+joinSummary(r), verdictRows(r.Groups))
@@ -49,10 +50,10 @@ func auditTable(s console.Streams, r audit.Report, o auditOptions) error {
 	return err
 }
 
-// lines returns a row for each text.
+// lines returns a list.
 func lines(texts []string) (rows [][]string) {
 	for _, t := range texts {
-		rows = append(rows, []string{t})
+		rows = append(rows, []string{"-", t})
 	}
 	return rows
 }
@@ -109,6 +110,14 @@ func (f similarFindings) String() string {
 	return strings.Join(f.subjects, ", ") + ": " + f.Observed
 }
 
+// describe adds the title to what was seen, unless that is a sentence already, as with the findings of the upgrade.
+func (f similarFindings) describe() string {
+	if f.IsAboutUpgrade() {
+		return f.String()
+	}
+	return f.Title + ": " + f.String()
+}
+
 // findingRows returns a table of findings with one more column.
 func findingRows(clusterName string, findings []audit.Finding, heading string, column func(audit.Finding) string) [][]string {
 	if len(findings) == 0 {
@@ -121,12 +130,14 @@ func findingRows(clusterName string, findings []audit.Finding, heading string, c
 	return rows
 }
 
-// blockerRows says for each blocker what was seen and what to do.
-func blockerRows(r audit.Report) (rows [][]string) {
-	for _, f := range groupSimilar(r.Cluster, r.Blockers()) {
-		rows = append(rows, []string{f.ID, f.Title + ": " + f.String()}, []string{"", "fix: " + f.Next})
+// printBlockers says for each blocker what was seen and what to do.
+func printBlockers(w io.Writer, width int, r audit.Report) {
+	for i, f := range groupSimilar(r.Cluster, r.Blockers()) {
+		if i == 0 {
+			fmt.Fprintln(w, "\nBLOCKERS")
+		}
+		console.PrintAdvice(w, width, f.ID, f.describe(), "fix: "+f.Next)
 	}
-	return rows
 }
 
 func expectationRows(all []audit.Expectation) (rows [][]string) {

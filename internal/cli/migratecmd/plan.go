@@ -256,6 +256,13 @@ func (o *planOptions) render(s console.Streams, f plan.File, format string, stor
 // text returns a plan as people read it: on their terminal, or else on a page.
 func (o *planOptions) text(s console.Streams, f plan.File) string {
 	var b strings.Builder
+	if len(f.Problem.Blocked) > 0 {
+		b.WriteString(f.Problem.NoPlanHeading() + "BLOCKERS\n")
+		for _, why := range f.Problem.Blocked {
+			console.PrintAdvice(&b, s.Width(), "-", why)
+		}
+		return b.String()
+	}
 	b.WriteString(console.FoldText(s.Fit(f.Text())))
 	if f.Refused == nil {
 		printUpgrade(&b, s.Width(), o.upgrade)

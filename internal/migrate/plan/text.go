@@ -14,13 +14,7 @@ func (f File) Text() string {
 	var b strings.Builder
 	p := f.Problem
 	if f.Refused != nil {
-		fmt.Fprintf(&b, "no plan   %s   %s -> %s   via %s\n\n", p.Cluster, p.From, p.To, p.Via)
-		if len(p.Blocked) > 1 {
-			fmt.Fprintf(&b, "%d blockers:\n%s", len(p.Blocked), numbered(p.Blocked))
-		} else {
-			b.WriteString(f.Refused.Text())
-		}
-		return b.String()
+		return p.NoPlanHeading() + f.Refused.Text()
 	}
 	if len(f.Steps) == 0 {
 		fmt.Fprintf(&b, "plan %s…  %s is %s: nothing to do\n", f.Short(), p.Cluster, p.To)
@@ -74,6 +68,11 @@ func (f File) Text() string {
 		fmt.Fprintf(&b, "taken for granted: %s\n", a)
 	}
 	return b.String() + f.risks()
+}
+
+// NoPlanHeading returns the first lines of a refusal.
+func (p Problem) NoPlanHeading() string {
+	return fmt.Sprintf("no plan   %s   %s -> %s   via %s\n\n", p.Cluster, p.From, p.To, p.Via)
 }
 
 // risks returns a line for each assumption that nothing confirms.

@@ -1,0 +1,25 @@
+package console
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestCommandsInAdviceCanBeCopied(t *testing.T) {
+	var out strings.Builder
+	PrintAdvice(&out, 40, "MU704", "a version is pending: 1.35.0 in the spec",
+		"apply it first, with kOps 1.35: kops update cluster a.k8s.local --yes && kops rolling-update cluster a.k8s.local --yes; "+
+			`or revert it: kubectl patch x -p '{"a": 1, "b": 2}'. Then plan again`)
+	const want = `  MU704  a version is pending: 1.35.0 in
+         the spec
+         apply it first, with kOps 1.35:
+           kops update cluster a.k8s.local --yes
+           kops rolling-update cluster a.k8s.local --yes
+         or revert it:
+           kubectl patch x -p '{"a": 1, "b": 2}'
+         Then plan again
+`
+	if out.String() != want {
+		t.Errorf("got:\n%s\nwant:\n%s", &out, want)
+	}
+}
