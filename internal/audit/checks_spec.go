@@ -76,7 +76,10 @@ func (in Input) readySpec(out *Readiness) {
 	problems := in.problems(out.Release)
 	in.reportProblems(&r, problems, Nothing)
 	for _, f := range r.Findings {
-		out.block("%s; %s (%s)", f.Observed, f.Next, f.ID)
+		out.block("%s %s; %s", f.ID, f.Observed, f.Next)
+	}
+	if slices.ContainsFunc(in.problems(cluster.Release136), func(p upgrade.Problem) bool { return p.Kind.Blocks() }) {
+		out.Plan = "" // there is none before the spec is fixed
 	}
 	in.describeUpgrade(&r, problems, out.Release)
 	in.describeRemovedPermissions(&r, out.Release)

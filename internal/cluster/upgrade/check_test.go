@@ -88,7 +88,7 @@ var checkCases = []struct{ cluster, group, under136, under137 string }{
 }
 
 func TestCheckFindsEachDifferenceAndNotItsNearMisses(t *testing.T) {
-	general := []string{"packages", "components-1.36", "components-1.37", "azure-addons", "gce-ssh-user"}
+	general := []string{"packages", "inotify", "components-1.37", "azure-addons", "gce-ssh-user"}
 	found := map[string]bool{}
 	for _, c := range checkCases {
 		for release, want := range map[cluster.Release]string{cluster.Release134: "", cluster.Release136: c.under136, cluster.Release137: c.under137} {

@@ -160,9 +160,10 @@ var since136 = []difference{
 		source: "v1.36.2:upup/models/cloudup/resources/addons",
 	},
 	{
-		id: "components-1.36", since: cluster.Release136, last: cluster.Release136, kind: Changes, find: everyCluster,
-		why:    "upgrades etcd's patch version, CoreDNS and the cloud's add-ons unless they are pinned, and no longer sets fs.inotify.max_user_watches",
-		source: "v1.36.2:docs/releases/1.36-NOTES.md",
+		id: "inotify", since: cluster.Release136, kind: Changes, find: everyCluster,
+		why:    "no longer sets fs.inotify.max_user_watches to 524288",
+		fix:    "add it to spec.sysctlParameters if pods watch many files",
+		source: "v1.36.2:nodeup/pkg/model/sysctls.go",
 	},
 	{
 		id: "authorization", since: cluster.Release136, kind: Changes, find: authorizationOmitted,
