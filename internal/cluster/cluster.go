@@ -68,6 +68,12 @@ type Cluster struct {
 
 	Subnets []Subnet
 
+	// VPCPodNetwork names the CNI if it gives pods the addresses of their node's network interfaces; empty otherwise.
+	VPCPodNetwork string
+
+	// StartupScript is spec.cloudConfig.gceUseStartupScript.
+	StartupScript bool
+
 	// ExternalDNSProvider is spec.externalDns.provider; empty means kOps's own
 	// dns-controller.
 	ExternalDNSProvider string

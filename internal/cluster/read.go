@@ -165,6 +165,7 @@ func (r *reader) cluster(root field) *Cluster {
 	azure := spec.at("cloudConfig").at("azure")
 	c.Place = Place{Project: spec.at("project").text(), Subscription: azure.at("subscriptionId").text(), ResourceGroup: azure.at("resourceGroupName").text()}
 	c.Place.Unverified = spec.at("cloudConfig").at("openstack").at("insecureSkipVerify").boolean()
+	c.VPCPodNetwork, c.StartupScript = vpcPodNetwork(networking), spec.at("cloudConfig").at("gceUseStartupScript").boolean()
 	c.Name, c.Line = r.name(root, "Cluster")
 	if p := either(spec.at("networkCIDR"), networking.at("networkCIDR")).prefix(); p.IsValid() {
 		c.NetworkCIDRs = append(c.NetworkCIDRs, p)
@@ -188,6 +189,16 @@ func (r *reader) cluster(root field) *Cluster {
 		c.Subnets = append(c.Subnets, s)
 	}
 	return c
+}
+
+func vpcPodNetwork(networking field) string {
+	switch {
+	case either(networking.at("amazonvpc"), networking.at("amazonVPC")).present():
+		return "Amazon VPC CNI"
+	case networking.at("cilium").at("ipam").text() == "eni":
+		return "Cilium with ipam: eni"
+	}
+	return ""
 }
 
 // Clouds returns the clouds that a spec may name, sorted.

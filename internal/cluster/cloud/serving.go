@@ -41,7 +41,7 @@ func (o *Observation) Unheard(l Listener, t Target) bool {
 	for _, g := range o.Groups {
 		for _, i := range g.Living() {
 			if i.ID == t.ID {
-				born := i.bornBy(g)
+				born := i.LaunchedWith(g)
 				return born == "" || before136(born)
 			}
 		}
@@ -56,11 +56,11 @@ func (o *Observation) AnyUnheard(l Listener) bool {
 
 // ServesHealthz reports whether a group is known to have a kops-controller that answers /healthz.
 func (g Group) ServesHealthz() bool {
-	return g.Role == cluster.RoleControlPlane && slices.ContainsFunc(g.Living(), func(i Instance) bool { return !before136(i.bornBy(g)) })
+	return g.Role == cluster.RoleControlPlane && slices.ContainsFunc(g.Living(), func(i Instance) bool { return !before136(i.LaunchedWith(g)) })
 }
 
-// bornBy returns the version of kOps whose nodeup an instance booted with; empty if unknown.
-func (i Instance) bornBy(g Group) string {
+// LaunchedWith returns the version of kOps whose nodeup an instance booted with; empty if unknown.
+func (i Instance) LaunchedWith(g Group) string {
 	boot := i.Boot
 	if boot == nil && i.Generation == GenerationNew {
 		boot = g.Template.Boot

@@ -56,6 +56,9 @@ func (p *Problem) ways(ctx context.Context) (lines []string, err error) {
 		{&list, "--endpoints list", "no load balancer to pay for; nodes run muster-agent, and " + holder},
 		{&balancer, "--create-balancer", "a load balancer to pay for, which may be an internal one; nothing of Muster stays on nodes"},
 	} {
+		if way.HoldsAddresses() && len(p.listBlockers) > 0 {
+			continue
+		}
 		n, _, err := way.solve(ctx)
 		if err != nil {
 			return nil, err

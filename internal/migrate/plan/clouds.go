@@ -18,6 +18,8 @@ func (p Problem) ByHand() string {
 		why = "it only reads a state store in Swift, and a run needs a lock and a journal there"
 	case p.wholeUpdates() && p.Endpoints == Addresses:
 		why = "it cannot hold the control plane's addresses there, nor see which ones a worker has"
+	case p.Cloud == cluster.AWS && p.Via == Kops && p.Endpoints == Addresses && !p.HoldsAddresses():
+		why = "it sets up floating IPs only for a cluster without a load balancer (leave out --endpoints list to use the load balancer)"
 	case p.Via == Terraform && !on.Groups:
 		why = "machines there are made from no template that it could look at"
 	}

@@ -155,6 +155,7 @@ func FromSpec(c *cluster.Cluster, r cluster.Release, a Options) Problem {
 	}
 	p.Starts = []Start{{State: s, Assumes: []string{"the cluster is as its spec says"}}}
 	p.observeHosts(c, nil, a)
+	p.addStepBlockers(c, nil)
 	p.setLimit(c, a.MaxAway)
 	if p.Via != Lab && !p.reached(s) {
 		p.Blocked = append(p.Blocked, suspendedInSpec(c)...)
@@ -215,6 +216,7 @@ func FromObservation(c *cluster.Cluster, r cluster.Release, stored Stored, o *cl
 	p.Blocked = append(p.Blocked, w.machineBlockers()...)
 	p.Starts = w.starts()
 	p.observeHosts(c, o, a)
+	p.addStepBlockers(c, o)
 	p.setLimit(c, a.MaxAway)
 	if n := len(p.Starts); n > maxStarts {
 		return p, fmt.Errorf("plan %s: too much could not be observed (%d possible states, at most %d are explored): %s", p.Cluster, n, maxStarts, w.unseen())

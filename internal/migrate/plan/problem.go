@@ -91,8 +91,9 @@ type Problem struct {
 	// that matters could not be observed.
 	Starts []Start `json:"starts"`
 
-	hazards    []string // of a plain update; see [updateHazards]
-	visitLimit int      // most visits of an explorer; 0 means maxVisits
+	hazards      []string // of a plain update; see [updateHazards]
+	listBlockers []string // see [ListBlockers]
+	visitLimit   int      // most visits of an explorer; 0 means maxVisits
 }
 
 // Options returns the question that the plan answered, so that a later observation is described in the same terms.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit/iam"
@@ -195,35 +196,15 @@ func (e *Executor) reserveFor(ctx context.Context, groups []cloud.Group, policy 
 	return e.writeState(ctx, e.reservationsKey(), all)
 }
 
-// canList says what keeps the cluster from going along a list.
+// canList repeats the checks of the plan, which an earlier release may have made, and tries the edit of the instance groups.
 func (e *Executor) canList(ctx context.Context, w world) error {
-	const instead = "; plan with --create-balancer instead"
-	spec, err := iam.ReadSpec(w.Manifest)
-	if err != nil {
-		return err
-	}
-	for _, f := range spec.On {
-		switch f {
-		case iam.AmazonVPC, iam.CiliumENI:
-			return fmt.Errorf("%s would give a held address to a pod"+instead, f)
-		case iam.IPv6:
-			return errors.New("the cluster has IPv6, and on AWS only addresses of IPv4 are held" + instead)
-		}
-	}
-	taken := map[string]bool{}
-	for _, g := range w.Spec.GroupsOf(cluster.RoleControlPlane) {
-		if g.MaxSize != 1 || len(g.Subnets) != 1 || taken[g.Subnets[0]] {
-			return fmt.Errorf("a node knows its address by its subnet, and %s is not the one control-plane node of one subnet"+instead, g.Name)
-		}
-		taken[g.Subnets[0]] = true
-		if g.Profile != "" {
-			return fmt.Errorf("the role of %s comes with its iam.profile, and is not the cluster's to give a permission to"+instead, g.Name)
-		}
+	if blockers := plan.ListBlockers(w.Spec, w.Cloud); len(blockers) > 0 {
+		return errors.New(strings.Join(append(blockers, plan.ListAdvice), "; "))
 	}
 	if e.List.Agent.URL == "" {
 		return nil // a dry run may do without
 	}
-	_, err = e.unedited(ctx, w, groupEdit(e.withAgent).with([]netip.Addr{netip.MustParseAddr("192.0.2.1")})) // any address will do
+	_, err := e.unedited(ctx, w, groupEdit(e.withAgent).with([]netip.Addr{netip.MustParseAddr("192.0.2.1")})) // any address will do
 	return err
 }
 

@@ -140,15 +140,15 @@ func TestANodeThatDoesNotTakeItsAddressStopsTheRoll(t *testing.T) {
 
 func TestWhatCannotGoAlongAListIsRefusedFirst(t *testing.T) {
 	for want, edit := range map[string][3]string{
-		"would give a held address to a pod":   {"config", "  subnets:", "  networking: {amazonvpc: {}}\n  subnets:"},
-		"one control-plane node of one subnet": {"instancegroup/control-plane-c", "- c", "- b"},
-		"comes with its iam.profile":           {"instancegroup/control-plane-c", "  role:", "  iam: {profile: 'arn:aws:iam::123456789012:instance-profile/company'}\n  role:"},
-		"is Flatcar":                           {"instancegroup/nodes-a", "  role:", "  image: flatcar-stable\n  role:"},
+		"floating IP to a pod":    {"config", "  subnets:", "  networking: {amazonvpc: {}}\n  subnets:"},
+		"one subnet of its own":   {"instancegroup/control-plane-c", "- c", "- b"},
+		"has its own iam.profile": {"instancegroup/control-plane-c", "  role:", "  iam: {profile: 'arn:aws:iam::123456789012:instance-profile/company'}\n  role:"},
+		"is Flatcar":              {"instancegroup/nodes-a", "  role:", "  image: flatcar-stable\n  role:"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := listScene(t)
-			s.editObject(edit[0], edit[1], edit[2])
 			f := s.planList()
+			s.editObject(edit[0], edit[1], edit[2])
 			if _, err := s.executor(f, nil).Actions(t.Context(), f.Steps[0]); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want %q", err, want)
 			}
