@@ -176,6 +176,12 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU604": {func(in *Input) {
 			in.Spec.Groups = append(in.Spec.Groups, cluster.Group{Name: "api", Role: cluster.RoleAPIServer, MinSize: 1, MaxSize: 1})
 		}, none},
+		"MU710": {withRun(RunInspection{Budgets: []Budget{{Namespace: "shop", Name: "web", Current: true}}}), gossiping},
+		"MU711": {withFreeAddresses(1, 1, 0), withFreeAddresses(1, 1, 1)},
+		"MU712": {withRun(RunInspection{Backups: []Backup{{Etcd: "main"}}}), withRun(RunInspection{Backups: []Backup{{Etcd: "main", Found: true}}})},
+		"MU713": {both(gossiping, func(in *Input) { nodes(in).Suspended = []string{"Launch"} }), gossiping},
+		"MU714": {withRun(RunInspection{Health: &Health{Failures: []string{"node a is not Ready"}}}), withRun(RunInspection{Health: &Health{}})},
+		"MU715": {withRun(RunInspection{Health: &Health{Cordoned: []string{workers}}}), withRun(RunInspection{Health: &Health{}})},
 		"MU605": {func(in *Input) { in.Spec.DNSControllerGossip = &cluster.GossipConfig{} }, none},
 		"MU606": {func(in *Input) { in.Manifest.Terraform = true }, none},
 		"MU609": {func(in *Input) { in.Spec.API.LoadBalancer.EndsTLS = true }, none},

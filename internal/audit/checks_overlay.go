@@ -302,8 +302,10 @@ func joinability(in Input, r *Report) {
 	for _, g := range r.Groups {
 		switch g.Joinable {
 		case DoesNotJoin:
-			l := g.firstLink(Broken)
-			r.addFinding("MU501", g.Name, "%s: %s", l.Name, l.Detail)
+			at := slices.IndexFunc(g.Evidence, func(l Link) bool { return l.State == Broken && !in.reportedAsSuspended(g.Name, l) })
+			if at >= 0 {
+				r.addFinding("MU501", g.Name, "%s: %s", g.Evidence[at].Name, g.Evidence[at].Detail)
+			}
 		case Unknown:
 			if in.Cloud != nil { // else every group has the same reason, listed in Unknown
 				l := g.undecidedLink()

@@ -17,6 +17,7 @@ var upgradeChecks = []func(Input, *Report){
 	pendingKubernetesVersion,
 	unappliedChanges,
 	checkImages,
+	runChecks,
 }
 
 // Inspection holds what only the checks of the upgrade need, and a run therefore does not read again and again. A part that
@@ -27,6 +28,8 @@ type Inspection struct {
 	Images map[string]cloud.Image
 	// OSImages holds status.nodeInfo.osImage of the Nodes, by instance ID.
 	OSImages map[string]string
+	// Run shows whether the rolling replacements can complete.
+	Run RunInspection
 	// Gaps are the reads that failed.
 	Gaps []cloud.Gap
 }

@@ -101,6 +101,8 @@ type Group struct {
 	Instances []Instance   `json:"instances"`
 	// Suspended are the suspended processes of an Auto Scaling group that a replacement needs; see [NeededProcesses].
 	Suspended []string `json:"suspended,omitempty"`
+	// Subnets are the IDs of the subnets in which an Auto Scaling group launches instances.
+	Subnets []string `json:"-"`
 }
 
 // Living returns the instances that are running or starting. A state that it does not know counts as living.
@@ -172,6 +174,8 @@ type Instance struct {
 	Launched time.Time   `json:"launched,omitzero"`
 	// Held are the private addresses of a control-plane instance beside Addr.
 	Held []netip.Addr `json:"held,omitempty"`
+	// AddressCount is how many IPv4 addresses it takes from its subnet, with those for its pods; 0 if unknown.
+	AddressCount int `json:"-"`
 	// Detached instances belong to the cluster but to no group, as while kOps surges.
 	Detached bool `json:"detached,omitempty"`
 	// Link is what kOps knows it by, where that is not its ID.

@@ -32,6 +32,10 @@ func (g Group) CheckReplaces() error {
 		return nil
 	}
 	return fmt.Errorf("the Auto Scaling group of %s has %s suspended, so a terminated instance would get no working replacement; "+
-		"check spec.suspendProcesses, and run: aws autoscaling resume-processes --auto-scaling-group-name %s --scaling-processes %s",
-		g.Name, strings.Join(g.Suspended, ", "), g.ID, strings.Join(g.Suspended, " "))
+		"check spec.suspendProcesses, and run: %s", g.Name, strings.Join(g.Suspended, ", "), g.ResumeCommand())
+}
+
+// ResumeCommand returns the command that resumes the suspended processes.
+func (g Group) ResumeCommand() string {
+	return "aws autoscaling resume-processes --auto-scaling-group-name " + g.ID + " --scaling-processes " + strings.Join(g.Suspended, " ")
 }

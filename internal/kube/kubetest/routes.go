@@ -95,6 +95,9 @@ func (s *Server) discovery(handle handleFunc) {
 			{Name: "pods", Namespaced: true, Kind: "Pod"}, {Name: "pods/eviction", Namespaced: true, Group: "policy", Version: "v1", Kind: "Eviction"},
 		}}, nil
 	})
+	handle("GET /apis/policy/v1/poddisruptionbudgets", func(*http.Request) (any, *metav1.Status) {
+		return policyv1.PodDisruptionBudgetList{Items: slices.Clone(s.budgets)}, nil
+	})
 	handle("GET /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets", func(r *http.Request) (any, *metav1.Status) {
 		list := policyv1.PodDisruptionBudgetList{}
 		for _, b := range s.budgets {

@@ -168,15 +168,18 @@ func (d *drainer) sayf(format string, args ...any) {
 	d.say(fmt.Sprintf(format, args...))
 }
 
-// evictable lists the pods to evict: all but static ones, which only the kubelet
+// Evicts reports whether a drain evicts a pod. It leaves static pods, which only the kubelet
 // can stop, and those of DaemonSets, which would be recreated at once.
+func Evicts(p *corev1.Pod) bool {
+	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
+	c := metav1.GetControllerOf(p)
+	return !static && (c == nil || c.Kind != "DaemonSet")
+}
+
+// evictable lists the pods to evict.
 func (d *drainer) evictable(ctx context.Context) ([]corev1.Pod, error) {
 	pods, err := Pods(ctx, d.Client, d.node)
-	return slices.DeleteFunc(pods, func(p corev1.Pod) bool {
-		_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
-		c := metav1.GetControllerOf(&p)
-		return static || c != nil && c.Kind == "DaemonSet"
-	}), err
+	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !Evicts(&p) }), err
 }
 
 // evict evicts all pods in parallel and waits until they are gone.

@@ -26,6 +26,9 @@ var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectLastUpdate,
 	(*Cluster).inspectImages,
 	(*Cluster).inspectOperatingSystems,
+	(*Cluster).inspectBackups,
+	(*Cluster).inspectSubnets,
+	(*Cluster).inspectWorkloads,
 }
 
 // Inspect reads what only the checks of the upgrade need, from the state store and the cloud that c was read from, and from

@@ -157,9 +157,6 @@ func FromSpec(c *cluster.Cluster, r cluster.Release, a Options) Problem {
 	p.observeHosts(c, nil, a)
 	p.addStepBlockers(c, nil)
 	p.setLimit(c, a.MaxAway)
-	if p.Via != Lab && !p.reached(s) {
-		p.Blocked = append(p.Blocked, suspendedInSpec(c)...)
-	}
 	return p
 }
 

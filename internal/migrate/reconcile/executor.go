@@ -47,6 +47,12 @@ type PreflightChecker interface {
 	Lacks(steps []plan.Planned) []string
 }
 
+// ApprovalAdviser is an executor that has something to tell the person who is asked to approve a step.
+type ApprovalAdviser interface {
+	// AdviseApproval returns what to know about the cluster before approving, one line each. It changes nothing.
+	AdviseApproval(ctx context.Context, s plan.Planned) []string
+}
+
 // World is a cluster as observed by an executor.
 type World struct {
 	// Facts are what a plan rests on; see [plan.Changed].

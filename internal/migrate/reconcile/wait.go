@@ -35,6 +35,9 @@ func (d *driver) checkControl(ctx context.Context, s plan.Planned) error {
 		case ended == "":
 			return d.noteContinuation(c, s, waiting != "")
 		case why != waiting:
+			if ended == EndedHolding {
+				d.adviseApproval(ctx, s)
+			}
 			if d.Wait {
 				d.Progress.Waiting(why, how)
 			}
@@ -47,6 +50,18 @@ func (d *driver) checkControl(ctx context.Context, s plan.Planned) error {
 			return stop{Ended: ended, Why: why + "; " + how}
 		}
 		sleep(ctx, d.Poll)
+	}
+}
+
+func (d *driver) adviseApproval(ctx context.Context, s plan.Planned) {
+	adviser, ok := d.Executor.(ApprovalAdviser)
+	if !ok {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
+	defer cancel()
+	for _, line := range adviser.AdviseApproval(ctx, s) {
+		d.Progress.Note(line)
 	}
 }
 

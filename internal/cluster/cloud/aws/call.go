@@ -24,6 +24,7 @@ const (
 	describeTemplateVersions action = "ec2:DescribeLaunchTemplateVersions"
 	describeInterfaces       action = "ec2:DescribeNetworkInterfaces"
 	describeSecurityGroups   action = "ec2:DescribeSecurityGroups"
+	describeSubnets          action = "ec2:DescribeSubnets"
 	describeInstanceHealth   action = "elasticloadbalancing:DescribeInstanceHealth"
 	describeListeners        action = "elasticloadbalancing:DescribeListeners"
 	describeLoadBalancers    action = "elasticloadbalancing:DescribeLoadBalancers"
@@ -46,6 +47,7 @@ var permissions = map[action]string{
 	describeTemplateVersions: "what instances boot with, by user-data",
 	describeInterfaces:       "addresses of the network load balancer",
 	describeSecurityGroups:   "who may reach whom",
+	describeSubnets:          "free IP addresses for a surge or a new load balancer",
 	describeInstanceHealth:   "targets of a classic load balancer",
 	describeListeners:        "ports of the load balancer",
 	describeLoadBalancers:    "load balancers",

@@ -128,6 +128,7 @@ func (l *lookup) groupOf(g asgtypes.AutoScalingGroup) *group {
 			Max:     int(aws.ToInt32(g.MaxSize)),
 			Desired: int(aws.ToInt32(g.DesiredCapacity)),
 			Zones:   slices.Sorted(slices.Values(g.AvailabilityZones)),
+			Subnets: strings.Fields(strings.ReplaceAll(aws.ToString(g.VPCZoneIdentifier), ",", " ")),
 		},
 		targets:  g.TargetGroupARNs,
 		classics: g.LoadBalancerNames,
@@ -230,6 +231,7 @@ func machineOf(i ec2types.Instance) machine {
 		role:  roleOf(tags),
 		asg:   tags[tagScalingGroup],
 	}
+	m.AddressCount = countAddresses(i)
 	if i.State != nil {
 		m.State = string(i.State.Name)
 	}

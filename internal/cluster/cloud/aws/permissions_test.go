@@ -29,7 +29,8 @@ func TestThePermissionsAreTheCalls(t *testing.T) {
 	unbalanced := cloudtest.Small()
 	unbalanced.Balanced = false
 	called := map[string]bool{}
-	called["ec2:DescribeImages"] = true // by Images, which is not part of an observation
+	called["ec2:DescribeImages"] = true  // by Images, which is not part of an observation
+	called["ec2:DescribeSubnets"] = true // by Subnets, likewise
 	for _, api := range []http.Handler{
 		worldAPI{cloudtest.Small()},
 		worldAPI{unbalanced},

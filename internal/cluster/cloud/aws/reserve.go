@@ -19,14 +19,13 @@ import (
 
 const (
 	createReservation action = "ec2:CreateSubnetCidrReservation"
-	describeSubnets   action = "ec2:DescribeSubnets"
 	getReservations   action = "ec2:GetSubnetCidrReservations"
 )
 
 // ReservePermissions returns the IAM actions that [Operator.Reserve] needs in addition to [Permissions]. AWS cannot hold a
 // reservation to one subnet (Service Authorization Reference, Amazon EC2), so they are not among [ChangePermissions].
 func ReservePermissions() []string {
-	return []string{string(createReservation), string(describeSubnets), string(getReservations)}
+	return []string{string(createReservation), string(getReservations)}
 }
 
 // Reserve reserves an address for a group in the subnet of one of its instances, unless it has one there. AWS then gives it

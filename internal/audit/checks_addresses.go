@@ -1,0 +1,146 @@
+package audit
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
+)
+
+// Capacity is the room that a VPC has for more instances.
+type Capacity struct {
+	// Subnets are all IPv4 subnets of the VPC.
+	Subnets []cloud.Subnet
+	// Surge is how many new instances each worker group launches before it terminates old ones.
+	Surge map[string]int
+}
+
+// balancerAddresses is how many free addresses AWS requires in each subnet of a new NLB, unless it is internal and is given its
+// address there (Network Load Balancer guide, "Update the Availability Zones for your Network Load Balancer").
+const balancerAddresses = 8
+
+func freeAddresses(in Input, r *Report) {
+	capacity := in.Inspection.Run.Capacity
+	if capacity == nil || in.Cloud == nil {
+		return
+	}
+	for _, g := range in.Cloud.Groups {
+		if surge := min(capacity.Surge[g.Name], len(g.Living())); surge > 0 {
+			surgeAddresses(in, r, g, surge)
+		}
+	}
+	if _, exists := in.Cloud.APIBalancer(); !exists {
+		if _, unknown := in.gap(cloud.GapLoadBalancers, ""); !unknown {
+			newBalancerAddresses(in, r)
+		}
+	}
+}
+
+// surgeAddresses blocks only if no instance can launch. What a node takes beyond its first address depends on its pods.
+func surgeAddresses(in Input, r *Report, g cloud.Group, surge int) {
+	subnets := slices.DeleteFunc(slices.Clone(in.Inspection.Run.Capacity.Subnets), func(s cloud.Subnet) bool { return !slices.Contains(g.Subnets, s.ID) })
+	if len(subnets) == 0 || len(subnets) < len(g.Subnets) {
+		return // an IPv6-only subnet does not run out
+	}
+	perNode, free, fit := addressesPerNode(g), 0, 0
+	for _, s := range subnets {
+		free, fit = free+s.Free, fit+s.Free/perNode
+	}
+	if fit >= surge {
+		return
+	}
+	f := r.addFinding("MU711", g.Name, "%s has too few free IP addresses to surge by %d, at %d per node: %s", g.Name, surge, perNode, describeSubnets(subnets))
+	f.Next = fmt.Sprintf("free addresses, add a subnet to the group, or replace its nodes without a surge by setting spec.rollingUpdate.maxSurge to 0: "+
+		"kops edit instancegroup %s --name %s", g.Name, in.Spec.Name)
+	if free > 0 {
+		r.warnOfAddresses(f)
+	}
+}
+
+// addressesPerNode returns the median of a group's instances. With Amazon VPC CNI or Cilium ENI it includes their pods' addresses.
+func addressesPerNode(g cloud.Group) int {
+	var counts []int
+	for _, i := range g.Living() {
+		counts = append(counts, i.AddressCount)
+	}
+	slices.Sort(counts)
+	return max(1, counts[len(counts)/2])
+}
+
+// newBalancerAddresses blocks only if the spec says where the NLB goes. Otherwise the plan may do without one.
+func newBalancerAddresses(in Input, r *Report) {
+	var full []cloud.Subnet
+	for _, wanted := range in.balancerSubnets() {
+		at := slices.IndexFunc(in.Inspection.Run.Capacity.Subnets, func(s cloud.Subnet) bool {
+			return s.ID == wanted.At("id").Text() || !wanted.At("id").IsSet() && s.CIDR.String() == wanted.At("cidr").Text()
+		})
+		if at >= 0 && in.Inspection.Run.Capacity.Subnets[at].Free < balancerAddresses {
+			full = append(full, in.Inspection.Run.Capacity.Subnets[at])
+		}
+	}
+	if len(full) == 0 {
+		return
+	}
+	f := r.addFinding("MU711", "spec.api.loadBalancer", "a new NLB needs %d free IP addresses in each of its subnets: %s", balancerAddresses, describeSubnets(full))
+	f.Next = "free addresses, or choose other subnets in spec.api.loadBalancer.subnets: kops edit cluster --name " + in.Spec.Name
+	if in.Spec.API.LoadBalancer == nil {
+		r.warnOfAddresses(f)
+	}
+}
+
+// warnOfAddresses turns a blocker into a warning.
+func (r *Report) warnOfAddresses(f *Finding) {
+	f.Severity, f.Blocks = Medium, Nothing
+	r.warn("IP addresses", f.Observed+" (MU711)")
+}
+
+// balancerSubnets returns the entries of spec.subnets in which AWS would choose the addresses of the API's NLB, as kOps selects
+// them (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go:68). Without a load balancer in the spec it returns those of both types.
+func (in Input) balancerSubnets() (chosen []upgrade.Field) {
+	spec := in.Manifest.Spec.Cluster
+	subnets, balancer := spec.At("subnets").Items(), spec.At("api", "loadBalancer")
+	if named := balancer.At("subnets").Items(); len(named) > 0 {
+		return slices.DeleteFunc(subnets, func(s upgrade.Field) bool {
+			return !slices.ContainsFunc(named, func(n upgrade.Field) bool {
+				return n.At("name").Text() == s.At("name").Text() && !n.At("privateIPv4Address").IsSet()
+			})
+		})
+	}
+	slices.SortFunc(subnets, func(a, b upgrade.Field) int {
+		return cmp.Or(cmp.Compare(in.balancerScore(b), in.balancerScore(a)), cmp.Compare(a.At("name").Text(), b.At("name").Text()))
+	})
+	type place struct {
+		zone     string
+		internal bool
+	}
+	taken := map[place]bool{}
+	for _, s := range subnets {
+		kind := s.At("type").Text()
+		p := place{s.At("zone").Text(), kind == "Private" || kind == "DualStack"}
+		if !taken[p] && (!balancer.IsSet() || p.internal == (balancer.At("type").Text() == string(cluster.LoadBalancerInternal))) {
+			chosen, taken[p] = append(chosen, s), true
+		}
+	}
+	return chosen
+}
+
+// balancerScore ranks the subnets of a zone (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go, chooseBestSubnetForELB).
+func (in Input) balancerScore(subnet upgrade.Field) int {
+	score := map[string]int{"DualStack": 2, "Utility": 3}[subnet.At("type").Text()]
+	if slices.ContainsFunc(in.Spec.GroupsOf(cluster.RoleControlPlane), func(g cluster.Group) bool { return slices.Contains(g.Subnets, subnet.At("name").Text()) }) {
+		score++
+	}
+	return score
+}
+
+func describeSubnets(subnets []cloud.Subnet) string {
+	texts := make([]string, len(subnets))
+	for i, s := range subnets {
+		texts[i] = fmt.Sprintf("%s (%s) has %d", s.ID, s.CIDR, s.Free)
+	}
+	return strings.Join(texts, ", ")
+}

@@ -1,0 +1,82 @@
+package audit
+
+import (
+	"fmt"
+)
+
+// AllowBlockedDrain is the annotation with which an operator declares that somebody will move the pods of a PodDisruptionBudget.
+const AllowBlockedDrain = "muster.dev/allow-blocked-drain"
+
+// Budget is a PodDisruptionBudget that would refuse, now, the eviction of a pod which a migration has to evict.
+type Budget struct {
+	Namespace, Name string
+	// Setting is its minAvailable or maxUnavailable, with the value; empty if it has neither.
+	Setting string
+	// OnWorkers is false if all such pods run on the control plane.
+	OnWorkers bool
+	// SharedPod is one of them that the budget SharedWith covers too; empty if there is none.
+	SharedPod, SharedWith string
+	// Expected, Desired and Healthy are the counts of pods in its status. They are valid if Current is true.
+	Expected, Desired, Healthy int
+	Current                    bool
+	// SyncError is why the disruption controller cannot compute the status; empty if it can.
+	SyncError string
+	// Manager is the custom resource that owns it or its pods; empty if there is none.
+	Manager string
+	// Allowed is true if it has the annotation [AllowBlockedDrain].
+	Allowed bool
+}
+
+func (b Budget) String() string { return b.Namespace + "/" + b.Name }
+
+// neverAllows says why the budget would refuse evictions even with every pod healthy; empty if it would not.
+func (b Budget) neverAllows() string {
+	switch {
+	case b.SyncError != "":
+		return "Kubernetes cannot compute its status (" + b.SyncError + ")"
+	case !b.Current:
+		return ""
+	case b.Setting == "":
+		return "it has neither minAvailable nor maxUnavailable"
+	case b.Expected == 0:
+		return "it has " + b.Setting + ", which needs pods that a workload controller manages"
+	case b.Desired >= b.Expected:
+		return fmt.Sprintf("with %s it requires %d of %d pods", b.Setting, b.Desired, b.Expected)
+	}
+	return ""
+}
+
+func disruptionBudgets(in Input, r *Report) {
+	var waiting, delegated []string
+	for _, b := range in.Inspection.Run.Budgets {
+		var f *Finding
+		switch why := b.neverAllows(); {
+		case b.SharedPod != "":
+			f = r.addFinding("MU710", b.String(), "PodDisruptionBudgets %s and %s both cover pod %s, and Kubernetes evicts no pod that has more than one", b, b.SharedWith, b.SharedPod)
+			f.Next = fmt.Sprintf("delete one of them, or narrow its selector: kubectl -n %s edit pdb %s", b.Namespace, b.Name)
+		case why != "" && b.Allowed:
+			delegated = append(delegated, b.String())
+		case why != "" && b.Manager != "": // operators of databases and storage relax theirs once a node is cordoned
+			delegated = append(delegated, b.String()+" (managed by "+b.Manager+")")
+		case why != "":
+			f = r.addFinding("MU710", b.String(), "PodDisruptionBudget %s never allows an eviction: %s", b, why)
+			f.Next = fmt.Sprintf("add a replica, or relax the budget: kubectl -n %s edit pdb %s. If you or a controller will move its pods during the drain: "+
+				"kubectl -n %[1]s annotate pdb %[2]s %s=true", b.Namespace, b.Name, AllowBlockedDrain)
+		case b.Current:
+			waiting = append(waiting, fmt.Sprintf("%s (%d of %d pods healthy)", b, b.Healthy, b.Expected))
+		default:
+			waiting = append(waiting, b.String())
+		}
+		if f != nil {
+			f.Blocks = in.stageReplacing(b.OnWorkers)
+		}
+	}
+	expectBlockedDrains(r, waiting, "until their pods are healthy")
+	expectBlockedDrains(r, delegated, "until their pods are moved")
+}
+
+func expectBlockedDrains(r *Report, budgets []string, until string) {
+	if len(budgets) > 0 {
+		r.expect("Drains", "these PodDisruptionBudgets allow no eviction %s, and the run stops after --drain-timeout: %s", until, firstFew(budgets, ", "))
+	}
+}

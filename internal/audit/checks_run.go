@@ -1,0 +1,146 @@
+package audit
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// RunInspection is what shows whether the rolling replacements of a migration can complete. A nil part was not read.
+type RunInspection struct {
+	Backups  []Backup
+	Capacity *Capacity
+	Health   *Health
+	Budgets  []Budget
+}
+
+// Health is what the cluster's API shows of its nodes and critical pods.
+type Health struct {
+	// Failures are those that `kops validate cluster` would report, one line each.
+	Failures []string
+	// Cordoned are the worker groups whose Nodes are all cordoned.
+	Cordoned []string
+}
+
+// runChecks find what would stop a migration in a later step.
+func runChecks(in Input, r *Report) {
+	if !in.MigrationAhead() {
+		return
+	}
+	for _, check := range []func(Input, *Report){
+		etcdBackups, disruptionBudgets, freeAddresses, suspendedProcesses, validation, cordonedGroups, manualGroups, runInspectionMissing,
+	} {
+		check(in, r)
+	}
+}
+
+// MigrationAhead reports whether the cluster has yet to reach DNS mode None.
+func (in Input) MigrationAhead() bool { return in.progress() != cluster.None }
+
+// stageReplacing returns the next stage that replaces the workers, or else the control plane. Only None replaces the control plane.
+func (in Input) stageReplacing(workers bool) Stage {
+	if workers {
+		return in.nextStage(moves)
+	}
+	return ToNone
+}
+
+// warn is [Report.expect] for a risk that does not block the migration. Warnings come before other expectations.
+func (r *Report) warn(topic, text string) {
+	const prefix = "warning: "
+	at := slices.IndexFunc(r.Expect, func(e Expectation) bool { return !strings.HasPrefix(e.Text, prefix) })
+	if at < 0 {
+		at = len(r.Expect)
+	}
+	r.Expect = slices.Insert(r.Expect, at, Expectation{Topic: topic, Text: prefix + text})
+}
+
+// runInspectionMissing names the sources that were not given. A read that failed is a gap.
+func runInspectionMissing(in Input, r *Report) {
+	if in.Store == nil {
+		r.notChecked("etcd backups, free IP addresses, PodDisruptionBudgets and cluster validation: a manifest does not show them; run muster audit cluster %s", in.Spec.Name)
+	}
+}
+
+func suspendedProcesses(in Input, r *Report) {
+	if in.Spec.Cloud != cluster.AWS {
+		return
+	}
+	inSpec := map[string]bool{}
+	for _, g := range in.Spec.Groups {
+		suspended := cloud.NeededProcesses(g.SuspendProcesses, g.Role, g.ExternalLoadBalancers)
+		if len(suspended) == 0 || g.Role == cluster.RoleBastion || g.Size() == 0 {
+			continue
+		}
+		// Resuming them in AWS would not last: every update suspends them again
+		// (v1.36.2:upup/pkg/fi/cloudup/awstasks/autoscalinggroup.go:660).
+		inSpec[g.Name] = true
+		f := r.addFinding("MU713", g.Name, "spec.suspendProcesses of %s has %s, so a terminated instance would get no working replacement", g.Name, strings.Join(suspended, ", "))
+		f.Next = "remove them from the spec (kops edit instancegroup " + g.Name + " --name " + in.Spec.Name + "), and apply that with the kOps version " +
+			"that last updated the cluster: kops update cluster --name " + in.Spec.Name + " --yes"
+	}
+	if in.Cloud == nil {
+		return
+	}
+	for _, g := range in.Cloud.Groups {
+		if isSuspended(g) && !inSpec[g.Name] {
+			f := r.addFinding("MU713", g.Name, "the Auto Scaling group of %s has %s suspended, so a terminated instance would get no working replacement", g.Name, strings.Join(g.Suspended, ", "))
+			f.Next = "find out why they were suspended, then run: " + g.ResumeCommand()
+		}
+	}
+}
+
+// isSuspended reports whether a group has nodes that it would not replace.
+func isSuspended(g cloud.Group) bool {
+	return len(g.Suspended) > 0 && g.Role != cluster.RoleBastion && g.Desired+len(g.Living()) > 0
+}
+
+// reportedAsSuspended reports whether MU713 covers a broken link of a group.
+func (in Input) reportedAsSuspended(group string, l Link) bool {
+	return l.Name == LinkScaling && in.MigrationAhead() &&
+		slices.ContainsFunc(in.Cloud.Groups, func(g cloud.Group) bool { return g.Name == group && isSuspended(g) })
+}
+
+// validation does not block: failures often pass by themselves, and a run can be told to ignore a pod.
+func validation(in Input, r *Report) {
+	health := in.Inspection.Run.Health
+	if health == nil || len(health.Failures) == 0 {
+		return
+	}
+	failures := firstFew(health.Failures, "; ")
+	r.addFinding("MU714", in.Spec.Name, "%s", failures)
+	r.warn("Validation", "the cluster does not validate, which stops a run when it replaces nodes: "+failures+" (MU714)")
+}
+
+// cordonedGroups finds the groups on which the step prove could not run its pod. Only a cluster that gossips has that step.
+func cordonedGroups(in Input, r *Report) {
+	if health := in.Inspection.Run.Health; health != nil && in.progress() == cluster.Gossip {
+		for _, group := range health.Cordoned {
+			r.addFinding("MU715", group, "every node of %s is cordoned, so none can verify that the group reaches the API without gossip", group)
+		}
+	}
+}
+
+func manualGroups(in Input, r *Report) {
+	var names []string
+	for _, g := range in.Spec.Groups {
+		if g.RollingUpdate.Manual && g.Size() > 0 && (g.Role == cluster.RoleNode || g.Role == cluster.RoleControlPlane) {
+			names = append(names, g.Name)
+		}
+	}
+	if len(names) > 0 {
+		r.expect("Manual steps", "the run waits until you have replaced the nodes of %s yourself, because rollingUpdate.drainAndTerminate is false", firstFew(names, ", "))
+	}
+}
+
+// firstFew joins the first items of a list, and counts the rest.
+func firstFew(items []string, separator string) string {
+	const shown = 3
+	if len(items) <= shown {
+		return strings.Join(items, separator)
+	}
+	return strings.Join(items[:shown], separator) + separator + "and " + words.Thousands(len(items)-shown) + " more"
+}

@@ -1,0 +1,64 @@
+package aws
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+)
+
+var _ cloud.SubnetLister = (*Provider)(nil)
+
+// Subnets implements [cloud.SubnetLister].
+func (p *Provider) Subnets(ctx context.Context, besideID string) ([]cloud.Subnet, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	defer cancel()
+	found, err := p.findSubnets(ctx, "subnet-id", besideID)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) == 0 {
+		return nil, fmt.Errorf("subnet %s: %w", besideID, cloud.ErrNotFound)
+	}
+	if found, err = p.findSubnets(ctx, "vpc-id", aws.ToString(found[0].VpcId)); err != nil {
+		return nil, err
+	}
+	var all []cloud.Subnet
+	for _, s := range found {
+		if cidr, err := netip.ParsePrefix(aws.ToString(s.CidrBlock)); err == nil {
+			all = append(all, cloud.Subnet{ID: aws.ToString(s.SubnetId), CIDR: cidr, Free: int(aws.ToInt32(s.AvailableIpAddressCount))})
+		}
+	}
+	return all, nil
+}
+
+func (p *Provider) findSubnets(ctx context.Context, key, value string) (all []ec2types.Subnet, err error) {
+	for in := (ec2.DescribeSubnetsInput{Filters: []ec2types.Filter{filter(key, value)}}); ; {
+		out, err := call(ctx, &recorder{}, describeSubnets, value, p.ec2.DescribeSubnets, &in)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, out.Subnets...)
+		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
+			return all, nil
+		}
+	}
+}
+
+// addressesPerPrefix is the size of a prefix that is delegated to a network interface, which is always a /28.
+const addressesPerPrefix = 16
+
+// countAddresses returns how many IPv4 addresses an instance takes from its own subnet.
+func countAddresses(i ec2types.Instance) (n int) {
+	for _, eni := range i.NetworkInterfaces {
+		if aws.ToString(eni.SubnetId) == aws.ToString(i.SubnetId) {
+			n += len(eni.PrivateIpAddresses) + addressesPerPrefix*len(eni.Ipv4Prefixes)
+		}
+	}
+	return n
+}

@@ -1,0 +1,98 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
+)
+
+const (
+	// defaultBackupInterval is that of etcd-manager (v1.36.2:pkg/apis/kops/cluster.go:724).
+	defaultBackupInterval = 15 * time.Minute
+	// backupMetaFile is the last object that etcd-manager writes of a backup, in a folder that is named TIME-SEQUENCE
+	// (kubernetes-sigs/etcd-manager, pkg/backup/vfs.go).
+	backupMetaFile = "_etcd_backup.meta"
+	// maxIncompleteBackups bounds the folders that are opened in search of a complete backup.
+	maxIncompleteBackups = 5
+)
+
+func (c *Cluster) inspectBackups(ctx context.Context, from Sources) {
+	if c.Audit().MigrationAhead() {
+		backups, gaps := c.Backups(ctx, from.Store)
+		c.Inspection.Run.Backups, c.Inspection.Gaps = backups, append(c.Inspection.Gaps, gaps...)
+	}
+}
+
+// Backups returns the latest backup of each etcd cluster. It lists only the names of the backups, of which etcd-manager keeps about 260 by
+// default (v1.36.2:docs/operations/etcd_backup_restore_encryption.md).
+func (c *Cluster) Backups(ctx context.Context, st store.Store) (backups []audit.Backup, gaps []cloud.Gap) {
+	for _, etcd := range c.Features.Spec.Cluster.At("etcdClusters").Items() {
+		b := audit.Backup{Etcd: etcd.At("name").Text(), Interval: defaultBackupInterval}
+		if interval, err := time.ParseDuration(etcd.At("manager", "backupInterval").Text()); err == nil {
+			b.Interval = interval
+		}
+		var latest time.Time
+		prefix, err := c.backupPrefix(st, etcd)
+		if err == nil {
+			latest, err = latestBackup(ctx, st, prefix)
+		}
+		if err != nil {
+			gaps = append(gaps, cloud.Gap{What: "etcd backups", Subject: b.Etcd, Why: err.Error()})
+			continue
+		}
+		if b.Store, b.Found = store.Where(st, prefix), !latest.IsZero(); b.Found {
+			b.Age = time.Since(latest)
+		}
+		backups = append(backups, b)
+	}
+	return backups, gaps
+}
+
+// backupPrefix returns the key of an etcd cluster's backupStore (v1.36.2:pkg/model/components/etcdmanager/options.go:62).
+func (c *Cluster) backupPrefix(st store.Store, etcd upgrade.Field) (string, error) {
+	root := store.Where(st, "")
+	base := strings.TrimRight(cmp.Or(c.Features.Spec.Cluster.At("configBase").Text(), root+c.Spec.Name), "/")
+	url := strings.TrimRight(etcd.At("backups", "backupStore").Text(), "/")
+	if url == "" && strings.HasPrefix(root, "file://") && !strings.HasPrefix(base, "file://") {
+		return "", fmt.Errorf("etcd-manager writes them below %s, of which this state store is a copy", base)
+	}
+	if url == "" {
+		return c.Spec.Name + "/backups/etcd/" + etcd.At("name").Text(), nil
+	}
+	if prefix, ok := strings.CutPrefix(url, root); ok {
+		return prefix, nil
+	}
+	return "", fmt.Errorf("they are outside the state store; check them with: etcd-manager-ctl --backup-store=%s list-backups", url)
+}
+
+// latestBackup returns the time of the latest complete backup; zero if there is none.
+func latestBackup(ctx context.Context, st store.Store, prefix string) (time.Time, error) {
+	names, err := st.Names(ctx, prefix)
+	if err != nil {
+		return time.Time{}, err
+	}
+	incomplete := 0
+	for _, name := range slices.Backward(names) {
+		stamp, _, _ := strings.Cut(name, "Z")
+		taken, err := time.Parse(time.RFC3339, stamp+"Z")
+		if err != nil {
+			continue // such as the folder "control"
+		}
+		files, err := st.Names(ctx, prefix+"/"+name)
+		if err != nil || slices.Contains(files, backupMetaFile) {
+			return taken, err
+		}
+		if incomplete++; incomplete == maxIncompleteBackups {
+			return time.Time{}, fmt.Errorf("the latest %d in %s are incomplete", incomplete, store.Where(st, prefix))
+		}
+	}
+	return time.Time{}, nil
+}

@@ -1,0 +1,117 @@
+package observe
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// budgetIndex matches pods to PodDisruptionBudgets as the eviction API does (Kubernetes, pkg/registry/core/pod/storage/eviction.go).
+// Its keys are namespaces.
+type budgetIndex map[string][]*indexedBudget
+
+type indexedBudget struct {
+	object   policyv1.PodDisruptionBudget
+	selector labels.Selector
+	summary  audit.Budget
+	refuses  bool
+}
+
+func (x budgetIndex) add(b policyv1.PodDisruptionBudget) {
+	if selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil {
+		x[b.Namespace] = append(x[b.Namespace], &indexedBudget{object: b, selector: selector, summary: summarizeBudget(b)})
+	}
+}
+
+func summarizeBudget(b policyv1.PodDisruptionBudget) audit.Budget {
+	s := audit.Budget{
+		Namespace: b.Namespace, Name: b.Name, Manager: customOwner(b.OwnerReferences), Allowed: b.Annotations[audit.AllowBlockedDrain] == "true",
+		Expected: int(b.Status.ExpectedPods), Desired: int(b.Status.DesiredHealthy), Healthy: int(b.Status.CurrentHealthy),
+		Current: b.Status.ObservedGeneration >= b.Generation,
+	}
+	switch {
+	case b.Spec.MaxUnavailable != nil:
+		s.Setting = "maxUnavailable " + b.Spec.MaxUnavailable.String()
+	case b.Spec.MinAvailable != nil:
+		s.Setting = "minAvailable " + b.Spec.MinAvailable.String()
+	}
+	for _, c := range b.Status.Conditions {
+		if c.Type == policyv1.DisruptionAllowedCondition && c.Reason == policyv1.SyncFailedReason {
+			s.SyncError = words.Line(cmp.Or(c.Message, c.Reason))
+		}
+	}
+	return s
+}
+
+// customOwner returns the kind and name of an owner that is a custom resource; empty if there is none. The built-in workload
+// APIs have no dot in their group.
+func customOwner(owners []metav1.OwnerReference) string {
+	for _, o := range owners {
+		if strings.Contains(o.APIVersion, ".") {
+			return o.Kind + " " + o.Name
+		}
+	}
+	return ""
+}
+
+// cover records a pod that a drain would evict from a node of the given role.
+func (x budgetIndex) cover(p *corev1.Pod, role cluster.Role) {
+	if phase := p.Status.Phase; p.DeletionTimestamp != nil || phase == corev1.PodPending || phase == corev1.PodSucceeded || phase == corev1.PodFailed {
+		return // evicted whatever its budget says
+	}
+	var matches []*indexedBudget
+	for _, b := range x[p.Namespace] {
+		if b.selector.Matches(labels.Set(p.Labels)) {
+			matches = append(matches, b)
+		}
+	}
+	if len(matches) == 0 {
+		return
+	}
+	b := matches[0]
+	switch {
+	case len(matches) > 1:
+		b.summary.SharedPod, b.summary.SharedWith = p.Name, matches[1].summary.String()
+	case b.allowsEviction(p):
+		return
+	}
+	b.refuses = true
+	b.summary.OnWorkers = b.summary.OnWorkers || role == cluster.RoleNode
+	b.summary.Manager = cmp.Or(b.summary.Manager, customOwner(p.OwnerReferences))
+}
+
+func (b *indexedBudget) allowsEviction(p *corev1.Pod) bool {
+	status, policy := b.object.Status, b.object.Spec.UnhealthyPodEvictionPolicy
+	ready := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
+	switch {
+	case !ready && policy != nil && *policy == policyv1.AlwaysAllow:
+		return true
+	case !ready && status.DesiredHealthy > 0 && status.CurrentHealthy >= status.DesiredHealthy:
+		return true
+	}
+	return b.summary.Current && status.DisruptionsAllowed > 0
+}
+
+// refusing returns the budgets that would refuse the eviction of a recorded pod.
+func (x budgetIndex) refusing() (all []audit.Budget) {
+	for _, namespace := range slices.Sorted(maps.Keys(x)) {
+		for _, b := range x[namespace] {
+			if b.refuses {
+				all = append(all, b.summary)
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,179 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/drain"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// inspectWorkloads reads what the cluster's API shows of the validations and drains that a run will do.
+func (c *Cluster) inspectWorkloads(ctx context.Context, from Sources) {
+	const what = "PodDisruptionBudgets and cluster validation"
+	switch {
+	case !c.Audit().MigrationAhead():
+	case from.API == nil:
+		c.addInspectionGap(what, "they need the cluster's API; pass --context")
+	case c.Cloud == nil:
+		c.addInspectionGap(what, "the cloud was not observed")
+	default:
+		if err := c.readWorkloads(ctx, from.API); err != nil {
+			c.addInspectionGap(what, words.Line(err.Error()))
+		}
+	}
+}
+
+func (c *Cluster) readWorkloads(ctx context.Context, api API) error {
+	status := &audit.Health{}
+	groups, err := c.validateNodes(ctx, api, status)
+	if err != nil {
+		return err
+	}
+	budgets := budgetIndex{}
+	if err := eachObject(ctx, api, "/apis/policy/v1/poddisruptionbudgets", budgets.add); err != nil {
+		c.addInspectionGap("PodDisruptionBudgets", words.Line(err.Error()))
+	}
+	err = eachObject(ctx, api, "/api/v1/pods", func(summary podSummary) {
+		p := summary.pod()
+		g, onInstance := groups[p.Spec.NodeName]
+		if f, fails := podFailure(p, onInstance); fails {
+			status.Failures = append(status.Failures, f)
+		}
+		if onInstance && !g.RollingUpdate.Manual && g.Role != cluster.RoleAPIServer && drain.Evicts(p) {
+			budgets.cover(p, g.Role)
+		}
+	})
+	if err == nil {
+		c.Inspection.Run.Health, c.Inspection.Run.Budgets = status, budgets.refusing()
+	}
+	return err
+}
+
+// podFailure leaves out what a run ignores too: dns-controller, and the pods that a terminated instance has left behind.
+func podFailure(p *corev1.Pod, onInstance bool) (string, bool) {
+	f, fails := health.PodFailure(p)
+	if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == "dns-controller" || health.BelongsToNode(p) && !onInstance {
+		return "", false
+	}
+	return f.String(), fails
+}
+
+// validateNodes adds the failures of the instance groups to status, and returns the instance group of each Node, by name.
+func (c *Cluster) validateNodes(ctx context.Context, api API, status *audit.Health) (map[string]cluster.Group, error) {
+	nodes := nodesByInstance{}
+	if err := eachObject(ctx, api, "/api/v1/nodes", nodes.add); err != nil {
+		return nil, err
+	}
+	groups := map[string]cluster.Group{}
+	for _, g := range c.Cloud.Groups {
+		at := slices.IndexFunc(c.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
+		if at < 0 || g.Role == cluster.RoleBastion {
+			continue
+		}
+		for _, name := range nodes.validate(g, status) {
+			groups[name] = c.Spec.Groups[at]
+		}
+	}
+	if len(groups) == 0 {
+		return nil, errors.New("no Node of the API server is an instance of the cluster; check --context")
+	}
+	return groups, nil
+}
+
+// nodesByInstance has each Node under its name, and under the end of its provider ID.
+type nodesByInstance map[string][]*corev1.Node
+
+func (x nodesByInstance) add(summary nodeSummary) {
+	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: summary.Metadata.Name}, Spec: summary.Spec, Status: corev1.NodeStatus{Conditions: summary.Status.Conditions}}
+	for _, key := range []string{n.Name, path.Base(n.Spec.ProviderID)} {
+		x[key] = append(x[key], n)
+	}
+}
+
+// of returns the Node of an instance; nil if it has not registered.
+func (x nodesByInstance) of(i cloud.Instance) *corev1.Node {
+	for _, n := range slices.Concat(x[path.Base(i.ID)], x[path.Base(i.Name)]) {
+		if i.RunsNode(n.Name, n.Spec.ProviderID) {
+			return n
+		}
+	}
+	return nil
+}
+
+// validate adds the failures of a group to status, and returns the names of its Nodes.
+func (x nodesByInstance) validate(g cloud.Group, status *audit.Health) (names []string) {
+	fail := func(format string, args ...any) {
+		status.Failures = append(status.Failures, fmt.Sprintf(format, args...))
+	}
+	running, cordoned := g.Living(), 0
+	if len(running) < g.Desired {
+		fail("instance group %s has %d of %d instances", g.Name, len(running), g.Desired)
+	}
+	for _, i := range running {
+		n := x.of(i)
+		if n == nil {
+			fail("instance %s of %s has not registered", i.ID, g.Name)
+			continue
+		}
+		if problem := health.NodeProblem(n); problem != "" {
+			fail("node %s %s", n.Name, problem)
+		}
+		if names = append(names, n.Name); n.Spec.Unschedulable {
+			cordoned++
+		}
+	}
+	if g.Role == cluster.RoleNode && cordoned > 0 && cordoned == len(running) {
+		status.Cordoned = append(status.Cordoned, g.Name)
+	}
+	return names
+}
+
+// nodeSummary and podSummary have only the fields that are needed, which makes a large cluster much cheaper to decode.
+type (
+	nodeSummary struct {
+		Metadata struct{ Name string }
+		Spec     corev1.NodeSpec
+		Status   struct{ Conditions []corev1.NodeCondition }
+	}
+	podSummary struct {
+		Metadata metav1.ObjectMeta
+		Spec     struct{ NodeName, PriorityClassName string }
+		Status   corev1.PodStatus
+	}
+)
+
+func (s podSummary) pod() *corev1.Pod {
+	return &corev1.Pod{ObjectMeta: s.Metadata, Spec: corev1.PodSpec{NodeName: s.Spec.NodeName, PriorityClassName: s.Spec.PriorityClassName}, Status: s.Status}
+}
+
+// eachObject visits the objects of a collection, a page at a time.
+func eachObject[T any](ctx context.Context, api API, collection string, visit func(T)) error {
+	for query := (url.Values{"limit": {"500"}}); ; {
+		var page struct {
+			Metadata struct{ Continue string }
+			Items    []T
+		}
+		if err := api.Get(ctx, collection, query, maxPageBytes, &page); err != nil {
+			return fmt.Errorf("list %s: %w", path.Base(collection), err)
+		}
+		for _, item := range page.Items {
+			visit(item)
+		}
+		if page.Metadata.Continue == "" {
+			return nil
+		}
+		query.Set("continue", page.Metadata.Continue)
+	}
+}
