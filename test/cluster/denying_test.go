@@ -8,6 +8,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"regexp"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -48,6 +49,9 @@ func startDenyingAWS(t *testing.T, aws string, denies func(call string) bool) *d
 		call := r.Method + " " + r.URL.Path
 		if m := action.FindSubmatch(body); m != nil {
 			call = string(m[1])
+		}
+		if _, target, ok := strings.Cut(r.Header.Get("X-Amz-Target"), "."); ok { // the JSON protocol of EventBridge and SQS
+			call = target
 		}
 		denied := denies(call)
 		d.mu.Lock()

@@ -25,6 +25,7 @@ type auditOptions struct {
 	failOn   string
 	accept   string
 	readyFor string
+	kops     string
 	strict   bool
 	kube     kube.Config
 	more     auditflags.Flags
@@ -96,6 +97,9 @@ pods that have a copy of a node's hosts file and ask for the cluster's names, an
 pods that call protokube, and reads in cloud-init's log on a node of each group whether
 /etc/hosts is rewritten at boot. With -f it judges a manifest alone.
 
+With --ready-for and --kops, that binary judges the spec, too: it runs kops update
+cluster without --yes, which changes nothing. Its refusal is a blocker.
+
 What only nodes can see, files bring: --gossip what muster gossip inspect -o json
 printed, --hosts a copy of a node's /etc/hosts.
 
@@ -138,6 +142,7 @@ exit codes: 0 nothing at or above --fail-on, 3 findings (with --ready-for: not r
 	f.StringVar(&o.failOn, "fail-on", string(audit.High), "the lowest `severity` that gives exit 3: critical, high, medium, low, info, or none")
 	f.StringVar(&o.accept, "accept", "", "`file` of accepted findings")
 	f.StringVar(&o.readyFor, "ready-for", "", "answer only whether kOps `1.36 or 1.37` can be used on the cluster now")
+	f.StringVar(&o.kops, "kops", "", "with --ready-for, also run the preview of this kops `binary`, of that release")
 	f.StringVar(&o.kube.Kubeconfig, "kubeconfig", "", "look at the cluster's pods as well, by the kubeconfig in this `file`")
 	f.StringVar(&o.kube.Context, "context", "", "or by this context's `name` in it, or in $KUBECONFIG or ~/.kube/config")
 	f.BoolVar(&o.strict, "strict", false, "take what cannot be seen from here for unknown")
@@ -185,6 +190,10 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 	if err != nil {
 		return err
 	}
+	kops, err := o.findKops(ctx, ready)
+	if err != nil {
+		return err
+	}
 	in, unseen, err := gatherAudit(ctx, s, o)
 	if err != nil {
 		return err
@@ -195,7 +204,13 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 	in.Strict, in.Now = o.strict, time.Now()
 	r := audit.Run(in, accepted)
 	if ready != 0 {
-		return errors.Join(reportReady(s, audit.ReadyFor(in, r, ready), o), unseen)
+		answer := readiness{Readiness: audit.ReadyFor(in, r, ready)}
+		if kops != nil {
+			if err := answer.askKops(ctx, kops, in); err != nil {
+				return err
+			}
+		}
+		return errors.Join(reportReady(s, answer, o), unseen)
 	}
 	if err := printAudit(s, r, o); err != nil {
 		return err
@@ -250,7 +265,7 @@ func (o auditOptions) planTo(t cluster.Topology) string {
 	return "muster plan " + of + " --to " + string(t)
 }
 
-func reportReady(s console.Streams, r audit.Readiness, o auditOptions) error {
+func reportReady(s console.Streams, r readiness, o auditOptions) error {
 	if o.output == "json" {
 		if err := console.WriteJSONUnescaped(s.Out, r); err != nil {
 			return err
@@ -271,7 +286,7 @@ func reportReady(s console.Streams, r audit.Readiness, o auditOptions) error {
 			rows = append(rows, []string{"unknown", line})
 		}
 		fmt.Fprintf(s.Out, "ready for kOps %s: %s\n", r.Release, answer)
-		console.FoldRowsTo(s.Out, rows, s.Width())
+		console.FoldRowsTo(s.Out, append(rows, r.previewRows()...), s.Width())
 		printUpgradePath(s.Out, s.Width(), r.UpgradePath)
 		if r.Plan != "" {
 			fmt.Fprint(s.Out, "\n"+console.Next(o.planTo(r.Plan)))

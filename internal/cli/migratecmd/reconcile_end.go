@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -129,7 +130,8 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg r
 		if err := console.WriteJSON(s.Out, struct {
 			reconcile.Preview
 			audit.Upgrade
-		}{p, o.upgrade}); err != nil {
+			KopsPreview *preview.Summary `json:"kopsPreview,omitempty"`
+		}{p, o.upgrade, o.kopsPreview}); err != nil {
 			return err
 		}
 	} else {

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/gateflags"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
@@ -28,6 +29,8 @@ type reconcileOptions struct {
 
 	apiWorks bool          // the kubeconfig leads to the cluster, and its API answers
 	upgrade  audit.Upgrade // zero unless the run is about to begin
+	// kopsPreview is nil unless kOps has accepted the spec in this process.
+	kopsPreview *preview.Summary
 
 	flags       flagMemory
 	past        history

@@ -32,6 +32,9 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 	in := seen.Audit()
 	in.Now = time.Now()
 	o.upgrade = audit.CheckUpgrade(in, cfg.Plan.Problem.To)
+	if err := o.askKops(ctx, w, cfg, in); err != nil {
+		return err
+	}
 	switch {
 	case o.isDry():
 		return nil

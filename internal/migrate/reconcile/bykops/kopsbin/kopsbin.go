@@ -63,6 +63,19 @@ func Find(ctx context.Context, given, state string) (*Kops, error) {
 	return k, err
 }
 
+// FindRelease finds the given binary, which must be of a release.
+func FindRelease(ctx context.Context, given, state string, release cluster.Release) (*Kops, error) {
+	found, err := exec.LookPath(given)
+	if err != nil {
+		return nil, fmt.Errorf("no kops at %s; install kOps %s", given, release)
+	}
+	k, is, err := openKops(ctx, found, state)
+	if err == nil && is != release {
+		return nil, fmt.Errorf("%s is kOps %s; name a binary of kOps %s", found, k.Version, release)
+	}
+	return k, err
+}
+
 // FindBefore finds the binary that a rollback restores with. Its version must be one
 // that renders what there was: another may remove what live workers need before its
 // templates turn out to be wrong.

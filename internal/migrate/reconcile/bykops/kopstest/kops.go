@@ -28,6 +28,7 @@
 //   - The rules by which workers reach the control plane, gossip's ports among
 //     them, are there whatever the topology is: 1.36.2 renders them for DNS type
 //     None as well.
+//   - Without --yes it changes nothing, and prints a preview.
 //   - Everything is in place when it ends, and running it again changes nothing.
 //
 // MUSTER_KOPS_FAIL=half makes an update exit 1 between the role and the templates,
@@ -118,6 +119,8 @@ func (k Kops) Run(ctx context.Context, args []string, stdout io.Writer) error {
 		lifecycle = flags.String("lifecycle-overrides", "", "")
 		downgrade = flags.Bool("allow-kops-downgrade", false, "")
 		config    = flags.Bool("create-kube-config", true, "")
+		state     = flags.String("state", "", "")
+		_         = flags.Bool("ignore-kubelet-version-skew", false, "")
 	)
 	if err := flags.Parse(args[2:]); err != nil {
 		return err
@@ -128,7 +131,10 @@ func (k Kops) Run(ctx context.Context, args []string, stdout io.Writer) error {
 		}
 	}
 	if !*yes {
-		return errors.New("the stand-in has no dry run")
+		return k.preview(ctx, *state, *name, stdout)
+	}
+	if *state != "" {
+		return errors.New("the fake takes --state only for a preview")
 	}
 	r := run{Kops: k, name: *name, out: stdout}
 	if err := r.look(ctx); err != nil {

@@ -1,0 +1,77 @@
+package auditcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
+)
+
+// readiness is the answer of --ready-for.
+type readiness struct {
+	audit.Readiness
+	// KopsPreview is nil without --kops, and unless kOps accepts the spec.
+	KopsPreview *preview.Summary `json:"kopsPreview,omitempty"`
+}
+
+// findKops returns the binary of --kops; nil without the flag.
+func (o auditOptions) findKops(ctx context.Context, release cluster.Release) (*kopsbin.Kops, error) {
+	switch {
+	case o.kops == "":
+		return nil, nil
+	case len(o.files) > 0:
+		return nil, console.Usagef("--kops does not go with -f: kOps judges a cluster in its state store; use --state")
+	case release == 0:
+		return nil, console.Usagef("--kops needs --ready-for 1.36 or --ready-for 1.37, the release of that binary")
+	}
+	kops, err := kopsbin.FindRelease(ctx, o.kops, o.State, release)
+	if err != nil {
+		return nil, console.Usagef("--kops: %w", err)
+	}
+	return kops, nil
+}
+
+// askKops adds kOps's own judgement of the spec as it is. It fails only if ctx ends.
+func (r *readiness) askKops(ctx context.Context, kops *kopsbin.Kops, in audit.Input) error {
+	resources, err := preview.Ask(ctx, kops, preview.Request{Cluster: in.Spec.Name})
+	var refused *preview.RefusedError
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.As(err, &refused):
+		r.Ready, r.Plan = false, r.planDespiteRefusal()
+		r.InTheWay = append(r.InTheWay, fmt.Sprintf("kOps %s refuses the spec: %s", kops.Version, refused.Reason))
+	case err != nil:
+		r.Ready = false
+		r.Unknown = append(r.Unknown, fmt.Sprintf("whether kOps %s accepts the spec: %v", kops.Version, err))
+	default:
+		edits, _ := in.UnappliedChanges() // the report names an incomplete list
+		migrates := in.Spec.Topology(r.Release) != in.Topology()
+		r.KopsPreview = new(preview.Sort(resources, preview.Causes{Kops: kops.Version, LastKops: in.Version, Migrates: migrates, Edits: edits}))
+	}
+	return nil
+}
+
+// planDespiteRefusal returns the plan to suggest after a refusal: kOps 1.37 refuses gossip, which a plan fixes, whereas a plan
+// cannot start with a spec that kOps 1.36 refuses.
+func (r *readiness) planDespiteRefusal() cluster.Topology {
+	if r.Release == cluster.Release136 {
+		return ""
+	}
+	return r.Plan
+}
+
+// previewRows returns the summary of kOps's preview as rows of the answer.
+func (r *readiness) previewRows() (rows [][]string) {
+	if r.KopsPreview != nil {
+		for _, e := range r.KopsPreview.Expectations() {
+			rows = append(rows, []string{"preview", e.Topic + ": " + e.Text})
+		}
+	}
+	return rows
+}

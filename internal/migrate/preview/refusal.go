@@ -1,0 +1,84 @@
+package preview
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// RefusedError is kOps's refusal of a spec.
+type RefusedError struct {
+	// Reason is in kOps's words, on one line, with secrets redacted.
+	Reason string
+}
+
+func (e *RefusedError) Error() string { return "kops refuses the spec: " + e.Reason }
+
+// maxReason bounds a reason, in bytes.
+const maxReason = 600
+
+var (
+	// fatalLine, panicLine and taskError are what kOps prints when it gives up, crashes, and retries a task.
+	fatalLine = regexp.MustCompile(`(?m)^Error: (.+)`)
+	panicLine = regexp.MustCompile(`(?m)^panic: .+`)
+	taskError = regexp.MustCompile(`(?m)\] error running task "([^"]+)" \([^)]*\): (.+)`)
+
+	// notJudged matches the reasons that say nothing about the spec: credentials, permissions, limits and the network.
+	notJudged = regexp.MustCompile(`AccessDenied|UnauthorizedOperation|AuthFailure|AuthorizationFailed|ExpiredToken|RequestExpired|` +
+		`InvalidClientTokenId|InvalidAccessKeyId|SignatureDoesNotMatch|Throttl|RequestLimitExceeded|exceeded maximum number of attempts|` +
+		`(?i:(?:status ?(?:code)?|response|error|got):? "?(?:401|403|408|429|5\d\d)\b|(?:retrieve|refresh|find|get|load)\w* (?:\w+ )?credentials|` +
+		`get identity|is required to be set|dial (?:tcp|udp)|no such host|i/o timeout|handshake timeout|context deadline exceeded|context canceled|` +
+		`Client\.Timeout|connection (?:refused|reset)|network is unreachable|proxyconnect|x509: |tls: |\bEOF\b|permission denied|` +
+		`cannot determine hash|unknown flag|error reading cluster configuration)`)
+	// taskRefusal matches the errors of a task that no retry resolves (v1.36.2:upup/pkg/fi/errors.go).
+	taskRefusal = regexp.MustCompile(`(?i)field (?:is required|cannot be changed|is immutable)`)
+
+	// quotedValue is the value in a validation error, after the path of its field.
+	quotedValue = regexp.MustCompile(`(?i)((?:secret|password|token|key|content|env|userdata)[^\s:]*: (?:Invalid|Unsupported|Duplicate) value: )"(?:[^"\\]|\\.)*"`)
+	// dumpedObject is a whole object in a validation error, with all of its values.
+	dumpedObject = regexp.MustCompile(`(value: )[\w.\[\]*&]*[{\[].*[}\]]`)
+	requestID    = regexp.MustCompile(`RequestID: [\w-]+, `)
+)
+
+// classify tells a refusal from a failure to judge, by the output of a kops that failed.
+func classify(output string, exit error) error {
+	reason := reasonIn(output)
+	switch {
+	case reason == "":
+		return fmt.Errorf("kops failed: %w", exit)
+	case panicLine.MatchString(output), notJudged.MatchString(rawReason(output)):
+		return errors.New(reason)
+	case taskError.MatchString(output):
+		if !taskRefusal.MatchString(reason) {
+			return errors.New(reason)
+		}
+	case strings.Contains(reason, "error running tasks"), strings.Contains(reason, "error finding deletions"),
+		strings.Contains(reason, "operation error ") && !strings.Contains(reason, ": Invalid value: "): // a call to AWS, outside validation
+		return errors.New(reason)
+	}
+	return &RefusedError{Reason: reason}
+}
+
+// reasonIn returns why kops failed, fit to be shown; empty if it did not say.
+func reasonIn(output string) string {
+	reason := requestID.ReplaceAllString(rawReason(output), "")
+	reason = quotedValue.ReplaceAllString(reason, "$1(secret)")
+	reason = dumpedObject.ReplaceAllString(reason, "$1(omitted)")
+	return words.Clip(strings.TrimSpace(redact.Text(reason)), maxReason)
+}
+
+func rawReason(output string) string {
+	var fatal, task string
+	if m := fatalLine.FindStringSubmatch(output); m != nil {
+		fatal = m[1]
+	}
+	if all := taskError.FindAllStringSubmatch(output, -1); all != nil {
+		task = all[len(all)-1][1] + ": " + all[len(all)-1][2]
+	}
+	return cmp.Or(panicLine.FindString(output), task, fatal)
+}

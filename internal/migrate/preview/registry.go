@@ -1,0 +1,124 @@
+package preview
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// Edits are what a migration will change in the spec.
+type Edits struct {
+	// Set are fields of the cluster's spec, each as PATH=VALUE.
+	Set []string
+	// PreserveHosts are the instance groups that get the boothook of [kopshook.PreserveHosts].
+	PreserveHosts []string
+}
+
+func (e Edits) isEmpty() bool { return len(e.Set) == 0 && len(e.PreserveHosts) == 0 }
+
+// EditsOf returns the edits of a plan's steps. It leaves out the hooks that install muster-agent and muster-peer, whose content
+// depends on addresses that do not exist yet.
+func EditsOf(f plan.File, c *cluster.Cluster) (e Edits) {
+	has := func(id string) bool {
+		return slices.ContainsFunc(f.Steps, func(s plan.Planned) bool { return s.ID == id })
+	}
+	if has(plan.StepPreserveHosts) {
+		e.PreserveHosts = f.Problem.PreserveHosts
+	}
+	if has(plan.StepMakeBalancer) {
+		if c.Cloud == cluster.OpenStack {
+			return e // only the operator knows the settings of its load balancer, and kOps refuses None without one
+		}
+		if c.API.LoadBalancer == nil {
+			e.Set = append(e.Set, "spec.api.loadBalancer.type=Public")
+		}
+		if c.Cloud == cluster.AWS {
+			e.Set = append(e.Set, "spec.api.loadBalancer.class=Network")
+		}
+	}
+	if has(plan.StepSetNone) {
+		e.Set = append(e.Set, "spec.topology.dns.type=None")
+	}
+	return e
+}
+
+// writeRegistry makes dir a state store with the edited spec. kOps reads the cluster, its instance groups and its add-on objects
+// from --state, and everything else, keys and secrets included, from spec.configBase
+// (v1.36.2:pkg/client/simple/vfsclientset/clientset.go:78). So nothing else is copied, and configBase names the real store.
+func writeRegistry(ctx context.Context, dir string, r Request, state string) error {
+	stored, err := store.Read(ctx, r.Store, r.Cluster)
+	if err != nil {
+		return err
+	}
+	files := map[string][]byte{}
+	if files[stored.Spec.Key], err = r.Edits.applyTo(stored.Spec.Data, strings.TrimRight(state, "/")+"/"+r.Cluster); err != nil {
+		return err
+	}
+	for _, g := range stored.Groups {
+		if files[g.Key] = g.Data; slices.Contains(r.Edits.PreserveHosts, path.Base(g.Key)) {
+			if files[g.Key], err = kopshook.PreserveHosts(g.Data); err != nil {
+				return fmt.Errorf("instance group %s: %w", path.Base(g.Key), err)
+			}
+		}
+	}
+	addons, err := r.Store.List(ctx, r.Cluster+"/clusteraddons")
+	if err != nil {
+		return err
+	}
+	for _, key := range addons {
+		object, err := r.Store.Get(ctx, key)
+		if err != nil {
+			return err
+		}
+		files[key] = object.Data
+	}
+	return writeFiles(dir, files)
+}
+
+// applyTo returns the edited spec, with a configBase: kOps would default it to the copy.
+func (e Edits) applyTo(config []byte, configBase string) ([]byte, error) {
+	parsed, err := upgrade.ParseSpec(config)
+	if err != nil {
+		return nil, err
+	}
+	set := e.Set
+	if parsed.Cluster.At("configBase").Text() == "" {
+		set = append(slices.Clone(set), "spec.configBase="+configBase)
+	}
+	changes := make([]spec.Change, len(set))
+	for i, assignment := range set {
+		if changes[i], err = spec.ParseChange(assignment); err != nil {
+			return nil, err
+		}
+	}
+	return spec.Edit(config, changes...)
+}
+
+func writeFiles(dir string, files map[string][]byte) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for key, data := range files {
+		name := filepath.FromSlash(key)
+		if err := root.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			return err
+		}
+		if err := root.WriteFile(name, data, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+package preview
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster/unapplied"
+	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Summary is a preview, sorted by cause. A resource that changes for several causes is in several lists.
+type Summary struct {
+	// Kops is the version that made the preview.
+	Kops string `json:"kops"`
+	// Migration is what the change of DNS mode needs.
+	Migration []Change `json:"migration"`
+	// Upgrade is what comes with this kOps version.
+	Upgrade []Change `json:"upgrade"`
+	// Unapplied is what the last kOps would change, too: edits of the spec, and changes made to the cloud by hand.
+	Unapplied []Change `json:"unapplied"`
+	// Versions are the components that are upgraded.
+	Versions []Version `json:"versions"`
+}
+
+// Change is a change of one resource, without values.
+type Change struct {
+	Action Action   `json:"action"`
+	Type   string   `json:"type"`
+	Name   string   `json:"name"`
+	Fields []string `json:"fields,omitempty"`
+}
+
+// Causes is what is known apart from the preview.
+type Causes struct {
+	// Kops is the version that made the preview, and LastKops the one that last updated the cluster.
+	Kops, LastKops string
+	// Migrates is true if the update changes the DNS mode.
+	Migrates bool
+	// Edits are the unapplied edits that were found without kOps.
+	Edits []unapplied.Change
+}
+
+// Sort sorts a preview. kOps does not say why a resource changes, so this goes by its type, its fields and the known edits.
+func Sort(resources []Resource, c Causes) Summary {
+	s := Summary{Kops: c.Kops, Migration: []Change{}, Upgrade: []Change{}, Unapplied: []Change{}, Versions: versionsIn(resources)}
+	for _, r := range resources {
+		ofSpec, others := r.splitFields()
+		if isOperators(r) || r.Action != Modify && c.isEdit(r) || len(ofSpec) > 0 && len(others) == 0 {
+			s.Unapplied = append(s.Unapplied, r.change(r.fieldNames()))
+			continue
+		}
+		migration, upgrade := c.explain(r)
+		if migration {
+			s.Migration = append(s.Migration, r.change(others))
+		}
+		if upgrade {
+			s.Upgrade = append(s.Upgrade, r.change(others))
+		}
+		if c.showsEdit(r) || !migration && !upgrade {
+			s.Unapplied = append(s.Unapplied, r.change(r.fieldNames()))
+		} else if len(ofSpec) > 0 {
+			s.Unapplied = append(s.Unapplied, r.change(ofSpec))
+		}
+	}
+	return s
+}
+
+// explain reports whether the migration and the kOps version change a resource.
+func (c Causes) explain(r Resource) (migration, upgrade bool) {
+	if c.Kops == c.LastKops {
+		return c.Migrates && (isOfMigration(r) || isRendered(r)), false
+	}
+	migration = c.Migrates && isOfMigration(r)
+	return migration, !migration || isRewrittenByEveryRelease(r)
+}
+
+func (r Resource) change(fields []string) Change {
+	return Change{Action: r.Action, Type: r.Type, Name: words.Clip(redact.Text(r.Name), 200), Fields: fields}
+}
+
+func (r Resource) fieldNames() (names []string) {
+	for _, f := range r.fields {
+		names = append(names, f.name)
+	}
+	return names
+}
+
+// specFields are the fields of cloud resources that follow from the spec alone, whatever the release.
+var specFields = map[string][]string{
+	"AutoscalingGroup": {"MinSize", "MaxSize", "Subnets", "MixedInstanceOverrides", "MixedOnDemandBase", "MixedOnDemandAboveBase", "SuspendProcesses"},
+	"LaunchTemplate":   {"InstanceType", "ImageID", "RootVolumeSize", "SpotPrice", "SSHKey", "Tenancy", "AssociatePublicIP"},
+	"EBSVolume":        {"SizeGB"},
+	"InstanceTemplate": {"MachineType", "BootDiskImage", "BootDiskSizeGB"},
+
+	"InstanceGroupManager": {"TargetSize"},
+}
+
+// splitFields returns the changed fields that are of specFields, and the others.
+func (r Resource) splitFields() (ofSpec, others []string) {
+	for _, name := range r.fieldNames() {
+		if slices.Contains(specFields[r.Type], name) {
+			ofSpec = append(ofSpec, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	return ofSpec, others
+}
+
+// isOperators reports whether a resource exists only because the spec asks for it.
+func isOperators(r Resource) bool {
+	return r.Type == "IAMRolePolicy" && strings.HasPrefix(r.Name, "additional.") ||
+		r.Action == Create && slices.Contains([]string{"AutoscalingGroup", "LaunchTemplate", "Subnet", "SSHKey"}, r.Type)
+}
+
+// editedRules are the fields that security group rules come from, with a part of the names of those rules.
+var editedRules = map[string]string{"spec.sshAccess": "22", "spec.kubernetesApiAccess": "443", "spec.nodePortAccess": "nodeport"}
+
+// isEdit reports whether a known edit creates or deletes a resource.
+func (c Causes) isEdit(r Resource) bool {
+	return slices.ContainsFunc(c.Edits, func(e unapplied.Change) bool {
+		if part, ok := editedRules[e.Field]; ok && r.Type == "SecurityGroupRule" {
+			return strings.Contains(r.Name, part)
+		}
+		return e.Field == "" && (r.Name == "nodeupconfig-"+e.Group || strings.HasPrefix(r.Name, e.Group+"."))
+	})
+}
+
+var itemName = regexp.MustCompile(`\[[^]]*\]`)
+
+// showsEdit reports whether the diff of a file that kOps renders from the spec has the key of a known edit.
+func (c Causes) showsEdit(r Resource) bool {
+	return r.Type == "ManagedFile" && slices.ContainsFunc(c.Edits, func(e unapplied.Change) bool {
+		if r.Name == "cluster-completed.spec" {
+			return e.Group == ""
+		}
+		field := itemName.ReplaceAllString(e.Field, "")
+		key := field[strings.LastIndex(field, ".")+1:]
+		return key != "" && strings.HasPrefix(r.Name, "nodeupconfig-"+e.Group) && r.hasChangedLine(func(line string) bool {
+			name, _, _ := strings.Cut(strings.TrimLeft(line, " -"), ":")
+			return strings.EqualFold(name, key)
+		})
+	})
+}
+
+func (r Resource) hasChangedLine(match func(string) bool) bool {
+	return slices.ContainsFunc(r.fields, func(f field) bool {
+		return slices.ContainsFunc(f.added, match) || slices.ContainsFunc(f.removed, match)
+	})
+}
+
+// isOfMigration reports whether a resource decides how nodes reach the control plane.
+func isOfMigration(r Resource) bool {
+	switch r.Type {
+	case "NetworkLoadBalancer", "NetworkLoadBalancerListener", "TargetGroup", "ClassicLoadBalancer":
+		return true
+	case "SecurityGroup", "SecurityGroupRule":
+		return strings.Contains(r.Name, "elb") || strings.Contains(r.Name, "kops-controller")
+	case "AutoscalingGroup":
+		return slices.Contains(r.fieldNames(), "TargetGroups") || slices.Contains(r.fieldNames(), "LoadBalancers")
+	case "IAMRolePolicy":
+		return strings.HasPrefix(r.Name, "nodes.")
+	case "AddonManifest":
+		return strings.Contains(r.Name, "-addons-dns-controller.")
+	}
+	return r.hasChangedLine(func(line string) bool {
+		return strings.HasPrefix(line, "APIServerIPs:") || strings.HasPrefix(line, "usesLegacyGossip:") || strings.HasPrefix(line, "usesNoneDNS:")
+	})
+}
+
+// isRewrittenByEveryRelease reports whether a resource names kOps's own binaries.
+func isRewrittenByEveryRelease(r Resource) bool {
+	return r.Type == "LaunchTemplate" || r.Type == "InstanceTemplate" || strings.HasPrefix(r.Name, "nodeupconfig-")
+}
+
+// isRendered reports whether a resource is a file that kOps renders from the whole spec, the DNS mode included.
+func isRendered(r Resource) bool {
+	return isRewrittenByEveryRelease(r) || r.Type == "ManagedFile" || r.Type == "AddonManifest" || r.Type == "BootstrapChannel"
+}

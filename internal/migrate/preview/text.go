@@ -1,0 +1,80 @@
+package preview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// maxListed bounds the versions and the unapplied changes in a line.
+const maxListed = 6
+
+// nouns are the names of kOps's tasks for people, in the order in which they are counted. Other tasks are other resources.
+var nouns = []struct {
+	noun  string
+	types []string
+}{
+	{"launch template", []string{"LaunchTemplate", "InstanceTemplate"}},
+	{"Auto Scaling group", []string{"AutoscalingGroup"}},
+	{"IAM role", []string{"IAMRolePolicy"}},
+	{"load balancer resource", []string{"NetworkLoadBalancer", "NetworkLoadBalancerListener", "TargetGroup", "ClassicLoadBalancer"}},
+	{"security group rule", []string{"SecurityGroupRule"}},
+	{"add-on", []string{"AddonManifest"}},
+	{"state store file", []string{"ManagedFile", "BootstrapChannel"}},
+}
+
+// Expectations returns the summary in at most four lines.
+func (s Summary) Expectations() (lines []audit.Expectation) {
+	add := func(topic, text string) {
+		if text != "" {
+			lines = append(lines, audit.Expectation{Topic: topic, Text: text})
+		}
+	}
+	versions := make([]string, len(s.Versions))
+	for i, v := range s.Versions {
+		versions[i] = v.Name + " " + v.From + " -> " + v.To
+	}
+	edits := make([]string, len(s.Unapplied))
+	for i, c := range s.Unapplied {
+		if edits[i] = fmt.Sprintf("%s %s/%s", c.Action, c.Type, c.Name); len(c.Fields) > 0 && c.Type != "ManagedFile" {
+			edits[i] += " (" + strings.Join(c.Fields, ", ") + ")"
+		}
+	}
+	add("For the migration", count(s.Migration))
+	add("With kOps "+s.Kops, count(s.Upgrade))
+	add("New versions", list(versions))
+	add("Never applied", list(edits))
+	if len(lines) == 0 {
+		add("With kOps "+s.Kops, "no changes")
+	}
+	return lines
+}
+
+// count returns a text such as "changes 2 launch templates, 7 add-ons"; empty for no changes.
+func count(changes []Change) string {
+	var parts []string
+	others := len(changes)
+	for _, kind := range nouns {
+		n := len(slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return !slices.Contains(kind.types, c.Type) }))
+		if others -= n; n > 0 {
+			parts = append(parts, words.Count(n, kind.noun))
+		}
+	}
+	if others > 0 {
+		parts = append(parts, words.Count(others, "other resource"))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return "changes " + strings.Join(parts, ", ")
+}
+
+func list(items []string) string {
+	if more := len(items) - maxListed; more > 0 {
+		return fmt.Sprintf("%s, and %d more (-o json lists all)", strings.Join(items[:maxListed], ", "), more)
+	}
+	return strings.Join(items, ", ")
+}

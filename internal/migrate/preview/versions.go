@@ -1,0 +1,56 @@
+package preview
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Version is a component whose version changes.
+type Version struct {
+	Name string `json:"name"`
+	From string `json:"from"`
+	To   string `json:"to"`
+}
+
+// versionPatterns match a component's name and version in a line of a diff: a download of nodeup, etcd, and container images.
+var versionPatterns = []*regexp.Regexp{
+	regexp.MustCompile(`/(containerd|runc)/releases/download/v(\d[\d.]*)/`),
+	regexp.MustCompile(`"(etcd)Version": "(\d[\d.]*)"`),
+	regexp.MustCompile(`^[ -]*image: \S*/([\w.-]+):v?(\d[\w.-]*)`),
+}
+
+// versionsIn returns the components that are in a preview with an old and a new version: first containerd, runc and etcd.
+func versionsIn(resources []Resource) []Version {
+	all := []Version{}
+	for _, pattern := range versionPatterns {
+		for _, r := range resources {
+			if r.Name == "cluster-completed.spec" || r.Type != "AddonManifest" && r.Type != "ManagedFile" {
+				continue
+			}
+			for _, f := range r.fields {
+				all = appendVersions(all, pattern, f)
+			}
+		}
+	}
+	return all
+}
+
+func appendVersions(all []Version, pattern *regexp.Regexp, f field) []Version {
+	before := map[string]string{}
+	for _, line := range f.removed {
+		if m := pattern.FindStringSubmatch(line); m != nil {
+			before[m[1]] = m[2]
+		}
+	}
+	for _, line := range f.added {
+		m := pattern.FindStringSubmatch(line)
+		if m == nil || before[m[1]] == "" || before[m[1]] == m[2] {
+			continue
+		}
+		if name := strings.TrimSuffix(m[1], "-slim"); !slices.ContainsFunc(all, func(v Version) bool { return v.Name == name }) {
+			all = append(all, Version{Name: name, From: before[m[1]], To: m[2]})
+		}
+	}
+	return all
+}

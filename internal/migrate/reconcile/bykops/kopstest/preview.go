@@ -1,0 +1,53 @@
+package kopstest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
+)
+
+// preview is `kops update cluster` without --yes, of the spec in the given state store or else in k.Store. The text is that of
+// kOps 1.36.2, reduced to the launch templates' user-data.
+func (k Kops) preview(ctx context.Context, state, name string, out io.Writer) (err error) {
+	if state != "" {
+		if k.Store, err = open.Store(ctx, state, open.Config{Getenv: func(string) string { return "" }}); err != nil {
+			return err
+		}
+	}
+	stored, err := store.Read(ctx, k.Store, name)
+	if err != nil {
+		return err
+	}
+	spec, err := stored.Parse()
+	if err != nil {
+		return err
+	}
+	if err := validate(stored.Manifest()); err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "Will modify resources:")
+	for _, g := range spec.Groups {
+		template, line := g.Name+"."+name, "APIServerIPs:"
+		if g.Role == cluster.RoleControlPlane {
+			template, line = g.Name+".masters."+name, "NodeupConfigHash: eceDpYBxDAbFoILVDJMLpvufI+c9Qi2bKxdusFl23kg="
+		}
+		fmt.Fprintf(out, "  LaunchTemplate/%s\n  \t%-20s\n  \t%-20s\t+ %s\n\n", template, "UserData", "", line)
+	}
+	fmt.Fprintln(out, "Must specify --yes to apply changes")
+	return nil
+}
+
+// validate has one refusal of kOps 1.36.2: encryption without its secret, which the fake never has.
+func validate(manifest []byte) error {
+	spec, err := upgrade.ParseSpec(manifest)
+	if err == nil && spec.Cluster.At("encryptionConfig").IsTrue() {
+		return errors.New("could not find encryptionconfig secret")
+	}
+	return err
+}
