@@ -16,6 +16,8 @@ FLEET ?= ^TestFleet
 E2E ?= ^none-3$$
 # CROSSING selects some tests of make test-kops. Those of BY135 run kOps 1.35, too.
 CROSSING ?= ^TestCrossing
+# VERSUS selects some faults of make test-versus-kops.
+VERSUS ?= .
 BY135 := AndBack|Kops135|Classic
 CLUSTERENV = MUSTER_BIN=$(CURDIR)/bin ETCD=$(CURDIR)/bin/etcd KUBE_APISERVER=$(CURDIR)/bin/kube-apiserver \
   KUBE_CONTROLLER_MANAGER=$(CURDIR)/bin/kube-controller-manager
@@ -180,7 +182,7 @@ test-refusals: bin/kops-1.35 bin/kops-1.36 bin/kops-1.37 ## Muster and the real 
 	KOPS_BINARIES=$(CURDIR)/bin REFUSALS=$(REFUSALS) go test -vet=off -count=1 -timeout 90m -v ./test/upgrade
 
 test-versus-kops: build kubernetes kops moto ## kops rolling-update and muster reconcile on a cluster with one fault at a time: Muster stops no later
-	$(KOPSENV) $(GOTEST) -count=1 -timeout 30m -run '^TestVersusKops' ./test/cluster
+	$(KOPSENV) $(GOTEST) -count=1 -timeout 30m -run '^TestVersusKops/$(VERSUS)' ./test/cluster
 
 bin/etcd: test/cluster/etcd/go.mod
 	cd $(<D) && go build -ldflags='-s -w' -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
