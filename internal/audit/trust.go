@@ -189,6 +189,10 @@ func (c *chain) permissions() {
 
 // noRole adds the link for a role that was not read.
 func (c *chain) noRole(name string) {
+	if why, absent := c.in.absent(cloud.GapPermissions, name); absent && c.in.Spec.Cloud == cluster.AWS {
+		c.add(LinkPermissions, Broken, "instance profile %s: %s", name, why)
+		return
+	}
 	why, missing := c.in.gap(cloud.GapPermissions, name)
 	if !missing {
 		why = "the template names no role that was read"

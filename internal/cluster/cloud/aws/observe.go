@@ -71,7 +71,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		return nil, fmt.Errorf("observe %s: %w", p.cluster, err)
 	}
 	for _, g := range groups {
-		g.Template.Permissions = roles[g.profile]
+		g.Template.Permissions = cmp.Or(roles[g.profile], g.profile) // a gap about the profile has its name
 		o.Groups = append(o.Groups, g.Group)
 	}
 	o.Calls, o.Gaps = l.sortedCalls(), l.sorted()

@@ -2,7 +2,6 @@ package aws
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -72,7 +71,7 @@ func (l *lookup) roleOf(ctx context.Context, profile string) (string, error) {
 		return "", err
 	}
 	if out.InstanceProfile == nil || len(out.InstanceProfile.Roles) == 0 {
-		return "", errors.New("the instance profile holds no role")
+		return "", fmt.Errorf("the instance profile holds no role: %w", cloud.ErrNotFound)
 	}
 	return aws.ToString(out.InstanceProfile.Roles[0].RoleName), nil
 }

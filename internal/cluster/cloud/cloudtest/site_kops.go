@@ -111,6 +111,13 @@ func (s *Site) updateGroup(ctx context.Context, g cluster.Group) error {
 	if g.Role == cluster.RoleBastion {
 		return nil // it boots without kOps
 	}
+	if g.Role == cluster.RoleControlPlane {
+		for _, key := range NamedObjects(r.config) {
+			if err := s.put(ctx, key, "# written by the fake kops\n"); err != nil {
+				return err
+			}
+		}
+	}
 	return s.put(ctx, configFolder(g)+g.Name+"/nodeupconfig.yaml", r.config)
 }
 

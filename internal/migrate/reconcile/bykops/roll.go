@@ -115,7 +115,7 @@ type roller struct {
 }
 
 func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal) *roller {
-	observer := &rollCluster{Executor: e, step: s}
+	observer := &rollCluster{Executor: e, step: s, log: sup.Log}
 	c := roll.Config{
 		Options: roll.Options{
 			ControlPlane: rolledRole(s) == cluster.RoleControlPlane, Canary: s.ID == plan.StepCanary, Rollback: s.Back,

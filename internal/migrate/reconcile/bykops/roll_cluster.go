@@ -3,6 +3,7 @@ package bykops
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +22,9 @@ type rollCluster struct {
 	step plan.Planned // zero for a validation outside any step
 	// first and last are the first and the latest complete observation.
 	first, last atomic.Pointer[world]
+	// log reports progress of a step, and notChecked has as keys what it has reported as not checked.
+	log        func(string)
+	notChecked sync.Map
 }
 
 // Observe implements [roll.Cluster].

@@ -60,6 +60,11 @@ func (c *rollCluster) snapshot(ctx context.Context, w world) (s roll.Snapshot, e
 	if err := c.addGroups(&s, inv); err != nil {
 		return s, err
 	}
+	problem, err := c.successorProblem(ctx, inv)
+	if err != nil {
+		return s, err
+	}
+	s.Fatal = cmp.Or(s.Fatal, problem)
 	return s, c.validateDNSController(ctx, w, &s)
 }
 

@@ -20,6 +20,7 @@
 //     prunes; otherwise it is there.
 //   - The node configuration says usesLegacyGossip and usesNoneDNS, and a template
 //     pins its hash, so that a change of topology alone is a new generation.
+//   - The control plane's node configurations name manifests and keysets, which are written with them.
 //   - It refuses a cluster that a newer kOps has updated, unless
 //     --allow-kops-downgrade is given.
 //   - It writes a kubeconfig unless --create-kube-config=false; a test has none to
@@ -330,6 +331,11 @@ func (k *run) group(ctx context.Context, g cloud.Group, lb cloud.LoadBalancer, u
 		return err
 	}
 	text := topologyLines.ReplaceAllString(string(old.Data), "")
+	if g.Role == cluster.RoleControlPlane {
+		if text, err = k.controlPlane(ctx, g.Name, text); err != nil {
+			return err
+		}
+	}
 	text = strings.TrimRight(text, "\n") + fmt.Sprintf("\nusesLegacyGossip: %v\nusesNoneDNS: %v\n", k.gossips(), !k.gossips())
 	if err := k.put(ctx, key, []byte(text)); err != nil {
 		return err
