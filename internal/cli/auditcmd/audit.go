@@ -285,6 +285,12 @@ func reportReady(s console.Streams, r readiness, o auditOptions) error {
 		for _, line := range r.Unknown {
 			rows = append(rows, []string{"unknown", line})
 		}
+		for _, e := range r.Expect {
+			rows = append(rows, []string{"expect", e.Text})
+		}
+		for _, line := range r.NotChecked {
+			rows = append(rows, []string{"unchecked", line})
+		}
 		fmt.Fprintf(s.Out, "ready for kOps %s: %s\n", r.Release, answer)
 		console.FoldRowsTo(s.Out, append(rows, r.previewRows()...), s.Width())
 		printUpgradePath(s.Out, s.Width(), r.UpgradePath)
