@@ -28,11 +28,6 @@ func oldVersions(in Input, r *Report) {
 	if minor, _ := in.appliedSpec().KubernetesMinor(); minor < goal.Kubernetes {
 		r.notChecked("whether workloads or the spec use APIs or feature gates that Kubernetes removes on the upgrade path")
 	}
-	for i, f := range r.Findings {
-		if f.ID == specRefused || f.ID == specBreaks { // the cluster's kOps may refuse their fixes
-			r.Findings[i].Next = "follow the upgrade path of " + TooOld + " first, and audit again"
-		}
-	}
 	r.Assumed = append(r.Assumed, r.UpgradePath.Assumed...)
 	f := r.addFinding(TooOld, in.Spec.Name, "the cluster has %s, and a migration needs at least kOps %s and Kubernetes 1.%d", in.versions(), goal.Kops, goal.Kubernetes)
 	if f.Next = r.UpgradePath.Summary(); len(r.UpgradePath.Stages) > 0 {

@@ -46,7 +46,10 @@ func (in Input) reportProblems(r *Report, problems []upgrade.Problem, blocks Sta
 
 // fixOf returns what to change, and the commands.
 func (in Input) fixOf(p upgrade.Problem) string {
-	return p.Fix + ". With the kOps that the cluster has: " + strings.Join(p.Commands(in.Spec.Name), "; ")
+	if in.gossips() && in.pathTo(upgrade.MigrationMinimum()) != nil { // the cluster's kOps may refuse the change
+		return "follow the upgrade path of " + TooOld + " first, and audit again"
+	}
+	return p.Fix + ". With the kOps that the cluster has: " + strings.Join(p.Commands(in.Spec.Name), " && ")
 }
 
 // describeUpgrade adds what an upgrade to a release changes without blocking, and what the spec does not tell.
@@ -82,6 +85,7 @@ func (in Input) readySpec(out *Readiness) {
 		out.Plan = "" // there is none before the spec is fixed
 	}
 	in.describeUpgrade(&r, problems, out.Release)
+	unappliedChanges(in, &r)
 	in.describeRemovedPermissions(&r, out.Release)
 	out.Expect, out.NotChecked = append(out.Expect, r.Expect...), append(out.NotChecked, r.NotChecked...)
 }

@@ -57,7 +57,7 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 	out.Becomes = in.becomes(target, release, out.Plan != "")
 	if why, path := in.outOfReach(r, release); len(why) > 0 {
 		out.InTheWay, out.Plan, out.UpgradePath = append(why, out.InTheWay...), "", path
-		out.Becomes = "nothing yet: what is in the way comes first"
+		out.Becomes = "nothing yet: the blockers come first"
 	}
 	if in.noneIsAhead() && release >= cluster.Release137 {
 		out.block("the spec says None, and no update has applied it; finish the move with kOps %s first", cluster.Release136)
@@ -78,6 +78,9 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 		switch f.ID {
 		case "MU501", "MU503":
 			out.block("%s: %s (%s)", f.Subject, f.Title, f.Observed)
+		case "MU704":
+			out.block("%s", f.Summary(r.Cluster))
+			out.Plan = "" // there is none before the version is applied or reverted
 		case "MU506":
 			if leaves && f.GoneAfter == cluster.Hybrid {
 				out.block("%s: %s (MU506)", f.Subject, f.Observed)
