@@ -22,6 +22,8 @@ func TestCrossingBeginsWithAPreviewOfKops(t *testing.T) {
 	s.do(0, "edit", "cluster", "--set", "spec.encryptionConfig=true", "--yes") // without its secret, which only kOps looks for
 	s.do(0, "plan", "cluster", "-o", "plan.yaml")
 	s.wantExit(4, func() *command { return s.reconcile(readOnly.environ()) }, "MU701 kOps 1.36", "could not find encryptionconfig secret")
+	denied := s.script("kops", `[ "$1" = version ] && exec echo 1.36.2; echo "Error: api error AccessDenied"; exit 1`)
+	s.wantExit(1, func() *command { return s.reconcile(readOnly.environ(), "--kops", denied) }, "could not check whether kOps 1.36.2 accepts the spec")
 
 	s.do(0, "edit", "cluster", "--set", "spec.encryptionConfig=false", "--yes")
 	s.kops("edit", "instancegroup", "nodes-us-east-1a", "--set", "spec.machineType=m5.xlarge")
