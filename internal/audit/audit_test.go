@@ -184,6 +184,8 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU715": {withRun(RunInspection{Health: &Health{Cordoned: []string{workers}}}), withRun(RunInspection{Health: &Health{}})},
 		"MU605": {func(in *Input) { in.Spec.DNSControllerGossip = &cluster.GossipConfig{} }, none},
 		"MU606": {func(in *Input) { in.Manifest.Terraform = true }, none},
+		"MU720": {both(gossiping, legacyKarpenterGroup), gossiping},
+		"MU721": {both(gossiping, instanceWithoutGroup), gossiping},
 		"MU609": {func(in *Input) { in.Spec.API.LoadBalancer.EndsTLS = true }, none},
 		"MU707": {func(in *Input) { in.Spec.Groups[0].Image = "ubuntu/" + focalAMI }, none},
 		"MU607": {func(in *Input) { in.Spec.ExternalDNSProvider = "external-dns" }, none},

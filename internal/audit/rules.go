@@ -267,4 +267,11 @@ var rules = []Rule{
 	{"MU715", High, moves, Stays, "every node of an instance group is cordoned",
 		"a migration runs a pod on one schedulable node of each worker group to verify its route to the API", "https://kubernetes.io/docs/concepts/architecture/nodes/#manual-node-administration",
 		"uncordon one of its nodes (kubectl uncordon NODE), or scale the group to zero"},
+
+	{"MU720", High, moves, Stays, "a Karpenter group cannot be migrated as it is",
+		"Karpenter launches nodes from a copy of kOps's nodeup script; unless Muster can replace that copy, new nodes do not join after the update", kopsDocs + "operations/karpenter/",
+		"see muster explain MU720"},
+	{"MU721", High, moves, Stays, "instances that Muster cannot replace",
+		"every node has to be replaced by one without gossip; one that stays loses the API when the control plane is replaced", kopsDocs + "instance_groups/",
+		"move their pods to an instance group with an Auto Scaling group, and remove them for the migration"},
 }

@@ -12,6 +12,8 @@ import (
 // every instance.
 var upgradeChecks = []func(Input, *Report){
 	specDifferences,
+	karpenterGroups,
+	otherManagers,
 	inspectionGaps,
 	oldVersions,
 	pendingKubernetesVersion,
@@ -29,7 +31,8 @@ type Inspection struct {
 	// OSImages holds status.nodeInfo.osImage of the Nodes, by instance ID.
 	OSImages map[string]string
 	// Run shows whether the rolling replacements can complete.
-	Run RunInspection
+	Run       RunInspection
+	Karpenter Karpenter
 	// Gaps are the reads that failed.
 	Gaps []cloud.Gap
 }

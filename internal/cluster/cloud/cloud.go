@@ -101,6 +101,8 @@ type Group struct {
 	Instances []Instance   `json:"instances"`
 	// Suspended are the suspended processes of an Auto Scaling group that a replacement needs; see [NeededProcesses].
 	Suspended []string `json:"suspended,omitempty"`
+	// Karpenter launches its instances. It has no ID, and its template is the nodeup script in the state store.
+	Karpenter bool `json:"karpenter,omitempty"`
 	// Subnets are the IDs of the subnets in which an Auto Scaling group launches instances.
 	Subnets []string `json:"-"`
 }
@@ -178,11 +180,16 @@ type Instance struct {
 	AddressCount int `json:"-"`
 	// Detached instances belong to the cluster but to no group, as while kOps surges.
 	Detached bool `json:"detached,omitempty"`
+	// Manager names what launched it, if its tags show that this was not a group of the cloud's.
+	Manager string `json:"manager,omitempty"`
 	// Link is what kOps knows it by, where that is not its ID.
 	Link string `json:"-"`
 	// Image is the ID of the AMI that it was launched from; empty if unknown, and on other clouds.
 	Image string `json:"-"`
 }
+
+// ManagerKarpenter is a value of [Instance.Manager], and of an instance group's spec.manager.
+const ManagerKarpenter = "Karpenter"
 
 // BootPath is how an instance finds the control plane when it boots.
 type BootPath string

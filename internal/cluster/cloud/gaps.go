@@ -8,6 +8,7 @@ const (
 	GapWarmPool      = "warm pool"
 	GapBoot          = "boot configuration"
 	GapForeignBoot   = "foreign boot configuration" // a template that boots into another cluster
+	GapUserData      = "user-data of an instance"
 	GapLoadBalancers = "load balancers"
 	GapListeners     = "listeners"
 	GapHealth        = "target health"

@@ -29,6 +29,11 @@ func (l Layout) NodeConfig(role, group string) string {
 	return l.NodeConfigs() + "/" + role + "/" + group + "/nodeupconfig.yaml"
 }
 
+// NodeupScript is the user-data of a group that Karpenter manages.
+func (l Layout) NodeupScript(group string) string {
+	return l.NodeConfigs() + "/node/" + group + "/nodeupscript.sh"
+}
+
 // Addons is the prefix of the add-ons' manifests.
 func (l Layout) Addons() string { return string(l) + "/addons" }
 

@@ -23,6 +23,7 @@ const inspectTimeout = time.Minute
 
 // inspectors each set their part of c.Inspection, or add a gap to it. c.Cloud may be nil.
 var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
+	(*Cluster).inspectKarpenter,
 	(*Cluster).inspectLastUpdate,
 	(*Cluster).inspectImages,
 	(*Cluster).inspectOperatingSystems,

@@ -39,6 +39,8 @@ type Cluster struct {
 	raw map[string][]byte
 	// written identifies Configs, for the machines to be judged by.
 	written map[string]survey.NodeConfig
+	// scripts are the nodeup scripts of the groups that Karpenter manages.
+	scripts map[string]nodeupScript
 	// readOnly is true of a state store in Swift.
 	readOnly bool
 	// Addons are those of the bootstrap channel; nil if it could not be read.
@@ -78,6 +80,7 @@ func Stored(ctx context.Context, st store.Store, name string) (*Cluster, error) 
 		return nil, err
 	}
 	c.channel(ctx, st)
+	c.readNodeupScripts(ctx, st)
 	return c, nil
 }
 
@@ -101,6 +104,7 @@ func (c *Cluster) Look(ctx context.Context, p cloud.Provider) error {
 // Adopt is [Cluster.Look] for an observation that the provider has made already.
 func (c *Cluster) Adopt(p cloud.Provider, observation *cloud.Observation) {
 	survey.Judge(c.Spec, c.written, observation)
+	c.addKarpenterGroups(observation)
 	c.Cloud, c.Blind, c.provider = observation, "", p
 }
 

@@ -101,6 +101,9 @@ func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *c
 func generations(g cloud.Group) string {
 	var names []string
 	for _, i := range g.Living() {
+		if g.Karpenter && i.Generation == cloud.GenerationNew {
+			continue // it scales from and to zero at any time
+		}
 		n := string(i.Generation)
 		if i.Generation != cloud.GenerationNew && i.Boot != nil {
 			n += " (" + string(bootconfig.Path(i.Boot)) + ")"

@@ -96,6 +96,7 @@ func (p *Problem) blockers(c *cluster.Cluster, r cluster.Release) (all []string)
 	if p.From == cluster.Public || p.From == cluster.Private {
 		return []string{fmt.Sprintf("the cluster finds its API by %s hosted DNS, which is recognised and not managed", p.From)}
 	}
+	all = p.karpenterBlockers(c)
 	if why := p.cloudBlocker(c); why != "" {
 		all = append(all, why)
 	}

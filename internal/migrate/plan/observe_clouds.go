@@ -53,7 +53,7 @@ func (p *Problem) withKnownWorkers(s State) State {
 
 // machineBlockers returns what about the machines makes a plan unsafe or incomplete.
 func (w *observer) machineBlockers() (all []string) {
-	all = slices.Concat(w.stoppedBlockers(), w.suspendedBlockers(), w.karpenterBlockers())
+	all = slices.Concat(w.stoppedBlockers(), w.suspendedBlockers())
 	if !w.p.wholeUpdates() || w.p.reached(w.state) {
 		return all
 	}
@@ -65,22 +65,6 @@ func (w *observer) machineBlockers() (all []string) {
 	}
 	if !slices.ContainsFunc(w.o.Groups, cloud.Group.ServesHealthz) {
 		all = append(all, w.p.healthzBlockers()...)
-	}
-	return all
-}
-
-// karpenterBlockers names the instance groups that Karpenter manages. They have no launch template of kOps's, so a run would
-// stop for good at the check that follows the workers' update.
-func (w *observer) karpenterBlockers() (all []string) {
-	if w.p.Via != Kops || w.p.From == w.p.To {
-		return nil
-	}
-	for _, g := range w.spec.Groups {
-		if g.Karpenter {
-			all = append(all, fmt.Sprintf("Karpenter manages instance group %s, and Muster cannot migrate its nodes; move their pods to another "+
-				"instance group, delete the nodes and the group (kops delete instancegroup %[1]s --name %[2]s), and create it again after the migration",
-				g.Name, w.p.Cluster))
-		}
 	}
 	return all
 }

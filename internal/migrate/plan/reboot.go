@@ -78,7 +78,10 @@ func (p *Problem) observeHosts(c *cluster.Cluster, o *cloud.Observation, a Optio
 		needed := slices.Contains(a.preserveHosts, g.Name)
 		if !a.planned && p.leavesGossip(g.Role) && !(g.PreservesHosts && applied) {
 			hosts := c.HostsAtBoot(g, a.Nodes[g.Name])
-			if needed = hosts.NeedsBoothook(); !needed && hosts.Hosts == cloudinit.Unknown && !g.PreservesHosts {
+			if g.Karpenter && hosts.Hosts == cloudinit.Rewritten {
+				p.Blocked = append(p.Blocked, karpenterHostsBlocker(g.Name, hosts.Source))
+			}
+			if needed = hosts.NeedsBoothook() && !g.Karpenter; !needed && hosts.Hosts == cloudinit.Unknown && !g.PreservesHosts {
 				p.HostsUnknown = append(p.HostsUnknown, g.Name)
 			}
 		}
@@ -116,7 +119,7 @@ func (p Problem) CheckHosts(c *cluster.Cluster, nodes map[string]cloudinit.Evide
 		// Where the plan had evidence, a log that is unreadable now does not refute it.
 		assumed := slices.Contains(p.HostsUnknown, g.Name)
 		switch hosts := c.HostsAtBoot(g, nodes[g.Name]); {
-		case hosts.Hosts == cloudinit.Rewritten, assumed && hosts.NeedsBoothook():
+		case hosts.Hosts == cloudinit.Rewritten, assumed && hosts.NeedsBoothook() && !g.Karpenter:
 			unprotected = append(unprotected, fmt.Sprintf("%s (%s)", g.Name, hosts.Source))
 		case assumed && hosts.Hosts == cloudinit.Unknown:
 			unknown = append(unknown, fmt.Sprintf("%s (%s)", g.Name, hosts.Source))

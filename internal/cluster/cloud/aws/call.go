@@ -17,47 +17,49 @@ type action string
 
 // The calls of a provider.
 const (
-	describeGroups           action = "autoscaling:DescribeAutoScalingGroups"
-	describeWarmPool         action = "autoscaling:DescribeWarmPool"
-	describeImages           action = "ec2:DescribeImages"
-	describeInstances        action = "ec2:DescribeInstances"
-	describeTemplateVersions action = "ec2:DescribeLaunchTemplateVersions"
-	describeInterfaces       action = "ec2:DescribeNetworkInterfaces"
-	describeSecurityGroups   action = "ec2:DescribeSecurityGroups"
-	describeSubnets          action = "ec2:DescribeSubnets"
-	describeInstanceHealth   action = "elasticloadbalancing:DescribeInstanceHealth"
-	describeListeners        action = "elasticloadbalancing:DescribeListeners"
-	describeLoadBalancers    action = "elasticloadbalancing:DescribeLoadBalancers"
-	describeBalancerTags     action = "elasticloadbalancing:DescribeTags"
-	describeTargetGroups     action = "elasticloadbalancing:DescribeTargetGroups"
-	describeTargetHealth     action = "elasticloadbalancing:DescribeTargetHealth"
-	getProfile               action = "iam:GetInstanceProfile"
-	getRolePolicy            action = "iam:GetRolePolicy"
-	listAttached             action = "iam:ListAttachedRolePolicies"
-	listRolePolicies         action = "iam:ListRolePolicies"
-	metadata                 action = "instance metadata" // needs no permission
+	describeGroups            action = "autoscaling:DescribeAutoScalingGroups"
+	describeWarmPool          action = "autoscaling:DescribeWarmPool"
+	describeImages            action = "ec2:DescribeImages"
+	describeInstanceAttribute action = "ec2:DescribeInstanceAttribute"
+	describeInstances         action = "ec2:DescribeInstances"
+	describeTemplateVersions  action = "ec2:DescribeLaunchTemplateVersions"
+	describeInterfaces        action = "ec2:DescribeNetworkInterfaces"
+	describeSecurityGroups    action = "ec2:DescribeSecurityGroups"
+	describeSubnets           action = "ec2:DescribeSubnets"
+	describeInstanceHealth    action = "elasticloadbalancing:DescribeInstanceHealth"
+	describeListeners         action = "elasticloadbalancing:DescribeListeners"
+	describeLoadBalancers     action = "elasticloadbalancing:DescribeLoadBalancers"
+	describeBalancerTags      action = "elasticloadbalancing:DescribeTags"
+	describeTargetGroups      action = "elasticloadbalancing:DescribeTargetGroups"
+	describeTargetHealth      action = "elasticloadbalancing:DescribeTargetHealth"
+	getProfile                action = "iam:GetInstanceProfile"
+	getRolePolicy             action = "iam:GetRolePolicy"
+	listAttached              action = "iam:ListAttachedRolePolicies"
+	listRolePolicies          action = "iam:ListRolePolicies"
+	metadata                  action = "instance metadata" // needs no permission
 )
 
 // permissions are the actions of a provider and what each is for.
 var permissions = map[action]string{
-	describeGroups:           "instance groups and which instances they hold",
-	describeWarmPool:         "instances that wait in a group's warm pool",
-	describeImages:           "whether an AMI still exists, and its operating system",
-	describeInstances:        "instances, detached ones too, and seeds",
-	describeTemplateVersions: "what instances boot with, by user-data",
-	describeInterfaces:       "addresses of the network load balancer",
-	describeSecurityGroups:   "who may reach whom",
-	describeSubnets:          "free IP addresses for a surge or a new load balancer",
-	describeInstanceHealth:   "targets of a classic load balancer",
-	describeListeners:        "ports of the load balancer",
-	describeLoadBalancers:    "load balancers",
-	describeBalancerTags:     "whose a load balancer is, where no group joins one",
-	describeTargetGroups:     "health checks",
-	describeTargetHealth:     "whether targets are healthy",
-	getProfile:               "the role of an instance",
-	getRolePolicy:            "what a role may do",
-	listAttached:             "what a role may do",
-	listRolePolicies:         "what a role may do",
+	describeGroups:            "instance groups and which instances they hold",
+	describeWarmPool:          "instances that wait in a group's warm pool",
+	describeImages:            "whether an AMI still exists, and its operating system",
+	describeInstanceAttribute: "what Karpenter's instances booted with, by user-data",
+	describeInstances:         "instances, detached ones too, and seeds",
+	describeTemplateVersions:  "what instances boot with, by user-data",
+	describeInterfaces:        "addresses of the network load balancer",
+	describeSecurityGroups:    "who may reach whom",
+	describeSubnets:           "free IP addresses for a surge or a new load balancer",
+	describeInstanceHealth:    "targets of a classic load balancer",
+	describeListeners:         "ports of the load balancer",
+	describeLoadBalancers:     "load balancers",
+	describeBalancerTags:      "whose a load balancer is, where no group joins one",
+	describeTargetGroups:      "health checks",
+	describeTargetHealth:      "whether targets are healthy",
+	getProfile:                "the role of an instance",
+	getRolePolicy:             "what a role may do",
+	listAttached:              "what a role may do",
+	listRolePolicies:          "what a role may do",
 }
 
 // Permissions returns the IAM actions, sorted, that a complete observation needs. All are read-only.

@@ -224,6 +224,7 @@ func machineOf(i ec2types.Instance) machine {
 			Addr:    privateAddr(i),
 			Held:    heldAddrs(i, roleOf(tags)),
 			Version: tags[tagTemplateVersion],
+			Manager: managerOf(tags),
 			Image:   aws.ToString(i.ImageId),
 		},
 		from:  templateRef{id: tags[tagTemplateID]},

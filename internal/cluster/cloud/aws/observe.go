@@ -54,6 +54,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	if err != nil {
 		return nil, fmt.Errorf("observe %s in %s: %w", p.cluster, p.region, err)
 	}
+	l.readKarpenterBoots(ctx, groups)
 	templates := l.templates(ctx, groups)
 	for _, g := range groups {
 		l.resolve(g, templates)

@@ -34,6 +34,7 @@ func TestThePermissionsAreTheCalls(t *testing.T) {
 	for _, api := range []http.Handler{
 		worldAPI{cloudtest.Small()},
 		worldAPI{unbalanced},
+		karpenterAPI(),
 		&fakeAWS{answers: map[string][]answer{
 			"DescribeAutoScalingGroups": {{http.StatusOK, classicGroup}},
 			"DescribeLoadBalancers": {{http.StatusOK, `<DescribeLoadBalancersResponse><DescribeLoadBalancersResult><LoadBalancerDescriptions><member>

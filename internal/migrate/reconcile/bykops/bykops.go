@@ -302,6 +302,9 @@ func (e *Executor) steps() map[string]layout {
 	for _, id := range []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld} {
 		all[id] = e.guardedByDNSController(all[id])
 	}
+	for id, step := range all {
+		all[id] = e.withKarpenter(step)
+	}
 	return e.withList(all)
 }
 

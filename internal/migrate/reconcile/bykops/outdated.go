@@ -40,7 +40,7 @@ func outdatedWarm(g cloud.Group) []cloud.Instance {
 // template version was deleted is, but nothing can be said without the group's current version.
 func (e *Executor) checkGenerations(g cloud.Group) error {
 	for _, i := range e.outdated(g) {
-		if i.Generation == cloud.GenerationUnknown && (e.Machines == nil || g.Template.Boot == nil) {
+		if i.Generation == cloud.GenerationUnknown && (e.Machines == nil || g.Template.Boot == nil || g.Karpenter) {
 			return fmt.Errorf("it is not known whether %s of %s is outdated; see muster describe cluster %s", i.ID, g.Name, e.Problem.Cluster)
 		}
 	}

@@ -21,6 +21,8 @@ func unchanged(g cloud.Group, i cloud.Instance) string {
 // why an instance is replaced.
 func rollbackReason(g cloud.Group, i cloud.Instance) string {
 	switch {
+	case g.Karpenter:
+		return ", whose user-data differs from the restored nodeup script"
 	case g.Template.Version == "":
 		return ""
 	case i.Generation == cloud.GenerationOld && i.Version != "":

@@ -121,7 +121,7 @@ func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal
 			ControlPlane: rolledRole(s) == cluster.RoleControlPlane, Canary: s.ID == plan.StepCanary, Rollback: s.Back,
 			JoinTimeout: e.JoinWithin, MinReady: e.MinReady, TerminateSerially: e.Machines == nil, Journal: j,
 		},
-		Cluster: observer, Cloud: autoScaling{e.Machines, observer}, Supervisor: sup, Interval: e.Poll, PostDrainDelay: e.PostDrainDelay,
+		Cluster: observer, Cloud: karpenterCloud{autoScaling{e.Machines, observer}, observer}, Supervisor: sup, Interval: e.Poll, PostDrainDelay: e.PostDrainDelay,
 	}
 	if e.Machines == nil {
 		c.Cloud = kopsDelete{observer}
@@ -164,7 +164,7 @@ func (e *Executor) manualReason(g cloud.Group, p limit.Policy) string {
 	switch {
 	case p.Manual:
 		return "rollingUpdate.drainAndTerminate is false"
-	case g.ID == "" && e.Machines != nil:
+	case g.ID == "" && !g.Karpenter && e.Machines != nil:
 		return "no Auto Scaling group launches the nodes"
 	}
 	return ""

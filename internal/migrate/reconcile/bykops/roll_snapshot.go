@@ -33,6 +33,8 @@ type inventory struct {
 	// readyStaticPods holds the names of the ready pods in kube-system that are named after their node, as static pods are.
 	readyStaticPods map[string]bool
 	reserved        reservations
+	// karpenter is set while workers are replaced.
+	karpenter []karpenterGroup
 }
 
 // snapshot completes an observation of the cloud with what the API server reports.
@@ -56,6 +58,9 @@ func (c *rollCluster) snapshot(ctx context.Context, w world) (s roll.Snapshot, e
 	}
 	if _, err := c.Kube.CoreV1().RESTClient().Get().AbsPath("/readyz/etcd").DoRaw(ctx); err != nil {
 		s.Etcd = words.Line(err.Error())
+	}
+	if err := c.readKarpenter(ctx, &s, inv); err != nil {
+		return s, err
 	}
 	if err := c.addGroups(&s, inv); err != nil {
 		return s, err
@@ -152,7 +157,7 @@ func (c *rollCluster) addGroups(s *roll.Snapshot, inv *inventory) error {
 				}
 				s.Fatal = cmp.Or(s.Fatal, c.launchProblem(g))
 			}
-			s.Groups = append(s.Groups, c.group(inv, g, policies[g.Name], rolled))
+			s.Groups = append(s.Groups, inv.rollGroups(c.group(inv, g, policies[g.Name], rolled), policies[g.Name])...)
 		}
 	}
 	// The control plane is counted against the spec, not against what the cloud happens to list.

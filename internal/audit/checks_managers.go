@@ -1,0 +1,101 @@
+package audit
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// otherManagers finds the instances on AWS that Muster could not replace, because neither an Auto Scaling group of kOps's nor
+// Karpenter launches them. They would lose the API with the last control-plane node that gossips.
+func otherManagers(in Input, r *Report) {
+	if in.Spec.Cloud != cluster.AWS || !in.hasGossipToLeave() {
+		return
+	}
+	reported := otherManagersInSpec(in, r)
+	if in.Cloud == nil {
+		return
+	}
+	if gap, incomplete := in.Cloud.Incomplete(); incomplete {
+		r.notChecked("whether an Auto Scaling group or Karpenter launches every instance: %s", gap)
+		return
+	}
+	for _, g := range in.Cloud.Groups {
+		if !reported[g.Name] && g.Role != cluster.RoleBastion {
+			unmanagedInstances(in, r, g)
+		}
+	}
+}
+
+// otherManagersInSpec reports the groups whose spec names another manager, unless they do have an Auto Scaling group.
+func otherManagersInSpec(in Input, r *Report) (reported map[string]bool) {
+	reported = map[string]bool{}
+	config := in.Manifest.Spec.Cluster.At("cloudConfig")
+	spotinst := config.At("spotinstProduct").Text() != "" || config.At("spotinstOrientation").Text() != ""
+	for _, g := range in.Manifest.Spec.Groups {
+		seen, _ := in.observed(g.Name)
+		manager := g.Spec.At("manager").Text()
+		switch {
+		case seen.ID != "" || manager == cloud.ManagerKarpenter || g.Spec.At("role").Text() == string(cluster.RoleBastion):
+			continue
+		case manager != "" && manager != "CloudGroup":
+			r.addFinding("MU721", g.Name, "%s has spec.manager %q; Muster knows CloudGroup and Karpenter", g.Name, words.Short(manager)).Next = replaceGroup(in, g.Name)
+		case spotinst && in.Cloud == nil:
+			r.notChecked("whether Spotinst manages %s, as spec.cloudConfig suggests; Muster cannot migrate such a group", g.Name)
+			continue
+		case spotinst:
+			r.addFinding("MU721", g.Name, "%s has no Auto Scaling group, and spec.cloudConfig configures Spotinst", g.Name).Next = replaceGroup(in, g.Name)
+		default:
+			continue
+		}
+		reported[g.Name] = true
+	}
+	return reported
+}
+
+func replaceGroup(in Input, name string) string {
+	return fmt.Sprintf("create an instance group with an Auto Scaling group in its place (kops create instancegroup), drain the nodes of %s, and delete it "+
+		"(kops delete instancegroup %[1]s --name %s --yes); create it again after the migration", name, in.Spec.Name)
+}
+
+// launchedBy reports whether a group has launched an instance, and would replace it. That includes one that is detached from
+// its Auto Scaling group, as during a surge.
+func launchedBy(g cloud.Group, i cloud.Instance) bool {
+	if g.Karpenter {
+		return i.Manager == cloud.ManagerKarpenter
+	}
+	return (g.ID != "" || g.Template.ID != "") && (!i.Detached || i.Manager == "")
+}
+
+// unmanagedInstances reports the instances of a group that nothing would replace.
+func unmanagedInstances(in Input, r *Report, g cloud.Group) {
+	var ids []string
+	manager := ""
+	for _, i := range g.Instances {
+		if !launchedBy(g, i) {
+			ids, manager = append(ids, i.ID), max(manager, i.Manager)
+		}
+	}
+	if len(ids) == 0 {
+		return
+	}
+	inSpec := slices.ContainsFunc(in.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
+	instances := fmt.Sprintf("%s of the cluster (%s)", words.Count(len(ids), "instance"), strings.Join(ids[:min(len(ids), 3)], ", "))
+	switch {
+	case manager == cloud.ManagerKarpenter:
+		r.addFinding("MU721", g.Name, "Karpenter launched %s outside any instance group with spec.manager Karpenter", instances).Next =
+			"create such a group, and put its nodeup script and its name (tag kops.k8s.io/instancegroup) into the EC2NodeClass; or drain these nodes and delete their NodePool"
+	case manager != "" && inSpec && g.ID == "":
+		r.addFinding("MU721", g.Name, "%s launched %s", manager, instances).Next = replaceGroup(in, g.Name)
+	case manager != "":
+		r.addFinding("MU721", g.Name, "%s launched %s", manager, instances).Next =
+			"drain these nodes and scale them to zero in " + manager + "; after the migration, launch them with the new boot configuration"
+	default:
+		r.addFinding("MU721", g.Name, "no Auto Scaling group launches %s", instances).Next = fmt.Sprintf(
+			"if they are nodes, drain and terminate them; otherwise: aws ec2 delete-tags --tags Key=KubernetesCluster --resources %s", strings.Join(ids, " "))
+	}
+}

@@ -1,0 +1,53 @@
+package karpenter
+
+import (
+	"reflect"
+	"slices"
+)
+
+// A change of an EC2NodeClass's user-data marks all its nodes as drifted (provider:pkg/cloudprovider/drift.go:149), and
+// Karpenter replaces them on its own. It would also consolidate a new node away before any pod has moved to it. A disruption
+// budget of zero nodes without reasons stops both, since the lowest budget counts (karpenter:pkg/apis/v1/nodepool.go:327).
+
+// PausedAnnotation marks a NodePool to which Muster has added that budget.
+const PausedAnnotation = "muster.dev/disruption-paused"
+
+var noDisruption = map[string]any{"nodes": "0"}
+
+// Marked reports whether Muster has paused the NodePool and not resumed it.
+func (p NodePool) Marked() bool { return p.Annotations[PausedAnnotation] != "" }
+
+// Paused reports whether Muster's budget is in effect. A NodePool that is only marked has had its budgets overwritten since.
+func (p NodePool) Paused() bool { return p.Marked() && p.pauseBudget() >= 0 }
+
+// pauseBudget returns the index of the last budget that is like Muster's, or -1. An earlier one is the operator's.
+func (p NodePool) pauseBudget() int {
+	for at, budget := range slices.Backward(p.Spec.Disruption.Budgets) {
+		if reflect.DeepEqual(budget, noDisruption) {
+			return at
+		}
+	}
+	return -1
+}
+
+// PausePatch returns the merge patch that adds Muster's budget to a NodePool that is not paused.
+func (p NodePool) PausePatch() map[string]any {
+	return p.budgetPatch("true", append(slices.Clone(p.Spec.Disruption.Budgets), noDisruption))
+}
+
+// ResumePatch returns the merge patch that reverts [NodePool.PausePatch], and keeps all other budgets.
+func (p NodePool) ResumePatch() map[string]any {
+	budgets := slices.Clone(p.Spec.Disruption.Budgets)
+	if p.Paused() {
+		budgets = slices.Delete(budgets, p.pauseBudget(), p.pauseBudget()+1)
+	}
+	return p.budgetPatch(nil, budgets)
+}
+
+// budgetPatch changes mark and budgets in one write, which fails if the NodePool has changed since it was read.
+func (p NodePool) budgetPatch(mark any, budgets []map[string]any) map[string]any {
+	return map[string]any{
+		"metadata": map[string]any{"resourceVersion": p.ResourceVersion, "annotations": map[string]any{PausedAnnotation: mark}},
+		"spec":     map[string]any{"disruption": map[string]any{"budgets": budgets}},
+	}
+}
