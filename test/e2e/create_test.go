@@ -54,7 +54,11 @@ func (c *cluster) create() {
 		"--zones="+zones, "--control-plane-zones="+zones, "--api-loadbalancer-class=network", "--api-loadbalancer-type=public",
 		"--kubernetes-version="+strings.Fields(c.output(bin("kubelet"), "--version"))[1],
 		"--image="+debian12.id, "--node-size=m5.large", "--control-plane-size=m5.large")
-	c.run(kops135, "create", "--filename="+c.writeFile("cluster.yaml", c.customize(generated)))
+	manifest := c.customize(generated)
+	if c.editManifest != nil {
+		manifest = c.editManifest(c, manifest)
+	}
+	c.run(kops135, "create", "--filename="+c.writeFile("cluster.yaml", manifest))
 	c.run(kops135, "update", "cluster", "--yes", "--admin=24h")
 
 	c.connect()

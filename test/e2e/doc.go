@@ -6,7 +6,8 @@
 // Real: Debian 12 with systemd and cloud-init, nodeup, protokube, channels, containerd, runc, the kubelet, kube-proxy,
 // the control plane's static pods, kops-controller, dns-controller, and etcd with one member on each control-plane node.
 //
-// Fake: AWS (package aws); etcd-manager and CoreDNS (command fake); the cloud controller manager (nodes_test.go).
+// Fake: AWS (package aws); etcd-manager and CoreDNS (command fake); the cloud controller manager (nodes_test.go);
+// Karpenter's controller (karpenter_controller_test.go).
 // Pods have routed addresses instead of a CNI add-on, and a DaemonSet calls the API as such an add-on would.
 //
 // With E2E_LOGS=DIRECTORY, each node's journal and pod logs are kept there.

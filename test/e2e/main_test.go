@@ -45,6 +45,8 @@ var scenarios = []scenario{
 	{"sweep-3", clusterSpec{controlPlaneNodes: 3, workerImages: bothImages}, sweep},
 	{"guide-3", threeControlPlaneNodes, followKopsGuide},
 	{"guide-faults-1", clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}, injectFaultsIntoKopsGuide},
+	{"karpenter-1", withKarpenter, migrateWithKarpenter},
+	{"karpenter-rollback-1", withKarpenter, rollBackWithKarpenter},
 	{"versus-kops-1", oneControlPlaneNode, compareWithKops},
 }
 

@@ -29,6 +29,8 @@ func main() {
 		err = serve(ctx, 5*time.Second, ":8080")
 	case "coredns":
 		err = serve(ctx, 0, ":8080", ":8181") // the ports of its probes; nothing in the tests resolves a Service
+	case "karpenter":
+		err = serve(ctx, 0, ":8081") // the port of its probes; the test itself does its work
 	default:
 		<-ctx.Done()
 	}

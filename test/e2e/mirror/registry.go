@@ -49,7 +49,7 @@ func (m *Mirror) image(name, release string) (image, bool) {
 		}}, true
 	case "etcd": // init containers copy these for the real etcd-manager
 		return image{archive: archive{texts: map[string]string{"/usr/local/bin/etcd": "", "/usr/local/bin/etcdctl": ""}}}, true
-	case "pause", "cloud-controller-manager", "cluster-proportional-autoscaler", "coredns", "node-probe", "web":
+	case "pause", "cloud-controller-manager", "cluster-proportional-autoscaler", "coredns", "karpenter", "node-probe", "web":
 		return image{entrypoint: "/" + name, archive: archive{links: map[string]string{"/" + name: "/fake"}}}, true
 	}
 	return image{}, false

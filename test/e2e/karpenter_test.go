@@ -1,0 +1,166 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/google/go-cmp/cmp"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-dev/muster/test/e2e/mirror"
+)
+
+// withKarpenter has two groups that Karpenter manages: "busy" gets one node, and "idle" stays at zero.
+var withKarpenter = clusterSpec{controlPlaneNodes: 1, workerImages: []image{debian12}, editManifest: addKarpenterGroups}
+
+var karpenterGroups = []string{"busy", "idle"}
+
+// addKarpenterGroups enables kOps's add-on, which installs the real CRDs, and the IRSA that it requires.
+func addKarpenterGroups(c *cluster, manifest []byte) []byte {
+	_, err := s3.NewFromConfig(c.operator).CreateBucket(c.Context(), &s3.CreateBucketInput{Bucket: new("discovery")})
+	c.must(err)
+	var out bytes.Buffer
+	encoder := yaml.NewEncoder(&out)
+	for _, document := range c.documents(manifest) {
+		spec := document["spec"].(object)
+		if document["kind"] == "Cluster" {
+			spec["iam"].(object)["useServiceAccountExternalPermissions"] = true
+			spec["serviceAccountIssuerDiscovery"] = object{"discoveryStore": "s3://discovery/" + clusterName, "enableAWSOIDCProvider": true}
+			spec["karpenter"] = object{"enabled": true, "image": mirror.Host + "/karpenter:1.0", "cpuRequest": "10m", "memoryRequest": "32Mi"}
+		}
+		c.must(encoder.Encode(document))
+		if spec["role"] != "Node" {
+			continue
+		}
+		maps.DeleteFunc(spec, func(field string, _ any) bool {
+			return field == "minSize" || field == "maxSize" || field == "nodeLabels"
+		})
+		spec["manager"] = "Karpenter"
+		for _, group := range karpenterGroups {
+			document["metadata"].(object)["name"] = group
+			c.must(encoder.Encode(document))
+		}
+	}
+	return out.Bytes()
+}
+
+// setUpKarpenter creates the operator's NodePools, and waits for the node of busy.
+func (c *cluster) setUpKarpenter() *fakeKarpenter {
+	k := c.startKarpenter()
+	for _, group := range karpenterGroups {
+		k.createNodePool(group)
+	}
+	c.deploy("testdata/karpenter.yaml")
+	c.await("Karpenter's node", bootTimeout, func() error {
+		if len(c.running(nodePoolKey)) == 0 {
+			return errors.New("no instance was launched")
+		}
+		return nil
+	})
+	c.awaitHealthy(kops135)
+	return k
+}
+
+// karpenterReplacements are the node of the Auto Scaling group, that of busy, and the canary of idle.
+const karpenterReplacements = 3
+
+func migrateWithKarpenter(c *cluster) {
+	k := c.setUpKarpenter()
+	before := k.specs(nodePools)
+	c.wantUndisturbed(c.measure("none", func() { c.migrate("none") }), 1, karpenterReplacements)
+	c.wantMigrated()
+	k.wantNoDisruption()
+	after := k.specs(nodePools)
+	for name, spec := range before {
+		if !reflect.DeepEqual(after[name], spec) {
+			c.Errorf("NodePool %s has the spec %v, want %v", name, after[name], spec)
+		}
+	}
+	k.wantGeneratedNodePoolsKept()
+}
+
+// rollBackWithKarpenter rolls back once all workers are replaced.
+func rollBackWithKarpenter(c *cluster) {
+	k := c.setUpKarpenter()
+	pools, classes := k.specs(nodePools), k.specs(nodeClasses)
+	steps := slices.Index(c.plan("none"), "roll-workers") + 1
+	c.wantUndisturbed(c.measure("forward", func() { c.runUntil(steps) }), 0, karpenterReplacements)
+	rollBack := func() { c.follow(c.reconcile("rollback", "--wait", "--kops-before", kops135), c.approveAll) }
+	c.wantUndisturbed(c.measure("rollback", rollBack), 0, karpenterReplacements-1)
+	c.awaitHealthy(kops135)
+	c.wantProtokubeOn(controlPlane, worker)
+	k.wantNoDisruption()
+	if diff := cmp.Diff(pools, k.specs(nodePools)) + cmp.Diff(classes, k.specs(nodeClasses)); diff != "" {
+		c.Errorf("Karpenter's objects (-before +after):\n%s", diff)
+	}
+}
+
+func (k *fakeKarpenter) wantNoDisruption() {
+	if got := k.disruptions(); len(got) > 0 {
+		k.c.Errorf("Karpenter disrupted nodes on its own: %v", got)
+	}
+}
+
+// wantGeneratedNodePoolsKept checks that kOps's NodePools exist, although the update of the control plane took them out of the add-on.
+func (k *fakeKarpenter) wantGeneratedNodePoolsKept() {
+	if strings.Contains(k.c.stored("addons/karpenter.sh/k8s-1.19.yaml"), "\nkind: NodePool\n") {
+		k.c.Error("kOps no longer drops its NodePools in an update of the control plane, so Muster need not exempt them from pruning")
+	}
+	pools := k.specs(nodePools)
+	for _, group := range karpenterGroups {
+		if pools[group] == nil {
+			k.c.Errorf("kOps's NodePool %s was pruned", group)
+		}
+	}
+}
+
+// stored returns an object of the cluster's state store.
+func (c *cluster) stored(key string) string {
+	o, err := s3.NewFromConfig(c.operator).GetObject(c.Context(), &s3.GetObjectInput{Bucket: new(stateBucket), Key: new(clusterName + "/" + key)})
+	c.must(err)
+	defer o.Body.Close()
+	data, err := io.ReadAll(o.Body)
+	c.must(err)
+	return string(data)
+}
+
+// createNodePool does for a group what v1.35.2:docs/operations/karpenter.md tells the operator to do.
+func (k *fakeKarpenter) createNodePool(group string) {
+	metadata := object{"name": "own-" + group}
+	class := object{"apiVersion": "karpenter.k8s.aws/v1", "kind": "EC2NodeClass", "metadata": metadata, "spec": object{
+		"amiFamily": "Custom", "amiSelectorTerms": []object{{"id": debian12.id}}, "instanceProfile": "nodes." + clusterName,
+		"tags":                       object{"KubernetesCluster": clusterName, groupTag: group, worker: "1"},
+		"subnetSelectorTerms":        []object{{"tags": object{"KubernetesCluster": clusterName}}},
+		"securityGroupSelectorTerms": []object{{"tags": object{"Name": "nodes." + clusterName}}},
+		"userData":                   k.c.stored(fmt.Sprintf("igconfig/node/%s/nodeupscript.sh", group)),
+	}}
+	pool := object{"apiVersion": "karpenter.sh/v1", "kind": "NodePool", "metadata": metadata, "spec": object{"template": object{"spec": object{
+		"requirements": []object{{"key": "kubernetes.io/os", "operator": "In", "values": []string{"linux"}}},
+		"nodeClassRef": object{"group": "karpenter.k8s.aws", "kind": "EC2NodeClass", "name": metadata["name"]},
+	}}}}
+	for collection, o := range map[string]object{nodeClasses: class, nodePools: pool} {
+		k.c.await("the API to accept "+collection, time.Minute, func() error { return k.send(k.c.Context(), http.MethodPost, collection, o, nil) })
+	}
+}
+
+// specs returns the specs of all objects of a kind, by name.
+func (k *fakeKarpenter) specs(collection string) object {
+	objects, err := k.list(k.c.Context(), collection)
+	k.c.must(err)
+	specs := object{}
+	for _, o := range objects {
+		specs[o.GetName()] = o.Object["spec"]
+	}
+	return specs
+}
