@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/words"
 )
@@ -54,7 +55,7 @@ func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in a
 		reader = api
 		seen.InspectNodes(ctx, api)
 	}
-	if err := seen.Inspect(ctx, reader); err != nil {
+	if err := workloads.Inspect(ctx, seen, reader); err != nil {
 		return in, nil, err
 	}
 	seen.Version = cmp.Or(o.version, seen.Version)

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
@@ -64,5 +65,5 @@ func inspect(ctx context.Context, seen *observe.Cluster, via kube.Config, verifi
 		return err
 	}
 	defer api.Close()
-	return seen.Inspect(ctx, api)
+	return workloads.Inspect(ctx, seen, api)
 }

@@ -18,8 +18,8 @@ type Sources struct {
 	API API
 }
 
-// inspectTimeout bounds each inspector.
-const inspectTimeout = time.Minute
+// InspectTimeout bounds each inspector.
+const InspectTimeout = time.Minute
 
 // inspectors each set their part of c.Inspection, or add a gap to it. c.Cloud may be nil.
 var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
@@ -29,7 +29,7 @@ var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectOperatingSystems,
 	(*Cluster).inspectBackups,
 	(*Cluster).inspectSubnets,
-	(*Cluster).inspectWorkloads,
+	(*Cluster).noteUnreadWorkloads,
 }
 
 // Inspect reads what only the checks of the upgrade need, from the state store and the cloud that c was read from, and from
@@ -38,9 +38,27 @@ func (c *Cluster) Inspect(ctx context.Context, api API) error {
 	from := Sources{Store: c.store, Provider: c.provider, API: api}
 	c.Inspection = audit.Inspection{}
 	for _, inspect := range inspectors {
-		inspecting, cancel := context.WithTimeout(ctx, inspectTimeout)
+		inspecting, cancel := context.WithTimeout(ctx, InspectTimeout)
 		inspect(c, inspecting, from)
 		cancel()
 	}
 	return ctx.Err()
+}
+
+// AddInspectionGap records what could not be read.
+func (c *Cluster) AddInspectionGap(what, why string) {
+	c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: what, Why: why})
+}
+
+// GapWorkloads is the What of a gap about what package workloads reads.
+const GapWorkloads = "PodDisruptionBudgets and cluster validation"
+
+func (c *Cluster) noteUnreadWorkloads(_ context.Context, from Sources) {
+	switch {
+	case !c.Audit().MigrationAhead():
+	case from.API == nil:
+		c.AddInspectionGap(GapWorkloads, "they need the cluster's API; pass --context")
+	case c.Cloud == nil:
+		c.AddInspectionGap(GapWorkloads, "the cloud was not observed")
+	}
 }

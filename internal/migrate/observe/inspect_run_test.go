@@ -25,6 +25,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/kube/kubetest"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 )
 
 // liveCluster is lyra's state store, cloud and API.
@@ -86,7 +87,7 @@ func (l *liveCluster) wantReport(t *testing.T, to cluster.Topology, subjects []s
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(c.Look(t.Context(), l), c.Inspect(t.Context(), l)); err != nil {
+	if err := errors.Join(c.Look(t.Context(), l), workloads.Inspect(t.Context(), c, l)); err != nil {
 		t.Fatal(err)
 	}
 	var lines []string

@@ -18,17 +18,17 @@ func (c *Cluster) inspectSubnets(ctx context.Context, from Sources) {
 	const what = "free IP addresses"
 	lister, ok := from.Provider.(cloud.SubnetLister)
 	if !ok || c.Cloud == nil {
-		c.addInspectionGap(what, "the cloud was not observed")
+		c.AddInspectionGap(what, "the cloud was not observed")
 		return
 	}
 	at := slices.IndexFunc(c.Cloud.Groups, func(g cloud.Group) bool { return len(g.Subnets) > 0 })
 	if at < 0 {
-		c.addInspectionGap(what, "no Auto Scaling group names a subnet")
+		c.AddInspectionGap(what, "no Auto Scaling group names a subnet")
 		return
 	}
 	subnets, err := lister.Subnets(ctx, c.Cloud.Groups[at].Subnets[0])
 	if err != nil {
-		c.addInspectionGap(what, err.Error())
+		c.AddInspectionGap(what, err.Error())
 		return
 	}
 	c.Inspection.Run.Capacity = &audit.Capacity{Subnets: subnets, Surge: c.surges()}
@@ -44,8 +44,4 @@ func (c *Cluster) surges() map[string]int {
 		}
 	}
 	return surges
-}
-
-func (c *Cluster) addInspectionGap(what, why string) {
-	c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: what, Why: why})
 }

@@ -1,6 +1,7 @@
-//go:build !demo
-
-package observe
+// Package workloads reads what a cluster's API shows of the validations and drains that a run will do.
+//
+// It is apart from package observe because it needs Kubernetes's libraries, which the demo and the web pages do without.
+package workloads
 
 import (
 	"context"
@@ -17,35 +18,36 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/drain"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/words"
 )
 
-// inspectWorkloads reads what the cluster's API shows of the validations and drains that a run will do.
-func (c *Cluster) inspectWorkloads(ctx context.Context, from Sources) {
-	const what = "PodDisruptionBudgets and cluster validation"
-	switch {
-	case !c.Audit().MigrationAhead():
-	case from.API == nil:
-		c.addInspectionGap(what, "they need the cluster's API; pass --context")
-	case c.Cloud == nil:
-		c.addInspectionGap(what, "the cloud was not observed")
-	default:
-		if err := c.readWorkloads(ctx, from.API); err != nil {
-			c.addInspectionGap(what, words.Line(err.Error()))
-		}
+// maxPageBytes bounds one page of a list.
+const maxPageBytes = 32 << 20
+
+// Inspect is [observe.Cluster.Inspect], and also reads the cluster's PodDisruptionBudgets, Nodes and pods.
+func Inspect(ctx context.Context, c *observe.Cluster, api observe.API) error {
+	if err := c.Inspect(ctx, api); err != nil || api == nil || c.Cloud == nil || !c.Audit().MigrationAhead() {
+		return err
 	}
+	reading, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
+	defer cancel()
+	if err := read(reading, c, api); err != nil {
+		c.AddInspectionGap(observe.GapWorkloads, words.Line(err.Error()))
+	}
+	return ctx.Err()
 }
 
-func (c *Cluster) readWorkloads(ctx context.Context, api API) error {
+func read(ctx context.Context, c *observe.Cluster, api observe.API) error {
 	status := &audit.Health{}
-	groups, err := c.validateNodes(ctx, api, status)
+	groups, err := validateNodes(ctx, c, api, status)
 	if err != nil {
 		return err
 	}
 	budgets := budgetIndex{}
 	if err := eachObject(ctx, api, "/apis/policy/v1/poddisruptionbudgets", budgets.add); err != nil {
-		c.addInspectionGap("PodDisruptionBudgets", words.Line(err.Error()))
+		c.AddInspectionGap("PodDisruptionBudgets", words.Line(err.Error()))
 	}
 	err = eachObject(ctx, api, "/api/v1/pods", func(summary podSummary) {
 		p := summary.pod()
@@ -73,7 +75,7 @@ func podFailure(p *corev1.Pod, onInstance bool) (string, bool) {
 }
 
 // validateNodes adds the failures of the instance groups to status, and returns the instance group of each Node, by name.
-func (c *Cluster) validateNodes(ctx context.Context, api API, status *audit.Health) (map[string]cluster.Group, error) {
+func validateNodes(ctx context.Context, c *observe.Cluster, api observe.API, status *audit.Health) (map[string]cluster.Group, error) {
 	nodes := nodesByInstance{}
 	if err := eachObject(ctx, api, "/api/v1/nodes", nodes.add); err != nil {
 		return nil, err
@@ -161,7 +163,7 @@ func (s podSummary) pod() *corev1.Pod {
 }
 
 // eachObject visits the objects of a collection, a page at a time.
-func eachObject[T any](ctx context.Context, api API, collection string, visit func(T)) error {
+func eachObject[T any](ctx context.Context, api observe.API, collection string, visit func(T)) error {
 	for query := (url.Values{"limit": {"500"}}); ; {
 		var page struct {
 			Metadata struct{ Continue string }

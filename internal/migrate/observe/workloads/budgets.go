@@ -1,6 +1,4 @@
-//go:build !demo
-
-package observe
+package workloads
 
 import (
 	"cmp"
