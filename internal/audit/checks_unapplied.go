@@ -82,7 +82,7 @@ func pendingKubernetesVersion(in Input, r *Report) {
 	kubelets := in.Inspection.LastUpdate.Kubelets
 	for _, id := range slices.Sorted(maps.Keys(kubelets)) {
 		if runs := unapplied.Version(kubelets[id]); isOlderVersion(runs, want) {
-			next := fmt.Sprintf("roll the control plane first, with %s: kops rolling-update cluster %s --instance-group-roles=control-plane,apiserver --yes",
+			next := fmt.Sprintf("roll the control plane first, with %s: kops rolling-update cluster --name %s --instance-group-roles=control-plane,apiserver --yes",
 				in.lastKops(), in.Spec.Name)
 			add(next, "Kubernetes %s is in the launch templates, but control-plane node %s still runs %s", want, id, runs)
 			return
@@ -118,15 +118,15 @@ func (in Input) appliedKubernetesVersion(want string) (applied string) {
 // applyOrRevert returns the commands that resolve a pending Kubernetes version. Applying it is offered only for an upgrade that the
 // cluster's kOps supports, and only if that update does not start the migration.
 func (in Input) applyOrRevert(want, applied string) string {
-	revert := fmt.Sprintf("revert it: kops edit cluster %s --set spec.kubernetesVersion=%s", in.Spec.Name, applied)
+	revert := fmt.Sprintf("revert it: kops edit cluster --name %s --set spec.kubernetesVersion=%s", in.Spec.Name, applied)
 	kops := versionNumbers(cmp.Or(in.templatesVersion(), in.Version))
 	to, from := versionNumbers(want), versionNumbers(applied)
 	if !isOlderVersion(applied, want) || to[1] > kops[1] || to[1] > from[1]+1 || in.noneIsAhead() {
 		return revert
 	}
-	apply := "kops reconcile cluster %[1]s --yes"
+	apply := "kops reconcile cluster --name %[1]s --yes"
 	if kops[1] < 31 { // which added kops reconcile
-		apply = "kops update cluster %[1]s --yes && kops rolling-update cluster %[1]s --yes"
+		apply = "kops update cluster --name %[1]s --yes && kops rolling-update cluster --name %[1]s --yes"
 	}
 	return fmt.Sprintf("apply it first, with %s: %s; or %s", in.lastKops(), fmt.Sprintf(apply, in.Spec.Name), revert)
 }

@@ -70,8 +70,8 @@ func TestUnappliedChangesAreExpectedAndBlockNothing(t *testing.T) {
 
 func TestPendingKubernetesVersionBlocks(t *testing.T) {
 	const (
-		apply  = "apply it first, with kOps 1.35.2: kops reconcile cluster atlas.k8s.local --yes; or "
-		revert = "revert it: kops edit cluster atlas.k8s.local --set spec.kubernetesVersion=1.34.2"
+		apply  = "apply it first, with kOps 1.35.2: kops reconcile cluster --name atlas.k8s.local --yes; or "
+		revert = "revert it: kops edit cluster --name atlas.k8s.local --set spec.kubernetesVersion=1.34.2"
 	)
 	for version, want := range map[string]string{"1.35.1": apply + revert, "1.34.3": apply + revert, "1.36.0": revert, "1.33.0": revert, "v1.34.2": ""} {
 		if got := pendingVersionBlocker(withUnappliedEdits(t, "gossip-1.35", "1.34.2", version)).Next; got != want {
@@ -100,7 +100,7 @@ func TestControlPlaneThatWasNotRolledBlocks(t *testing.T) {
 	}
 	for kubelet, blocks := range map[string]bool{"v1.33.5": true, "v1.34.1": true, "v1.34.2": false, "v1.34.10": false} {
 		in.Inspection.LastUpdate.Kubelets = map[string]string{old.ID: kubelet}
-		if f := pendingVersionBlocker(in); strings.Contains(f.Next, "kops rolling-update cluster atlas.k8s.local") != blocks {
+		if f := pendingVersionBlocker(in); strings.Contains(f.Next, "kops rolling-update cluster --name atlas.k8s.local") != blocks {
 			t.Errorf("kubelet %s: %+v", kubelet, f)
 		}
 	}

@@ -55,7 +55,7 @@ func TestClusterReconcileActsOnTheClusterThatWasNamed(t *testing.T) {
 	s.wantStop(with(other.admin, "reconcile", "cluster", "--yes"), `gate "freeze"`)
 
 	rejected := s.editKubeconfig(func(user *clientcmdapi.AuthInfo) { user.Token = "revoked" })
-	s.wantExit(2, with(other.admin, "reconcile", "cluster", "--yes", "--kubeconfig", rejected), "rejects the credentials", "kops export kubeconfig "+s.name+" --kubeconfig "+rejected+" --admin")
+	s.wantExit(2, with(other.admin, "reconcile", "cluster", "--yes", "--kubeconfig", rejected), "rejects the credentials", "kops export kubeconfig --name "+s.name+" --kubeconfig "+rejected+" --admin")
 	s.wantExit(0, with(other.admin, "reconcile", "cluster", "--shadow", "--kubeconfig", rejected), "missing   the API server rejects the credentials")
 	s.wantExit(2, with(other.admin, "reconcile", "abort", "--yes", "--kubeconfig", other.admin), mismatch)
 }

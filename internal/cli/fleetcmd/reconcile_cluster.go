@@ -111,7 +111,7 @@ func (o *clusterFlags) missing(ctx context.Context, stores map[string]store.Stor
 	for _, m := range members {
 		server := contexts.Servers[o.context(m.Name)]
 		if server == "" {
-			all = append(all, fmt.Errorf("the kubeconfig has no context %q; run kops export kubeconfig %[2]s, or give --context %[2]s=CONTEXT", o.context(m.Name), m.Name))
+			all = append(all, fmt.Errorf("the kubeconfig has no context %q; run kops export kubeconfig --name %[2]s, or give --context %[2]s=CONTEXT", o.context(m.Name), m.Name))
 		} else if other := reached[server]; other != "" {
 			all = append(all, fmt.Errorf("the contexts of %s and %s lead to the same API server; give each its own", other, m.Name))
 		}

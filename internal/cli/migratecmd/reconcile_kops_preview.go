@@ -60,6 +60,6 @@ func refusalFinding(name, kopsVersion, reason string) audit.Finding {
 		ID: specRefused, Severity: rule.Severity, Title: rule.Title, Why: rule.Why, Link: rule.Link, Blocks: audit.ToNone, GoneAfter: audit.Stays,
 		Subject:  name,
 		Observed: fmt.Sprintf("kOps %s refuses the spec: %s", kopsVersion, reason),
-		Next:     fmt.Sprintf("fix it with the kOps that last updated the cluster (for a field of the spec: kops edit cluster %s), and plan again", name),
+		Next:     fmt.Sprintf("fix it with the kOps that last updated the cluster (for a field of the spec: kops edit cluster --name %s), and plan again", name),
 	}
 }

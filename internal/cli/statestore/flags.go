@@ -74,7 +74,7 @@ func (f *Flags) Args() string {
 // ExportCommand returns the command with which kOps writes a context of the cluster, with new credentials, into a kubeconfig;
 // into the default one if that is empty.
 func (f *Flags) ExportCommand(kubeconfig string) string {
-	command := "kops export kubeconfig " + f.Args()
+	command := "kops export kubeconfig --name " + f.Args()
 	if kubeconfig != "" {
 		command += " --kubeconfig " + console.Quote(kubeconfig)
 	}

@@ -111,7 +111,7 @@ var changedBehaviour = markOnce([]pathChange{
 	{kubernetes: 12, when: etcdFields(isAbsent, "provider"), source: "v1.36.2:docs/etcd3-migration.md:31",
 		text: "Back up etcd and plan API downtime: this stage moves to etcd-manager, etcd 3 and TLS. See https://kops.sigs.k8s.io/etcd3-migration/."},
 	{kops: 19, when: onClouds(), source: notesOf + "1.19-NOTES.md:11",
-		text: "From this stage on, run kops export kubecfg CLUSTER --admin before each rolling update: admin credentials now last 18 hours."},
+		text: "From this stage on, run kops export kubecfg --name CLUSTER --admin before each rolling update: admin credentials now last 18 hours."},
 	{kops: 19, when: onClouds(cluster.AWS), source: notesOf + "1.19-NOTES.md:93",
 		text: "Launch templates replace launch configurations. With Terraform, follow https://kops.sigs.k8s.io/releases/1.19-notes/ first, or it may delete etcd's volumes."},
 	{kops: 19, when: onClouds(cluster.OpenStack), source: notesOf + "1.19-NOTES.md:26", text: "Remove a Cinder CSI plugin that you installed: kOps now installs one."},

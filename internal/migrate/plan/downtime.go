@@ -58,7 +58,7 @@ func (p *Problem) classicDowntime() Downtime {
 	const minutes = 5
 	return Downtime{Cause: ClassicLoadBalancer, Minutes: minutes, ExternalOnly: true, Description: fmt.Sprintf(
 		"about %d min for kubectl and CI, because kOps deregisters all instances from the Classic Load Balancer before the NLB has targets; "+
-			"afterwards each client needs a new kubeconfig (kops export kubeconfig %s); nodes are not affected", minutes, p.Cluster)}
+			"afterwards each client needs a new kubeconfig (kops export kubeconfig --name %s); nodes are not affected", minutes, p.Cluster)}
 }
 
 func (p *Problem) controlPlaneDowntime() Downtime {

@@ -269,7 +269,7 @@ func TestRunAsksForANewKubeconfigWhenTheClassicLoadBalancerIsReplaced(t *testing
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		r, err := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: s.store, Executor: s.executor(f, nil), Owner: "test", Wait: true})
-		if r.Ended != reconcile.EndedHolding || !strings.Contains(r.Why, "kops export kubeconfig lyra.k8s.local") || !makesBalancer(s, aws)(r) {
+		if r.Ended != reconcile.EndedHolding || !strings.Contains(r.Why, "kops export kubeconfig --name lyra.k8s.local") || !makesBalancer(s, aws)(r) {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		operator := fakeProber{name: reconcile.OperatorVantage, fails: func() bool { return false }}
