@@ -74,3 +74,20 @@ func TestFindingsOfARealClusterAreGoneAfterTheirTopology(t *testing.T) {
 		}
 	}
 }
+
+func TestAPermissionThatNodesNeedIsNotCalledUnneeded(t *testing.T) {
+	r := Run(sample(t, "gossip-1.35"), nil)
+	f := r.Findings[slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == "MU202" })]
+	unneeded, wider, _ := strings.Cut(f.Observed, "wider than needed")
+	if strings.Contains(unneeded, "s3:Get*") || !strings.Contains(wider, "s3:Get*") {
+		t.Errorf("MU202 says %q; workers that gossip do not boot without s3:Get*", f.Observed)
+	}
+}
+
+func TestAClassicLoadBalancerIsLeftToThePlan(t *testing.T) {
+	r := Run(sample(t, "gossip-1.35-classic-lb"), nil)
+	f := r.Findings[slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == "MU601" })]
+	if len(r.Blockers()) > 0 || !strings.HasPrefix(f.Next, "the plan replaces it") {
+		t.Errorf("blockers %v, advice %q", r.Blockers(), f.Next)
+	}
+}

@@ -4,10 +4,13 @@ package e2e
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+
+	"go.yaml.in/yaml/v3"
 )
 
 // exitRefused is muster's exit code for a refusal.
@@ -18,15 +21,27 @@ func fixBlockersAndMigrate(c *cluster) {
 	c.must(os.MkdirAll(scratch("path"), 0o755))
 	c.must(os.Symlink(kops135, scratch("path", "kops")))
 	c.plan("none") // the plan of an operator who has not noticed the edits
-	for _, blocker := range []struct{ id, edit string }{
-		{"MU704", "spec.kubernetesVersion=1.35.0"},
-		{"MU701", "spec.addons[0].manifest=file:///etc/kubernetes/addons/own.yaml"},
+	for _, blocker := range []struct {
+		id   string
+		edit object
+	}{
+		{"MU704", object{"kubernetesVersion": "1.35.0"}},
+		{"MU701", object{"addons": []object{{"manifest": "file:///etc/kubernetes/addons/own.yaml"}}}},
 	} {
-		c.run(kops135, "edit", "cluster", "--set="+blocker.edit)
+		c.replaceSpecFields(blocker.edit)
 		c.wantRefused(blocker.id)
 		c.followAdvice(blocker.id)
 	}
 	migrateToNone(c)
+}
+
+// replaceSpecFields edits the cluster's spec with kOps 1.35, and does not apply it.
+func (c *cluster) replaceSpecFields(fields object) {
+	document := c.documents([]byte(c.output(kops135, "get", "cluster", "--output=yaml")))[0]
+	maps.Copy(document["spec"].(object), fields)
+	edited, err := yaml.Marshal(document)
+	c.must(err)
+	c.run(kops135, "replace", "--filename="+c.writeFile("edited.yaml", edited))
 }
 
 // wantRefused checks that plan and run refuse with a finding, and write neither to the state store nor to the cloud.
