@@ -21,7 +21,7 @@ func (in Input) readyImages(out *Readiness) {
 	var r Report
 	in.checkImagesUpTo(out.Release, &r)
 	for _, f := range r.Findings {
-		out.block("%s: %s; %s (%s)", f.Subject, f.Observed, f.Next, f.ID)
+		out.block("%s", f.Summary(in.Spec.Name))
 	}
 	out.NotChecked = append(out.NotChecked, r.NotChecked...)
 }

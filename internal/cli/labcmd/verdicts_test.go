@@ -3,6 +3,7 @@ package labcmd
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,7 +74,9 @@ func compareVerdicts(t *testing.T, m console.Manifest, version string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if plain.Safe() != (len(ready.InTheWay) == 0) {
-		t.Errorf("in the way of 1.36: %q; of a plain update plan says: %s", ready.InTheWay, plain.Text())
+	// Many of kOps's manifests name an image that it cannot boot, which no order of steps changes.
+	aboutOrder := slices.DeleteFunc(ready.InTheWay, func(line string) bool { return strings.Contains(line, "MU707") })
+	if plain.Safe() != (len(aboutOrder) == 0) {
+		t.Errorf("in the way of 1.36: %q; of a plain update plan says: %s", aboutOrder, plain.Text())
 	}
 }
