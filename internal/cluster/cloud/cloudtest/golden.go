@@ -88,6 +88,9 @@ func (g Golden) WithGroup(t testing.TB, name string, role cluster.Role, size int
 	t.Helper()
 	g.Manifest = fmt.Appendf(slices.Clone(g.Manifest), "\n---\napiVersion: kops.k8s.io/v1alpha2\nkind: InstanceGroup\nmetadata:\n  name: %s\n"+
 		"spec:\n  maxSize: %d\n  minSize: %[2]d\n  role: %s\n  subnets:\n  - %s\n", name, size, role, g.Spec.Subnets[0].Name)
+	if g.Spec.Cloud == cluster.GCE { // kOps requires zones there; this is that of its goldens
+		g.Manifest = append(g.Manifest, "  zones:\n  - us-test1-a\n"...)
+	}
 	var err error
 	if g.Spec, err = cluster.Parse(name, g.Manifest); err != nil {
 		t.Fatal(err)
