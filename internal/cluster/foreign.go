@@ -15,16 +15,16 @@ import (
 const exportAdvice = `export the manifest with "kops get --name NAME -o yaml", or leave out -f and name the cluster`
 
 var (
-	terraformBlock = regexp.MustCompile(`(?m)^(?:(?:resource|data|module|variable|output|provider) +"[^"\n]+"[^\n:]*|locals *|terraform *)\{`)
+	terraformBlock = regexp.MustCompile(`(?m)^(?:(?:resource|data|module|variable|output|provider) +"[^"\n]+"[^\n:]*|locals *|terraform *|include[^\n:]*|inputs *= *)\{|\A(?:#.*\n|\s)*\w+ *= *["\[{]`)
 	terraformJSON  = regexp.MustCompile(`\A\s*\{[^{]*"(?:terraform_version|resource|locals|provider)"\s*:`)
 	// placeholder matches those of Go and Jinja templates, envsubst and Terraform's templatefile, and ERB.
-	placeholder = regexp.MustCompile(`\{\{[^\n]*?\}\}|\{%[^\n]*?%\}|[$%]\{[^}\n]+\}|<%[^\n]*?%>|\$[A-Z][A-Z_]{2,}\b`)
+	placeholder = regexp.MustCompile(`\{\{[^\n]*?\}\}|\{%[^\n]*?%\}|[$%]\{[^}\n]+\}|<%[^\n]*?%>|\$[A-Za-z_]\w{2,}`)
 )
 
 // explainForeign replaces the errors of a text that did not parse by one, if the text is not meant to be a manifest yet.
 func (r *reader) explainForeign() {
 	for _, p := range r.places {
-		if terraformBlock.Match(p.Data) && !bytes.Contains(p.Data, []byte("\nkind:")) || terraformJSON.Match(p.Data) {
+		if terraformBlock.Match(p.Data) || terraformJSON.Match(p.Data) {
 			r.faults, r.dropped = nil, 0
 			r.fault(p.before+1, "this is a Terraform file, not a kOps manifest; %s", exportAdvice)
 			return
@@ -58,7 +58,7 @@ func codeOfLine(data []byte, number int) []byte {
 
 // decidingFields are fields on which a verdict depends, and in whose real values nothing looks like a placeholder. Scripts,
 // policies and file contents may have any text.
-var decidingFields = []string{"kubernetesVersion", "version", "image", "machineType", "configBase", "manager", "zone"}
+var decidingFields = []string{"kubernetesVersion", "version", "image", "machineType", "configBase", "manager", "zone", "networkID", "id"}
 
 // refusePlaceholders finds the placeholders of a template that is valid YAML, and reports whether there is one.
 func (r *reader) refusePlaceholders(n *yaml.Node) bool {
