@@ -75,7 +75,7 @@ func (c imageCheck) reportUnusableAMI() bool {
 	case ami.Unusable == "":
 		return false
 	case resolvesAnew(c.group.Image) || isAMI(c.group.Image):
-		next := fmt.Sprintf("update the launch template with %s: kops update cluster --name %s --yes", c.currentKops(), c.in.Spec.Name)
+		next := fmt.Sprintf("update the launch template with %s: %s", c.currentKops(), c.in.updateCommands())
 		c.addFinding(next, "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
 	default:
 		c.addFinding(c.changeImage(), "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
@@ -185,12 +185,16 @@ func (c imageCheck) changeImage() string {
 	if known && applied < int(cluster.Release137) && !upgrade.RecommendedOS().SupportedBy(cluster.Release(applied)) {
 		return fmt.Sprintf("change spec.image on the way to kOps 1.36; the upgrade path of muster audit cluster %s says at which stage", c.in.Spec.Name)
 	}
+	if c.group.Karpenter { // up to 1.35 kOps does not choose its AMI (v1.35.2:docs/operations/karpenter.md:66)
+		return fmt.Sprintf("set spec.amiSelectorTerms of the group's EC2NodeClass and spec.image of %s to an image of %s, and wait until Karpenter has replaced its nodes",
+			c.group.Name, upgrade.RecommendedOS())
+	}
 	if partition := c.in.Spec.AWSPartition(); image == "" || partition != "" && partition != "aws" {
 		return fmt.Sprintf("set spec.image of %s to an image of %s, then update the cluster and roll the group with %s", c.group.Name, upgrade.RecommendedOS(), c.currentKops())
 	}
 	return fmt.Sprintf("move the group to %s with %s: kops edit instancegroup %[3]s --name %[4]s --set spec.image=%[5]s && "+
-		"kops update cluster --name %[4]s --yes && kops rolling-update cluster --name %[4]s --instance-group %[3]s --yes",
-		upgrade.RecommendedOS(), c.currentKops(), c.group.Name, c.in.Spec.Name, image)
+		"%[6]s && kops rolling-update cluster --name %[4]s --instance-group %[3]s --yes",
+		upgrade.RecommendedOS(), c.currentKops(), c.group.Name, c.in.Spec.Name, image, c.in.updateCommands())
 }
 
 func (c imageCheck) currentKops() string {

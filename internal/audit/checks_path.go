@@ -18,7 +18,7 @@ func oldVersions(in Input, r *Report) {
 	if !in.gossips() {
 		return
 	}
-	if _, ok := in.Spec.KubernetesMinor(); !ok && in.Spec.KubernetesVersion != "" {
+	if _, ok := in.Spec.KubernetesMinor(); !ok {
 		r.notChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q names no version", words.Short(in.Spec.KubernetesVersion))
 	}
 	goal := upgrade.MigrationMinimum()

@@ -80,7 +80,7 @@ func suspendedProcesses(in Input, r *Report) {
 		inSpec[g.Name] = true
 		f := r.addFinding("MU713", g.Name, "spec.suspendProcesses of %s has %s, so a terminated instance would get no working replacement", g.Name, strings.Join(suspended, ", "))
 		f.Next = "remove them from the spec (kops edit instancegroup " + g.Name + " --name " + in.Spec.Name + "), and apply that with the kOps version " +
-			"that last updated the cluster: kops update cluster --name " + in.Spec.Name + " --yes"
+			"that last updated the cluster: " + in.updateCommands()
 	}
 	if in.Cloud == nil {
 		return

@@ -124,11 +124,14 @@ func (in Input) applyOrRevert(want, applied string) string {
 	if !isOlderVersion(applied, want) || to[1] > kops[1] || to[1] > from[1]+1 || in.noneIsAhead() {
 		return revert
 	}
-	apply := "kops reconcile cluster --name %[1]s --yes"
-	if kops[1] < 31 { // which added kops reconcile
-		apply = "kops update cluster --name %[1]s --yes && kops rolling-update cluster --name %[1]s --yes"
+	apply := "kops reconcile cluster --name " + in.Spec.Name + " --yes"
+	switch {
+	case in.Manifest.Spec.UsesTerraform(): // which kops reconcile refuses
+		return fmt.Sprintf("apply it first, with %s and Terraform, the control plane before the workers; or %s", in.lastKops(), revert)
+	case kops[1] < 31: // which added kops reconcile
+		apply = in.updateCommands() + " && kops rolling-update cluster --name " + in.Spec.Name + " --yes"
 	}
-	return fmt.Sprintf("apply it first, with %s: %s; or %s", in.lastKops(), fmt.Sprintf(apply, in.Spec.Name), revert)
+	return fmt.Sprintf("apply it first, with %s: %s; or %s", in.lastKops(), apply, revert)
 }
 
 // lastKops names the kOps that configured the cluster's nodes.

@@ -90,7 +90,7 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 		}
 	}
 	if in.Cloud == nil {
-		out.Unknown = append(out.Unknown, "the cloud was not looked at: whether nodes join today, and what runs")
+		out.Unknown = append(out.Unknown, "the cloud was not looked at: whether nodes join today, and what runs; only an audit of the cluster itself, without -f, can answer yes")
 	} else {
 		in.readyCloud(&out, target)
 	}

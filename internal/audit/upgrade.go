@@ -3,6 +3,7 @@ package audit
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -71,6 +72,11 @@ func (r *Report) expect(topic, format string, args ...any) {
 // notChecked names something that can stop the upgrade and could not be checked.
 func (r *Report) notChecked(format string, args ...any) {
 	r.NotChecked = append(r.NotChecked, fmt.Sprintf(format, args...))
+}
+
+// updateCommands returns the commands that apply the spec, as one line.
+func (in Input) updateCommands() string {
+	return strings.Join(in.Manifest.Spec.UpdateCommands(in.Spec.Name), " && ")
 }
 
 func inspectionGaps(in Input, r *Report) {

@@ -109,7 +109,7 @@ func TestAWSAuditSamples(t *testing.T) {
 	joins3, joins1 := []string{"joins", "joins", "joins"}, []string{"joins"}
 	want := map[string]verdicts{
 		"gossip-1.35":                 {cli.ExitFindings, "joins", "", joins3, nil, nil, false},
-		"gossip-1.35-classic-lb":      {cli.ExitFindings, "joins", "", joins3, nil, []string{"MU601"}, false},
+		"gossip-1.35-classic-lb":      {cli.ExitFindings, "joins", "", joins3, nil, nil, false},
 		"gossip-1.35-no-lb":           {cli.ExitFindings, "joins", "", joins1, nil, []string{"MU602"}, false},
 		"hybrid-1.36":                 {cli.ExitFindings, "joins", "", joins3, nil, nil, true},
 		"hybrid-1.36-empty-endpoints": {cli.ExitFindings, "does-not-join", "endpoints", joins3, []string{"MU501"}, []string{"MU501"}, true},

@@ -124,7 +124,7 @@ func TestPrintedCommandsFixTheSpec(t *testing.T) {
 			if len(s.variants) != 1 || len(blockers) != 1 || blockers[0].Since != release || len(blockers[0].Edit) == 0 {
 				continue
 			}
-			command := blockers[0].Commands(clusterName)[0]
+			command := blockers[0].Commands(clusterName, upgrade.Spec{})[0]
 			if tried[command] {
 				continue
 			}

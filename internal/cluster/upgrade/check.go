@@ -67,7 +67,7 @@ func (p Problem) String() string {
 func (p Problem) Same(q Problem) bool { return p.ID == q.ID && p.Group == q.Group }
 
 // Commands returns the commands that fix the problem in the named cluster, for the kOps that the cluster has.
-func (p Problem) Commands(name string) []string {
+func (p Problem) Commands(name string, s Spec) []string {
 	object := "cluster"
 	if p.Group != "" {
 		object = "instancegroup " + p.Group
@@ -82,7 +82,18 @@ func (p Problem) Commands(name string) []string {
 	if !p.Roll {
 		return []string{edit}
 	}
-	return []string{edit, "kops update cluster --name " + name + " --yes", "kops rolling-update cluster --name " + name + " --yes"}
+	return slices.Concat([]string{edit}, s.UpdateCommands(name), []string{"kops rolling-update cluster --name " + name + " --yes"})
+}
+
+// UsesTerraform reports whether the spec says that Terraform applies it.
+func (s Spec) UsesTerraform() bool { return s.Cluster.At("target", "terraform").IsSet() }
+
+// UpdateCommands returns the commands that apply the spec of the named cluster, and replace no node.
+func (s Spec) UpdateCommands(name string) []string {
+	if s.UsesTerraform() {
+		return []string{"kops update cluster --name " + name + " --target terraform --out .", "terraform apply"}
+	}
+	return []string{"kops update cluster --name " + name + " --yes"}
 }
 
 // Check returns what a spec runs into when the given release updates it: the differences that kOps 1.35 and later introduced,

@@ -36,6 +36,7 @@ const (
 // Each case names the differences that it has under 1.36 and under 1.37, apart from those of every cluster on its cloud.
 var checkCases = []struct{ cluster, group, under136, under137 string }{
 	{"", "", "", ""},
+	{"kubernetesVersion: v1.37.0", "", "kubernetes-too-new", ""},
 	{"masterKubelet: {podInfraContainerImage: pause}", "", "pod-infra-image", "pod-infra-image"},
 	{"", "kubelet: {podInfraContainerImage: pause}", "group-pod-infra-image", "group-pod-infra-image"},
 	{"cloudProvider: gce", "", "gce-zones", "gce-zones"},
@@ -135,7 +136,7 @@ func TestCommandsFixEveryFieldOfAProblemAtOnce(t *testing.T) {
 		{"addons: [{manifest: 'file:///a'}, {manifest: 'file:///b'}]", "", "kops edit cluster --name a --unset=spec.addons"},
 		{"addons: [{manifest: 'file:///a'}, {manifest: 's3://stays'}]", "", "kops edit cluster --name a"},
 	} {
-		if got := strings.Join(firstBlocker(t, c.cluster, c.group).Commands("a"), "; "); got != c.want {
+		if got := strings.Join(firstBlocker(t, c.cluster, c.group).Commands("a", Spec{}), "; "); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
 		}
 	}

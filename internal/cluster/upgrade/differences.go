@@ -52,6 +52,12 @@ var since135 = []difference{
 
 var since136 = []difference{
 	{
+		id: "kubernetes-too-new", since: cluster.Release136, kind: Refused, find: kubernetesNewerThanKops,
+		why:    "refuses a Kubernetes version that is newer than itself",
+		fix:    "set it to the version that the control plane runs",
+		source: "v1.36.2:upup/pkg/fi/cloudup/apply_cluster.go:989",
+	},
+	{
 		id: "file-addon", since: cluster.Release136, kind: Refused, find: inEachItem("addons", fileAddon),
 		why:    "refuses file:// add-on manifests",
 		fix:    "remove the entry, which leaves the add-on running; to have kOps go on updating it, copy its files to the state store and list that URL instead",

@@ -33,6 +33,11 @@ func everyClusterOn(c cluster.Cloud) func(subject) []match {
 	return func(s subject) []match { return match{}.when(s.on(c)) }
 }
 
+func kubernetesNewerThanKops(s subject) []match {
+	version := s.in("kubernetesVersion")
+	return version.when(parseSemver(version.Text()).atLeast(1, int(s.release)+1))
+}
+
 func fileAddon(s subject, addon match) []match {
 	isFile := func(addon Field) bool { return strings.HasPrefix(addon.At("manifest").Text(), "file://") }
 	m := addon.at("manifest")

@@ -29,7 +29,7 @@ func newChecklist(start Start) *checklist {
 
 // takeDue returns the prerequisites of the stage between two versions.
 func (c *checklist) takeDue(from, to Versions, last bool) []Prerequisite {
-	due := c.replaceImages(from.Kops, to.Kops, last)
+	due := c.replaceImages(from.Kops, to, last)
 	c.changes = slices.DeleteFunc(c.changes, func(change pathChange) bool {
 		if !change.inEffect(to) || change.once && change.inEffect(from) {
 			return false
@@ -55,15 +55,20 @@ func (c *checklist) recentDifferences(from, to cluster.Release) (due []Prerequis
 
 // replaceImages returns the images to replace, with kOps from, because kOps to cannot boot them. The last stage also leaves the
 // systems that the migration's kOps cannot boot, which saves replacing every node once more.
-func (c *checklist) replaceImages(from, to cluster.Release, last bool) (due []Prerequisite) {
+func (c *checklist) replaceImages(from cluster.Release, stage Versions, last bool) (due []Prerequisite) {
+	to := stage.Kops
 	if last {
 		to = max(to, cluster.Release136)
+	}
+	boots := func(os OS) bool {
+		_, until, known := os.Releases()
+		return known && until >= to
 	}
 	var dropped []OS
 	groups := map[OS][]string{}
 	for _, name := range slices.Sorted(maps.Keys(c.systems)) {
 		os := c.systems[name]
-		if _, until, known := os.Releases(); known && until >= to {
+		if boots(os) && (os.RunsContainerd(2, 1) || !c.installsContainerd21(stage)) {
 			continue
 		}
 		if groups[os] == nil {
@@ -76,12 +81,24 @@ func (c *checklist) replaceImages(from, to cluster.Release, last bool) (due []Pr
 		for _, name := range groups[os] {
 			c.systems[name] = successor
 		}
+		why, source := fmt.Sprintf("kOps %s cannot boot %s", to, os), "v1.36.2:util/pkg/distributions/identify.go"
+		if boots(os) {
+			why = fmt.Sprintf("kOps %s installs containerd 2.1 or later, which needs a newer glibc than %s has", stage.Kops, os)
+			source = "v1.34.0:pkg/model/components/containerd.go"
+		}
 		due = append(due, Prerequisite{
-			Text:   fmt.Sprintf("Change spec.image of %s to %s: kOps %s cannot boot %s.", nameGroups(groups[os], len(c.start.Cluster.Groups)), successor, to, os),
-			Source: "v1.36.2:util/pkg/distributions/identify.go",
+			Text:   fmt.Sprintf("Change spec.image of %s to %s: %s.", nameGroups(groups[os], len(c.start.Cluster.Groups)), successor, why),
+			Source: source,
 		})
 	}
 	return due
+}
+
+// installsContainerd21 reports whether nodes get containerd 2.1 or later by default, and the spec leaves it at that.
+func (c *checklist) installsContainerd21(v Versions) bool {
+	containerd := c.start.Spec.Cluster.At("containerd")
+	chosen := containerd.At("version").IsSet() || containerd.At("packages").IsSet() || containerd.At("skipInstall").IsTrue()
+	return !chosen && v.Kops >= cluster.Release134 && v.Kubernetes >= 32
 }
 
 // successor returns the newest system that a release can boot in place of another: of the same distribution if there is one

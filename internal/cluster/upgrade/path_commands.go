@@ -21,7 +21,7 @@ func (s Start) applyCommands(controlPlaneFirst bool) []string {
 		return fmt.Sprintf("kops %s cluster --name %s %s", verb, s.Cluster.Name, flags)
 	}
 	render, roll := kops("update", "--target terraform --out ."), kops("rolling-update", "--yes")
-	switch terraform := s.Spec.Cluster.At("target", "terraform").IsSet(); {
+	switch terraform := s.Spec.UsesTerraform(); {
 	case terraform && controlPlaneFirst: // kops reconcile refuses Terraform
 		return []string{
 			render, "terraform apply -target=RESOURCE   # one -target for each control-plane group in terraform state list",
