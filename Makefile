@@ -182,7 +182,7 @@ test-refusals: bin/kops-1.35 bin/kops-1.36 bin/kops-1.37 ## Muster and the real 
 	KOPS_BINARIES=$(CURDIR)/bin REFUSALS=$(REFUSALS) go test -vet=off -count=1 -timeout 90m -v ./test/upgrade
 
 test-versus-kops: build kubernetes kops moto ## kops rolling-update and muster reconcile on a cluster with one fault at a time: Muster stops no later
-	$(KOPSENV) $(GOTEST) -count=1 -timeout 30m -run '^TestVersusKops/$(VERSUS)' ./test/cluster
+	$(KOPSENV) $(GOTEST) -count=1 -timeout 30m -run '^TestVersusKops/($(VERSUS))' ./test/cluster
 
 bin/etcd: test/cluster/etcd/go.mod
 	cd $(<D) && go build -ldflags='-s -w' -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
