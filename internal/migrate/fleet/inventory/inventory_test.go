@@ -167,7 +167,7 @@ func TestStandings(t *testing.T) {
 		want    Standing
 	}{
 		"gossip is what the plan is for":  {gossips, nil, planned, CanGo},
-		"a plan mends the balancer":       {audit.Finding{ID: audit.NoLoadBalancer, Blocks: audit.ToHybrid}, nil, planned, CanGo},
+		"a plan adds the load balancer":   {audit.Finding{ID: audit.NoLoadBalancer, Blocks: audit.ToHybrid}, nil, planned, CanGo},
 		"it mends no scripts":             {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid}, []string{"x"}, planned, Stuck},
 		"unless they are accepted":        {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid, Accepted: &audit.Acceptance{}}, nil, planned, CanGo},
 		"a lost node cannot be accepted":  {audit.Finding{ID: "MU501", Accepted: &audit.Acceptance{}}, nil, planned, Stuck},
