@@ -164,7 +164,7 @@ func exitCode(err error) int {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT): // the path was good
 		return ExitFailed
 	case is[console.UsageError](err), is[console.CommandLineError](err), is[*cluster.SpecError](err), is[*node.ConfigError](err),
-		is[*lab.UsageError](err), is[*plan.FileError](err), is[*policy.SyntaxError](err), badKubeconfig(err), is[*store.Fault](err):
+		is[*lab.UsageError](err), is[*plan.FileError](err), is[*plan.SizeError](err), is[*policy.SyntaxError](err), badKubeconfig(err), is[*store.Fault](err):
 		return ExitUsage
 	default:
 		return ExitFailed
@@ -181,9 +181,9 @@ func newRoot(s console.Streams) *cobra.Command {
 gossip without losing a node.
 
 The way off gossip is audit, plan, rehearse, reconcile. Of these only reconcile
-changes a cluster, and only with --yes. A rehearsal runs your cluster's spec on
-this machine as real processes, moves it off gossip step by step, and shows
-whether any node lost its way:
+changes a cluster, and only with --yes. A rehearsal simulates your cluster on
+this machine, migrates it off gossip step by step, and shows whether any
+node lost the API:
 
   muster rehearse -f cluster.yaml --to none
 

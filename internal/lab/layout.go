@@ -36,6 +36,15 @@ type Layout struct {
 	nextFree     netip.Addr // the next free address
 }
 
+// maxNodes is the most nodes of a role in a lab: each role has a /24 network.
+const maxNodes = 250
+
+// CheckSpec returns a [*UsageError] if no lab can be made of a spec. It starts nothing.
+func CheckSpec(c *cluster.Cluster) error {
+	_, err := NewLayout(c, netip.PrefixFrom(netip.IPv4Unspecified(), 16))
+	return err
+}
+
 // NewLayout assigns the nodes of a spec addresses in a /16 network. Groups have minSize nodes; bastions take no part
 // in discovery and are left out.
 func NewLayout(c *cluster.Cluster, network netip.Prefix) (Layout, error) {
@@ -50,6 +59,9 @@ func NewLayout(c *cluster.Cluster, network netip.Prefix) (Layout, error) {
 		cluster.RoleNode:         identity.Worker,
 	}
 	for third, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
+		if n := c.Size(role); n > maxNodes {
+			return Layout{}, &UsageError{fmt.Errorf("cluster %s has %d nodes of role %s, and a lab runs at most %d; lower minSize or remove instance groups in the manifest", c.Name, n, role, maxNodes)}
+		}
 		count := 0
 		for _, g := range c.Groups {
 			if g.Role != role {
@@ -57,9 +69,6 @@ func NewLayout(c *cluster.Cluster, network netip.Prefix) (Layout, error) {
 			}
 			for i := range g.Size() {
 				count++
-				if count > 250 {
-					return Layout{}, fmt.Errorf("cluster %s has more than 250 nodes of role %s; a lab on one machine stops there", c.Name, role)
-				}
 				name := g.Name
 				if g.Size() > 1 {
 					name = fmt.Sprintf("%s-%d", g.Name, i+1)

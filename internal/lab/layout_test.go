@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"errors"
 	"net/netip"
 	"strings"
 	"testing"
@@ -67,15 +68,15 @@ func TestLayoutSizes(t *testing.T) {
 	}{
 		{"the smallest cluster fits", 1, 1, false, ""},
 		{"250 nodes of each role fit", 250, 250, true, ""},
-		{"251 workers are refused", 3, 251, true, "more than 250 nodes of role Node"},
-		{"251 control-plane nodes are refused", 251, 1, true, "more than 250 nodes of role ControlPlane"},
+		{"251 workers are refused", 3, 251, true, "251 nodes of role Node, and a lab runs at most 250"},
+		{"251 control-plane nodes are refused", 251, 1, true, "251 nodes of role ControlPlane, and a lab runs at most 250"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l, err := NewLayout(spec(tt.balanced, group("cp", cluster.RoleControlPlane, tt.cps),
 				group("a", cluster.RoleNode, tt.worker/2), group("b", cluster.RoleNode, tt.worker-tt.worker/2)), testNetwork)
 			if tt.fault != "" {
-				if err == nil || !strings.Contains(err.Error(), tt.fault) {
-					t.Fatalf("error %v, want %q in it", err, tt.fault)
+				if !errors.As(err, new(*UsageError)) || !strings.Contains(err.Error(), tt.fault) {
+					t.Fatalf("error %v, want a usage error with %q in it", err, tt.fault)
 				}
 				return
 			}

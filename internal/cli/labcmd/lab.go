@@ -45,8 +45,11 @@ type labUpOptions struct {
 func newLabUp(s console.Streams, dir *string) *cobra.Command {
 	var o labUpOptions
 	cmd := &cobra.Command{
-		Use:     "up -f MANIFEST",
-		Short:   "Start a lab and leave it running",
+		Use:   "up -f MANIFEST",
+		Short: "Start a lab and leave it running",
+		Long: `Up starts minSize nodes for each instance group, as processes on this machine, and
+leaves them running. Unlike a rehearsal, a lab is not scaled down. It has at most 250
+workers.`,
 		Example: "  muster lab up -f examples/atlas.k8s.local.yaml\n  muster lab status\n  muster lab down",
 		Args:    console.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return labUp(cmd.Context(), s, *dir, o) },
@@ -91,6 +94,9 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 	}
 	m, err := s.ReadManifest(ctx, o.file)
 	if err != nil {
+		return err
+	}
+	if err := lab.CheckSpec(m.Spec); err != nil {
 		return err
 	}
 	if o.overlay != "" && startOf(m.Spec, o.topology) == cluster.None {

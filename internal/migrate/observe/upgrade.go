@@ -41,6 +41,9 @@ func Outline(p plan.Problem) (o audit.PlanOutline) {
 		return o
 	}
 	o.Refusals, o.Replaced = p.Blocked, p.NodesToReplace()
+	if err := p.CheckSize(); err != nil {
+		o.Refusals = append([]string{err.Error()}, o.Refusals...)
+	}
 	for _, d := range p.UnavoidableDowntime() {
 		o.Downtime = append(o.Downtime, d.Description)
 	}

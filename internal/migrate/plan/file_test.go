@@ -68,7 +68,7 @@ func TestAPlanFileThatIsNotToBeUsedSaysWhatDiffers(t *testing.T) {
 		"nothing":                {"", "", "it says no format"},
 		"no YAML":                {"\t- {", "", "not a plan: yaml"},
 		"a key twice":            {text + "id: x\n", "", "not a plan"},
-		"a state that is none":   {edit(fmt.Sprint("- state: ", start.key()), fmt.Sprint("- state: ", crowded.key())), "", "its problem was edited: plan: start 1 has 25 control-plane nodes"},
+		"a state that is none":   {edit(fmt.Sprint("- state: ", start.key()), fmt.Sprint("- state: ", crowded.key())), "", "its problem was edited: cluster atlas.k8s.local has 25 control-plane nodes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Read(t.Context(), "plan.yaml", []byte(test.data), test.cluster)

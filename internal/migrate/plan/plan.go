@@ -307,8 +307,37 @@ func (p *Problem) direct() []Step {
 // maxGroup is the largest number of nodes in a group, so that costs cannot overflow.
 const maxGroup = 100_000
 
+// SizeError means that a cluster is larger than the planner supports.
+type SizeError struct {
+	What string // what there is too much of
+	Most int
+}
+
+func (e *SizeError) Error() string {
+	return fmt.Sprintf("%s, and Muster plans for at most %d; scale it down first", e.What, e.Most)
+}
+
+// CheckSize returns a [*SizeError] for the first limit that the cluster exceeds.
+func (p *Problem) CheckSize() error {
+	members := p.members()
+	for _, s := range p.Starts {
+		members = max(members, int(s.State.Members.up())+int(s.State.Away))
+	}
+	if members > maxMembers {
+		return &SizeError{fmt.Sprintf("cluster %s has %d control-plane nodes", p.Cluster, members), maxMembers}
+	}
+	for _, g := range p.Groups {
+		for _, n := range g.Live {
+			if n > maxGroup {
+				return &SizeError{fmt.Sprintf("instance group %s of %s has %d nodes", g.Name, p.Cluster, n), maxGroup}
+			}
+		}
+	}
+	return nil
+}
+
 func (p *Problem) validate() error {
-	var errs []error
+	errs := []error{p.CheckSize()}
 	if n := len(p.Starts); n == 0 || n > maxStarts {
 		errs = append(errs, fmt.Errorf("plan: %d states to start from; want 1 to %d", n, maxStarts))
 	}
@@ -324,20 +353,12 @@ func (p *Problem) validate() error {
 	if p.MaxAway < 0 || p.MaxAwayPercent < 0 || p.MaxAwayPercent > 100 {
 		errs = append(errs, fmt.Errorf("plan: --max-away %d or %d%%; want 1 or more, and at most 100%%", p.MaxAway, p.MaxAwayPercent))
 	}
-	for i, s := range p.Starts {
-		if n := int(s.State.Members.up()) + int(s.State.Away); n > maxMembers {
-			errs = append(errs, fmt.Errorf("plan: start %d has %d control-plane nodes; at most %d can be planned for", i+1, n, maxMembers))
-		}
-	}
 	for _, g := range p.Groups {
 		for class, n := range g.Live {
-			if n < 0 || n > maxGroup {
+			if n < 0 {
 				errs = append(errs, fmt.Errorf("plan: group %s has %d nodes of class %s; want 0 to %d", g.Name, n, class, maxGroup))
 			}
 		}
-	}
-	if n := p.members(); n > maxMembers {
-		errs = append(errs, fmt.Errorf("plan: %d control-plane nodes; at most %d can be planned for", n, maxMembers))
 	}
 	return errors.Join(errs...)
 }

@@ -101,7 +101,10 @@ func pack(f wave.File) ([]byte, error) {
 		return nil, err
 	}
 	if b.Len() > corev1.MaxSecretSize { // the limit of ConfigMaps, too
-		return nil, fmt.Errorf("the wave file has %d KiB when packed, and a ConfigMap holds %d; plan smaller fleets", b.Len()>>10, corev1.MaxSecretSize>>10)
+		clusters := len(f.Members())
+		return nil, fmt.Errorf("the wave file of %d clusters has %d KiB when compressed, and the Job's ConfigMap holds %d KiB; "+
+			"plan fleets of fewer than %d such clusters, or leave out --via kubernetes",
+			clusters, b.Len()>>10, corev1.MaxSecretSize>>10, clusters*corev1.MaxSecretSize/b.Len())
 	}
 	return b.Bytes(), nil
 }
