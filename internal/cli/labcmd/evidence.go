@@ -19,6 +19,7 @@ func printEvidence(s console.Streams, r report.Rehearsal, of subject) {
 		return
 	}
 	var page strings.Builder
+	writeScale(&page, r.Scale)
 	writeWorkers(&page, r)
 	writeCourse(&page, r)
 	writeVerdict(&page, r)
@@ -52,9 +53,13 @@ func writeVerdict(w io.Writer, r report.Rehearsal) {
 		strings.ToUpper(string(r.Verdict)), r.Cluster, r.From, r.To, r.Probes.Sent, r.Probes.Failed, r.Lost, r.Workers, r.Took.Seconds())
 }
 
-// writeCourse writes which programs ran, and the steps.
+// writeCourse writes which of Muster's binaries the plan runs on nodes, and the steps.
 func writeCourse(w io.Writer, r report.Rehearsal) {
-	fmt.Fprintln(w, "\nPROGRAMS")
+	if len(r.Programs) == 0 {
+		fmt.Fprintln(w, "\nThis was a simulation on this machine. The migration installs no Muster daemon on your nodes.")
+	} else {
+		fmt.Fprintln(w, "\nPROGRAMS")
+	}
 	for _, prog := range r.Programs {
 		fmt.Fprintf(w, "  %-13s %5.1f MiB  %d modules, %s, %s  (%s)\n", prog.Program, float64(prog.Bytes)/(1<<20),
 			len(prog.Modules), countAndName(prog.Overlays, "of an overlay"), countAndName(prog.Clouds, "of cloud SDKs"), prog.Role)

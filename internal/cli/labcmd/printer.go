@@ -93,6 +93,9 @@ func (p *printer) intro(cfg rehearse.Config) {
 	}
 	p.line("  %s: %s, %s in %s; rehearsing %sto %s", cfg.File, console.Count(c.Size(cluster.RoleControlPlane), "control-plane node", "control-plane nodes"),
 		console.Count(c.Size(cluster.RoleNode), "worker", "workers"), console.Count(len(c.GroupsOf(cluster.RoleNode)), "group", "groups"), from, cfg.Plan.Problem.To)
+	if _, scale := cfg.ScaleDown(); scale != nil {
+		p.line("  scaled down to %s", describeScale(scale))
+	}
 }
 
 // Started implements rehearse.Progress.
@@ -100,7 +103,7 @@ func (p *printer) Started(layout lab.Layout, steps, processes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.steps = steps
-	p.line("  lab: %d nodes, %d processes on %s, API server: %s (%.1f s)", len(layout.Nodes), processes, layout.Network, p.api, time.Since(p.began).Seconds())
+	p.line("  simulation: %d nodes, %d processes on %s, API server: %s (%.1f s)", len(layout.Nodes), processes, layout.Network, p.api, time.Since(p.began).Seconds())
 }
 
 // Step implements rehearse.Progress.

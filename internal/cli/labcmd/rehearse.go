@@ -45,12 +45,15 @@ func NewRehearse(s console.Streams) *cobra.Command {
 	var o rehearseOptions
 	cmd := &cobra.Command{
 		Use:   "rehearse -f MANIFEST [MANIFEST...] [--to hybrid|none] | rehearse cluster NAME",
-		Short: "Move a cluster's spec off gossip, as processes on this machine",
-		Long: `Rehearse reads a kOps manifest, starts the whole cluster on this machine as real
-processes, and carries out the plan that "muster plan -f" finds with the same flags,
-step by step, while every worker calls the API all the time. It touches no cluster and
-needs no credentials. Workers boot as kOps's do; with --via lab or --endpoints list
-they run muster-agent.
+		Short: "Simulate a cluster's migration off gossip on this machine",
+		Long: `Rehearse reads a kOps manifest, simulates the cluster with processes on this machine,
+and carries out the plan that "muster plan -f" finds with the same flags, step by
+step, while every worker calls the API all the time. It touches no cluster and needs
+no credentials. Workers boot as kOps's do; with --via lab or --endpoints list they
+run muster-agent.
+
+A cluster of more than 12 workers is scaled down to two or three workers a group, and
+instance groups that migrate alike are sampled. The report says what was left out.
 
 With --plan it rehearses the steps of a plan that muster plan wrote. Steps that
 concern the cloud alone change nothing in the lab: every node is looked at instead.

@@ -26,12 +26,12 @@ func newRehearseCluster(s console.Streams) *cobra.Command {
 		Use:   "cluster NAME",
 		Short: "Rehearse the plan for a cluster as its state store and its cloud show it",
 		Long: `cluster reads a cluster's spec from the state store, looks at its machines in the
-cloud, finds the plan that "muster plan cluster" finds, and carries it out on real
-processes on this machine. With --plan it rehearses that plan, unless the cluster
+cloud, finds the plan that "muster plan cluster" finds, and carries it out in a
+simulation on this machine. With --plan it rehearses that plan, unless the cluster
 has changed since it was made. It changes neither store nor cloud.
 
 The lab starts in the topology that was seen. Workers boot as kOps's do, from their
-group's template: they gossip, with muster-peer in protokube's place, or get the load
+group's template: they gossip, as protokube does, or get the load
 balancer's addresses once, or ask in vain for a name that nothing resolves. A new
 worker boots from the template of now. kOps's side effects happen here too: the
 workers' role is narrowed at once, and dns-controller goes a moment after the switch
@@ -45,7 +45,8 @@ cannot tell, the rehearsal fails. A dead address, a closed port or a wrong certi
 is put in the way of one of the lab's workers, too.
 
 Nodes gossip over the overlays that kOps's do, unless --overlay says otherwise. Each
-group has minSize nodes.
+group has minSize nodes. A cluster of more than 12 workers is scaled down, and keeps a
+group of every kind that differs in how it launches or in what the audit finds.
 
   muster rehearse cluster atlas.k8s.local --state s3://kops-state --to none
   muster rehearse cluster atlas.k8s.local --state s3://kops-state --plan plan.yaml

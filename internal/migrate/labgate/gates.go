@@ -94,7 +94,7 @@ func (g gates) serves(n lab.Node) reconcile.Gate {
 		if p := problems(r); len(p) > 0 {
 			return fail("%s", strings.Join(p, "; "))
 		}
-		return pass("%s on %s", r.Program, at)
+		return pass("at %s", at)
 	}}
 }
 
@@ -253,7 +253,7 @@ func (g gates) ownsHosts(n lab.Node) reconcile.Gate {
 		if r.Hosts != "ok" {
 			return fail("%s", r.Hosts)
 		}
-		return pass("written by %s", r.Program)
+		return pass("written without gossip")
 	}}
 }
 

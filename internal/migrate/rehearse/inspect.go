@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/lab"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
@@ -34,8 +34,17 @@ var (
 	}
 )
 
-// inspectPrograms reads the linked modules from the binaries.
-func inspectPrograms(p lab.Programs) ([]report.Program, error) {
+// inspectPrograms reads the linked modules from the binaries that the plan runs on nodes. Those that only play the part of
+// kOps's components in the simulation are left out.
+func (c Config) inspectPrograms() ([]report.Program, error) {
+	p := c.Programs
+	if c.kopsWorkers() {
+		return []report.Program{}, nil
+	}
+	if c.Plan.Problem.Via != plan.Lab {
+		agent, err := inspect("nodes of a cluster without a load balancer", p.Agent)
+		return []report.Program{agent}, err
+	}
 	agent, err := inspect("workers in hybrid, every node in none", p.Agent)
 	if err != nil {
 		return nil, err

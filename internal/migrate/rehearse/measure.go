@@ -5,11 +5,13 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/labgate"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bylab"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
@@ -62,13 +64,24 @@ func (r *rehearsal) recordStart(layout lab.Layout) error {
 		r.evidence.Procs += len(running)
 	}
 	for _, n := range layout.Workers() {
-		gossip, err := labgate.GossipOn(r.lab, n.Name)
+		gossip, err := r.gossipOn(n.Name)
 		if err != nil {
 			return err
 		}
 		r.evidence.PerNode = append(r.evidence.PerNode, report.Worker{Name: n.Name, Group: n.Group, GossipBefore: gossip})
 	}
 	return r.noteStranded()
+}
+
+// gossipOn returns what gossips on a node, under the name that it has in the cluster.
+func (r *rehearsal) gossipOn(node string) (report.Gossip, error) {
+	g, err := labgate.GossipOn(r.lab, node)
+	if r.cfg.Plan.Problem.Via != plan.Lab {
+		for i, p := range g.Processes {
+			g.Processes[i] = strings.Replace(p, string(lab.Peer), "simulated protokube", 1)
+		}
+	}
+	return g, err
 }
 
 // measured returns what the probers have measured in a worker's place: its own and those of its successors.
@@ -113,7 +126,7 @@ func (r *rehearsal) conclude() error {
 	var gossiping []string
 	gossip := make(map[string]report.Gossip) // by place
 	for _, n := range r.lab.Layout().Nodes {
-		g, err := labgate.GossipOn(r.lab, n.Name)
+		g, err := r.gossipOn(n.Name)
 		if err != nil {
 			return err
 		}

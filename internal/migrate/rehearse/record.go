@@ -68,7 +68,12 @@ func (r *recorder) Outcome(_ reconcile.Action, failure string) {
 }
 
 func (r *recorder) Said(line string) { r.cfg.Progress.Note(line) }
-func (r *recorder) Note(line string) { r.cfg.Progress.Note(line) }
+
+func (r *recorder) Note(line string) {
+	if line != reconcile.SpecChangeNotice(r.cfg.Cluster.Name) { // a rehearsal changes no spec
+		r.cfg.Progress.Note(line)
+	}
+}
 
 func (*recorder) Started(reconcile.Leg)          {}
 func (*recorder) Looked(reconcile.World)         {}

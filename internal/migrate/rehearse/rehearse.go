@@ -32,8 +32,10 @@ import (
 // that a gate stopped or that broke a rule is evidence with the verdict fail, and
 // no error.
 func Run(ctx context.Context, cfg Config) (report.Rehearsal, error) {
+	cfg, scale := cfg.ScaleDown()
 	r := &rehearsal{cfg: cfg, evidence: cfg.Evidence()}
 	e, on := &r.evidence, cfg.lab()
+	e.Scale = scale
 	e.From, e.API, e.Dir = string(cfg.Start()), cfg.API(), cfg.Dir
 	if on.Start != cluster.None {
 		e.Overlay = string(cfg.Overlay)
@@ -48,7 +50,7 @@ func Run(ctx context.Context, cfg Config) (report.Rehearsal, error) {
 		}
 		e.Fault = &report.Fault{Kind: r.fault.Name, What: r.fault.What}
 	}
-	if e.Programs, err = inspectPrograms(cfg.Programs); err != nil {
+	if e.Programs, err = cfg.inspectPrograms(); err != nil {
 		return *e, err
 	}
 	began := time.Now()

@@ -10,16 +10,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-// judge evaluates every rule. A rule for which nothing was measured is broken:
+// judge evaluates the rules that apply. A rule for which nothing was measured is broken:
 // unknown is not pass.
 func (r *rehearsal) judge(failures []probe.Sample, gossiping []string) []report.Rule {
-	rules := []report.Rule{
-		r.everyGate(),
-		r.steady(),
-		r.balancer(failures),
-		r.neverEmpty(failures),
-		r.gossipGone(gossiping),
-		r.leastPrivilege(),
+	rules := []report.Rule{r.everyGate(), r.steady(), r.neverEmpty(failures), r.gossipGone(gossiping)}
+	if !r.cfg.kopsWorkers() { // these are about muster-agent
+		rules = append(rules, r.balancer(failures), r.leastPrivilege())
 	}
 	if r.cfg.Audit != nil {
 		rules = append(rules, r.joins())
@@ -85,9 +81,6 @@ func (r *rehearsal) joins() report.Rule {
 // may be gone.
 func (r *rehearsal) balancer(failures []probe.Sample) report.Rule {
 	const name = "balancer: no new connection through a local balancer failed"
-	if r.cfg.kopsWorkers() {
-		return rule(name, true, "kOps's workers have none")
-	}
 	sent, failed, inFlight := 0, 0, 0
 	for _, w := range r.evidence.PerNode {
 		for _, f := range w.Paths {

@@ -79,13 +79,17 @@ func (c Config) origin() plan.State {
 // born returns the classes of the living workers of each group. One that no group counts, as that of a warm pool, may
 // be in any.
 func (c Config) born() map[string][]lab.Template {
+	counted := make(map[plan.Class][]string)
+	for class := range c.origin().Live.Each {
+		counted[class] = c.groupsWith(class)
+	}
 	born := make(map[string][]lab.Template)
 	for _, g := range c.Cluster.GroupsOf(cluster.RoleNode) {
 		if g.Size() == 0 {
 			continue
 		}
 		for class := range c.origin().Live.Each {
-			if in := c.groupsWith(class); len(in) == 0 || slices.Contains(in, g.Name) {
+			if in := counted[class]; len(in) == 0 || slices.Contains(in, g.Name) {
 				born[g.Name] = append(born[g.Name], lab.Template(class.String()))
 			}
 		}
@@ -126,15 +130,18 @@ func (c Config) declare(d *lab.Declared) {
 }
 
 // verdict returns the audit's on the next node of a group; zero if there is none.
-func (c Config) verdict(group string) audit.Verdict {
+func (c Config) verdict(group string) audit.Verdict { return c.audited(group).Verdict }
+
+// audited returns the audit's verdicts on a group; zero if there are none.
+func (c Config) audited(group string) audit.Group {
 	if c.Audit != nil {
 		for _, g := range c.Audit.Groups {
 			if g.Name == group {
-				return g.Verdict
+				return g
 			}
 		}
 	}
-	return audit.Verdict{}
+	return audit.Group{}
 }
 
 // flaws are what a booting worker meets where a link is broken. A lab has no counterpart of the other links.

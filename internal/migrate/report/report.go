@@ -122,6 +122,8 @@ type Rehearsal struct {
 	Programs []Program     `json:"programs"`
 	Took     time.Duration `json:"tookNs"`
 	Dir      string        `json:"dir,omitempty"` // where logs and samples are kept
+
+	Scale *Scale `json:"scaledDown,omitempty"` // nil if the cluster was rehearsed at its own size
 }
 
 // New returns a rehearsal without evidence. Its verdict is Fail until something else is known.

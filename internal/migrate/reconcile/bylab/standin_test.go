@@ -119,6 +119,23 @@ func follow(t *testing.T, p plan.Problem) int {
 	return len(done)
 }
 
+func TestActionsNameMustersBinariesOnlyInAPlanForALab(t *testing.T) {
+	for via, want := range map[plan.Executor]string{
+		plan.Kops:      "replace it with a node that does not gossip",
+		plan.Terraform: "replace it with a node that does not gossip",
+		plan.Lab:       "replace muster-peer by muster-agent",
+	} {
+		f, e := standIn(t, problem(cluster.AWS, network, plan.Options{Via: via}))
+		f.mu.Lock()
+		f.declared.Quiet = true
+		f.mu.Unlock()
+		actions, err := e.Actions(t.Context(), plan.Planned{ID: plan.StepRollControlPlane})
+		if err != nil || len(actions) == 0 || actions[0].What != want {
+			t.Errorf("via %s: got %+v, %v; want %q first", via, actions, err, want)
+		}
+	}
+}
+
 func TestABridgeThatDoesNotLastIsPublishedAgain(t *testing.T) {
 	t.Parallel() // it waits for a gate
 	f := gossiping(t)

@@ -78,6 +78,15 @@ func (l *layout) add(a reconcile.Action) {
 	l.actions = append(l.actions, a)
 }
 
+// describe returns the description of an action that fits the plan. In the simulation of a real cluster, Muster's binaries
+// play the parts of protokube and kops-controller, and the plan's reader knows nothing of them.
+func (l *layout) describe(inLab, inCluster string) string {
+	if l.problem.Via == plan.Lab {
+		return inLab
+	}
+	return inCluster
+}
+
 // operate returns the Do of an action that is one operation of the lab.
 func (l *layout) operate(o labctl.Operation, group, node string) func(context.Context, func(string)) error {
 	return func(ctx context.Context, _ func(string)) error { return l.lab.Operate(ctx, o, group, node) }
@@ -103,8 +112,8 @@ func (l *layout) serve() {
 			continue
 		}
 		l.add(reconcile.Action{
-			ID: "serve " + n.Name, What: "serve enrolment and endpoints", Group: n.Group, Node: n.Name,
-			Do: l.operate(labctl.ServeDiscovery, "", n.Name),
+			ID: "serve " + n.Name, What: l.describe("serve enrolment and endpoints", "accept requests from new workers"),
+			Group: n.Group, Node: n.Name, Do: l.operate(labctl.ServeDiscovery, "", n.Name),
 		})
 	}
 }
@@ -251,10 +260,10 @@ func (l *layout) rollControlPlane() {
 		a := reconcile.Action{ID: "replace " + n.Name, Group: n.Group, Node: n.Name, Replaces: 1}
 		switch {
 		case l.declared.Quiet && (gossips(n) || !runs(n, lab.Agent)):
-			a.What, a.Do = "replace muster-peer by muster-agent", l.operate(labctl.LeaveGossip, "", n.Name)
+			a.What, a.Do = l.describe("replace muster-peer by muster-agent", "replace it with a node that does not gossip"), l.operate(labctl.LeaveGossip, "", n.Name)
 			l.add(a)
 		case !l.declared.Quiet && !gossips(n):
-			a.What, a.Do = "put muster-peer back", l.operate(labctl.JoinGossip, "", n.Name)
+			a.What, a.Do = l.describe("put muster-peer back", "replace it with a node that gossips"), l.operate(labctl.JoinGossip, "", n.Name)
 			l.add(a)
 		}
 	}

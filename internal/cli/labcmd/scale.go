@@ -1,0 +1,38 @@
+package labcmd
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// maxNamed is how many of the instance groups that were left out are named; -o json names all.
+const maxNamed = 5
+
+// describeScale says how much of a cluster is simulated.
+func describeScale(s *report.Scale) string {
+	return fmt.Sprintf("%d of %d workers, in %d of %s", s.Simulated(), s.Workers, len(s.Groups),
+		console.Count(len(s.Groups)+len(s.LeftOut), "instance group", "instance groups"))
+}
+
+// writeScale writes which instance groups were simulated and which were left out, if the cluster was scaled down.
+func writeScale(w io.Writer, s *report.Scale) {
+	if s == nil {
+		return
+	}
+	fmt.Fprintf(w, "\nSCALED DOWN to %s\n", describeScale(s))
+	for _, g := range s.Groups {
+		fmt.Fprintf(w, "  %s: %d of %s\n", g.Name, g.Simulated, console.Count(g.Workers, "worker", "workers"))
+	}
+	if len(s.LeftOut) == 0 {
+		return
+	}
+	names := strings.Join(s.LeftOut[:min(len(s.LeftOut), maxNamed)], ", ")
+	if more := len(s.LeftOut) - maxNamed; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	fmt.Fprintf(w, "  left out, since they migrate like these: %s\n", names)
+}
