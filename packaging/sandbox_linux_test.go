@@ -1,3 +1,5 @@
+//go:build systemd
+
 package packaging_test
 
 import (
@@ -15,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-dev/muster/internal/node/daemon"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/systemdtest"
 	"github.com/muster-dev/muster/test/testca"
 )
@@ -105,9 +108,6 @@ const withoutLandlock = "[Service]\nSystemCallFilter=~landlock_create_ruleset\n"
 // boot starts a systemd, and returns the test's program with it.
 func boot(t *testing.T) (m *systemdtest.Machine, self string) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("SKIPPED: boots a systemd, with -short; make test-systemd runs this")
-	}
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -158,7 +158,7 @@ type sandbox struct {
 func (s sandbox) try(t *testing.T, m *systemdtest.Machine, unit string) {
 	_, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
 	if errno != 0 && s.dropIn != withoutLandlock {
-		t.Skipf("SKIPPED: this kernel has no Landlock: %v", errno)
+		fixture.Missing(t, "this kernel has no Landlock: %v", errno)
 	}
 	m.Must(t, "rm", "-rf", "/etc/muster/state", "/var/lib/muster", "/etc/kubernetes", findings)
 	m.Write(t, "/etc/hosts", "127.0.0.1 localhost\n"+s.hosts)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // unit is a systemd unit: values by "Section.Key", in order.
@@ -205,10 +207,7 @@ func TestNoUnitWaitsForWhatStartsTheKubelet(t *testing.T) {
 }
 
 func TestSystemdAcceptsTheUnits(t *testing.T) {
-	tool, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("SKIPPED: no systemd-analyze here, so that nobody has asked systemd about the units")
-	}
+	tool := fixture.Command(t, "systemd-analyze", "systemd")
 	dir := t.TempDir()
 	args := []string{"verify"}
 	for _, name := range []string{"muster-agent.service", "muster-peer.service", "muster-protokube.service"} {

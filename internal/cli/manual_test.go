@@ -149,9 +149,14 @@ func packages(args []string) error {
 // TestEveryCommandLineIsTakenByItsProgram reads the blocks of code of every page as a
 // shell would, and has each program read what is for it.
 func TestEveryCommandLineIsTakenByItsProgram(t *testing.T) {
-	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
-	if err != nil {
-		t.Fatal(err)
+	makefiles, _ := filepath.Glob(filepath.Join(root, "mk", "*.mk"))
+	var makefile []byte
+	for _, file := range append(makefiles, filepath.Join(root, "Makefile")) {
+		rules, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		makefile = append(makefile, rules...)
 	}
 	checked := make(map[string]int)
 	for name, page := range manualPages(t) {

@@ -1,3 +1,5 @@
+//go:build aws
+
 package cli_test
 
 import (

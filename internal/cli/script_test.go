@@ -12,7 +12,6 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/muster-dev/muster/internal/cli"
-	"github.com/muster-dev/muster/internal/cluster/store/s3/mototest"
 	"github.com/muster-dev/muster/internal/gossip/peer"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
@@ -22,62 +21,6 @@ func TestMain(m *testing.M) {
 		"muster":       func() { os.Exit(cli.Main(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) },
 		"muster-agent": func() { os.Exit(daemon.Main("muster-agent", nil, os.Args[1:], os.Stdout, os.Stderr)) },
 		"muster-peer":  func() { os.Exit(peer.Main(os.Args[1:], os.Stdout, os.Stderr)) },
-	})
-}
-
-func TestScripts(t *testing.T) {
-	testscript.Run(t, testscript.Params{
-		Dir: "testdata/script",
-		Setup: func(env *testscript.Env) error {
-			// A lab's directory has a short path, which a test's has not.
-			short, err := os.MkdirTemp("/tmp", "m")
-			if err != nil {
-				return err
-			}
-			env.Defer(func() { os.RemoveAll(short) })
-			env.Setenv("SHORT", short)
-			self, err := os.Executable()
-			if err != nil {
-				return err
-			}
-			env.Setenv("SELF", self)
-			return nil
-		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"exits":       exits,
-			"refuses":     refuses,
-			"unwritable":  unwritable,
-			"unread":      unread,
-			"holds":       holds,
-			"mesh":        mesh,
-			"members":     members,
-			"apiserver":   apiserver,
-			"serves":      serves,
-			"replaces":    replaces,
-			"migrated":    migrated,
-			"stopped":     stopped,
-			"locked":      locked,
-			"tampered":    tampered,
-			"signingkeys": signingkeys,
-			"waves":       waves,
-		},
-	})
-}
-
-// TestMotoScripts runs the stories that need an S3 server.
-func TestMotoScripts(t *testing.T) {
-	endpoint := mototest.Start(t)
-	mototest.Bucket(t, endpoint, "kops-state")
-	testscript.Run(t, testscript.Params{
-		Dir: "testdata/moto",
-		Setup: func(env *testscript.Env) error {
-			env.Setenv("S3_ENDPOINT", endpoint)
-			env.Setenv("AWS_REGION", "us-east-1")
-			env.Setenv("AWS_ACCESS_KEY_ID", mototest.Credentials)
-			env.Setenv("AWS_SECRET_ACCESS_KEY", mototest.Credentials)
-			return nil
-		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"refuses": refuses},
 	})
 }
 
@@ -141,3 +84,5 @@ func replaces(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	ts.Check(os.WriteFile(ts.MkAbs(args[2]), []byte(strings.Replace(text, args[0], args[1], 1)), 0o644))
 }
+
+const root = "../.."

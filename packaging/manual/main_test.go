@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 func TestEveryCommandHasAPage(t *testing.T) {
@@ -46,10 +48,7 @@ func TestEveryCommandHasAPage(t *testing.T) {
 }
 
 func TestManReadsEveryPageWithoutAWarning(t *testing.T) {
-	man, err := exec.LookPath("groff")
-	if err != nil {
-		t.Skip("SKIPPED: no groff here, so that nobody has read the pages")
-	}
+	man := fixture.Command(t, "groff", "groff-base")
 	all, err := pages()
 	if err != nil {
 		t.Fatal(err)

@@ -1,14 +1,16 @@
+//go:build address
+
 package address
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/netns"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // A run begins where the one before has ended: a serves and b yields. It returns once a node serves.
@@ -106,10 +108,7 @@ func TestOneServerKeepsItsOwnAddressFirst(t *testing.T) {
 
 func needNamespaces(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("SKIPPED: it waits for leases; make test-address runs this")
-	}
-	if err := netns.Check(); err != nil && os.Getenv("MUSTER_REQUIRE_ALL") == "" {
-		t.Skipf("SKIPPED: %v", err)
+	if err := netns.Check(); err != nil {
+		fixture.Missing(t, "%v", err)
 	}
 }

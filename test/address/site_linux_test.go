@@ -23,6 +23,7 @@ import (
 	"github.com/muster-dev/muster/internal/lab/proc"
 	"github.com/muster-dev/muster/internal/node/address/addresstest"
 	"github.com/muster-dev/muster/internal/node/daemon"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // TestMain makes the test binary each program that runs on the nodes, too.
@@ -105,7 +106,7 @@ func newSite(t *testing.T, addr string, onAWS bool) *site {
 		s.vpc = &addresstest.VPC{}
 	}
 	if s.worker = s.node("worker"); s.addr.Is6() && !s.worker.IPv6.IsValid() {
-		t.Skip("SKIPPED: this kernel has no IPv6")
+		fixture.Missing(t, "this kernel has no IPv6")
 	}
 	s.a, s.b = s.member("a"), s.member("b")
 	return s

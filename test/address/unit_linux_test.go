@@ -1,3 +1,5 @@
+//go:build systemd
+
 package address
 
 import (
@@ -14,16 +16,14 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/node/address/addresstest"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/systemdtest"
 )
 
 // What a migration writes into a control-plane group fetches the program and takes the address, inside its sandbox.
 func TestOnSystemdANewNodeTakesItsAddress(t *testing.T) {
-	if testing.Short() || os.Getenv("MUSTER_BIN") == "" {
-		t.Skip("SKIPPED: boots a systemd with built programs (MUSTER_BIN); make test-systemd runs this")
-	}
 	const own, held = "10.213.0.10", "10.213.0.254"
-	program, err := os.ReadFile(filepath.Join(os.Getenv("MUSTER_BIN"), "muster-agent"))
+	program, err := os.ReadFile(filepath.Join(fixture.Env(t, "MUSTER_BIN"), "muster-agent"))
 	if err != nil {
 		t.Fatal(err)
 	}

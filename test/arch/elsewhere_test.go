@@ -1,3 +1,5 @@
+//go:build elsewhere
+
 package arch
 
 import (
@@ -11,9 +13,6 @@ import (
 // What is built for other systems is well typed there, our own functions and what they
 // call. Compiling and linking all of it takes ten times as long: make cross.
 func TestWhatIsBuiltForOtherSystemsIsWellTyped(t *testing.T) {
-	if os.Getenv("MUSTER_ELSEWHERE") == "" {
-		t.Skip("SKIPPED: a minute of reading every dependency; make test-elsewhere runs it")
-	}
 	for _, tt := range []struct{ program, system, arch string }{
 		{"muster", "darwin", "arm64"},
 		{"muster", "windows", "amd64"},

@@ -1,3 +1,5 @@
+//go:build bench_aws
+
 package bench
 
 import (
@@ -10,7 +12,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -113,9 +114,6 @@ func writeStateStore(t *testing.T, bucket string) {
 // TestBenchAWSAudit audits the cluster of TestBenchAWS with its state store in S3, with the command: requests, time without
 // the emulator's, memory. The emulator's time is that with at least one pending request.
 func TestBenchAWSAudit(t *testing.T) {
-	if os.Getenv("MUSTER_BIN") != "" {
-		t.Skip("SKIPPED: make bench measures the overlay; make bench-aws runs this")
-	}
 	emulator := awstest.Start(t)
 	build(t)
 	writeStateStore(t, emulator+"/kops-state")

@@ -1,3 +1,5 @@
+//go:build bench_aws
+
 package bench
 
 import (
@@ -5,7 +7,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
-	"os"
 	"runtime"
 	"slices"
 	"testing"
@@ -45,9 +46,6 @@ func build(t *testing.T) {
 // TestBenchAWS describes a cluster of a thousand instances in twenty groups on an emulated AWS: calls by action, time, memory.
 // The time includes the emulator's.
 func TestBenchAWS(t *testing.T) {
-	if os.Getenv("MUSTER_BIN") != "" {
-		t.Skip("SKIPPED: make bench measures the overlay; make bench-aws runs this")
-	}
 	awstest.Start(t)
 	build(t)
 	p, err := aws.New(t.Context(), aws.Config{Cluster: name})

@@ -1,3 +1,5 @@
+//go:build bench
+
 // Package bench measures the gossip overlays with real processes and prints one line per figure: bench NAME VALUE UNIT. It
 // asserts nothing about time, since figures of a busy machine prove nothing.
 package bench
@@ -15,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 const rounds = 5
@@ -22,10 +25,7 @@ const rounds = 5
 // builtPrograms returns the programs to measure.
 func builtPrograms(t *testing.T) lab.Programs {
 	t.Helper()
-	dir := os.Getenv("MUSTER_BIN")
-	if dir == "" {
-		t.Skip("SKIPPED: no built programs (MUSTER_BIN); make bench builds them and runs this")
-	}
+	dir := fixture.Env(t, "MUSTER_BIN")
 	programs, err := lab.ProgramsIn(dir)
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,8 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // start starts a browser for a test.
@@ -27,11 +29,8 @@ func start(t testing.TB) context.Context {
 			break
 		}
 	}
-	switch {
-	case program == "" && os.Getenv("MUSTER_REQUIRE_ALL") != "":
-		t.Fatal("no chromium; apt-get install chromium")
-	case program == "":
-		t.Skip("SKIPPED: no chromium in PATH; apt-get install chromium, or make test-browser as root")
+	if program == "" {
+		fixture.Missing(t, "chromium is not installed (Debian package chromium)")
 	}
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(program), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.WSURLReadTimeout(limit),

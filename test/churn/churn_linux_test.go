@@ -1,3 +1,5 @@
+//go:build churn
+
 // Package churn runs muster-peer among stand-ins for kOps's own peers, while peers are starved, killed and return, API servers fail, the network
 // parts and the password changes node by node.
 package churn
@@ -13,6 +15,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 const lookEvery = 100 * time.Millisecond
@@ -67,11 +71,8 @@ func (w *world) schedule(r *rand.Rand, length time.Duration) (events []event) {
 }
 
 func TestNoHostsFileLosesAServerThatAnswers(t *testing.T) {
-	if os.Getenv("CHURNTIME") == "" {
-		t.Skip("SKIPPED: make test-churn runs it")
-	}
-	w := newWorld(t, filepath.Join(os.Getenv("MUSTER_BIN"), "muster-peer"))
-	length, err := time.ParseDuration(os.Getenv("CHURNTIME"))
+	w := newWorld(t, filepath.Join(fixture.Env(t, "MUSTER_BIN"), "muster-peer"))
+	length, err := time.ParseDuration(fixture.Env(t, "CHURNTIME"))
 	w.check(err)
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("CHURNSEED"), "1"), 10, 64)
 	w.check(err)

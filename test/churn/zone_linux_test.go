@@ -1,3 +1,5 @@
+//go:build churn
+
 package churn
 
 import (
@@ -12,6 +14,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 const ownNamespace = "/proc/thread-self/ns/net"
@@ -33,10 +37,8 @@ func newZones(t *testing.T) (zones [2]zone) {
 			}
 			return err
 		})
-		if err != nil && os.Getenv("MUSTER_REQUIRE_ALL") == "" {
-			t.Skip("SKIPPED: no network namespace: ", err)
-		} else if err != nil {
-			t.Fatal(err)
+		if err != nil {
+			fixture.Missing(t, "no network namespace: %v", err)
 		}
 		t.Cleanup(func() { z.namespace.Close() })
 	}

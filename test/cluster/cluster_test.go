@@ -1,3 +1,5 @@
+//go:build cluster_labs
+
 // Package cluster tests what depends on the behaviour of Kubernetes, on real control planes: labs with kube-apiserver on each
 // control-plane node, and muster reconcile as a command, on a cluster with machines in an emulated AWS and a kube-apiserver
 // with the disruption and node lifecycle controllers. The two modules below it build the programs; they are separate because
@@ -6,8 +8,6 @@ package cluster
 
 import (
 	"context"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -18,30 +18,17 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bylab"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/labtest"
 )
 
-// built returns the directory of the built programs. Building API servers takes longer than the timeout of go test, so only
-// make test-cluster, which builds them first, runs these tests.
+// built returns the directory of the built binaries, once all that a lab with real API servers needs is there.
 func built(t *testing.T) string {
 	t.Helper()
-	bin := os.Getenv("MUSTER_BIN")
-	if bin == "" || os.Getenv("KUBE_APISERVER") == "" || os.Getenv("ETCD") == "" {
-		t.Skip("SKIPPED: no built programs (MUSTER_BIN, KUBE_APISERVER, ETCD); make test-cluster builds them and runs this")
-	}
-	why := ""
-	if os.Geteuid() != 0 {
-		why = "network namespaces need root"
-	} else if _, err := exec.LookPath("ip"); err != nil {
-		why = "network namespaces need ip (package iproute2)"
-	}
-	switch {
-	case why != "" && os.Getenv("MUSTER_REQUIRE_ALL") != "":
-		t.Fatal(why)
-	case why != "":
-		t.Skip("SKIPPED: " + why)
-	}
-	return bin
+	fixture.Env(t, "KUBE_APISERVER")
+	fixture.Env(t, "ETCD")
+	fixture.NeedNamespaces(t)
+	return fixture.Env(t, "MUSTER_BIN")
 }
 
 // up starts a lab with real API servers.

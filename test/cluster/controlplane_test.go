@@ -24,6 +24,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/porttest"
 	"github.com/muster-dev/muster/test/testca"
 )
@@ -46,11 +47,7 @@ func program(t *testing.T, name string) string {
 	if programs[name] == "" { // it is one of ours
 		return filepath.Join(os.Getenv("MUSTER_BIN"), name)
 	}
-	path := os.Getenv(programs[name])
-	if path == "" {
-		t.Skipf("SKIPPED: no %s ($%s); make test-cluster builds it and runs this", name, programs[name])
-	}
-	return path
+	return fixture.Env(t, programs[name])
 }
 
 // startControlPlane starts the API of a cluster, until the test ends. Its certificate is signed by ca, or by one of its own

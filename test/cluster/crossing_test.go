@@ -16,14 +16,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-// A crossing is a migration of a cluster that the real kOps made, by the real kOps 1.36 and muster reconcile.
-// Its nodes are fakes; test/e2e has real ones, and the migration that begins with gossip.
-func TestCrossingOfAClusterThatWasCreatedHybrid(t *testing.T) {
-	s := newCrossing(t, "hybrid-1.36")
-	s.cross("hybrid", cluster.None)
-	s.belongsToKops()
-}
-
 // realScene is a scene whose cluster real kOps takes over, and whose machines boot by what it rendered.
 type realScene struct {
 	*scene
@@ -179,10 +171,10 @@ func (s *realScene) wantWorkersReplacedOnce(before map[string][]string, joined i
 func (s *realScene) tell(line string) {
 	s.Helper()
 	s.Log(line)
-	if os.Getenv("CROSSINGS") == "" {
+	if os.Getenv("MIGRATIONS_FILE") == "" {
 		return
 	}
-	f, err := os.OpenFile(os.Getenv("CROSSINGS"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	f, err := os.OpenFile(os.Getenv("MIGRATIONS_FILE"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		s.Fatal(err)
 	}

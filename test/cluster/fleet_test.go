@@ -1,3 +1,5 @@
+//go:build fleet
+
 package cluster
 
 import (
@@ -20,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/labctl"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/offline"
 )
 
@@ -39,9 +42,7 @@ const seededGate = `test "$1" = c1.k8s.local && test -e "${0%/*}/broken" || exit
 `
 
 func newLabFleet(t *testing.T, size int, planFlags ...string) *labFleet {
-	if os.Getenv("MUSTER_BIN") == "" {
-		t.Skip("SKIPPED: no built programs (MUSTER_BIN); make test-fleet builds them and runs this")
-	}
+	fixture.Env(t, "MUSTER_BIN")
 	f := &labFleet{T: t, dir: t.TempDir(), isUp: map[int]bool{}}
 	if offline.Inside() {
 		// Probes leave thousands of closed sockets in the tests' own namespace, and each look at a lab reads them all.

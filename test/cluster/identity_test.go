@@ -1,3 +1,5 @@
+//go:build cluster_reconcile
+
 package cluster
 
 import (

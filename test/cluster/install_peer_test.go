@@ -6,23 +6,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"testing"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
-
-func TestCrossingPutOffByAPeerThatKops135Installs(t *testing.T) {
-	s := loadScene(t, "gossip-1.35")
-	s.installPeer(cluster.RoleNode, "node", s.kopsBefore)
-}
-
-func TestCrossingPutOffByAPeerOnTheControlPlane(t *testing.T) {
-	s := loadScene(t, "hybrid-1.36")
-	s.installPeer(cluster.RoleControlPlane, "control-plane", s.kops)
-}
 
 // What nodeup makes files and units of.
 type (

@@ -1,3 +1,5 @@
+//go:build cluster_reconcile
+
 package cluster
 
 import (
@@ -43,53 +45,6 @@ func TestClusterReconcilesByWayOfHybridWhateverComesBetween(t *testing.T) {
 	s.wantReplaced(before, cluster.RoleControlPlane)
 	s.nothingGossips()
 	s.checkReport(s.report(), 3, 3)
-}
-
-// linger keeps a run at one worker while the test acts. Each of the three workers is needed for another disruption.
-const linger = "--post-drain-delay=8s"
-
-// reconcile starts the command that begins or resumes a migration.
-func (s *scene) reconcile(env []string, more ...string) *command {
-	s.Helper()
-	return s.muster(env, append(s.acting("cluster", "--plan", "plan.yaml"), more...)...)
-}
-
-// runUntil starts it and waits for a pattern in its output.
-func (s *scene) runUntil(pattern string, more ...string) *command {
-	s.Helper()
-	for range 3 {
-		if c := s.reconcile(nil, more...); c.waitOutput(pattern) {
-			return c
-		}
-	}
-	s.Fatal("this machine is too slow")
-	return nil
-}
-
-// wantStop checks that a command exits with 1 and texts in its output, and returns it.
-func (s *scene) wantStop(start func() *command, texts ...string) *command {
-	s.Helper()
-	return s.wantExit(1, start, texts...)
-}
-
-// wantExit checks a command's exit code and texts in its output, and returns it.
-func (s *scene) wantExit(want int, start func() *command, texts ...string) *command {
-	s.Helper()
-	for range 3 {
-		c := start()
-		code := c.wait()
-		if c.starved() {
-			continue
-		}
-		for _, w := range texts {
-			if code != want || !strings.Contains(c.output(), w) {
-				s.Fatalf("muster exits %d; want %d, and that it says %q", code, want, w)
-			}
-		}
-		return c
-	}
-	s.Fatal("this machine is too slow")
-	return nil
 }
 
 // thenResume returns the running command first, and then new ones that resume.
@@ -231,11 +186,4 @@ func (s *scene) specEdited() {
 	s.wantStop(c.thenResume(), "somebody else changed the cluster in the middle of the step (", "; once it is taken back, go on with: ")
 	s.do(0, "reconcile", "cluster")
 	s.put(key, before.Data)
-}
-
-func (s *scene) put(key string, data []byte) {
-	s.Helper()
-	if _, err := s.store.Put(s.Context(), key, data, store.Any); err != nil {
-		s.Fatal(err)
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/offline"
 	"github.com/muster-dev/muster/test/testca"
 )
@@ -25,9 +26,7 @@ const askTargets = "MUSTER_ASK_TARGETS"
 // realKops makes the real kOps ready: muster runs $KOPS.
 func (s *scene) realKops() {
 	s.Helper()
-	if os.Getenv("KOPS") == "" {
-		s.Skip("SKIPPED: no kops ($KOPS); make test-kops builds it and runs this")
-	}
+	fixture.Env(s, "KOPS")
 	s.environKops()
 	// What a sample lacks are secrets: they are made as kOps makes them.
 	key := filepath.Join(s.TempDir(), "id.pub")
@@ -62,10 +61,7 @@ func (s *scene) kopsBefore(args ...string) string {
 
 func (s *scene) runKops(variable string, args []string) string {
 	s.Helper()
-	if os.Getenv(variable) == "" {
-		s.Skipf("SKIPPED: no kops ($%s); make test-kops builds it and runs this", variable)
-	}
-	out, err := exec.CommandContext(s.Context(), os.Getenv(variable), args...).CombinedOutput()
+	out, err := exec.CommandContext(s.Context(), fixture.Env(s, variable), args...).CombinedOutput()
 	if err != nil {
 		s.Fatalf("kops %s: %v\n%s", strings.Join(args, " "), err, out)
 	}

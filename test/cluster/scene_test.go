@@ -22,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/offline"
 )
 
@@ -71,14 +72,9 @@ func newScene(t *testing.T, sample string) *scene {
 // loadScene loads a sample into the emulated AWS, and nothing runs yet.
 func loadScene(t *testing.T, sample string) *scene {
 	t.Helper()
-	if os.Getenv("MUSTER_BIN") == "" {
-		t.Skip("SKIPPED: no built programs (MUSTER_BIN); make test-cluster builds them and runs this")
-	}
-	switch alone := offline.Inside(); {
-	case !alone && os.Getenv("MUSTER_REQUIRE_ALL") != "":
-		t.Fatal("no network namespace, which takes root")
-	case !alone:
-		t.Skip("SKIPPED: no network namespace, which takes root: a sample's addresses may be somebody's here")
+	fixture.Env(t, "MUSTER_BIN")
+	if !offline.Inside() { // a sample's addresses may be somebody's on this machine's network
+		fixture.Missing(t, "network namespaces need root")
 	}
 	if !slices.Contains(awstest.Samples(t, root), sample) {
 		t.Skipf("SKIPPED: sample %s is not here", sample)

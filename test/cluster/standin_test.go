@@ -1,3 +1,5 @@
+//go:build kops
+
 package cluster
 
 import (

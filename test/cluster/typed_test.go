@@ -1,3 +1,5 @@
+//go:build cluster_labs
+
 package cluster
 
 import (

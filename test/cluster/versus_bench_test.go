@@ -1,8 +1,9 @@
+//go:build bench
+
 package cluster
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -12,9 +13,6 @@ import (
 // and each is timed from the start of its process. All workers are in one instance group, which suits kOps best: it
 // replaces one group at a time.
 func TestBenchRollVersusKops(t *testing.T) {
-	if os.Getenv("MUSTER_BENCH") == "" {
-		t.Skip("SKIPPED: takes ten minutes; make bench-roll runs it")
-	}
 	v := newVersus(t, 9, 3)
 	kops := v.timeRoll("kops", func() { v.startKops(nil).wantExit(t, 0) })
 	muster := v.timeRoll("muster", func() {

@@ -257,3 +257,10 @@ func (v *versus) wantAllWorkersReplacedOnce() {
 		}
 	}
 }
+
+const (
+	drainTimeout = "8s"
+	// shortTime is Muster's --join-timeout where the test waits for it to expire, and ampleTime where it must not.
+	shortTime = 12 * time.Second
+	ampleTime = 2 * time.Minute
+)

@@ -1,3 +1,5 @@
+//go:build versus_kops
+
 package cluster
 
 import (
@@ -39,13 +41,6 @@ func TestVersusKopsMusterStopsNoLater(t *testing.T) {
 // first failed validation is final. --fail-on-drain-error keeps its default, which is true: the flag's definition overrides
 // InitDefaults (v1.36.2:cmd/kops/rolling-update_cluster.go).
 var quickKops = []string{"--validation-timeout=25s", "--validate-count=1", "--node-interval=0s", "--drain-timeout=" + drainTimeout, "--post-drain-delay=0s"}
-
-const (
-	drainTimeout = "8s"
-	// shortTime is Muster's --join-timeout where the test waits for it to expire, and ampleTime where it must not.
-	shortTime = 12 * time.Second
-	ampleTime = 2 * time.Minute
-)
 
 func quickMuster(joinTimeout time.Duration) []string {
 	return []string{

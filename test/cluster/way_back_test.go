@@ -1,20 +1,19 @@
+//go:build kops135
+
 package cluster
 
 import (
-	"os"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // A migration by the real kOps 1.36 is interrupted and rolled back with the real 1.35, and no worker notices.
 func TestCrossingAndBack(t *testing.T) {
-	before := os.Getenv("KOPS_BEFORE")
-	if before == "" {
-		t.Skip("SKIPPED: no kops 1.35 ($KOPS_BEFORE); make test-kops builds it and runs this")
-	}
+	before := fixture.Env(t, "KOPS_BEFORE")
 	for name, place := range map[string]string{
 		"from the canary":                 `done: replace i-`,
 		"from the last worker":            `update the control plane's templates`,

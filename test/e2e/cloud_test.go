@@ -62,7 +62,6 @@ func (c *cluster) startCloud() {
 	site, rootFS := aws.Site(ca.PEM()), bin("e2e", "_rootfs")
 	layers := c.registerImages(site, rootFS)
 	c.must(machine.IP("link set lo up"))
-	c.Setenv("MUSTER_AWS", "1")
 	c.Setenv("MUSTER_NLB_INTERFACES", "1")
 	emulator := awstest.Start(c.T)
 

@@ -7,12 +7,9 @@ import (
 	"log"
 	"os"
 	"os/exec"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/test/e2e/aws"
 	"github.com/muster-dev/muster/test/e2e/machine"
 	"github.com/muster-dev/muster/test/e2e/sandbox"
@@ -73,36 +70,6 @@ func TestMain(m *testing.M) {
 		fmt.Println(line)
 	}
 	os.Exit(code)
-}
-
-// TestE2E runs the scenarios whose names match $E2E.
-func TestE2E(t *testing.T) {
-	if os.Getenv("E2E") == "" {
-		t.Skip("SKIPPED: boots real nodes, which takes root and minutes; make test-e2e runs it")
-	}
-	if os.Getuid() != 0 {
-		awstest.Missing(t, "only root can boot nodes in namespaces")
-	}
-	selected, err := regexp.Compile(os.Getenv("E2E"))
-	if err != nil {
-		t.Fatalf("E2E: %v", err)
-	}
-	var names []string
-	ran := false
-	for _, s := range scenarios {
-		if names = append(names, s.name); !selected.MatchString(s.name) {
-			continue
-		}
-		ran = true
-		if sandbox.Inside() {
-			runScenario(t, s)
-		} else {
-			t.Run(s.name, func(t *testing.T) { runSandbox(t, s) })
-		}
-	}
-	if !ran {
-		t.Fatalf("E2E=%s matches no scenario; there are: %s", selected, strings.Join(names, ", "))
-	}
 }
 
 // runSandbox runs this test binary again, in a sandbox and for one scenario.

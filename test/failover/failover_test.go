@@ -1,3 +1,5 @@
+//go:build failover
+
 // Package failover measures what happens to a worker's connections when API
 // servers fail, with the real muster-agent, network namespaces and a thousand
 // long-lived connections. It prints one line per fault:
@@ -43,10 +45,9 @@ import (
 )
 
 const (
-	lasting         = 333             // connections through each balancer: a thousand together
-	target          = 3 * time.Second // for all connections to be usable again
-	targetTotal     = time.Second     // after the first server's return
-	recoveryTimeout = 20 * time.Second
+	lasting     = 333             // connections through each balancer: a thousand together
+	target      = 3 * time.Second // for all connections to be usable again
+	targetTotal = time.Second     // after the first server's return
 	// stableFor is how long connections must stay usable after recovery, to detect flapping.
 	stableFor = 3 * time.Second
 )

@@ -1,9 +1,11 @@
 package failover
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/netns"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // TestMain makes the test binary the programs on the nodes, too.
@@ -43,15 +46,9 @@ func TestMain(m *testing.M) {
 // programs returns the directory of the built programs, and skips the test where they cannot run in namespaces.
 func programs(t testing.TB) string {
 	t.Helper()
-	bin := os.Getenv("MUSTER_BIN")
-	if bin == "" {
-		t.Skip("SKIPPED: no built programs (MUSTER_BIN); make test-failover, test-soak and test-week build them and run this")
-	}
+	bin := fixture.Env(t, "MUSTER_BIN")
 	if err := netns.Check(); err != nil {
-		if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-			t.Fatal(err)
-		}
-		t.Skipf("SKIPPED: %v", err)
+		fixture.Missing(t, "%v", err)
 	}
 	return bin
 }
@@ -74,4 +71,13 @@ func lengthAndSeed(t *testing.T, run string) (length time.Duration, seed uint64)
 		}
 	}
 	return length, seed
+}
+
+func run(ctx context.Context, program string, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	if out, err := exec.CommandContext(ctx, program, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %q: %w: %s", program, args, err, out)
+	}
+	return nil
 }

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/proc"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/testca"
 )
 
@@ -76,14 +76,7 @@ listen api
 // addRivals puts HAProxy beside muster-agent, as kubespray runs it and tuned.
 func (w *world) addRivals() {
 	w.t.Helper()
-	haproxy, err := exec.LookPath("haproxy")
-	if err != nil {
-		if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-			w.t.Fatal(err)
-		}
-		fmt.Println("compare SKIPPED: no haproxy; apt-get install haproxy")
-		return
-	}
+	haproxy := fixture.Command(w.t, "haproxy", "haproxy")
 	var servers strings.Builder
 	for i, m := range w.servers[:3] {
 		fmt.Fprintf(&servers, "    server s%d %s check check-ssl verify none\n", i+1, m.addr())

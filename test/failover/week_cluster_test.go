@@ -1,3 +1,5 @@
+//go:build week
+
 package failover
 
 import (
@@ -8,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -120,15 +121,6 @@ func (w *week) join(name, program, stateDir string) *member {
 }
 
 func (w *week) program(name string) string { return filepath.Join(filepath.Dir(w.agent), name) }
-
-func run(ctx context.Context, program string, args ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if out, err := exec.CommandContext(ctx, program, args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("%s %q: %w: %s", program, args, err, out)
-	}
-	return nil
-}
 
 // restart starts a node's daemon, after stopping the one that runs.
 func (w *week) restart(ctx context.Context, m *member) error {

@@ -20,6 +20,8 @@ import (
 	"github.com/muster-dev/muster/test/testca"
 )
 
+const recoveryTimeout = 20 * time.Second
+
 const (
 	apiPort    = 6443
 	serverName = "kubernetes"

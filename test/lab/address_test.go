@@ -1,3 +1,5 @@
+//go:build address
+
 package lab
 
 import (
@@ -6,11 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 func TestAddressesOutliveTheirNodesInARehearsal(t *testing.T) {
 	bin(t)
-	needRoot(t)
+	fixture.NeedNamespaces(t)
 	bare := filepath.Join(t.TempDir(), "bare.yaml")
 	if err := os.WriteFile(bare, []byte(clusterWithoutLoadBalancer()), 0o600); err != nil {
 		t.Fatal(err)

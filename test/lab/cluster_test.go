@@ -1,10 +1,11 @@
+//go:build lab
+
 package lab
 
 import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -14,69 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/lab/probe"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/test/fixture"
 )
-
-// run runs a lab during a test. It sets the programs, the cluster and the directory in the configuration.
-func run(t *testing.T, spec string, cfg lab.Config, use func(context.Context, *lab.Lab) error) {
-	t.Helper()
-	var err error
-	if cfg.Programs, err = lab.ProgramsIn(bin(t)); err != nil {
-		t.Fatal(err)
-	}
-	data, err := os.ReadFile(spec)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if cfg.Cluster, err = cluster.Parse(spec, data); err != nil {
-		t.Fatal(err)
-	}
-	// Not t.TempDir: its paths are too long for Unix sockets.
-	if cfg.Dir, err = os.MkdirTemp("", "muster-test-"); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if t.Failed() {
-			t.Logf("logs kept in %s", cfg.Dir)
-			return
-		}
-		os.RemoveAll(cfg.Dir)
-	}()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	if err := lab.Run(ctx, cfg, use); err != nil {
-		t.Error(err)
-	}
-}
-
-// pollUntil checks every 50 ms until the result is true, and returns how long it took.
-func pollUntil(ctx context.Context, limit time.Duration, check func() (bool, error)) (time.Duration, error) {
-	began := time.Now()
-	var last error
-	for time.Since(began) < limit {
-		ok, err := check()
-		if ok {
-			return time.Since(began), nil
-		}
-		last = err
-		select {
-		case <-ctx.Done():
-			return time.Since(began), ctx.Err()
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
-	return time.Since(began), fmt.Errorf("not within %v: %w", limit, last)
-}
-
-// serves reports whether a worker's daemon serves an API address.
-func serves(r node.Report, addr netip.AddrPort) bool {
-	for _, e := range r.Services[0].Serving {
-		if e.Addr == addr {
-			return true
-		}
-	}
-	return false
-}
 
 // A killed control-plane node is removed from every worker's endpoint set within 3 s, with gossip and with none, and no new
 // connection through a local balancer fails meanwhile.
@@ -133,28 +73,6 @@ func TestLabAKilledControlPlaneNodeIsOutOfEverySetInThreeSeconds(t *testing.T) {
 				return nil
 			})
 		})
-	}
-}
-
-func failures(t *testing.T, l *lab.Lab) (all []probe.Sample) {
-	t.Helper()
-	for _, w := range l.Layout().Workers() {
-		o, err := l.Observe(w.Name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, o.Failures...)
-	}
-	return all
-}
-
-func consecutive(l *lab.Lab, worker string, n int) func() (bool, error) {
-	return func() (bool, error) {
-		o, err := l.Observe(worker)
-		if err != nil {
-			return false, err
-		}
-		return o.Streak[probe.ByName] >= n, fmt.Errorf("%s: %d probes in a row", worker, o.Streak[probe.ByName])
 	}
 }
 
@@ -223,7 +141,7 @@ func TestLabAWorkerComesBackAfterEveryControlPlaneNodeMoved(t *testing.T) {
 // Ordinary programs on a node resolve through the block, and a bind mount of the file sees changes: the inode stays.
 func TestLabOrdinaryProgramsResolveThroughTheBlock(t *testing.T) {
 	bin(t)
-	needRoot(t)
+	fixture.NeedNamespaces(t)
 	run(t, "testdata/three.yaml", lab.Config{Start: cluster.None, Netns: true}, func(ctx context.Context, l *lab.Lab) error {
 		worker := l.Layout().Workers()[0].Name
 		if _, err := pollUntil(ctx, 20*time.Second, consecutive(l, worker, 5)); err != nil {
@@ -266,7 +184,7 @@ func TestLabOrdinaryProgramsResolveThroughTheBlock(t *testing.T) {
 
 func TestLabARehearsalInNetworkNamespaces(t *testing.T) {
 	bin(t)
-	needRoot(t)
+	fixture.NeedNamespaces(t)
 	r, code := rehearse(t, "-f", "testdata/three.yaml", "--via", "lab", "--netns")
 	if code != 0 || r.Lost != 0 {
 		t.Errorf("exit %d, %d lost; want 0, 0\n%s", code, r.Lost, details(r))

@@ -1,3 +1,5 @@
+//go:build lab
+
 package lab
 
 import (
@@ -13,77 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	rehearsal "github.com/muster-dev/muster/internal/migrate/rehearse"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
-
-// noProgress discards a rehearsal's progress.
-type noProgress struct{}
-
-func (noProgress) Started(lab.Layout, int, int) {}
-func (noProgress) Step(int, string)             {}
-func (noProgress) Acting(string, string)        {}
-func (noProgress) Gate(string, report.Gate)     {}
-func (noProgress) Note(string)                  {}
-func (noProgress) Watch(rehearsal.Pulse)        {}
-
-// rehearseSteps rehearses given steps, with workers as kOps boots them.
-func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...string) report.Rehearsal {
-	t.Helper()
-	programs, err := lab.ProgramsIn(bin(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	const spec = "testdata/three.yaml"
-	data, err := os.ReadFile(spec)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := cluster.Parse(spec, data)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, err := os.MkdirTemp("", "muster-test-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(dir)
-	pl := plan.Plan{Problem: plan.Problem{
-		Cluster: c.Name, Cloud: c.Cloud, From: cluster.Gossip, To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer,
-		Starts: []plan.Start{{State: start}},
-	}}
-	if !start.Templates.Has(plan.Gossip) {
-		pl.Problem.From = cluster.Hybrid
-	}
-	for i, id := range ids {
-		pl.Steps = append(pl.Steps, plan.Planned{Number: i + 1, ID: id, Title: id, Why: "it was thought of"})
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	r, err := rehearsal.Run(ctx, rehearsal.Config{
-		File: spec, Cluster: c, Overlay: lab.Weave, Plan: &pl, Fault: fault,
-		Dir: dir, Programs: programs, Progress: noProgress{},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r
-}
-
-// declare changes what a lab declares.
-func declare(ctx context.Context, l *lab.Lab, change func(*lab.Declared)) error {
-	d := l.Declared()
-	change(&d)
-	return l.Declare(ctx, d)
-}
-
-// hybrid returns the state of a cluster that kOps 1.36 made hybrid.
-func hybrid(templates plan.Class) plan.State {
-	return plan.State{
-		Members: plan.Members{GossipKnown: 3}, Templates: plan.Set(templates), Live: plan.Set(plan.Hybrid),
-		Network: true, API: true, Config: true, Controller: true, Ports: true,
-	}
-}
 
 // A template that cannot join does not join in the lab either: kOps found no address when it wrote it. Only the canary is
 // lost; existing workers stay.
@@ -170,26 +103,6 @@ func TestLabAReplacedWorkerIsBornFromItsTemplate(t *testing.T) {
 	})
 }
 
-// knowsControlPlane reports whether a node's hosts block has every control-plane node.
-func knowsControlPlane(l *lab.Lab, node string) func() (bool, error) {
-	return func() (bool, error) {
-		path, err := l.HostsFile(node)
-		if err != nil {
-			return false, err
-		}
-		content, err := os.ReadFile(path)
-		if err != nil {
-			return false, err
-		}
-		for _, n := range l.Layout().ControlPlane() {
-			if !strings.Contains(string(content), n.Addr.String()+"\tapi.internal.") {
-				return false, fmt.Errorf("%s does not know %s", node, n.Name)
-			}
-		}
-		return true, nil
-	}
-}
-
 // Without dns-controller the records are not corrected: the new address of a control-plane node is in no hosts block.
 func TestLabWithoutDNSControllerNobodyCorrectsTheRecords(t *testing.T) {
 	run(t, "testdata/three.yaml", lab.Config{Start: cluster.Gossip, Overlay: lab.Weave, Kops: true}, func(ctx context.Context, l *lab.Lab) error {
@@ -222,32 +135,6 @@ func TestLabWithoutDNSControllerNobodyCorrectsTheRecords(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-// The plan with bridges replaces each worker once, the one without twice. Both are plans for kOps, and neither loses a node in
-// the lab.
-func TestLabWithBridgesOrWithoutNobodyIsLost(t *testing.T) {
-	bin(t)
-	const spec = "testdata/legacy.yaml"
-	for name, tt := range map[string]struct {
-		args  []string
-		times string
-	}{
-		"with bridges":    {times: "each worker replaced once"},
-		"without bridges": {args: []string{"--no-bridge"}, times: "each worker replaced twice"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), "plan.yaml")
-			code, stdout, stderr := muster(t, append([]string{"plan", "-f", spec, "-o", file}, tt.args...)...)
-			if code != 0 || !strings.Contains(stdout, tt.times) {
-				t.Fatalf("plan: exit %d, want 0 and %q\n%s%s", code, tt.times, stdout, stderr)
-			}
-			r, code := rehearse(t, "-f", spec, "--plan", file)
-			if code != 0 || r.Verdict != report.Pass || r.Lost != 0 || r.Gossip != 0 {
-				t.Errorf("exit %d, verdict %s, %d lost, %d gossip; want 0, pass, 0, 0\n%s", code, r.Verdict, r.Lost, r.Gossip, details(r))
-			}
-		})
-	}
 }
 
 // An interrupted rehearsal stops its lab and has no verdict.

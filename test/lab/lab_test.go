@@ -9,41 +9,18 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
-// bin returns the directory of the built programs. Building them takes longer than the timeout of go test, so only make
-// test-lab, which builds them first, runs these tests.
+// bin returns the directory of the built binaries.
 func bin(t *testing.T) string {
 	t.Helper()
-	dir := os.Getenv("MUSTER_BIN")
-	if dir == "" {
-		t.Skip("SKIPPED: no built programs (MUSTER_BIN); make test-lab builds them and runs this")
-	}
-	return dir
-}
-
-// needRoot skips a test without root on Linux and iproute2, or fails it in CI.
-func needRoot(t *testing.T) {
-	t.Helper()
-	why := ""
-	if os.Geteuid() != 0 {
-		why = "network namespaces need root"
-	} else if _, err := exec.LookPath("ip"); err != nil {
-		why = "network namespaces need ip (package iproute2)"
-	}
-	switch {
-	case why == "":
-	case os.Getenv("MUSTER_REQUIRE_ALL") != "":
-		t.Fatal(why)
-	default:
-		t.Skip("SKIPPED: " + why)
-	}
+	return fixture.Env(t, "MUSTER_BIN")
 }
 
 // muster runs muster and returns its exit code and output.
@@ -107,82 +84,5 @@ func details(r report.Result) string {
 	return b.String()
 }
 
-func TestLabHybridLeavesGossipToTheControlPlane(t *testing.T) {
-	r, code := rehearse(t, "-f", "testdata/three.yaml", "--to", "hybrid", "--via", "lab")
-	if code != 0 || r.Gossip != 0 {
-		t.Errorf("exit %d, %d workers gossip; want 0, 0\n%s", code, r.Gossip, details(r))
-	}
-}
-
-// The rules predict each of these: a fault that a cluster survives passes, any other fails and names the rule.
-func TestLabFaults(t *testing.T) {
-	for _, tt := range []struct {
-		spec, fault string
-		extra       []string
-		breaks      string // the rule; "" means that it passes
-	}{
-		{spec: "three", fault: "control-plane-killed"},
-		{spec: "three", fault: "control-plane-address"},
-		{spec: "three", fault: "load-balancer-gone"},
-		{spec: "three", fault: "worker-rebooted"},
-		{spec: "three", fault: "overlay-partition"},
-		{spec: "legacy", fault: "control-plane-killed"},
-		{spec: "legacy", fault: "control-plane-address"},
-		{spec: "legacy", fault: "overlay-partition"},
-		{spec: "legacy", fault: "worker-rebooted", extra: []string{"--overlay", "weave"}},
-		{spec: "legacy", fault: "overlay-partition", extra: []string{"--overlay", "kops-memberlist"}},
-		{spec: "three", fault: "control-plane-killed", extra: []string{"--via", "kops"}},
-		{spec: "three", fault: "load-balancer-gone", extra: []string{"--via", "kops"}, breaks: "steady"},
-		{spec: "one", fault: "load-balancer-gone"},
-		{spec: "one", fault: "control-plane-killed", breaks: "steady"},
-		{spec: "bare", fault: "control-plane-address", extra: []string{"--endpoints", "list"}, breaks: "steady"},
-	} {
-		t.Run(strings.Join(append([]string{tt.spec, tt.fault}, tt.extra...), " "), func(t *testing.T) {
-			args := append([]string{"-f", "testdata/" + tt.spec + ".yaml", "--via", "lab", "--fault", tt.fault}, tt.extra...)
-			r, code := rehearse(t, args...)
-			if len(r.Rehearsals) != 1 || r.Rehearsals[0].Fault == nil || r.Rehearsals[0].Fault.During == "" {
-				t.Fatalf("the fault did not strike\n%s", details(r))
-			}
-			names := failedRules(r)
-			switch {
-			case tt.breaks == "" && (code != 0 || len(names) > 0):
-				t.Errorf("exit %d, broken rules %q; the cluster can survive this\n%s", code, names, details(r))
-			case tt.breaks != "" && (code != 1 || !slices.Contains(names, tt.breaks)):
-				t.Errorf("exit %d, broken rules %q; want 1 and %q\n%s", code, names, tt.breaks, details(r))
-			}
-		})
-	}
-}
-
-func TestLabNoneIsRehearsedAsItStands(t *testing.T) {
-	r, code := rehearse(t, "-f", "testdata/done.yaml")
-	if code != 0 || r.Gossip != 0 || r.Lost != 0 {
-		t.Errorf("exit %d, %d gossip, %d lost; want 0, 0, 0\n%s", code, r.Gossip, r.Lost, details(r))
-	}
-}
-
-func TestLabEverySampleIsRehearsedOrRefused(t *testing.T) {
-	bin(t)
-	samples, err := filepath.Glob("../../../shared/samples/specs/*.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(samples) == 0 {
-		t.Skip("SKIPPED: the samples of real clusters are not beside this repository")
-	}
-	// As a shell would expand the pattern.
-	r, code := rehearse(t, append([]string{"-f"}, samples...)...)
-	if code != 4 || len(r.Rehearsals) != len(samples) {
-		t.Fatalf("exit %d, %d of %d rehearsed or refused; want 4, since one cannot go\n%s", code, len(r.Rehearsals), len(samples), details(r))
-	}
-	for _, one := range r.Rehearsals {
-		cannot := strings.Contains(one.File, "no-lb")
-		if cannot != (one.Refused != "") {
-			t.Errorf("%s: refused %q; want a reason only without a load balancer", one.File, one.Refused)
-		}
-		compareVerdicts(t, one, "-f", one.File)
-		if !cannot && one.Verdict != report.Pass {
-			t.Errorf("%s: %s", one.File, one.Verdict)
-		}
-	}
-}
+// root is the repository's root.
+const root = "../.."

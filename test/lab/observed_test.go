@@ -1,3 +1,5 @@
+//go:build lab
+
 package lab
 
 import (
@@ -10,9 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
-
-// root is the repository's root.
-const root = "../.."
 
 // A cluster observed in its state store and cloud is rehearsed with the plan that is found for it, or refused without one.
 func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
@@ -72,7 +71,7 @@ func TestLabAPlanOfAnotherMomentIsNotRehearsed(t *testing.T) {
 	}
 	const now = "hybrid-1.36-empty-endpoints"
 	if other := awstest.SampleCluster(t, root, now); other != name {
-		t.Skipf("SKIPPED: %s is not %s at another moment", other, name)
+		t.Fatalf("%s is not %s at another moment", other, name)
 	}
 	awstest.LoadSample(t, root, url, now)
 	code, _, stderr := muster(t, "rehearse", "cluster", name, "--state", "s3://kops-state", "--no-probes", "--plan", file)

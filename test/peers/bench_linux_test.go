@@ -1,14 +1,13 @@
+//go:build bench
+
 package peers
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
 )
-
-var benchmarking = os.Getenv("MUSTER_BENCH") != ""
 
 // optimizedProtokube is compiled as in a kOps release. The tests' protokube is not, because that takes longer.
 var optimizedProtokube = kind{"optimized/protokube", "1.35"}
@@ -28,9 +27,6 @@ const (
 // TestBenchPeers runs a cluster of protokube beside one of muster-peer, each with a real dns-controller. It prints
 // "peers NODES PROTOCOL FIGURE PROTOKUBE MUSTER-PEER UNIT ratio RATIO".
 func TestBenchPeers(t *testing.T) {
-	if !benchmarking {
-		t.Skip("SKIPPED: make bench-peers runs it")
-	}
 	for _, size := range []int{10, 50} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			for _, p := range []protocol{weave, memberlist, bothProtocols} {

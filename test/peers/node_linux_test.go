@@ -119,7 +119,7 @@ func (n *node) cleanUp() {
 		if !p.killed && !p.running() {
 			n.Errorf("%s: %v", p.logFile, p.cmd.ProcessState)
 		}
-		if p.kill(); n.Failed() && !benchmarking {
+		if p.kill(); n.Failed() && !strings.HasPrefix(n.Name(), "TestBench") {
 			n.Log(p.tail())
 		}
 	}

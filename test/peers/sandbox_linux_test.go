@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // router is the sandbox's own address. It is the nodes' gateway, and serves the AWS and Kubernetes APIs.
@@ -32,7 +34,7 @@ func TestMain(m *testing.M) {
 		if err := setUpSandbox(); err != nil {
 			log.Fatalf("set up the sandbox: %v", err)
 		}
-	case selected() && os.Getuid() == 0:
+	case os.Getenv("MUSTER_BIN") != "" && os.Getuid() == 0:
 		if err := runInSandbox(); err != nil {
 			log.Fatalf("sandbox: %v", err)
 		}
@@ -41,19 +43,12 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func selected() bool { return os.Getenv("MUSTER_BIN") != "" && !testing.Short() }
-
 // requireSandbox skips a test that does not run in the sandbox.
 func requireSandbox(t *testing.T) {
 	t.Helper()
-	switch {
-	case sandboxDir != "":
-	case !selected():
-		t.Skip("SKIPPED: make test-peers runs it")
-	case os.Getenv("MUSTER_REQUIRE_ALL") != "":
-		t.Fatal("MISSING: network namespaces need root")
-	default:
-		t.Skip("SKIPPED: network namespaces need root")
+	fixture.Env(t, "MUSTER_BIN")
+	if sandboxDir == "" {
+		fixture.Missing(t, "network namespaces need root")
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build protokube
+
 package protokube
 
 import (

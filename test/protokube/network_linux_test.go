@@ -1,3 +1,5 @@
+//go:build protokube
+
 // Package protokube runs the built muster-peer as kOps's unit starts it, on machines that have only what a node has, among the stand-ins
 // of package realpeer. Each test has a network of its own, from which no link leads out.
 package protokube
@@ -14,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 const (
@@ -34,22 +38,19 @@ type network struct {
 // inNetwork runs a test in a process with namespaces of its own.
 func inNetwork(t *testing.T, test func(*network)) {
 	t.Helper()
-	switch {
-	case os.Getenv(inside) != "":
+	if os.Getenv(inside) != "" {
 		test(newNetwork(t))
 		return
-	case os.Getenv("MUSTER_BIN") == "" || testing.Short():
-		t.Skip("SKIPPED: make test-protokube runs it")
-	case os.Getuid() != 0 && os.Getenv("MUSTER_REQUIRE_ALL") == "":
-		t.Skip("SKIPPED: no network namespace, which takes root")
 	}
+	fixture.Env(t, "MUSTER_BIN")
+	fixture.NeedNamespaces(t)
 	t.Parallel()
 	cmd := exec.Command(os.Args[0], "-test.v", "-test.timeout=5m", "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 	cmd.Env = append(os.Environ(), inside+"=yes")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	switch out, err := cmd.CombinedOutput(); {
 	case err == nil && strings.Contains(string(out), "--- SKIP"):
-		t.Skipf("%s", out)
+		fixture.Missing(t, "%s", out)
 	case err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()):
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // Open opens a pseudo-terminal and returns both ends: the person's and the program's.
@@ -13,7 +15,7 @@ func Open(t *testing.T, columns uint16) (person, program *os.File) {
 	t.Helper()
 	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {
-		t.Skipf("SKIPPED, NOT PASSED: no pseudo-terminal here: %v", err)
+		fixture.Missing(t, "no pseudo-terminal: %v", err)
 	}
 	fd := int(person.Fd())
 	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
@@ -24,7 +26,7 @@ func Open(t *testing.T, columns uint16) (person, program *os.File) {
 		program, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
 	}
 	if err != nil {
-		t.Skipf("SKIPPED, NOT PASSED: no pseudo-terminal here: %v", err)
+		fixture.Missing(t, "no pseudo-terminal: %v", err)
 	}
 	if err := unix.IoctlSetWinsize(int(program.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: columns}); err != nil {
 		t.Fatal(err)

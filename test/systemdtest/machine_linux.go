@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 //go:embed boot.sh
@@ -27,24 +29,15 @@ type Machine struct {
 	pid         int // of systemd
 }
 
-// unable skips the test, or fails it where nothing may be missing.
-func unable(t *testing.T, why string) {
-	t.Helper()
-	if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-		t.Fatal(why)
-	}
-	t.Skip("SKIPPED: " + why)
-}
-
 // New returns a machine that is off, and that ends with the test.
 func New(t *testing.T) *Machine {
 	t.Helper()
 	if os.Getuid() != 0 {
-		unable(t, "only root can boot a systemd in namespaces")
+		fixture.Missing(t, "only root can boot a systemd in namespaces")
 	}
 	for _, tool := range []string{"/lib/systemd/systemd", "systemctl", "unshare", "nsenter"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			unable(t, err.Error())
+			fixture.Missing(t, "%v", err)
 		}
 	}
 	m := &Machine{dir: t.TempDir()}
@@ -55,10 +48,10 @@ func New(t *testing.T) *Machine {
 		}
 	}
 	if m.cgroup == "" {
-		unable(t, "no cgroup v2 for a systemd")
+		fixture.Missing(t, "no cgroup v2 for a systemd")
 	}
 	if err := os.Mkdir(m.cgroup, 0o755); err != nil {
-		unable(t, err.Error())
+		fixture.Missing(t, "%v", err)
 	}
 	t.Cleanup(func() {
 		m.Halt()
@@ -101,7 +94,7 @@ func (m *Machine) Start(t *testing.T) {
 		}
 	}
 	m.Halt()
-	unable(t, "systemd does not boot in namespaces here: "+said.String())
+	fixture.Missing(t, "systemd does not boot in namespaces here: %s", said.String())
 }
 
 // Halt switches it off.

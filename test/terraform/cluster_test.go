@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && terraform
 
 package terraform
 
@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/offline"
 	"github.com/muster-dev/muster/test/tofu"
 )
@@ -61,11 +62,9 @@ func TestMain(m *testing.M) {
 // newWorkspace starts an empty AWS account with a state store, and sets the operator's environment.
 func newWorkspace(t *testing.T) *workspace {
 	t.Helper()
-	if os.Getenv("KOPS_CHANNEL") == "" {
-		t.Skip("SKIPPED: needs kOps, OpenTofu and some minutes; make test-terraform runs it")
-	}
+	fixture.Env(t, "KOPS_CHANNEL")
 	if !offline.Inside() {
-		awstest.Missing(t, "no network namespace, which takes root")
+		fixture.Missing(t, "network namespaces need root")
 	}
 	w := &workspace{T: t, path: t.TempDir(), root: targetDir}
 	environ, err := tofu.Environ(os.Getenv("MUSTER_BIN"), t.TempDir())

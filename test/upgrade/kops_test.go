@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // kops runs the real binaries against the fake.
@@ -23,10 +24,7 @@ type kops struct {
 
 func newKops(t *testing.T) kops {
 	t.Helper()
-	dir := os.Getenv("KOPS_BINARIES")
-	if dir == "" {
-		t.Skip("needs kOps 1.35, 1.36 and 1.37: make test-refusals")
-	}
+	dir := fixture.Env(t, "KOPS_BINARIES")
 	f, home := newFake(t), t.TempDir()
 	trusted := filepath.Join(home, "ca.pem")
 	if err := os.WriteFile(trusted, f.caPEM, 0o600); err != nil {

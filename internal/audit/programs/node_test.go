@@ -14,6 +14,8 @@ import (
 
 	"github.com/CycloneDX/cyclonedx-go"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // protokube builds a program whose build information contains the mesh.
@@ -137,7 +139,7 @@ func TestReadFileTellsWhyThereIsNoAnswer(t *testing.T) {
 func TestProgramsRunOnThisMachineOnly(t *testing.T) {
 	self, err := os.Readlink("/proc/self/exe")
 	if err != nil {
-		t.Skipf("SKIPPED: this system has no /proc: %v", err)
+		fixture.Missing(t, "this system has no /proc: %v", err)
 	}
 	t.Chdir("/")
 	for root, want := range map[string]bool{"/": true, ".": true, t.TempDir(): false} {

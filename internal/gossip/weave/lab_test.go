@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // meshLab runs peers of this package over real sockets on loopback. Each has an
@@ -37,7 +39,7 @@ func newLab(t testing.TB) *meshLab {
 	lab := &meshLab{t: t, subnet: uint16(128*os.Getpid()) + uint16(2*labs.Add(1))}
 	l, err := net.Listen("tcp", lab.addr(0).String())
 	if err != nil {
-		t.Skipf("needs Linux, where all of 127.0.0.0/8 is local: %v", err)
+		fixture.Missing(t, "needs Linux, where all of 127.0.0.0/8 is local: %v", err)
 	}
 	lab.port = addrPort(l.Addr()).Port()
 	if err := l.Close(); err != nil {

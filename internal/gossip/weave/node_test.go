@@ -106,15 +106,12 @@ func TestPeersShowWhoTakesPart(t *testing.T) {
 	}
 }
 
-// A leaf among sixty real peers: its record reaches all of them, no route leads
-// through it, and they notice nothing of it coming and going. Package mesh has the
-// same in virtual time; how long it takes is for make bench to say.
-func TestALeafAmongSixtyPeers(t *testing.T) {
+func TestALeafAmongTwelvePeers(t *testing.T) { joinAsLeaf(t, 12) }
+
+// joinAsLeaf adds a leaf to a mesh of real peers. Its record must reach all of them, no route may lead through it, and its
+// arrival and departure must not disturb them. Package mesh has the same in virtual time.
+func joinAsLeaf(t *testing.T, size int) {
 	lab := newLab(t)
-	size := 60
-	if testing.Short() {
-		size = 12 // make test-mesh runs all
-	}
 	nodes := lab.mesh(size)
 	lab.until(time.Minute, func() bool { return settled(nodes) })
 	before, linksBefore, statsBefore := versions(nodes), links(nodes), sum(nodes)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/lab/netns"
 	"github.com/muster-dev/muster/internal/lab/proc"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // waitTimeout bounds every wait of these tests; none should come near it.
@@ -165,7 +166,7 @@ func lab(dir string) error {
 func needRoot(t *testing.T) {
 	t.Helper()
 	if err := netns.Check(); err != nil {
-		t.Skipf("NOT TESTED: %v", err)
+		fixture.Missing(t, "%v", err)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/lab/netns"
 	"github.com/muster-dev/muster/internal/lab/proc"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 func TestNodesReachEachOtherOverBothProtocols(t *testing.T) {
@@ -255,11 +256,7 @@ func TestCheckSaysWhatToInstall(t *testing.T) {
 
 func getent(t *testing.T) string {
 	t.Helper()
-	path, err := exec.LookPath("getent")
-	if err != nil {
-		t.Skipf("NOT TESTED: %v", err)
-	}
-	return path
+	return fixture.Command(t, "getent", "libc-bin")
 }
 
 func appendTo(t *testing.T, path, text string) {

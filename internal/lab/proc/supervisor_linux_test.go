@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-dev/muster/internal/lab/proc"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 func TestAChildGetsWhatItsSpecSays(t *testing.T) {
@@ -332,7 +333,7 @@ func TestStartDoesNotWaitLongerThanItsContext(t *testing.T) {
 
 func TestAnIsolatedChildHasItsOwnNamespaces(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("NOT TESTED: namespaces need root")
+		fixture.Missing(t, "namespaces need root")
 	}
 	s := run(t)
 	spec := child(t, "sleep")

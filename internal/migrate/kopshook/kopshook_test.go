@@ -20,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/packaging"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 var testConfig = Config{
@@ -212,9 +213,7 @@ func TestTheHookIsThePackagesUnitExceptForTheProgram(t *testing.T) {
 }
 
 func TestTheScriptRunsOnlyTheProgramWithTheHash(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("SKIPPED: no curl to fetch with")
-	}
+	fixture.Command(t, "curl", "curl")
 	const program = "#!/bin/sh\necho agent \"$@\"\n"
 	var fetched atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

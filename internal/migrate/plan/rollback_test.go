@@ -24,7 +24,7 @@ func TestEveryStepBeforeADeletionHasAWayBack(t *testing.T) {
 				t.Run(fmt.Sprintf("%s via %s, bridges %v", name, via, !bare), func(t *testing.T) {
 					pl := mustFind(t, with(make(), func(p *Problem) { p.Via, p.NoBridge = via, bare }))
 					if pl.Refused != nil {
-						t.Skip("no plan: " + pl.Refused.Why)
+						return // without a plan there is nothing to roll back
 					}
 					gone := false
 					for _, w := range pl.Back {

@@ -8,11 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/killtest"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
@@ -267,62 +264,6 @@ func TestGatesThatStoppedARunAreCheckedAgain(t *testing.T) {
 		if r := s.run(t); r.Ended != EndedDone {
 			t.Errorf("then it ended %+v", r)
 		}
-	})
-}
-
-// Whatever fails whenever: no two writers, no step before its needs, and in the
-// end the same.
-func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
-	var want *scene
-	synctest.Test(t, func(t *testing.T) {
-		want = newScene()
-		want.release(t)
-		want.run(t)
-	})
-	story := killtest.Story(want.record(t).Entries)
-	rapid.Check(t, func(rt *rapid.T) {
-		bad := rapid.SliceOfN(rapid.IntRange(0, 60), 0, 6).Draw(rt, "gates that do not pass")
-		fails := rapid.SliceOfN(rapid.IntRange(0, 40), 0, 4).Draw(rt, "actions that fail")
-		slow := rapid.IntRange(1, 200).Draw(rt, "first write without an answer")
-		synctest.Test(t, func(t *testing.T) {
-			s := newScene()
-			s.release(t)
-			s.cfg.Store = faulty{s.store, slow, slow + 3, new(int)}
-			gates, actions := 0, 0
-			s.executor.hook = func(_ string, a *Action) {
-				a.Gates = append(a.Gates, answers("by chance", 0, func() (report.Verdict, string) {
-					gates++
-					for _, n := range bad {
-						if n == gates {
-							return report.Unknown, "by chance"
-						}
-					}
-					return report.Pass, "by chance"
-				}))
-				if do := a.Do; do != nil {
-					a.Do = func(ctx context.Context, say func(string)) error {
-						actions++
-						for _, n := range fails {
-							if n == actions {
-								return errors.New("by chance")
-							}
-						}
-						return do(ctx, say)
-					}
-				}
-			}
-			var r Result
-			for range 1 + len(bad) + len(fails) {
-				if r = s.run(t); r.Ended == EndedDone {
-					break
-				}
-			}
-			if r.Ended != EndedDone {
-				t.Fatalf("ended %+v", r)
-			}
-			sameEnd(t, "by chance", story, want, s)
-			needsHeld(t, s)
-		})
 	})
 }
 

@@ -3,7 +3,6 @@ package reconcile
 import (
 	"errors"
 	"fmt"
-	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,11 +37,8 @@ func (s *scene) resume(t *testing.T) Result {
 	return s.run(t)
 }
 
-// everyPoint reports whether a run is to be killed at every point and not at a
-// sample of them, which takes minutes: make test-kills.
-func everyPoint() bool { return os.Getenv("MUSTER_EVERY_POINT") != "" }
-
-func TestARunThatIsKilledAnywhereEndsLikeOneThatIsNot(t *testing.T) {
+// killAndResume kills a run at each stride-th point. It must end like one that is not killed.
+func killAndResume(t *testing.T, stride int) {
 	var want *scene
 	points := 0
 	synctest.Test(t, func(t *testing.T) {
@@ -51,10 +47,6 @@ func TestARunThatIsKilledAnywhereEndsLikeOneThatIsNot(t *testing.T) {
 		points = want.migrate(t, 0)
 	})
 	story := killtest.Story(want.record(t).Entries)
-	stride := 7 // no divisor of what a step takes: each kind of point is among them
-	if everyPoint() {
-		stride = 1
-	}
 	for at := 1; at <= points; at += stride {
 		synctest.Test(t, func(t *testing.T) {
 			s := newScene()

@@ -113,9 +113,8 @@ func process(t *testing.T, home fileBackend, at int) (out string, killed bool) {
 	return string(output), killed
 }
 
-// The same with real processes, real SIGKILLs and files: at every point, or in
-// short mode at each twentieth.
-func TestAProcessThatIsKilledWithSIGKILLEndsLikeOneThatIsNot(t *testing.T) {
+// sigkillAndResume is killAndResume with real processes, real SIGKILLs and files.
+func sigkillAndResume(t *testing.T, stride int) {
 	want, home := diskScene(t)
 	out, _ := process(t, home, 0)
 	var ended string
@@ -125,10 +124,6 @@ func TestAProcessThatIsKilledWithSIGKILLEndsLikeOneThatIsNot(t *testing.T) {
 	}
 	want.settleAt(t, home)
 	story := killtest.Story(want.record(t).Entries)
-	stride := 20
-	if everyPoint() {
-		stride = 1
-	}
 	var killings atomic.Int32
 	t.Run("at", func(t *testing.T) {
 		for at := 1; at <= points; at += stride {

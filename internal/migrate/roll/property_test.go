@@ -1,3 +1,5 @@
+//go:build !race
+
 package roll_test
 
 import (

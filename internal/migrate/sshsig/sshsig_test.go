@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 const space = "muster-report"
@@ -112,14 +114,7 @@ func checkWithOpenSSH(t *testing.T, key ssh.PublicKey, message, sig []byte) {
 
 func needKeygen(t *testing.T) string {
 	t.Helper()
-	keygen, err := exec.LookPath("ssh-keygen")
-	if err != nil {
-		if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-			t.Fatal("ssh-keygen is missing")
-		}
-		t.Skip("SKIPPED, NOT PASSED: no ssh-keygen here to check signatures with")
-	}
-	return keygen
+	return fixture.Command(t, "ssh-keygen", "openssh-client")
 }
 
 func TestASignatureBySSHKeygenIsGood(t *testing.T) {
@@ -183,7 +178,7 @@ func TestEveryChangedByteIsDetected(t *testing.T) {
 func TestKeysThatAreRefused(t *testing.T) {
 	weak, err := rsa.GenerateKey(rand.Reader, 1024)
 	if err != nil {
-		t.Skipf("SKIPPED: this Go makes no weak key to refuse: %v", err)
+		fixture.Missing(t, "this Go generates no weak key to refuse: %v", err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(weak)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // KubePrism closes the client's connection when the one server it picked
@@ -400,7 +401,7 @@ func TestEqualServersShareConnections(t *testing.T) {
 func TestServersOnIPv6(t *testing.T) {
 	ln, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {
-		t.Skipf("SKIPPED: this machine has no IPv6 loopback: %v", err)
+		fixture.Missing(t, "this machine has no IPv6 loopback: %v", err)
 	}
 	ln.Close()
 	e := &echo{t: t, name: '6', conns: make(map[net.Conn]bool)}

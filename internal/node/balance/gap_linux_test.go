@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // The kernel doubles the time between retransmissions up to a second, at which a request would go on that long after a gap.
@@ -25,7 +26,7 @@ func TestRetransmissionsStayCloseWhileAllServersLookDown(t *testing.T) {
 		fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &major, &minor)
 	}
 	if major*100+minor < 619 {
-		t.Skip("NOT TESTED: kernels before 6.19 cannot be hastened")
+		fixture.Missing(t, "Linux before 6.19 cannot reset TCP's retransmit backoff")
 	}
 	for _, carrier := range []string{"loop", "goroutines"} {
 		t.Run(carrier, func(t *testing.T) {

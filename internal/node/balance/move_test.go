@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // withHealth makes the set of servers in which one has some health and the others are up.
@@ -30,7 +31,7 @@ func withHealth(t testing.TB, servers []netip.AddrPort, of netip.AddrPort, h end
 
 func TestADrainingServerLosesItsQuietConnectionsAndNoOthers(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("NOT TESTED: only Linux tells when a connection was last used")
+		fixture.Missing(t, "only Linux reports when a connection was last active")
 	}
 	servers := []*echo{newEcho(t, 0), newEcho(t, 1)}
 	addrs := []netip.AddrPort{servers[0].addr, servers[1].addr}
@@ -100,7 +101,7 @@ func TestADrainingServerThatRecoversKeepsItsConnections(t *testing.T) {
 // of them is proven first does not make the others dead.
 func TestTheEndOfAnOutageCostsNoConnectionThatWorks(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("NOT TESTED: only Linux tells when a server was last heard")
+		fixture.Missing(t, "only Linux reports when a connection was last active")
 	}
 	servers := []*echo{newEcho(t, 0), newEcho(t, 1)}
 	addrs := []netip.AddrPort{servers[0].addr, servers[1].addr}

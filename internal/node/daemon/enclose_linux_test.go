@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/node/confine"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // role says to a process of this test what it is.
@@ -51,7 +52,7 @@ func TestADaemonWritesNothingInEtcButTheHostsFileAndItsOwn(t *testing.T) {
 	}
 	out, err := again(t, "daemon", etc).CombinedOutput()
 	if strings.Contains(string(out), "SKIPPED") {
-		t.Skip(string(out))
+		fixture.Missing(t, "%s", out)
 	}
 	if err != nil || !strings.Contains(string(out), "wrote: hosts muster/state\n") {
 		t.Errorf("%v; the daemon says\n%s", err, out)

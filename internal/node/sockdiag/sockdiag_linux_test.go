@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/sockdiag"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 func must[T any](value T, err error) func(*testing.T) T {
@@ -83,8 +84,8 @@ func TestListHasOnlyConnectionsOfOtherProcessesToTheAddress(t *testing.T) {
 
 func TestAbortResetsAConnection(t *testing.T) {
 	switch err := sockdiag.Check(); {
-	case os.Getenv("MUSTER_REQUIRE_ALL") == "" && (errors.Is(err, sockdiag.ErrNoCapability) || errors.Is(err, sockdiag.ErrNoKernelSupport)):
-		t.Skip("SKIPPED: ", err)
+	case errors.Is(err, sockdiag.ErrNoCapability) || errors.Is(err, sockdiag.ErrNoKernelSupport):
+		fixture.Missing(t, "%v", err)
 	case err != nil:
 		t.Fatal(err)
 	}

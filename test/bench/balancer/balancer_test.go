@@ -1,3 +1,5 @@
+//go:build bench
+
 // Package balancer compares muster-agent's local balancer with HAProxy in TCP mode: same servers, same clients, same run. It
 // prints one line per figure,
 //
@@ -19,7 +21,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -28,6 +29,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/proc"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 const (
@@ -63,14 +65,8 @@ type route struct {
 }
 
 func TestBenchBalancer(t *testing.T) {
-	bin := os.Getenv("MUSTER_BIN")
-	if bin == "" {
-		t.Skip("SKIPPED: no built programs (MUSTER_BIN); make bench-balancer builds them and runs this")
-	}
-	haproxy, err := exec.LookPath("haproxy")
-	if err != nil {
-		t.Skip("SKIPPED: no haproxy to compare with; install Debian's package")
-	}
+	bin := fixture.Env(t, "MUSTER_BIN")
+	haproxy := fixture.Command(t, "haproxy", "haproxy")
 	b := newTestbed(t)
 	addrs := b.servers(3)
 	routes := []route{{name: "direct", addr: addrs[0]}, b.haproxy(haproxy, addrs), b.muster(filepath.Join(bin, "muster-agent"), addrs)}

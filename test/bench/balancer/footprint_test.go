@@ -1,3 +1,5 @@
+//go:build bench
+
 package balancer
 
 import (
@@ -6,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 const (
@@ -18,10 +22,7 @@ const (
 
 // TestBenchFootprint prints the usage of an idle agent: nine servers are checked, and nobody uses the balancer.
 func TestBenchFootprint(t *testing.T) {
-	bin := os.Getenv("MUSTER_BIN")
-	if bin == "" {
-		t.Skip("SKIPPED: no built programs (MUSTER_BIN); make bench-balancer builds them and runs this")
-	}
+	bin := fixture.Env(t, "MUSTER_BIN")
 	b := newTestbed(t)
 	agent := filepath.Join(bin, "muster-agent")
 	file, err := os.Stat(agent)

@@ -372,3 +372,14 @@ func TestACertificateIsRefusedAtOnce(t *testing.T) {
 		t.Errorf("%v; want it refused without waiting", err)
 	}
 }
+
+func groupNamed(t *testing.T, o *cloud.Observation, name string) cloud.Group {
+	t.Helper()
+	for _, g := range o.Groups {
+		if g.Name == name {
+			return g
+		}
+	}
+	t.Fatalf("no group %s in %+v", name, o.Groups)
+	return cloud.Group{}
+}

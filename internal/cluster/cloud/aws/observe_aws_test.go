@@ -1,3 +1,5 @@
+//go:build aws
+
 package aws_test
 
 import (
@@ -37,17 +39,6 @@ func observe(t *testing.T, name string) *cloud.Observation {
 		t.Fatal(err)
 	}
 	return o
-}
-
-func groupNamed(t *testing.T, o *cloud.Observation, name string) cloud.Group {
-	t.Helper()
-	for _, g := range o.Groups {
-		if g.Name == name {
-			return g
-		}
-	}
-	t.Fatalf("no group %s in %+v", name, o.Groups)
-	return cloud.Group{}
 }
 
 // count counts the instances of each generation.

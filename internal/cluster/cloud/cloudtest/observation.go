@@ -93,7 +93,7 @@ func (v Vendor) boot(t *testing.T) {
 
 func (v Vendor) bootOfOld(t *testing.T) {
 	if !v.UserData || !v.Generations {
-		t.Skipf("%s tells no old instance's user-data", v.Cloud)
+		return // this cloud does not report an old instance's user-data
 	}
 	for _, g := range v.observe(t, Small()).Groups {
 		for _, in := range g.Instances {

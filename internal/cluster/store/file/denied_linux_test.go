@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/file"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // asNobody runs do with the file permissions of an ordinary user, also where tests are run by root.
@@ -30,7 +31,7 @@ func asNobody(t *testing.T, do func()) {
 		done <- err
 	}()
 	if err := <-done; err != nil {
-		t.Skipf("SKIPPED: root cannot give up its file permissions: %v", err)
+		fixture.Missing(t, "root cannot give up its file permissions: %v", err)
 	}
 }
 

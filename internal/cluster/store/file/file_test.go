@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/file"
 	"github.com/muster-dev/muster/internal/cluster/store/storetest"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // writerVar makes the test binary a writer, to be killed.
@@ -130,7 +131,7 @@ func TestAWriterWaitsForTheLockUntilItsContextEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := holder.Start(); err != nil {
-		t.Skip("SKIPPED: no flock command to hold the lock: ", err)
+		fixture.Missing(t, "no flock command to hold the lock: %v", err)
 	}
 	go func() {
 		var word string

@@ -1,3 +1,5 @@
+//go:build duties
+
 package takeover
 
 import (
@@ -8,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/testca"
 )
 
@@ -86,9 +89,7 @@ func newControlPlaneNode(t *testing.T) *machine {
 	t.Helper()
 	programs := map[string]string{"ETCD": "/opt/etcd", "KUBE_APISERVER": "/opt/kube-apiserver", "CHANNELS": "/opt/kops/bin/channels"}
 	for variable := range programs {
-		if os.Getenv(variable) == "" {
-			t.Skipf("SKIPPED: no $%s; make test-duties builds it and runs this", variable)
-		}
+		fixture.Env(t, variable)
 	}
 	m, ca := newKopsNode(t), testca.New(t)
 	for variable, path := range programs {

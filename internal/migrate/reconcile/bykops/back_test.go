@@ -181,9 +181,8 @@ func makesBalancer(s *scene, p kopstest.FakeAWS) func(reconcile.Result) bool {
 	}
 }
 
-// Every shape goes to every target and there is nothing left to do; and from the
-// end of every step it goes back to where it was, with no node lost.
-func TestEveryShapeOfClusterGetsThereAndBackFromEveryStep(t *testing.T) {
+// migrateAndRollBack migrates every shape to every target. From the end of each stride-th step it also rolls back, with no node lost.
+func migrateAndRollBack(t *testing.T, stride int) {
 	for _, shape := range shapes {
 		for _, to := range shape.to {
 			t.Run(fmt.Sprintf("%s to %s", shape.name, to), func(t *testing.T) {
@@ -222,10 +221,6 @@ func TestEveryShapeOfClusterGetsThereAndBackFromEveryStep(t *testing.T) {
 						steps++
 					}
 				})
-				stride := 7
-				if everyPoint() {
-					stride = 1
-				}
 				for n := 1; n <= steps; n += stride {
 					synctest.Test(t, func(t *testing.T) { goesBack(t, n, begin) })
 				}

@@ -1,3 +1,5 @@
+//go:build clouds
+
 package bykops_test
 
 import (
@@ -6,38 +8,13 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/audit/describe"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// kops create cluster makes a group for each member of the control plane; no golden has that.
-func TestElsewhereAClusterOfManyGroupsLeavesGossip(t *testing.T) {
-	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
-		g := gossipOn(t, c, "1").WithGroup(t, "second", cluster.RoleControlPlane, 1).WithGroup(t, "third", cluster.RoleControlPlane, 1).
-			WithGroup(t, "batch", cluster.RoleNode, 1).WithGroup(t, "spare", cluster.RoleNode, 0)
-		if c == cluster.OpenStack {
-			g = g.WithGroup(t, "bastions", cluster.RoleBastion, 1)
-		}
-		s := sceneOn(t, g, "1.35.2")
-		for _, g := range describe.Describe(s.see().Facts()).Groups {
-			if g.Generations != (describe.Generations{New: g.Desired}) {
-				t.Errorf("%s is described as %+v of %d", g.Name, g.Generations, g.Desired)
-			}
-		}
-		want := 6
-		if c == cluster.Azure {
-			s.byHand(cluster.RoleControlPlane, 3)
-		}
-		if c == cluster.Azure || c == cluster.OpenStack {
-			want += 3 // by way of hybrid
-		}
-		s.carry(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
-		s.checkArrived(want)
-	})
-}
+func TestElsewhereAClusterOfManyGroupsLeavesGossip(t *testing.T) { onEveryCloud(t, migrateManyGroups) }
 
 // stopWorker shuts the last worker down, and returns its node's name.
 func (s *elsewhere) stopWorker() (node string) {

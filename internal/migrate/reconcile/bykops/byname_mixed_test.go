@@ -1,3 +1,5 @@
+//go:build clouds
+
 package bykops_test
 
 import (
@@ -19,9 +21,6 @@ func TestElsewhereAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
 		"member worker none", "member worker worker none update", "member worker worker none worker",
 		"member worker worker none member", "member worker worker none worker worker member", "member none worker",
 		"none member", "member worker worker none worker worker", "member worker worker none member member member",
-	}
-	if testing.Short() {
-		histories = histories[:1]
 	}
 	for _, history := range histories {
 		t.Run(history, func(t *testing.T) {

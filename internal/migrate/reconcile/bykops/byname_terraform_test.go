@@ -1,3 +1,5 @@
+//go:build clouds
+
 package bykops_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build clouds
+
 package bykops_test
 
 import (
@@ -6,92 +8,13 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
-
-// gossipOn returns a cloud's golden gossip cluster, with two workers and so many control-plane nodes.
-func gossipOn(t *testing.T, c cluster.Cloud, members string) cloudtest.Golden {
-	t.Helper()
-	name := map[cluster.Cloud]string{
-		cluster.Azure: "gossip-azure", cluster.DigitalOcean: "gossip-hetzner", cluster.GCE: "gossip-gce",
-		cluster.Hetzner: "gossip-hetzner", cluster.OpenStack: "minimal_openstack", cluster.Scaleway: "minimal_scaleway",
-	}[c]
-	sized := func(n, role string) string { return "maxSize: " + n + "\n  minSize: " + n + "\n  role: " + role }
-	return cloudtest.ReadGolden(t, "v1.36.2/"+name, "cloudProvider: hetzner", "cloudProvider: "+string(c),
-		sized("1", "Node"), sized("2", "Node"), sized("1", "Master"), sized(members, "Master"))
-}
-
-var otherClouds = []cluster.Cloud{cluster.DigitalOcean, cluster.Azure, cluster.GCE, cluster.Hetzner, cluster.OpenStack, cluster.Scaleway}
-
-// onEveryCloud runs a test on each cloud but AWS; with -short on one.
-func onEveryCloud(t *testing.T, test func(t *testing.T, c cluster.Cloud)) {
-	clouds := otherClouds
-	if testing.Short() {
-		clouds = clouds[:1]
-	}
-	for _, c := range clouds {
-		t.Run(string(c), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, c) }) })
-	}
-}
-
-// hybridOn is a scene of a cluster that kOps 1.36 made.
-func hybridOn(t *testing.T, c cluster.Cloud) *elsewhere {
-	t.Helper()
-	if c == cluster.OpenStack {
-		return sceneOn(t, cloudtest.ReadGolden(t, "v1.36.2/openstack_floatingip", "    dns: {}\n", "    loadBalancer: {type: Public}\n"), "1.36.2")
-	}
-	return sceneOn(t, gossipOn(t, c, "1"), "1.36.2")
-}
-
-func (s *elsewhere) checkArrived(deleted int) {
-	s.t.Helper()
-	if stranded, gossiping := s.site.Census(); stranded+gossiping > 0 || s.deleted != deleted {
-		s.t.Errorf("%d workers without a path, %d machines of before, %d deleted; want 0, 0, %d", stranded, gossiping, s.deleted, deleted)
-	}
-	for _, g := range s.site.Inside().Groups {
-		for _, i := range g.Instances {
-			if n := s.kube.Node(i.ID); n == nil || n.Spec.Unschedulable {
-				s.t.Errorf("%s takes no pods", i.ID)
-			}
-		}
-	}
-	if f := s.plan(cluster.None); len(f.Steps) > 0 {
-		s.t.Errorf("there is more to do:\n%s", f.Text())
-	}
-	if in := s.inTheWayOf137(); len(in) > 0 {
-		s.t.Errorf("in the way of kOps 1.37: %q", in)
-	}
-}
-
-func (s *elsewhere) inTheWayOf137() []string {
-	in := s.see().Audit()
-	in.Now = time.Now()
-	return audit.ReadyFor(in, audit.Run(in, nil), cluster.Release137).InTheWay
-}
-
-func (s *elsewhere) checkRefused(says string) {
-	s.t.Helper()
-	s.checkRefusedFor(plan.Options{}, says)
-}
-
-func (s *elsewhere) checkRefusedFor(ask plan.Options, says string) {
-	s.t.Helper()
-	p, _, err := s.see().Problem(ask)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if found, err := plan.Find(s.t.Context(), p); err != nil || found.Refused == nil || !strings.Contains(found.Refused.Why, says) {
-		s.t.Errorf("%+v, %v; want a refusal that says %q", found.Refused, err, says)
-	}
-}
 
 func TestElsewhereAClusterOfKops135LeavesGossip(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
@@ -112,9 +35,6 @@ func TestElsewhereAClusterOfKops135LeavesGossip(t *testing.T) {
 }
 
 func TestElsewhereEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: seven crossings; make test-clouds has them")
-	}
 	for _, name := range cloudtest.Goldens(t) {
 		g := cloudtest.ReadGolden(t, name)
 		if g.Spec.Cloud == cluster.AWS || g.Spec.UsesNoneDNS() {

@@ -1,3 +1,5 @@
+//go:build aws_migrations
+
 package bykops_test
 
 import (
@@ -37,8 +39,6 @@ func (s *scene) untouched(before cloud.Group) {
 		}
 	}
 }
-
-var canary, rollWorkers = plan.Planned{ID: "canary"}, plan.Planned{ID: "roll-workers"}
 
 func TestAWSACanaryThatNeverJoinsIsRemoved(t *testing.T) {
 	s, _ := fromScratch(t)

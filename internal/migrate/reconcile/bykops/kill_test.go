@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
-	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -221,18 +220,9 @@ func (u unkilled) compare(t *testing.T, s *scene, p kopstest.FakeAWS, what strin
 	}
 }
 
-// everyPoint reports whether nothing is left to a sample, which takes minutes:
-// make test-kills.
-func everyPoint() bool { return os.Getenv("MUSTER_EVERY_POINT") != "" }
-
-// A whole migration by kops is killed at every point, each in a run of its own;
-// or at a sample of them: make test-kills.
-func TestAMigrationByKopsThatIsKilledAnywhereEndsLikeOneThatIsNot(t *testing.T) {
+// killAndResume kills a whole migration at each stride-th point, each in a run of its own. It must end like one that is not killed.
+func killAndResume(t *testing.T, stride int) {
 	want := undisturbed(t)
-	stride := 71
-	if everyPoint() {
-		stride = 1
-	}
 	for at := 1; at <= want.points; at += stride {
 		synctest.Test(t, func(t *testing.T) {
 			s, p := fakeScene(t, nil, "")
@@ -289,17 +279,4 @@ func TestAMigrationByKopsThatIsKilledAgainAndAgainEndsLikeOneThatIsNot(t *testin
 		t.Logf("killed %d times", deaths)
 		want.compare(t, s, p, "killed again and again", nil)
 	})
-}
-
-func TestAWSAMigrationThatIsKilledAgainAndAgainEndsLikeOneThatIsNot(t *testing.T) {
-	s := fromSample(t, "gossip-1.35")
-	f := s.plan(cluster.None)
-	s.release(f)
-	began := time.Now()
-	deaths := s.again(f, 5)
-	t.Logf("killed %d times in %v", deaths, time.Since(began).Round(time.Second))
-	s.checkEnd(f, &story{t: t})
-	if got := len(s.kube.Nodes()); got != 6 {
-		t.Errorf("%d nodes at the end", got)
-	}
 }

@@ -20,15 +20,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-// A migration is killed, and the operator does not go on with it but goes back: what
-// the dead has left half done (a node cordoned, out of the load balancer, outside its
-// group) is put right, at every point or at a sample of them: make test-kills.
-func TestAMigrationByKopsThatIsKilledAnywhereGoesBackToWhereItBegan(t *testing.T) {
+// killAndRollBack kills a migration at each stride-th point, and rolls it back. The rollback must undo what was half done:
+// a node that is cordoned, deregistered from the load balancer, or detached from its group.
+func killAndRollBack(t *testing.T, stride int) {
 	points := undisturbed(t).points
-	stride := 11
-	if everyPoint() {
-		stride = 1
-	}
 	back := 0
 	for at := stride; at <= points; at += stride {
 		synctest.Test(t, func(t *testing.T) { back += killedAndBack(t, at) })

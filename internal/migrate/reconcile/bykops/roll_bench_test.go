@@ -1,3 +1,5 @@
+//go:build bench
+
 package bykops_test
 
 import (
@@ -6,7 +8,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -214,9 +215,6 @@ func measureRoll(t *testing.T, workers int) (f rollFigures) {
 
 // TestBenchRoll is a part of make bench-roll. Its times are virtual, so its bounds hold on any machine.
 func TestBenchRoll(t *testing.T) {
-	if os.Getenv("MUSTER_BENCH") == "" {
-		t.Skip("SKIPPED: takes minutes; make bench-roll runs it")
-	}
 	var smaller rollFigures
 	for _, workers := range []int{30, 300, 3000} {
 		f := measureRoll(t, workers)

@@ -500,3 +500,5 @@ func TestALargeGroupIsNeitherSlowToBeginNorToCleanUp(t *testing.T) {
 		}
 	})
 }
+
+var canary, rollWorkers = plan.Planned{ID: "canary"}, plan.Planned{ID: "roll-workers"}

@@ -1,3 +1,5 @@
+//go:build aws_migrations
+
 package bykops_test
 
 import (

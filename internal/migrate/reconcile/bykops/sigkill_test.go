@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && kills
 
 package bykops_test
 
@@ -107,12 +107,8 @@ func (s *scene) process(f plan.File, dir string, at int) (points int, killed boo
 	return points, false
 }
 
-// The same with real processes, real SIGKILLs and files, at a sample of the
-// points.
+// Real processes with their state in files get a real SIGKILL, at a sample of the points.
 func TestAProcessByKopsThatIsKilledWithSIGKILLEndsLikeOneThatIsNot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED: dozens of migrations in processes of their own take a minute; make test-kills runs them")
-	}
 	s, p, f, dir := inFiles(t)
 	want := unkilled{}
 	want.points, _ = s.process(f, dir, 0)
@@ -120,10 +116,7 @@ func TestAProcessByKopsThatIsKilledWithSIGKILLEndsLikeOneThatIsNot(t *testing.T)
 	if want.points == 0 {
 		t.Fatal("the process that nobody killed did not say how many points it passed")
 	}
-	stride := want.points/4 + 1
-	if everyPoint() {
-		stride = want.points/64 + 1
-	}
+	stride := want.points/64 + 1
 	killings := 0
 	for at := stride / 2; at <= want.points; at += stride {
 		t.Run(fmt.Sprint(at), func(t *testing.T) {

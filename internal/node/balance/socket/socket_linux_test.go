@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/porttest"
 )
 
@@ -75,7 +76,7 @@ func silentListener(t *testing.T) netip.AddrPort {
 		}
 		t.Cleanup(func() { conn.Close() })
 	}
-	t.Skip("NOT TESTED: this kernel queues whatever comes")
+	fixture.Missing(t, "this kernel does not limit the queue of a listener")
 	return addr
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/record/recordtest"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // untilReal waits for cond in real time.
@@ -57,7 +58,7 @@ func TestThreeNodesOnRealSockets(t *testing.T) {
 					select {
 					case err := <-p.done:
 						if host == "::1" && errors.Is(err, syscall.EADDRNOTAVAIL) {
-							t.Skipf("this machine has no ::1: %v", err)
+							fixture.Missing(t, "this machine has no IPv6 loopback: %v", err)
 						}
 						t.Fatal(err)
 					default:

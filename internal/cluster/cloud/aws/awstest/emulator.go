@@ -46,9 +46,6 @@ func Missing(t testing.TB, what string) {
 // binary, serves all its tests, one after another.
 func Start(t testing.TB) string {
 	t.Helper()
-	if os.Getenv("MUSTER_AWS") == "" {
-		t.Skip("SKIPPED: needs an AWS emulator and time; make test-aws runs it, MUSTER_AWS=1 any of it")
-	}
 	e := startEmulator()
 	if e.missing != "" {
 		Missing(t, e.missing)

@@ -18,13 +18,9 @@ import (
 // Credentials is the access key of tests; moto accepts any.
 const Credentials = "testing"
 
-// Start starts a server that ends with the test and returns its URL. Tests that call it must have Moto in their names, by
-// which make test-aws selects them, and run only with MUSTER_AWS set.
+// Start starts a server that ends with the test and returns its URL. Tests that call it have the build tag aws.
 func Start(t *testing.T) string {
 	t.Helper()
-	if os.Getenv("MUSTER_AWS") == "" {
-		t.Skip("SKIPPED: needs moto and time; make test-aws runs it, MUSTER_AWS=1 any of it")
-	}
 	endpoint, stop, err := run()
 	if err != nil && os.Getenv("MUSTER_REQUIRE_ALL") != "" {
 		t.Fatal("moto: ", err)

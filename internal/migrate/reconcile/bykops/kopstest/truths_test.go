@@ -4,19 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	musteraws "github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 )
@@ -28,8 +23,6 @@ type hands interface {
 	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) error
 	Terminate(ctx context.Context, id string) error
 }
-
-const emulated = "lyra.k8s.local"
 
 var (
 	before  = awstest.UserData{Release: "1.35.2", Group: "nodes-a", Role: "Node"}
@@ -142,39 +135,6 @@ func fakeAWS(t *testing.T, trueHealth bool) FakeAWS {
 
 func TestTheFakeKeepsTheRulesOfAWS(t *testing.T) { follow(t, fakeAWS(t, false)) }
 
-func TestAWSKeepsTheRulesOfTheFake(t *testing.T) {
-	awstest.Start(t)
-	w := awstest.NewWorld(t, emulated, awstest.NetworkBalancer)
-	w.AddGroup(members, 1)
-	w.AddGroup(before, 2)
-	if _, err := w.ASG.PutWarmPool(t.Context(), &autoscaling.PutWarmPoolInput{AutoScalingGroupName: aws.String("nodes-a." + emulated), MinSize: aws.Int32(1)}); err != nil {
-		t.Fatal(err)
-	}
-	// As kOps gives each group (v1.36.2, pkg/model/awsmodel/nodeterminationhandler.go:99).
-	if _, err := w.ASG.PutLifecycleHook(t.Context(), &autoscaling.PutLifecycleHookInput{
-		AutoScalingGroupName: aws.String("nodes-a." + emulated), LifecycleHookName: aws.String("nodes-a-NTHLifecycleHook"),
-		LifecycleTransition: aws.String("autoscaling:EC2_INSTANCE_TERMINATING"), HeartbeatTimeout: aws.Int32(300), DefaultResult: aws.String("CONTINUE"),
-	}); err != nil {
-		t.Fatal(err)
-	}
-	w.Update(after)
-	c := musteraws.Config{Cluster: emulated, Backoff: 20 * time.Millisecond, Timeout: time.Minute}
-	p, err := musteraws.New(t.Context(), c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	o, err := musteraws.NewOperator(t.Context(), c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	h := struct {
-		*musteraws.Provider
-		*musteraws.Operator
-	}{p, o}
-	follow(t, h)
-	checkHealth(t, h, os.Getenv(TrueHealth) != "")
-}
-
 // Before 1.36 kops-controller says 404 to the health check of port 3988.
 func TestTheFakesTargetsAreAsHealthyAsTheyAnswer(t *testing.T) {
 	t.Setenv(TrueHealth, "")
@@ -214,3 +174,5 @@ func checkHealth(t *testing.T, h hands, truly bool) {
 }
 
 func confirmed(context.Context, string) (bool, error) { return true, nil }
+
+const emulated = "lyra.k8s.local"

@@ -1,0 +1,7 @@
+//go:build lab
+
+package weave
+
+import "testing"
+
+func TestALeafAmongSixtyPeers(t *testing.T) { joinAsLeaf(t, 60) }

@@ -1,0 +1,9 @@
+//go:build unix && kills
+
+package reconcile
+
+import "testing"
+
+func TestARunResumesAfterAKillAtEveryPoint(t *testing.T) { killAndResume(t, 1) }
+
+func TestAProcessResumesAfterASIGKILLAtEveryPoint(t *testing.T) { sigkillAndResume(t, 1) }

@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
+	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/test/offline"
+)
+
+func (s *scene) group(name string) cloud.Group {
+	s.Helper()
+	groups := s.observe().Cloud.Groups
+	return groups[slices.IndexFunc(groups, func(g cloud.Group) bool { return g.Name == name })]
+}
+
+func (s *scene) awsConfig() sdk.Config {
+	s.Helper()
+	c, err := config.LoadDefaultConfig(s.Context())
+	if err != nil {
+		s.Fatal(err)
+	}
+	return c
+}
+
+// emptyAccount is a scene with a state store, and no cluster yet.
+func emptyAccount(t *testing.T, name string) *realScene {
+	t.Helper()
+	fixture.Env(t, "KOPS")
+	if !offline.Inside() {
+		fixture.Missing(t, "network namespaces need root")
+	}
+	s := &realScene{scene: &scene{T: t, name: name, dir: t.TempDir(), aws: awstest.Start(t)}}
+	s.environKops()
+	bucket := "kops-state"
+	if _, err := s3.NewFromConfig(s.awsConfig(), func(o *s3.Options) { o.UsePathStyle = true }).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// createByKops has kOps 1.35 make a gossip cluster, with fields set in some groups.
+func (s *realScene) createByKops(fields map[string]string) {
+	s.Helper()
+	t, name := s.T, s.name
+	key := filepath.Join(t.TempDir(), "id.pub")
+	write(t, key, string(sshKey(s.scene)))
+	const image = "ami-1e749f67" // one that the emulator knows
+	s.kopsBefore("create", "cluster", "--name", name, "--cloud=aws", "--zones=us-east-1a,us-east-1b", "--dns=private", "--networking=cilium",
+		"--control-plane-zones=us-east-1a", "--control-plane-count=1", "--control-plane-size=m5.large", "--node-count=4", "--node-size=m5.large",
+		"--kubernetes-version=1.34.2", "--image="+image, "--ssh-public-key", key)
+	for group, field := range fields {
+		s.kopsBefore("edit", "instancegroup", group, "--set", field)
+	}
+	s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
+	var err error
+	if s.store, err = open.Store(t.Context(), stateStore, open.Config{Getenv: os.Getenv}); err != nil {
+		t.Fatal(err)
+	}
+	if s.provider, err = aws.New(t.Context(), aws.Config{Cluster: name, Backoff: 20 * time.Millisecond}); err != nil {
+		t.Fatal(err)
+	}
+	s.stand()
+}

@@ -1,0 +1,14 @@
+//go:build kops
+
+package cluster
+
+import (
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+func TestCrossingPutOffByAPeerOnTheControlPlane(t *testing.T) {
+	s := loadScene(t, "hybrid-1.36")
+	s.installPeer(cluster.RoleControlPlane, "control-plane", s.kops)
+}

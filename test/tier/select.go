@@ -1,0 +1,116 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// selection is what go test has to run for a tier.
+type selection struct {
+	packages []string
+	pattern  string // for -run
+}
+
+// selectTests finds the tests of a tier in some packages, or in all. An empty selection is an error, so that a mistyped
+// tag or pattern does not pass.
+func selectTests(ctx context.Context, tag, pattern string, packages []string) (selection, error) {
+	if len(packages) == 0 {
+		packages = []string{"./..."}
+	}
+	levels := strings.Split(pattern, "/") // tests, subtests, and so on
+	wanted, err := regexp.Compile(levels[0])
+	if err != nil {
+		return selection{}, fmt.Errorf("-run: %w", err)
+	}
+	files, err := tierFiles(ctx, tag, packages)
+	if err != nil {
+		return selection{}, err
+	}
+	s := selection{pattern: pattern}
+	var names []string
+	for file, pkg := range files {
+		tests, err := testsIn(file)
+		if err != nil {
+			return selection{}, err
+		}
+		if tests = slices.DeleteFunc(tests, func(name string) bool { return !wanted.MatchString(name) }); len(tests) > 0 {
+			names, s.packages = append(names, tests...), append(s.packages, pkg)
+		}
+	}
+	if len(names) == 0 {
+		return selection{}, fmt.Errorf("no test in %s has the tag %q and matches %q", strings.Join(packages, " "), tag, levels[0])
+	}
+	s.packages = slices.Compact(slices.Sorted(slices.Values(s.packages)))
+	if tag != "" {
+		levels[0] = "^(" + strings.Join(slices.Sorted(slices.Values(names)), "|") + ")$"
+		s.pattern = "(" + strings.Join(levels, ")/(") + ")" // outside parentheses, | would begin a new pattern
+	}
+	return s, nil
+}
+
+// tierFiles returns the test files that a tag adds, each with the import path of its package.
+func tierFiles(ctx context.Context, tag string, packages []string) (map[string]string, error) {
+	files, err := testFiles(ctx, tag, packages)
+	if err != nil || tag == "" {
+		return files, err
+	}
+	untagged, err := testFiles(ctx, "", packages)
+	for file := range untagged {
+		delete(files, file)
+	}
+	return files, err
+}
+
+// testFiles returns the test files that are compiled with a tag, each with the import path of its package.
+func testFiles(ctx context.Context, tag string, packages []string) (map[string]string, error) {
+	// -e: without its tag, a package may have no files at all.
+	args := []string{"list", "-e", "-find", "-json=Dir,ImportPath,TestGoFiles,XTestGoFiles", "-tags", tag}
+	cmd := exec.CommandContext(ctx, "go", append(args, packages...)...)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("go list: %w", err)
+	}
+	files := map[string]string{}
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var pkg struct {
+			Dir, ImportPath           string
+			TestGoFiles, XTestGoFiles []string
+		}
+		if err := decoder.Decode(&pkg); err != nil {
+			return nil, fmt.Errorf("go list: %w", err)
+		}
+		for _, name := range slices.Concat(pkg.TestGoFiles, pkg.XTestGoFiles) {
+			files[filepath.Join(pkg.Dir, name)] = pkg.ImportPath
+		}
+	}
+	return files, nil
+}
+
+var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|[^a-z])`)
+
+// testsIn returns the names of the functions in a file that go test runs.
+func testsIn(file string) ([]string, error) {
+	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, decl := range parsed.Decls {
+		if f, ok := decl.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name) {
+			names = append(names, f.Name.Name)
+		}
+	}
+	return names, nil
+}

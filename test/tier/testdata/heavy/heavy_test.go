@@ -1,0 +1,7 @@
+//go:build slow
+
+package heavy
+
+import "testing"
+
+func TestHeavy(*testing.T) {}

@@ -1,0 +1,5 @@
+package heavy
+
+import "testing"
+
+func TestMain(m *testing.M) { m.Run() }

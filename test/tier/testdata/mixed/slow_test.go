@@ -1,0 +1,7 @@
+//go:build slow
+
+package mixed
+
+import "testing"
+
+func TestSlow(*testing.T) {}

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"bytes"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestATierIsTheTestsThatItsTagAdds(t *testing.T) {
+	t.Chdir("testdata")
+	for _, tt := range []struct {
+		name, tag, pattern string
+		want               selection
+		wantErr            string
+	}{
+		{name: "no tag", want: selection{packages: []string{"example/mixed"}}},
+		{name: "a tag", tag: "slow", want: selection{[]string{"example/heavy", "example/mixed"}, "(^(TestHeavy|TestSlow)$)"}},
+		{name: "a pattern", tag: "slow", pattern: "Heavy|Passes/a|b", want: selection{[]string{"example/heavy"}, "(^(TestHeavy)$)/(a|b)"}},
+		{name: "a mistyped tag", tag: "slo", wantErr: `no test in ./... has the tag "slo"`},
+		{name: "a pattern of another tier", tag: "slow", pattern: "Passes", wantErr: `matches "Passes"`},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got, err := selectTests(t.Context(), tt.tag, tt.pattern, nil)
+			if (err == nil) != (tt.wantErr == "") || err != nil && !strings.Contains(err.Error(), tt.wantErr) {
+				t.Fatalf("error %v; want %q", err, tt.wantErr)
+			}
+			if diff := cmp.Diff(tt.want, got, cmp.AllowUnexported(selection{})); diff != "" {
+				t.Errorf("(-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestTheLastLineSaysWhatPassedAndWhatWasNotTested(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-json", "-vet=off", "./mixed")
+	cmd.Dir = "testdata"
+	events, failed := cmd.Output()
+	r, err := readResult(bytes.NewReader(events))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = `SKIPPED   1: namespaces need root
+SKIPPED   2: no samples
+FAIL: 2 tests passed, 1 failed. Not tested: 3 skipped for the reasons above; AWS.
+`
+	if diff := cmp.Diff(want, r.summary(failed == nil, "AWS")); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
