@@ -1,5 +1,36 @@
 # A short opt-in list: each linter here has a reason. Who may import whom is test/arch's.
 version: "2"
+run:
+  build-tags: # of all tiers, so that their tests are linted
+    - address
+    - aws
+    - aws_migrations
+    - bench
+    - bench_aws
+    - broken
+    - churn
+    - clouds
+    - cluster_labs
+    - cluster_reconcile
+    - duties
+    - e2e
+    - elsewhere
+    - failover
+    - faults
+    - fleet
+    - kills
+    - kops
+    - kops135
+    - lab
+    - peers
+    - protokube
+    - race_sample
+    - refusals
+    - soak
+    - systemd
+    - terraform
+    - versus_kops
+    - week
 linters:
   default: none
   enable:

@@ -27,7 +27,7 @@ demo: ## rehearse the migration of an example cluster on this machine
 	go build -tags demo $(GOFLAGS_BUILD) -o bin/demo/ ./cmd/...
 	bin/demo/muster rehearse -f examples/atlas.k8s.local.yaml --to none
 
-test: ## run the tests that need only Go
+test: kops-sources ## run the tests that need only Go
 	@$(TIER) -except 'AWS, labs, real kOps and real nodes (make tiers)' -- -timeout 20m -shuffle=on -short
 
 tiers: ## list the heavier tests and the benchmarks

@@ -11,7 +11,7 @@ import (
 )
 
 // What is built for other systems is well typed there, our own functions and what they
-// call. Compiling and linking all of it takes ten times as long: make cross.
+// call. Compiling and linking all of it takes ten times as long: make dist.
 func TestWhatIsBuiltForOtherSystemsIsWellTyped(t *testing.T) {
 	for _, tt := range []struct{ program, system, arch string }{
 		{"muster", "darwin", "arm64"},

@@ -52,18 +52,10 @@ func TestEveryRowOfSecurityNamesTestsThatExist(t *testing.T) {
 // testNames returns the names of all tests and fuzzers.
 func testNames(t *testing.T) map[string]bool {
 	names, declared := make(map[string]bool), regexp.MustCompile(`\nfunc ((?:Test|Fuzz)\w+)\(`)
-	for _, top := range []string{"internal", "packaging", "test"} {
-		err := fs.WalkDir(repository, top, func(path string, _ fs.DirEntry, err error) error {
-			if strings.HasSuffix(path, "_test.go") {
-				for _, name := range declared.FindAllStringSubmatch(textOf(t, path), -1) {
-					names[name[1]] = true
-				}
-			}
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
+	goFiles(t, func(_, source string) {
+		for _, name := range declared.FindAllStringSubmatch(source, -1) {
+			names[name[1]] = true
 		}
-	}
+	})
 	return names
 }

@@ -1,0 +1,72 @@
+name: nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  make:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        targets:
+          - samples test
+          - vulncheck
+          - fuzz
+          - test-address
+          - test-aws
+          - test-aws-migrations
+          - test-broken
+          - test-browser
+          - test-churn
+          - test-clouds
+          - test-cluster-labs
+          - test-cluster-reconcile
+          - test-dist
+          - test-duties
+          - test-e2e E2E=^none-
+          - test-e2e E2E=^hybrid-
+          - test-e2e E2E=^rollback-
+          - test-e2e E2E=^terraform-
+          - test-e2e E2E=^karpenter-
+          - test-e2e E2E=^node-
+          - test-e2e E2E=^blockers-
+          - test-e2e E2E=^sweep-1
+          - test-e2e E2E=^versus-kops-
+          - test-elsewhere
+          - test-failover
+          - test-faults
+          - test-fleet
+          - test-kills
+          - test-kops-135
+          - test-kops-136
+          - test-lab
+          - test-overload
+          - test-packages
+          - test-peers
+          - test-protokube
+          - test-race
+          - test-refusals
+          - test-soak
+          - test-systemd
+          - test-terraform
+          - test-versus-kops
+          - test-week
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+        with:
+          packages: haproxy debian-archive-keyring
+      # Namespaces need root. The clone belongs to the runner's user, which git has to accept.
+      - run: |
+          sudo git config --system safe.directory "$PWD"
+          sudo --preserve-env env "PATH=$PATH" MUSTER_REQUIRE_ALL=1 make ${{ matrix.targets }}
