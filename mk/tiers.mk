@@ -8,6 +8,8 @@ FIGURES := grep --line-buffered -vE '^=== |^ *--- PASS'
 
 # Muster's own code, against fakes.
 
+test-unit: test
+
 test-lab: build samples ## test whole clusters of local processes
 	$(TIER) -tag lab -- -p 1 -timeout 20m
 
