@@ -1,7 +1,7 @@
 //go:build bench
 
-// Package bench measures the gossip overlays with real processes and prints one line per figure: bench NAME VALUE UNIT. It
-// asserts nothing about time, since figures of a busy machine prove nothing.
+// Package bench measures gossip and rehearsals with real processes and prints one line per figure: bench NAME VALUE UNIT. It
+// asserts no absolute time, since figures of a busy machine prove nothing.
 package bench
 
 import (
