@@ -15,7 +15,7 @@ import (
 
 // Terraform writes a new node configuration and marks no server, so only the state store tells that the newest is outdated, too.
 func TestCommandsJudgeMachinesByTheStateStore(t *testing.T) {
-	site := cloudtest.ReadGolden(t, "v1.36.2/minimal_scaleway", "dns:\n      type: Private", "dns:\n      type: None").Build(t, "1.36.2")
+	site := cloudtest.ReadGolden(t, "1.36/minimal_scaleway", "dns:\n      type: Private", "dns:\n      type: None").Build(t, "1.36.2")
 	srv := httptest.NewServer(site)
 	defer srv.Close()
 	t.Setenv("SCW_API_URL", srv.URL)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -23,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 const emulatedState = "s3://kops-state"
@@ -46,7 +46,7 @@ func emulateFleet(t testing.TB, live, stored int) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	goldens, _ := filepath.Glob(root + "/../shared/samples/golden/*/*/in-v1alpha2.yaml")
+	goldens := fixture.GoldenFiles(t, "in-v1alpha2.yaml")
 	for i := 0; stored > 0; i++ {
 		if storeGolden(t, st, goldens[i%len(goldens)], store.Layout(fmt.Sprintf("g%03d.k8s.local", i))) {
 			stored--
@@ -56,20 +56,20 @@ func emulateFleet(t testing.TB, live, stored int) map[string]string {
 }
 
 // storeGolden stores a golden spec under another name, if it is one for AWS.
-func storeGolden(t testing.TB, st store.Store, file string, at store.Layout) bool {
-	data, err := os.ReadFile(file)
+func storeGolden(t testing.TB, st store.Store, file fixture.GoldenFile, at store.Layout) bool {
+	data, err := os.ReadFile(file.Path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Contains(data, []byte("cloudProvider: aws")) {
 		return false
 	}
-	spec, err := cluster.ParseAll(cluster.Source{Name: file, Data: data})
+	spec, err := cluster.ParseAll(cluster.Source{Name: file.Path, Data: data})
 	if err != nil {
 		t.Fatal(err)
 	}
 	docs := regexp.MustCompile(`(?m)^---$`).Split(strings.NewReplacer(spec.Name, string(at), "us-test-1", awstest.Region).Replace(string(data)), -1)
-	objects := map[string]string{at.Config(): docs[0], at.KopsVersion(): filepath.Base(filepath.Join(file, "../.."))[1:]}
+	objects := map[string]string{at.Config(): docs[0], at.KopsVersion(): file.Kops.Version}
 	for i, doc := range docs {
 		if strings.Contains(doc, "kind: InstanceGroup") {
 			objects[at.Group(fmt.Sprint("group-", i))] = doc

@@ -18,7 +18,7 @@ import (
 // function that runs muster there.
 func pipeline(t *testing.T) func(code int, stdin, line string) (stdout, stderr string) {
 	t.Helper()
-	t.Chdir(terraformtest.Golden(t, root, "gossip-aws"))
+	t.Chdir(terraformtest.Golden(t, "gossip-aws"))
 	t.Setenv("KOPS_STATE_STORE", "")
 	t.Setenv("KOPS_CLUSTER_NAME", "")
 	muster := func(code int, stdin, line string) (string, string) {

@@ -77,13 +77,13 @@ func TestASecondTakeOverDoesNotGoBack(t *testing.T) {
 	})
 }
 
-// The golden unit of 1.35.2 is of a cluster with DNS. What the duties do, package takeover shows on a real control plane.
+// The golden unit of 1.35 is of a cluster with DNS. What the duties do, package takeover shows on a real control plane.
 func TestAControlPlaneNodeGossipsOnlyIfItsUnitSaysSoAndWhateverBecomesOfItsDuties(t *testing.T) {
 	inNetwork(t, func(n *network) {
 		const name = "api.internal.minimal.example.com"
 		peer, m := n.mesh(one), n.newMachine()
 		peer.Put(key(name), one)
-		flags := n.unitFlags("1.35.2") + " --status=/var/lib/muster/status"
+		flags := n.unitFlags("1.35") + " --status=/var/lib/muster/status"
 		undone := func(r node.Report) bool {
 			return strings.Contains(r.Duties, "/var/lib/kops/kubeconfig: no such file") && slices.Contains(r.Problems, r.Duties)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/realpeer"
 	"github.com/muster-dev/muster/test/testca"
 )
@@ -88,7 +89,7 @@ var vendors = map[cluster.Cloud]vendor{
 func TestKopssUnitsFindTheirSeedsOnEveryCloud(t *testing.T) {
 	for c, v := range vendors {
 		for _, unit := range []struct{ release, role, flags string }{
-			{"1.35.2", "worker", "--gossip=true --master=false"}, {"1.35.2", "control-plane", "--gossip=true --master=true"}, {"1.36.2", "any", ""},
+			{"1.35", "worker", "--gossip=true --master=false"}, {"1.35", "control-plane", "--gossip=true --master=true"}, {"1.36", "any", ""},
 		} {
 			t.Run(string(c)+"-"+unit.release+"-"+unit.role, func(t *testing.T) {
 				inNetwork(t, func(n *network) {
@@ -102,7 +103,7 @@ func TestKopssUnitsFindTheirSeedsOnEveryCloud(t *testing.T) {
 					}
 					m.standIn(v, api, strings.NewReplacer("$id", self.Link, "$name", self.ID, "$addr", m.addr, "$secret", cloudtest.Secret,
 						"$cluster", name, "$hyphenated", strings.ReplaceAll(name, ".", "-"),
-						"$userData", n.golden("v1.36.2/gossip-hetzner/data/hcloud_server_nodes-fsn1_user_data")))
+						"$userData", n.read(fixture.KopsSource(n, "1.36").Golden("gossip-hetzner")+"/data/hcloud_server_nodes-fsn1_user_data")))
 					realpeer.StartMesh(n, "control-plane", meshAt(seed), "").Put(key("api.internal."+name), seed)
 					member := realpeer.StartMember(n, "control-plane", memberAt(seed))
 
@@ -122,7 +123,7 @@ func TestKopssUnitsFindTheirSeedsOnEveryCloud(t *testing.T) {
 // The flags of kOps 1.36 name neither node nor cluster.
 func TestARebootedNodeGossipsAlthoughItsCloudIsUnreachable(t *testing.T) {
 	inNetwork(t, func(n *network) {
-		name, handler, seen := n.build(cluster.Hetzner, "1.36.2")
+		name, handler, seen := n.build(cluster.Hetzner, "1.36")
 		api, seed, m := "api.internal."+name, first(seen, cluster.RoleControlPlane).Addr.String(), n.newMachine()
 		m.standIn(vendors[cluster.Hetzner], handler, strings.NewReplacer("$id", first(seen, cluster.RoleNode).Link, "$secret", cloudtest.Secret))
 		peer := realpeer.StartMesh(n, "control-plane", meshAt(seed), "")
@@ -150,24 +151,22 @@ func hasSecret(text string) bool {
 	return strings.Contains(text, cloudtest.Secret) || strings.Contains(text, scalewayKey)
 }
 
-// golden returns one of kOps's expected outputs.
-func (n *network) golden(name string) string {
-	data, err := os.ReadFile(root + "/../shared/samples/golden/" + name)
-	if err != nil {
-		awstest.Missing(n, err.Error())
-	}
+// read returns the text of a file.
+func (n *network) read(file string) string {
+	data, err := os.ReadFile(file)
+	n.check(err)
 	return string(data)
 }
 
 // unitFlags returns the flags in a release's unit, which is that of a control-plane node on AWS.
 func (n *network) unitFlags(release string) string {
-	return regexp.MustCompile(`ExecStart=\S+ (.*)`).FindStringSubmatch(n.golden("v" + release + "/protokube-unit/tasks-protokube.yaml"))[1]
+	return regexp.MustCompile(`ExecStart=\S+ (.*)`).FindStringSubmatch(n.read(fixture.KopsSource(n, release).ProtokubeTasks()))[1]
 }
 
 // build returns a cluster as kOps makes it, with its cloud's API and its machines.
 func (n *network) build(c cluster.Cloud, release string) (name string, api http.Handler, seen *cloud.Observation) {
 	if c != cluster.AWS {
-		site := cloudtest.ReadGolden(n, "v1.36.2/"+vendors[c].golden, "cloudProvider: hetzner", "cloudProvider: "+string(c)).Build(n, release)
+		site := cloudtest.ReadGolden(n, "1.36/"+vendors[c].golden, "cloudProvider: hetzner", "cloudProvider: "+string(c)).Build(n, fixture.KopsSource(n, release).Version)
 		return site.Spec.Name, site, site.Inside()
 	}
 	const sample = "gossip-1.35"

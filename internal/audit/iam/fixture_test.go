@@ -7,7 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 )
 
-func fixture(t *testing.T, name string) []policy.Policy {
+func readFixture(t *testing.T, name string) []policy.Policy {
 	t.Helper()
 	return readGolden(t, filepath.Join("testdata", "kops", name+".json"))
 }

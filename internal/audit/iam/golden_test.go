@@ -1,7 +1,7 @@
 package iam
 
 import (
-	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // goldenRole is a role that kOps wrote for one of its own test clusters, and the terms that hold for it.
@@ -19,38 +20,23 @@ type goldenRole struct {
 	terms Terms
 }
 
-// goldenFiles returns the policies of all roles in what kOps renders for its test clusters: a folder a version, in it one a
-// cluster, as in kOps's tests/integration/update_cluster. MUSTER_KOPS_GOLDEN names another place with more of them.
-func goldenFiles(t *testing.T) []string {
-	t.Helper()
-	root := cmp.Or(os.Getenv("MUSTER_KOPS_GOLDEN"), "../../../../shared/samples/golden")
-	files, err := filepath.Glob(filepath.Join(root, "*", "*", "data", "aws_iam_role_policy_*_policy"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(files) == 0 {
-		if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-			t.Fatalf("no roles of kOps below %s", root)
-		}
-		t.Skipf("SKIPPED: what kOps renders (%s, seen from this package) is not here; fixtures of our own are tested", root)
-	}
-	return files
-}
-
-// goldenRoles returns the roles of nodes.
+// goldenRoles returns the roles of nodes in all of kOps's test clusters, without those that differ only in the cluster's name.
 func goldenRoles(t *testing.T) (all []goldenRole) {
 	t.Helper()
-	for _, file := range goldenFiles(t) {
-		name := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(file), "aws_iam_role_policy_"), "_policy")
+	seen := map[string]bool{}
+	for _, file := range fixture.GoldenFiles(t, "data/aws_iam_role_policy_*_policy") {
+		name := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(file.Path), "aws_iam_role_policy_"), "_policy")
 		kind, _, _ := strings.Cut(name, ".")
 		role, ok := map[string]cluster.Role{"nodes": cluster.RoleNode, "masters": cluster.RoleControlPlane, "apiservers": cluster.RoleAPIServer}[kind]
 		if !ok {
 			continue // of a bastion or a service account
 		}
-		folder := filepath.Dir(filepath.Dir(file))
-		version := filepath.Base(filepath.Dir(folder))
-		g := goldenRole{name: version + "/" + filepath.Base(folder) + "/" + kind, held: readGolden(t, file)}
-		if g.terms, ok = goldenTerms(t, folder, version, role); ok {
+		g := goldenRole{name: file.Name() + "/" + kind, held: readGolden(t, file.Path)}
+		if g.terms, ok = goldenTerms(t, file.Kops.Golden(file.Cluster), file.Kops.Minor, role); !ok {
+			continue
+		}
+		if key := strings.ReplaceAll(fmt.Sprint(g.terms, g.held[0].Statements), g.terms.Cluster, ""); !seen[key] {
+			seen[key] = true
 			all = append(all, g)
 		}
 	}
@@ -74,13 +60,9 @@ func readGolden(t *testing.T, file string) []policy.Policy {
 // which kOps writes as buckets of these names.
 func goldenTerms(t *testing.T, folder, version string, role cluster.Role) (Terms, bool) {
 	t.Helper()
-	release := cluster.Release137
-	if version != "master" {
-		r, err := ParseRelease(version)
-		if err != nil {
-			t.Fatal(err)
-		}
-		release = r
+	release, err := ParseRelease(version)
+	if err != nil {
+		t.Fatal(err)
 	}
 	manifests, err := filepath.Glob(filepath.Join(folder, "in-*.yaml"))
 	if err != nil || len(manifests) == 0 {

@@ -48,7 +48,7 @@ func TestNeedsAgainstWhatKopsGrants(t *testing.T) {
 			if err := tt.terms.Check(); err != nil {
 				t.Fatal(err)
 			}
-			kops := fixture(t, tt.fixture)
+			kops := readFixture(t, tt.fixture)
 			needed := []policy.Policy{PolicyOf(slices.DeleteFunc(Needs(tt.terms), func(n Need) bool { return n.Older }))}
 			if got := policy.Prove(needed, kops); got.Verdict != policy.Subset {
 				t.Errorf("needs go beyond what kOps grants: %+v %v", got, got.Counter)
@@ -109,7 +109,7 @@ func standings(c Comparison) map[string]Standing {
 
 func TestCompareHeldWithNeeded(t *testing.T) {
 	terms := termsOf(cluster.RoleNode, cluster.Hybrid, cluster.Release136)
-	got := Compare(fixture(t, "1.35-gossip-worker"), terms)
+	got := Compare(readFixture(t, "1.35-gossip-worker"), terms)
 	want := map[string]Standing{
 		"autoscaling:DescribeAutoScalingInstances": Excess, "ec2:DescribeInstances": Excess, "ec2:DescribeInstanceTypes": Needed,
 		"ec2:DescribeRegions": Excess, "iam:GetServerCertificate": Excess, "iam:ListServerCertificates": Excess, "kms:GenerateRandom": Excess,
@@ -123,7 +123,7 @@ func TestCompareHeldWithNeeded(t *testing.T) {
 	}
 
 	terms.Topology = cluster.Gossip
-	got = Compare(fixture(t, "1.36-hybrid-worker"), terms)
+	got = Compare(readFixture(t, "1.36-hybrid-worker"), terms)
 	var missing []string
 	for _, n := range got.Missing {
 		missing = append(missing, n.Actions...)
@@ -133,7 +133,7 @@ func TestCompareHeldWithNeeded(t *testing.T) {
 		t.Errorf("a gossip worker whose role was narrowed lacks (-want +got):\n%s", diff)
 	}
 
-	got = Compare(fixture(t, "1.36-gossip-worker"), terms)
+	got = Compare(readFixture(t, "1.36-gossip-worker"), terms)
 	if s := standings(got)["s3:Get*"]; s != Wider {
 		t.Errorf("s3:Get* is %q; want %q", s, Wider)
 	}
@@ -149,7 +149,7 @@ func TestCompareKnowsDenials(t *testing.T) {
 
 func TestCompareWithoutNamesTakesAny(t *testing.T) {
 	terms := Terms{Role: cluster.RoleControlPlane, Topology: cluster.Gossip, Release: cluster.Release136}
-	got := Compare(fixture(t, "1.36-gossip-control-plane"), terms)
+	got := Compare(readFixture(t, "1.36-gossip-control-plane"), terms)
 	for _, h := range got.Holdings {
 		if h.Standing != Needed {
 			t.Errorf("%s is %q (%s); want needed", h.What, h.Standing, h.Why)
@@ -166,7 +166,7 @@ func TestCompareWithoutNamesTakesAny(t *testing.T) {
 }
 
 func TestDiff(t *testing.T) {
-	got := Diff(fixture(t, "1.35-gossip-worker"), fixture(t, "1.36-hybrid-worker"))
+	got := Diff(readFixture(t, "1.35-gossip-worker"), readFixture(t, "1.36-hybrid-worker"))
 	what := func(hs []Holding) (names []string) {
 		for _, h := range hs {
 			names = append(names, h.What)

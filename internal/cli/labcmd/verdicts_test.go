@@ -12,30 +12,38 @@ import (
 	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
-// samples are manifests of kOps's own tests and of clusters that it made; they are not in the repository.
+// samples are manifests of clusters that kOps made; they are not in the repository.
 const samples = "../../../../shared/samples/"
 
 func TestAuditPlanAndRehearsalNeverContradictOneAnother(t *testing.T) {
-	golden, _ := filepath.Glob(samples + "golden/*/*/in-v1alpha2.yaml")
 	made, _ := filepath.Glob(samples + "specs/*.yaml")
-	if len(golden) == 0 || len(made) == 0 {
+	if len(made) == 0 {
 		if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
 			t.Fatal("no manifests in " + samples)
 		}
 		t.Skip("SKIPPED: the samples of real clusters are not beside this repository")
 	}
-	for _, file := range append(golden, made...) {
-		t.Run(strings.TrimPrefix(file, samples), func(t *testing.T) {
-			m, err := console.Streams{}.ReadManifest(t.Context(), file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Run("of no known kOps", func(t *testing.T) { compareVerdicts(t, m, "") })
-			t.Run("of kOps 1.36", func(t *testing.T) { compareVerdicts(t, m, "1.36") })
-		})
+	for _, file := range made {
+		t.Run(strings.TrimPrefix(file, samples), func(t *testing.T) { compareVerdictsOn(t, file) })
 	}
+}
+
+func TestAuditPlanAndRehearsalAgreeOnTheTestClustersOfKops(t *testing.T) {
+	for _, file := range fixture.GoldenFiles(t, "in-v1alpha2.yaml") {
+		t.Run(file.Name(), func(t *testing.T) { compareVerdictsOn(t, file.Path) })
+	}
+}
+
+func compareVerdictsOn(t *testing.T, file string) {
+	m, err := console.Streams{}.ReadManifest(t.Context(), file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Run("of no known kOps", func(t *testing.T) { compareVerdicts(t, m, "") })
+	t.Run("of kOps 1.36", func(t *testing.T) { compareVerdicts(t, m, "1.36") })
 }
 
 func compareVerdicts(t *testing.T, m console.Manifest, version string) {
@@ -74,8 +82,12 @@ func compareVerdicts(t *testing.T, m console.Manifest, version string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Many of kOps's manifests name an image that it cannot boot, which no order of steps changes.
-	aboutOrder := slices.DeleteFunc(ready.InTheWay, func(line string) bool { return strings.Contains(line, "MU707") })
+	// Many of kOps's manifests name an image that it cannot boot, or too old a Kubernetes. No order of steps changes that.
+	isTooOld := func(line string) bool { return strings.Contains(line, "needs at least Kubernetes") }
+	if slices.ContainsFunc(ready.InTheWay, isTooOld) && found.Refused == nil && len(found.Steps) > 0 {
+		t.Errorf("blockers of 1.36: %q; but there is a plan", ready.InTheWay)
+	}
+	aboutOrder := slices.DeleteFunc(ready.InTheWay, func(line string) bool { return strings.Contains(line, "MU707") || isTooOld(line) })
 	if plain.Safe() != (len(aboutOrder) == 0) {
 		t.Errorf("in the way of 1.36: %q; of a plain update plan says: %s", aboutOrder, plain.Text())
 	}

@@ -2,7 +2,6 @@ package observe_test
 
 import (
 	"net/http/httptest"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +19,7 @@ import (
 func seen(t *testing.T, name string) *observe.Cluster {
 	t.Helper()
 	g := cloudtest.ReadGolden(t, name)
-	site := g.Build(t, path.Dir(name)[1:])
+	site := g.Build(t, g.Version)
 	srv := httptest.NewServer(site)
 	defer srv.Close()
 	env := map[string]string{
@@ -43,7 +42,7 @@ func seen(t *testing.T, name string) *observe.Cluster {
 
 // A plan has every worker that lives, and says before its first step what Muster cannot do there.
 func TestPlansForWhatKopsMakesElsewhere(t *testing.T) {
-	for _, name := range []string{"v1.36.2/gossip-hetzner", "v1.35.2/minimal_scaleway"} {
+	for _, name := range []string{"1.36/gossip-hetzner", "1.35/minimal_scaleway"} {
 		for _, via := range []plan.Executor{plan.Kops, plan.Terraform} {
 			t.Run(name+" "+string(via), func(t *testing.T) {
 				c := seen(t, name)
@@ -91,7 +90,7 @@ type inSwift struct{ store.Store }
 func (inSwift) URL() string { return "swift://kops" }
 
 func TestAPlanSaysFirstThatAStoreInSwiftIsOnlyRead(t *testing.T) {
-	site := cloudtest.ReadGolden(t, "v1.35.2/minimal_openstack").Build(t, "1.35.2")
+	site := cloudtest.ReadGolden(t, "1.35/minimal_openstack").Build(t, "1.35.2")
 	c, err := observe.Stored(t.Context(), inSwift{site.Store}, site.Spec.Name)
 	if err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ const (
 // patched returns kOps's files for a cluster with None, with the addresses of a load balancer.
 func patched(t *testing.T) string {
 	t.Helper()
-	dir := terraformtest.Golden(t, root, "minimal-dns-none")
+	dir := terraformtest.Golden(t, "minimal-dns-none")
 	complete(t, dir, Balancer{"api.elb.amazonaws.com", []netip.Addr{netip.MustParseAddr("172.20.32.7")}})
 	return dir
 }
@@ -74,7 +74,7 @@ func TestCheck(t *testing.T) {
 		return attributes{"user_data": base64.StdEncoding.EncodeToString(d.files[workersUserData])}
 	}
 	key := func(path string) attributes { return attributes{"key": "tests/minimal.example.com/" + path} }
-	unpatched := open(t, terraformtest.Golden(t, root, "minimal-dns-none"))
+	unpatched := open(t, terraformtest.Golden(t, "minimal-dns-none"))
 	for name, tt := range map[string]struct {
 		step   string
 		change plannedChange
@@ -129,7 +129,7 @@ func TestTheClassicLoadBalancerIsDeletedInItsStep(t *testing.T) {
 func TestAllowAcceptsAChangeButNeverAnEmptyAddressList(t *testing.T) {
 	s := stepOn(cluster.AWS, plan.StepUpdateWorkers, toNone...)
 	s.Allow = []string{workersGroup, workersTemplate}
-	for dir, want := range map[string][]Code{patched(t): nil, terraformtest.Golden(t, root, "minimal-dns-none"): {EmptyAddresses}} {
+	for dir, want := range map[string][]Code{patched(t): nil, terraformtest.Golden(t, "minimal-dns-none"): {EmptyAddresses}} {
 		d := open(t, dir)
 		if got := codes(t, d, savedPlan(t, d, s, change(workersGroup, "create", "delete")), s); !slices.Equal(got, want) {
 			t.Errorf("problems %v, want %v", got, want)

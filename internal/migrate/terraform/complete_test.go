@@ -172,7 +172,7 @@ func TestEveryGroupOfRealTerraformGetsAddresses(t *testing.T) {
 	v4, v6 := netip.MustParseAddr("172.20.32.7"), netip.MustParseAddr("2001:db8:0:111::7")
 	for _, name := range []string{"minimal-dns-none", "gossip-aws"} {
 		t.Run(name, func(t *testing.T) {
-			dir := terraformtest.Golden(t, root, name)
+			dir := terraformtest.Golden(t, name)
 			before := contents(t, dir)
 			after := complete(t, dir, Balancer{"api-x.elb.amazonaws.com", []netip.Addr{v6, v4}})
 			workers := 0
@@ -217,7 +217,7 @@ func TestEveryGroupOfRealTerraformGetsAddresses(t *testing.T) {
 
 // With compressUserData the boot configuration is packed, and stays so.
 func TestAPackedBootConfigurationIsCompleted(t *testing.T) {
-	dir := terraformtest.Golden(t, root, "minimal-dns-none")
+	dir := terraformtest.Golden(t, "minimal-dns-none")
 	file := filepath.Join(dir, "data/aws_launch_template_nodes.minimal.example.com_user_data")
 	plain, err := os.ReadFile(file)
 	if err != nil {
@@ -271,7 +271,7 @@ func TestWhatKopsDidNotWriteSoIsRefused(t *testing.T) {
 		"no address inside":              {addr: outside, want: "has no address in the cluster's networks"},
 	} {
 		t.Run(title, func(t *testing.T) {
-			dir := terraformtest.Golden(t, root, "minimal-dns-none")
+			dir := terraformtest.Golden(t, "minimal-dns-none")
 			if tt.file != "" {
 				path := filepath.Join(dir, "data", tt.file)
 				data, err := os.ReadFile(path)
@@ -295,7 +295,7 @@ func TestWhatKopsDidNotWriteSoIsRefused(t *testing.T) {
 }
 
 func TestAFileThatChangedMeanwhileIsNotOverwritten(t *testing.T) {
-	dir := terraformtest.Golden(t, root, "minimal-dns-none")
+	dir := terraformtest.Golden(t, "minimal-dns-none")
 	d, err := Open(dir)
 	if err != nil {
 		t.Fatal(err)

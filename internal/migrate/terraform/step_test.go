@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/terraform/terraformtest"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // toNone are the steps of a plan from gossip to None.
@@ -85,17 +86,11 @@ var byName = []struct {
 // with a digit.
 func TestEveryResourceOnAWSIsAppliedByExactlyOneStep(t *testing.T) {
 	var seen []string
-	for _, release := range []string{"1.35", "1.36"} {
-		files, err := filepath.Glob(filepath.Join(terraformtest.Goldens(t, root, release), "*", "kubernetes.tf"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, file := range files {
-			dir := filepath.Dir(file)
-			if slices.ContainsFunc(declared(t, dir), func(a string) bool { return strings.HasPrefix(a, "aws_launch_template.") }) {
-				seen = append(seen, release+"/"+filepath.Base(dir))
-				t.Run(seen[len(seen)-1], func(t *testing.T) { checkTargetsOnAWS(t, dir) })
-			}
+	for _, file := range fixture.GoldenFiles(t, "kubernetes.tf") {
+		dir := filepath.Dir(file.Path)
+		if slices.ContainsFunc(declared(t, dir), func(a string) bool { return strings.HasPrefix(a, "aws_launch_template.") }) {
+			seen = append(seen, file.Name())
+			t.Run(file.Name(), func(t *testing.T) { checkTargetsOnAWS(t, dir) })
 		}
 	}
 	for _, want := range []string{"1.35/minimal_gossip", "1.36/gossip-aws", "1.36/minimal_gossip_irsa", "1.36/minimal-dns-none", "1.36/digit", "1.36/privateciliumadvanced"} {
@@ -142,7 +137,7 @@ func checkTargetsOnAWS(t *testing.T, dir string) {
 }
 
 func TestAnUnknownResourceGoesWithWhatNeedsItOrWithTheControlPlane(t *testing.T) {
-	dir := terraformtest.Golden(t, root, "minimal-dns-none")
+	dir := terraformtest.Golden(t, "minimal-dns-none")
 	edit(t, dir, "kubernetes.tf", `resource "aws_launch_template" "nodes-minimal-example-com" {`, `resource "aws_novelty" "alone" {
 }
 
@@ -169,7 +164,7 @@ resource "aws_launch_template" "nodes-minimal-example-com" {
 
 func TestResourcesOfAStepThatThePlanLacks(t *testing.T) {
 	const listener, channel, policy = "aws_lb_listener.api-minimal-example-com-3988", "aws_s3_object.minimal-example-com-addons-bootstrap", "aws_iam_role_policy.nodes-minimal-example-com"
-	d := open(t, terraformtest.Golden(t, root, "minimal-dns-none"))
+	d := open(t, terraformtest.Golden(t, "minimal-dns-none"))
 	for name, tt := range map[string]struct {
 		steps []string
 		want  map[string]string
@@ -197,7 +192,7 @@ func TestResourcesOfAStepThatThePlanLacks(t *testing.T) {
 }
 
 func TestTheLastStepPlansEverything(t *testing.T) {
-	d := open(t, terraformtest.Golden(t, root, "minimal-dns-none"))
+	d := open(t, terraformtest.Golden(t, "minimal-dns-none"))
 	s := stepOn(cluster.AWS, plan.StepNarrow, toNone...)
 	if got := targets(t, d, s); len(got) > 0 {
 		t.Errorf("targets %q, want none", got)
@@ -209,7 +204,7 @@ func TestTheLastStepPlansEverything(t *testing.T) {
 }
 
 func TestARollbackRestoresWhatGossipNeedsBeforeAnyNodeIsLaunched(t *testing.T) {
-	d := open(t, filepath.Join(terraformtest.Goldens(t, root, "1.35"), "minimal_gossip"))
+	d := open(t, fixture.KopsSource(t, "1.35").Golden("minimal_gossip"))
 	got := targets(t, d, stepOn(cluster.AWS, plan.StepRestoreWorkers, toNone...))
 	for address, want := range map[string]bool{
 		"aws_launch_template.nodes-minimal-k8s-local":                                                           true,
@@ -250,7 +245,7 @@ func TestOtherClouds(t *testing.T) {
 		}},
 	} {
 		t.Run(tt.golden, func(t *testing.T) {
-			dir := terraformtest.Golden(t, root, tt.golden)
+			dir := terraformtest.Golden(t, tt.golden)
 			got := owners(t, open(t, dir), stepOn(tt.on, "", toNone...))
 			for _, address := range declared(t, dir) {
 				if want, named := tt.want[address]; got[address] == "" || named && got[address] != want {
@@ -274,7 +269,7 @@ func TestOtherClouds(t *testing.T) {
 }
 
 func TestOnGCETheControlPlaneComesWithTheLoadBalancerAndSoDoItsObjects(t *testing.T) {
-	got := targets(t, open(t, terraformtest.Golden(t, root, "gossip-gce")), stepOn(cluster.GCE, plan.StepExpose, toNone...))
+	got := targets(t, open(t, terraformtest.Golden(t, "gossip-gce")), stepOn(cluster.GCE, plan.StepExpose, toNone...))
 	for address, want := range map[string]bool{
 		"google_compute_instance_template.master-us-test1-a-gossip-k8s-local": true,
 		"aws_s3_object.nodeupconfig-master-us-test1-a":                        true,
@@ -288,14 +283,14 @@ func TestOnGCETheControlPlaneComesWithTheLoadBalancerAndSoDoItsObjects(t *testin
 }
 
 func TestTheLoadBalancerHasTheNameThatThePrintedCommandsUse(t *testing.T) {
-	config, err := os.ReadFile(filepath.Join(terraformtest.Goldens(t, root, "1.36"), "gossip-aws", "kubernetes.tf"))
+	config, err := os.ReadFile(filepath.Join(fixture.KopsSource(t, "1.36").Golden("gossip-aws"), "kubernetes.tf"))
 	if want := `"` + kops.AWSName("api", "gossip.k8s.local") + `"`; err != nil || !strings.Contains(string(config), want) {
 		t.Errorf("kubernetes.tf has no %s: %v", want, err)
 	}
 }
 
 func TestAConfigurationWithWindowsLineEndingsIsReadAlike(t *testing.T) {
-	dir := terraformtest.Golden(t, root, "minimal-dns-none")
+	dir := terraformtest.Golden(t, "minimal-dns-none")
 	s := stepOn(cluster.AWS, plan.StepUpdateWorkers, toNone...)
 	want := targets(t, open(t, dir), s)
 	edit(t, dir, "kubernetes.tf", "\n", "\r\n")
@@ -305,7 +300,7 @@ func TestAConfigurationWithWindowsLineEndingsIsReadAlike(t *testing.T) {
 }
 
 func TestALinkOutOfTheDirectoryIsNotFollowed(t *testing.T) {
-	dir := terraformtest.Golden(t, root, "minimal-dns-none")
+	dir := terraformtest.Golden(t, "minimal-dns-none")
 	name := filepath.Join(dir, workersUserData)
 	outside := filepath.Join(t.TempDir(), "outside")
 	if err := os.Rename(name, outside); err != nil {

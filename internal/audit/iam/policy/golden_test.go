@@ -1,30 +1,12 @@
 package policy
 
 import (
-	"cmp"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-)
 
-// goldenFiles returns the policies of all roles in what kOps renders for its test clusters: a folder a version, in it one a
-// cluster, as in kOps's tests/integration/update_cluster. MUSTER_KOPS_GOLDEN names another place with more of them.
-func goldenFiles(t *testing.T) []string {
-	t.Helper()
-	root := cmp.Or(os.Getenv("MUSTER_KOPS_GOLDEN"), "../../../../../shared/samples/golden")
-	files, err := filepath.Glob(filepath.Join(root, "*", "*", "data", "aws_iam_role_policy_*_policy"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(files) == 0 {
-		if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-			t.Fatalf("no roles of kOps below %s", root)
-		}
-		t.Skipf("SKIPPED: what kOps renders (%s, seen from this package) is not here; fixtures of our own are tested", root)
-	}
-	return files
-}
+	"github.com/muster-dev/muster/test/fixture"
+)
 
 func readGolden(t *testing.T, file string) []Policy {
 	t.Helper()
@@ -42,7 +24,10 @@ func readGolden(t *testing.T, file string) []Policy {
 // TestProofsAboutWhatKopsRendersAreRight proves every role of every test cluster against others, and holds the verdicts
 // against the plain evaluator.
 func TestProofsAboutWhatKopsRendersAreRight(t *testing.T) {
-	files := goldenFiles(t)
+	var files []string
+	for _, f := range fixture.GoldenFiles(t, "data/aws_iam_role_policy_*_policy") {
+		files = append(files, f.Path)
+	}
 	all := make([][]Policy, len(files))
 	for i, f := range files {
 		all[i] = readGolden(t, f)

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func fixture(t testing.TB, name string) []Policy {
+func readFixture(t testing.TB, name string) []Policy {
 	t.Helper()
 	path := filepath.Join("..", "testdata", "kops", name+".json")
 	data, err := os.ReadFile(path)
@@ -47,7 +47,7 @@ func TestProveOnWhatKopsWrites(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			newer, older := fixture(t, tt.newer), fixture(t, tt.older)
+			newer, older := readFixture(t, tt.newer), readFixture(t, tt.older)
 			got := Prove(newer, older)
 			if got.Verdict != tt.want {
 				t.Fatalf("Prove = %q (%s) with %v; want %q", got.Verdict, got.Why, got.Counter, tt.want)
@@ -418,7 +418,7 @@ func TestACounterExampleKeepsTheSpellingOfItsKey(t *testing.T) {
 }
 
 func BenchmarkProveLargestRoleOfKops(b *testing.B) {
-	newer, older := fixture(b, "1.36-gossip-control-plane"), fixture(b, "1.36-gossip-control-plane")
+	newer, older := readFixture(b, "1.36-gossip-control-plane"), readFixture(b, "1.36-gossip-control-plane")
 	for b.Loop() {
 		if got := Prove(newer, older); got.Verdict != Subset {
 			b.Fatal(got)
@@ -427,7 +427,7 @@ func BenchmarkProveLargestRoleOfKops(b *testing.B) {
 }
 
 func BenchmarkProveLargestRoleOfKopsAgainstAnother(b *testing.B) {
-	newer, older := fixture(b, "1.36-gossip-control-plane"), fixture(b, "1.36-none-control-plane")
+	newer, older := readFixture(b, "1.36-gossip-control-plane"), readFixture(b, "1.36-none-control-plane")
 	for b.Loop() {
 		if got := Prove(newer, older); got.Verdict != NotSubset {
 			b.Fatal(got)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestWhatKopsRendersIsRecognised(t *testing.T) {
-	for _, name := range []string{"v1.36.2/gossip-azure", "v1.36.2/minimal_azure"} {
+	for _, name := range []string{"1.36/gossip-azure", "1.36/minimal_azure"} {
 		t.Run(name, func(t *testing.T) {
 			g := cloudtest.ReadGolden(t, name)
 			g.Recognise(t, func(t testing.TB, url string) cloud.Provider {

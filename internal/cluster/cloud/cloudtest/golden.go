@@ -2,7 +2,6 @@ package cloudtest
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // Golden is one of the clusters that kOps renders in its own tests: the manifest, and the Terraform that would make it. Each
@@ -18,22 +18,8 @@ import (
 type Golden struct {
 	Spec     *cluster.Cluster
 	Manifest []byte
+	Version  string // of the kOps that rendered it
 	terraform
-}
-
-// goldenDir holds kOps's expected outputs, by release. It lies beside the repository.
-func goldenDir() string {
-	dir, err := os.Getwd()
-	if err != nil {
-		return ""
-	}
-	for dir != filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			return filepath.Join(filepath.Dir(dir), "shared", "samples", "golden")
-		}
-		dir = filepath.Dir(dir)
-	}
-	return ""
 }
 
 // supportedImages replaces the images of kOps's tests on which nodeup 1.36 does not run. Those tests boot nothing; ours do.
@@ -42,19 +28,17 @@ var supportedImages = strings.NewReplacer(
 	"Canonical:UbuntuServer:18.04-LTS", "Canonical:0001-com-ubuntu-server-jammy:22_04-lts-gen2",
 )
 
-// ReadGolden reads what a release of kOps rendered, such as v1.36.2/gossip-hetzner, with pairs of old and new text replaced in
-// its manifest. Without it, it skips loudly.
+// ReadGolden reads what a release of kOps rendered, such as 1.36/gossip-hetzner, with pairs of old and new text replaced in
+// its manifest.
 func ReadGolden(t testing.TB, name string, edits ...string) Golden {
 	t.Helper()
-	dir := filepath.Join(goldenDir(), name)
+	kops := fixture.KopsSource(t, path.Dir(name))
+	dir := kops.Golden(path.Base(name))
 	manifest, err := readManifest(dir)
 	if err != nil {
-		if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-			t.Fatalf("what kOps renders, %s: %v", name, err)
-		}
-		t.Skipf("SKIPPED: nothing was compared with what kOps renders, %s: %v", name, err)
+		t.Fatal(err)
 	}
-	g := Golden{Manifest: []byte(strings.NewReplacer(edits...).Replace(supportedImages.Replace(manifest)))}
+	g := Golden{Manifest: []byte(strings.NewReplacer(edits...).Replace(supportedImages.Replace(manifest))), Version: kops.Version}
 	if g.Spec, err = cluster.Parse(name, g.Manifest); err != nil {
 		t.Fatal(err)
 	}
@@ -62,15 +46,12 @@ func ReadGolden(t testing.TB, name string, edits ...string) Golden {
 		g.Manifest = []byte(realAWS.Replace(string(g.Manifest)))
 	}
 	if g.Spec.Cloud == cluster.OpenStack {
-		dir = filepath.Join(goldenDir(), "v1.36.2", "gossip-hetzner") // kOps renders no files there; the state store has these instead
+		dir = fixture.KopsSource(t, "1.36").Golden("gossip-hetzner") // kOps renders no files there; the state store has these instead
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "kubernetes.tf"))
 	if err == nil {
 		g.terraform, err = parseTerraform(string(text), func(name string) ([]byte, error) {
 			data, err := os.ReadFile(filepath.Join(dir, name))
-			if os.IsNotExist(err) && strings.Contains(name, "-addons-") {
-				return nil, nil // left out of the samples: it says nothing about discovery
-			}
 			if g.Spec.Cloud == cluster.AWS {
 				data = []byte(realAWS.Replace(string(data)))
 			}
@@ -101,16 +82,13 @@ func (g Golden) WithGroup(t testing.TB, name string, role cluster.Role, size int
 // Goldens returns the names of all whose cluster gossips or has DNS type None.
 func Goldens(t testing.TB) (names []string) {
 	t.Helper()
-	ReadGolden(t, "v1.36.2/gossip-aws")                                // skips if there are none
-	files, _ := fs.Glob(os.DirFS(goldenDir()), "*/*/in-v1alpha?.yaml") // the pattern is valid
-	for _, file := range files {
-		name := path.Dir(file)
-		manifest, err := readManifest(filepath.Join(goldenDir(), name))
+	for _, file := range fixture.GoldenFiles(t, "in-v1alpha?.yaml") {
+		manifest, err := readManifest(filepath.Dir(file.Path))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if strings.Contains(manifest, ".k8s.local\n") || strings.Contains(manifest, "type: None\n") {
-			names = append(names, name)
+			names = append(names, file.Name())
 		}
 	}
 	return names

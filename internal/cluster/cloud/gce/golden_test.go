@@ -9,7 +9,7 @@ import (
 )
 
 func TestWhatKopsRendersIsRecognised(t *testing.T) {
-	for _, name := range []string{"v1.35.2/minimal_gce_dns-none", "v1.36.2/minimal_gce_dns-none", "v1.36.2/gossip-gce"} {
+	for _, name := range []string{"1.35/minimal_gce_dns-none", "1.36/minimal_gce_dns-none", "1.36/gossip-gce"} {
 		t.Run(name, func(t *testing.T) {
 			g := cloudtest.ReadGolden(t, name)
 			g.Recognise(t, func(t testing.TB, url string) cloud.Provider {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestWhatKopsRendersIsRecognised(t *testing.T) {
-	for _, name := range []string{"v1.35.2/minimal_hetzner", "v1.36.2/minimal_hetzner", "v1.36.2/gossip-hetzner"} {
+	for _, name := range []string{"1.35/minimal_hetzner", "1.36/minimal_hetzner", "1.36/gossip-hetzner"} {
 		t.Run(name, func(t *testing.T) {
 			g := cloudtest.ReadGolden(t, name)
 			o := g.Recognise(t, func(t testing.TB, url string) cloud.Provider {

@@ -12,18 +12,18 @@ import (
 func TestProjectAndResourceGroupAreTheSpecs(t *testing.T) {
 	other := func(string) string { return "other" }
 	g := gce.FromEnv("", other)
-	if placeOnGCE(&g, cloudtest.ReadGolden(t, "v1.36.2/gossip-gce").Spec); g.Project != "testproject" {
+	if placeOnGCE(&g, cloudtest.ReadGolden(t, "1.36/gossip-gce").Spec); g.Project != "testproject" {
 		t.Errorf("project %s", g.Project)
 	}
 	a := azure.FromEnv("", other)
-	placeOnAzure(&a, cloudtest.ReadGolden(t, "v1.36.2/gossip-azure", "    azure:\n", "    azure:\n      resourceGroupName: shared\n").Spec)
+	placeOnAzure(&a, cloudtest.ReadGolden(t, "1.36/gossip-azure", "    azure:\n", "    azure:\n      resourceGroupName: shared\n").Spec)
 	if a.Subscription == "other" || a.ResourceGroup != "shared" {
 		t.Errorf("subscription %s, resource group %s", a.Subscription, a.ResourceGroup)
 	}
 }
 
 func TestOnOpenStackTheSpecNamesTheBalancerAndAcceptsTheCertificate(t *testing.T) {
-	g := cloudtest.ReadGolden(t, "v1.36.2/openstack_floatingip",
+	g := cloudtest.ReadGolden(t, "1.36/openstack_floatingip",
 		"    dns: {}\n", "    loadBalancer: {type: Public}\n", "api.floatingip-openstack.k8s.local", "k8s.example.net",
 		"    openstack:\n", "    openstack:\n      insecureSkipVerify: true\n")
 	srv := httptest.NewTLSServer(g.Build(t, "1.36.2"))

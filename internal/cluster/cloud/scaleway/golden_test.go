@@ -9,7 +9,7 @@ import (
 )
 
 func TestWhatKopsRendersIsRecognised(t *testing.T) {
-	for _, name := range []string{"v1.35.2/minimal_scaleway", "v1.36.2/minimal_scaleway"} {
+	for _, name := range []string{"1.35/minimal_scaleway", "1.36/minimal_scaleway"} {
 		t.Run(name, func(t *testing.T) {
 			g := cloudtest.ReadGolden(t, name)
 			g.Recognise(t, func(t testing.TB, url string) cloud.Provider {

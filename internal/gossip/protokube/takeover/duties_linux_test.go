@@ -60,11 +60,11 @@ func TestDutiesOnARealControlPlane(t *testing.T) {
 	never()
 }
 
-// goldenUnit returns the unit and the file of variables that kOps 1.35.2 renders for a control-plane node.
+// goldenUnit returns the unit and the file of variables that kOps 1.35 renders for a control-plane node.
 func goldenUnit(t *testing.T) (unit, variables string) {
-	f, err := os.Open("../../../../../shared/samples/golden/v1.35.2/protokube-unit/tasks-protokube.yaml")
+	f, err := os.Open(fixture.KopsSource(t, "1.35").ProtokubeTasks())
 	if err != nil {
-		t.Skip("SKIPPED: ", err)
+		t.Fatal(err)
 	}
 	defer f.Close()
 	for tasks := yaml.NewDecoder(f); ; {

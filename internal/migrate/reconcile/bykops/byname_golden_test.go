@@ -29,7 +29,8 @@ var updateGoldens = flag.Bool("update-goldens", false, "rewrite testdata/goldens
 func TestElsewhereEveryGoldenIsDescribedAuditedAndPlanned(t *testing.T) {
 	for _, name := range cloudtest.Goldens(t) {
 		t.Run(name, func(t *testing.T) {
-			c := seeGolden(t, cloudtest.ReadGolden(t, name), path.Dir(name)[1:])
+			// Findings depend on the patch version (MU324), and the transcripts must not change with the pin.
+			c := seeGolden(t, cloudtest.ReadGolden(t, name), path.Dir(name)+".2")
 			got, file := sayAll(t, c), "testdata/goldens/"+strings.ReplaceAll(name, "/", "-")+".txt"
 			if *updateGoldens {
 				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
@@ -53,7 +54,7 @@ func TestElsewhereTheDocumentationSaysWhatIsSeenAndPlanned(t *testing.T) {
 	}
 	for _, on := range append([]cluster.Cloud{cluster.AWS}, otherClouds...) {
 		t.Run(string(on), func(t *testing.T) {
-			g := cloudtest.ReadGolden(t, "v1.35.2/minimal-dns-none")
+			g := cloudtest.ReadGolden(t, "1.35/minimal-dns-none")
 			if on != cluster.AWS {
 				g = gossipOn(t, on, "1")
 			}

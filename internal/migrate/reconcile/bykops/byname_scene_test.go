@@ -209,7 +209,7 @@ func gossipOn(t *testing.T, c cluster.Cloud, members string) cloudtest.Golden {
 		cluster.Hetzner: "gossip-hetzner", cluster.OpenStack: "minimal_openstack", cluster.Scaleway: "minimal_scaleway",
 	}[c]
 	sized := func(n, role string) string { return "maxSize: " + n + "\n  minSize: " + n + "\n  role: " + role }
-	return cloudtest.ReadGolden(t, "v1.36.2/"+name, "cloudProvider: hetzner", "cloudProvider: "+string(c),
+	return cloudtest.ReadGolden(t, "1.36/"+name, "cloudProvider: hetzner", "cloudProvider: "+string(c),
 		sized("1", "Node"), sized("2", "Node"), sized("1", "Master"), sized(members, "Master"))
 }
 
@@ -226,7 +226,7 @@ func onEveryCloud(t *testing.T, test func(t *testing.T, c cluster.Cloud)) {
 func hybridOn(t *testing.T, c cluster.Cloud) *elsewhere {
 	t.Helper()
 	if c == cluster.OpenStack {
-		return sceneOn(t, cloudtest.ReadGolden(t, "v1.36.2/openstack_floatingip", "    dns: {}\n", "    loadBalancer: {type: Public}\n"), "1.36.2")
+		return sceneOn(t, cloudtest.ReadGolden(t, "1.36/openstack_floatingip", "    dns: {}\n", "    loadBalancer: {type: Public}\n"), "1.36.2")
 	}
 	return sceneOn(t, gossipOn(t, c, "1"), "1.36.2")
 }

@@ -40,12 +40,12 @@ func TestElsewhereEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
 		if g.Spec.Cloud == cluster.AWS || g.Spec.UsesNoneDNS() {
 			continue
 		}
-		if g.Spec.API.LoadBalancer == nil && path.Dir(name) == "v1.36.2" {
+		if g.Spec.API.LoadBalancer == nil && path.Dir(name) == "1.36" {
 			continue // it never had a worker: kOps 1.36 gives them neither addresses nor credentials to find seeds with
 		}
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := sceneOn(t, g, path.Dir(name)[1:])
+				s := sceneOn(t, g, g.Version)
 				want := g.Spec.Size(cluster.RoleNode) + g.Spec.Size(cluster.RoleControlPlane)
 				if g.Spec.Cloud == cluster.OpenStack {
 					want += g.Spec.Size(cluster.RoleNode) // by way of hybrid
@@ -72,11 +72,11 @@ func TestElsewhereOnOpenStackAnOutdatedWorkerIsNoCanary(t *testing.T) {
 
 func TestElsewhereAClusterWithNoneHasNothingToDo(t *testing.T) {
 	for _, name := range []string{
-		"1.35.2/minimal_gce_dns-none", "1.36.2/minimal_gce_dns-none", "1.35.2/minimal_hetzner", "1.36.2/minimal_hetzner", "1.36.2/minimal_azure",
+		"1.35/minimal_gce_dns-none", "1.36/minimal_gce_dns-none", "1.35/minimal_hetzner", "1.36/minimal_hetzner", "1.36/minimal_azure",
 	} {
 		t.Run(name, func(t *testing.T) {
-			version, _, _ := strings.Cut(name, "/")
-			synctest.Test(t, func(t *testing.T) { sceneOn(t, cloudtest.ReadGolden(t, "v"+name), version).checkArrived(0) })
+			g := cloudtest.ReadGolden(t, name)
+			synctest.Test(t, func(t *testing.T) { sceneOn(t, g, g.Version).checkArrived(0) })
 		})
 	}
 }
