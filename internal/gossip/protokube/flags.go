@@ -96,8 +96,8 @@ exit codes: 0 done, 1 failed, 2 usage or bad input
 
 // Wanted reports whether a command line selects this mode, by its verb or by any of its flags.
 func Wanted(args []string) bool {
-	if len(args) > 0 && args[0] == Verb {
-		return true
+	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		return args[0] == Verb // another verb may have a flag of the same name, such as hold --status
 	}
 	var f commandLine
 	known := f.flagSet()

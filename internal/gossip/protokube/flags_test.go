@@ -197,7 +197,7 @@ func TestEveryFlagStandsInTheHelp(t *testing.T) {
 }
 
 func TestANodeDaemonsCommandLineDoesNotAskForThisMode(t *testing.T) {
-	for _, args := range [][]string{nil, {"--config", "node.yaml"}, {"status", "-o", "json"}, {"-v"}, {"--help"}, {"check", "--config=gossip.yaml"}, {"cleanup", "--yes"}} {
+	for _, args := range [][]string{{"hold", "--status", ":7949"}, nil, {"--config", "node.yaml"}, {"status", "-o", "json"}, {"-v"}, {"--help"}, {"check", "--config=gossip.yaml"}, {"cleanup", "--yes"}} {
 		if Wanted(args) {
 			t.Errorf("%q asks for protokube's place", args)
 		}
