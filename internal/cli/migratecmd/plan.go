@@ -2,7 +2,6 @@ package migratecmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -30,6 +29,7 @@ type planOptions struct {
 	clusterArgs string // the arguments that name the same cluster in another command
 	upgrade     audit.Upgrade
 	current     specchange.Current
+	manifest    []byte // of -f; nil for muster plan cluster
 
 	explain     string
 	whyNot      string
@@ -79,6 +79,7 @@ With -f it reads a manifest alone and takes the cluster for what its spec says;
 			if err != nil {
 				return err
 			}
+			o.manifest = m.Data
 			o.clusterArgs, o.current = console.FileArgs(files), specchange.Current{Spec: m.Spec, Manifest: m.Data}
 			problem, facts, err := release.Problem(m, ask)
 			if err != nil {
@@ -317,27 +318,4 @@ func (o *planOptions) answerWhyNot(ctx context.Context, s console.Streams, f pla
 		return console.Findings{Err: fmt.Errorf("%q violates %s", o.whyNot, idea.Violations[0].Invariant)}
 	}
 	return nil
-}
-
-// answerDiff answers --diff.
-func (o *planOptions) answerDiff(ctx context.Context, s console.Streams, f plan.File) error {
-	data, err := s.ReadText(ctx, o.diff)
-	if err != nil {
-		return console.Usagef("--diff: %w", err)
-	}
-	other, err := plan.Read(ctx, o.diff, data, "")
-	if err != nil {
-		return err
-	}
-	lines := append(plan.Diff(other.Plan, f.Plan), plan.Changed(other.Observed, f.Observed)...)
-	if len(lines) == 0 {
-		_, err := fmt.Fprintf(s.Out, "the same plan as in %s\n", o.diff)
-		return err
-	}
-	for _, l := range lines {
-		if _, err := fmt.Fprintln(s.Out, l); err != nil {
-			return err
-		}
-	}
-	return console.Findings{Err: errors.New("the plan differs from that in " + o.diff)}
 }

@@ -29,6 +29,25 @@ func (f File) FactsOf(manifest []byte) []Fact {
 	return ManifestFacts(f.Problem.Cluster, manifest, f.KopsVersion())
 }
 
+// ChangedFacts is [Changed] from the facts of f to those of a plan that was just made from a manifest. It accepts each way in
+// which a release has identified that manifest.
+func (f File) ChangedFacts(now File, manifest []byte) []string {
+	facts := slices.Clone(now.Observed)
+	if i := slices.IndexFunc(facts, func(fact Fact) bool { return fact.What == SpecFact }); i >= 0 && f.Problem.Cluster == now.Problem.Cluster {
+		facts[i] = f.FactsOf(manifest)[0]
+	}
+	return Changed(f.Observed, facts)
+}
+
+// SameOptions reports whether two plans were asked for with the same flags.
+func (f File) SameOptions(now File) bool {
+	a, b := f.Problem, now.Problem
+	// The first two releases stored their default as --max-away 1.
+	bothDefault := f.Model == releasedModel && a.MaxAway == 1 && b.MaxAwayBySpec
+	return a.To == b.To && a.Via == b.Via && a.Endpoints == b.Endpoints && a.NoBridge == b.NoBridge && a.CreateBalancer == b.CreateBalancer &&
+		(bothDefault || a.Limit() == b.Limit())
+}
+
 // meaning returns a manifest's cluster and groups as JSON, in an order of its own; or the manifest, if JSON cannot say it.
 func meaning(manifest []byte) []byte {
 	text, errText := plaintext.Decode(manifest)
