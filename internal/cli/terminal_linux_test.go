@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"io"
+	"os"
 	"os/exec"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/test/fixture"
 	"github.com/muster-dev/muster/test/ptytest"
 )
 
@@ -51,7 +53,12 @@ func TestATerminalOfEightyColumnsBreaksNoWord(t *testing.T) {
 	foldedBetweenWords(t, "explain", "explain MU501", "audit cluster"+ofExample, "plan -o nonsense"+ofExample,
 		"plan --explain 6"+ofExample, "plan --via terraform --explain 1"+ofExample, "plan --why-not reconcile"+ofExample)
 	t.Run("of a run", func(t *testing.T) {
-		inRelease(t)
+		store := t.TempDir()
+		if err := os.CopyFS(store, os.DirFS(fixture.Path("test/compat/testdata/4a151cb/store"))); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("KOPS_STATE_STORE", "file://"+store)
+		t.Setenv("KOPS_CLUSTER_NAME", "atlas.k8s.local")
 		foldedBetweenWords(t, "journal", "report cluster", "reconcile status")
 	})
 }

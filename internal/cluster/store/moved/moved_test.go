@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/storetest"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 func TestConformance(t *testing.T) {
@@ -80,10 +81,7 @@ func TestAnEarlierMusterAtWorkKeepsItsPlace(t *testing.T) {
 
 // What a release stored is read, and moved whole.
 func TestTheJournalOfTheFirstReleaseGoesOn(t *testing.T) {
-	released := filepath.Join("..", "..", "..", "..", "..", "shared", "released", "4a151cb", "store")
-	if _, err := os.Stat(released); err != nil {
-		t.Skip("SKIPPED: what earlier releases stored (../shared/released, seen from the repository's root) is not here")
-	}
+	released := fixture.Path("test/compat/testdata/4a151cb/store")
 	st := &mem.Store{}
 	err := filepath.WalkDir(released, func(path string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() || strings.HasPrefix(d.Name(), ".") {

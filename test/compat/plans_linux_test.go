@@ -1,0 +1,89 @@
+package compat
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// releasedPlans has the flags that made each plan. Three of the plans were wrong, and muster reconcile refuses to start them:
+// refusal has the reason. CHANGELOG.md tells operators to make them anew.
+var releasedPlans = map[string]struct{ flags, refusal string }{
+	"plan-lab.yaml":       {"--via lab", ""},
+	"plan-none.yaml":      {"--to none", "cannot send a target to itself"},
+	"plan-hybrid.yaml":    {"--to hybrid", "at step 7, it is not true that no launch template of the control plane needs the policy"},
+	"plan-terraform.yaml": {"--via terraform", "at step 8, it is not true that the add-ons are those of kOps 1.36"},
+}
+
+// A plan file has a digest of its contents, so a plan that opens has lost no field.
+func checkPlans(w *workdir) {
+	for _, file := range w.glob("plan-*.yaml") {
+		p, ok := releasedPlans[file]
+		if !ok {
+			w.Fatalf("releasedPlans lacks %s", file)
+		}
+		r := w.run(0, "muster plan -f cluster.yaml --diff "+file+" "+p.flags)
+		w.contains(r.stdout, "no difference")
+		_, warning, warns := strings.Cut(r.stderr, "refuses to start "+file)
+		if warns != (p.refusal != "") || !strings.Contains(warning, p.refusal) {
+			w.Errorf("%s: want the refusal %q, got:\n%s", file, p.refusal, r.stderr)
+		}
+	}
+}
+
+func checkRealDifferences(w *workdir) {
+	const diff = "muster plan --diff plan-none.yaml -f "
+	for flags, want := range map[string]string{
+		"--to hybrid":         "target   none -> hybrid",
+		"--via terraform":     "via   kops -> terraform",
+		"--no-bridge":         "bridges   true -> false",
+		"--max-away 2":        "workers away at once   1 -> 2",
+		"--kops-version 1.36": "kOps version   1.35 -> 1.36",
+	} {
+		w.contains(w.run(3, diff+"cluster.yaml "+flags).stdout, want)
+	}
+
+	manifest := w.read("cluster.yaml")
+	w.write("edited.yaml", strings.Replace(manifest, "machineType: ", "machineType: x", 1))
+	w.contains(w.run(3, diff+"edited.yaml").stdout, "atlas.k8s.local   spec")
+	w.write("crlf.yaml", strings.ReplaceAll(manifest, "\n", "\r\n"))
+	w.run(0, diff+"crlf.yaml")
+}
+
+// A run of a plan that is now refused can only be rolled back, until it is past the steps that are unsafe.
+func checkResume(w *workdir) {
+	const file = "plan-none.yaml"
+	f, err := plan.Read(w.Context(), file, []byte(w.read(file)), "atlas.k8s.local")
+	w.must(err)
+	for done, want := range map[int]string{0: "make a new one", 7: "muster reconcile rollback"} {
+		refusal, ok := errors.AsType[*plan.FileError](f.Resumable(w.Context(), file, f.Problem.Cluster, done))
+		if !ok {
+			w.Fatalf("a run resumes after %d steps", done)
+		}
+		w.contains(refusal.Next, want)
+	}
+	w.must(f.Resumable(w.Context(), file, f.Problem.Cluster, 11))
+}
+
+// These plans are of another cluster than the manifest, so --diff opens them and lists what they recorded.
+func checkClusterPlans(w *workdir) {
+	for _, file := range w.glob("aws/plan*") {
+		w.contains(w.run(3, "muster plan -f cluster.yaml --diff "+file).stdout, "control-plane-us-east-1a   launch template   version 1 -> gone")
+	}
+}
+
+// The commands that take a wave file also open its state store: see TestAWSFleet.
+func checkWaveFile(w *workdir) {
+	f, err := wave.Read(w.Context(), "waves.yaml", []byte(w.read("fleet/waves.yaml")))
+	w.must(err)
+	var steps []int
+	for _, m := range f.Members() {
+		steps = append(steps, len(m.Plan.Steps))
+	}
+	if want := []int{15, 17}; !slices.Equal(steps, want) {
+		w.Errorf("its plans have %v steps, want %v", steps, want)
+	}
+}
