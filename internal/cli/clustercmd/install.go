@@ -13,16 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/release"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
-)
-
-// The programs that --program may name. Anything else there is the URL of a muster-agent.
-const (
-	agentProgram = "muster-agent"
-	peerProgram  = "muster-peer"
 )
 
 // A manifestChange returns the new manifest of the cluster or an instance group.
@@ -34,6 +29,7 @@ type installOptions struct {
 	program   string
 	url       string
 	sha256    string
+	mirror    string
 	servers   []string
 	cloudInit bool
 	groups    []string
@@ -52,13 +48,18 @@ func (o *installOptions) addTo(cmd *cobra.Command) {
 func NewInstall(s console.Streams) *cobra.Command {
 	var o installOptions
 	cmd := &cobra.Command{
-		Use:   "install --via kops --program NAME --url URL --sha256 HASH [--name CLUSTER]",
+		Use:   "install --via kops --program NAME [--name CLUSTER]",
 		Short: "Put muster-agent or muster-peer on the nodes of a kOps cluster",
 		Long: `Install writes two fileAssets and a hook into the cluster's spec, or into single
 instance groups with --instance-group. Every worker that is made from then on
-fetches the program, runs it only if its SHA-256 is the one given, and starts it
+fetches the program, runs it only if it has the expected SHA-256, and starts it
 before the kubelet. Shown as a diff first; nothing is written without --yes or a y
 on the terminal, and only if uninstall is proven to give back the spec byte for byte.
+
+A released muster has the checksums of its release's binaries, and each node
+downloads the one for its CPU architecture: from the release, or from --mirror.
+For any other binary, and with a muster built from source, pass --url and --sha256.
+That binary is for one architecture; install groups that differ one by one.
 
 No secret is written and no node enrols: the agent takes over the addresses that
 kOps put into the node's hosts file, and any --server, and checks each by the
@@ -74,11 +75,11 @@ is an address that the control plane keeps, and every group gets a boothook as w
 (spec.additionalUserData), which writes them into the hosts file before nodeup asks
 for kops-controller; a group with an entry of yours that does that keeps it. Groups
 with Flatcar's images are refused: their nodes do not come up with one.
-A binary is for one CPU architecture; install groups that differ one by one.
 
 In kOps a group's entries take precedence over the cluster's. An install for the
-cluster therefore updates them too, unless the group's image suggests another
-architecture. Your own hook or file asset with one of Muster's names is refused.
+cluster therefore updates them too, unless you pass --url and the group's image
+suggests another architecture. Your own hook or file asset with one of Muster's
+names is refused.
 
 All that is muster-agent. --program muster-peer is for clusters that still gossip:
 each new node runs muster-peer takeover, and keeps protokube if that fails. One run
@@ -86,18 +87,17 @@ writes one instance group: the one named, or else the next that lacks it. Worker
 come first, the control plane last.
 
 ` + console.ExitCodes,
-		Example: "  muster install --via kops --name atlas.k8s.local \\\n" +
-			"    --instance-group nodes-us-east-1a \\\n" +
-			"    --program https://downloads.example.com/muster-agent-linux-amd64 --sha256 HASH\n" +
+		Example: "  muster install --via kops --name atlas.k8s.local --program muster-agent \\\n" +
+			"    --instance-group nodes-us-east-1a\n" +
 			"  muster install --via kops --name atlas.k8s.local --program muster-peer \\\n" +
 			"    --url https://downloads.example.com/muster-peer-linux-amd64 --sha256 HASH",
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			config, err := o.config()
+			config, err := o.config(release.Current())
 			if err != nil {
 				return err
 			}
-			if o.program == peerProgram {
+			if o.program == release.Peer {
 				return runInstallPeer(cmd.Context(), s, o, config)
 			}
 			return runInstallAgent(cmd.Context(), s, o, config)
@@ -106,8 +106,9 @@ come first, the control plane last.
 	o.addTo(cmd)
 	f := cmd.Flags()
 	f.StringVar(&o.program, "program", "", "the program's `name`, muster-agent or muster-peer; a URL here is short for muster-agent with that --url")
-	f.StringVar(&o.url, "url", "", "`URL` of the program for the nodes' processor, without user or query")
-	f.StringVar(&o.sha256, "sha256", "", "the program's `hash`, as sha256sum prints it")
+	f.StringVar(&o.url, "url", "", "`URL` of the binary for the nodes' architecture, without user or query (default: this release's)")
+	f.StringVar(&o.sha256, "sha256", "", "`hash` of the binary at --url, as sha256sum prints it")
+	f.StringVar(&o.mirror, "mirror", "", "`URL` of a directory with a copy of this release's node binaries")
 	f.StringSliceVar(&o.servers, "server", nil, "`address` of a control-plane node that workers reach on ports 443 and 3988, as a way beside kOps's; once for each")
 	f.BoolVar(&o.cloudInit, "cloud-init", false, "cloud-init sets up the groups' images, where their names do not tell: none is Flatcar")
 	return cmd
@@ -134,13 +135,25 @@ boot. Nodes keep muster-peer until they are replaced or run muster-peer release.
 	return cmd
 }
 
-func (o *installOptions) config() (kopshook.Config, error) {
-	c := kopshook.Config{Cluster: o.Name, URL: cmp.Or(o.url, o.program), SHA256: strings.ToLower(o.sha256), CloudInit: o.cloudInit}
-	switch named := o.program == agentProgram || o.program == peerProgram; {
-	case named && o.url == "":
-		return c, console.Usagef("--program %s needs --url, where nodes fetch it, and its --sha256", o.program)
+func (o *installOptions) config(r release.Release) (c kopshook.Config, err error) {
+	c = kopshook.Config{Cluster: o.Name, CloudInit: o.cloudInit}
+	named, ownBinary := o.program == release.Agent || o.program == release.Peer, o.url != "" || o.sha256 != ""
+	switch {
+	case o.program == "":
+		return c, console.Usagef("no program; pass --program %s or --program %s", release.Agent, release.Peer)
 	case !named && o.url != "":
-		return c, console.Usagef("--url needs --program %s or --program %s", agentProgram, peerProgram)
+		return c, console.Usagef("--url needs --program %s or --program %s", release.Agent, release.Peer)
+	case o.mirror != "" && (ownBinary || !named):
+		return c, console.Usagef("--mirror is for this release's binaries; pass it with --program %s or --program %s, and without --url and --sha256",
+			release.Agent, release.Peer)
+	case named && o.url == "" && o.sha256 != "":
+		return c, console.Usagef("--sha256 needs --url, where nodes download that binary")
+	case named && !ownBinary:
+		if c.Binaries, err = releasedBinaries(r, o.program, o.mirror); err != nil {
+			return c, err
+		}
+	default: // a URL in --program is short for muster-agent with that --url
+		c.URL, c.SHA256 = cmp.Or(o.url, o.program), strings.ToLower(o.sha256)
 	}
 	for _, text := range o.servers {
 		addr, err := netip.ParseAddr(text)
@@ -153,6 +166,18 @@ func (o *installOptions) config() (kopshook.Config, error) {
 		return c, console.Usagef("%w", console.FirstError(err))
 	}
 	return c, nil
+}
+
+// releasedBinaries returns a release's downloads of a node binary, or an error that says which flags to pass instead.
+func releasedBinaries(r release.Release, binary, mirror string) ([]kopshook.Binary, error) {
+	binaries, err := r.Binaries(binary, mirror)
+	switch {
+	case errors.Is(err, release.ErrSnapshot):
+		return nil, console.Usagef("%w; serve its dist directory to the nodes, and pass that URL with --mirror", err)
+	case err != nil:
+		return nil, console.Usagef("%w; --program %s needs --url and --sha256, or a muster from %s/releases", err, binary, release.Repository)
+	}
+	return binaries, nil
 }
 
 // read returns the cluster, and a proposal that changes nothing of it yet.

@@ -24,7 +24,7 @@ func runInstallAgent(ctx context.Context, s console.Streams, o installOptions, c
 	if err := o.checkAgentFits(p.Was, parsed); err != nil {
 		return err
 	}
-	targets, err := o.agentTargets(s, p, parsed)
+	targets, err := o.agentTargets(s, p, parsed, config)
 	if err != nil {
 		return err
 	}
@@ -85,14 +85,14 @@ func workersGetAddresses(c *cluster.Cluster, r cluster.Release) error {
 	case cluster.None, cluster.Hybrid:
 		return nil
 	case cluster.Gossip:
-		return console.Refusef("%s gossips: protokube writes its workers' hosts files every five seconds, and two owners would take each other's lines away; move it to hybrid or none first (muster plan), or replace protokube with --program muster-peer --url URL", c.Name)
+		return console.Refusef("%s gossips: protokube writes its workers' hosts files every five seconds, and two owners would take each other's lines away; move it to hybrid or none first (muster plan), or replace protokube with --program muster-peer", c.Name)
 	default:
 		return console.Usagef("%s finds its API by DNS (%s), and kOps gives its workers no addresses; install the muster-agent package with a node.yaml of your own instead", c.Name, t)
 	}
 }
 
 // agentTargets returns the manifests that get the agent's entries, instance groups first.
-func (o *installOptions) agentTargets(s console.Streams, p statestore.Proposal, parsed *cluster.Cluster) ([]store.Object, error) {
+func (o *installOptions) agentTargets(s console.Streams, p statestore.Proposal, parsed *cluster.Cluster, config kopshook.Config) ([]store.Object, error) {
 	if len(o.groups) > 0 {
 		groups, err := o.namedGroups(p.Was)
 		if err != nil {
@@ -104,7 +104,7 @@ func (o *installOptions) agentTargets(s console.Streams, p statestore.Proposal, 
 	if err := refuseConflicts(p.Store, kopshook.AgentEntries(), cluster.RoleNode, workers...); err != nil {
 		return nil, err
 	}
-	update, keep := groupsWithOwnAgent(workers)
+	update, keep := groupsWithOwnAgent(workers, len(config.Binaries) == len(kopshook.Architectures()))
 	for _, g := range keep {
 		fmt.Fprintf(s.Err, console.WarningPrefix+"instance group %s keeps its own muster-agent, which takes precedence over the cluster's: its image differs, and so may its CPU architecture. "+
 			"Update it with --instance-group %[1]s, or remove it with muster uninstall --via kops --name %s --instance-group %[1]s\n", path.Base(g.Key), o.Name)
@@ -114,7 +114,7 @@ func (o *installOptions) agentTargets(s console.Streams, p statestore.Proposal, 
 
 // groupsWithOwnAgent returns the groups whose entries take precedence over the cluster's (v1.36.2:pkg/apis/nodeup/config.go:245).
 // Those that can run the cluster's binary are to be updated. The others may have theirs for another CPU architecture.
-func groupsWithOwnAgent(workers []store.Object) (update, keep []store.Object) {
+func groupsWithOwnAgent(workers []store.Object, everyArchitecture bool) (update, keep []store.Object) {
 	var own []store.Object
 	all, withClusterAgent := map[string]bool{}, map[string]bool{}
 	for _, g := range workers {
@@ -126,7 +126,7 @@ func groupsWithOwnAgent(workers []store.Object) (update, keep []store.Object) {
 		}
 	}
 	for _, g := range own {
-		if len(all) == 1 || withClusterAgent[platformOf(g)] {
+		if everyArchitecture || len(all) == 1 || withClusterAgent[platformOf(g)] {
 			update = append(update, g)
 		} else {
 			keep = append(keep, g)

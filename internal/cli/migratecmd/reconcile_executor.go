@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/release"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -48,11 +49,11 @@ type executorFlags struct {
 	postDrain  time.Duration
 	ignorePods []string
 	apply      time.Duration
-	list       bykops.List
+	list       listFlags
 }
 
 func (x *executorFlags) addTo(cmd *cobra.Command) {
-	addListFlags(cmd, &x.list)
+	x.list.addTo(cmd)
 	x.terraform.addTo(cmd)
 	f := cmd.Flags()
 	f.StringVar(&x.kops, "kops", "", "the kops `binary` that applies the cluster; a script has to exec it, or it outlives a muster that is killed (default: $KOPS, then PATH)")
@@ -94,7 +95,8 @@ func (x *executorFlags) check() error {
 	if x.probeEvery < minInterval {
 		return console.Usagef("--probe-interval %v; want %v or more", x.probeEvery, minInterval)
 	}
-	return checkListFlags(&x.list)
+	_, err := x.list.resolve(release.Current())
+	return err
 }
 
 // configure verifies the cluster, and sets what carries the plan out and what measures meanwhile. Warnings go to w. The caller
@@ -204,8 +206,11 @@ func (r liveCluster) kops(ctx context.Context) (_ *bykops.Executor, err error) {
 	cfg := bykops.Config{
 		Problem: r.problem, Called: r.called, Store: r.store, Provider: r.provider, Overlay: bykops.Gossip{Spec: r.spec, Via: r.via()},
 		Controllers: bykops.Forwarded{Cluster: r.spec.Name, Via: r.via()},
-		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval, List: r.flags.list,
+		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval,
 		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods, Terraform: r.terraform,
+	}
+	if cfg.List, err = r.flags.list.resolve(release.Current()); err != nil {
+		return nil, err
 	}
 	cfg.Kops, cfg.NoKops = kopsbin.Find(ctx, r.flags.kops, r.state)
 	if cfg.NoKops != nil && r.flags.kops != "" {

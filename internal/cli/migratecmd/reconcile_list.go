@@ -1,31 +1,57 @@
 package migratecmd
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/release"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 )
 
-// addListFlags adds what a plan needs that was made with --endpoints list.
-func addListFlags(cmd *cobra.Command, l *bykops.List) {
-	f := cmd.Flags()
-	f.StringVar(&l.Agent.URL, "agent-url", "", "`URL` from which new nodes fetch muster-agent (plans along a list)")
-	f.StringVar(&l.Agent.SHA256, "agent-sha256", "", "that program's `hash`, as sha256sum prints it")
-	f.StringVar(&l.Image, "agent-image", "", "`image` with muster-agent as its entry point, which holds addresses while the plan runs (plans along a list)")
-	f.BoolVar(&l.Agent.CloudInit, "cloud-init", false, "cloud-init sets up the workers' images, where their names do not tell: none is Flatcar (plans along a list)")
+// listFlags are the flags for a plan that was made with --endpoints list.
+type listFlags struct {
+	bykops.List
+	mirror string
 }
 
-// checkListFlags refuses a program that no node could fetch.
-func checkListFlags(l *bykops.List) error {
-	if l.Agent.URL == "" && l.Agent.SHA256 == "" {
-		return nil
+func (l *listFlags) addTo(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&l.Agent.URL, "agent-url", "", "`URL` from which new nodes download muster-agent (--endpoints list; default: this release's)")
+	f.StringVar(&l.Agent.SHA256, "agent-sha256", "", "`hash` of the binary at --agent-url, as sha256sum prints it")
+	f.StringVar(&l.mirror, "agent-mirror", "", "`URL` of a directory with a copy of this release's node binaries (--endpoints list)")
+	f.StringVar(&l.Image, "agent-image", "", "`image` of muster-agent, which owns the floating IPs while the plan runs (--endpoints list; default: this release's)")
+	f.BoolVar(&l.Agent.CloudInit, "cloud-init", false, "cloud-init sets up the workers' images, where their names do not tell: none is Flatcar (--endpoints list)")
+}
+
+// resolve takes from the release what the flags leave open, and refuses a binary that no node could download. Most plans need no
+// agent, so it is the executor that reports a missing one. The flags stay as they are, since the run remembers them.
+func (l *listFlags) resolve(r release.Release) (list bykops.List, err error) {
+	list = l.List
+	list.Image = cmp.Or(l.Image, r.AgentImage())
+	ownBinary := l.Agent.URL != "" || l.Agent.SHA256 != ""
+	switch {
+	case ownBinary && l.mirror != "":
+		return list, console.Usagef("--agent-mirror is for this release's binaries; pass either it, or --agent-url and --agent-sha256")
+	case ownBinary:
+		list.Agent.SHA256 = strings.ToLower(l.Agent.SHA256)
+		return list, validateAgent(list, "--agent-url and --agent-sha256")
 	}
-	l.Agent.SHA256 = strings.ToLower(l.Agent.SHA256)
-	if err := l.Agent.Validate(); err != nil {
-		return console.Usagef("--agent-url and --agent-sha256: %w", console.FirstError(err))
+	list.Agent.Binaries, err = r.Binaries(release.Agent, l.mirror)
+	switch {
+	case l.mirror == "":
+		return list, nil
+	case err != nil:
+		return list, console.Usagef("--agent-mirror: %w; pass --agent-url and --agent-sha256, or use a muster from %s/releases", err, release.Repository)
+	}
+	return list, validateAgent(list, "--agent-mirror")
+}
+
+func validateAgent(list bykops.List, flags string) error {
+	if err := list.Agent.Validate(); err != nil {
+		return console.Usagef("%s: %w", flags, console.FirstError(err))
 	}
 	return nil
 }

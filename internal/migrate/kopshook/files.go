@@ -77,9 +77,7 @@ func addrPorts(addrs []netip.Addr, port uint16) string {
 func (c Config) fetchScript(name string) string {
 	return fmt.Sprintf(`# Written by muster install. Fetches %s, proves it, and becomes it.
 set -eu
-url='%s'
-sum='%s'
-dir=/opt/muster
+%sdir=/opt/muster
 # Container-Optimized OS runs programs from here only.
 if [ -d /var/lib/toolbox ]; then dir=/var/lib/toolbox/muster; fi
 program=$dir/%[1]s
@@ -103,7 +101,7 @@ if ! proven "$program"; then
   chmod 0755 "$program.new"
   mv "$program.new" "$program"
 fi
-`, name, c.URL, c.SHA256)
+`, name, c.selectBinary(name))
 }
 
 // startScript returns the script that fetches muster-agent and executes it.

@@ -27,8 +27,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"net/url"
-	"regexp"
 
 	"github.com/muster-dev/muster/internal/cluster/spec"
 )
@@ -45,8 +43,10 @@ type Config struct {
 	// Cluster is the cluster's name. Required.
 	Cluster string
 	// URL is where nodes fetch the program; SHA256 is its hash, 64
-	// lower-case hexadecimal digits. Nothing with another hash is run. Required.
+	// lower-case hexadecimal digits. Nothing with another hash is run. Required without Binaries.
 	URL, SHA256 string
+	// Binaries take the place of URL and SHA256. Each node downloads the one for its CPU architecture.
+	Binaries []Binary
 	// Servers are addresses of API servers in addition to those that kOps gives a
 	// node, such as those of the control-plane nodes behind a load balancer. One
 	// that cannot present a valid certificate is not used.
@@ -61,34 +61,13 @@ type Config struct {
 	Workers bool
 }
 
-var (
-	sha256Hex = regexp.MustCompile(`^[0-9a-f]{64}$`)
-	// plainURL matches URLs without characters that a shell or a template interprets.
-	plainURL = regexp.MustCompile(`^https?://[A-Za-z0-9.\-:\[\]]+/[A-Za-z0-9._~/+=,@-]+$`)
-)
-
 // Validate returns every fault of the program and the servers, joined; none repeats
 // a secret. [Install] checks Cluster, too.
 func (c Config) Validate() error {
-	var errs []error
-	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	u, err := url.Parse(c.URL)
-	switch {
-	case c.URL == "":
-		fault("no program; give the URL of a muster-agent")
-	case err != nil:
-		fault("the program's URL cannot be read; write it as https://HOST/PATH")
-	case u.User != nil || u.RawQuery != "":
-		fault("the program's URL at %s has a user or a query: every node could read that secret in the spec; serve the program without", u.Host)
-	case !plainURL.MatchString(c.URL):
-		fault("program %q is no plain URL; write it as https://HOST/PATH", c.URL)
-	}
-	if !sha256Hex.MatchString(c.SHA256) {
-		fault("SHA-256 %q; want 64 hexadecimal digits, as sha256sum prints them", c.SHA256)
-	}
+	errs := c.validateBinaries()
 	for _, a := range c.Servers {
 		if !a.IsValid() || a.IsLoopback() || a.IsUnspecified() || a.IsMulticast() || a.Zone() != "" {
-			fault("server %s: no address that an API server can have", a)
+			errs = append(errs, fmt.Errorf("server %s: no address that an API server can have", a))
 		}
 	}
 	return errors.Join(errs...)

@@ -15,7 +15,7 @@ const (
 )
 
 // InstallPeer returns the manifest of an InstanceGroup whose nodes fetch muster-peer and run its takeover once protokube runs. An earlier
-// installation is replaced. Of c it uses URL and SHA256.
+// installation is replaced. Of c it uses URL, SHA256 and Binaries.
 func InstallPeer(manifest []byte, c Config) ([]byte, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err

@@ -75,10 +75,12 @@ func titled(title string, l layout) layout {
 // lacks returns what is missing for steps.
 func (l List) lacks(uses func(ids ...string) bool) (what []string) {
 	if l.Image == "" && uses(plan.StepServe) {
-		what = append(what, "the control-plane nodes of now take their addresses by a pod; name an image of muster-agent with --agent-image")
+		what = append(what, "the current control-plane nodes run muster-agent in a pod, and this muster has no published image of it; "+
+			"name an image of muster-agent with --agent-image")
 	}
-	if l.Agent.URL == "" && uses(plan.StepAddAgent) {
-		what = append(what, "new nodes fetch muster-agent; say from where with --agent-url and --agent-sha256")
+	if !l.Agent.HasBinary() && uses(plan.StepAddAgent) {
+		what = append(what, "new nodes download muster-agent, and this muster is not a published release; "+
+			"use a release, or say from where with --agent-url and --agent-sha256")
 	}
 	return what
 }
@@ -204,7 +206,7 @@ func (e *Executor) canList(ctx context.Context, w world) error {
 	if err := e.refuseClusterConflicts(ctx); err != nil {
 		return err
 	}
-	if e.List.Agent.URL == "" {
+	if !e.List.Agent.HasBinary() {
 		return nil // a dry run may do without
 	}
 	_, err := e.unedited(ctx, w, groupEdit(e.withAgent).with([]netip.Addr{netip.MustParseAddr("192.0.2.1")})) // any address will do
