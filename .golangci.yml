@@ -12,6 +12,7 @@ run:
     - clouds
     - cluster_labs
     - cluster_reconcile
+    - dist
     - duties
     - e2e
     - elsewhere
@@ -22,6 +23,7 @@ run:
     - kops
     - kops135
     - lab
+    - packages
     - peers
     - protokube
     - race_sample

@@ -50,7 +50,7 @@ fuzz: ## run each fuzzer for FUZZTIME (20s); FUZZDIRS selects folders
 	@tools/fuzz $(FUZZTIME) $(or $(FUZZDIRS),internal)
 
 clean: ## remove all that make built, other projects' binaries included
-	rm -rf bin dist packaging/man packaging/completion
+	rm -rf bin dist
 
 moto:
 	@python3 -c 'import moto.server, boto3' 2>/dev/null || pip install --quiet 'moto[server]==5.2.1' || \

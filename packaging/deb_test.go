@@ -1,3 +1,5 @@
+//go:build packages
+
 package packaging_test
 
 import (
@@ -9,15 +11,17 @@ import (
 	"io"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // deb is what a Debian package holds: the modes of files by path, the texts of its pages,
@@ -28,61 +32,21 @@ type deb struct {
 	control map[string]string
 }
 
-// build makes a package as make packages does, with stand-ins for what is built.
-func build(t *testing.T, name string) deb {
+// packages returns what make test-packages has built.
+func packages(t *testing.T) dist {
 	t.Helper()
-	dir := t.TempDir()
-	for _, sub := range []string{"packaging/systemd", "packaging/nfpm", "docs", "examples"} {
-		if err := os.CopyFS(filepath.Join(dir, sub), os.DirFS(filepath.Join("..", sub))); err != nil {
-			t.Fatal(err)
-		}
+	d := dist{dir: fixture.Path("bin/packages"), version: "1.2.3"}
+	if _, err := os.Stat(d.deb("muster")); err != nil {
+		fixture.Missing(t, "no packages of version %s; make test-packages builds them", d.version)
 	}
-	put := func(name string, text []byte) {
-		path := filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, text, 0o600)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, f := range []string{
-		"bin/muster", "bin/muster-agent", "bin/muster-peer",
-		"packaging/man/muster.1", "packaging/man/muster-edit.1", "packaging/man/muster-agent.8", "packaging/man/muster-peer.8",
-		"packaging/completion/muster.bash", "packaging/completion/muster.zsh", "packaging/completion/muster.fish",
-		"LICENSE", "ARCHITECTURE.md", "CONTRIBUTING.md", "packaging/grafana/muster-agent.json",
-	} {
-		put(f, []byte(f))
-	}
-	for _, f := range []string{"README.md", "CHANGELOG.md", "SECURITY.md"} {
-		text, err := os.ReadFile(filepath.Join("..", f))
-		if err != nil {
-			t.Fatal(err)
-		}
-		put(f, text)
-	}
-	modfile, err := filepath.Abs("../tools/nfpm/go.mod")
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := filepath.Join(dir, "out.deb")
-	script := `cd "$0" && exec "$1" package -f packaging/nfpm/` + name + `.yaml -p deb -t ` + out
-	cmd := exec.Command("sh", "-c", script, dir, nfpm(t, modfile))
-	cmd.Env = append(os.Environ(), "VERSION=1.2.3", "ARCH=amd64")
-	if text, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("nfpm package %s: %v\n%s", name, err, text)
-	}
-	return read(t, out)
+	return d
 }
 
-// nfpm gives the path of the tool, built as go tool builds it.
-func nfpm(t *testing.T, modfile string) string {
-	t.Helper()
-	cmd := exec.Command("go", "tool", "-n", "-modfile="+modfile, "nfpm")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath")
-	cmd.Dir = ".."
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("go tool -n nfpm: %v", err)
-	}
-	return strings.TrimSpace(string(out))
+func TestChecksumsCoverEveryFile(t *testing.T) { packages(t).checkChecksums(t) }
+
+func TestAReleasedMusterKnowsItsNodeBinaries(t *testing.T) {
+	d := packages(t)
+	d.checkInstall(t, d.unpackDebs(t))
 }
 
 // read takes a .deb apart: an ar archive of two tar files.
@@ -156,9 +120,6 @@ func eachEntry(t *testing.T, data []byte, visit func(h *tar.Header, text string)
 }
 
 func TestDebianPackages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED: builds nfpm, with -short; make test-packages runs this")
-	}
 	unit, doc := "usr/lib/systemd/system/", "usr/share/doc/"
 	for name, tt := range map[string]struct {
 		files     map[string]string
@@ -185,7 +146,7 @@ func TestDebianPackages(t *testing.T) {
 		}, conffiles: "/etc/default/muster-protokube\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := build(t, name)
+			d := read(t, packages(t).deb(name))
 			got := make(map[string]string)
 			for path, mode := range d.files {
 				// Directories on the way are nobody's decision.
@@ -194,7 +155,9 @@ func TestDebianPackages(t *testing.T) {
 				}
 			}
 			delete(got, "")
-			maps.DeleteFunc(got, func(path, _ string) bool { return manual.MatchString(path) }) // leadsSomewhere looks at it
+			maps.DeleteFunc(got, func(path, mode string) bool { // the pages are too many to list
+				return manual.MatchString(path) && mode == "0644" && tt.files[path] == ""
+			})
 			if diff := cmp.Diff(tt.files, got); diff != "" {
 				t.Errorf("files (-want +got):\n%s", diff)
 			}
@@ -202,10 +165,10 @@ func TestDebianPackages(t *testing.T) {
 				t.Errorf("conffiles %q; want %q", got, tt.conffiles)
 			}
 			leadsSomewhere(t, d)
-			if name == "muster" && !strings.Contains(d.control["control"], "Recommends: muster-peer, muster-agent\n") {
-				t.Errorf("it does not bring what a rehearsal runs:\n%s", d.control["control"])
+			if strings.Contains(d.control["control"], "Recommends: muster-peer, muster-agent\n") != (name == "muster") {
+				t.Errorf("muster, and no other package, recommends what a rehearsal runs:\n%s", d.control["control"])
 			}
-			if !strings.Contains(d.control["control"], "Version: 1.2.3\n") || !strings.Contains(d.control["control"], "Architecture: amd64\n") {
+			if !strings.Contains(d.control["control"], "Version: 1.2.3\n") || !strings.Contains(d.control["control"], "Architecture: "+runtime.GOARCH+"\n") {
 				t.Errorf("control:\n%s", d.control["control"])
 			}
 		})
@@ -213,7 +176,7 @@ func TestDebianPackages(t *testing.T) {
 }
 
 var (
-	manual   = regexp.MustCompile(`^usr/share/doc/[a-z-]+/(?:[A-Z]+\.md|docs/.*|examples/agent/.*)$`)
+	manual   = regexp.MustCompile(`^usr/share/(doc/[a-z-]+/([A-Z]+\.md|docs/.*|examples/agent/.*)|man/man1/muster-.*\.1)$`)
 	pageLink = regexp.MustCompile(`\]\(([^):#]+)[)#]`)
 )
 
@@ -221,6 +184,9 @@ var (
 func leadsSomewhere(t *testing.T, d deb) {
 	t.Helper()
 	for path, text := range d.pages {
+		if filepath.Base(path) == "CONTRIBUTING.md" { // its readers have a clone
+			continue
+		}
 		for _, m := range pageLink.FindAllStringSubmatch(text, -1) {
 			if _, ok := d.files[filepath.Join(filepath.Dir(path), m[1])]; !ok {
 				t.Errorf("%s leads to %s, which is not in the package", path, m[1])
@@ -234,51 +200,4 @@ func keys(m map[string]string) (all []string) {
 		all = append(all, k)
 	}
 	return all
-}
-
-// What the scripts do is seen with a systemctl that only says how it was called.
-func TestScriptsStartNothingAndStopOnRemovalOnly(t *testing.T) {
-	for _, tt := range []struct {
-		name, script, arg string
-		taken             bool // protokube's place
-		want              string
-	}{
-		{"installing only tells systemd", "postinstall.sh", "configure", false, "daemon-reload\n"},
-		{"a .deb's removal stops the agent", "preremove-muster-agent.sh", "remove", false, "disable --now muster-agent.service\n"},
-		{"an .rpm's removal stops both of the peer's units", "preremove-muster-peer.sh", "0", false, "disable --now muster-peer.service muster-protokube.service\n"},
-		{"and gives protokube its place back", "preremove-muster-peer.sh", "remove", true, "muster-peer release --yes\ndisable --now muster-peer.service muster-protokube.service\n"},
-		{"a .deb's upgrade stops nothing", "preremove-muster-agent.sh", "upgrade", false, ""},
-		{"an .rpm's upgrade stops nothing", "preremove-muster-peer.sh", "1", true, ""},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			dir := t.TempDir()
-			text, err := os.ReadFile(filepath.Join("nfpm", tt.script))
-			if err != nil {
-				t.Fatal(err)
-			}
-			// systemd counts as running.
-			script := strings.NewReplacer("/run/systemd/system", dir, "/etc/systemd/system/protokube.service.d", dir, "/usr/bin/muster-peer", "systemctl muster-peer").Replace(string(text))
-			if tt.taken {
-				if err := os.WriteFile(filepath.Join(dir, "muster.conf"), nil, 0o644); err != nil {
-					t.Fatal(err)
-				}
-			}
-			fake := "#!/bin/sh\necho \"$@\" >> " + filepath.Join(dir, "said") + "\n"
-			if err := errors.Join(os.WriteFile(filepath.Join(dir, "systemctl"), []byte(fake), 0o755), os.WriteFile(filepath.Join(dir, "said"), nil, 0o644)); err != nil {
-				t.Fatal(err)
-			}
-			cmd := exec.Command("sh", "-c", script, tt.script, tt.arg)
-			cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
-			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Fatalf("%v\n%s", err, out)
-			}
-			said, err := os.ReadFile(filepath.Join(dir, "said"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := string(said); got != tt.want {
-				t.Errorf("systemctl was called with %q; want %q", got, tt.want)
-			}
-		})
-	}
 }

@@ -1,12 +1,14 @@
 // Command manual writes the manual pages of Muster's programs, from the same texts
 // as --help: one page for each command of muster (section 1), one for each node
-// program (section 8). It is part of packaging; no program links it.
+// program (section 8). It also writes muster's shell completions. It is part of packaging;
+// no program links it.
 //
 // The texts are typeset verbatim: a Markdown converter would take names such as *.k8s.local and [+] for markup.
 package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -45,7 +47,13 @@ func write(dir string) error {
 			return err
 		}
 	}
-	return nil
+	return writeCompletions(dir)
+}
+
+// writeCompletions writes what muster completion SHELL prints to muster.SHELL.
+func writeCompletions(dir string) error {
+	root, path := cli.Commands(), filepath.Join(dir, "muster.")
+	return errors.Join(root.GenBashCompletionFileV2(path+"bash", true), root.GenZshCompletionFile(path+"zsh"), root.GenFishCompletionFile(path+"fish", true))
 }
 
 // pages returns all pages by file name.

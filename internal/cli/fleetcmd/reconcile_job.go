@@ -44,7 +44,7 @@ func (o *jobFlags) given() (given bool) {
 
 func (o *jobFlags) check() error {
 	if o.Image == "" {
-		return console.Usagef("no image for the Job; give --image, built from packaging/Containerfile with --target fleet")
+		return console.Usagef("no image for the Job; give --image, built by make fleet-image")
 	}
 	for _, name := range []string{"namespace", "service-account", "kubeconfig-secret", "env-secret"} {
 		if f := o.set.Lookup(name); f.Changed && len(validation.IsDNS1123Subdomain(f.Value.String())) > 0 {

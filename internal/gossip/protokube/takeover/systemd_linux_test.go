@@ -87,7 +87,7 @@ func TestTakingOverOnSystemd(t *testing.T) {
 func TestThePackageOnSystemd(t *testing.T) {
 	m := newKopsNode(t)
 	m.Install(t, "../../../../packaging/systemd/muster-peer.service", "/lib/systemd/system/muster-peer.service")
-	m.Install(t, "../../../../packaging/nfpm/preremove-muster-peer.sh", "/opt/prerm")
+	m.Install(t, "../../../../packaging/scripts/preremove-muster-peer.sh", "/opt/prerm")
 	m.Write(t, "/lib/systemd/system/muster-protokube.service", packaging.TakeoverUnit)
 	m.Must(t, "systemctl", "enable", "muster-protokube")
 	// The first boot of an image, which has to end before cloud-init starts nodeup.
