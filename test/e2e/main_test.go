@@ -44,6 +44,7 @@ var scenarios = []scenario{
 	{"guide-faults-1", clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}, injectFaultsIntoKopsGuide},
 	{"karpenter-1", withKarpenter, migrateWithKarpenter},
 	{"karpenter-rollback-1", withKarpenter, rollBackWithKarpenter},
+	{"agent-image-1", oneControlPlaneNode, runAgentImage},
 	{"node-failover", failoverCluster, failOver},
 	{"versus-kops-1", oneControlPlaneNode, compareWithKops},
 	{"node-join", withAddressList, joinWithSilentAddress},

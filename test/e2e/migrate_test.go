@@ -18,6 +18,7 @@ import (
 func migrateToNone(c *cluster) {
 	c.wantUndisturbed(c.measure("none", func() { c.migrate("none") }), c.controlPlaneNodes, len(c.workerImages))
 	c.wantMigrated()
+	runAgentImage(c)
 }
 
 func migrateThroughHybrid(c *cluster) {
