@@ -28,6 +28,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lab/netns"
 	"github.com/muster-dev/muster/internal/lab/proc"
+	"github.com/muster-dev/muster/internal/lab/stall"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
@@ -83,8 +84,8 @@ type Config struct {
 	// Kubernetes are the programs of a real control plane, which needs Netns: Kubernetes refuses API servers that
 	// advertise a loopback address. The zero value means the built-in API server.
 	Kubernetes Kubernetes
-	// Bare omits the kubelet stand-ins: nothing calls the API and nothing is probed. For benchmarks of the node
-	// programs alone.
+	// Bare omits the kubelet stand-ins: nothing calls the API and nothing is probed or monitored. For benchmarks of
+	// the node programs alone.
 	Bare bool
 	// Log gets the starts and ends of processes; nil discards.
 	Log *slog.Logger
@@ -96,6 +97,7 @@ type Lab struct {
 	log           *slog.Logger
 	sup           *proc.Supervisor
 	net           *netns.Network // nil without namespaces
+	stalls        stall.Monitor
 	ca            *enrol.CA
 	loopbackClaim net.Listener // reserves the lab's addresses against other labs
 
@@ -120,7 +122,8 @@ func (l *Lab) startTimeout() time.Duration {
 	return time.Minute
 }
 
-// Run starts a lab, calls use once every node works, and stops the lab when use returns or ctx ends.
+// Run starts a lab, calls use once every node works, and stops the lab when use returns or ctx ends. If the lab
+// cannot start or stop because this machine stalled, the error is a [*stall.Error].
 func Run(ctx context.Context, cfg Config, use func(context.Context, *Lab) error) error {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -131,6 +134,9 @@ func Run(ctx context.Context, cfg Config, use func(context.Context, *Lab) error)
 	}
 	if l.loopbackClaim != nil {
 		defer l.loopbackClaim.Close()
+	}
+	if !cfg.Bare {
+		defer l.monitorStalls(context.WithoutCancel(ctx))()
 	}
 	// The supervisor and the network end after everything that runs on them.
 	base, endBase := context.WithCancel(context.WithoutCancel(ctx))
@@ -148,14 +154,17 @@ func Run(ctx context.Context, cfg Config, use func(context.Context, *Lab) error)
 	}
 	g.Go(func() error {
 		defer finish()
+		began := time.Now()
 		if err := l.startAll(ctx); err != nil {
-			return fmt.Errorf("start the lab: %w", err)
+			return fmt.Errorf("start the lab: %w", l.Stalls().Annotate(err, began, time.Now()))
 		}
 		return use(ctx, l)
 	})
 	err = g.Wait()
+	stopping := time.Now()
 	endBase()
-	return errors.Join(err, infrastructure.Wait())
+	stopErr := infrastructure.Wait()
+	return errors.Join(err, l.Stalls().Annotate(stopErr, stopping, time.Now()))
 }
 
 func newLab(cfg Config) (*Lab, error) {

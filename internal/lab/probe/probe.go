@@ -18,6 +18,7 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -62,8 +63,7 @@ type Config struct {
 	// Interval is the pause between two probes of a path. Default 100 ms. After a failed probe it is shorter, so that
 	// the end of an outage is seen.
 	Interval time.Duration
-	// Timeout bounds one probe, from connection to response. Default 2 s: far less than a kubelet waits, and more
-	// than a busy machine stalls.
+	// Timeout bounds one probe, from connection to response. Default [DefaultTimeout].
 	Timeout time.Duration
 	// Retries is how many new connections are tried at once when a probe's was cut; see [Sample.Passable]. Default none.
 	Retries int
@@ -71,6 +71,9 @@ type Config struct {
 	// unused. Default none.
 	Send func(context.Context, Target) error
 }
+
+// DefaultTimeout is far less than a kubelet waits, and more than a machine delays a probe unless it is overloaded.
+const DefaultTimeout = 2 * time.Second
 
 // Sample is the result of one probe.
 type Sample struct {
@@ -88,6 +91,17 @@ const NoAddress = "has no address"
 
 // OK reports whether the probe was answered.
 func (s Sample) OK() bool { return s.Err == "" }
+
+// Definite reports whether the probe failed in a way that slowness cannot cause: the name had no address, or nothing
+// listened at any of its addresses.
+func (s Sample) Definite() bool {
+	for attempt := range strings.Lines(s.Err) {
+		if !strings.Contains(attempt, NoAddress) && !strings.Contains(attempt, syscall.ECONNREFUSED.Error()) {
+			return false
+		}
+	}
+	return !s.OK()
+}
 
 // retryInterval is the pause after a failed probe.
 const retryInterval = 20 * time.Millisecond
@@ -117,7 +131,7 @@ func Watch(ctx context.Context, cfg Config, sink func(Sample) error) error {
 		cfg.Interval = 100 * time.Millisecond
 	}
 	if cfg.Timeout <= 0 {
-		cfg.Timeout = 2 * time.Second
+		cfg.Timeout = DefaultTimeout
 	}
 	if len(cfg.Targets) == 0 {
 		return errors.New("nothing to probe")

@@ -99,6 +99,9 @@ type Process struct {
 // Name returns the name in the spec.
 func (p *Process) Name() string { return p.spec.Name }
 
+// Path returns the path of the binary in the spec.
+func (p *Process) Path() string { return p.spec.Path }
+
 // PID returns the process id. It is meaningful until [Process.Exited] closes.
 func (p *Process) PID() int { return p.pid }
 
