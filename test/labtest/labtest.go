@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // Up runs muster lab up, with the programs in bin, and stops the lab at the end of the test.
@@ -72,7 +73,7 @@ type Measured struct {
 	Losses       map[string][]probe.Loss // periods without any working path, by worker
 }
 
-// Measure returns the measurements so far.
+// Measure returns the measurements so far. It ends the test if stalls of this machine have spoiled them.
 func Measure(t *testing.T, client labctl.Client) Measured {
 	t.Helper()
 	st, err := client.Status(t.Context())
@@ -98,7 +99,23 @@ func Measure(t *testing.T, client labctl.Client) Measured {
 			}
 		}
 	}
+	if onlyInStalls(st) {
+		fixture.Missing(t, "a machine that is not overloaded: probes went unanswered while %s", st.Stalls.Describe(st.Since, time.Now()))
+	}
 	return m
+}
+
+// onlyInStalls reports whether workers lost their paths, and every loss began and ended within reach of a stall.
+func onlyInStalls(st labctl.Status) bool {
+	for _, losses := range st.Losses {
+		for _, l := range losses {
+			first, last := probe.Sample{Began: l.Began, Err: l.Err}, probe.Sample{Began: l.Began.Add(l.Lasts), Err: l.Err}
+			if l.Lasts == 0 || !st.Stalls.ExplainsProbe(first) || !st.Stalls.ExplainsProbe(last) {
+				return false
+			}
+		}
+	}
+	return len(st.Losses) > 0
 }
 
 // Drive carries out a plan with reconcile.Run, forward or back, and releases each hold. It returns like Run, but never at a

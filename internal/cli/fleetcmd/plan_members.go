@@ -113,9 +113,12 @@ func planLab(ctx context.Context, s console.Streams, dir string, ask plan.Option
 	if m.Lab, err = filepath.Abs(dir); err != nil {
 		return m, err
 	}
-	lab, err := labctl.Client{Dir: m.Lab}.Status(ctx)
-	if err != nil {
+	lab, err := labctl.Client{Dir: m.Lab}.Outline(ctx)
+	if errors.Is(err, labctl.ErrNoLab) {
 		return m, console.Usagef("--lab %s: %w", dir, err)
+	}
+	if err != nil {
+		return m, err
 	}
 	manifest, err := s.ReadManifest(ctx, lab.Manifest)
 	if err != nil {

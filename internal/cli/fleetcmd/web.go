@@ -2,6 +2,7 @@ package fleetcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -77,7 +78,7 @@ func (o *webOptions) config(ctx context.Context, s console.Streams, patterns []s
 		if dir, err = filepath.Abs(dir); err != nil {
 			return cfg, err
 		}
-		if _, err := (labctl.Client{Dir: dir}).Status(ctx); err != nil && labctl.StoredCluster(dir) == "" {
+		if _, err := (labctl.Client{Dir: dir}).Outline(ctx); errors.Is(err, labctl.ErrNoLab) && labctl.StoredCluster(dir) == "" {
 			return cfg, console.Usagef("no lab answers: %w --dir %s", err, console.Quote(dir))
 		}
 		if err := os.MkdirAll(labctl.StoreDir(dir), 0o755); err != nil { // a lab has none before its first run

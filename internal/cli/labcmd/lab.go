@@ -112,8 +112,11 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 			return console.Usagef("--netns: %w", err)
 		}
 	}
-	if _, err := (labctl.Client{Dir: dir}).Status(ctx); err == nil {
+	if _, err := (labctl.Client{Dir: dir}).Outline(ctx); err == nil || errors.Is(err, labctl.ErrSlowLab) {
 		return console.Usagef("a lab is running in %s already; %s ends it", dir, labCommand(dir, "down"))
+	}
+	if ctx.Err() != nil {
+		return ctx.Err() // a lab may be running, and its directory must not be cleared
 	}
 	programs, err := lab.FindPrograms()
 	if err != nil {
@@ -221,7 +224,7 @@ func awaitLab(ctx context.Context, dir string, supervisor *exec.Cmd) error {
 	gone := make(chan error, 1)
 	go func() { gone <- supervisor.Wait() }() // ends with the supervisor, or with this program
 	for {
-		if _, err := (labctl.Client{Dir: dir}).Status(ctx); err == nil {
+		if _, err := (labctl.Client{Dir: dir}).Outline(ctx); err == nil {
 			return nil
 		}
 		select {

@@ -42,10 +42,14 @@ func (f *runFlags) resolve(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	name := labctl.StoredCluster(dir)
-	if st, err := (labctl.Client{Dir: dir}).Status(cmd.Context()); err == nil {
+	switch st, err := (labctl.Client{Dir: dir}).Outline(cmd.Context()); {
+	case err == nil:
 		name = st.Cluster
-	} else if name == "" {
+	case name != "": // the journal outlives the lab
+	case errors.Is(err, labctl.ErrNoLab):
 		return console.Usagef("no lab answers: %w --dir %s", err, f.dir)
+	default:
+		return err
 	}
 	f.dir, f.Name, f.State = dir, name, "file://"+labctl.StoreDir(dir)
 	return os.MkdirAll(labctl.StoreDir(dir), 0o755)

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"syscall"
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab"
@@ -18,6 +19,9 @@ import (
 
 // ErrNoLab says that no lab runs in a directory.
 var ErrNoLab = errors.New("no lab is running")
+
+// ErrSlowLab says that a lab is running but did not answer in time.
+var ErrSlowLab = errors.New("is running but did not answer")
 
 // Client talks to the supervisor of the lab in a directory.
 type Client struct{ Dir string }
@@ -30,8 +34,17 @@ const (
 
 // call makes one request. A payload is sent as JSON unless it is nil.
 func (c Client) call(ctx context.Context, timeout time.Duration, method, path string, payload, result any) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	err := c.request(bounded, method, path, payload, result)
+	// EAGAIN: the socket's queue of connections is full.
+	if ctx.Err() == nil && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.EAGAIN)) {
+		return fmt.Errorf("the lab in %s %w within %v; this machine may be overloaded, so try again when it is less busy", c.Dir, ErrSlowLab, timeout)
+	}
+	return err
+}
+
+func (c Client) request(ctx context.Context, method, path string, payload, result any) error {
 	var sent bytes.Buffer
 	if payload != nil {
 		if err := json.NewEncoder(&sent).Encode(payload); err != nil {
@@ -50,7 +63,7 @@ func (c Client) call(ctx context.Context, timeout time.Duration, method, path st
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		if op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "dial" {
+		if op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "dial" && !op.Timeout() && ctx.Err() == nil {
 			return fmt.Errorf("%w in %s; start one with muster lab up -f MANIFEST", ErrNoLab, c.Dir)
 		}
 		return err

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/lab/fault"
 	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/lab/stall"
 )
 
 // Status is the current state of a lab.
@@ -38,6 +39,8 @@ type Status struct {
 	Departed map[string][]probe.Figures `json:"departed,omitempty"`
 	// Losses are the periods in which a worker, removed or not, had no working path, by name.
 	Losses map[string][]probe.Loss `json:"losses,omitempty"`
+	// Stalls are the periods in which this machine did not run the lab's processes.
+	Stalls stall.History `json:"stalls,omitempty"`
 }
 
 // Balancer is a lab's load balancer.
@@ -210,7 +213,7 @@ func (s *supervisor) status(outline bool) (Status, error) {
 	s.mu.Lock()
 	st := Status{
 		Cluster: s.cfg.Cluster.Name, Kops: s.cfg.Kops, Manifest: s.manifest, Dir: s.lab.Dir(), API: string(s.api), Since: s.since,
-		Faults: append([]string{}, s.faults...), Bridges: s.lab.Gossips(),
+		Faults: append([]string{}, s.faults...), Bridges: s.lab.Gossips(), Stalls: s.lab.Stalls(),
 		Departed: make(map[string][]probe.Figures), Losses: make(map[string][]probe.Loss),
 	}
 	s.mu.Unlock()

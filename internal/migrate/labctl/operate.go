@@ -2,6 +2,7 @@ package labctl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab"
+	"github.com/muster-dev/muster/internal/lab/stall"
 	"github.com/muster-dev/muster/internal/migrate/labgate"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -71,7 +73,9 @@ func (s *supervisor) runOperation(ctx, requestCtx context.Context, do func(conte
 		}
 		ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 		defer cancel()
-		done <- do(ctx)
+		began := time.Now()
+		err := do(ctx)
+		done <- s.lab.Stalls().Annotate(err, began, time.Now())
 	})
 	select {
 	case err := <-done:
@@ -100,7 +104,7 @@ func (s *supervisor) handleOperations(ctx context.Context, mux *http.ServeMux) {
 		}
 		var a gateResult
 		a.Verdict, a.Reason = gate.Check(r.Context())
-		respond(w, a, nil)
+		respond(w, a.given(s.lab.Stalls(), gate.Within), nil)
 	})
 	mux.HandleFunc("GET /declared", func(w http.ResponseWriter, _ *http.Request) { respond(w, s.lab.Declared(), nil) })
 	mux.HandleFunc("PUT /declared", func(w http.ResponseWriter, r *http.Request) {
@@ -129,6 +133,15 @@ type gateResult struct {
 	Reason  string         `json:"reason"`
 }
 
+// given returns the result as unknown, with the reason, if stalls have kept the gate from passing within its time.
+func (a gateResult) given(stalls stall.History, within time.Duration) gateResult {
+	now := time.Now()
+	if a.Verdict == report.Pass || !stalls.ExplainsTimeout(now.Add(-within), now) {
+		return a
+	}
+	return gateResult{report.Unknown, a.Reason + "; " + stalls.Describe(now.Add(-within), now)}
+}
+
 // operationTimeout bounds an operation. The longest creates a machine and waits for its daemon.
 const operationTimeout = time.Minute
 
@@ -147,11 +160,22 @@ func (c Client) Gate(cluster string, kind labgate.Kind, node string) (reconcile.
 	gate.Check = func(ctx context.Context) (report.Verdict, string) {
 		var a gateResult
 		if err := c.call(ctx, operationTimeout, http.MethodGet, "/gate?"+query.Encode(), nil, &a); err != nil {
-			return report.Unknown, err.Error()
+			a = gateResult{report.Unknown, err.Error()}
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				a = a.given(c.stalls(context.WithoutCancel(ctx)), gate.Within)
+			}
 		}
 		return a.Verdict, a.Reason
 	}
 	return gate, err
+}
+
+// stalls returns the stalls of the lab's machine, or none if the lab does not answer promptly.
+func (c Client) stalls(ctx context.Context) stall.History {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	st, _ := c.Outline(ctx) // the caller has an error to report already
+	return st.Stalls
 }
 
 // Declared returns what is declared of the lab's cluster.

@@ -84,7 +84,7 @@ func TestNoRequestOutlivesTheSupervisor(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	s := &supervisor{operating: make(chan struct{}, 1)}
+	s := &supervisor{lab: new(lab.Lab), operating: make(chan struct{}, 1)}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	served := make(chan error, 1)
@@ -120,7 +120,7 @@ func TestNoRequestOutlivesTheSupervisor(t *testing.T) {
 
 func TestAnOperationCompletesAfterItsClientDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &supervisor{operating: make(chan struct{}, 1)}
+		s := &supervisor{lab: new(lab.Lab), operating: make(chan struct{}, 1)}
 		requestCtx, disconnect := context.WithCancel(t.Context())
 		var order []string
 		first := make(chan error)
