@@ -26,7 +26,7 @@ func bin(t *testing.T) string {
 // muster runs muster and returns its exit code and output.
 func muster(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	var out, errw bytes.Buffer
 	cmd := exec.CommandContext(ctx, filepath.Join(bin(t), "muster"), args...)
@@ -58,16 +58,26 @@ func rehearse(t *testing.T, args ...string) (report.Result, int) {
 	if t.Failed() || testing.Verbose() {
 		t.Log(stderr)
 	}
+	needConclusive(t, r.Rehearsals...)
 	return r, code
+}
+
+// needConclusive ends a test if this machine stalled in every attempt of a rehearsal.
+func needConclusive(t *testing.T, all ...report.Rehearsal) {
+	t.Helper()
+	for _, r := range all {
+		if r.Inconclusive != "" {
+			fixture.Missing(t, "a machine that is not overloaded: %s", r.Inconclusive)
+		}
+	}
 }
 
 // failedRules returns the short names of the rules that failed.
 func failedRules(r report.Result) (names []string) {
 	for _, one := range r.Rehearsals {
 		for _, rule := range one.Rules {
-			if !rule.Held {
-				name, _, _ := strings.Cut(rule.Name, ":")
-				names = append(names, name)
+			if rule.Broken() {
+				names = append(names, rule.ShortName())
 			}
 		}
 	}

@@ -39,6 +39,7 @@ func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
 			if err := json.Unmarshal([]byte(stdout), &r); err != nil {
 				t.Fatalf("exit %d, no JSON: %v\n%s", code, err, stderr)
 			}
+			needConclusive(t, r.Rehearsals...)
 			if code != want.exit || len(r.Rehearsals) != 1 {
 				t.Fatalf("exit %d, %d rehearsals; want %d, 1\n%s\n%s", code, len(r.Rehearsals), want.exit, details(r), stderr)
 			}

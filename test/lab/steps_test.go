@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,7 @@ func (noProgress) Step(int, string)             {}
 func (noProgress) Acting(string, string)        {}
 func (noProgress) Gate(string, report.Gate)     {}
 func (noProgress) Note(string)                  {}
+func (noProgress) Repeating(int, string)        {}
 func (noProgress) Watch(rehearsal.Pulse)        {}
 
 // rehearseSteps rehearses given steps, with workers as kOps boots them.
@@ -56,15 +58,16 @@ func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...string) 
 	for i, id := range ids {
 		pl.Steps = append(pl.Steps, plan.Planned{Number: i + 1, ID: id, Title: id, Why: "it was thought of"})
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), rehearsal.MaxAttempts*3*time.Minute)
 	defer cancel()
 	r, err := rehearsal.Run(ctx, rehearsal.Config{
 		File: spec, Cluster: c, Overlay: lab.Weave, Plan: &pl, Fault: fault,
-		Dir: dir, Programs: programs, Progress: noProgress{},
+		Dir: filepath.Join(dir, "lab"), Programs: programs, Progress: noProgress{},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+	needConclusive(t, r)
 	return r
 }
 

@@ -18,6 +18,10 @@ func printEvidence(s console.Streams, r report.Rehearsal, of subject) {
 		fmt.Fprint(s.Out, s.Fit(fmt.Sprintf("REFUSED  %s   %s\n", r.Cluster, r.Refused)))
 		return
 	}
+	if r.Inconclusive != "" && len(r.Rules) == 0 { // nothing was measured
+		fmt.Fprint(s.Out, s.Fit(inconclusive(r)))
+		return
+	}
 	var page strings.Builder
 	writeScale(&page, r.Scale)
 	writeWorkers(&page, r)
@@ -35,22 +39,39 @@ func printEvidence(s console.Streams, r report.Rehearsal, of subject) {
 
 // writeVerdict writes the verdict below what it rests on.
 func writeVerdict(w io.Writer, r report.Rehearsal) {
-	if f := r.Fault; f != nil {
+	if f := r.Fault; f != nil && f.During == "" {
+		fmt.Fprintf(w, "\nFAULT    %s was not injected\n", f.Kind)
+	} else if f != nil {
 		fmt.Fprintf(w, "\nFAULT    %s, during %s\n", strings.TrimSuffix(f.What+": "+f.Target, ": "), f.During)
 	}
 	fmt.Fprintln(w, "\nRULES")
 	for _, rule := range r.Rules {
-		mark := "held  "
-		if !rule.Held {
+		mark := "held"
+		if rule.Unknown {
+			mark = "unknown"
+		} else if !rule.Held {
 			mark = "BROKEN"
 		}
-		fmt.Fprintf(w, "  %s  %s (%s)\n", mark, rule.Name, rule.Detail)
+		fmt.Fprintf(w, "  %-7s %s (%s)\n", mark, rule.Name, rule.Detail)
 	}
 	if len(r.Assumed) > 0 {
 		fmt.Fprintf(w, "\ntaken for granted: %s\n", strings.Join(r.Assumed, "; "))
 	}
+	if r.Inconclusive != "" {
+		fmt.Fprint(w, inconclusive(r))
+		return
+	}
+	if n := len(r.Discarded); n > 0 {
+		fmt.Fprintf(w, "\nThis is the result of attempt %d. Before that, this machine stalled.\n", n+1)
+	}
 	fmt.Fprintf(w, "\n%s  %s   %s -> %s   %d probes, %d failed   %d of %d workers lost their last path   %.0f s\n",
 		strings.ToUpper(string(r.Verdict)), r.Cluster, r.From, r.To, r.Probes.Sent, r.Probes.Failed, r.Lost, r.Workers, r.Took.Seconds())
+}
+
+// inconclusive returns the verdict of a rehearsal that could not be judged.
+func inconclusive(r report.Rehearsal) string {
+	return fmt.Sprintf("\nINCONCLUSIVE  %s   %s -> %s   %s\nIn the last attempt: %s.\nThis is neither a pass nor a failure of the cluster.\n",
+		r.Cluster, r.From, r.To, console.Count(len(r.Discarded)+1, "attempt", "attempts"), r.Inconclusive)
 }
 
 // writeCourse writes which of Muster's binaries the plan runs on nodes, and the steps.

@@ -140,6 +140,16 @@ func (p *printer) Note(text string) {
 	p.line("           %s", text)
 }
 
+// Repeating implements rehearse.Progress.
+func (p *printer) Repeating(attempt int, why string) {
+	p.finish()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.began, p.pulse, p.last, p.spark = time.Now(), rehearse.Pulse{}, rehearse.Pulse{}, nil
+	p.line("attempt %d was inconclusive: %s", attempt-1, why)
+	p.line("repeating the rehearsal, attempt %d of %d", attempt, rehearse.MaxAttempts)
+}
+
 // plainEvery is how many pulses pass between two lines where nothing can be
 // redrawn: ten seconds.
 const plainEvery = 20

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -60,7 +61,9 @@ concern the cloud alone change nothing in the lab: every node is looked at inste
 "muster rehearse cluster NAME" reads the spec from the state store, looks at the
 cluster itself, and rehearses the plan for what it sees.
 
-It ends with a verdict and evidence, and exits 0 only if every rule held.
+It ends with a verdict and evidence, and exits 0 only if every rule held. If this
+machine stalls, the rehearsal is repeated. After three such attempts it ends as
+INCONCLUSIVE, with exit code 3.
 ` + faultHelp("--fault KIND disturbs the cluster while the first worker is on its way:") + "\n" + console.ExitCodes,
 		Example: `  muster rehearse -f cluster.yaml --to none
   muster rehearse -f cluster.yaml --plan plan.yaml
@@ -203,8 +206,10 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 		}
 	}
 	switch {
-	case anyFailed(all):
+	case slices.ContainsFunc(all, report.Rehearsal.Failed):
 		return errors.New("the rehearsal failed: " + brokenRules(all))
+	case result.Inconclusive:
+		return console.Findings{Err: errors.New("the rehearsal was inconclusive because this machine is overloaded; run it again when the machine is less busy, or on one with more CPUs")}
 	case refused > 0:
 		return console.Refusef("%d of %d refused", refused, len(all))
 	}
@@ -283,23 +288,13 @@ func workDir(dir string) (base string, keep bool, err error) {
 	return base, true, os.MkdirAll(base, 0o755)
 }
 
-func anyFailed(all []report.Rehearsal) bool {
-	for _, r := range all {
-		if r.Refused == "" && r.Verdict != report.Pass {
-			return true
-		}
-	}
-	return false
-}
-
-// brokenRules names the rules that did not hold.
+// brokenRules names the rules that were broken.
 func brokenRules(all []report.Rehearsal) string {
 	var names []string
 	for _, r := range all {
 		for _, rule := range r.Rules {
-			if !rule.Held {
-				name, _, _ := strings.Cut(rule.Name, ":")
-				names = append(names, r.Cluster+" "+name)
+			if rule.Broken() {
+				names = append(names, r.Cluster+" "+rule.ShortName())
 			}
 		}
 	}

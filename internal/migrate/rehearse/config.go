@@ -53,7 +53,7 @@ func (c Config) API() string {
 // Progress receives the events of a rehearsal. Its methods are called from several
 // goroutines.
 type Progress interface {
-	// Started is called once, when the lab is up.
+	// Started is called when the lab is up, once for each attempt.
 	Started(layout lab.Layout, steps int, processes int)
 	// Step is called when a step begins; number counts from 1.
 	Step(number int, title string)
@@ -65,6 +65,8 @@ type Progress interface {
 	Note(text string)
 	// Watch is called twice a second with the probers' figures.
 	Watch(Pulse)
+	// Repeating is called before the second and later attempts, with the reason why the last one was inconclusive.
+	Repeating(attempt int, why string)
 }
 
 // Pulse is a snapshot of the probers' figures.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/lab/stall"
 	"github.com/muster-dev/muster/internal/migrate/labgate"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bylab"
@@ -34,7 +35,7 @@ func (r *rehearsal) pulse() Pulse {
 	p := Pulse{Working: make(map[probe.Path]int)}
 	for _, w := range r.evidence.PerNode {
 		p.Workers++
-		o, err := r.measured(w.Name)
+		o, err := r.measured(w.Name, nil)
 		if err != nil {
 			continue // conclude reports it
 		}
@@ -84,8 +85,13 @@ func (r *rehearsal) gossipOn(node string) (report.Gossip, error) {
 	return g, err
 }
 
-// measured returns what the probers have measured in a worker's place: its own and those of its successors.
-func (r *rehearsal) measured(place string) (all lab.Observation, err error) {
+// A measurement is what the probers have measured in a worker's place: its own and those of its successors.
+type measurement struct {
+	lab.Observation
+	stalledLosses []probe.Loss // those that the stalls explain; they are not in Losses
+}
+
+func (r *rehearsal) measured(place string, stalls stall.History) (all measurement, err error) {
 	of := r.lab.Departed()
 	for _, n := range r.lab.Layout().Workers() {
 		if bylab.Place(n.Group, n.Name) != place {
@@ -98,12 +104,24 @@ func (r *rehearsal) measured(place string) (all lab.Observation, err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(of)) {
 		if o := of[name]; bylab.Place(o.Group, name) == place {
-			all.Figures, all.Losses, all.Failures = sum(all.Figures, o.Figures), append(all.Losses, o.Losses...), append(all.Failures, o.Failures...)
+			all.add(o, stalls)
 		}
 	}
 	slices.Sort(all.Working)
 	all.Working = slices.Compact(all.Working)
 	return all, nil
+}
+
+// add adds what one worker has measured.
+func (m *measurement) add(o lab.Observation, stalls stall.History) {
+	m.Figures, m.Failures = sum(m.Figures, o.Figures), append(m.Failures, o.Failures...)
+	for _, loss := range o.Losses {
+		if len(stalls) > 0 && stalls.ExplainsLoss(loss, o.Failures) {
+			m.stalledLosses = append(m.stalledLosses, loss)
+		} else {
+			m.Losses = append(m.Losses, loss)
+		}
+	}
 }
 
 // sum adds figures, path by path.
@@ -138,15 +156,15 @@ func (r *rehearsal) conclude() error {
 		}
 	}
 	e := &r.evidence
-	e.Workers = len(e.PerNode)
+	e.Workers, e.Stalls, r.ended = len(e.PerNode), r.lab.Stalls(), time.Now()
 	var failures []probe.Sample
 	for i := range e.PerNode {
 		w := &e.PerNode[i]
-		o, err := r.measured(w.Name)
+		o, err := r.measured(w.Name, e.Stalls)
 		if err != nil {
 			return err
 		}
-		w.Paths, w.Losses, w.GossipAfter = o.Figures, o.Losses, gossip[w.Name]
+		w.Paths, w.Losses, w.StalledLosses, w.GossipAfter = o.Figures, o.Losses, o.stalledLosses, gossip[w.Name]
 		if s, ok := r.stranded[w.Name]; ok {
 			w.Losses = slices.Insert(w.Losses, 0, s.loss())
 		}
@@ -163,8 +181,6 @@ func (r *rehearsal) conclude() error {
 		}
 	}
 	e.Rules = r.judge(failures, gossiping)
-	if !slices.ContainsFunc(e.Rules, func(rule report.Rule) bool { return !rule.Held }) {
-		e.Verdict = report.Pass
-	}
+	r.decide()
 	return nil
 }

@@ -53,15 +53,24 @@ func (r *recorder) Acting(a reconcile.Action) {
 }
 
 func (r *recorder) Gate(node string, g report.Gate) {
+	if now := time.Now(); g.Verdict != report.Pass && r.failure == nil {
+		r.failure = &failure{began: now.Add(-g.Took), ended: now, gate: &g}
+		if r.failure.explainedBy(r.lab.Stalls()) {
+			g.Verdict = report.Unknown
+		}
+	}
 	a := r.action()
 	a.Gates = append(a.Gates, g)
 	r.cfg.Progress.Gate(node, g)
 }
 
-func (r *recorder) Outcome(_ reconcile.Action, failure string) {
+func (r *recorder) Outcome(_ reconcile.Action, why string) {
+	if why != "" && r.failure == nil {
+		r.failure = &failure{began: r.actionBegan, ended: time.Now()}
+	}
 	a := r.action()
 	if len(a.Gates) == 0 {
-		a.Error = failure
+		a.Error = why
 	}
 	a.Took, r.step().Took = time.Since(r.actionBegan), time.Since(r.stepBegan)
 	r.noteRescues(len(r.evidence.Steps))

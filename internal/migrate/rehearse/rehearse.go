@@ -3,7 +3,8 @@
 // a prober on every worker calls the API continuously. The result is evidence.
 //
 // A rehearsal passes only if every gate passed and every rule held from the first
-// probe to the last. What could not be measured does not count as held.
+// probe to the last. What could not be measured does not count as held. What a stall of
+// this machine explains does not count as broken either: the rehearsal is inconclusive.
 package rehearse
 
 import (
@@ -27,11 +28,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// Run rehearses one cluster. An error means that the rehearsal itself failed: bad
-// input ([lab.UsageError]), an interrupt, or a lab that did not come up. A rehearsal
-// that a gate stopped or that broke a rule is evidence with the verdict fail, and
-// no error.
-func Run(ctx context.Context, cfg Config) (report.Rehearsal, error) {
+// attempt rehearses a cluster once, on a new lab.
+func attempt(ctx context.Context, cfg Config) (report.Rehearsal, error) {
 	cfg, scale := cfg.ScaleDown()
 	r := &rehearsal{cfg: cfg, evidence: cfg.Evidence()}
 	e, on := &r.evidence, cfg.lab()
@@ -53,9 +51,11 @@ func Run(ctx context.Context, cfg Config) (report.Rehearsal, error) {
 	if e.Programs, err = cfg.inspectPrograms(); err != nil {
 		return *e, err
 	}
-	began := time.Now()
-	err = labctl.With(ctx, on, r.rehearseOn)
-	e.Took = time.Since(began)
+	r.began = time.Now()
+	err = labctl.With(ctx, on, func(ctx context.Context, l *lab.Lab, client labctl.Client) error {
+		return annotateStalls(l, r.rehearseOn(ctx, l, client))
+	})
+	e.Took = time.Since(r.began)
 	return *e, err
 }
 
@@ -67,7 +67,11 @@ type rehearsal struct {
 	complete bool                  // every step was carried out and every gate passed
 	stopped  string                // where and why it stopped, if it did
 	stranded map[string]*stranding // by worker
+	failure  *failure              // what stopped it; nil if nothing did
 
+	began, ready, ended time.Time // when the lab was started, was up, and was last observed
+
+	faultErr *failure // nil unless the fault could not be injected or repaired
 	fault    fault.Kind
 	strike   *fault.Strike // nil until the fault begins
 	striking sync.WaitGroup
@@ -75,7 +79,7 @@ type rehearsal struct {
 
 // rehearseOn rehearses on a lab that is up.
 func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Client) error {
-	r.lab = l
+	r.lab, r.ready = l, time.Now()
 	if err := client.Declare(ctx, r.cfg.declare); err != nil {
 		return err
 	}
@@ -95,6 +99,7 @@ func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Cl
 		Plan: file, Store: &mem.Store{Name: "rehearsal"}, Owner: "rehearsal", Progress: course,
 		Executor: &trials{Executor: bylab.StandIn(client, file.Problem), cfg: r.cfg, lab: l},
 	})
+	returned := time.Now()
 	r.striking.Wait()
 	stopWatching()
 	watch.Wait()
@@ -102,7 +107,12 @@ func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Cl
 		return err
 	}
 	if r.complete = result.Ended == reconcile.EndedDone; !r.complete {
-		r.stopped = course.where() + ": " + strings.Join(strings.Fields(result.Why), " ")
+		r.failure = cmp.Or(r.failure, &failure{began: returned.Add(-longestRequest), ended: returned})
+		why := result.Why
+		if g := r.failure.gate; g != nil { // the run knows nothing of stalls, and has the gate as failed
+			why = strings.Replace(why, fmt.Sprintf("%q: %s:", g.Name, report.Fail), fmt.Sprintf("%q: %s:", g.Name, g.Verdict), 1)
+		}
+		r.stopped = course.where() + ": " + oneLine(why)
 		r.cfg.Progress.Note("stopped at " + r.stopped)
 	}
 	return r.conclude()
@@ -136,7 +146,7 @@ func (r *rehearsal) disturb(ctx context.Context, a reconcile.Action) {
 	f.Target, f.During = r.strike.Target, fmt.Sprintf("step %d: %s", n, step.Title)
 	r.striking.Go(func() {
 		if err := r.strike.Run(ctx, r.lab, r.cfg.Progress.Note); err != nil {
-			f.Error = err.Error()
+			f.Error, r.faultErr = err.Error(), &failure{began: r.strike.Began, ended: time.Now()}
 			r.cfg.Progress.Note("fault: " + f.Error)
 		}
 	})

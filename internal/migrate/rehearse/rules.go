@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -30,9 +31,26 @@ func rule(name string, held bool, format string, args ...any) report.Rule {
 	return report.Rule{Name: name, Held: held, Detail: fmt.Sprintf(format, args...)}
 }
 
+// unknown returns a rule that could not be judged.
+func unknown(name, format string, args ...any) report.Rule {
+	return report.Rule{Name: name, Unknown: true, Detail: fmt.Sprintf(format, args...)}
+}
+
+// stalled returns how long this machine stalled, if that explains a failure, or else "".
+func (r *rehearsal) stalled(f *failure) string {
+	if f == nil || !f.explainedBy(r.evidence.Stalls) {
+		return ""
+	}
+	return r.evidence.Stalls.Describe(f.began, f.ended)
+}
+
 func (r *rehearsal) everyGate() report.Rule {
 	const name = "gates: every step's gates passed"
 	if !r.complete {
+		// A fault that was cut short may have left a node off for good.
+		if stalled := cmp.Or(r.stalled(r.failure), r.stalled(r.faultErr)); stalled != "" {
+			return unknown(name, "%s; stopped at %s", stalled, r.stopped)
+		}
 		return rule(name, false, "stopped at %s", r.stopped)
 	}
 	asked := 0
@@ -51,9 +69,13 @@ func (r *rehearsal) steady() report.Rule {
 	}
 	var worst string
 	var longest time.Duration
+	stalledWorkers := 0
 	for _, w := range r.evidence.PerNode {
 		if len(w.Paths) == 0 {
 			return rule(name, false, "nothing was measured on %s", w.Name)
+		}
+		if len(w.StalledLosses) > 0 {
+			stalledWorkers++
 		}
 		for _, l := range w.Losses {
 			if worst == "" || l.Lasts > longest {
@@ -63,6 +85,12 @@ func (r *rehearsal) steady() report.Rule {
 	}
 	if worst != "" {
 		return rule(name, false, "%d of %d workers were without any; longest: %s", r.evidence.Lost, len(r.evidence.PerNode), worst)
+	}
+	if stalledWorkers > 0 {
+		return unknown(name, "probes of %d of %d workers went unanswered while this machine stalled", stalledWorkers, len(r.evidence.PerNode))
+	}
+	if s, found := r.evidence.Stalls.Unobserved(r.ready); found {
+		return unknown(name, "this machine stalled for %.1f s from %s, long enough to hide an outage", s.Lasts.Seconds(), s.Began.Format("15:04:05.000"))
 	}
 	return rule(name, len(r.evidence.PerNode) > 0, "%d workers, %d probes", len(r.evidence.PerNode), r.evidence.Probes.Sent)
 }
@@ -81,7 +109,7 @@ func (r *rehearsal) joins() report.Rule {
 // may be gone.
 func (r *rehearsal) balancer(failures []probe.Sample) report.Rule {
 	const name = "balancer: no new connection through a local balancer failed"
-	sent, failed, inFlight := 0, 0, 0
+	sent, failed, inFlight, stalled := 0, 0, 0, 0
 	for _, w := range r.evidence.PerNode {
 		for _, f := range w.Paths {
 			if f.Path == probe.LocalBalancer {
@@ -95,6 +123,8 @@ func (r *rehearsal) balancer(failures []probe.Sample) report.Rule {
 		case s.Path != probe.LocalBalancer:
 		case r.strike != nil && s.Began.Before(r.strike.Complete) && s.Began.Add(s.Took).After(r.strike.Began):
 			inFlight++
+		case r.evidence.Stalls.ExplainsProbe(s):
+			stalled++
 		default:
 			failed++
 			last = "; last: " + s.Err
@@ -103,6 +133,12 @@ func (r *rehearsal) balancer(failures []probe.Sample) report.Rule {
 	detail := fmt.Sprintf("%d sent, %d failed%s", sent, failed, last)
 	if inFlight > 0 {
 		detail += fmt.Sprintf(" (and %d under way when the fault struck)", inFlight)
+	}
+	switch {
+	case failed == 0 && stalled > 0:
+		return unknown(name, "%d sent, %d unanswered while this machine stalled", sent, stalled)
+	case sent == 0 && !r.complete:
+		return unknown(name, "the rehearsal stopped before a worker had one")
 	}
 	return rule(name, sent > 0 && failed == 0, "%s", detail)
 }
@@ -127,13 +163,22 @@ func (r *rehearsal) neverEmpty(failures []probe.Sample) report.Rule {
 
 // faultInjected: a rehearsal whose fault did not happen proves nothing about it.
 func (r *rehearsal) faultInjected() report.Rule {
-	const name = "fault: what was to go wrong went wrong"
+	const name = "fault: the requested fault was injected"
 	f := r.evidence.Fault
-	if f.Error != "" {
+	switch stalled := r.stalled(r.faultErr); {
+	case stalled != "":
+		return unknown(name, "%s; %s: %s", stalled, f.Kind, f.Error)
+	case f.Error != "":
 		return rule(name, false, "%s: %s", f.Kind, f.Error)
+	case r.strike == nil && !r.complete:
+		return unknown(name, "the rehearsal stopped before %s was due", f.Kind)
+	case r.strike == nil:
+		return rule(name, false, "the plan has no action during which to inject %s", f.Kind)
 	}
-	return rule(name, r.strike != nil, "%s, during %s", f.Kind, f.During)
+	return rule(name, true, "%s, during %s", f.Kind, f.During)
 }
+
+const stoppedEarly = "the rehearsal stopped before the end of the migration"
 
 func (r *rehearsal) gossipGone(gossiping []string) report.Rule {
 	name := "gossip: none left on any node"
@@ -145,7 +190,13 @@ func (r *rehearsal) gossipGone(gossiping []string) report.Rule {
 				workers++
 			}
 		}
+		if workers > 0 && !r.complete {
+			return unknown(name, stoppedEarly)
+		}
 		return rule(name, workers == 0 && len(r.evidence.PerNode) > 0, "%d of %d workers gossip", workers, len(r.evidence.PerNode))
+	}
+	if len(gossiping) > 0 && !r.complete {
+		return unknown(name, stoppedEarly)
 	}
 	if len(gossiping) > 0 {
 		return rule(name, false, "still on %s", strings.Join(gossiping, ", "))

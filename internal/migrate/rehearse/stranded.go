@@ -40,7 +40,7 @@ func (r *rehearsal) noteStranded() error {
 // noteRescues records which of them have a path by now.
 func (r *rehearsal) noteRescues(step int) {
 	for name, s := range r.stranded {
-		if o, err := r.measured(name); s.until == 0 && err == nil && len(o.Working) > 0 {
+		if o, err := r.measured(name, nil); s.until == 0 && err == nil && len(o.Working) > 0 {
 			s.ended, s.until = time.Now(), step
 		}
 	}

@@ -6,9 +6,12 @@
 package report
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/lab/stall"
 )
 
 // Verdict is the result of a gate or of a whole rehearsal.
@@ -52,6 +55,17 @@ type Rule struct {
 	Name   string `json:"name"`
 	Held   bool   `json:"held"`
 	Detail string `json:"detail"`
+	// Unknown says that a rule that is not Held could not be judged: the machine stalled, or the rehearsal stopped first.
+	Unknown bool `json:"unknown,omitempty"`
+}
+
+// Broken reports whether the rule is known not to have held.
+func (r Rule) Broken() bool { return !r.Held && !r.Unknown }
+
+// ShortName returns the word before the colon in the rule's name.
+func (r Rule) ShortName() string {
+	name, _, _ := strings.Cut(r.Name, ":")
+	return name
 }
 
 // Gossip is what gossips on a node, read from the kernel rather than the configuration.
@@ -71,6 +85,8 @@ type Worker struct {
 	Losses       []probe.Loss    `json:"losses,omitempty"`
 	GossipBefore Gossip          `json:"gossipBefore"`
 	GossipAfter  Gossip          `json:"gossipAfter"`
+	// StalledLosses are the periods without a working path that a stall of the machine explains. They are not in Losses.
+	StalledLosses []probe.Loss `json:"stalledLosses,omitempty"`
 }
 
 // Program is the composition of a role's program, read from the binary.
@@ -87,7 +103,7 @@ type Program struct {
 type Fault struct {
 	Kind   string `json:"kind"`
 	Target string `json:"target,omitempty"`
-	During string `json:"during"` // the step during which it was injected
+	During string `json:"during"` // the step during which it was injected; empty if it never was
 	What   string `json:"what"`
 	Error  string `json:"error,omitempty"`
 }
@@ -124,7 +140,16 @@ type Rehearsal struct {
 	Dir      string        `json:"dir,omitempty"` // where logs and samples are kept
 
 	Scale *Scale `json:"scaledDown,omitempty"` // nil if the cluster was rehearsed at its own size
+
+	// Inconclusive says why the rehearsal could not be judged. The verdict is then Fail, as it is for one that was refused:
+	// readers of the JSON know two verdicts, and must not take this for a pass.
+	Inconclusive string        `json:"inconclusive,omitempty"`
+	Discarded    []string      `json:"discardedAttempts,omitempty"` // why each earlier attempt was inconclusive
+	Stalls       stall.History `json:"stalls,omitempty"`            // of the machine, in the last attempt
 }
+
+// Failed reports whether the cluster was rehearsed and a rule was broken.
+func (r Rehearsal) Failed() bool { return r.Verdict != Pass && r.Refused == "" && r.Inconclusive == "" }
 
 // New returns a rehearsal without evidence. Its verdict is Fail until something else is known.
 func New(file, cluster, to string) Rehearsal {
@@ -142,6 +167,8 @@ type Result struct {
 	Workers    int         `json:"workers"`
 	Gossip     int         `json:"workersGossiping"`
 	Rehearsals []Rehearsal `json:"rehearsals"`
+	// Inconclusive says that some rehearsal was inconclusive, and that none failed otherwise.
+	Inconclusive bool `json:"inconclusive,omitempty"`
 }
 
 // Combine sums up rehearsals. It passes only if there is at least one and all passed. A refused one has not passed.
@@ -156,7 +183,9 @@ func Combine(all []Rehearsal) Result {
 		if one.Verdict != Pass {
 			r.Verdict = Fail
 		}
+		r.Inconclusive = r.Inconclusive || one.Inconclusive != ""
 	}
+	r.Inconclusive = r.Inconclusive && !slices.ContainsFunc(all, Rehearsal.Failed)
 	if len(all) == 0 {
 		r.Verdict = Fail
 	}

@@ -7,6 +7,7 @@ import (
 func TestCombine(t *testing.T) {
 	good := Rehearsal{Verdict: Pass, Probes: Probes{Sent: 10, Failed: 1}, Lost: 0, Workers: 3}
 	bad := Rehearsal{Verdict: Fail, Probes: Probes{Sent: 5, Failed: 2}, Lost: 1, Workers: 2, Gossip: 1}
+	stalled := Rehearsal{Verdict: Fail, Inconclusive: "this machine stalled"}
 	for _, tt := range []struct {
 		name string
 		all  []Rehearsal
@@ -20,6 +21,8 @@ func TestCombine(t *testing.T) {
 			Result{Verdict: Fail, Probes: Probes{15, 3}, Lost: 1, Workers: 5, Gossip: 1}},
 		{"a refusal is no pass", []Rehearsal{good, {Verdict: Fail, Refused: "no load balancer"}},
 			Result{Verdict: Fail, Probes: Probes{10, 1}, Workers: 3}},
+		{"inconclusive is no pass", []Rehearsal{good, stalled}, Result{Verdict: Fail, Inconclusive: true, Probes: Probes{10, 1}, Workers: 3}},
+		{"a failure is conclusive", []Rehearsal{stalled, bad}, Result{Verdict: Fail, Probes: Probes{5, 2}, Lost: 1, Workers: 2, Gossip: 1}},
 		{"unknown is no pass", []Rehearsal{{Verdict: Unknown}}, Result{Verdict: Fail}},
 		{"a missing verdict is no pass", []Rehearsal{{}}, Result{Verdict: Fail}},
 	} {
@@ -29,7 +32,7 @@ func TestCombine(t *testing.T) {
 				t.Errorf("%d rehearsals, want %d", len(got.Rehearsals), len(tt.all))
 			}
 			if got.Verdict != tt.want.Verdict || got.Probes != tt.want.Probes || got.Lost != tt.want.Lost ||
-				got.Workers != tt.want.Workers || got.Gossip != tt.want.Gossip {
+				got.Workers != tt.want.Workers || got.Gossip != tt.want.Gossip || got.Inconclusive != tt.want.Inconclusive {
 				t.Errorf("got %+v, want %+v", got, tt.want)
 			}
 		})
