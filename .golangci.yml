@@ -23,6 +23,7 @@ run:
     - kops
     - kops135
     - lab
+    - overload
     - packages
     - peers
     - protokube
