@@ -1,7 +1,6 @@
 package rehearse
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -36,20 +35,15 @@ func unknown(name, format string, args ...any) report.Rule {
 	return report.Rule{Name: name, Unknown: true, Detail: fmt.Sprintf(format, args...)}
 }
 
-// stalled returns how long this machine stalled, if that explains a failure, or else "".
-func (r *rehearsal) stalled(f *failure) string {
-	if f == nil || !f.explainedBy(r.evidence.Stalls) {
-		return ""
-	}
-	return r.evidence.Stalls.Describe(f.began, f.ended)
-}
+// stalled reports whether there is a failure, and stalls of this machine explain it.
+func (r *rehearsal) stalled(f *failure) bool { return f != nil && f.explainedBy(r.evidence.Stalls) }
 
 func (r *rehearsal) everyGate() report.Rule {
 	const name = "gates: every step's gates passed"
 	if !r.complete {
 		// A fault that was cut short may have left a node off for good.
-		if stalled := cmp.Or(r.stalled(r.failure), r.stalled(r.faultErr)); stalled != "" {
-			return unknown(name, "%s; stopped at %s", stalled, r.stopped)
+		if r.stalled(r.failure) || r.stalled(r.faultErr) {
+			return unknown(name, "stopped at %s", r.stopped)
 		}
 		return rule(name, false, "stopped at %s", r.stopped)
 	}
@@ -165,9 +159,9 @@ func (r *rehearsal) neverEmpty(failures []probe.Sample) report.Rule {
 func (r *rehearsal) faultInjected() report.Rule {
 	const name = "fault: the requested fault was injected"
 	f := r.evidence.Fault
-	switch stalled := r.stalled(r.faultErr); {
-	case stalled != "":
-		return unknown(name, "%s; %s: %s", stalled, f.Kind, f.Error)
+	switch {
+	case r.stalled(r.faultErr):
+		return unknown(name, "%s, while this machine stalled: %s", f.Kind, f.Error)
 	case f.Error != "":
 		return rule(name, false, "%s: %s", f.Kind, f.Error)
 	case r.strike == nil && !r.complete:
