@@ -49,7 +49,7 @@ func TestReleasedFiles(t *testing.T) {
 	}
 }
 
-// The files of 6817821 that only the tests in aws_linux_test.go cover, since they need the emulated AWS.
+// The files that only the tests in aws_linux_test.go cover, since they need the emulated AWS.
 var (
 	awsOutputFiles = []string{
 		"aws/exit-codes.txt", "aws/audit.json", "aws/audit.sarif", "aws/ready-for-1.37.json", "aws/describe.json", "aws/plan.json",
@@ -69,7 +69,7 @@ func TestEveryReleasedFileHasATest(t *testing.T) {
 		}
 		release := folder.Name()
 		var patterns []string
-		if release == "6817821" {
+		if slices.Contains(since6817821, release) {
 			patterns = slices.Concat(awsOutputFiles, fleetFiles)
 		}
 		for _, check := range checks {

@@ -27,6 +27,10 @@ import (
 
 // The control plane that muster init made forms its gossip mesh, and enrols a worker of today.
 func checkNewControlPlane(w *workdir) {
+	const cp = "init/nodes/cp-1"
+	if _, err := os.Stat(w.path(cp + "/tokens.json")); err == nil {
+		w.listsTokens(cp)
+	}
 	subnet := loopbackSubnet()
 	for i, dir := range w.glob("init/nodes/*") {
 		w.reissue(dir, w.caKey(dir))
@@ -34,10 +38,6 @@ func checkNewControlPlane(w *workdir) {
 		w.edit(dir+"/node.yaml", "10.0.0.", subnet)
 		w.serveAPI(dir, fmt.Sprint(subnet, i+1, ":6443"))
 		w.start("muster-peer", dir, fmt.Sprint(subnet, i+1))
-	}
-	const cp = "init/nodes/cp-1"
-	if _, err := os.Stat(w.path(cp + "/tokens.json")); err == nil {
-		w.listsTokens(cp)
 	}
 	w.run(0, "muster token create --dir "+cp+" --node worker-9 --out worker --balance "+subnet+"9:6443")
 	w.start("muster-agent", "worker", subnet+"9")
