@@ -26,8 +26,6 @@ import (
 const (
 	busyLoops = 8
 	busyFor   = 20 * time.Second
-	// pairs is how many demos of each kind share one burst of load.
-	pairs = 2
 	// demoTimeout bounds a demo with all of its attempts.
 	demoTimeout = 15 * time.Minute
 )
@@ -48,13 +46,12 @@ func TestOverloadIsNoFailureAndHidesNoOutage(t *testing.T) {
 	}
 	m := newMachine(t)
 	stalled := 0
-	for round := 0; round*pairs < runs; round++ {
+	for round := range runs {
 		moment := moments[round%len(moments)]
-		demos := make([]demo, 2*min(pairs, runs-round*pairs))
+		demos := []demo{{outage: false}, {outage: true}} // they share one burst of load
 		var all sync.WaitGroup
 		var burst sync.Once
 		for i := range demos {
-			demos[i].outage = i%2 == 1
 			all.Go(func() {
 				m.run(t, &demos[i], func(line string) {
 					if strings.Contains(line, moment.line) {

@@ -31,9 +31,10 @@ func repeat(ctx context.Context, cfg Config, attempt func(context.Context, Confi
 	var discarded []string
 	for n := 1; ; n++ {
 		e, err := attempt(ctx, cfg)
-		if ctx.Err() == nil && errors.As(err, new(*stall.Error)) && !errors.As(err, new(*lab.UsageError)) {
+		if stalled, ok := errors.AsType[*stall.Error](err); ok && ctx.Err() == nil && !errors.As(err, new(*lab.UsageError)) {
 			if !slices.ContainsFunc(e.Rules, report.Rule.Broken) {
-				e.Verdict, e.Inconclusive = report.Fail, oneLine(err.Error())
+				what, _, _ := strings.Cut(stalled.Err.Error(), "\n") // the ends of logs follow
+				e.Verdict, e.Inconclusive = report.Fail, stalled.Stalled+", which explains this error: "+what
 			}
 			err = nil
 		}
@@ -48,8 +49,6 @@ func repeat(ctx context.Context, cfg Config, attempt func(context.Context, Confi
 		cfg.Progress.Repeating(n+1, e.Inconclusive)
 	}
 }
-
-func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // longestRequest is the longest deadline of a request to the lab. An error whose beginning is not known is judged by the
 // stalls of that much time before it.
