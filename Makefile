@@ -52,10 +52,6 @@ fuzz: ## run each fuzzer for FUZZTIME (20s); FUZZDIRS selects folders
 clean: ## remove all that make built, other projects' binaries included
 	rm -rf bin dist
 
-moto:
-	@python3 -c 'import moto.server, boto3' 2>/dev/null || pip install --quiet 'moto[server]==5.2.1' || \
-	  echo 'make: moto is missing and pip cannot install it: the tests against AWS say that they skip'
-
 include mk/*.mk
 
 .PHONY: help build demo test tiers lint lint-scripts vulncheck fuzz clean

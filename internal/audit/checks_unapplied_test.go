@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	upgrades "github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // withUnappliedEdits returns an inspected sample whose spec was edited, by pairs of old and new text, after its last update.
@@ -69,10 +70,8 @@ func TestUnappliedChangesAreExpectedAndBlockNothing(t *testing.T) {
 }
 
 func TestPendingKubernetesVersionBlocks(t *testing.T) {
-	const (
-		apply  = "apply it first, with kOps 1.35.2: kops reconcile cluster --name atlas.k8s.local --yes; or "
-		revert = "revert it: kops edit cluster --name atlas.k8s.local --set spec.kubernetesVersion=1.34.2"
-	)
+	const revert = "revert it: kops edit cluster --name atlas.k8s.local --set spec.kubernetesVersion=1.34.2"
+	apply := "apply it first, with kOps " + fixture.Sample(t, "gossip-1.35").KopsVersion() + ": kops reconcile cluster --name atlas.k8s.local --yes; or "
 	for version, want := range map[string]string{"1.35.1": apply + revert, "1.34.3": apply + revert, "1.36.0": revert, "1.33.0": revert, "v1.34.2": ""} {
 		if got := pendingVersionBlocker(withUnappliedEdits(t, "gossip-1.35", "1.34.2", version)).Next; got != want {
 			t.Errorf("%s: got %q, want %q", version, got, want)

@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -17,10 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/test/fixture"
 )
-
-// samples are clusters as kOps built them; they are not in the repository.
-const samples = "../../../shared/samples"
 
 // sample returns a sample as the providers would observe it, with everything healthy.
 func sample(t *testing.T, name string) Input {
@@ -31,22 +27,8 @@ func sample(t *testing.T, name string) Input {
 // edited returns a sample that was modified before it was read.
 func edited(t *testing.T, name string, change func(*dump)) Input {
 	t.Helper()
-	spec, err := os.ReadFile(filepath.Join(samples, "specs", name+".yaml"))
-	if err != nil {
-		if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-			t.Fatal(err)
-		}
-		t.Skip("SKIPPED: the samples of real clusters are not beside this repository")
-	}
-	data, err := os.ReadFile(filepath.Join(samples, "aws", name+".json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var d dump
-	if err := json.Unmarshal(data, &d); err != nil {
-		t.Fatal(err)
-	}
-	if d.Spec = string(spec); change != nil {
+	d := dump{Cluster: fixture.Sample(t, name)}
+	if d.Spec = d.Manifest(); change != nil {
 		change(&d)
 	}
 	c, err := cluster.Parse(name+".yaml", []byte(d.Spec))
@@ -63,47 +45,10 @@ func edited(t *testing.T, name string, change func(*dump)) Input {
 	return in
 }
 
-// dump is the content of a sample.
+// dump is a sample, with a spec that a test can edit without applying it.
 type dump struct {
-	Spec            string `json:"-"` // from the file beside it
-	Cluster         string
-	LaunchTemplates []struct {
-		ID, Name, UserData string
-		Data               struct{ IamInstanceProfile struct{ Name string } }
-	}
-	AutoScalingGroups []struct {
-		Name, LaunchTemplate string
-		Min, Max, Desired    int
-		Tags                 map[string]string
-		TargetGroups         []string
-	}
-	LoadBalancers []struct {
-		Name, Scheme   string
-		SecurityGroups []string
-		Listeners      []struct {
-			Port                  int
-			Protocol, TargetGroup string
-		}
-	}
-	ClassicLoadBalancers []struct {
-		Name, Scheme string
-		Listeners    []struct{ LoadBalancerPort int }
-	}
-	LoadBalancerInterfaces []struct{ IP netip.Addr }
-	SecurityGroups         []struct {
-		ID, Name string
-		Ingress  []struct {
-			IPProtocol       string
-			FromPort, ToPort int
-			UserIDGroupPairs []struct{ GroupID string }
-			IPRanges         []struct{ CidrIP netip.Prefix }
-		}
-	}
-	Roles []struct {
-		Name   string
-		Inline map[string]json.RawMessage
-	}
-	Store struct{ Objects map[string]string }
+	*fixture.Cluster
+	Spec string
 }
 
 func (d dump) store(t *testing.T) (*Store, string) {
@@ -140,14 +85,18 @@ func bootOfUserData(t *testing.T, text string) *cloud.BootConfig {
 
 func (d dump) observe(t *testing.T) *cloud.Observation {
 	t.Helper()
-	o := &cloud.Observation{Cluster: d.Cluster, Cloud: cluster.AWS}
+	o := &cloud.Observation{Cluster: d.Name, Cloud: cluster.AWS}
 	targets := map[string][]cloud.Target{}
 	next := netip.MustParseAddr("172.20.1.1")
 	for _, g := range d.AutoScalingGroups {
 		out := cloud.Group{Name: g.Tags["kops.k8s.io/instancegroup"], ID: g.Name, Min: g.Min, Max: g.Max, Desired: g.Desired}
 		for _, lt := range d.LaunchTemplates {
 			if lt.Name == g.LaunchTemplate {
-				out.Template = cloud.Template{ID: lt.ID, Version: "1", Boot: bootOfUserData(t, lt.UserData), Permissions: lt.Data.IamInstanceProfile.Name}
+				var data struct{ IamInstanceProfile struct{ Name string } }
+				if err := json.Unmarshal(lt.Data, &data); err != nil {
+					t.Fatal(err)
+				}
+				out.Template = cloud.Template{ID: lt.ID, Version: "1", Boot: bootOfUserData(t, lt.UserData), Permissions: data.IamInstanceProfile.Name}
 			}
 		}
 		if out.Role = cluster.RoleControlPlane; g.Tags["k8s.io/role/node"] != "" {
@@ -164,10 +113,7 @@ func (d dump) observe(t *testing.T) *cloud.Observation {
 		o.Groups = append(o.Groups, out)
 	}
 	for _, lb := range d.LoadBalancers {
-		out := cloud.LoadBalancer{Name: lb.Name, Class: "network", Scheme: lb.Scheme}
-		for _, e := range d.LoadBalancerInterfaces {
-			out.Addresses = append(out.Addresses, e.IP)
-		}
+		out := cloud.LoadBalancer{Name: lb.Name, Class: "network", Scheme: lb.Scheme, Addresses: d.LoadBalancerIPs()}
 		for _, l := range lb.Listeners {
 			out.Listeners = append(out.Listeners, cloud.Listener{Port: l.Port, Protocol: l.Protocol, Targets: targets[l.TargetGroup]})
 		}

@@ -21,7 +21,7 @@ func TestVerdictsOnRealClusters(t *testing.T) {
 	}{
 		{"gossip-1.35", Joins, cloud.BootGossip, "",
 			[]string{"MU101 kOps 1.37 none", "MU102 nothing hybrid", "MU201 nothing hybrid", "MU202 nothing hybrid", "MU205 nothing hybrid",
-				"MU310 nothing none", "MU311 nothing none", "MU402 nothing none"}},
+				"MU310 nothing none", "MU311 nothing none", "MU324 nothing none", "MU402 nothing none"}},
 		{"hybrid-1.36-empty-endpoints", DoesNotJoin, cloud.BootName, LinkEndpoints,
 			[]string{"MU101 kOps 1.37 none",
 				"MU310 nothing none", "MU311 nothing none", "MU313 nothing none", "MU324 nothing none", "MU402 nothing none", "MU501 new nodes stays"}},
@@ -31,10 +31,10 @@ func TestVerdictsOnRealClusters(t *testing.T) {
 		{"none-1.36", Joins, cloud.BootAddresses, "", nil},
 		{"gossip-1.35-classic-lb", Joins, cloud.BootGossip, "",
 			[]string{"MU101 kOps 1.37 none", "MU201 nothing none", "MU202 nothing none", "MU205 nothing none",
-				"MU310 nothing none", "MU311 nothing none", "MU402 nothing none", "MU601 nothing none"}},
+				"MU310 nothing none", "MU311 nothing none", "MU324 nothing none", "MU402 nothing none", "MU601 nothing none"}},
 		{"gossip-1.35-no-lb", Joins, cloud.BootGossip, "",
 			[]string{"MU101 kOps 1.37 none", "MU201 nothing none", "MU202 nothing none", "MU205 nothing none",
-				"MU310 nothing none", "MU311 nothing none", "MU402 nothing none", "MU602 to hybrid stays", "MU603 nothing stays"}},
+				"MU310 nothing none", "MU311 nothing none", "MU324 nothing none", "MU402 nothing none", "MU602 to hybrid stays", "MU603 nothing stays"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.sample, func(t *testing.T) {

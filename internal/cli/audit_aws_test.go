@@ -17,6 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // audited is what a caller reads of "audit cluster -o json".
@@ -106,7 +107,7 @@ func TestAWSAuditInBetween(t *testing.T) {
 
 // TestAWSAuditSamples: the audit of what real kOps built is right, end to end.
 func TestAWSAuditSamples(t *testing.T) {
-	names := awstest.Samples(t, "../..")
+	names := fixture.Samples(t)
 	url := awstest.Start(t)
 	joins3, joins1 := []string{"joins", "joins", "joins"}, []string{"joins"}
 	want := map[string]verdicts{
@@ -119,9 +120,9 @@ func TestAWSAuditSamples(t *testing.T) {
 	}
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
-			awstest.LoadSample(t, "../..", url, name)
+			sample := awstest.LoadSample(t, url, name)
 			var out, errs bytes.Buffer
-			args := []string{"audit", "cluster", awstest.SampleCluster(t, "../..", name), "--state", "s3://kops-state", "--no-probes", "-o", "json"}
+			args := []string{"audit", "cluster", sample.Name, "--state", "s3://kops-state", "--no-probes", "-o", "json"}
 			got := verdicts{Code: cli.Main(args, strings.NewReader(""), &out, &errs), Narrow: true}
 			var a audited
 			if err := json.Unmarshal(out.Bytes(), &a); err != nil {

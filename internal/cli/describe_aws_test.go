@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // described is what a caller reads of "describe cluster -o json".
@@ -37,10 +38,10 @@ type described struct {
 	Calls     []struct{ Action, Permission string }
 }
 
-func describeSample(t *testing.T, name string) described {
+func describeCluster(t *testing.T, name string) described {
 	t.Helper()
 	var out, errs bytes.Buffer
-	args := []string{"describe", "cluster", awstest.SampleCluster(t, root, name), "--state", "s3://kops-state", "-o", "json", "--explain-calls"}
+	args := []string{"describe", "cluster", name, "--state", "s3://kops-state", "-o", "json", "--explain-calls"}
 	if code := cli.Main(args, strings.NewReader(""), &out, &errs); code != cli.ExitOK {
 		t.Fatalf("muster %s: exit %d\n%s", strings.Join(args, " "), code, errs.String())
 	}
@@ -58,16 +59,16 @@ func describeSample(t *testing.T, name string) described {
 
 // brief is what the description of a sample promises.
 type brief struct {
-	Topology, KopsVersion, Balancer string
-	Masters, Workers                int
-	WorkersBoot, MastersBoot        string
-	Addresses, Servers              int    // of the workers' template
-	WorkerRole                      string // how broad
-	Attention                       string // a part of it
+	Topology, Balancer       string
+	Masters, Workers         int
+	WorkersBoot, MastersBoot string
+	Addresses, Servers       int    // of the workers' template
+	WorkerRole               string // how broad
+	Attention                string // a part of it
 }
 
 func briefOf(d described) brief {
-	b := brief{Topology: d.Topology, KopsVersion: d.KopsVersion}
+	b := brief{Topology: d.Topology}
 	for _, g := range d.Groups {
 		n := g.Generations["new"]
 		if g.Role == "Node" {
@@ -97,22 +98,25 @@ func briefOf(d described) brief {
 
 // TestAWSDescribeSamples: describe shows of each sample what its description says.
 func TestAWSDescribeSamples(t *testing.T) {
-	names := awstest.Samples(t, root)
+	names := fixture.Samples(t)
 	url := awstest.Start(t)
 	want := map[string]brief{
-		"gossip-1.35":            {"gossip", "1.35.2", "network API", 3, 3, "gossip", "gossip", 0, 0, "broad", ""},
-		"gossip-1.35-classic-lb": {"gossip", "1.35.2", "classic API", 3, 2, "gossip", "gossip", 0, 0, "broad", ""},
-		"gossip-1.35-no-lb": {"gossip", "1.35.2", "", 1, 2, "gossip", "gossip", 0, 0, "broad",
+		"gossip-1.35":            {"gossip", "network API", 3, 3, "gossip", "gossip", 0, 0, "broad", ""},
+		"gossip-1.35-classic-lb": {"gossip", "classic API", 3, 2, "gossip", "gossip", 0, 0, "broad", ""},
+		"gossip-1.35-no-lb": {"gossip", "", 1, 2, "gossip", "gossip", 0, 0, "broad",
 			"no load balancer: workers cannot leave gossip before there is one, or a list of addresses"},
-		"hybrid-1.36": {"hybrid", "1.36.2", "network API kops-controller", 3, 3, "addresses", "gossip", 3, 3, "narrow", ""},
-		"hybrid-1.36-empty-endpoints": {"hybrid", "1.36.2", "network API kops-controller", 3, 3, "name", "gossip", 0, 1, "narrow",
+		"hybrid-1.36": {"hybrid", "network API kops-controller", 3, 3, "addresses", "gossip", 3, 3, "narrow", ""},
+		"hybrid-1.36-empty-endpoints": {"hybrid", "network API kops-controller", 3, 3, "name", "gossip", 0, 1, "narrow",
 			"nodes-us-east-1a: no new node can join: endpoints: no address, only the name kops-controller.internal.atlas.k8s.local, which nothing resolves for a node that is new"},
-		"none-1.36": {"none", "1.36.2", "network API kops-controller", 3, 3, "addresses", "addresses", 3, 3, "narrow", ""},
+		"none-1.36": {"none", "network API kops-controller", 3, 3, "addresses", "addresses", 3, 3, "narrow", ""},
 	}
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
-			awstest.LoadSample(t, root, url, name)
-			d := describeSample(t, name)
+			sample := awstest.LoadSample(t, url, name)
+			d := describeCluster(t, sample.Name)
+			if d.KopsVersion != sample.KopsVersion() {
+				t.Errorf("kOps %s; want %s", d.KopsVersion, sample.KopsVersion())
+			}
 			if diff := cmp.Diff(want[name], briefOf(d)); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}

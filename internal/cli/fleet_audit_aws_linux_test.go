@@ -30,7 +30,6 @@ const emulatedState = "s3://kops-state"
 // emulateFleet fills an emulated AWS with renamed samples, which have machines, and renamed golden specs of kOps, which have
 // none. It returns the standings that the former must have.
 func emulateFleet(t testing.TB, live, stored int) map[string]string {
-	awstest.Samples(t, root)
 	url := awstest.Start(t)
 	samples := []struct{ name, standing string }{
 		{"gossip-1.35", "can-go"}, {"hybrid-1.36-empty-endpoints", "stuck"}, {"none-1.36", "ready"},
@@ -41,7 +40,7 @@ func emulateFleet(t testing.TB, live, stored int) map[string]string {
 		sample, label := samples[i%len(samples)], fmt.Sprintf("s%03d", i)
 		byLabel[label], want[label+".k8s.local"] = sample.name, sample.standing
 	}
-	awstest.LoadSamples(t, root, url, byLabel)
+	awstest.LoadSamples(t, url, byLabel)
 	st, err := open.Store(t.Context(), emulatedState, open.Config{Getenv: os.Getenv})
 	if err != nil {
 		t.Fatal(err)

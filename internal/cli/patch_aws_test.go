@@ -18,10 +18,8 @@ import (
 // TestAWSPatchTerraform: what kOps generated without the load balancer's addresses gets
 // those that AWS shows: shown first, written after --yes, and nothing the second time.
 func TestAWSPatchTerraform(t *testing.T) {
-	const name = "hybrid-1.36-empty-endpoints"
-	sample := terraformtest.Read(t, root, name)
-	awstest.LoadSample(t, root, awstest.Start(t), name)
-	dir := terraformtest.Write(t, sample.Files())
+	sample := awstest.LoadSample(t, awstest.Start(t), "hybrid-1.36-empty-endpoints")
+	dir := terraformtest.Write(t, terraformtest.Files(sample))
 	userData := filepath.Join(dir, "data/aws_launch_template_nodes-us-east-1a.atlas.k8s.local_user_data")
 	addresses := func() []string {
 		data, err := os.ReadFile(userData)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // planned is what a caller reads of "plan cluster -o json".
@@ -43,7 +44,7 @@ func TestAWSPlanSamples(t *testing.T) {
 		"hybrid-1.36-empty-endpoints": {exit: cli.ExitOK, steps: 10, max: 1},
 		"none-1.36":                   {exit: cli.ExitOK},
 	}
-	samples := awstest.Samples(t, root)
+	samples := fixture.Samples(t)
 	url := awstest.Start(t)
 	for _, sample := range samples {
 		t.Run(sample, func(t *testing.T) {
@@ -51,8 +52,7 @@ func TestAWSPlanSamples(t *testing.T) {
 			if !ok {
 				t.Fatalf("nothing is known of sample %s", sample)
 			}
-			awstest.LoadSample(t, root, url, sample)
-			name := awstest.SampleCluster(t, root, sample)
+			name := awstest.LoadSample(t, url, sample).Name
 			got := planCluster(t, test.exit, name)
 			if len(got.Steps) != test.steps || got.Replacements.MaxPerWorker != test.max {
 				t.Errorf("%d steps, each worker replaced %d times; want %d and %d: %+v", len(got.Steps), got.Replacements.MaxPerWorker, test.steps, test.max, got.Steps)
@@ -102,9 +102,8 @@ func planCluster(t *testing.T, exit int, name string, more ...string) planned {
 // TestAWSPlanOfAnotherMoment: a plan made before something changed is not the plan
 // of now, and what changed is named.
 func TestAWSPlanOfAnotherMoment(t *testing.T) {
-	sample := awstest.Samples(t, root)[0]
-	awstest.LoadSample(t, root, awstest.Start(t), sample)
-	name := awstest.SampleCluster(t, root, sample)
+	sample := fixture.Samples(t)[0]
+	name := awstest.LoadSample(t, awstest.Start(t), sample).Name
 	file := filepath.Join(t.TempDir(), "plan.yaml")
 	run := func(args ...string) (int, string) {
 		var out, errs bytes.Buffer

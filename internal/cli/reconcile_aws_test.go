@@ -29,8 +29,7 @@ func TestAWSARunIsNotResumedInAnotherAccount(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	awstest.LoadSample(t, root, awstest.Start(t), sample)
-	name, path := awstest.SampleCluster(t, root, sample), filepath.Join(t.TempDir(), "plan.json")
+	name, path := awstest.LoadSample(t, awstest.Start(t), sample).Name, filepath.Join(t.TempDir(), "plan.json")
 	t.Setenv("KUBECONFIG", os.DevNull)
 	muster := func(exit int, want string, args ...string) {
 		t.Helper()

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 func FuzzParse(f *testing.F) {
@@ -17,18 +19,19 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("kind: Cluster\nmetadata: &m\n  name: a\n<<: {metadata: *m, <<: [*m, {}]}\n"))
 	f.Add([]byte("? [a]\n: b\n"))
 	f.Add([]byte("\xff\xfek\x00"))
-	for _, pattern := range []string{"../../examples/*.yaml", "../../../shared/samples/specs/*.yaml"} {
-		files, err := filepath.Glob(filepath.FromSlash(pattern))
+	files, err := filepath.Glob(fixture.Path("examples/*.yaml"))
+	if err != nil || len(files) == 0 {
+		f.Fatalf("no examples: %v", err)
+	}
+	if fixture.HasSamples() { // TestSampleSpecsParse checks the same of them, and reports when they are missing
+		files = append(files, fixture.SampleManifests(f)...)
+	}
+	for _, file := range files {
+		data, err := os.ReadFile(file)
 		if err != nil {
 			f.Fatal(err)
 		}
-		for _, file := range files {
-			data, err := os.ReadFile(file)
-			if err != nil {
-				f.Fatal(err)
-			}
-			f.Add(data)
-		}
+		f.Add(data)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := Parse("f.yaml", data)

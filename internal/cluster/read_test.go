@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 var compareNet = cmp.Options{
@@ -296,17 +298,8 @@ func TestTheExampleIsAGossipClusterThatKops136MakesHybrid(t *testing.T) {
 	}
 }
 
-// TestSampleSpecsParse reads specs that a real kOps wrote, where they are at
-// hand.
+// TestSampleSpecsParse reads specs that a real kOps wrote.
 func TestSampleSpecsParse(t *testing.T) {
-	const dir = "../../../shared/samples/specs"
-	files, err := filepath.Glob(filepath.Join(filepath.FromSlash(dir), "*.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(files) == 0 {
-		t.Skip("SKIPPED: the samples of real clusters are not beside this repository")
-	}
 	wants := map[string][2]Topology{ // under 1.35, under 1.36
 		"gossip-1.35.yaml":                 {Gossip, Hybrid},
 		"gossip-1.35-classic-lb.yaml":      {Gossip, Gossip},
@@ -315,7 +308,7 @@ func TestSampleSpecsParse(t *testing.T) {
 		"hybrid-1.36-empty-endpoints.yaml": {Gossip, Hybrid},
 		"none-1.36.yaml":                   {None, None},
 	}
-	for _, file := range files {
+	for _, file := range fixture.SampleManifests(t) {
 		name := filepath.Base(file)
 		t.Run(name, func(t *testing.T) {
 			data, err := os.ReadFile(file)
@@ -326,10 +319,9 @@ func TestSampleSpecsParse(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if want, ok := wants[name]; ok {
-				if got := [2]Topology{c.Topology(Release135), c.Topology(Release136)}; got != want {
-					t.Errorf("topologies under 1.35 and 1.36: got %v, want %v", got, want)
-				}
+			checkCluster(t, c)
+			if got, want := [2]Topology{c.Topology(Release135), c.Topology(Release136)}, wants[name]; got != want {
+				t.Errorf("topologies under 1.35 and 1.36: got %v, want %v", got, want)
 			}
 		})
 	}

@@ -28,7 +28,7 @@ func (s *scene) installPeer(role cluster.Role, folder string, kops func(...strin
 	s.realKops()
 	// update returns the hash of the configuration that each group's next node accepts.
 	update := func() map[string]string {
-		kops("update", "cluster", "--create-kube-config=false", "--allow-kops-downgrade", "--yes") // 1.35.1 after the sample's 1.35.2
+		kops("update", "cluster", "--create-kube-config=false", "--yes")
 		hashes := make(map[string]string)
 		for _, g := range s.observe().Cloud.Groups {
 			hashes[g.Name] = g.Template.Boot.ConfigHash

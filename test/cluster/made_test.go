@@ -98,7 +98,7 @@ func (s *realScene) replaceClassic() {
 	s.do(0, "reconcile", "release")
 	s.wantExit(3, run, "set spec.api.loadBalancer with class Network, then with the kOps that made the cluster")
 	s.do(0, "edit", "cluster", "--set", "spec.api.loadBalancer.class=Network", "--yes")
-	s.kopsBefore("update", "cluster", "--create-kube-config=false", "--allow-kops-downgrade", "--yes") // 1.35.1 after the sample's 1.35.2
+	s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
 	s.exportKubeconfig()
 	s.runPlan("plan.yaml")
 	if all := s.observe().Cloud.LoadBalancers; len(all) != 1 || all[0].Class != "network" {

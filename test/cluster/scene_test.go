@@ -26,8 +26,6 @@ import (
 	"github.com/muster-dev/muster/test/offline"
 )
 
-const root = "../.."
-
 // The test binary is the stand-in kops, too, when it is called by that name.
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "kops" {
@@ -76,11 +74,8 @@ func loadScene(t *testing.T, sample string) *scene {
 	if !offline.Inside() { // a sample's addresses may be somebody's on this machine's network
 		fixture.Missing(t, "network namespaces need root")
 	}
-	if !slices.Contains(awstest.Samples(t, root), sample) {
-		t.Skipf("SKIPPED: sample %s is not here", sample)
-	}
-	s := &scene{T: t, name: awstest.SampleCluster(t, root, sample), dir: t.TempDir(), aws: awstest.Start(t)}
-	awstest.LoadSample(t, root, s.aws, sample)
+	s := &scene{T: t, dir: t.TempDir(), aws: awstest.Start(t)}
+	s.name = awstest.LoadSample(t, s.aws, sample).Name
 	var err error
 	if s.store, err = open.Store(t.Context(), stateStore, open.Config{Getenv: os.Getenv}); err != nil {
 		t.Fatal(err)

@@ -107,13 +107,11 @@ var brokenClusters = []struct {
 
 func TestBrokenClustersFailWhereAuditSays(t *testing.T) {
 	bin(t)
-	awstest.Samples(t, root)
 	aws := awstest.Start(t)
-	const sample = "none-1.36"
-	awstest.LoadSample(t, root, aws, sample)
+	sample := awstest.LoadSample(t, aws, "none-1.36")
 	for _, tt := range brokenClusters {
 		t.Run(tt.name, func(t *testing.T) {
-			of := []string{"cluster", awstest.SampleCluster(t, root, sample), "--state", "s3://kops-state", "--no-probes"}
+			of := []string{"cluster", sample.Name, "--state", "s3://kops-state", "--no-probes"}
 			if tt.damage != nil {
 				tt.damage.inflict(t, aws)
 			} else {
@@ -144,9 +142,8 @@ func TestBrokenClustersFailWhereAuditSays(t *testing.T) {
 // kOps takes a stored group's cluster from its folder (1.36.2, pkg/client/simple/vfsclientset/instancegroup.go:82).
 func TestBrokenClustersAreNotThoseWithAStaleLabelInTheStore(t *testing.T) {
 	bin(t)
-	awstest.Samples(t, root)
 	aws := awstest.Start(t)
-	awstest.LoadSample(t, root, aws, "none-1.36")
+	awstest.LoadSample(t, aws, "none-1.36")
 	st, err := open.Store(t.Context(), "s3://kops-state", open.Config{Getenv: os.Getenv, Notice: func(string) {}})
 	if err != nil {
 		t.Fatal(err)

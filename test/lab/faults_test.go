@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // The rules predict each of these: a fault that a cluster survives passes, any other fails and names the rule.
@@ -53,13 +54,7 @@ func TestLabFaults(t *testing.T) {
 
 func TestLabEverySampleIsRehearsedOrRefused(t *testing.T) {
 	bin(t)
-	samples, err := filepath.Glob("../../../shared/samples/specs/*.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(samples) == 0 {
-		t.Skip("SKIPPED: the samples of real clusters are not beside this repository")
-	}
+	samples := fixture.SampleManifests(t)
 	// As a shell would expand the pattern.
 	r, code := rehearse(t, append([]string{"-f"}, samples...)...)
 	if code != 4 || len(r.Rehearsals) != len(samples) {

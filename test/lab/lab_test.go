@@ -93,6 +93,3 @@ func details(r report.Result) string {
 	}
 	return b.String()
 }
-
-// root is the repository's root.
-const root = "../.."

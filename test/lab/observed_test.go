@@ -16,7 +16,6 @@ import (
 // A cluster observed in its state store and cloud is rehearsed with the plan that is found for it, or refused without one.
 func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
 	bin(t)
-	awstest.Samples(t, root)
 	url := awstest.Start(t)
 	for sample, want := range map[string]struct {
 		exit    int
@@ -32,8 +31,7 @@ func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
 		"gossip-1.35-no-lb":           {exit: 4, refused: "no plan: there is no load balancer"},
 	} {
 		t.Run(sample, func(t *testing.T) {
-			awstest.LoadSample(t, root, url, sample)
-			name := awstest.SampleCluster(t, root, sample)
+			name := awstest.LoadSample(t, url, sample).Name
 			code, stdout, stderr := muster(t, "rehearse", "cluster", name, "--state", "s3://kops-state", "--no-probes", "-o", "json")
 			var r report.Result
 			if err := json.Unmarshal([]byte(stdout), &r); err != nil {
@@ -61,20 +59,14 @@ func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
 // An outdated plan is refused, with what has changed.
 func TestLabAPlanOfAnotherMomentIsNotRehearsed(t *testing.T) {
 	bin(t)
-	awstest.Samples(t, root)
 	url := awstest.Start(t)
 	const before = "hybrid-1.36"
-	awstest.LoadSample(t, root, url, before)
-	name := awstest.SampleCluster(t, root, before)
+	name := awstest.LoadSample(t, url, before).Name
 	file := filepath.Join(t.TempDir(), "plan.yaml")
 	if code, _, stderr := muster(t, "plan", "cluster", name, "--state", "s3://kops-state", "-o", file); code != 0 {
 		t.Fatalf("plan: exit %d\n%s", code, stderr)
 	}
-	const now = "hybrid-1.36-empty-endpoints"
-	if other := awstest.SampleCluster(t, root, now); other != name {
-		t.Fatalf("%s is not %s at another moment", other, name)
-	}
-	awstest.LoadSample(t, root, url, now)
+	awstest.LoadSample(t, url, "hybrid-1.36-empty-endpoints") // the same cluster at another moment
 	code, _, stderr := muster(t, "rehearse", "cluster", name, "--state", "s3://kops-state", "--no-probes", "--plan", file)
 	if code != 2 || !strings.Contains(stderr, "no longer what the plan was made from") || !strings.Contains(stderr, "boot path") {
 		t.Errorf("exit %d, want 2 and what differs\n%s", code, stderr)

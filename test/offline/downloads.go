@@ -3,26 +3,20 @@
 package offline
 
 import (
-	"crypto/sha256"
 	"crypto/tls"
-	"encoding/hex"
 	"io"
 	"log"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/muster-dev/muster/test/testca"
 )
 
-// kOps downloads hashes of what nodes install, and its channels, from these hosts. In the namespace they are a server
-// at downloadAddress.
-var downloadHosts = []string{"artifacts.k8s.io", "dl.k8s.io", "raw.githubusercontent.com"}
-
+// downloadAddress is the address of [DownloadHosts] in the namespace.
 const downloadAddress = "127.0.0.2"
 
 // ServeDownloads serves what kOps looks up while it renders: a hash for each file, and the channel in the file $KOPS_CHANNEL.
@@ -44,19 +38,8 @@ func ServeDownloads(t testing.TB) {
 	}
 	server := &http.Server{
 		ErrorLog: log.New(io.Discard, "", 0), ReadHeaderTimeout: 10 * time.Second,
-		TLSConfig: &tls.Config{Certificates: []tls.Certificate{ca.Issue(t, downloadHosts...)}},
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			file, isHash := strings.CutSuffix(r.URL.Path, ".sha256")
-			switch {
-			case isHash:
-				sum := sha256.Sum256([]byte(file))
-				_, _ = io.WriteString(w, hex.EncodeToString(sum[:]))
-			case strings.HasSuffix(r.URL.Path, "/channels/stable"):
-				_, _ = w.Write(channel)
-			default:
-				http.NotFound(w, r)
-			}
-		}),
+		TLSConfig: &tls.Config{Certificates: []tls.Certificate{ca.Issue(t, DownloadHosts...)}},
+		Handler:   Downloads(channel),
 	}
 	go func() { _ = server.ServeTLS(l, "", "") }() // until it is closed
 	t.Cleanup(func() { server.Close() })

@@ -54,7 +54,7 @@ func run() error {
 	}
 	defer os.RemoveAll(dir)
 	hosts := filepath.Join(dir, "hosts")
-	if err := os.WriteFile(hosts, []byte("127.0.0.1\tlocalhost\n"+downloadAddress+"\t"+strings.Join(downloadHosts, " ")+"\n"), 0o644); err != nil {
+	if err := os.WriteFile(hosts, []byte("127.0.0.1\tlocalhost\n"+downloadAddress+"\t"+strings.Join(DownloadHosts, " ")+"\n"), 0o644); err != nil {
 		return err
 	}
 	setup := "mount --make-rprivate / && mount --bind " + hosts + " /etc/hosts && ip link set lo up && ip route add local " + clusterNetwork + ` dev lo && exec "$0" "$@"`

@@ -25,10 +25,7 @@ import (
 	"github.com/muster-dev/muster/test/testca"
 )
 
-const (
-	root        = "../.."
-	scalewayKey = "68757368-6875-4068-8573-687573686875"
-)
+const scalewayKey = "68757368-6875-4068-8573-687573686875"
 
 // A vendor is a cloud as a node meets it.
 type vendor struct {
@@ -169,12 +166,9 @@ func (n *network) build(c cluster.Cloud, release string) (name string, api http.
 		site := cloudtest.ReadGolden(n, "1.36/"+vendors[c].golden, "cloudProvider: hetzner", "cloudProvider: "+string(c)).Build(n, fixture.KopsSource(n, release).Version)
 		return site.Spec.Name, site, site.Inside()
 	}
-	const sample = "gossip-1.35"
-	awstest.Samples(n, root) // skips without them
 	at, err := url.Parse(awstest.Start(n))
 	n.check(err)
-	awstest.LoadSample(n, root, at.String(), sample)
-	name = awstest.SampleCluster(n, root, sample)
+	name = awstest.LoadSample(n, at.String(), "gossip-1.35").Name
 	p, err := aws.New(n.Context(), aws.Config{Cluster: name})
 	n.check(err)
 	seen, err = p.Observe(n.Context())

@@ -1,7 +1,6 @@
 package labcmd
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,19 +14,9 @@ import (
 	"github.com/muster-dev/muster/test/fixture"
 )
 
-// samples are manifests of clusters that kOps made; they are not in the repository.
-const samples = "../../../../shared/samples/"
-
 func TestAuditPlanAndRehearsalNeverContradictOneAnother(t *testing.T) {
-	made, _ := filepath.Glob(samples + "specs/*.yaml")
-	if len(made) == 0 {
-		if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-			t.Fatal("no manifests in " + samples)
-		}
-		t.Skip("SKIPPED: the samples of real clusters are not beside this repository")
-	}
-	for _, file := range made {
-		t.Run(strings.TrimPrefix(file, samples), func(t *testing.T) { compareVerdictsOn(t, file) })
+	for _, file := range fixture.SampleManifests(t) {
+		t.Run(filepath.Base(file), func(t *testing.T) { compareVerdictsOn(t, file) })
 	}
 }
 

@@ -11,12 +11,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
 	"pgregory.net/rapid"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
-// fixture has what makes editing hard: comments everywhere, quotes of all
+// manifest has what makes editing hard: comments everywhere, quotes of all
 // kinds, blank lines, lists at both indents, flow style, text blocks, letters of
 // several bytes, empty values.
-const fixture = `# The cluster of the Zürich office.   Do not touch on Fridays.
+const manifest = `# The cluster of the Zürich office.   Do not touch on Fridays.
 apiVersion: kops.k8s.io/v1alpha2   # kOps's own
 kind: Cluster
 metadata:
@@ -119,7 +121,7 @@ func TestOnlyTheNamedLinesDiffer(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				text := strings.ReplaceAll(fixture, "\n", eol)
+				text := strings.ReplaceAll(manifest, "\n", eol)
 				got, err := Edit([]byte(text), c)
 				if err != nil {
 					t.Fatal(err)
@@ -127,7 +129,7 @@ func TestOnlyTheNamedLinesDiffer(t *testing.T) {
 				if eol != "\n" && strings.Count(string(got), "\n") != strings.Count(string(got), eol) {
 					t.Errorf("line breaks of two kinds")
 				}
-				gone, in := difference(fixture, strings.ReplaceAll(string(got), eol, "\n"))
+				gone, in := difference(manifest, strings.ReplaceAll(string(got), eol, "\n"))
 				if diff := cmp.Diff(tt.gone, gone); diff != "" {
 					t.Errorf("lines gone (-want +got):\n%s", diff)
 				}
@@ -172,11 +174,11 @@ func TestWhatCannotBeEditedIsRefusedWithAReason(t *testing.T) {
 	tests := []struct {
 		name, text, change, want string
 	}{
-		{"a path through a value", fixture, "metadata.name.first=x", "metadata.name: is a single value and has no fields"},
-		{"a key of a list", fixture, "spec.subnets.cidr=x", "spec.subnets: is a list; say which element"},
-		{"an element of a mapping", fixture, "spec.api[0]=x", "spec.api: is a mapping, not a list"},
-		{"an element far behind the end", fixture, "spec.subnets[7].cidr=x", "spec.subnets[7].cidr: there are 2 elements"},
-		{"a removal of what is not there", fixture, "spec.nothing.at.all-", "spec.nothing.at.all: is not there"},
+		{"a path through a value", manifest, "metadata.name.first=x", "metadata.name: is a single value and has no fields"},
+		{"a key of a list", manifest, "spec.subnets.cidr=x", "spec.subnets: is a list; say which element"},
+		{"an element of a mapping", manifest, "spec.api[0]=x", "spec.api: is a mapping, not a list"},
+		{"an element far behind the end", manifest, "spec.subnets[7].cidr=x", "spec.subnets[7].cidr: there are 2 elements"},
+		{"a removal of what is not there", manifest, "spec.nothing.at.all-", "spec.nothing.at.all: is not there"},
 		{"a shared value", "a: &x {b: 1}\nc: *x\n", "a.b=2", "cannot change this place without touching others"},
 		{"a value behind an alias", "a: &x\n  b: 1\nc: *x\n", "c.d=2", "is written in a way that muster does not edit"},
 		{"a value with an anchor", "a: &x 1\nc: *x\n", "a=2", "has an anchor or a tag; change it in an editor"},
@@ -243,30 +245,39 @@ func TestAFileIsSplitByteForByte(t *testing.T) {
 // TestRoundTrip changes every single value of every document there and back,
 // and takes every field away and looks at what is left.
 func TestRoundTrip(t *testing.T) {
-	docs := map[string][]byte{"fixture": []byte(fixture)}
-	seen := map[string]bool{} // samples of one cluster share most of their groups
-	for _, pattern := range []string{"../../../examples/*.yaml", "../../../../shared/samples/specs/*.yaml"} {
-		files, err := filepath.Glob(pattern)
+	examples, err := filepath.Glob(fixture.Path("examples/*.yaml"))
+	if err != nil || len(examples) == 0 {
+		t.Fatalf("no examples: %v", err)
+	}
+	docs := distinctDocuments(t, examples)
+	docs["manifest"] = []byte(manifest)
+	roundTrip(t, docs)
+}
+
+func TestRoundTripOfSamples(t *testing.T) {
+	roundTrip(t, distinctDocuments(t, fixture.SampleManifests(t)))
+}
+
+// distinctDocuments returns the documents of files by file name and line. Samples of one cluster share most of theirs.
+func distinctDocuments(t *testing.T, files []string) map[string][]byte {
+	t.Helper()
+	docs, seen := map[string][]byte{}, map[string]bool{}
+	for _, f := range files {
+		data, err := os.ReadFile(f)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(files) == 0 {
-			t.Logf("SKIPPED in part: nothing at %s", pattern)
-		}
-		for _, f := range files {
-			data, err := os.ReadFile(f)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, d := range Documents(data) {
-				if seen[string(d.Data)] {
-					continue
-				}
+		for _, d := range Documents(data) {
+			if !seen[string(d.Data)] {
 				seen[string(d.Data)] = true
 				docs[fmt.Sprintf("%s:%d", filepath.Base(f), d.Line)] = d.Data
 			}
 		}
 	}
+	return docs
+}
+
+func roundTrip(t *testing.T, docs map[string][]byte) {
 	for name, data := range docs {
 		t.Run(name, func(t *testing.T) {
 			_, root, err := parse(data)
@@ -444,7 +455,7 @@ func drawMapping(rt *rapid.T, indent, depth int) []string {
 }
 
 func FuzzEdit(f *testing.F) {
-	f.Add([]byte(fixture), "spec.topology.dns.type=None")
+	f.Add([]byte(manifest), "spec.topology.dns.type=None")
 	f.Add([]byte("a: &x {b: [1]}\nc: *x\n"), "c.b[+]=2")
 	f.Add([]byte("a:\n- b\n-\n- - c\n"), "a[1]-")
 	f.Add([]byte("? a\n: b\n"), "a=c")

@@ -1,11 +1,7 @@
 package plan
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"net/netip"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -14,68 +10,25 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
-// sample is a description of a cluster on AWS, as much of it as a plan needs.
-type sample struct {
-	About             string
-	Cluster           string
-	AutoScalingGroups []struct {
-		Name, LaunchTemplate string
-		Desired, Min, Max    int
-		Tags                 map[string]string
-		TargetGroups         []string
-	}
-	LaunchTemplates []struct{ ID, Name, UserData string }
-	LoadBalancers   []struct {
-		ARN, Name, Scheme, Type string
-		Listeners               []struct {
-			Port        int
-			TargetGroup string
-		}
-	}
-	ClassicLoadBalancers   []struct{ Name, Scheme string }
-	LoadBalancerInterfaces []struct{ IP string }
-	Roles                  []struct {
-		Name   string
-		Inline map[string]json.RawMessage
-	}
-	Store struct{ Objects map[string]string }
-}
+// sample converts a sample cluster to the inputs of a plan.
+type sample struct{ *fixture.Cluster }
 
-// readSample reads one of the shared samples, or skips loudly.
 func readSample(t *testing.T, name string) sample {
 	t.Helper()
-	path := filepath.Join("..", "..", "..", "..", "shared", "samples", "aws", name+".json")
-	data, err := os.ReadFile(path)
-	if err != nil {
-		if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-			t.Fatalf("sample %s: %v", name, err)
-		}
-		t.Skip("SKIPPED: the samples of real clusters are not beside this repository")
-	}
-	var s sample
-	if err := json.Unmarshal(data, &s); err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return sample{fixture.Sample(t, name)}
 }
 
 // spec reads the sample's cluster and groups out of its state store.
 func (s sample) spec(t *testing.T) (*cluster.Cluster, cluster.Release) {
 	t.Helper()
-	var manifest bytes.Buffer
-	manifest.WriteString(s.Store.Objects[s.Cluster+"/config"])
-	for key, text := range s.Store.Objects {
-		if strings.Contains(key, "/instancegroup/") {
-			manifest.WriteString("\n---\n" + text)
-		}
-	}
-	c, err := cluster.Parse("sample", manifest.Bytes())
+	c, err := cluster.Parse("sample", []byte(s.Manifest()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := cluster.ParseRelease(strings.TrimSpace(s.Store.Objects[s.Cluster+"/kops-version.txt"]))
+	r, err := cluster.ParseRelease(s.KopsVersion())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +53,7 @@ func (s sample) stored() Stored {
 // the newest template.
 func (s sample) observation(t *testing.T) *cloud.Observation {
 	t.Helper()
-	o := &cloud.Observation{Cluster: s.Cluster, Cloud: cluster.AWS}
+	o := &cloud.Observation{Cluster: s.Name, Cloud: cluster.AWS}
 	templates := map[string]cloud.Template{}
 	for _, lt := range s.LaunchTemplates {
 		boot, err := bootconfig.Parse([]byte(lt.UserData))
@@ -128,10 +81,7 @@ func (s sample) observation(t *testing.T) *cloud.Observation {
 		o.Groups = append(o.Groups, group)
 	}
 	for _, b := range s.LoadBalancers {
-		lb := cloud.LoadBalancer{ID: b.ARN, Name: b.Name, Class: b.Type, Scheme: b.Scheme}
-		for _, i := range s.LoadBalancerInterfaces {
-			lb.Addresses = append(lb.Addresses, netip.MustParseAddr(i.IP))
-		}
+		lb := cloud.LoadBalancer{ID: b.ARN, Name: b.Name, Class: b.Type, Scheme: b.Scheme, Addresses: s.LoadBalancerIPs()}
 		for _, l := range b.Listeners {
 			lb.Listeners = append(lb.Listeners, cloud.Listener{Port: l.Port, Targets: behind[l.TargetGroup]})
 		}

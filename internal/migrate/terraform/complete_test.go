@@ -17,9 +17,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/migrate/terraform/terraformtest"
+	"github.com/muster-dev/muster/test/fixture"
 )
-
-const root = "../../.."
 
 // dnsName is what the emulated AWS calls the load balancer of the samples.
 const dnsName = "api-atlas-k8s-local-85oifr-1.us-east-1.elb.amazonaws.com"
@@ -58,35 +57,6 @@ func contents(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-var (
-	pemBlock = regexp.MustCompile(`(?s)-----BEGIN .*?-----END `)
-	keyID    = regexp.MustCompile(`"[0-9]{20,}"`)
-	endpoint = regexp.MustCompile(`127\.0\.0\.1:\d+`) // of the emulated state store
-)
-
-// withKeysOf gives the files of one cluster the keys and the state store of another, and
-// each boot configuration the hash that follows.
-func withKeysOf(t *testing.T, files, other map[string]string) map[string]string {
-	t.Helper()
-	files = maps.Clone(files)
-	for name, text := range files {
-		for _, secret := range []*regexp.Regexp{pemBlock, keyID, endpoint} {
-			theirs := secret.FindAllString(other[name], -1)
-			if n := len(secret.FindAllString(text, -1)); n != len(theirs) {
-				t.Fatalf("%s: %d keys; want %d", name, n, len(theirs))
-			}
-			text = secret.ReplaceAllStringFunc(text, func(string) string {
-				next := theirs[0]
-				theirs = theirs[1:]
-				return next
-			})
-		}
-		files[name] = text
-	}
-	rehash(t, files)
-	return files
-}
-
 func rehash(t *testing.T, files map[string]string) {
 	t.Helper()
 	for name, text := range files {
@@ -101,22 +71,21 @@ func rehash(t *testing.T, files map[string]string) {
 	}
 }
 
-// kOps 1.36.2 wrote both: with the addresses for one cluster, and for its twin without,
-// since it did not find them.
+// kOps 1.36 wrote both for one cluster: without the addresses while it could not find them, and then with them.
 func TestWhatKopsLeftOutIsWrittenAsKopsWritesIt(t *testing.T) {
-	with := terraformtest.Read(t, root, "hybrid-1.36")
-	without := terraformtest.Read(t, root, "hybrid-1.36-empty-endpoints")
-	want := with.Files()
-	got := complete(t, terraformtest.Write(t, withKeysOf(t, without.Files(), want)), Balancer{dnsName, with.Addresses()})
+	with := fixture.Sample(t, "hybrid-1.36")
+	without := fixture.Sample(t, "hybrid-1.36-empty-endpoints")
+	want := terraformtest.Files(with)
+	got := complete(t, terraformtest.Write(t, terraformtest.Files(without)), Balancer{dnsName, with.LoadBalancerIPs()})
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("differs from what kOps writes (-want +got):\n%s", diff)
 	}
 }
 
-// Of a cluster without DNS there is no twin: the addresses are taken out.
+// No sample in DNS mode None lacks the addresses, so they are taken out.
 func TestAddressesThatWereTakenOutComeBack(t *testing.T) {
-	sample := terraformtest.Read(t, root, "none-1.36")
-	want := sample.Files()
+	sample := fixture.Sample(t, "none-1.36")
+	want := terraformtest.Files(sample)
 	without := maps.Clone(want)
 	for name, text := range without {
 		text = regexp.MustCompile(`(?m)^APIServerIPs:\n(- .*\n)+`).ReplaceAllString(text, "")
@@ -127,7 +96,7 @@ func TestAddressesThatWereTakenOutComeBack(t *testing.T) {
 	if maps.Equal(want, without) {
 		t.Fatal("nothing was taken out")
 	}
-	lb := Balancer{dnsName, append(sample.Addresses(), netip.MustParseAddr("203.0.113.9"))} // a public one, which kOps ignores
+	lb := Balancer{dnsName, append(sample.LoadBalancerIPs(), netip.MustParseAddr("203.0.113.9"))} // a public one, which kOps ignores
 	dir := terraformtest.Write(t, without)
 	if diff := cmp.Diff(want, complete(t, dir, lb)); diff != "" {
 		t.Errorf("differs from what kOps writes (-want +got):\n%s", diff)
@@ -143,9 +112,9 @@ func TestAddressesThatWereTakenOutComeBack(t *testing.T) {
 
 // A run that was killed between any two files is completed by the next.
 func TestWritingCanBeKilledAnywhere(t *testing.T) {
-	with := terraformtest.Read(t, root, "hybrid-1.36")
-	without := withKeysOf(t, terraformtest.Read(t, root, "hybrid-1.36-empty-endpoints").Files(), with.Files())
-	lb := Balancer{dnsName, with.Addresses()}
+	with := fixture.Sample(t, "hybrid-1.36")
+	without := terraformtest.Files(fixture.Sample(t, "hybrid-1.36-empty-endpoints"))
+	lb := Balancer{dnsName, with.LoadBalancerIPs()}
 	for n := 0; ; n++ {
 		dir := terraformtest.Write(t, without)
 		d, err := Open(dir)
@@ -162,7 +131,7 @@ func TestWritingCanBeKilledAnywhere(t *testing.T) {
 		if err := d.Write(changes[:n]); err != nil {
 			t.Fatal(err)
 		}
-		if got := complete(t, dir, lb); !maps.Equal(got, with.Files()) {
+		if got := complete(t, dir, lb); !maps.Equal(got, terraformtest.Files(with)) {
 			t.Errorf("after %d of %d files: the rest is not completed", n, len(changes))
 		}
 	}

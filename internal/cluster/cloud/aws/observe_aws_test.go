@@ -18,9 +18,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/test/fixture"
 )
-
-const root = "../../../.."
 
 var (
 	controlPlane = awstest.UserData{Release: "1.36.2", Group: "control-plane-a", Role: "ControlPlane"}
@@ -235,7 +234,7 @@ func TestAWSAMissingCluster(t *testing.T) {
 
 // TestAWSSamples: what real kOps built is what its description says.
 func TestAWSSamples(t *testing.T) {
-	names := awstest.Samples(t, root)
+	names := fixture.Samples(t)
 	url := awstest.Start(t)
 	type summary struct {
 		path     cloud.BootPath // of the workers
@@ -254,10 +253,10 @@ func TestAWSSamples(t *testing.T) {
 	}
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
-			awstest.LoadSample(t, root, url, name)
+			sample := awstest.LoadSample(t, url, name)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			p, err := aws.New(ctx, aws.Config{Cluster: awstest.SampleCluster(t, root, name)})
+			p, err := aws.New(ctx, aws.Config{Cluster: sample.Name})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,14 +1,12 @@
 package bootconfig_test
 
 import (
-	"encoding/json"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 func FuzzParse(f *testing.F) {
@@ -44,13 +42,6 @@ func FuzzParse(f *testing.F) {
 
 // TestSamples reads what real kOps wrote.
 func TestSamples(t *testing.T) {
-	files, err := filepath.Glob(filepath.FromSlash("../../../../../shared/samples/aws/*.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(files) == 0 {
-		t.Skip("SKIPPED: the samples of real clusters are not beside this repository")
-	}
 	workers := map[string]cloud.BootPath{
 		"gossip-1.35":                 cloud.BootGossip,
 		"gossip-1.35-classic-lb":      cloud.BootGossip,
@@ -59,26 +50,15 @@ func TestSamples(t *testing.T) {
 		"hybrid-1.36-empty-endpoints": cloud.BootName,
 		"none-1.36":                   cloud.BootAddresses,
 	}
-	for _, file := range files {
-		name := strings.TrimSuffix(filepath.Base(file), ".json")
+	for _, name := range fixture.Samples(t) {
 		t.Run(name, func(t *testing.T) {
-			data, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			var sample struct {
-				Cluster         string
-				LaunchTemplates []struct{ UserData string }
-			}
-			if err := json.Unmarshal(data, &sample); err != nil {
-				t.Fatal(err)
-			}
+			sample := fixture.Sample(t, name)
 			for _, lt := range sample.LaunchTemplates {
 				b, err := bootconfig.Parse([]byte(lt.UserData))
 				if err != nil {
 					t.Fatal(err)
 				}
-				if b.Cluster != sample.Cluster || !strings.Contains(name, "-"+b.KopsVersion[:4]) {
+				if b.Cluster != sample.Name || !strings.Contains(name, "-"+b.KopsVersion[:4]) {
 					t.Errorf("cluster %q, kOps %q", b.Cluster, b.KopsVersion)
 				}
 				want := cloud.BootGossip

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -30,8 +29,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
-
-const root = "../../../.."
 
 // The test program is the stand-in kops, too, where it is called by that name.
 func TestMain(m *testing.M) {
@@ -71,12 +68,7 @@ type hands interface {
 // fromSample is a scene of a cluster that kOps built.
 func fromSample(t *testing.T, sample string) *scene {
 	t.Helper()
-	if !slices.Contains(awstest.Samples(t, root), sample) {
-		t.Skipf("SKIPPED: sample %s is not here", sample)
-	}
-	url := awstest.Start(t)
-	awstest.LoadSample(t, root, url, sample)
-	s := newScene(t, awstest.SampleCluster(t, root, sample), "s3://kops-state")
+	s := newScene(t, awstest.LoadSample(t, awstest.Start(t), sample).Name, "s3://kops-state")
 	if real := os.Getenv("KOPS"); real != "" {
 		s.kops = real
 	}

@@ -3,60 +3,17 @@
 package terraformtest
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
-// Sample is a cluster on AWS, as much of it as kOps generates Terraform for.
-type Sample struct {
-	Cluster         string
-	LaunchTemplates []struct{ Name, UserData string }
-	LoadBalancers   []struct {
-		Name string
-	}
-	LoadBalancerInterfaces []struct{ IP string }
-	Store                  struct{ Objects map[string]string }
-}
-
-// Read reads a sample by its name, or skips the test loudly. root is the path of the
-// repository.
-func Read(t testing.TB, root, name string) Sample {
-	t.Helper()
-	data, err := os.ReadFile(filepath.Join(root, "..", "shared", "samples", "aws", name+".json"))
-	if err != nil {
-		Missing(t, fmt.Sprintf("sample %s of a real cluster: %v", name, err))
-	}
-	var s Sample
-	if err := json.Unmarshal(data, &s); err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-// Missing skips a test for want of something; with MUSTER_REQUIRE_ALL it fails.
-func Missing(t testing.TB, what string) {
-	t.Helper()
-	if os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-		t.Fatal(what)
-	}
-	t.Skip("SKIPPED: no " + what)
-}
-
-// Addresses are those of the load balancer's interfaces.
-func (s Sample) Addresses() (all []netip.Addr) {
-	for _, i := range s.LoadBalancerInterfaces {
-		all = append(all, netip.MustParseAddr(i.IP))
-	}
-	return all
-}
-
-// Files are the sample's files below data/, named as kOps names them.
-func (s Sample) Files() map[string]string {
+// Files returns the files below data/ of a sample cluster, named as kOps names them.
+func Files(s *fixture.Cluster) map[string]string {
 	files := map[string]string{}
 	for _, lt := range s.LaunchTemplates {
 		files["aws_launch_template_"+lt.Name+"_user_data"] = lt.UserData

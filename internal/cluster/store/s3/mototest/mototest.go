@@ -1,5 +1,4 @@
-// Package mototest starts moto, an emulator of AWS, for tests. It is Python and not part of the build: without it, tests
-// skip with a message, or fail with MUSTER_REQUIRE_ALL=1.
+// Package mototest starts moto, an emulator of AWS, for tests. It needs Python; see [fixture.Python].
 package mototest
 
 import (
@@ -9,10 +8,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
 	"regexp"
 	"testing"
+
+	"github.com/muster-dev/muster/test/fixture"
 )
 
 // Credentials is the access key of tests; moto accepts any.
@@ -21,12 +21,13 @@ const Credentials = "testing"
 // Start starts a server that ends with the test and returns its URL. Tests that call it have the build tag aws.
 func Start(t *testing.T) string {
 	t.Helper()
-	endpoint, stop, err := run()
-	if err != nil && os.Getenv("MUSTER_REQUIRE_ALL") != "" {
-		t.Fatal("moto: ", err)
-	}
+	python, err := fixture.Python()
 	if err != nil {
-		t.Skip("SKIPPED: no server to test against; pip install 'moto[server]': ", err)
+		fixture.Missing(t, "%v", err)
+	}
+	endpoint, stop, err := run(python)
+	if err != nil {
+		t.Fatal("start moto: ", err)
 	}
 	t.Cleanup(stop)
 	return endpoint
@@ -37,8 +38,8 @@ var server string
 
 var running = regexp.MustCompile(`Running on (http://\S+)`)
 
-func run() (endpoint string, stop func(), err error) {
-	cmd := exec.Command("python3", "-c", server, "-H", "127.0.0.1", "-p", "0")
+func run(python string) (endpoint string, stop func(), err error) {
+	cmd := exec.Command(python, "-c", server, "-H", "127.0.0.1", "-p", "0")
 	out, err := cmd.StderrPipe()
 	if err != nil {
 		return "", nil, err
