@@ -22,8 +22,8 @@ samples: moto ## generate the sample clusters with the real kOps, which is compi
 
 SAMPLESOURCES := $(wildcard test/fixture/gensamples/*.go internal/cluster/cloud/aws/awstest/*.py) \
   test/fixture/cluster.go test/fixture/requirements.txt test/offline/site.go
-bin/samples: $(SAMPLESOURCES) bin/kops-1.35 bin/kops-1.36
-	channel=$$(cd test/cluster/kops-1.36 && go mod download k8s.io/kops && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable && \
+bin/samples: $(SAMPLESOURCES) bin/kops-1.35 bin/kops-1.36 | kops-sources
+	channel=$$(cd test/cluster/kops-1.36 && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable && \
 	  go run ./test/fixture/gensamples -channel "$$channel" -out $@
 
 .PHONY: moto samples
