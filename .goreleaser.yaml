@@ -44,7 +44,8 @@ archives:
     files:
       - {src: LICENSE, info: &archived {owner: root, group: root, mode: 0644, mtime: &mtime "{{ .Env.DIST_DATE }}"}}
       - {src: &pages "{README,CHANGELOG,SECURITY,ARCHITECTURE,CONTRIBUTING}.md", info: *archived}
-      - {src: docs, info: *archived}
+      - {src: docs/*.md, info: *archived}
+      - {src: docs/findings/*.md, info: *archived}
       - {src: examples, info: *archived}
   - id: node-binaries
     ids: [muster-agent, muster-peer]
@@ -98,13 +99,13 @@ nfpms:
       - {src: docs/*.md, dst: /usr/share/doc/muster-agent/docs/, file_info: *plain}
       - {src: docs/findings/*.md, dst: /usr/share/doc/muster-agent/docs/findings/, file_info: *plain}
       - {src: examples/agent/*.yaml, dst: /usr/share/doc/muster-agent/examples/agent/, file_info: *plain}
-      # Where the first release had them.
-      - {src: docs/agent.md, dst: /usr/share/doc/muster-agent/agent.md, type: symlink}
-      - {src: docs/node.md, dst: /usr/share/doc/muster-agent/node.md, type: symlink}
-      - {src: agent/static.yaml, dst: /usr/share/doc/muster-agent/examples/static.yaml, type: symlink}
-      - {src: agent/zoned.yaml, dst: /usr/share/doc/muster-agent/examples/zoned.yaml, type: symlink}
-      - {src: agent/slice.yaml, dst: /usr/share/doc/muster-agent/examples/slice.yaml, type: symlink}
-      - {src: agent/enrolled.yaml, dst: /usr/share/doc/muster-agent/examples/enrolled.yaml, type: symlink}
+      # Where the first release had them. Without a mode, a link takes that of the file in the clone, which depends on the umask.
+      - {src: docs/agent.md, dst: /usr/share/doc/muster-agent/agent.md, type: symlink, file_info: &link {mode: 0777}}
+      - {src: docs/node.md, dst: /usr/share/doc/muster-agent/node.md, type: symlink, file_info: *link}
+      - {src: agent/static.yaml, dst: /usr/share/doc/muster-agent/examples/static.yaml, type: symlink, file_info: *link}
+      - {src: agent/zoned.yaml, dst: /usr/share/doc/muster-agent/examples/zoned.yaml, type: symlink, file_info: *link}
+      - {src: agent/slice.yaml, dst: /usr/share/doc/muster-agent/examples/slice.yaml, type: symlink, file_info: *link}
+      - {src: agent/enrolled.yaml, dst: /usr/share/doc/muster-agent/examples/enrolled.yaml, type: symlink, file_info: *link}
       - {src: packaging/grafana/muster-agent.json, dst: /usr/share/doc/muster-agent/grafana.json, file_info: *plain}
       - {src: bin/_dist/manual/muster-agent.8, dst: /usr/share/man/man8/muster-agent.8, file_info: *plain}
       - {src: packaging/systemd/muster-agent.service, dst: /usr/lib/systemd/system/muster-agent.service, file_info: *plain}
