@@ -77,6 +77,8 @@ func rehearse(t *testing.T, muster, name string, args ...string) (c cost) {
 	var output bytes.Buffer
 	cmd := exec.CommandContext(ctx, muster, append([]string{"rehearse"}, args...)...)
 	cmd.Stdout, cmd.Stderr = &output, &output
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it removes its directory
+	cmd.WaitDelay = 20 * time.Second
 	began := time.Now()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
