@@ -16,9 +16,10 @@ moto:
 	$(VENV)/bin/python3 -m pip install --no-cache-dir --disable-pip-version-check --no-input --retries 1 \
 	  --requirement test/fixture/requirements.txt >$(VENV).log 2>&1 || give_up 'pip cannot install moto (see $(VENV).log)'
 
-# Without moto, kOps is not compiled in vain.
+# Without moto, kOps is not compiled in vain. Only on Linux does kOps trust the fake download sites, through SSL_CERT_FILE.
 samples: moto ## generate the sample clusters with the real kOps, which is compiled the first time
-	@if $(HASMOTO); then $(MAKE) --no-print-directory bin/samples; fi
+	@if [ "$$(uname)" != Linux ]; then echo 'make: sample clusters can be generated only on Linux, so the tests that need them will skip'; \
+	elif $(HASMOTO); then $(MAKE) --no-print-directory bin/samples; fi
 
 SAMPLESOURCES := $(wildcard test/fixture/gensamples/*.go internal/cluster/cloud/aws/awstest/*.py) \
   test/fixture/cluster.go test/fixture/requirements.txt test/offline/site.go
