@@ -30,10 +30,10 @@ const (
 	demoTimeout = 15 * time.Minute
 )
 
-// moments are the lines of a demo at which a burst begins, in turn.
+// moments are the lines of a demo at which the load begins, in turn.
 var moments = []struct{ name, line string }{
+	{"the workers' replacement", "step  8/"}, // the outage begins here, too
 	{"the first step", "step  1/"},
-	{"the outage", "fault: "},
 	{"the start of the lab", "rehearsing"},
 	{"the canaries", "step  7/"},
 	{"the control plane's replacement", "step 12/"},
@@ -46,29 +46,25 @@ func TestOverloadIsNoFailureAndHidesNoOutage(t *testing.T) {
 	}
 	m := newMachine(t)
 	stalled := 0
-	for round := range runs {
-		moment := moments[round%len(moments)]
-		demos := []demo{{outage: false}, {outage: true}} // they share one burst of load
-		var all sync.WaitGroup
-		var burst sync.Once
-		for i := range demos {
-			all.Go(func() {
-				m.run(t, &demos[i], func(line string) {
-					if strings.Contains(line, moment.line) {
-						burst.Do(func() { all.Go(func() { m.overload(t) }) })
-					}
-				})
-			})
-		}
-		all.Wait()
-		burst.Do(func() { t.Errorf("no demo printed %q, so there was no load", moment.line) })
-		for _, d := range demos {
-			repeats := strings.Count(d.output, "repeating the rehearsal")
-			stalled += repeats
-			t.Logf("load at %s, outage %v: exit %d in attempt %d: %s", moment.name, d.outage, d.code, repeats+1, d.verdict())
-			if want := d.violation(); want != "" {
-				t.Errorf("want %s\n%s", want, d.output)
+	for run := range 2 * runs {
+		d, moment := demo{outage: run%2 == 1}, moments[run/2%len(moments)]
+		var load sync.WaitGroup
+		loaded := false
+		m.run(t, &d, func(line string) {
+			if !loaded && strings.Contains(line, moment.line) {
+				loaded = true
+				load.Go(func() { m.overload(t) })
 			}
+		})
+		load.Wait()
+		repeats := strings.Count(d.output, "repeating the rehearsal")
+		stalled += repeats
+		t.Logf("load at %s, outage %v: exit %d in attempt %d: %s", moment.name, d.outage, d.code, repeats+1, d.verdict())
+		if want := d.violation(); want != "" {
+			t.Errorf("want %s\n%s", want, d.output)
+		}
+		if !loaded {
+			t.Errorf("the demo never printed %q, so there was no load", moment.line)
 		}
 	}
 	if stalled == 0 {
