@@ -2,6 +2,7 @@ package balance_test
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -71,7 +72,9 @@ func (e *echo) control(f func(fd int) error) {
 		if err == nil {
 			raw.Control(func(fd uintptr) { err = f(int(fd)) })
 		}
-		if err != nil {
+		if errors.Is(err, unix.EPERM) {
+			fixture.Missing(e.t, "a filter on a TCP socket needs root")
+		} else if err != nil {
 			e.t.Fatal(err)
 		}
 	}
