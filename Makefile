@@ -12,6 +12,10 @@ GOFLAGS_BUILD = -ldflags='-s -w$(if $(VERSION), -X github.com/muster-dev/muster/
 
 # TIER runs the tests of one build tag: see go doc ./test/tier. RUN=PATTERN selects some of them.
 TIER = MUSTER_BIN=$(CURDIR)/bin go run ./test/tier -run '$(RUN)'
+# This folder's tests are whole migrations in virtual time. They take as long as all other untagged tests together.
+MIGRATIONS := internal/migrate/reconcile/bykops
+# Saves a quarter of the CPU time of tests that only compute. Others measure the memory of what they start.
+LESSGC := GOGC=400
 ACTIONLINT := go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 GOVULNCHECK := go run golang.org/x/vuln/cmd/govulncheck@v1.7.0
 ARCH := $(shell go env GOARCH)
@@ -28,7 +32,8 @@ demo: ## rehearse the migration of an example cluster on this machine
 	bin/demo/muster rehearse -f examples/atlas.k8s.local.yaml --to none
 
 test: kops-sources ## run the tests that need only Go
-	@$(TIER) -except 'AWS, labs, real kOps and real nodes (make tiers)' -- -timeout 20m -shuffle=on -short
+	@$(LESSGC) $(TIER) -except 'whole migrations, AWS, labs, real kOps and real nodes (make tiers)' \
+	  $$(go list -find ./... | grep -v '/$(MIGRATIONS)$$') -- -timeout 20m -shuffle=on -short
 
 tiers: ## list the heavier tests and the benchmarks
 	@awk -F ':.*#> ' '/^[a-z0-9-]+:.*#> /{printf "  make %-23s %s\n", $$1, $$2}' $(MAKEFILE_LIST)

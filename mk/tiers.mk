@@ -1,4 +1,4 @@
-# The tests that make test leaves out. A test is in a tier by the build tag of its file. make tiers prints the text after #>.
+# The tests that make test leaves out. A test is in a tier by its file's build tag, or by its folder. make tiers prints the text after #>.
 
 APISERVER := ETCD=$(CURDIR)/bin/etcd KUBE_APISERVER=$(CURDIR)/bin/kube-apiserver KUBE_CONTROLLER_MANAGER=$(CURDIR)/bin/kube-controller-manager
 REALKOPS := $(APISERVER) KOPS=$(CURDIR)/bin/kops-1.36 \
@@ -19,15 +19,18 @@ test-faults: build samples #> labs with injected faults, and a rollback from eve
 test-broken: build samples kubernetes #> audit and rehearsal agree on twenty broken clusters (root)
 	$(TIER) -tag broken -- -timeout 25m
 
+test-migrations: kops-sources #> whole migrations in virtual time, with a fake kops and a fake AWS
+	$(LESSGC) $(TIER) ./$(MIGRATIONS) -- -timeout 20m -shuffle=on -short
+
 test-kills: #> a migration is killed at every point, then resumed or rolled back
-	$(TIER) -tag kills -- -timeout 40m
+	$(LESSGC) $(TIER) -tag kills -- -timeout 40m
 
 test-clouds: kops-sources #> migrations on fakes of the clouds other than AWS
-	$(TIER) -tag clouds -- -timeout 40m
+	$(LESSGC) $(TIER) -tag clouds -- -timeout 40m
 
 # Only packages with concurrent code can have a data race. Cloud SDKs compile faster without optimization.
 CONCURRENT := ^\s*(defer )?go |\.Go\(|"sync(/atomic|test)?"|"testing/synctest"|"net/http/httptest"|net\.Listen
-RACEPACKAGES = $(filter-out ./internal/migrate/reconcile/bykops/,\
+RACEPACKAGES = $(filter-out ./$(MIGRATIONS)/,\
   $(sort $(patsubst %,./%,$(dir $(shell grep -rlE --include='*.go' '$(CONCURRENT)' internal)))))
 RACE := -race -timeout 40m -shuffle=on -short $(foreach p,github.com/aws/... github.com/Azure/... k8s.io/...,-gcflags='$p=-N -l')
 test-race: kops-sources ## test concurrent packages with the race detector
@@ -135,6 +138,6 @@ bench-peers: build kubernetes bin/e2e/kops-1.35/stable bin/optimized/protokube #
 	$(TIER) -v -tag bench ./test/peers -- -parallel 3 -timeout 30m | $(FIGURES)
 
 bench-roll: build kubernetes kops samples #> replacing workers, beside kops rolling-update (root)
-	$(REALKOPS) $(TIER) -v -tag bench ./internal/migrate/reconcile/bykops ./test/cluster -- -p 1 -timeout 30m | $(FIGURES)
+	$(REALKOPS) $(TIER) -v -tag bench ./$(MIGRATIONS) ./test/cluster -- -p 1 -timeout 30m | $(FIGURES)
 
 .PHONY: $(shell grep -oE '^(test|bench)[a-z0-9-]*' mk/tiers.mk)

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        targets: [test, demo, lint lint-scripts, test-elsewhere, vulncheck]
+        targets: [test, test-migrations, demo, lint lint-scripts, test-elsewhere, vulncheck]
     steps:
       - uses: actions/checkout@v5
         with:
