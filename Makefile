@@ -31,9 +31,10 @@ demo: ## rehearse the migration of an example cluster on this machine
 	go build -tags demo $(GOFLAGS_BUILD) -o bin/demo/ ./cmd/...
 	bin/demo/muster rehearse -f examples/atlas.k8s.local.yaml --to none
 
+# Many tests wait, so more packages run at once than there are CPUs.
 test: kops-sources ## run the tests that need only Go
 	@$(LESSGC) $(TIER) -except 'whole migrations, AWS, labs, real kOps and real nodes (make tiers)' \
-	  $$(go list -find ./... | grep -v '/$(MIGRATIONS)$$') -- -timeout 20m -shuffle=on -short
+	  $$(go list -find ./... | grep -v '/$(MIGRATIONS)$$') -- -p $$(($$(nproc) + 2)) -timeout 20m -shuffle=on -short
 
 tiers: ## list the heavier tests and the benchmarks
 	@awk -F ':.*#> ' '/^[a-z0-9-]+:.*#> /{printf "  make %-23s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
