@@ -23,7 +23,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/labctl"
 	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/offline"
 )
 
 // labFleet is labs named c0.k8s.local, c1.k8s.local and so on, and their wave file. A gate fails
@@ -44,13 +43,6 @@ const seededGate = `test "$1" = c1.k8s.local && test -e "${0%/*}/broken" || exit
 func newLabFleet(t *testing.T, size int, planFlags ...string) *labFleet {
 	fixture.Env(t, "MUSTER_BIN")
 	f := &labFleet{T: t, dir: t.TempDir(), isUp: map[int]bool{}}
-	if offline.Inside() {
-		// Probes leave thousands of closed sockets in the tests' own namespace, and each look at a lab reads them all.
-		const limit = "/proc/sys/net/ipv4/tcp_max_tw_buckets"
-		if was, err := os.ReadFile(limit); err == nil && os.WriteFile(limit, []byte("0"), 0) == nil {
-			t.Cleanup(func() { os.WriteFile(limit, was, 0) })
-		}
-	}
 	short, err := os.MkdirTemp("", "muster-fleet-") // paths of sockets must be short
 	if err != nil {
 		t.Fatal(err)
