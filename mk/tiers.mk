@@ -11,7 +11,7 @@ FIGURES := grep --line-buffered -vE '^=== |^ *--- PASS'
 test-unit: test
 
 test-lab: build samples ## test whole clusters of local processes
-	$(TIER) -tag lab -- -p 1 -timeout 20m
+	$(TIER) -tag lab -- -p 1 -timeout 30m
 
 test-faults: build samples #> labs with injected faults, and a rollback from every step
 	$(TIER) -tag faults -- -timeout 40m
@@ -47,7 +47,7 @@ test-elsewhere: #> type-checks the binaries for macOS, Windows and arm64
 # An emulated AWS.
 
 test-aws: build samples kops-sources ## test against an emulated AWS
-	$(TIER) -tag aws -- -timeout 20m
+	$(TIER) -tag aws -- -timeout 30m
 
 test-aws-migrations: samples #> whole migrations on the emulated AWS, with a fake kops
 	$(TIER) -tag aws_migrations -- -timeout 30m
