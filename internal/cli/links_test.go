@@ -80,20 +80,36 @@ func TestTheReadmeIsShortAndItsFiguresAreThoseOfTheirPage(t *testing.T) {
 func TestFactsStandOnThePageWhereOneLooksForThem(t *testing.T) {
 	pages := manualPages(t)
 	for page, facts := range map[string][]string{
-		"README.md":           {"Exit codes:"},
-		"docs/rehearse.md":    {"## Faults"},
-		"docs/migrate.md":     {"## Approvals", "**Refused**", "operator-policy --changes", "pods/eviction"},
-		"docs/audit.md":       {"muster explain", "--accept FILE", "## Permissions"},
-		"docs/gossip.md":      {"## Findings", "It refuses (exit 4)"},
-		"docs/state-store.md": {"only over the version that was read", "**Look-alikes.**"},
-		"docs/agent.md":       {"create rolebinding"},
-		"docs/protokube.md":   {"protokube.service.d/muster.conf"},
-		"docs/node.md":        {"managed by kops", "kOps knows its block by them"},
+		"README.md":                {"Exit codes:"},
+		"docs/rehearse.md":         {"## Faults"},
+		"docs/migrate.md":          {"## Approvals", "## Pause and abort"},
+		"docs/before-you-start.md": {"operator-policy --changes", "pods/eviction", "## API downtime"},
+		"docs/audit.md":            {"muster explain", "--accept FILE", "## Permissions"},
+		"docs/gossip.md":           {"## Findings", "It refuses (exit 4)"},
+		"docs/state-store.md":      {"conditional writes", "### S3-compatible storage"},
+		"docs/agent.md":            {"create rolebinding"},
+		"docs/protokube.md":        {"protokube.service.d/muster.conf"},
+		"docs/node.md":             {"managed by kops", "kOps identifies its block"},
 	} {
 		for _, fact := range facts {
 			if !strings.Contains(pages[page], fact) {
 				t.Errorf("%s has no %q", page, fact)
 			}
+		}
+	}
+}
+
+// Operators search the manual for the terms of Kubernetes, kOps and AWS. Released names keep other words, in code font.
+func TestTheManualHasNoRetiredTerms(t *testing.T) {
+	code := regexp.MustCompile("(?ms)^```.*?^```|^    [^\n]*|`[^`]*`|\\]\\([^)]*\\)")
+	retired := regexp.MustCompile(`(?i)\b(crossings?|way back|mend(s|ed)?|tid(y|ies)|in the way|taken for granted|born|stand-ins?|` +
+		`overlays?|bridges?|holders?|processors?|believe[sd]?|blind|can go|vantage|of before|people)\b`)
+	for name, page := range manualPages(t) {
+		if name != "README.md" && !strings.HasPrefix(name, "docs/") || name == "docs/glossary.md" || strings.HasPrefix(name, "docs/findings/") {
+			continue
+		}
+		if found := retired.FindAllString(code.ReplaceAllString(page, ""), -1); found != nil {
+			t.Errorf("%s has %q", name, found)
 		}
 	}
 }

@@ -214,7 +214,7 @@ ssh worker-1 systemctl restart muster-agent`, home, net))
 	roots := x509.NewCertPool()
 	roots.AddCert(apiCA.Certificate)
 	line := watchWorker(t, roots, net+"9:6443", filepath.Join(m.root, "worker-1/hosts"), "api.internal."+home)
-	steps := strings.SplitAfter(manual(t, net+"1", net+"2"), "# Go on when muster-agent status says so on every worker.")
+	steps := strings.SplitAfter(manual(t, net+"1", net+"2"), "# Wait until muster-agent status shows this on every worker.")
 	if len(steps) != 2 {
 		t.Fatalf("the manual's script has %d parts, want 2", len(steps))
 	}
