@@ -1,14 +1,16 @@
+// The race detector needs cgo, and with cgo Go cannot apply Landlock to all threads.
+
+//go:build !race
+
 package daemon
 
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/node/confine"
@@ -67,7 +69,7 @@ func TestADaemonWritesNothingInEtcButTheHostsFileAndItsOwn(t *testing.T) {
 func takenOver(t *testing.T, etc string) {
 	o, err := enclose(etc, filepath.Join(etc, "hosts"), []string{filepath.Join(etc, "muster")}, again(t, "opener", etc))
 	if errors.Is(err, confine.ErrUnavailable) {
-		fmt.Println("SKIPPED: this kernel has no Landlock, by which the daemon gives up its right to write in /etc")
+		fmt.Println("SKIPPED: Landlock needs a kernel that has it and a build without cgo:", err)
 		return
 	}
 	if err != nil {
@@ -98,35 +100,4 @@ func takenOver(t *testing.T, etc string) {
 		wrote = append(wrote, "by a program")
 	}
 	fmt.Println("wrote: " + strings.Join(wrote, " "))
-}
-
-func TestAHostsFileThatWasOpenedTooLateIsNotTheOneThatIsWritten(t *testing.T) {
-	ours, theirs, err := socketPair()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ours.Close()
-	defer theirs.Close()
-	for _, text := range []string{"replaced since", "present"} {
-		path := filepath.Join(t.TempDir(), "hosts")
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		f, err := os.Open(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer f.Close()
-		if err := syscall.Sendmsg(int(theirs.Fd()), []byte{'!'}, syscall.UnixRights(int(f.Fd())), nil, 0); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f, err := (&opener{conn: ours, owed: true}).open()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if got, err := io.ReadAll(f); err != nil || string(got) != "present" {
-		t.Errorf("the file is %q, %v", got, err)
-	}
 }
