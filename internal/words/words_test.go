@@ -3,6 +3,7 @@ package words
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestWhatPeopleRead(t *testing.T) {
@@ -16,7 +17,16 @@ func TestWhatPeopleRead(t *testing.T) {
 		{Count(1, "node"), "1 node"},
 		{Count(0, "node"), "0 nodes"},
 		{Thousands(999), "999"},
-		{Thousands(1013432), "1 013 432"},
+		{Thousands(1013432), "1,013,432"},
+		{Thousands(-432), "-432"},
+		{Count(2000, "node"), "2,000 nodes"},
+		{Duration(85 * time.Millisecond), "85 ms"},
+		{Duration(21960 * time.Millisecond), "22 s"},
+		{Duration(22420 * time.Millisecond), "22.4 s"},
+		{Duration(59990 * time.Millisecond), "1 min"},
+		{Duration(330 * time.Second), "5 min 30 s"},
+		{Duration(74*time.Minute + 9*time.Second), "1 h 14 min"},
+		{Duration(80 * time.Hour), "3 days"},
 		{Minutes(59), "59 min"},
 		{Minutes(120), "2 h"},
 		{Minutes(98), "1 h 38 min"},
