@@ -17,7 +17,7 @@ func NewPatch(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "patch terraform DIR",
 		Short: "Write the load balancer's addresses into kOps's Terraform",
-		Long: `patch adds to generated files what kOps left out of them.
+		Long: `patch adds the load balancer's addresses to the Terraform files that kOps generated.
 
   muster patch terraform out/terraform          shows what is missing
   muster patch terraform out/terraform --yes    writes it
@@ -33,17 +33,16 @@ func newPatchTerraform(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "terraform DIR",
 		Short: "Write the load balancer's addresses into the directory of kops update cluster --target=terraform",
-		Long: `terraform completes a directory that kOps 1.36 generated for a cluster on AWS whose
-topology is hybrid or none. There, workers boot with the addresses of the API's load
-balancer. In a VPC that kOps made with Terraform, every kOps up to 1.36.2 does not find
-them, however often it is run: its workers would ask a name that nothing resolves, and
-never join. A kOps that finds them makes this command unnecessary, and its files are
-left as they are.
+		Long: `terraform fixes a directory that kOps 1.36 generated for a cluster on AWS in DNS
+mode hybrid or None. The workers of such a cluster need the addresses of the API's
+load balancer to boot. If Terraform manages the VPC that kOps defined, kOps up to
+1.36.2 leaves these addresses out, and new workers never join. Files that already
+have the addresses are not changed.
 
-It asks AWS for the addresses, and writes them where kOps would have: for workers into
-the user-data, for the control plane into the names of its certificate, with the hashes
-that follow. Every other byte stays. Files that are not as kOps 1.36 writes them are
-refused. Shown as a diff first; nothing is written without --yes or a y on the terminal.
+It reads the addresses from AWS, and adds them to the workers' user data and to the
+names in the API server's certificate. It updates the hashes of those files, and
+changes nothing else. It refuses files that kOps 1.36 did not generate. It shows a
+diff first, and writes only with --yes or after you confirm on the terminal.
 
 kOps leaves the addresses out again each time: run this after every
 kops update cluster --target=terraform, before terraform apply.
@@ -52,7 +51,7 @@ kops update cluster --target=terraform, before terraform apply.
 		Example: "  muster patch terraform out/terraform --yes",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return console.CommandLinef(cmd, "%s takes the one directory that kOps generated, not %d", cmd.CommandPath(), len(args))
+				return console.CommandLinef(cmd, "%s takes one argument, the directory that kOps generated; got %d", cmd.CommandPath(), len(args))
 			}
 			return nil
 		},
@@ -61,7 +60,7 @@ kops update cluster --target=terraform, before terraform apply.
 		},
 		RunE: func(cmd *cobra.Command, args []string) error { return patchTerraform(cmd.Context(), s, args[0], yes) },
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "write it without asking")
+	cmd.Flags().BoolVar(&yes, "yes", false, "write the changes without asking")
 	return cmd
 }
 
@@ -79,7 +78,7 @@ func patchTerraform(ctx context.Context, s console.Streams, path string, yes boo
 		return err
 	}
 	if seen.Cloud == nil {
-		return fmt.Errorf("ask for the load balancer of %s: %s", spec.Name, seen.Blind)
+		return fmt.Errorf("read the load balancer of %s: %s", spec.Name, seen.Blind)
 	}
 	lb, err := terraform.BalancerOf(seen.Cloud)
 	if err != nil {
@@ -107,6 +106,6 @@ func patchTerraform(ctx context.Context, s console.Streams, path string, yes boo
 	for _, c := range changes {
 		fmt.Fprintf(s.Err, "wrote %s\n", dir.Join(c.Name))
 	}
-	fmt.Fprintln(s.Err, "next: terraform apply, with the -target of the plan's step; kOps leaves the addresses out again when it next writes there")
+	fmt.Fprintln(s.Err, "next: terraform apply, with the -target flags of the plan's step; run this command again after each kops update cluster")
 	return nil
 }

@@ -46,16 +46,15 @@ func NewPlan(s console.Streams) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "plan -f MANIFEST | plan cluster NAME",
-		Short: "Find and prove an order of steps in which no node loses its way",
-		Long: `plan searches for the cheapest steps from what a cluster is to the topology that it
-should have, such that every node keeps a working way to the API in every state
-that steps, reboots, autoscaling and dying control-plane nodes can lead to. It
-prints the steps with the reason for each, what was proven, and the way back; or,
-if there is none, the shortest story of how the direct way loses a node. It
-changes nothing.
+		Short: "Plan a migration in which every node can always reach the API",
+		Long: `plan finds an order of steps that migrates a cluster to another DNS mode. It
+checks that every node can always reach the API, even if nodes reboot, workers
+are added or removed, or a control-plane node fails. It prints the steps, the
+duration, any API downtime, and until which step you can roll back. If no order
+is safe, it shows what would go wrong and exits with code 4. It changes nothing.
 
-With -f it reads a manifest alone and takes the cluster for what its spec says;
-"muster plan cluster NAME" looks at the cluster itself.
+With -f it reads only a manifest, and assumes that the cluster matches it.
+"muster plan cluster NAME" reads the state store and the cloud instead.
 
   muster plan -f cluster.yaml --to none
   muster plan -f cluster.yaml --why-not 'roll control plane first'
@@ -65,7 +64,7 @@ With -f it reads a manifest alone and takes the cluster for what its spec says;
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(files) == 0 {
-				return console.Usagef("no cluster; give a manifest with -f, or muster plan cluster NAME")
+				return console.Usagef("no cluster; pass a manifest with -f, or run muster plan cluster NAME")
 			}
 			o.specChanges.files = files
 			ask, err := o.ask()
@@ -95,17 +94,17 @@ With -f it reads a manifest alone and takes the cluster for what its spec says;
 	}
 	cmd.AddCommand(newPlanCluster(s))
 	o.addTo(cmd)
-	cmd.Flags().StringArrayVarP(&files, "filename", "f", nil, "kOps `manifest` with a Cluster and its InstanceGroups, or - for standard input; once for each of several files")
+	cmd.Flags().StringArrayVarP(&files, "filename", "f", nil, "kOps `manifest` with a Cluster and its InstanceGroups, or - for standard input; repeatable")
 	release.AddTo(cmd)
 	return cmd
 }
 
 func (o *planOptions) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.to, "to", "none", "topology to reach: hybrid, none or gossip")
+	f.StringVar(&o.to, "to", "none", "DNS mode to migrate to: none, hybrid or gossip")
 	f.StringVarP(&o.output, "output", "o", "text", "`format` on standard output (text, json, yaml, html, mermaid, dot), or a file to write: NAME.yaml, .json, .html, .mmd, .dot")
-	f.StringVar(&o.explain, "explain", "", "show one `step` in full, by number or name")
-	f.StringVar(&o.whyNot, "why-not", "", "check an `order` of your own, and show where it loses a node")
+	f.StringVar(&o.explain, "explain", "", "show the commands, checks and rollback of one `step`, by number or ID")
+	f.StringVar(&o.whyNot, "why-not", "", "check another `order` of steps, and show where a node would lose the API")
 	f.StringVar(&o.diff, "diff", "", "show how the plan differs from the one in `file`")
 	console.Choices(cmd, "to", string(cluster.Hybrid), string(cluster.None), string(cluster.Gossip))
 	o.specChanges.addTo(cmd)
@@ -114,7 +113,7 @@ func (o *planOptions) addTo(cmd *cobra.Command) {
 
 func ideaHelp() string {
 	var b strings.Builder
-	b.WriteString("\n--why-not takes one of these, or changes the plan: 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP'\n")
+	b.WriteString("\n--why-not takes 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP',\nwhere STEP is a step's ID, or one of these orders:\n")
 	var rows [][]string
 	for _, i := range plan.ProposalNames() {
 		rows = append(rows, []string{"'" + i[0] + "'", i[1]})
@@ -132,7 +131,7 @@ func (o *planOptions) ask() (plan.Options, error) {
 	case err != nil:
 		return a, err
 	case countNonEmpty(o.explain, o.whyNot, o.diff) > 1:
-		return a, console.Usagef("--explain, --why-not and --diff are three questions; ask one")
+		return a, console.Usagef("--explain, --why-not and --diff cannot be combined; pass only one")
 	case o.specChanges.format != "" && (countNonEmpty(o.explain, o.whyNot, o.diff) > 0 || o.output != "text"):
 		return a, console.Usagef("--spec-changes prints only the changes; leave out -o, --explain, --why-not and --diff")
 	}
@@ -208,7 +207,7 @@ func (o *planOptions) answer(ctx context.Context, s console.Streams, p plan.Prob
 		if err != nil {
 			return console.Usagef("--explain: %w", err)
 		}
-		_, err = fmt.Fprint(s.Out, file.Explain(step))
+		_, err = fmt.Fprint(s.Out, explainStep(s, file, step))
 		return err
 	}
 	if err := o.write(s, file, nil); err != nil {
@@ -221,6 +220,20 @@ func (o *planOptions) answer(ctx context.Context, s console.Streams, p plan.Prob
 		return console.Refusef("no plan for %s: %s", p.Cluster, found.Refused.Why)
 	}
 	return nil
+}
+
+// explainStep folds a step's description for the terminal. The commands of a plan via Terraform are a shell script, with comments
+// and pipes, so they are left whole.
+func explainStep(s console.Streams, f plan.File, step plan.Planned) string {
+	var b strings.Builder
+	for line := range strings.Lines(f.Explain(step)) {
+		isCommand := func(command string) bool { return strings.HasSuffix(line, command+"\n") }
+		if f.Problem.Via != plan.Terraform || !slices.ContainsFunc(step.How, isCommand) {
+			line = s.Fit(line)
+		}
+		b.WriteString(line)
+	}
+	return b.String()
 }
 
 // write renders the plan to standard output; or to a file, and as text to standard
@@ -236,7 +249,7 @@ func (o *planOptions) write(s console.Streams, f plan.File, story []string) erro
 	}
 	if path == "" {
 		if _, err = s.Out.Write(data); err == nil && format == "text" && len(f.Steps) > 0 && console.IsTerminal(s.Err) {
-			fmt.Fprintln(s.Err, "muster: next: the same with -o plan.yaml keeps it; --explain STEP shows a step")
+			fmt.Fprintln(s.Err, "muster: next: add -o plan.yaml to save the plan, or --explain STEP for details")
 		}
 		return err
 	}
@@ -307,7 +320,7 @@ func (o *planOptions) answerWhyNot(ctx context.Context, s console.Streams, f pla
 	case format == "json":
 		err = console.WriteJSON(s.Out, idea)
 	case format == "text" || format == "yaml" || idea.Safe():
-		_, err = fmt.Fprint(s.Out, idea.Text())
+		_, err = fmt.Fprint(s.Out, s.Fit(idea.Text()))
 	default:
 		err = o.write(s, f, idea.Violations[0].Story)
 	}
@@ -315,7 +328,7 @@ func (o *planOptions) answerWhyNot(ctx context.Context, s console.Streams, f pla
 		return err
 	}
 	if !idea.Safe() {
-		return console.Findings{Err: fmt.Errorf("%q violates %s", o.whyNot, idea.Violations[0].Invariant)}
+		return console.Findings{Err: fmt.Errorf("the order %q is unsafe: it violates the invariant %q", o.whyNot, idea.Violations[0].Invariant)}
 	}
 	return nil
 }

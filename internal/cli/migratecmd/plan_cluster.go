@@ -23,22 +23,22 @@ func newPlanCluster(s console.Streams) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "cluster NAME",
-		Short: "Plan for a cluster as its state store and its cloud show it",
-		Long: `cluster reads a cluster's spec from the state store, looks at its machines in the
-cloud, and finds a plan from what it sees. What it could not see is planned for
-both ways; where that decides, there is no plan, and it names the observation that
-would settle it. It only reads.
+		Short: "Plan a migration from a cluster's state store and cloud",
+		Long: `cluster reads a cluster's spec from the state store and its instances from the
+cloud, and finds a plan. If it cannot read a fact, it searches for a plan that is
+safe either way. If there is none, it names the missing fact. It changes nothing.
 
   muster plan cluster atlas.k8s.local --state s3://kops-state --to none -o plan.yaml
 
 If the spec does not tell whether cloud-init rewrites /etc/hosts, or with --kubeconfig
 or --context, it also reads cloud-init's log on a node of each instance group.
 
-A migration also upgrades kOps and replaces every node. What that would break is a
-blocker, as in muster audit cluster, and there is no plan (exit 4). If the kubeconfig
-leads to the cluster, PodDisruptionBudgets are checked too.
+A migration also upgrades kOps and replaces every node. Anything that this would
+break is a blocker, as in muster audit cluster, and there is no plan (exit 4). If the
+kubeconfig is for this cluster, PodDisruptionBudgets are checked too.
 
-The file carries a digest of every observation that the plan was made from.
+The plan file records the facts that it is based on. If they have changed,
+muster reconcile refuses to start the plan.
 ` + ideaHelp() + "\n" + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := flags.ParseName(cmd, args); err != nil {
@@ -77,8 +77,8 @@ The file carries a digest of every observation that the plan was made from.
 	}
 	flags.AddTo(cmd)
 	o.addTo(cmd)
-	cmd.Flags().StringVar(&via.Kubeconfig, "kubeconfig", "", "`file` that leads to the cluster's API (default: $KUBECONFIG, else ~/.kube/config)")
-	cmd.Flags().StringVar(&via.Context, "context", "", "`name` of the kubeconfig's context (default: its current one)")
+	cmd.Flags().StringVar(&via.Kubeconfig, "kubeconfig", "", "kubeconfig `file` for the cluster (default: $KUBECONFIG, else ~/.kube/config)")
+	cmd.Flags().StringVar(&via.Context, "context", "", "`name` of the kubeconfig's context (default: the current context)")
 	return cmd
 }
 

@@ -51,7 +51,7 @@ func (o *planOptions) reportOtherRelease(ctx context.Context, s console.Streams,
 	if _, err := fmt.Fprintf(s.Out, "no difference in the manifest or the flags since %s was made\n", o.diff); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Err, "muster: another release of Muster made %s; a plan made now would differ in this:\n", o.diff)
+	fmt.Fprintf(s.Err, "muster: another release of Muster made %s; a new plan would differ as follows:\n", o.diff)
 	for _, line := range differences {
 		fmt.Fprintln(s.Err, "  "+line)
 	}

@@ -76,7 +76,7 @@ func (o specChangesOptions) print(ctx context.Context, s console.Streams, change
 	case changes.IsEmpty():
 		fmt.Fprintln(s.Err, "muster: the plan does not change the spec")
 	case text == "" && len(changes.Pending) == 0:
-		fmt.Fprintln(s.Err, "muster: the manifests have every change")
+		fmt.Fprintln(s.Err, "muster: the manifests already have every change")
 	}
 	_, err = io.WriteString(s.Out, text)
 	return text != "", err
@@ -102,35 +102,47 @@ func (o specChangesOptions) diff(ctx context.Context, s console.Streams, changes
 		warnf(s.Err, "not in the diff: %s", text)
 	}
 	if dir != "" && diff != "" {
-		fmt.Fprintf(s.Err, "muster: apply the diff in %s\n", dir)
+		fmt.Fprintf(s.Err, "muster: the diff's paths are relative to %s; run git apply or patch -p1 there\n", dir)
 	}
 	return diff, nil
 }
 
 // relativePaths returns the paths of files as a diff has them: git apply and patch refuse one that leaves their directory. They are
-// relative to dir, the nearest parent of the working directory that has them all; empty if that is the working directory.
+// relative to the working directory if it has them all, and dir is then empty. Otherwise dir is the files' nearest common parent.
 func relativePaths(files []string) (dir string, paths []string, err error) {
 	working, err := os.Getwd()
 	if err != nil {
 		return "", nil, err
 	}
-	for base := working; ; base, dir = filepath.Dir(base), filepath.Dir(base) {
-		paths = paths[:0]
-		for _, name := range files {
-			if !filepath.IsAbs(name) {
-				name = filepath.Join(working, name)
-			}
-			if path, err := filepath.Rel(base, name); err == nil && filepath.IsLocal(path) {
-				paths = append(paths, filepath.ToSlash(path))
-			}
-		}
-		switch {
-		case len(paths) == len(files):
-			return dir, paths, nil
-		case base == filepath.Dir(base):
-			return "", nil, console.Usagef("the manifests are on another volume; run the command in their directory")
+	absolute := slices.Clone(files)
+	for i, name := range absolute {
+		if !filepath.IsAbs(name) {
+			absolute[i] = filepath.Join(working, name)
 		}
 	}
+	if paths, ok := pathsBelow(working, absolute); ok {
+		return "", paths, nil
+	}
+	for dir = filepath.Dir(absolute[0]); ; dir = filepath.Dir(dir) {
+		if paths, ok := pathsBelow(dir, absolute); ok {
+			return dir, paths, nil
+		}
+		if dir == filepath.Dir(dir) {
+			return "", nil, console.Usagef("the manifests are on different volumes; put them into one directory")
+		}
+	}
+}
+
+// pathsBelow returns the paths of files relative to dir, with slashes, and whether all of them are below it.
+func pathsBelow(dir string, files []string) (paths []string, ok bool) {
+	for _, name := range files {
+		path, err := filepath.Rel(dir, name)
+		if err != nil || !filepath.IsLocal(path) {
+			return nil, false
+		}
+		paths = append(paths, filepath.ToSlash(path))
+	}
+	return paths, true
 }
 
 // addTo adds --spec-changes to muster plan.
@@ -192,7 +204,7 @@ have every change.
 	}
 	run.Flags.AddTo(cmd)
 	cmd.Flags().StringVar(&run.plan, "plan", "", "plan `file` (default: the plan of the cluster's run)")
-	cmd.Flags().StringArrayVarP(&o.files, "filename", "f", nil, "your `manifest`, to print a diff of; once for each of several files")
+	cmd.Flags().StringArrayVarP(&o.files, "filename", "f", nil, "your `manifest`, to print a diff of; repeatable")
 	cmd.Flags().StringVarP(&o.format, "output", "o", asDefault, "`format`: yaml, hcl (terraform-provider-kops), diff, or auto: diff with -f, else yaml")
 	console.Choices(cmd, "output", asDefault, asYAML, asHCL, asDiff)
 	return cmd

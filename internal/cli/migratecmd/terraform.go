@@ -21,7 +21,7 @@ func NewTerraform(s console.Streams) *cobra.Command {
 		Long: `terraform helps you, or a pipeline, apply a plan made with --via terraform.
 
   muster terraform targets    prints the -target flags of a step
-  muster terraform check      says whether a saved Terraform plan is that step and nothing else
+  muster terraform check      checks that a saved Terraform plan has only that step's changes
 
 Neither changes anything. Both work with Terraform and with OpenTofu.
 

@@ -17,11 +17,11 @@ func newTerraformTargets(s console.Streams) *cobra.Command {
 		Use:   "targets [NAME] --target-dir DIR [--step STEP]",
 		Short: "Print the -target flags of a step, or the step of every resource",
 		Long: `targets derives from the files that kOps generated which resources each step applies.
-Every resource belongs to one step, and what a node reads at boot goes with its launch
-template.
+Every resource belongs to one step. The files that a node reads at boot belong to the
+same step as its launch template.
 
-With --step it prints that step's -target flags, one a line. It prints none for the last
-step that applies Terraform: that one plans everything, so that nothing is left over.
+With --step it prints that step's -target flags, one per line. It prints none for the
+last step that applies Terraform: that step applies everything, so that nothing is left over.
 Without --step it lists every resource with its step.
 
 ` + console.ExitCodes,

@@ -25,10 +25,10 @@ type Flags struct {
 // AddTo gives a command the flags.
 func (f *Flags) AddTo(cmd *cobra.Command) {
 	set := cmd.Flags()
-	set.StringVar(&f.via, "via", "kops", "what carries the plan out: kops, terraform or lab")
-	set.StringVar(&f.endpoints, "endpoints", string(plan.Balancer), "what workers boot with: load-balancer, or list (the control plane's addresses, in each worker's hosts file)")
-	set.BoolVar(&f.noBridge, "no-bridge", false, "no step that exists only while the plan runs; workers may have to be replaced twice")
-	set.BoolVar(&f.createBalancer, "create-balancer", false, "a load balancer may be made where the spec asks for none")
+	set.StringVar(&f.via, "via", "kops", "tool that applies the changes: kops, terraform or lab")
+	set.StringVar(&f.endpoints, "endpoints", string(plan.Balancer), "how workers reach the API: load-balancer, or list (the control plane's floating IPs, in each worker's hosts file)")
+	set.BoolVar(&f.noBridge, "no-bridge", false, "make no temporary changes; workers may have to be replaced twice")
+	set.BoolVar(&f.createBalancer, "create-balancer", false, "add a step that creates a load balancer, if the spec has none")
 	AddMaxAway(cmd, &f.maxAway)
 	console.Choices(cmd, "via", string(plan.Kops), string(plan.Terraform), string(plan.Lab))
 	console.Choices(cmd, "endpoints", string(plan.Balancer), string(plan.Addresses))
@@ -54,7 +54,7 @@ type Release string
 
 // AddTo gives a command the flag.
 func (r *Release) AddTo(cmd *cobra.Command) {
-	cmd.Flags().StringVar((*string)(r), "kops-version", "", "`release` of kOps that configured the cluster of the manifest (default "+cluster.AssumedRelease.String()+")")
+	cmd.Flags().StringVar((*string)(r), "kops-version", "", "`release` of kOps that last updated the manifest's cluster (default "+cluster.AssumedRelease.String()+")")
 }
 
 // Problem states what to plan for a manifest, and which facts that rests on.

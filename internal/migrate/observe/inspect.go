@@ -61,6 +61,6 @@ func (c *Cluster) noteUnreadWorkloads(_ context.Context, from Sources) {
 	case from.API == nil:
 		c.AddInspectionGap(GapWorkloads, "they need the cluster's API; pass --context")
 	case c.Cloud == nil:
-		c.AddInspectionGap(GapWorkloads, "the cloud was not observed")
+		c.AddInspectionGap(GapWorkloads, "the cloud was not read")
 	}
 }

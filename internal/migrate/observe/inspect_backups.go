@@ -62,7 +62,7 @@ func (c *Cluster) backupPrefix(st store.Store, etcd upgrade.Field) (string, erro
 	base := strings.TrimRight(cmp.Or(c.Features.Spec.Cluster.At("configBase").Text(), root+c.Spec.Name), "/")
 	url := strings.TrimRight(etcd.At("backups", "backupStore").Text(), "/")
 	if url == "" && strings.HasPrefix(root, "file://") && !strings.HasPrefix(base, "file://") {
-		return "", fmt.Errorf("etcd-manager writes them below %s, of which this state store is a copy", base)
+		return "", fmt.Errorf("this state store is a copy; etcd-manager writes the backups to %s", base)
 	}
 	if url == "" {
 		return c.Spec.Name + "/backups/etcd/" + etcd.At("name").Text(), nil

@@ -23,7 +23,7 @@ func (c *Cluster) inspectLastRun(ctx context.Context, from Sources) {
 		c.Inspection.LastRun, err = describeRun(record)
 	}
 	if err != nil && !errors.Is(err, reconcile.ErrNoRun) {
-		c.AddInspectionGap("whether the spec was reverted, or a rollback is under way", "read Muster's last run: "+words.Line(err.Error()))
+		c.AddInspectionGap("whether the spec was reverted, or a rollback is in progress", "read Muster's last run: "+words.Line(err.Error()))
 	}
 }
 

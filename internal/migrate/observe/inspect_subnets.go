@@ -18,7 +18,7 @@ func (c *Cluster) inspectSubnets(ctx context.Context, from Sources) {
 	const what = "free IP addresses"
 	lister, ok := from.Provider.(cloud.SubnetLister)
 	if !ok || c.Cloud == nil {
-		c.AddInspectionGap(what, "the cloud was not observed")
+		c.AddInspectionGap(what, "the cloud was not read")
 		return
 	}
 	at := slices.IndexFunc(c.Cloud.Groups, func(g cloud.Group) bool { return len(g.Subnets) > 0 })

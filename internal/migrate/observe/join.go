@@ -23,7 +23,7 @@ func (c *Cluster) NewNodesJoin(ctx context.Context) (verdict report.Verdict, rea
 func (c *Cluster) NoLinkBroken(ctx context.Context) (verdict report.Verdict, reason string) {
 	verdict, reason, unknownLink := c.checkChain(ctx)
 	if verdict == report.Pass && unknownLink != "" {
-		reason = "not all are seen, so the first new machine decides (" + unknownLink + ")"
+		reason = "no problem found, but not every requirement can be checked on this cloud, so only the canary will tell (" + unknownLink + ")"
 	}
 	return verdict, reason
 }
@@ -49,5 +49,5 @@ func (c *Cluster) checkChain(ctx context.Context) (verdict report.Verdict, reaso
 	if why := in.Inspection.Boot.Unread(); why != "" {
 		return report.Unknown, why, ""
 	}
-	return report.Pass, "from the template to the configuration service, every link holds", unknownLink
+	return report.Pass, "every requirement for joining the cluster is met, from the launch template to kops-controller", unknownLink
 }

@@ -124,7 +124,7 @@ func (c *Cluster) inspectGroup(ctx context.Context, api API, nodes []node) cloud
 			return cloudinit.Evidence{Hosts: hosts, Source: source, RunsBoothooks: true}
 		}
 		// On AWS every other distribution that kOps supports runs its user-data with cloud-init.
-		e = cloudinit.Evidence{Source: source + " does not tell", RunsBoothooks: c.Spec.Cloud == cluster.AWS && system != ""}
+		e = cloudinit.Evidence{Source: source + " does not show whether cloud-init rewrites /etc/hosts", RunsBoothooks: c.Spec.Cloud == cluster.AWS && system != ""}
 		if err != nil {
 			e.Source = fmt.Sprintf("read %s: %s", source, words.Line(err.Error()))
 		}

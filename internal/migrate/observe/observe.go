@@ -176,7 +176,7 @@ func (c *Cluster) Facts() describe.Facts {
 		if g.Role == cluster.RoleBastion || slices.ContainsFunc(gaps, unread) {
 			continue // a bastion has none
 		}
-		err := errors.New("the state store holds none")
+		err := errors.New("not found in the state store")
 		if data, ok := c.raw[g.Name]; ok {
 			_, err = describe.ReadNodeConfig(data)
 		}
@@ -218,7 +218,7 @@ func (c *Cluster) Controller() cloud.Answer {
 // [cloud.ErrUsage], except that a migration from one that is too old has a blocker of [CheckUpgrade].
 func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 	if c.Cloud == nil {
-		return plan.Problem{}, nil, fmt.Errorf("plan %s: its machines could not be seen: %s; plan -f takes its spec's word for a first look", c.Spec.Name, c.Blind)
+		return plan.Problem{}, nil, fmt.Errorf("plan %s: cannot read its instances from the cloud: %s; for an estimate from the manifest alone, use muster plan -f", c.Spec.Name, c.Blind)
 	}
 	in := c.Audit()
 	release, from := in.Applied()
@@ -245,7 +245,7 @@ func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 	}
 	problem.ReadOnly = c.readOnly
 	if len(problem.Groups) == 0 {
-		return problem, nil, errors.New("no group of the cluster was observed")
+		return problem, nil, errors.New("no instance group of the cluster was found in the cloud")
 	}
 	if len(problem.Blocked) == 0 && problem.Endpoints == plan.Balancer && problem.To != cluster.Gossip {
 		problem.Blocked = in.ListenersThatEndTLS()

@@ -19,10 +19,10 @@ func (p Problem) HoldsAddresses() bool {
 
 // holdCommands says what muster reconcile does in the steps that only such a plan has.
 var holdCommands = map[string][]string{
-	StepHoldAddresses: {"the cloud's API: an address is reserved in each control-plane group's subnet, and the control plane's role may assign it"},
-	StepServe:         {"the cluster's API: DaemonSet kube-system/muster-address runs muster-agent hold (--agent-image) until the last step"},
-	StepAddAgent:      {"the state store: workers' groups get the list and muster-agent (--agent-url), control-plane groups muster-agent hold"},
-	StepRemoveAgent:   {"the state store: the groups are as they were"},
+	StepHoldAddresses: {"AWS: reserves an address in the subnet of each control-plane instance group, and allows the control plane's IAM role to assign it"},
+	StepServe:         {"Kubernetes: creates DaemonSet kube-system/muster-address, which runs muster-agent hold (--agent-image) until the last step"},
+	StepAddAgent:      {"state store: adds muster-agent (--agent-url) to every instance group, with the list of floating IPs for workers"},
+	StepRemoveAgent:   {"state store: removes muster-agent and the list of floating IPs from every instance group"},
 }
 
 // list records whether the workers' groups have a list, and whether control-plane nodes hold all that templates list.
@@ -45,16 +45,16 @@ func (w *observer) list(c *cluster.Cluster) {
 func (p *Problem) ways(ctx context.Context) (lines []string, err error) {
 	list, balancer := *p, *p
 	list.Endpoints, balancer.CreateBalancer = Addresses, true
-	holder := "you see to it that the control plane keeps its addresses"
+	holder := "you have to keep the control plane's addresses stable"
 	if list.HoldsAddresses() {
-		holder = "the control plane gets one permission to keep its addresses"
+		holder = "the control plane gets one IAM permission for its floating IPs"
 	}
 	for _, way := range []struct {
 		*Problem
 		flag, price string
 	}{
 		{&list, "--endpoints list", "no load balancer to pay for; nodes run muster-agent, and " + holder},
-		{&balancer, "--create-balancer", "a load balancer to pay for, which may be an internal one; nothing of Muster stays on nodes"},
+		{&balancer, "--create-balancer", "you pay for a load balancer, which can be internal; no binary is installed on nodes"},
 	} {
 		if way.HoldsAddresses() && len(p.listBlockers) > 0 {
 			continue

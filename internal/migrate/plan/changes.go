@@ -8,9 +8,9 @@ const dnsControllerObjects = "dns-controller's Deployment, ServiceAccount, Clust
 // ownWork returns what muster reconcile does by itself in a step that has no command to type.
 func (p *Problem) ownWork(id string) []string {
 	lines := map[string][]string{
-		StepProve:    {"a pod in kube-system has a worker's kubelet call each address and port, and is deleted again"},
-		StepPublish:  {"only earlier releases of muster carry this step out"},
-		StepWithdraw: {"dns-controller, if it is still there, is restarted and writes its own records"},
+		StepProve:    {"temporary pods in kube-system connect to each address and port, from one worker of each instance group"},
+		StepPublish:  {"only earlier releases of Muster run this step"},
+		StepWithdraw: {"dns-controller, if it is still deployed, is restarted and publishes its own records"},
 		StepKeepDNSController: {
 			"the label app.kubernetes.io/managed-by is removed from " + dnsControllerObjects + "; its pod is not restarted",
 		},
@@ -21,7 +21,7 @@ func (p *Problem) ownWork(id string) []string {
 		lines = p.changesOnAWS()[id]
 	}
 	if lines == nil {
-		return []string{"muster reconcile cluster, which without --yes lists each action"}
+		return []string{"no command to type: muster reconcile cluster runs this step"}
 	}
 	return lines
 }
@@ -30,29 +30,32 @@ func (p *Problem) ownWork(id string) []string {
 func (p *Problem) changesOnAWS() map[string][]string {
 	policy := "muster-bridge." + p.Cluster + " in each role that needs it (workers, control plane, API servers)"
 	replace := []string{
-		"autoscaling:DetachInstances: an old worker leaves its group, which starts a new one beside it",
-		"once that one is ready: the old node is drained, and its instance terminated",
+		"autoscaling:DetachInstances: detaches an old worker from its Auto Scaling group, which launches a new one",
+		"once the new worker is Ready, the old node is drained and its instance terminated",
 	}
 	return map[string][]string{
 		StepExpose: {
-			"ec2:AuthorizeSecurityGroupIngress: TCP 3988 from workers to the load balancer, and from there to the control plane",
-			"elasticloadbalancing:CreateTargetGroup: port 3988, checked by HTTPS /healthz, under kOps's name and tags",
-			"autoscaling:AttachLoadBalancerTargetGroups: to each group of the control plane",
-			"elasticloadbalancing:CreateListener: TCP 3988; all this for port 4003, too, where Cilium has its etcd",
-			"elasticloadbalancing:ModifyLoadBalancerAttributes: it sends across zones",
+			"ec2:AuthorizeSecurityGroupIngress: TCP 3988 from workers to the NLB, and from the NLB to the control plane",
+			"elasticloadbalancing:CreateTargetGroup: port 3988, with the health check HTTPS /healthz, and kOps's name and tags",
+			"autoscaling:AttachLoadBalancerTargetGroups: to each Auto Scaling group of the control plane",
+			"elasticloadbalancing:CreateListener: TCP 3988; the same calls for port 4003 if Cilium uses etcd",
+			"elasticloadbalancing:ModifyLoadBalancerAttributes: enables cross-zone load balancing",
 		},
-		StepAddPolicy:    {"iam:PutRolePolicy: " + policy + "; muster reconcile cluster without --yes prints the document"},
+		StepAddPolicy:    {"iam:PutRolePolicy: " + policy},
 		StepRemovePolicy: {"iam:DeleteRolePolicy: " + policy},
 		StepCanary:       replace,
 		StepRollWorkers:  replace,
 		StepRollControlPlane: {
-			"while all others work: a node is taken out of the load balancer, drained, and its instance terminated; its group starts another",
+			"each node in turn is deregistered from the load balancer, drained and terminated; its Auto Scaling group launches the replacement",
 		},
 		StepClosePorts: {
-			"ec2:AuthorizeSecurityGroupIngress: what a rule between nodes opens besides these ports",
-			"ec2:RevokeSecurityGroupIngress: that rule",
+			"ec2:AuthorizeSecurityGroupIngress: new rules between nodes, for the same port ranges without the gossip ports",
+			"ec2:RevokeSecurityGroupIngress: the old rules",
 		},
-		StepDropClassic: {"elasticloadbalancing:DeleteLoadBalancer: the classic one"},
-		StepScrub:       {"ec2:DeleteLaunchTemplateVersions: of each group, those before the one in use"},
+		StepDropClassic: {"elasticloadbalancing:DeleteLoadBalancer: the Classic Load Balancer"},
+		StepScrub: {
+			"ec2:ModifyLaunchTemplate: makes the current version of each launch template the default",
+			"ec2:DeleteLaunchTemplateVersions: all older versions",
+		},
 	}
 }

@@ -43,29 +43,29 @@ type Violation struct {
 // assumptions returns the limits of the model that apply to the problem.
 func (p *Problem) assumptions() []string {
 	all := []string{
-		"no second control-plane node dies while one is away",
+		"no second control-plane node fails while one is down",
 	}
 	if p.Assumed != "" {
-		all = append(all, "kOps "+p.Assumed+" configured the cluster, since nothing says which did")
+		all = append(all, "kOps "+p.Assumed+" last updated the cluster (Muster could not read the version)")
 	}
 	switch {
 	case p.Via == Lab:
 	case p.To == cluster.Gossip:
-		all = append(all, "the kOps that restores makes gossip of the spec: one before 1.36 where the API has a network load balancer")
+		all = append(all, "your previous kOps (--kops-before) configures gossip; if the API has an NLB, that means kOps 1.35 or older")
 	default:
-		all = append(all, "kOps is 1.36 wherever it runs: older ones know no hybrid, later ones no gossip")
+		all = append(all, "every update during the migration uses kOps 1.36: older versions lack hybrid mode, and newer ones refuse gossip")
 	}
 	if p.Via != Lab && p.From != cluster.None && p.To != cluster.Gossip {
 		all = append(all, "nothing needs the names that dns-controller publishes for Services (muster explain MU328)")
 	}
 	if p.Endpoints == Addresses && p.Via == Kops && !p.HoldsAddresses() {
-		all = append(all, "you carry it out, step by step: muster reconcile goes along a list only on AWS without a load balancer, or in a plan made --via terraform")
+		all = append(all, "you run the steps yourself: muster reconcile supports --endpoints list only on AWS without a load balancer, or with --via terraform")
 	}
 	if p.Endpoints == Balancer {
 		if p.BalancerAddresses == 1 {
 			all = append(all, "the load balancer keeps its only address")
 		} else {
-			all = append(all, "of the load balancer's addresses at most one changes while the plan runs")
+			all = append(all, "at most one of the load balancer's addresses changes during the migration")
 		}
 	}
 	return all
@@ -74,7 +74,8 @@ func (p *Problem) assumptions() []string {
 // proof is the result of walking through a sequence of steps.
 type proof struct {
 	states    int
-	perStep   []int // states by step
+	perStep   []int  // states by step
+	costs     []Cost // by step, the highest of any start
 	worst     int
 	class     Class
 	at        int                  // the step of the worst margin
@@ -132,7 +133,7 @@ func (p *Problem) walk(ctx context.Context, steps []Step, all bool) proof {
 			break
 		}
 		next.runs = distinctRuns(next.runs)
-		next.cost = n.cost.plus(cost)
+		next.cost, w.costs = n.cost.plus(cost), append(w.costs, cost)
 		w.nominal = append(w.nominal, next.runs[0].nominal)
 		n = next
 	}
@@ -159,7 +160,7 @@ func (p *Problem) check(ctx context.Context, steps []Step) ([]Violation, error) 
 	if last := w.end.runs[0].nominal; w.stuck < 0 && last.hasPolicy() && !p.origin().hasPolicy() {
 		all = append(all, Violation{
 			Invariant: Privilege.String(), Step: len(steps),
-			Story: []string{"all steps are done", "the temporary IAM policy is still there -> nodes keep what only the plan needed"},
+			Story: []string{"all steps are done", "the temporary IAM policy still exists -> nodes keep permissions that only the migration needed"},
 		})
 	}
 	slices.SortStableFunc(all, func(a, b Violation) int {
@@ -184,7 +185,7 @@ func (p *Problem) counterexample(ctx context.Context, steps []Step, excused []br
 		v.Class = f.breach.class.String()
 	}
 	if e.violatedAt < 0 {
-		return v, fmt.Errorf("%s is violated and no way there is found; this is a defect of the planner", v.Invariant)
+		return v, fmt.Errorf("invariant %s is violated, but no events lead there; this is a bug in Muster", v.Invariant)
 	}
 	v.Step = min(int(e.visits[e.violatedAt].step)+1, len(steps))
 	v.Story = append(e.story(steps), p.describeBreach(f.breach, stateOf(e.visits[e.violatedAt].state)))

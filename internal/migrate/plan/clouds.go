@@ -15,18 +15,18 @@ func (p Problem) ByHand() string {
 	on, why := kops.On(p.Cloud), ""
 	switch {
 	case p.ReadOnly:
-		why = "it only reads a state store in Swift, and a run needs a lock and a journal there"
+		why = "Muster only reads a state store in Swift, and a run has to write a lock and a journal"
 	case p.wholeUpdates() && p.Endpoints == Addresses:
-		why = "it cannot hold the control plane's addresses there, nor see which ones a worker has"
+		why = "Muster cannot set up floating IPs on this cloud, or read which addresses a worker has"
 	case p.Cloud == cluster.AWS && p.Via == Kops && p.Endpoints == Addresses && !p.HoldsAddresses():
-		why = "it sets up floating IPs only for a cluster without a load balancer (leave out --endpoints list to use the load balancer)"
+		why = "Muster sets up floating IPs only for a cluster without a load balancer (leave out --endpoints list to use the load balancer)"
 	case p.Via == Terraform && !on.Groups:
-		why = "machines there are made from no template that it could look at"
+		why = "this cloud has no launch templates that Muster could check"
 	}
 	if why == "" {
 		return ""
 	}
-	return fmt.Sprintf("muster reconcile cannot carry this out on %s: %s; go through the steps yourself, in this order, by the commands that muster plan --explain STEP shows, and look in between with muster describe cluster %s", p.Cloud, why, p.Cluster)
+	return fmt.Sprintf("muster reconcile cannot run this plan on %s: %s; run the steps yourself, in order: muster plan --explain STEP shows the commands, and muster describe cluster %s shows the result", p.Cloud, why, p.Cluster)
 }
 
 // cloudBlocker returns why the problem has no plan because of its cloud; empty if that is no reason.
@@ -39,9 +39,9 @@ func (p *Problem) cloudBlocker(c *cluster.Cluster) string {
 	case p.Via == Terraform && p.Cloud == cluster.Azure && p.From == cluster.Gossip && c.API.LoadBalancer != nil: // 1.36 would have made it hybrid
 		return "kOps writes Terraform for azure only since 1.36, and an older one configured this cluster; leave out --via terraform (plan -f: or name the release with --kops-version)"
 	case p.Via == Terraform && on.Applied == kops.Loses:
-		return fmt.Sprintf("on %s Terraform may delete etcd's volumes with the machine that it replaces, which kOps takes off first; leave out --via terraform", p.Cloud)
+		return fmt.Sprintf("on %s Terraform may delete etcd's volumes when it replaces a machine, whereas kOps detaches them first; leave out --via terraform", p.Cloud)
 	case p.Endpoints == Balancer && on.Direct && !p.CreateBalancer && !c.UsesNoneDNS():
-		return fmt.Sprintf("on %s the update to None closes gossip's ports at once, so workers have to leave gossip before it, and kOps lets them only if the spec names a load balancer; set %s, or plan with --create-balancer", p.Cloud, p.balancerField())
+		return fmt.Sprintf("on %s the update to None closes the gossip ports at once, so workers have to be migrated first, which kOps does only if the spec has a load balancer; set %s, or plan with --create-balancer", p.Cloud, p.balancerField())
 	}
 	return ""
 }
@@ -52,8 +52,8 @@ func (p *Problem) healthzBlockers() []string {
 	if p.Cloud != cluster.Azure || p.To == cluster.Gossip {
 		return nil
 	}
-	return []string{fmt.Sprintf("on azure kOps 1.36 has the load balancer ask kops-controller for /healthz, which no older one answers, so no new worker could join; "+
-		"with kOps 1.36 and the topology unchanged run kops update cluster --name %s --yes and kops rolling-update cluster --name %[1]s --instance-group-roles=control-plane --force --yes, then plan again", p.Cluster)}
+	return []string{fmt.Sprintf("on azure, kOps 1.36 makes the load balancer check kops-controller's /healthz, which older versions lack, so no new worker could join; "+
+		"with kOps 1.36 and the DNS mode unchanged, run kops update cluster --name %s --yes and kops rolling-update cluster --name %[1]s --instance-group-roles=control-plane --force --yes, then plan again", p.Cluster)}
 }
 
 // balancerField is what a spec says to have a load balancer that workers can use.
@@ -77,7 +77,7 @@ func (p *Problem) keepsVersions() bool {
 }
 
 // applied is needed where kOps updates the cluster whenever it makes a machine.
-var applied = need{"kOps has applied the spec as it is", func(_ *Problem, s State) bool {
+var applied = need{"kOps has applied the current spec", func(_ *Problem, s State) bool {
 	return !s.Edited && s.Quiet == s.None && s.Templates.Len() == 1 && s.Templates.has(None, List) == s.None
 }}
 
@@ -86,7 +86,7 @@ var readersFirst = need{"no worker needs gossip when None is applied", func(_ *P
 
 // noCanaryYet begins an update on OpenStack. An outdated worker there, whose user-data is hidden, may be hybrid already; but after
 // the update no look can tell, so that it cannot stand for a canary.
-var noCanaryYet = set("the workers that live are outdated, and taken to need gossip", func(_ *Problem, s *State) {
+var noCanaryYet = set("the running workers are outdated, and Muster assumes that they need gossip", func(_ *Problem, s *State) {
 	if s.Templates == Set(Gossip) && s.Live.Has(Gossip) {
 		s.Live &^= Set(Hybrid)
 	}
@@ -100,14 +100,14 @@ func (p *Problem) withWholeUpdates(steps []Step) []Step {
 		case StepMakeBalancer:
 			t.phases = append(t.phases, p.expose().phases...)
 		case StepUpdateWorkers, StepUpdateControlPlane:
-			t.Title, t.Why = "update what every group boots with", "kOps cannot update one role alone here; machines that live are not touched"
+			t.Title, t.Why = "update the configuration of all instance groups", "on this cloud, kOps cannot update only the workers or the control plane; no node is replaced"
 			t.needs = append(p.updateWorkers().needs, readersFirst)
 			t.phases = append(p.updateControlPlane().phases, templates((*Problem).render))
 			if p.Cloud == cluster.OpenStack {
 				t.phases = slices.Insert(t.phases, 0, noCanaryYet)
 			}
 		case StepRestoreWorkers, StepRestoreControlPlane:
-			t.Title = "apply the configuration of before, with the kOps that made it"
+			t.Title = "restore the configuration of all instance groups with your previous kOps"
 			t.phases = slices.Concat(p.restoreControlPlane().phases, p.restoreWorkers().phases)
 		case StepCanary, StepRollWorkers, StepRollControlPlane:
 			if on.UpdatesAll {
@@ -115,7 +115,8 @@ func (p *Problem) withWholeUpdates(steps []Step) []Step {
 			}
 		case StepProve:
 			if on.Direct {
-				t.Why = "workers go to the control plane's own addresses here, which outlast its machines"
+				t.Title = "test the control plane's addresses from workers"
+				t.Why = "on this cloud, workers use these addresses, which stay the same when control-plane nodes are replaced"
 			}
 		}
 	}
@@ -128,8 +129,8 @@ func (p *Problem) wholeCommands(update string) map[string][]string {
 		return nil
 	}
 	one := "kops delete instance NODE --name " + p.Cluster + " --surge=false --yes"
-	each := []string{"for each NODE of before, once the last one is Ready: " + one}
-	restore := []string{"with the kOps that made it, of --kops-before: " + update + " --allow-kops-downgrade --yes"}
+	each := []string{"for each outdated NODE, once the previous replacement is Ready: " + one}
+	restore := []string{withPreviousKops + update + " --allow-kops-downgrade --yes"}
 	return map[string][]string{
 		StepUpdateWorkers:       {update + " --yes"},
 		StepUpdateControlPlane:  {update + " --yes"},

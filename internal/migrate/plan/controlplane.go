@@ -47,7 +47,7 @@ func (p *Problem) describeControlPlaneBreach(i Invariant) string {
 	case Steady:
 		return node + " resolves the API to the load balancer, which cannot send a target to itself -> its host-network pods, such as Cilium's, lose the API"
 	default:
-		return fmt.Sprintf("dns-controller is gone, and the control plane's launch templates still use gossip -> if %s is replaced, its host-network pods cannot resolve the API", node)
+		return fmt.Sprintf("dns-controller is deleted, and the control plane's launch templates still use gossip -> if %s is replaced, its host-network pods cannot resolve the API", node)
 	}
 }
 
@@ -65,7 +65,7 @@ func controlPlaneTemplates() change {
 	})
 	c.text = func(_ *Problem, _, to State) string {
 		if to.Quiet {
-			return "the control plane's templates no longer gossip"
+			return controlPlaneQuiet.text
 		}
 		return "the control plane's launch templates are those of kOps 1.36"
 	}

@@ -21,7 +21,7 @@ func events() []change {
 	return []change{
 		{
 			text: func(p *Problem, _, _ State) string {
-				return fmt.Sprintf("%s dies", p.group(cluster.RoleControlPlane))
+				return fmt.Sprintf("%s fails", p.group(cluster.RoleControlPlane))
 			},
 			next: func(_ *Problem, s State, out []State) []State {
 				if s.Away > 0 {
@@ -38,9 +38,9 @@ func events() []change {
 		{
 			text: func(_ *Problem, _, to State) string {
 				if to.Quiet {
-					return "a control-plane node comes back from its group's template, which does not gossip"
+					return "a control-plane node is replaced by one that does not use gossip"
 				}
-				return "a control-plane node comes back, with another address"
+				return "a control-plane node is replaced by one with another address"
 			},
 			next: func(_ *Problem, s State, out []State) []State {
 				if s.Away == 0 {
@@ -51,7 +51,7 @@ func events() []change {
 		},
 		{
 			text: func(_ *Problem, from, to State) string {
-				return fmt.Sprintf("the autoscaler adds a %s worker", to.Live&^from.Live)
+				return "the autoscaler adds a worker with " + (to.Live &^ from.Live).describe()
 			},
 			next: func(p *Problem, s State, out []State) []State {
 				for c := range (s.Templates &^ s.Live).Each {
@@ -67,7 +67,7 @@ func events() []change {
 		},
 		{
 			text: func(_ *Problem, from, to State) string {
-				return fmt.Sprintf("the autoscaler removes the last %s worker", from.Live&^to.Live)
+				return "the autoscaler removes the last worker with " + (from.Live &^ to.Live).describe()
 			},
 			next: func(_ *Problem, s State, out []State) []State {
 				if s.Live.Len() < 2 {
@@ -92,7 +92,7 @@ func events() []change {
 			},
 		},
 		{
-			text: func(*Problem, State, State) string { return "somebody else edits the spec" },
+			text: func(*Problem, State, State) string { return "someone else edits the spec" },
 			next: func(_ *Problem, s State, out []State) []State {
 				if s.Edited {
 					return out
@@ -102,7 +102,7 @@ func events() []change {
 			},
 		},
 		{
-			text: func(*Problem, State, State) string { return "within a minute kOps removes dns-controller" },
+			text: func(*Problem, State, State) string { return "within a minute, kOps deletes dns-controller" },
 			next: func(_ *Problem, s State, out []State) []State {
 				if !s.Pruning || s.Kept {
 					return out

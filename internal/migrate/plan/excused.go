@@ -22,8 +22,7 @@ func (p *Problem) alreadyBroken(root *node) (broken, unknown []string) {
 			broken = append(broken, what)
 			continue
 		}
-		what = strings.TrimPrefix(what, b.invariant.String()+": ")
-		unknown = append(unknown, fmt.Sprintf("if %s, which could not be observed, %s", strings.Join(commonAssumptions(in), " and "), what))
+		unknown = append(unknown, fmt.Sprintf("Muster could not read whether %s; if so, %s", strings.Join(commonAssumptions(in), " and "), what))
 	}
 	return broken, unknown
 }
@@ -42,18 +41,18 @@ func commonAssumptions(starts []Start) []string {
 // describeExcused describes what is violated in a start.
 func (p *Problem) describeExcused(b breach, s State) string {
 	if b.class == controlPlane {
-		return b.invariant.String() + ": " + p.describeControlPlaneBreach(b.invariant)
+		return p.describeControlPlaneBreach(b.invariant)
 	}
 	switch b.invariant {
 	case Boot:
 		why := p.bootFault(s, b.class)
 		if why == "" {
-			why = "that takes no step, only an accident"
+			return b.class.worker() + " could fail to join after a reboot or a failure, even without any step"
 		}
-		return fmt.Sprintf("%s: %s worker cannot join: %s", b.invariant, b.class.one(), why)
+		return fmt.Sprintf("%s cannot join: %s", b.class.worker(), why)
 	case Steady:
-		return fmt.Sprintf("%s: %s worker has no working way to the API", b.invariant, b.class.one())
+		return b.class.worker() + " cannot reach the API"
 	default:
-		return b.invariant.String() + " does not hold"
+		return describeViolation(b.invariant.String())
 	}
 }

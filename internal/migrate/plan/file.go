@@ -134,12 +134,12 @@ func ReadRecorded(ctx context.Context, where string, data []byte, cluster string
 }
 
 func read(ctx context.Context, where string, data []byte, cluster string, anyModel bool) (File, error) {
-	next := "make a new one with muster plan"
+	next := "make a new plan with muster plan"
 	fault := func(format string, args ...any) (File, error) {
 		return File{}, &FileError{where, fmt.Sprintf(format, args...), next}
 	}
 	if len(data) > maxFile {
-		return fault("%d bytes are no plan; at most %d are read", len(data), maxFile)
+		return fault("too large for a plan: %s, and the limit is %d MiB", words.Count(len(data), "byte"), maxFile>>20)
 	}
 	var head struct {
 		Format  string `yaml:"format"`
@@ -151,7 +151,7 @@ func read(ctx context.Context, where string, data []byte, cluster string, anyMod
 	}
 	switch {
 	case head.Format == "":
-		return fault("not a plan: it says no format")
+		return fault("not a plan: it has no field \"format\"")
 	case head.Format != Format:
 		return fault("written in format %q, and this muster reads %q", words.Short(head.Format), Format)
 	}
@@ -166,7 +166,7 @@ func read(ctx context.Context, where string, data []byte, cluster string, anyMod
 		return fault("a plan for %s, not for %s", words.Short(f.Problem.Cluster), cluster)
 	}
 	if is := f.digest(); is != f.ID {
-		return fault("edited since it was written: its id is %s and its contents are %s; %s", words.Short(f.ID[:min(8, len(f.ID))]), is[:8], f.describeEdit(ctx))
+		return fault("edited since it was written (checksum %s in the file, %s of its contents): %s", words.Short(f.ID[:min(8, len(f.ID))]), is[:8], f.describeEdit(ctx))
 	}
 	return f, nil
 }
@@ -188,7 +188,7 @@ func decode(data []byte) (File, error) {
 		return f, err
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return f, errors.New("there is something behind the plan")
+		return f, errors.New("unexpected data after the plan")
 	}
 	if e := f.Problem.Endpoints; e != Balancer && e != Addresses {
 		return f, fmt.Errorf("endpoints %q; want %s or %s", words.Short(string(e)), Balancer, Addresses)
@@ -199,7 +199,7 @@ func decode(data []byte) (File, error) {
 	for i := range f.Problem.Starts {
 		s := &f.Problem.Starts[i]
 		if s.State = stateOf(s.Key); s.State.key() != s.Key {
-			return f, fmt.Errorf("start %d is no state", i+1)
+			return f, fmt.Errorf("start %d has an invalid state", i+1)
 		}
 	}
 	if f.Model == releasedModel {
@@ -212,27 +212,27 @@ func decode(data []byte) (File, error) {
 // made once more and compared.
 func (f File) describeEdit(ctx context.Context) string {
 	if f.Model != Model() {
-		return "what was edited, only the muster that made it can say"
+		return "only the Muster release that made it can tell what was edited"
 	}
 	p := f.Problem
 	p.visitLimit = 1_000_000 // an edited problem may be arbitrarily large
 	made, err := Find(ctx, p)
 	if err != nil {
-		return "its problem was edited: " + firstLine(err)
+		return "its field \"problem\" was edited: " + firstLine(err)
 	}
 	for i := range max(len(made.Steps), len(f.Steps)) {
 		switch {
 		case i >= len(made.Steps):
 			return fmt.Sprintf("step %d (%s) was added", i+1, words.Short(f.Steps[i].ID))
 		case i >= len(f.Steps):
-			return fmt.Sprintf("step %d (%s) was taken out", i+1, made.Steps[i].ID)
+			return fmt.Sprintf("step %d (%s) was removed", i+1, made.Steps[i].ID)
 		case made.Steps[i].ID != f.Steps[i].ID:
-			return fmt.Sprintf("step %d is %s, and the plan has %s there", i+1, words.Short(f.Steps[i].ID), made.Steps[i].ID)
+			return fmt.Sprintf("step %d is %s, but should be %s", i+1, words.Short(f.Steps[i].ID), made.Steps[i].ID)
 		case fmt.Sprint(made.Steps[i]) != fmt.Sprint(f.Steps[i]):
-			return fmt.Sprintf("step %d (%s) says something else", i+1, made.Steps[i].ID)
+			return fmt.Sprintf("step %d (%s) was changed", i+1, made.Steps[i].ID)
 		}
 	}
-	return "something beside its steps differs"
+	return "a field outside its steps was changed"
 }
 
 func firstLine(err error) string {

@@ -48,7 +48,7 @@ func (p *Problem) step(id string) (Step, error) {
 	all := p.steps()
 	i := slices.IndexFunc(all, func(t Step) bool { return t.ID == id })
 	if i < 0 {
-		return Step{}, fmt.Errorf("%q is no step that a plan via %s can have", words.Short(id), p.Via)
+		return Step{}, fmt.Errorf("unknown step %q for a plan with --via %s", words.Short(id), p.Via)
 	}
 	return all[i], nil
 }

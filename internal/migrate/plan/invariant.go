@@ -38,6 +38,21 @@ var invariantNames = [invariantCount]string{"steady", "boot", "publisher", "quor
 // String returns the invariant's name.
 func (i Invariant) String() string { return invariantNames[i] }
 
+// consequences says by an invariant's name what it means that it is violated.
+var consequences = map[string]string{
+	Steady.String():    "a running node loses the API",
+	Boot.String():      "a new or rebooted node cannot join",
+	Publisher.String(): "a node depends on gossip records that are no longer updated",
+	Quorum.String():    "more than one control-plane node is down",
+	Privilege.String(): "workers gain cloud permissions",
+	People.String():    "kubectl and CI lose the API",
+}
+
+// describeViolation returns what a violation means, and the invariant's name to look it up by.
+func describeViolation(invariant string) string {
+	return fmt.Sprintf("%s (invariant %q)", consequences[invariant], invariant)
+}
+
 // Invariants returns the names of all invariants.
 func Invariants() []string { return invariantNames[:] }
 
@@ -109,22 +124,22 @@ func (p *Problem) describeBreach(b breach, s State) string {
 	if b.class == controlPlane {
 		return p.describeControlPlaneBreach(b.invariant)
 	}
-	worker := p.worker(s, b.class)
+	worker := p.worker(b.class)
 	switch b.invariant {
 	case Steady:
 		if b.class == Gossip {
 			return fmt.Sprintf("%s still resolves the API to addresses that no longer exist -> it has lost the API", worker)
 		}
-		return fmt.Sprintf("%s has no working way to the API -> it has lost it", worker)
+		return fmt.Sprintf("%s has no working address of the API -> it has lost the API", worker)
 	case Boot:
 		return p.describeBootBreach(s, b.class)
 	case Publisher:
-		return fmt.Sprintf("nobody publishes the API's names any more, and %s still takes them from the overlay -> the next control-plane node that is replaced leaves it with an address that leads nowhere", worker)
+		return fmt.Sprintf("nothing updates the API's gossip records any more, and %s still depends on them -> it gets a dead address when a control-plane node is replaced", worker)
 	case Quorum:
-		return fmt.Sprintf("%d control-plane nodes are away at once -> etcd may have no quorum", s.Away)
+		return fmt.Sprintf("%d control-plane nodes are down at once -> etcd may lose its quorum", s.Away)
 	case People:
-		return "no load balancer serves the API any more -> kubectl has no address of it, yours included"
+		return "no load balancer serves the API any more -> kubectl and CI lose the API"
 	default:
-		return "workers may now do more in the cloud than when the plan began"
+		return "workers have more cloud permissions than before the plan"
 	}
 }

@@ -9,7 +9,9 @@ func (p *Problem) sideEffects() []change {
 		return nil
 	}
 	return append([]change{{
-		text: func(p *Problem, _, _ State) string { return "kOps narrows " + p.role() + " at once" },
+		text: func(p *Problem, _, _ State) string {
+			return "kOps removes the gossip permissions from IAM role " + p.role()
+		},
 		next: func(p *Problem, s State, out []State) []State {
 			if !s.Lookup || !p.narrowsAtOnce() || p.render(s) == Gossip {
 				return out
@@ -26,7 +28,7 @@ func (p *Problem) addOnEffects() []change {
 		return nil
 	}
 	return []change{
-		set("kOps puts port 3988 on the load balancer", func(p *Problem, s *State) { s.Config = s.Config || s.Network }),
+		set("kOps adds port 3988 to the load balancer", func(p *Problem, s *State) { s.Config = s.Config || s.Network }),
 		set("kOps removes dns-controller from its add-ons", func(_ *Problem, s *State) { s.Pruning = s.None && s.Controller }),
 		set("kOps applies dns-controller again, with its labels", func(_ *Problem, s *State) { s.Kept = s.Kept && s.None }),
 	}
@@ -69,7 +71,7 @@ func (p *Problem) kopsReconcile() []Step {
 func (p *Problem) kopsPrune() Step {
 	t := p.kopsUpdate(true)
 	t.ID, t.Title = "kops-prune", "kops update cluster --prune --yes"
-	t.phases = append(t.phases, set("kOps deletes the classic load balancer", func(_ *Problem, s *State) { s.Classic = s.Classic && !(s.Emptied && s.Network) }))
+	t.phases = append(t.phases, set("kOps deletes the Classic Load Balancer", func(_ *Problem, s *State) { s.Classic = s.Classic && !(s.Emptied && s.Network) }))
 	return t
 }
 
@@ -78,7 +80,7 @@ func (p *Problem) kopsPrune() Step {
 func (p *Problem) terraformFirstPass() Step {
 	return Step{
 		ID:    "terraform-apply",
-		Title: "terraform apply of what kOps wrote for the first time",
+		Title: "terraform apply of everything that kOps generated",
 		phases: []change{
 			templates(func(_ *Problem, s State) Class {
 				if s.Network && s.Config {
@@ -86,8 +88,8 @@ func (p *Problem) terraformFirstPass() Step {
 				}
 				return Unresolved
 			}),
-			set("the load balancer is there", func(_ *Problem, s *State) { s.Network, s.API, s.Config = true, true, true }),
-			set("the workers' role is narrowed", func(_ *Problem, s *State) { s.Lookup = false }),
+			set("the load balancer is created", func(_ *Problem, s *State) { s.Network, s.API, s.Config = true, true, true }),
+			set("the workers' IAM role loses the gossip permissions", func(_ *Problem, s *State) { s.Lookup = false }),
 		},
 		Cost: Cost{Risk: 8, Minutes: 6},
 	}

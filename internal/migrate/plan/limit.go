@@ -31,7 +31,7 @@ func (p *Problem) setLimit(c *cluster.Cluster, maxAway limit.Amount) {
 	for _, g := range c.GroupsOf(cluster.RoleNode) {
 		var err error
 		if policies[g.Name], err = limit.PolicyOf(g); err != nil {
-			p.Blocked = append(p.Blocked, err.Error()+"; write one such as 3 or 10%")
+			p.Blocked = append(p.Blocked, err.Error()+"; use a value such as 3 or 10%")
 		}
 	}
 	for i, g := range p.Groups {
@@ -93,7 +93,7 @@ func (p Problem) MostAway() int { return p.limits().Total }
 // pace returns the limit as the title of a step has it.
 func (p *Problem) pace() string {
 	if n := p.MostAway(); n > 1 {
-		return fmt.Sprintf("up to %d at a time", n)
+		return "up to " + words.Thousands(n) + " at a time"
 	}
 	return "1 at a time"
 }
@@ -108,9 +108,9 @@ func (p *Problem) describeLimit() string {
 	case byOperator:
 		text = "the plan's commands replace " + most
 	case byRollingUpdate:
-		return "kops rolling-update replaces " + most + " at most, group by group, as the spec's rollingUpdate says; " + p.limitWhenDriven()
+		return "kops rolling-update replaces " + most + " at most, one instance group after the other, by the spec's rollingUpdate; " + p.limitWhenDriven()
 	case byMuster:
-		most += " in all instance groups together, "
+		most = "Muster replaces " + most + " across all instance groups, "
 		switch {
 		case maxAway.IsZero():
 			return most + "by the spec's rollingUpdate; --max-away overrides it"
@@ -130,7 +130,7 @@ func (p *Problem) limitWhenDriven() string {
 	if p.Cloud != cluster.AWS {
 		return "--max-away does not apply"
 	}
-	return fmt.Sprintf("with reconcile --terraform, Muster replaces %d in all groups together", limit.Resolve(p.Limit(), p.workerGroups()).Total)
+	return fmt.Sprintf("with reconcile --terraform, Muster replaces %d at a time across all instance groups", limit.Resolve(p.Limit(), p.workerGroups()).Total)
 }
 
 // minutesPerMember is the planning figure for draining, replacing and verifying one control-plane node.

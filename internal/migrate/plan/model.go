@@ -46,15 +46,15 @@ func checkModel(model, program string) (what, next string) {
 	case Model(), releasedModel:
 		return "", ""
 	case "":
-		what = "an earlier muster made it, and it does not say with which model of clusters"
+		what = "made by an earlier Muster release, which did not record its cluster model"
 	default:
-		what = fmt.Sprintf("made with model %s of clusters, and this muster has %s", words.Short(model), Model())
+		what = fmt.Sprintf("made by an incompatible Muster release (cluster model %s, and this release has %s)", words.Short(model), Model())
 	}
-	with := "the muster that began it"
+	with := "the release that started it"
 	if program != "" {
 		with = "muster " + words.Short(program) + ", which made it"
 	}
-	return what, "if a run of it has begun, finish it with " + with + "; otherwise make a new plan with muster plan"
+	return what, "if a run of it has started, finish the run with " + with + "; otherwise make a new plan with muster plan"
 }
 
 // Usable returns a [*FileError] if the plan was made with another model of clusters,
@@ -72,7 +72,7 @@ func (f File) Usable(where string) error {
 // plan in it.
 func (f File) Reprove(ctx context.Context, where string) error {
 	refuse := func(why string) error {
-		return &FileError{Where: where, What: "its order does not hold: " + why, Next: "make a new one with muster plan"}
+		return &FileError{Where: where, What: "this release finds the plan unsafe: " + why, Next: "make a new plan with muster plan"}
 	}
 	steps := make([]Step, len(f.Steps))
 	for i, s := range f.Steps {
@@ -90,7 +90,7 @@ func (f File) Reprove(ctx context.Context, where string) error {
 		return err
 	}
 	if w := f.Problem.walk(ctx, steps, false); w.stuck >= 0 && w.err == nil {
-		return refuse(fmt.Sprintf("at step %d, it is not true that %s", w.stuck+1, steps[w.stuck].ready(&f.Problem, w.nominal[w.stuck])))
+		return refuse(fmt.Sprintf("at step %d, this check would fail: %s", w.stuck+1, steps[w.stuck].ready(&f.Problem, w.nominal[w.stuck])))
 	}
 	return ctx.Err()
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Options are what a plan is made for. The zero value of a field is its default.
@@ -89,12 +90,12 @@ func (p *Problem) blockers(c *cluster.Cluster, r cluster.Release) (all []string)
 	switch bridge := cluster.Deadline().Bridge; {
 	case r < cluster.Deadline().Refused:
 	case gossips(p.From):
-		return []string{fmt.Sprintf("%s gossips, and kOps %s refuses gossip clusters; plan for the release that configured its nodes (plan -f: --kops-version %s), and go back to %[3]s if a newer one has touched it", c.Name, r, bridge)}
+		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster", c.Name, r, bridge)}
 	case gossips(p.To):
-		return []string{fmt.Sprintf("kOps %s refuses gossip clusters, hybrid ones too; only under kOps %s can this one become %s", r, bridge, p.To)}
+		return []string{fmt.Sprintf("kOps %s refuses gossip and hybrid clusters; you need kOps %s to change the DNS mode to %s", r, bridge, p.To)}
 	}
 	if p.From == cluster.Public || p.From == cluster.Private {
-		return []string{fmt.Sprintf("the cluster finds its API by %s hosted DNS, which is recognised and not managed", p.From)}
+		return []string{fmt.Sprintf("the cluster uses a %s DNS zone, not gossip, and Muster does not migrate such clusters", p.From)}
 	}
 	all = p.karpenterBlockers(c)
 	if why := p.cloudBlocker(c); why != "" {
@@ -154,7 +155,7 @@ func FromSpec(c *cluster.Cluster, r cluster.Release, a Options) Problem {
 	if p.Via == Lab {
 		s.Held = true // the lab's nodes keep their addresses
 	}
-	p.Starts = []Start{{State: s, Assumes: []string{"the cluster is as its spec says"}}}
+	p.Starts = []Start{{State: s, Assumes: []string{"the cluster matches its spec"}}}
 	p.observeHosts(c, nil, a)
 	p.addStepBlockers(c, nil)
 	p.setLimit(c, a.MaxAway)
@@ -186,7 +187,7 @@ func FromObservation(c *cluster.Cluster, r cluster.Release, stored Stored, o *cl
 	w := &observer{p: &p, spec: c, o: o, stored: stored}
 	w.state.None = c.UsesNoneDNS()
 	if gap, ok := machinesUnseen(o); ok {
-		return p, fmt.Errorf("plan %s: there may be nodes that were not seen: %s", p.Cluster, gap)
+		return p, fmt.Errorf("plan %s: cannot list all nodes: %s", p.Cluster, gap)
 	}
 	for _, g := range o.Groups {
 		switch g.Role = roleOf(c, g); g.Role {
@@ -195,7 +196,7 @@ func FromObservation(c *cluster.Cluster, r cluster.Release, stored Stored, o *cl
 		case cluster.RoleControlPlane:
 			w.members(g)
 		case "":
-			return p, fmt.Errorf("plan %s: neither the cloud nor the spec says what the %d machines of group %s are for; see muster describe cluster %[1]s", p.Cluster, len(g.Instances), g.Name)
+			return p, fmt.Errorf("plan %s: instance group %s (%s) has no role in the cloud or in the spec; see muster describe cluster %[1]s", p.Cluster, g.Name, words.Count(len(g.Instances), "machine"))
 		}
 	}
 	w.balancers(c)
@@ -217,10 +218,10 @@ func FromObservation(c *cluster.Cluster, r cluster.Release, stored Stored, o *cl
 	p.addStepBlockers(c, o)
 	p.setLimit(c, a.MaxAway)
 	if n := len(p.Starts); n > maxStarts {
-		return p, fmt.Errorf("plan %s: too much could not be observed (%d possible states, at most %d are explored): %s", p.Cluster, n, maxStarts, w.unseen())
+		return p, fmt.Errorf("plan %s: too much is unknown about the cluster (%d possible states, and the limit is %d): %s", p.Cluster, n, maxStarts, w.unseen())
 	}
 	if w.state.Members.up() == 0 {
-		return p, fmt.Errorf("plan %s: no control-plane node was observed; see muster describe cluster %s", p.Cluster, p.Cluster)
+		return p, fmt.Errorf("plan %s: no control-plane node was found; see muster describe cluster %s", p.Cluster, p.Cluster)
 	}
 	return p, nil
 }
@@ -274,12 +275,12 @@ func (w *observer) workers(g cloud.Group) {
 	switch {
 	case !readable:
 		set := func(c Class) branch {
-			return branch{fmt.Sprintf("the template of %s is %s one", g.Name, c.one()), func(s *State) { s.Templates |= Set(c) }}
+			return branch{fmt.Sprintf("the launch template of %s has %s", g.Name, Set(c).describe()), func(s *State) { s.Templates |= Set(c) }}
 		}
 		w.fork(set(Gossip), set(Unresolved), set(addressed))
 	case template == Hybrid && w.state.None && !known:
-		w.fork(branch{"kOps has not rendered " + g.Name + " for None", func(s *State) { s.Templates |= Set(Hybrid) }},
-			branch{"kOps has rendered " + g.Name + " for None", func(s *State) { s.Templates |= Set(None); s.Live = s.Live&^Set(Hybrid) | Set(None) }})
+		w.fork(branch{"kOps has not applied None to " + g.Name, func(s *State) { s.Templates |= Set(Hybrid) }},
+			branch{"kOps has applied None to " + g.Name, func(s *State) { s.Templates |= Set(None); s.Live = s.Live&^Set(Hybrid) | Set(None) }})
 	default:
 		w.state.Templates |= Set(template)
 	}
@@ -326,8 +327,8 @@ func (w *observer) waiting(g cloud.Group, template Class, readable bool, address
 func (w *observer) members(g cloud.Group) {
 	quiet, known := w.stored.Rendered[g.Name]
 	if !known && w.state.None {
-		w.fork(branch{"the control plane's template still gossips", func(s *State) { s.Quiet = false }},
-			branch{"the control plane's template no longer gossips", func(s *State) { s.Quiet = true }})
+		w.fork(branch{"the control plane's launch templates still use gossip", func(s *State) { s.Quiet = false }},
+			branch{controlPlaneQuiet.text, func(s *State) { s.Quiet = true }})
 	}
 	w.state.Quiet = w.state.Quiet || quiet
 	w.state.Old = w.state.Old || g.Template.Older > 0
@@ -342,7 +343,7 @@ func (w *observer) members(g cloud.Group) {
 			w.state.Members.GossipKnown++
 		}
 		if w.state.None && (i.Generation == cloud.GenerationUnknown || !known) {
-			w.fork(branch{i.ID + " gossips", func(*State) {}}, branch{i.ID + " does not gossip", func(s *State) {
+			w.fork(branch{i.ID + " uses gossip", func(*State) {}}, branch{i.ID + " does not use gossip", func(s *State) {
 				if c == Gossip {
 					s.Members.GossipKnown--
 					s.Members.QuietKnown++

@@ -41,8 +41,8 @@ func (w *observer) balancers(c *cluster.Cluster) {
 	}
 	for _, g := range w.o.Gaps {
 		if g.What == cloud.GapLoadBalancers && !w.state.Network {
-			w.fork(branch{"there is no network load balancer", func(*State) {}},
-				branch{"there is a network load balancer that serves the API", func(s *State) { s.Network, s.API = true, true }})
+			w.fork(branch{"there is no load balancer that workers can use", func(*State) {}},
+				branch{"there is a load balancer that workers can use", func(s *State) { s.Network, s.API = true, true }})
 		}
 	}
 }

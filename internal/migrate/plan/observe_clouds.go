@@ -61,7 +61,7 @@ func (w *observer) machineBlockers() (all []string) {
 		all = append(all, why)
 	}
 	if w.p.To == cluster.None && !readersFirst.holds(w.p, w.state) {
-		all = append(all, fmt.Sprintf("the spec says None while workers may need gossip, and on %s the next update would cut them off; set spec.topology.dns.type back to Private (kops edit cluster --name %s), and plan again", w.p.Cloud, w.p.Cluster))
+		all = append(all, fmt.Sprintf("the spec has DNS mode None while workers may need gossip, and on %s the next update would cut them off; set spec.topology.dns.type back to Private (kops edit cluster --name %s), and plan again", w.p.Cloud, w.p.Cluster))
 	}
 	if !slices.ContainsFunc(w.o.Groups, cloud.Group.ServesHealthz) {
 		all = append(all, w.p.healthzBlockers()...)
@@ -82,7 +82,7 @@ func (w *observer) stoppedBlockers() (all []string) {
 		}
 		for _, i := range g.Existing() {
 			if outdated(i) {
-				all = append(all, fmt.Sprintf("the outdated machine %s (%s) of %s is stopped, and would start as what it was; start it or delete it, and plan again", i.ID, i.Name, g.Name))
+				all = append(all, fmt.Sprintf("the outdated machine %s (%s) of %s is stopped, and would start with its old configuration; start it or delete it, and plan again", i.ID, i.Name, g.Name))
 			}
 		}
 	}

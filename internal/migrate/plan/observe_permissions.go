@@ -26,8 +26,8 @@ func (w *observer) permissions() {
 		may = lookup(role, w.stateStore(), w.asksForRandomness())
 	}
 	if may == cloud.Unknown {
-		w.fork(branch{"the workers' role allows what gossip needs at boot", func(s *State) { s.Lookup = true }},
-			branch{"the workers' role lacks something that gossip needs at boot", func(s *State) { s.Lookup = false }})
+		w.fork(branch{"the workers' IAM role has the permissions that gossip needs", func(s *State) { s.Lookup = true }},
+			branch{"the workers' IAM role lacks a permission that gossip needs", func(s *State) { s.Lookup = false }})
 		return
 	}
 	w.state.Lookup = may == cloud.Yes

@@ -20,6 +20,6 @@ func (p Problem) AfterStep(id string, states []State) (after []State, err error)
 
 // canRestore holds while the original launch template versions exist. After an apply that failed early they are still the
 // current ones.
-var canRestore = need{"template versions of before still exist", func(p *Problem, s State) bool {
+var canRestore = need{"the previous launch template versions still exist", func(p *Problem, s State) bool {
 	return s.Old || !p.keepsVersions() || p.Via == Terraform && s.Templates == p.prior().Templates && controlPlaneRestored(p.prior(), s)
 }}

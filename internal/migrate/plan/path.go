@@ -56,6 +56,9 @@ func (p *Problem) paths(s State, c Class) (w path) {
 	return w
 }
 
+// noSeed is why a worker cannot join the gossip mesh.
+const noSeed = "no control-plane node runs gossip, so the worker finds no gossip seed"
+
 // bootFault returns why a new worker of a class would not join in a state, or the
 // empty string if it would.
 func (p *Problem) bootFault(s State, c Class) string {
@@ -64,34 +67,34 @@ func (p *Problem) bootFault(s State, c Class) string {
 	case Gossip:
 		switch {
 		case !s.Lookup && !s.PolicyBridge:
-			return "its role no longer allows all that gossip needs at boot: to list instances, read the state store and get random numbers"
+			return "its IAM role lacks permissions that gossip needs at boot (to list instances, read the state store and call kms:GenerateRandom)"
 		case s.Members.gossiping() == 0:
-			return "no control-plane node gossips, so no seed answers"
+			return noSeed
 		case p.paths(s, Gossip) == 0:
-			return "the overlay's records lead nowhere"
+			return "the gossip records have no working address of the API"
 		case p.paths(s, Gossip) == byBridge && !s.Config:
-			return "the load balancer does not serve the configuration service, so it gets no certificate"
+			return "the load balancer does not serve kops-controller's port 3988, so the worker gets no certificate"
 		}
 	case Hybrid, None:
 		switch {
 		case !s.Network:
-			return "there is no load balancer to ask"
+			return "there is no load balancer"
 		case s.Moved && p.BalancerAddresses == 1:
-			return "the load balancer's only address is not the one that it was born with"
+			return "the load balancer's only address has changed since the launch template was written"
 		case !s.API:
 			return "the API does not answer through the load balancer"
 		case !s.Config:
-			return "the load balancer does not serve the configuration service"
+			return "the load balancer does not serve kops-controller's port 3988"
 		}
 	case List:
 		switch {
 		case !s.Serves:
-			return "no control-plane node serves endpoints"
+			return "no control-plane node answers at the addresses in its list"
 		case !s.Held:
-			return "a control-plane address in its list may be gone for good"
+			return "a control-plane address in its list may no longer exist"
 		}
 	case Unresolved:
-		return "it asks for its configuration under a name that nothing resolves"
+		return "it requests its configuration from a name that does not resolve"
 	}
 	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Plan is the result of a search: steps and their proof, or why there are none.
@@ -125,7 +126,7 @@ func (p *Problem) compose(ctx context.Context, steps []Step) (Plan, error) {
 		return Plan{}, w.err
 	}
 	if len(w.found) > 0 || w.stuck >= 0 || !w.end.reachedBy(p.reached) {
-		return Plan{}, errors.New("a plan was found and does not hold when it is walked through; this is a defect of the planner")
+		return Plan{}, errors.New("the plan that was found failed its final check; this is a bug in Muster")
 	}
 	pl := Plan{Problem: *p, Steps: []Planned{}, Cost: w.end.cost}
 	pl.Certificate = p.certify(w, steps)
@@ -133,7 +134,9 @@ func (p *Problem) compose(ctx context.Context, steps []Step) (Plan, error) {
 	for i, t := range steps {
 		pl.Steps = append(pl.Steps, p.describe(ctx, i, t, w))
 	}
+	p.countCanaries(pl.Steps)
 	pl.Back = p.rollbacks(ctx, steps, w)
+	pl.Steps = pl.StepsToRun()
 	return pl, nil
 }
 
@@ -144,10 +147,10 @@ func (p *Problem) certify(w proof, steps []Step) *Certificate {
 	}
 	if w.worst < 1<<16 {
 		c.WorstMargin = w.worst
-		c.WorstAt = fmt.Sprintf("%s worker, at step %d", w.class.one(), w.at+1)
+		c.WorstAt = fmt.Sprintf("%s, at step %d", w.class.worker(), w.at+1)
 	}
 	if len(steps) > 0 && w.end.runs[0].nominal.Classic {
-		c.Assumptions = append(c.Assumptions, "people keep the classic load balancer: they have no other address of the API")
+		c.Assumptions = append(c.Assumptions, "the Classic Load Balancer stays, because kubectl and CI have no other address of the API")
 	}
 	c.Outages = p.announceDowntime(steps)
 	broken, unknown := p.alreadyBroken(w.beginning)
@@ -161,15 +164,34 @@ func (p *Problem) describe(ctx context.Context, i int, t Step, w proof) Planned 
 		Number: i + 1, ID: t.ID, Title: t.Title, Why: t.Why,
 		Bridge: t.Bridge, Hold: t.Hold, Irreversible: t.Irreversible, Undo: t.Undo, Back: p.To == cluster.Gossip,
 		Gates: []string{}, Effects: []string{}, Meanwhile: []string{}, How: p.commands(t.ID),
-		Cost: p.cost(t, from), States: w.perStep[i], After: w.nominal[i+1].String(),
+		Cost: w.costs[i], States: w.perStep[i], After: w.nominal[i+1].String(),
 	}
 	d.Downtime = p.Downtime(t.ID)
+	if t.Title == p.replaceControlPlaneTitle(p.members()) { // some may be up to date already
+		d.Title = p.replaceControlPlaneTitle(d.Cost.Replaced)
+	}
 	for _, n := range t.needs {
 		d.Gates = append(d.Gates, n.text)
 	}
 	d.Effects = append(d.Effects, newExplorer(ctx, p).trace(from, t)...)
 	d.Meanwhile = p.meanwhile(from)
 	return d
+}
+
+// countCanaries moves the canaries from the cost of roll-workers, where the search counts them, to the step that replaces them.
+func (p *Problem) countCanaries(steps []Planned) {
+	groups := len(slices.DeleteFunc(p.groups(cluster.RoleNode), func(g Group) bool { return g.Size() == 0 }))
+	var canary *Cost
+	for i := range steps {
+		switch cost := &steps[i].Cost; {
+		case steps[i].ID == StepCanary:
+			canary = cost
+		case steps[i].ID == StepRollWorkers && canary != nil:
+			canary.Replaced = min(groups, cost.Replaced)
+			cost.Replaced -= canary.Replaced
+			canary = nil
+		}
+	}
 }
 
 // trace describes what a step does if no event occurs.
@@ -241,7 +263,7 @@ func (p *Problem) replacements(steps []Step, nominal []State) (r Replacements) {
 
 // refusal explains why there is no plan, by what the direct way violates.
 func (p *Problem) refusal(ctx context.Context) (Refusal, error) {
-	r := Refusal{Story: []string{}, Why: "no order of steps keeps every invariant"}
+	r := Refusal{Story: []string{}, Why: "no order of steps is safe"}
 	all, err := p.check(ctx, p.direct())
 	if err != nil {
 		return r, err
@@ -254,16 +276,16 @@ func (p *Problem) refusal(ctx context.Context) (Refusal, error) {
 	}
 	switch {
 	case p.Endpoints == Balancer && !p.CreateBalancer && !p.origin().Network:
-		r.Why = "there is no load balancer that could serve nodes, and none may be made; allow one with --create-balancer, or give workers the control plane's own addresses with --endpoints list"
+		r.Why = "the cluster has no load balancer that workers could use; add one with --create-balancer, or give workers the control plane's own addresses with --endpoints list"
 		if r.Ways, err = p.ways(ctx); err != nil {
 			return r, err
 		}
 	case p.To == cluster.None && p.hasClassic() && !p.CreateBalancer && !p.origin().Network:
-		r.Why = "the API's load balancer is a classic one, with which kOps refuses None, and no other may be made; allow one with --create-balancer"
+		r.Why = "kOps refuses None with a Classic Load Balancer; add an NLB with --create-balancer"
 	case r.Invariant == Privilege.String():
-		r.Why = "gossip would let workers do more in the cloud than they may now"
+		r.Why = "gossip needs cloud permissions that the workers do not have, and a plan never grants workers more"
 	case p.NoBridge:
-		r.Why += " without a bridge; leave out --no-bridge"
+		r.Why += " without temporary changes; leave out --no-bridge"
 	}
 	if len(p.Starts) < 2 {
 		return r, nil
@@ -280,7 +302,7 @@ func (p *Problem) refusal(ctx context.Context) (Refusal, error) {
 		}
 	}
 	if len(r.Settle) > 0 {
-		r.Why = "whether there is a plan depends on what could not be observed"
+		r.Why = "whether a safe plan exists depends on facts that Muster could not read"
 	}
 	return r, nil
 }
@@ -314,7 +336,7 @@ type SizeError struct {
 }
 
 func (e *SizeError) Error() string {
-	return fmt.Sprintf("%s, and Muster plans for at most %d; scale it down first", e.What, e.Most)
+	return fmt.Sprintf("%s, and Muster plans for at most %s; scale it down first", e.What, words.Thousands(e.Most))
 }
 
 // CheckSize returns a [*SizeError] for the first limit that the cluster exceeds.
@@ -329,7 +351,7 @@ func (p *Problem) CheckSize() error {
 	for _, g := range p.Groups {
 		for _, n := range g.Live {
 			if n > maxGroup {
-				return &SizeError{fmt.Sprintf("instance group %s of %s has %d nodes", g.Name, p.Cluster, n), maxGroup}
+				return &SizeError{fmt.Sprintf("instance group %s of %s has %s", g.Name, p.Cluster, words.Count(n, "node")), maxGroup}
 			}
 		}
 	}
@@ -356,7 +378,7 @@ func (p *Problem) validate() error {
 	for _, g := range p.Groups {
 		for class, n := range g.Live {
 			if n < 0 {
-				errs = append(errs, fmt.Errorf("plan: group %s has %d nodes of class %s; want 0 to %d", g.Name, n, class, maxGroup))
+				errs = append(errs, fmt.Errorf("plan: instance group %s has %d nodes of class %s; want 0 to %d", g.Name, n, class, maxGroup))
 			}
 		}
 	}

@@ -39,9 +39,9 @@ func (s State) dropsHosts(c Class) bool {
 func (s State) gossipRebootFault() string {
 	switch {
 	case !s.Lookup && !s.PolicyBridge:
-		return "its role no longer allows listing instances, so protokube does not start"
+		return "its IAM role no longer allows listing instances, so protokube does not start"
 	case s.effective().Members.gossiping() == 0:
-		return "no control-plane node gossips, so no seed answers"
+		return noSeed
 	}
 	return ""
 }
@@ -50,11 +50,11 @@ func (s State) gossipRebootFault() string {
 func (p *Problem) describeBootBreach(s State, c Class) string {
 	switch why := p.bootFault(s, c); {
 	case why != "" && s.Templates.Has(c):
-		return fmt.Sprintf("the autoscaler adds a worker from %s: %s -> it never joins", template(c), why)
+		return fmt.Sprintf("the autoscaler adds %s: %s -> it never joins", c.worker(), why)
 	case c == Gossip:
-		return fmt.Sprintf("%s reboots: %s -> its hosts block is never updated again, and it loses the API when the control plane is replaced", p.worker(s, c), s.gossipRebootFault())
+		return fmt.Sprintf("%s reboots: %s -> its /etc/hosts is never updated again, and it loses the API when the control plane is replaced", p.worker(c), s.gossipRebootFault())
 	}
-	return fmt.Sprintf("a worker launched from %s reboots: cloud-init rewrites /etc/hosts, and nothing writes api.internal again -> it stays NotReady", template(c))
+	return fmt.Sprintf("%s reboots: cloud-init rewrites /etc/hosts, and nothing writes api.internal again -> it stays NotReady", c.worker())
 }
 
 // leavesGossip reports whether the plan renders new launch templates without gossip for a role, and replaces its nodes. Workers
@@ -134,7 +134,7 @@ func (p *Problem) risks() []string {
 		return nil
 	}
 	return []string{"cloud-init is assumed not to rewrite /etc/hosts in " + strings.Join(p.HostsUnknown, ", ") +
-		"; if it does, a migrated node loses the API at a reboot; muster plan cluster --kubeconfig reads it from a node (muster explain MU506)"}
+		"; if it does, a migrated node loses the API at a reboot; to find out, run muster plan cluster with --kubeconfig (muster explain MU506)"}
 }
 
 // withHostsSteps adds the steps that preserve the hosts block, and the checks that put them before the updates.
@@ -145,17 +145,17 @@ func (p *Problem) withHostsSteps(steps []Step) []Step {
 	for i := range steps {
 		switch t := &steps[i]; t.ID {
 		case StepUpdateWorkers, StepUpdateWorkersHeld, StepUpdateControlPlane:
-			t.needs = append(slices.Clip(t.needs), need{"the instance groups have the boothook that preserves the hosts block",
+			t.needs = append(slices.Clip(t.needs), need{"the instance groups have the boothook that preserves /etc/hosts",
 				func(_ *Problem, s State) bool { return !s.BoothookMissing }})
 		case StepCanary, StepRollWorkers:
-			t.needs = append(slices.Clip(t.needs), need{"a new worker keeps its hosts block at a reboot",
+			t.needs = append(slices.Clip(t.needs), need{"a new worker keeps the API's entry in /etc/hosts at a reboot",
 				func(p *Problem, s State) bool { return !s.dropsHosts(p.goal()) }})
 		case StepRestoreWorkers, StepRestoreControlPlane:
 			// With the boothook the restored launch templates would differ from the original ones, and every node would be replaced.
-			t.needs = append(slices.Clip(t.needs), need{"the instance groups' user-data is the original one",
+			t.needs = append(slices.Clip(t.needs), need{"the instance groups have their original user data",
 				func(p *Problem, s State) bool { return s.BoothookMissing == p.prior().BoothookMissing }})
 			if t.ID == StepRestoreWorkers || p.wholeUpdates() {
-				t.phases = append(slices.Clip(t.phases), set("the workers' user-data is the original one",
+				t.phases = append(slices.Clip(t.phases), set("the workers' launch templates have their original user data",
 					func(p *Problem, s *State) { s.BoothookUnapplied = p.prior().BoothookUnapplied }))
 			}
 		}

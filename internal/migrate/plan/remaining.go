@@ -1,11 +1,9 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Remaining describes what of a step is still to be done in the states that a cluster
@@ -13,14 +11,13 @@ import (
 // something is in each, and Unknown otherwise or without a state. The error means
 // that the problem's executor has no such step.
 func (p Problem) Remaining(id string, seen []State) (left []string, done cloud.Answer, err error) {
-	steps := p.steps()
-	i := slices.IndexFunc(steps, func(t Step) bool { return t.ID == id })
-	if i < 0 {
-		return nil, cloud.Unknown, fmt.Errorf("%q is no step that a plan via %s can have", words.Short(id), p.Via)
+	t, err := p.step(id)
+	if err != nil {
+		return nil, cloud.Unknown, err
 	}
 	finished := 0
 	for _, s := range seen {
-		changes := p.changes(steps[i], s)
+		changes := p.changes(t, s)
 		if len(changes) == 0 {
 			finished++
 		}

@@ -10,10 +10,10 @@ import (
 // lasting says of steps that no way back undoes what they have made. Workers use it until the last of them is replaced,
 // and it is in nobody's way afterwards.
 var lasting = map[string]string{
-	StepMakeBalancer:  "the network load balancer",
-	StepExpose:        "listener, target group and rules for port 3988",
-	StepHoldAddresses: "the reserved addresses, and the policy to take them",
-	StepServe:         "what holds and serves those addresses",
+	StepMakeBalancer:  "the load balancer",
+	StepExpose:        "the listener, target group and security group rules for port 3988",
+	StepHoldAddresses: "the floating IPs, and the IAM policy to assign them",
+	StepServe:         "the service on the control plane that answers at the floating IPs",
 }
 
 // LeftBehind returns what a way back to after a step leaves of the steps behind it, as far as they were taken.

@@ -3,7 +3,6 @@ package plan
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -25,20 +24,22 @@ func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBac
 	n := w.beginning
 	walker := &searcher{p: p, steps: steps, explorer: newExplorer(ctx, p)}
 	origin := p.origin()
-	gone := false
+	deletion := "" // the ID of the first step that deletes what a rollback needs
 	for i, t := range steps {
 		if n = walker.successor(n, i); n == nil {
 			return all // out of time; the plan itself has been proven
 		}
-		gone = gone || t.Irreversible
-		if gone {
-			all = append(all, WayBack{After: i + 1, Steps: []string{}, None: "what it needs was deleted in " + t.ID})
+		if deletion == "" && t.Irreversible {
+			deletion = t.ID
+		}
+		if deletion != "" {
+			all = append(all, WayBack{After: i + 1, Steps: []string{}, None: p.whyNoRollback(deletion)})
 			continue
 		}
 		begin := &node{runs: n.runs}
 		back := WayBack{After: i + 1, Steps: []string{}}
 		if p.To == cluster.Gossip {
-			back.None = fmt.Sprintf("what can be restored is gossip; back to %s leads a plan of its own", p.From)
+			back.None = p.whyNoRollback(t.ID)
 			all = append(all, back)
 			continue
 		}
@@ -47,7 +48,7 @@ func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBac
 			return all // out of time, which does not mean that there is no way
 		}
 		if err != nil {
-			back.None = err.Error()
+			back.None = p.whyNoRollback(t.ID)
 		}
 		for _, t := range way {
 			back.Steps = append(back.Steps, t.ID)
@@ -59,7 +60,7 @@ func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBac
 }
 
 // errNoWayBack means that every order of the steps of a way back was tried.
-var errNoWayBack = errors.New("no order of steps back keeps every invariant")
+var errNoWayBack = errors.New("Muster found no rollback in which every node can always reach the API")
 
 // searchBack finds the cheapest proven way from a node to a state that [restored]
 // accepts for target, and the number of states in which it was proven.
@@ -111,9 +112,9 @@ func (p *Problem) rollbackSteps() []Step {
 // keptNodes describes the nodes that a way back does not replace.
 func (p *Problem) keptNodes() string {
 	if p.Via == Lab || p.Cloud != cluster.AWS {
-		return "those that do not differ stay"
+		return "nodes that already match the restored launch templates are kept"
 	}
-	return "those whose template version holds the same stay, whatever its number; kops rolling-update goes by number and would still call them NeedsUpdate"
+	return "nodes that already match the restored launch templates are kept, although kops rolling-update lists them as NeedsUpdate"
 }
 
 // keptNote describes the nodes that a way back leaves alone, if it replaces any.
@@ -121,7 +122,7 @@ func (p *Problem) keptNote(w WayBack) []string {
 	if !slices.ContainsFunc(w.Steps, func(id string) bool { return strings.HasPrefix(id, "roll-") }) {
 		return nil
 	}
-	return []string{"nodes are replaced that differ from the templates of before; " + p.keptNodes()}
+	return []string{p.keptNodes()}
 }
 
 // forRollback rewords a roll for a way back, where many nodes may never have been
@@ -129,10 +130,10 @@ func (p *Problem) keptNote(w WayBack) []string {
 func (p *Problem) forRollback(t Step) Step {
 	switch t.ID {
 	case StepRollWorkers:
-		t.Title = "replace the workers that differ from the templates of before, " + p.pace()
+		t.Title = "replace the migrated workers, " + p.pace()
 		t.Why = p.keptNodes()
 	case StepRollControlPlane:
-		t.Title = "replace the control-plane nodes that differ from the templates of before, one at a time"
+		t.Title = "replace the migrated control-plane nodes, one at a time"
 		t.Why = p.keptNodes()
 	}
 	return t

@@ -31,15 +31,16 @@ func (pl Plan) Rollback(ctx context.Context, now []State, reached, to int) (Roll
 	p := pl.Problem
 	p.visitLimit = maxReturn
 	if to < 0 || to > reached || reached > len(pl.Steps) {
-		return Rollback{}, fmt.Errorf("there is no way back to after step %d from step %d of %d", to, reached, len(pl.Steps))
+		return Rollback{}, fmt.Errorf("cannot roll back to step %d: the run has only reached step %d of %d", to, reached, len(pl.Steps))
 	}
 	for _, s := range pl.Steps[to:reached] {
-		if s.Irreversible {
-			return Rollback{}, fmt.Errorf("no way back to after step %d: what it needs was deleted in step %d, %s", to, s.Number, s.Title)
+		// For any other step that is marked irreversible the search decides: it may find a rollback while the step is incomplete.
+		if what, ok := deletions[s.ID]; ok {
+			return Rollback{}, fmt.Errorf("%s: step %d (%s) deletes %s, which a rollback needs", cannotRollBack(to), s.Number, s.ID, what)
 		}
 	}
 	if n := len(now); n == 0 || n > maxStarts {
-		return Rollback{}, fmt.Errorf("no way back: the cluster may be in %d states; 1 to %d can be looked at", n, maxStarts)
+		return Rollback{}, fmt.Errorf("%s: too much is unknown about the cluster (%d possible states; want 1 to %d)", cannotRollBack(to), n, maxStarts)
 	}
 	target, err := p.stateAfter(pl.Steps[:to])
 	if err != nil {
@@ -47,17 +48,24 @@ func (pl Plan) Rollback(ctx context.Context, now []State, reached, to int) (Roll
 	}
 	begin, err := p.rootIn(ctx, now)
 	if err != nil {
-		return Rollback{}, fmt.Errorf("no way back to after step %d: %w", to, err)
+		return Rollback{}, fmt.Errorf("%s: %w", cannotRollBack(to), err)
 	}
 	steps, states, err := p.searchBack(ctx, begin, target, p.rollbackSteps())
 	if err != nil {
-		return Rollback{}, fmt.Errorf("no way back to after step %d: %w", to, err)
+		return Rollback{}, fmt.Errorf("%s: %w", cannotRollBack(to), err)
 	}
 	w := Rollback{Steps: p.describeFrom(ctx, steps, begin), States: states}
 	for b := range begin.excused().each {
 		w.Excused = append(w.Excused, b.invariant.String())
 	}
 	return w, nil
+}
+
+func cannotRollBack(to int) string {
+	if to == 0 {
+		return "cannot roll back"
+	}
+	return fmt.Sprintf("cannot roll back to step %d", to)
 }
 
 // stateAfter returns where steps lead from the first start if no event occurs.
@@ -99,7 +107,7 @@ func (p *Problem) describeFrom(ctx context.Context, steps []Step, begin *node) [
 	for i, n := 0, begin; n != nil && i < len(steps); i++ {
 		s.states = 0
 		if n = s.successor(n, i); n != nil {
-			w.perStep = append(w.perStep, s.states)
+			w.perStep, w.costs = append(w.perStep, s.states), append(w.costs, p.cost(steps[i], w.nominal[i]))
 			w.nominal = append(w.nominal, n.runs[0].nominal)
 		}
 	}
@@ -112,5 +120,6 @@ func (p *Problem) describeFrom(ctx context.Context, steps []Step, begin *node) [
 		d.Back = true
 		all = append(all, d)
 	}
+	p.countCanaries(all)
 	return all
 }

@@ -97,7 +97,7 @@ func (f *frontier) Pop() any {
 }
 
 // errTooManyStates ends a search that reached its limit of visits.
-var errTooManyStates = errors.New("the search for a plan was given up: too many states; this cluster needs smaller questions, such as --to hybrid first")
+var errTooManyStates = errors.New("the search for a plan stopped: too many states; migrate in stages, with --to hybrid first")
 
 // A searcher looks for the cheapest sequence of steps to a goal.
 type searcher struct {

@@ -39,14 +39,6 @@ func (c Class) String() string {
 	return classNames[c]
 }
 
-// one returns the class's name with its indefinite article.
-func (c Class) one() string {
-	if c == Unresolved {
-		return "an " + c.String()
-	}
-	return "a " + c.String()
-}
-
 // Classes is a set of classes.
 type Classes uint8
 

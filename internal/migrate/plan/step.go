@@ -117,30 +117,30 @@ func set(text string, f func(p *Problem, s *State)) change {
 
 // The needs that steps share.
 var (
-	specUnchanged  = need{"the spec is what it was when the plan was made", func(_ *Problem, s State) bool { return !s.Edited }}
+	specUnchanged  = need{"the spec has no changes other than the plan's", func(_ *Problem, s State) bool { return !s.Edited }}
 	allUp          = need{"every control-plane node is up", func(_ *Problem, s State) bool { return s.Away == 0 }}
-	proven         = need{"a worker has reached every new endpoint", func(_ *Problem, s State) bool { return s.Proven }}
-	rendered       = need{"the rendered boot configuration holds addresses", func(p *Problem, s State) bool { return p.render(s) != Unresolved }}
-	canariesJoined = need{"a canary of each group has joined", func(_ *Problem, s State) bool { return s.Templates&^s.Live == 0 }}
-	workersCurrent = need{"every worker was born from its group's template of now", func(_ *Problem, s State) bool { return s.Live == s.Templates }}
+	proven         = need{"workers have reached every new API address", func(_ *Problem, s State) bool { return s.Proven }}
+	rendered       = need{"kOps has an API address to give to new workers", func(p *Problem, s State) bool { return p.render(s) != Unresolved }}
+	canariesJoined = need{"a worker launched from the current launch templates is running", func(_ *Problem, s State) bool { return s.Templates&^s.Live == 0 }}
+	workersCurrent = need{"every worker matches its current launch template", func(_ *Problem, s State) bool { return s.Live == s.Templates }}
 	// kOps 1.36 refuses None beside a classic load balancer, whatever workers use.
-	acceptsNone = need{"the API's load balancer is not a classic one alone, with which kOps refuses None", func(p *Problem, s State) bool {
+	acceptsNone = need{"the API does not depend on a Classic Load Balancer, with which kOps refuses None", func(p *Problem, s State) bool {
 		return p.Via == Lab || s.Network || !s.Classic
 	}}
 	// protokube and muster-agent would both write the hosts block.
-	installable     = need{"the spec asks for None, or muster install refuses it", func(p *Problem, s State) bool { return p.Via == Lab || s.None }}
-	networkBalancer = need{"the API answers through the network load balancer", func(_ *Problem, s State) bool { return s.balancerServes() }}
+	installable     = need{"the spec has DNS mode None, which muster install requires", func(p *Problem, s State) bool { return p.Via == Lab || s.None }}
+	networkBalancer = need{"the API answers through the NLB", func(_ *Problem, s State) bool { return s.balancerServes() }}
 
 	// dns-controller connects to protokube on its own node, which a control-plane node without gossip does not run.
-	notKept = need{"dns-controller is not kept for a control plane without gossip", func(_ *Problem, s State) bool { return !s.Kept || !s.Quiet }}
+	notKept = need{"Muster is not keeping dns-controller for a control plane without gossip", func(_ *Problem, s State) bool { return !s.Kept || !s.Quiet }}
 
 	// An update of a gossip cluster adds port 3988 to the load balancer, and must not take the place of the steps that verify it.
-	provenUnlessNone = need{"the spec asks for None, or " + proven.text, func(_ *Problem, s State) bool { return s.None || s.Proven }}
+	provenUnlessNone = need{"the spec has DNS mode None, or " + proven.text, func(_ *Problem, s State) bool { return s.None || s.Proven }}
 
 	controlPlaneQuiet = need{"the control plane's launch templates no longer use gossip", func(_ *Problem, s State) bool { return s.Quiet }}
 
-	noReaders  = need{"no worker takes names from the overlay", func(_ *Problem, s State) bool { return !s.hasReaders() }}
-	gossipGone = need{"nothing gossips any more", func(_ *Problem, s State) bool {
+	noReaders  = need{"no worker and no worker launch template uses gossip", func(_ *Problem, s State) bool { return !s.hasReaders() }}
+	gossipGone = need{"no node and no launch template uses gossip", func(_ *Problem, s State) bool {
 		return !s.hasReaders() && s.Members.gossiping() == 0 && s.Away == 0 && s.Quiet
 	}}
 )
@@ -172,12 +172,12 @@ func templates(to func(p *Problem, s State) Class) change {
 	return change{
 		text: func(_ *Problem, from, to State) string {
 			if added := to.Templates &^ from.Templates; added != 0 {
-				return "the first group's template is now " + added.String()
+				return "the launch template of the first worker instance group now has " + added.describe()
 			}
 			if to.Templates == from.Templates {
-				return "every group's template now has the boothook"
+				return "every worker launch template now has the boothook"
 			}
-			return "every group's template is now " + to.Templates.String()
+			return "every worker launch template now has " + to.Templates.describe()
 		},
 		next: func(p *Problem, s State, out []State) []State {
 			c := to(p, s)
@@ -202,9 +202,9 @@ func replaceWorkers() change {
 	return change{
 		text: func(p *Problem, from, to State) string {
 			if added := to.Live &^ from.Live; added != 0 {
-				return "a worker is replaced by one of class " + added.String()
+				return "a worker is replaced by one with " + added.describe()
 			}
-			return "the last worker of class " + (from.Live &^ to.Live).String() + " is replaced"
+			return "the last worker with " + (from.Live &^ to.Live).describe() + " is replaced"
 		},
 		next: func(p *Problem, s State, out []State) []State {
 			for c := range (s.Templates &^ s.Live).Each {
@@ -232,9 +232,9 @@ func replaceMembers(atOnce uint8) change {
 		text: func(p *Problem, from, to State) string {
 			switch {
 			case to.Away > from.Away:
-				return p.group(cluster.RoleControlPlane) + " is taken down to be replaced"
+				return p.group(cluster.RoleControlPlane) + " is terminated to be replaced"
 			case to.Quiet:
-				return "the new control-plane node is up; it does not gossip"
+				return "the new control-plane node is up, and does not use gossip"
 			default:
 				return "the new control-plane node is up"
 			}

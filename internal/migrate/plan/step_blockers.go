@@ -25,7 +25,7 @@ func ListBlockers(c *cluster.Cluster, o *cloud.Observation) (all []string) {
 			taken[g.Subnets[0]] = true
 		}
 		if g.Profile != "" {
-			all = append(all, fmt.Sprintf("%s has its own iam.profile, to whose role Muster adds no permission", g.Name))
+			all = append(all, fmt.Sprintf("%s has its own iam.profile, and Muster does not add permissions to your own IAM roles", g.Name))
 		}
 	}
 	for _, g := range c.GroupsOf(cluster.RoleNode) {

@@ -9,37 +9,37 @@ import "github.com/muster-dev/muster/internal/cluster"
 var addOnsApplied = need{"the add-ons are those of kOps 1.36, without dns-controller", func(_ *Problem, s State) bool { return !s.Quiet || !s.Controller }}
 
 func (p *Problem) removeController() Step {
-	title := "remove dns-controller"
+	title := "delete dns-controller"
 	if p.Via == Terraform {
-		title = "update the add-ons, which removes dns-controller"
+		title = "update the add-ons, which deletes dns-controller"
 	}
 	return Step{
 		ID:     StepRemoveDNSController,
 		Title:  title,
-		Why:    "nobody reads what it publishes; left behind it blocks kOps's validation",
+		Why:    "no worker needs its gossip records; without gossip it crashes, and kops validate cluster fails",
 		Cost:   Cost{Risk: 1, Minutes: 1},
 		needs:  []need{noReaders, controlPlaneQuiet},
-		phases: []change{set("dns-controller is gone", func(_ *Problem, s *State) { s.Controller, s.Pruning, s.Kept = false, false, false })},
+		phases: []change{set("dns-controller is deleted", func(_ *Problem, s *State) { s.Controller, s.Pruning, s.Kept = false, false, false })},
 	}
 }
 
 func (p *Problem) narrow() Step {
 	t := Step{
 		ID:    StepNarrow,
-		Title: "narrow " + p.role(),
-		Why:   "only workers that gossip need these permissions, and none is left",
+		Title: "remove the gossip permissions from the workers' IAM role",
+		Why:   "no worker uses gossip any more, so none needs to list instances or read the state store",
 		Hold:  true,
 		Cost:  Cost{Risk: 1, Minutes: 1},
 		needs: []need{noReaders, workersCurrent},
 	}
-	t.phases = []change{set("the role no longer allows to list instances or to read the state store", func(_ *Problem, s *State) { s.Lookup = false })}
+	t.phases = []change{set("workers are no longer allowed to list instances or to read the state store", func(_ *Problem, s *State) { s.Lookup = false })}
 	return t
 }
 
 func (p *Problem) closePorts() Step {
-	why := "nothing listens there any more"
+	why := "no node listens on them any more"
 	if p.Via == Kops && p.Cloud == cluster.AWS {
-		why += "; kOps's next update opens them again, whatever the topology"
+		why += "; the next kops update cluster opens them again, which is harmless"
 	}
 	needs := []need{gossipGone}
 	if p.Via == Terraform { // the last apply has no -target, and would open the ports again
@@ -49,38 +49,42 @@ func (p *Problem) closePorts() Step {
 	}
 	return Step{
 		ID:     StepClosePorts,
-		Title:  "close ports 3993 and 3998-4000 between nodes",
+		Title:  "close the gossip ports, 3993 and 3998-4000",
 		Why:    why,
 		Cost:   Cost{Risk: 1, Minutes: 1},
 		needs:  needs,
-		phases: []change{set("the ports are closed", func(_ *Problem, s *State) { s.Ports = false })},
+		phases: []change{set("the gossip ports are closed", func(_ *Problem, s *State) { s.Ports = false })},
 	}
 }
 
 func (p *Problem) dropClassic() Step {
 	return Step{
 		ID:           StepDropClassic,
-		Title:        "delete the classic load balancer",
-		Why:          "the network one serves the API; people reach it once they run kops export kubeconfig again",
+		Title:        "delete the Classic Load Balancer",
+		Why:          "kubectl and CI reach the API through the NLB, once they have run kops export kubeconfig again",
 		Hold:         true,
 		Irreversible: true,
 		Cost:         Cost{Risk: 2, Minutes: 1},
 		needs:        []need{proven, workersCurrent, noReaders, networkBalancer},
-		phases:       []change{set("the classic load balancer is gone", func(_ *Problem, s *State) { s.Classic = false })},
+		phases:       []change{set("the Classic Load Balancer is deleted", func(_ *Problem, s *State) { s.Classic = false })},
 	}
 }
 
 func (p *Problem) scrub() Step {
+	title := "delete old launch template versions"
+	if p.HoldsAddresses() {
+		title += " and the temporary DaemonSet"
+	}
 	return Step{
 		ID:           StepScrub,
-		Title:        "delete old template versions, renew their credentials",
-		Why:          "what they hold would outlive the migration; no way back from here",
+		Title:        title,
+		Why:          "only a rollback needs the old versions, and their user data can contain credentials",
 		Hold:         true,
 		Irreversible: true,
 		Cost:         Cost{Risk: 2, Minutes: 2},
-		needs: []need{workersCurrent, allUp, {"every control-plane node was born from its template of now", func(_ *Problem, s State) bool {
+		needs: []need{workersCurrent, allUp, {"every control-plane node matches its current launch template", func(_ *Problem, s State) bool {
 			return s.Quiet && s.Members.gossiping() == 0 || !s.Quiet && s.Members.quiet() == 0
 		}}},
-		phases: []change{set("the template versions of before are gone", func(_ *Problem, s *State) { s.Old = false })},
+		phases: []change{set("the old launch template versions are deleted", func(_ *Problem, s *State) { s.Old = false })},
 	}
 }

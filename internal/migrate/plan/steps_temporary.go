@@ -32,7 +32,7 @@ func (p *Problem) keepController() Step {
 	return Step{
 		ID:     StepKeepDNSController,
 		Title:  "keep dns-controller running",
-		Why:    "kOps deletes it at the first update to None, while nodes still need its gossip records",
+		Why:    "kOps would delete it at the first update to None, while old nodes still need its gossip records",
 		Undo:   StepReleaseDNSController,
 		Bridge: true,
 		Cost:   Cost{Risk: 1, Minutes: 1},
@@ -45,13 +45,13 @@ func (p *Problem) releaseController() Step {
 	return Step{
 		ID:    StepReleaseDNSController,
 		Title: "return dns-controller to kOps",
-		Why:   "it no longer has to be protected from pruning",
+		Why:   "dns-controller no longer has to be protected from kOps's pruning",
 		Undo:  StepKeepDNSController,
 		Cost:  Cost{Risk: 1, Minutes: 1},
 		needs: []need{{"kOps deploys dns-controller, or no new node needs it", func(_ *Problem, s State) bool {
 			return !s.Pruning || !s.hasReaders() && s.Quiet
 		}}},
-		phases: []change{set("dns-controller is as kOps's add-on describes it", func(_ *Problem, s *State) {
+		phases: []change{set("kOps manages dns-controller again", func(_ *Problem, s *State) {
 			s.Controller, s.Pruning, s.Kept = s.Controller && !s.Pruning, false, false
 		})},
 	}
@@ -62,13 +62,13 @@ func (p *Problem) publish() Step {
 	return Step{
 		ID:     StepPublish,
 		Title:  "publish the load balancer as a temporary gossip record",
-		Why:    "workers that still gossip then survive every change of the control plane",
+		Why:    "workers that still use gossip can then reach the API while the control plane is replaced",
 		Undo:   StepWithdraw,
 		Bridge: true,
 		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs: []need{proven, {"workers gossip, and there is a load balancer to send them to",
+		needs: []need{proven, {"some workers use gossip, and the load balancer serves ports 443 and 3988",
 			func(_ *Problem, s State) bool { return s.hasReaders() && s.balancerServes() && s.Config }}},
-		phases: []change{set("api.internal and kops-controller.internal lead to the load balancer", func(_ *Problem, s *State) { s.Bridge = true })},
+		phases: []change{set("api.internal and kops-controller.internal resolve to the load balancer", func(_ *Problem, s *State) { s.Bridge = true })},
 	}
 }
 
@@ -80,7 +80,7 @@ func (p *Problem) withdraw() Step {
 		Undo:   StepPublish,
 		Cost:   Cost{Risk: 1, Minutes: 1},
 		needs:  []need{{"no worker needs the temporary gossip record", func(_ *Problem, s State) bool { return !s.hasReaders() || s.publishing() }}},
-		phases: []change{set("the temporary gossip record is gone", func(_ *Problem, s *State) { s.Bridge = false })},
+		phases: []change{set("the temporary gossip record is removed", func(_ *Problem, s *State) { s.Bridge = false })},
 	}
 }
 
@@ -91,7 +91,7 @@ func (p *Problem) addPolicy() Step {
 	return Step{
 		ID:     StepAddPolicy,
 		Title:  "add a temporary IAM policy to the nodes' roles",
-		Why:    "kOps's first update removes permissions from every role that older nodes need to boot",
+		Why:    "the first update by kOps 1.36 removes IAM permissions that old nodes need to boot",
 		Undo:   StepRemovePolicy,
 		Bridge: true,
 		Cost:   Cost{Risk: 1, Minutes: 1},
@@ -119,6 +119,6 @@ func (p *Problem) removePolicy() Step {
 			{"no worker needs the policy", func(_ *Problem, s State) bool { return !s.hasReaders() || s.Lookup }},
 			{"no launch template of the control plane needs the policy", func(_ *Problem, s State) bool { return !s.ControlPlanePolicy || !s.ControlPlaneDenied }},
 		},
-		phases: []change{set("the policy is gone", func(_ *Problem, s *State) { s.PolicyBridge, s.ControlPlanePolicy = false, false })},
+		phases: []change{set("the temporary IAM policy is deleted", func(_ *Problem, s *State) { s.PolicyBridge, s.ControlPlanePolicy = false, false })},
 	}
 }

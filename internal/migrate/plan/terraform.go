@@ -43,12 +43,12 @@ func (p *Problem) terraformCommands(w Workspace) map[string][]string {
 		StepRollControlPlane: {roll + p.ControlPlaneRoles()},
 
 		StepAddPolicy: {
-			"muster iam render --topology gossip --kops-version 1.36 " + w.cluster + " > bridge.json",
-			w.aws() + " iam put-role-policy" + policy + " --policy-document file://bridge.json",
+			"muster iam render --topology gossip --kops-version 1.36 " + w.cluster + " > temporary-policy.json",
+			w.aws() + " iam put-role-policy" + policy + " --policy-document file://temporary-policy.json",
 		},
 		StepRemovePolicy: {w.aws() + " iam delete-role-policy" + policy},
 		StepClosePorts:   {"# Remove ports 3993 and 3998-4000 from the firewall rules between nodes. The next update by kOps opens them again."},
-		StepScrub:        {"# Delete all but the newest template of each group, and renew the credentials in them, which this names:", "muster audit cluster " + w.cluster},
+		StepScrub:        {"# Delete all but the newest launch template of each instance group. Then rotate any credentials in their user data, which this lists:", "muster audit cluster " + w.cluster},
 	}
 	if p.Cloud == cluster.AWS {
 		all[StepClosePorts], all[StepScrub] = p.closePortsCommands(w), p.scrubCommands(w)
@@ -118,7 +118,7 @@ func (p *Problem) proveCommands(w Workspace) []string {
 		ports = []int{443, cloud.ConfigPort}
 	}
 	addresses := []string{"ADDRESS"}
-	lines := []string{"# Run this for one NODE of each group of workers, and for each private ADDRESS by which they are to reach the API."}
+	lines := []string{"# Run this for one NODE of each worker instance group, and for each private ADDRESS at which workers will reach the API."}
 	if len(w.Addresses) > 0 && len(w.Workers) > 0 {
 		addresses, lines = nil, nil
 		for _, a := range w.Addresses {

@@ -65,5 +65,5 @@ func (p *Problem) scrubCommands(w Workspace) (lines []string) {
 			fmt.Sprintf("%[1]s describe-launch-template-versions --launch-template-name %[2]s --query 'LaunchTemplateVersions[?!DefaultVersion].VersionNumber' --output text | "+
 				"xargs -r -n 200 %[1]s delete-launch-template-versions --launch-template-name %[2]s --versions", ec2, name))
 	}
-	return append(lines, "# Renew any credentials that the deleted versions held. muster audit cluster names them.")
+	return append(lines, "# Rotate any credentials that were in the user data of the deleted versions. muster audit cluster lists them.")
 }

@@ -15,7 +15,7 @@ const drainNode = "kubectl drain NODE --ignore-daemonsets --delete-emptydir-data
 // with would take down those that live. They are replaced one by one instead.
 func (p *Problem) machineCommands(w Workspace) map[string][]string {
 	each := func(which string, role cluster.Role) []string {
-		return append([]string{"for each " + which + " of before, once the last one replaced is Ready:"}, p.machineReplace(role)...)
+		return append([]string{"for each outdated " + which + ", once the previous replacement is Ready:"}, p.machineReplace(role)...)
 	}
 	all := map[string][]string{
 		StepCanary:           append([]string{p.oneOfEach()}, p.machineReplace(cluster.RoleNode)...),
@@ -39,7 +39,7 @@ func (p *Problem) machineReplace(role cluster.Role) []string {
 		return []string{
 			drainNode,
 			"az vmss delete-instances --resource-group " + cmp.Or(p.ResourceGroup, p.Cluster) + " --name SET --instance-ids ID   (SET: GROUP." + p.Cluster + " or GROUP.masters." + p.Cluster + "; ID: see az vmss list-instances)",
-			"terraform apply -target=azurerm_linux_virtual_machine_scale_set.SET   (with dashes for dots; it makes another)",
+			"terraform apply -target=azurerm_linux_virtual_machine_scale_set.SET   (with dashes for dots; this creates the replacement)",
 		}
 	}
 	address, names := "'hcloud_server.GROUP[N]'", "GROUP and N as in the name of NODE, with dashes for dots"
@@ -48,10 +48,10 @@ func (p *Problem) machineReplace(role cluster.Role) []string {
 		for _, g := range p.groups(role) {
 			droplets = append(droplets, p.machineAddress(g))
 		}
-		address, names = "DROPLET", "DROPLET: of "+strings.Join(droplets, " ")+", the one with NODE's group; "+p.listGroups()
+		address, names = "DROPLET", "DROPLET: one of "+strings.Join(droplets, " ")+", for NODE's instance group; "+p.listGroups()
 	}
 	return []string{
-		drainNode, "kubectl delete node NODE   (the new one may have its name)",
+		drainNode, "kubectl delete node NODE   (the new node may get the same name)",
 		"terraform apply -replace=" + address + " -target=" + address + "   (" + names + ")",
 	}
 }
@@ -74,7 +74,7 @@ func (p *Problem) oneOfEach() string {
 	for _, g := range p.groups(cluster.RoleNode) {
 		names = append(names, g.Name)
 	}
-	return "NODE: one of each of " + strings.Join(names, " ") + "; " + p.listGroups()
+	return "NODE: one worker from each of " + strings.Join(names, " ") + "; " + p.listGroups()
 }
 
 // listGroups says how to find the instance group of a node. Not every Node has a label for it.

@@ -30,8 +30,8 @@ var namedOrders = []struct {
 	text string
 	make func(p *Problem) []Step
 }{
-	{"reconcile", "kops reconcile, as the spec is", func(p *Problem) []Step { return p.kopsReconcile() }},
-	{"reconcile twice", "kops's documented way: reconcile, set None, reconcile", func(p *Problem) []Step {
+	{"reconcile", "kops reconcile cluster with the spec unchanged", func(p *Problem) []Step { return p.kopsReconcile() }},
+	{"reconcile twice", "kOps's own guide: reconcile, set None, reconcile", func(p *Problem) []Step {
 		return append(append(p.kopsReconcile(), p.setTopology()), p.kopsReconcile()...)
 	}},
 	{"none directly", "set None and reconcile once", func(p *Problem) []Step { return append([]Step{p.setTopology()}, p.kopsReconcile()...) }},
@@ -41,8 +41,8 @@ var namedOrders = []struct {
 	{"roll workers first", "set None, update everything, replace the workers, then the control plane", func(p *Problem) []Step {
 		return []Step{p.setTopology(), p.kopsUpdate(true), p.rollWorkers(), p.kopsRoll(false)}
 	}},
-	{"narrow first", "narrow the workers' role before anything else", func(p *Problem) []Step { return []Step{p.narrow()} }},
-	{"terraform apply", "apply everything that kOps wrote at once", func(p *Problem) []Step { return []Step{p.setTopology(), p.terraformFirstPass()} }},
+	{"narrow first", "remove the workers' gossip permissions before anything else", func(p *Problem) []Step { return []Step{p.narrow()} }},
+	{"terraform apply", "apply everything that kOps generated at once", func(p *Problem) []Step { return []Step{p.setTopology(), p.terraformFirstPass()} }},
 }
 
 // ProposalNames returns the name and description of each order that has a name.
@@ -96,7 +96,7 @@ func (p *Problem) parseOrder(pl Plan, text string) ([]Step, error) {
 		}
 	}
 	if len(pl.Steps) == 0 {
-		return nil, fmt.Errorf("%q changes a plan, and there is none to change; known ideas are %s", words.Short(text), orderNames())
+		return nil, fmt.Errorf("%q reorders the plan's steps, and there are no steps; want one of %s", words.Short(text), orderNames())
 	}
 	var steps []Step
 	for _, s := range pl.Steps {
@@ -117,7 +117,7 @@ func (p *Problem) parseOrder(pl Plan, text string) ([]Step, error) {
 	case len(parts) == 3 && parts[1] == "before":
 		return move(steps, parts[0], parts[2])
 	}
-	return nil, fmt.Errorf("%q is no order that can be checked; known are %s, and without STEP, STEP first, STEP last, STEP before STEP", words.Short(text), orderNames())
+	return nil, fmt.Errorf("unknown order %q; want one of %s, 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP'", words.Short(text), orderNames())
 }
 
 func orderNames() string {
@@ -172,7 +172,7 @@ func (pl Plan) Find(step string) (Planned, error) {
 			return s, nil
 		}
 	}
-	return Planned{}, fmt.Errorf("no step %q; the plan has 1 to %d", words.Short(step), len(pl.Steps))
+	return Planned{}, fmt.Errorf("no step %q; the plan has steps 1 to %d", words.Short(step), len(pl.Steps))
 }
 
 // Diff describes the differences between two plans, one line each.
@@ -188,12 +188,12 @@ func Diff(a, b Plan) (lines []string) {
 	of("target", a.Problem.To, b.Problem.To)
 	of("via", a.Problem.Via, b.Problem.Via)
 	of("endpoints", a.Problem.Endpoints, b.Problem.Endpoints)
-	of("bridges", !a.Problem.NoBridge, !b.Problem.NoBridge)
-	of("workers away at once", a.Problem.MostAway(), b.Problem.MostAway())
+	of("temporary changes", !a.Problem.NoBridge, !b.Problem.NoBridge)
+	of("workers replaced at once", a.Problem.MostAway(), b.Problem.MostAway())
 	of("refused", a.Refused != nil, b.Refused != nil)
 	of("replacements per worker", a.Replaced.MaxPerWorker, b.Replaced.MaxPerWorker)
 	of("nodes replaced", a.Replaced.Total, b.Replaced.Total)
-	of("minutes", a.Cost.Minutes, b.Cost.Minutes)
+	of("duration", words.Minutes(a.Cost.Minutes), words.Minutes(b.Cost.Minutes))
 	return append(lines, diffSteps(a.Steps, b.Steps)...)
 }
 

@@ -45,7 +45,7 @@ func (d *Dir) Write(changes []Change) error {
 			return err
 		}
 		if !bytes.Equal(now, c.Old) {
-			return fmt.Errorf("%s has changed since it was read; nothing is written, run the command again", path)
+			return fmt.Errorf("%s has changed since it was read; nothing was written; run the command again", path)
 		}
 	}
 	for _, c := range changes {
@@ -55,7 +55,7 @@ func (d *Dir) Write(changes []Change) error {
 			return err
 		}
 		if err := maybe.WriteFile(path, c.New, info.Mode().Perm()); err != nil {
-			return fmt.Errorf("write %s: %w; run the command again, which goes on from there", path, err)
+			return fmt.Errorf("write %s: %w; run the command again to write the remaining files", path, err)
 		}
 	}
 	return nil

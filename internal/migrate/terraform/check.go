@@ -123,11 +123,11 @@ func (c *checker) objection(r *resource, change plannedChange, action string) (C
 	case action == Delete && r == nil && c.announcesDeletion(change):
 		return "", ""
 	case action == Delete && r == nil && c.isRenamed(change):
-		return Destroys, "would be destroyed, and with it the object that kOps now writes under another address; forget it with terraform state rm"
+		return Destroys, "would be destroyed, which deletes an object that kOps now manages under another address; remove it from the state with terraform state rm"
 	case action == Delete:
 		return Destroys, "would be destroyed"
 	case r == nil:
-		return Foreign, "is not in the files that kOps generated; apply it apart from the migration"
+		return Foreign, "is not in the files that kOps generated; apply it separately from the migration"
 	case action == Replace && r.key == "" && r.typ != "google_compute_instance_template": // those cannot be updated
 		return Replaces, "would be destroyed and created again"
 	case action == Create && (existingType.MatchString(r.typ) || r.typ == "aws_lb" && c.step.ID != plan.StepMakeBalancer):

@@ -35,7 +35,7 @@ func BalancerOf(seen *cloud.Observation) (Balancer, error) {
 		}
 	}
 	if !ok {
-		return Balancer{}, fmt.Errorf("%s has no network load balancer yet; apply the one that kOps generated first, then run this again", seen.Cluster)
+		return Balancer{}, fmt.Errorf("%s has no NLB yet; apply the NLB that kOps generated first, then run this command again", seen.Cluster)
 	}
 	return Balancer{DNSName: lb.DNSName, Addresses: lb.Addresses}, nil
 }
@@ -48,17 +48,17 @@ func (d *Dir) Cluster() (*cluster.Cluster, error) {
 	case err != nil:
 		return nil, err
 	case r != cluster.Release136:
-		return nil, fmt.Errorf("%s was written by kOps %s; only what kOps 1.36 writes is known well enough to be changed", d.Path, version)
+		return nil, fmt.Errorf("%s was written by kOps %s; Muster patches only files that kOps 1.36 generated", d.Path, version)
 	}
 	spec, err := d.spec()
 	if err != nil {
 		return nil, err
 	}
 	if spec.Cloud != cluster.AWS {
-		return nil, fmt.Errorf("%s is on %s; it is on AWS that kOps leaves the load balancer's addresses out", spec.Name, spec.Cloud)
+		return nil, fmt.Errorf("%s is on %s; the patch is needed only on AWS", spec.Name, spec.Cloud)
 	}
 	if t := spec.Topology(cluster.Release136); t != cluster.None && t != cluster.Hybrid {
-		return nil, fmt.Errorf("the topology of %s is %s: its workers do not boot with the load balancer's addresses", spec.Name, t)
+		return nil, fmt.Errorf("the DNS mode of %s is %s, so its workers do not need the load balancer's addresses", spec.Name, t)
 	}
 	return spec, nil
 }
@@ -124,7 +124,7 @@ func (w *wanted) resolve(lb Balancer) error {
 	slices.Sort(w.names)
 	slices.Sort(w.servers)
 	if len(w.servers) == 0 {
-		return fmt.Errorf("the load balancer of %s has no address in the cluster's networks: workers would have none to boot with", w.spec.Name)
+		return fmt.Errorf("the load balancer of %s has no address in the cluster's networks, so workers could not reach it", w.spec.Name)
 	}
 	return nil
 }
@@ -136,14 +136,14 @@ func (d *Dir) completeGroup(g group, w wanted) (script, config Change, err error
 		return script, config, err
 	}
 	fail := func(file string, err error) (Change, Change, error) {
-		return script, config, fmt.Errorf("%s is not as kOps 1.36 writes it: %w", d.Join(file), err)
+		return script, config, fmt.Errorf("%s does not have the format of kOps 1.36: %w", d.Join(file), err)
 	}
 	config = Change{Name: name, Old: d.files[name]}
 	script = Change{Name: g.script, Old: d.files[g.script]}
 	worker := g.Role == cluster.RoleNode
 	switch {
 	case worker && len(g.Servers) == 0:
-		return fail(g.script, errors.New("workers do not ask kops-controller"))
+		return fail(g.script, errors.New("the workers do not get their configuration from kops-controller"))
 	case worker:
 		config.New = withoutProtokube(config.Old)
 	default:
@@ -152,7 +152,7 @@ func (d *Dir) completeGroup(g group, w wanted) (script, config Change, err error
 		}
 	}
 	if g.ConfigHash != hash(config.Old) && g.ConfigHash != hash(config.New) {
-		return fail(g.script, fmt.Errorf("its NodeupConfigHash is not that of %s, so that no node would accept it; generate both again", name))
+		return fail(g.script, fmt.Errorf("its NodeupConfigHash does not match %s, so no node would accept that file; generate both again", name))
 	}
 	script.New, err = editBoot(script.Old, func(boot string) (string, error) {
 		if worker {

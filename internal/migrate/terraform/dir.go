@@ -37,7 +37,7 @@ func Open(path string) (*Dir, error) {
 	}
 	files, err := fs.ReadDir(root.FS(), "data")
 	if err != nil {
-		return nil, fmt.Errorf("read what instances boot with: %w", err)
+		return nil, fmt.Errorf("read the generated user data and node configurations: %w", err)
 	}
 	referred := map[string]bool{}
 	for _, m := range dataFile.FindAllSubmatch(config, -1) {
@@ -50,7 +50,7 @@ func Open(path string) (*Dir, error) {
 			continue
 		}
 		if d.files[name], err = read(root, name); err != nil {
-			return nil, fmt.Errorf("read what instances boot with: %w", err)
+			return nil, fmt.Errorf("read the generated user data and node configurations: %w", err)
 		}
 	}
 	return d, nil
@@ -87,7 +87,7 @@ func (d *Dir) object(resource string) (name string, err error) {
 			return name, nil
 		}
 	}
-	return "", fmt.Errorf("%s has no %s: kOps did not write its objects of the state store there, as with KOPS_FEATURE_FLAGS=-TerraformManagedFiles; generate it without", d.Join("data"), resource)
+	return "", fmt.Errorf("%s has no %s: kOps did not generate the state store's files; generate it again without KOPS_FEATURE_FLAGS=-TerraformManagedFiles", d.Join("data"), resource)
 }
 
 func read(root *os.Root, name string) ([]byte, error) {

@@ -42,7 +42,7 @@ func editBoot(script []byte, edit func(string) (string, error)) ([]byte, error) 
 	}
 	at := packedBoot.FindAllSubmatchIndex(script, -1)
 	if len(at) != 1 {
-		return nil, errors.New("it holds no kube_env.yaml in one of kOps's two ways, once")
+		return nil, errors.New("the user data does not contain exactly one kube_env.yaml")
 	}
 	packed := script[at[0][2]:at[0][3]]
 	boot, err := unpack(packed)

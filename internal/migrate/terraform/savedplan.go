@@ -79,7 +79,7 @@ func ReadSavedPlan(r io.Reader) (*SavedPlan, error) {
 	case len(bytes.TrimSpace(data)) == 0:
 		return nil, errors.New("empty; " + want)
 	case bytes.HasPrefix(data, []byte("PK")):
-		return nil, errors.New("this is the saved plan itself; " + want)
+		return nil, errors.New("this is a binary plan file; " + want)
 	}
 	var p SavedPlan
 	if json.Unmarshal(data, &p) != nil || p.FormatVersion == "" { // the decoder's error might quote a secret

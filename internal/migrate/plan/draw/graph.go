@@ -29,19 +29,13 @@ type graphNode struct {
 }
 
 func graphOf(f plan.File, story []string) graph {
-	g := graph{title: fmt.Sprintf("%s: %s to %s", f.Problem.Cluster, f.Problem.From, f.Problem.To), story: story}
+	g := graph{title: f.Problem.Cluster + ": " + f.Headline().DescribeModes(), story: story}
 	if len(f.Problem.Starts) > 0 {
 		g.nodes = append(g.nodes, graphNode{state: strings.Split(f.Problem.Starts[0].State.String(), "; ")})
 	}
-	for _, s := range f.Steps {
+	for _, s := range f.StepsToRun() {
 		n := graphNode{step: fmt.Sprintf("%d  %s", s.Number, s.Title), state: strings.Split(s.After, "; ")}
-		n.notes = append(n.notes, fmt.Sprintf("%s states proven", words.Thousands(s.States)))
-		if s.Hold {
-			n.notes = append(n.notes, "needs approval")
-		}
-		if s.Irreversible {
-			n.notes = append(n.notes, "irreversible")
-		}
+		n.notes = append([]string{words.Count(s.States, "state") + " checked"}, f.Marks(s)...)
 		g.nodes = append(g.nodes, n)
 	}
 	if f.Refused != nil && len(story) == 0 {

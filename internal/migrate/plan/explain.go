@@ -1,0 +1,89 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Detail is one aspect of a step.
+type Detail struct {
+	Label string
+	Lines []string
+}
+
+// Explain renders one step in full.
+func (f File) Explain(s Planned) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "step %d of %d   %s\n  %s\n", s.Number, len(f.Steps), s.Title, s.Why)
+	for _, d := range f.Details(s) {
+		for _, line := range d.Lines {
+			fmt.Fprintf(&b, "  %-13s  %s\n", d.Label, line)
+			d.Label = ""
+		}
+	}
+	return b.String()
+}
+
+// Details returns everything that a plan says of a step besides its title and its reason.
+func (f File) Details(s Planned) (all []Detail) {
+	add := func(label string, lines ...string) {
+		if len(lines) > 0 {
+			all = append(all, Detail{label, lines})
+		}
+	}
+	replaces := s.ID == StepCanary || s.ID == StepRollWorkers || s.ID == StepRollControlPlane
+	add("how", s.How...)
+	if replaces {
+		add("applies to", f.groupsOf(s)...)
+	}
+	if s.ID == StepRollWorkers {
+		add("limit", f.Problem.describeLimit())
+	}
+	add("checks before", s.Gates...)
+	if replaces && f.Problem.roller() == byMuster {
+		add("checks during", "each new node and its critical pods become Ready")
+	}
+	add("what happens", s.Effects...)
+	add("may happen", s.Meanwhile...)
+	add("afterwards", strings.Split(s.After, "; ")...)
+	add("checked", words.Count(s.States, "state"))
+	add("takes", fmt.Sprintf("about %s, %s replaced", words.Minutes(s.Cost.Minutes), words.Count(s.Cost.Replaced, "node")))
+	if d := f.downtimeOf(s); !d.IsZero() {
+		add("API downtime", d.Description)
+	}
+	if s.Hold {
+		add("approval", "waits for approval before it starts")
+	}
+	add("rollback", f.rollbackAfter(s)...)
+	return all
+}
+
+func (f File) rollbackAfter(s Planned) []string {
+	i := slices.IndexFunc(f.Back, func(w WayBack) bool { return w.After == s.Number })
+	if i < 0 {
+		return []string{"unknown, because the search for it was interrupted"}
+	}
+	switch w := f.Back[i]; {
+	case w.None != "":
+		return []string{"not possible afterwards: " + w.None}
+	case len(w.Steps) == 0:
+		return []string{"nothing to undo"}
+	default:
+		return append([]string{fmt.Sprintf("%s (checked in %s)", strings.Join(w.Steps, ", "), words.Count(w.States, "state"))}, f.Problem.keptNote(w)...)
+	}
+}
+
+func (f File) groupsOf(s Planned) (lines []string) {
+	role := cluster.RoleNode
+	if s.ID == StepRollControlPlane {
+		role = cluster.RoleControlPlane
+	}
+	for _, g := range f.Problem.groups(role) {
+		lines = append(lines, fmt.Sprintf("instance group %s, which has %s", g.Name, words.Count(g.Size(), "node")))
+	}
+	return lines
+}

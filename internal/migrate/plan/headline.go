@@ -1,0 +1,199 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Headline is what a plan does to a cluster, as it would go into a change ticket. Every view of a plan takes its summary from here.
+type Headline struct {
+	From, To       cluster.Topology
+	Steps, Minutes int
+	Replaced       Replacements
+	// Downtime has an element for each step that causes API downtime.
+	Downtime []StepDowntime
+	// Approvals are the numbers of the steps that wait for approval.
+	Approvals []int
+	// RollbackUntil is the last step up to which a rollback is always possible; 0 if there is none.
+	RollbackUntil int
+	// NoRollback is the first step after which no rollback exists, and NoRollbackWhy the reason; zero if there is no such step.
+	NoRollback    int
+	NoRollbackWhy string
+	// Installs names what the plan leaves on nodes.
+	Installs []string
+}
+
+// StepDowntime is the API downtime of one step.
+type StepDowntime struct {
+	Step int
+	Downtime
+}
+
+// Headline derives the summary from the steps. It uses none of the totals that a file stores beside them, except how often a worker
+// is replaced, which the steps do not tell.
+func (f File) Headline() Headline {
+	h := Headline{From: f.Problem.From, To: f.Problem.To, Steps: len(f.Steps), Installs: f.installs()}
+	h.Replaced.MaxPerWorker = f.Replaced.MaxPerWorker
+	for _, s := range f.StepsToRun() {
+		h.Minutes += s.Cost.Minutes
+		h.Replaced.Total += s.Cost.Replaced
+		if s.ID == StepRollControlPlane {
+			h.Replaced.ControlPlane += s.Cost.Replaced
+		}
+		if d := f.downtimeOf(s); !d.IsZero() {
+			h.Downtime = append(h.Downtime, StepDowntime{s.Number, d})
+		}
+		if s.Hold {
+			h.Approvals = append(h.Approvals, s.Number)
+		}
+		if s.Irreversible && h.NoRollback == 0 {
+			h.NoRollback, h.NoRollbackWhy = s.Number, f.Problem.whyNoRollback(s.ID)
+		}
+		if h.NoRollback == 0 && s.Number <= len(f.Back) { // an interrupted search leaves the later steps unknown
+			h.RollbackUntil = s.Number
+		}
+	}
+	h.Replaced.Workers = h.Replaced.Total - h.Replaced.ControlPlane
+	return h
+}
+
+// downtimeOf returns a step's downtime. Plans of earlier releases do not store it.
+func (f File) downtimeOf(s Planned) Downtime { return cmp.Or(s.Downtime, f.Problem.Downtime(s.ID)) }
+
+func (f File) installs() (all []string) {
+	has := func(id string) bool { return slices.ContainsFunc(f.Steps, func(s Planned) bool { return s.ID == id }) }
+	if f.Problem.Endpoints == Addresses && f.Problem.To != cluster.Gossip && len(f.Steps) > 0 {
+		all = append(all, "muster-agent")
+	}
+	if has(StepServe) && !f.Problem.HoldsAddresses() {
+		all = append(all, "muster-peer")
+	}
+	if has(StepPreserveHosts) {
+		all = append(all, "a boothook")
+	}
+	return all
+}
+
+// String returns the figures in one line: "gossip -> None, 14 steps, about 55 min, 43 nodes replaced, no API downtime".
+func (h Headline) String() string {
+	return fmt.Sprintf("%s, %s, about %s, %s replaced, %s",
+		h.DescribeModes(), words.Count(h.Steps, "step"), words.Minutes(h.Minutes), words.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
+}
+
+// DescribeModes returns the DNS modes before and after the plan: "gossip -> None".
+func (h Headline) DescribeModes() string { return DNSMode(h.From) + " -> " + DNSMode(h.To) }
+
+// DowntimeMinutes estimates the API downtime of all steps together.
+func (h Headline) DowntimeMinutes() (minutes int) {
+	for _, d := range h.Downtime {
+		if d.Cause == NoDeregistration {
+			d.Minutes *= h.Replaced.ControlPlane
+		}
+		minutes += d.Minutes
+	}
+	return minutes
+}
+
+// DescribeDowntime returns "no API downtime", or how much there is.
+func (h Headline) DescribeDowntime() string {
+	if len(h.Downtime) == 0 {
+		return "no API downtime"
+	}
+	return "about " + words.Minutes(h.DowntimeMinutes()) + " of API downtime"
+}
+
+// DescribeRollback completes the sentence "Rollback is".
+func (h Headline) DescribeRollback() string {
+	switch {
+	case h.RollbackUntil == h.Steps:
+		return "possible after every step"
+	case h.NoRollback == 1:
+		return "not possible"
+	case h.RollbackUntil == 0:
+		return "unknown, because the search for it was interrupted"
+	case h.NoRollback != h.RollbackUntil+1:
+		return fmt.Sprintf("possible until step %d, and unknown for later steps", h.RollbackUntil)
+	}
+	return fmt.Sprintf("possible until step %d", h.RollbackUntil)
+}
+
+// DescribeApprovals returns a sentence that names the steps that wait for approval.
+func (h Headline) DescribeApprovals() string {
+	var numbers []string
+	for _, n := range h.Approvals {
+		numbers = append(numbers, strconv.Itoa(n))
+	}
+	switch len(numbers) {
+	case 0:
+		return "No step needs approval."
+	case 1:
+		return "Step " + numbers[0] + " needs approval."
+	}
+	return "Steps " + joinAnd(numbers) + " need approval."
+}
+
+// DescribeInstalls completes the sentence "The plan".
+func (h Headline) DescribeInstalls() string {
+	return "installs " + cmp.Or(joinAnd(h.Installs), "nothing") + " on nodes"
+}
+
+func joinAnd(items []string) string {
+	if len(items) < 2 {
+		return strings.Join(items, "")
+	}
+	return strings.Join(items[:len(items)-1], ", ") + " and " + items[len(items)-1]
+}
+
+// Marks returns what an operator has to know of a step at a glance.
+func (f File) Marks(s Planned) (marks []string) {
+	ofRollback := s.Back && f.Problem.To != cluster.Gossip
+	if !ofRollback && s.Number == f.firstWithoutRollback() {
+		s.Hold, s.Irreversible = true, true // in a plan of an earlier release too; see [Plan.StepsToRun]
+	}
+	if s.Hold {
+		marks = append(marks, "needs approval")
+	}
+	if !f.downtimeOf(s).IsZero() {
+		marks = append(marks, "API downtime")
+	}
+	if s.Irreversible {
+		marks = append(marks, "no rollback afterwards")
+	}
+	if s.Bridge && !ofRollback {
+		marks = append(marks, "temporary until step "+f.TakenDownIn(s))
+	}
+	return marks
+}
+
+// TakenDownIn returns the number of the step that removes a temporary change.
+func (f File) TakenDownIn(s Planned) string {
+	for _, t := range f.Steps {
+		if s.Ends(t.ID) {
+			return fmt.Sprint(t.Number)
+		}
+	}
+	return s.Undo
+}
+
+// HowFarBack is [Headline.DescribeRollback].
+func (f File) HowFarBack() string { return f.Headline().DescribeRollback() }
+
+// HowOftenReplaced says how often the plan replaces a worker at most.
+func (f File) HowOftenReplaced() string {
+	switch n := f.Replaced.MaxPerWorker; n {
+	case 0:
+		return "no worker replaced"
+	case 1:
+		return "each worker replaced once"
+	case 2:
+		return "each worker replaced twice"
+	default:
+		return fmt.Sprintf("each worker replaced %d times", n)
+	}
+}

@@ -1,0 +1,55 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+)
+
+// deletions says by step what it deletes that a rollback needs.
+var deletions = map[string]string{
+	StepDropClassic: "the Classic Load Balancer",
+	StepScrub:       "the old launch template versions",
+}
+
+// StepsToRun returns the steps, of which the first without a rollback is irreversible, waits for approval and gives the reason. A new
+// plan stores its steps like that. One of an earlier release may not, and its checksum forbids changing it.
+func (pl Plan) StepsToRun() []Planned {
+	i := pl.firstWithoutRollback() - 1
+	if i < 0 || i >= len(pl.Steps) || pl.Steps[i].Irreversible {
+		return pl.Steps
+	}
+	steps := slices.Clone(pl.Steps)
+	s := &steps[i]
+	s.Hold, s.Irreversible = true, true
+	s.Why += "; there is no rollback afterwards, because " + pl.Problem.whyNoRollback(s.ID)
+	return steps
+}
+
+// firstWithoutRollback returns the number of the first step after which the search found no rollback; 0 if there is none.
+func (pl Plan) firstWithoutRollback() int {
+	for _, w := range pl.Back {
+		if w.None != "" {
+			return w.After
+		}
+	}
+	return 0
+}
+
+// whyNoRollback explains why there is no rollback after a step.
+func (p *Problem) whyNoRollback(stepID string) string {
+	if what, ok := deletions[stepID]; ok {
+		return fmt.Sprintf("step %s deletes %s, which a rollback needs", stepID, what)
+	}
+	switch {
+	case p.To == cluster.Gossip:
+		return fmt.Sprintf("this plan is itself a return to gossip; to go to %s again, make a new plan", DNSMode(p.From))
+	case len(p.Starts) == 0: // only in a damaged file
+	case p.origin().Templates.Has(Unresolved):
+		return "the workers' previous launch templates have no API address, so workers launched from them would never join"
+	case p.origin().Live&^p.origin().Templates != 0 && slices.Contains([]string{StepCanary, StepRollWorkers}, stepID):
+		return "some workers were already outdated when the plan was made, and a rollback cannot launch such workers again"
+	}
+	return errNoWayBack.Error()
+}
