@@ -39,7 +39,7 @@ func TestAWSPlanSamples(t *testing.T) {
 	}{
 		"gossip-1.35":                 {exit: cli.ExitOK, steps: 14, max: 1},
 		"gossip-1.35-classic-lb":      {exit: cli.ExitOK, steps: 16, max: 1},
-		"gossip-1.35-no-lb":           {exit: cli.ExitRefused, refused: "there is no load balancer that could serve nodes"},
+		"gossip-1.35-no-lb":           {exit: cli.ExitRefused, refused: "the cluster has no load balancer that workers could use"},
 		"hybrid-1.36":                 {exit: cli.ExitOK, steps: 10, max: 1},
 		"hybrid-1.36-empty-endpoints": {exit: cli.ExitOK, steps: 10, max: 1},
 		"none-1.36":                   {exit: cli.ExitOK},

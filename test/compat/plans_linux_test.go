@@ -14,8 +14,8 @@ import (
 var releasedPlans = map[string]struct{ flags, refusal string }{
 	"plan-lab.yaml":       {"--via lab", ""},
 	"plan-none.yaml":      {"--to none", "cannot send a target to itself"},
-	"plan-hybrid.yaml":    {"--to hybrid", "at step 7, it is not true that no launch template of the control plane needs the policy"},
-	"plan-terraform.yaml": {"--via terraform", "at step 8, it is not true that the add-ons are those of kOps 1.36"},
+	"plan-hybrid.yaml":    {"--to hybrid", "at step 7, this check would fail: no launch template of the control plane needs the policy"},
+	"plan-terraform.yaml": {"--via terraform", "at step 8, this check would fail: the add-ons are those of kOps 1.36"},
 }
 
 // A plan file has a digest of its contents, so a plan that opens has lost no field.
@@ -39,8 +39,8 @@ func checkRealDifferences(w *workdir) {
 	for flags, want := range map[string]string{
 		"--to hybrid":         "target   none -> hybrid",
 		"--via terraform":     "via   kops -> terraform",
-		"--no-bridge":         "bridges   true -> false",
-		"--max-away 2":        "workers away at once   1 -> 2",
+		"--no-bridge":         "temporary changes   true -> false",
+		"--max-away 2":        "workers replaced at once   1 -> 2",
 		"--kops-version 1.36": "kOps version   1.35 -> 1.36",
 	} {
 		w.contains(w.run(3, diff+"cluster.yaml "+flags).stdout, want)

@@ -207,7 +207,7 @@ func (o *planOptions) answer(ctx context.Context, s console.Streams, p plan.Prob
 		if err != nil {
 			return console.Usagef("--explain: %w", err)
 		}
-		_, err = fmt.Fprint(s.Out, explainStep(s, file, step))
+		_, err = fmt.Fprint(s.Out, file.Explain(step))
 		return err
 	}
 	if err := o.write(s, file, nil); err != nil {
@@ -220,20 +220,6 @@ func (o *planOptions) answer(ctx context.Context, s console.Streams, p plan.Prob
 		return console.Refusef("no plan for %s: %s", p.Cluster, found.Refused.Why)
 	}
 	return nil
-}
-
-// explainStep folds a step's description for the terminal. The commands of a plan via Terraform are a shell script, with comments
-// and pipes, so they are left whole.
-func explainStep(s console.Streams, f plan.File, step plan.Planned) string {
-	var b strings.Builder
-	for line := range strings.Lines(f.Explain(step)) {
-		isCommand := func(command string) bool { return strings.HasSuffix(line, command+"\n") }
-		if f.Problem.Via != plan.Terraform || !slices.ContainsFunc(step.How, isCommand) {
-			line = s.Fit(line)
-		}
-		b.WriteString(line)
-	}
-	return b.String()
 }
 
 // write renders the plan to standard output; or to a file, and as text to standard
@@ -320,7 +306,7 @@ func (o *planOptions) answerWhyNot(ctx context.Context, s console.Streams, f pla
 	case format == "json":
 		err = console.WriteJSON(s.Out, idea)
 	case format == "text" || format == "yaml" || idea.Safe():
-		_, err = fmt.Fprint(s.Out, s.Fit(idea.Text()))
+		_, err = fmt.Fprint(s.Out, idea.Text())
 	default:
 		err = o.write(s, f, idea.Violations[0].Story)
 	}

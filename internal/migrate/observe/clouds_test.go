@@ -73,7 +73,7 @@ func TestPlansForWhatKopsMakesElsewhere(t *testing.T) {
 					t.Errorf("no worker is replaced: %+v", found.Steps)
 				}
 				text := plan.Seal(found, facts).Text()
-				if first, _, _ := strings.Cut(text, "  1  "); (via == plan.Terraform) != strings.Contains(first, "muster reconcile cannot carry this out on "+string(c.Spec.Cloud)) {
+				if first, _, _ := strings.Cut(text, "  1  "); (via == plan.Terraform) != strings.Contains(first, "muster reconcile cannot run this plan on "+string(c.Spec.Cloud)) {
 					t.Errorf("via Terraform, and only so, a person has to go through it:\n%s", text)
 				}
 				if via == plan.Terraform {

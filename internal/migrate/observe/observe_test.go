@@ -90,7 +90,7 @@ func TestAPlanSaysWhichReleaseItTakesForGranted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p.From != cluster.Gossip || found.Certificate == nil || !slices.Contains(found.Certificate.Assumptions, "kOps 1.35 configured the cluster, since nothing says which did") {
+	if p.From != cluster.Gossip || found.Certificate == nil || !slices.Contains(found.Certificate.Assumptions, "kOps 1.35 last updated the cluster (Muster could not read the version)") {
 		t.Errorf("from %s, taken for granted: %+v", p.From, found.Certificate)
 	}
 }

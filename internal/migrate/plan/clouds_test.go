@@ -131,7 +131,7 @@ func TestWhatWasNotSeenStopsAPlan(t *testing.T) {
 		t.Errorf("a group whose role the spec has: %+v, %v", p.Groups, err)
 	}
 	for says, change := range map[string]func(*cloud.Observation){
-		"what the 1 machines of group others are for": func(o *cloud.Observation) { o.Groups[1].Name = "others" },
+		"instance group others (1 machine) has no role": func(o *cloud.Observation) { o.Groups[1].Name = "others" },
 		"7003: no group": func(o *cloud.Observation) {
 			o.Gaps = []cloud.Gap{{What: "instance groups", Subject: "7003", Why: "no group"}}
 		},

@@ -41,7 +41,7 @@ func TestPlanAnnouncesUnavoidableDowntime(t *testing.T) {
 				case s.ID != tt.step:
 				case d.Cause != tt.cause || d.ExternalOnly != tt.externalOnly || !s.Hold:
 					t.Errorf("step %s has downtime %+v and needs approval: %v", s.ID, d, s.Hold)
-				case !strings.Contains(f.Text(), "\nAPI downtime in step "+strconv.Itoa(s.Number)+": "+d.Description+"\n"):
+				case !strings.Contains(f.Text(), "\nAPI downtime in step "+strconv.Itoa(s.Number)+": "+d.Description+".\n"):
 					t.Errorf("the plan does not announce it:\n%s", f.Text())
 				case !strings.Contains(f.Explain(s), d.Description):
 					t.Errorf("--explain does not announce it:\n%s", f.Explain(s))

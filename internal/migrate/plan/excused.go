@@ -22,7 +22,7 @@ func (p *Problem) alreadyBroken(root *node) (broken, unknown []string) {
 			broken = append(broken, what)
 			continue
 		}
-		unknown = append(unknown, fmt.Sprintf("Muster could not read whether %s; if so, %s", strings.Join(commonAssumptions(in), " and "), what))
+		unknown = append(unknown, fmt.Sprintf("if %s (which Muster could not read), %s", strings.Join(commonAssumptions(in), " and "), what))
 	}
 	return broken, unknown
 }

@@ -52,8 +52,8 @@ func TestAFailedHealthCheckIsBrokenOnlyWhereItSaysSomething(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := Seal(mustPlan(t, &p), nil).Text()
-		unknown := strings.Contains(text, "risk: if port 3988 does not answer through api, which could not be observed, a hybrid worker cannot join")
-		if strings.Contains(text, "already broken") != broken || unknown == broken {
+		unknown := strings.Contains(text, "\nRISKS\n- if port 3988 does not answer through api (which Muster could not read), a worker with DNS mode hybrid cannot join")
+		if strings.Contains(text, "\nALREADY BROKEN\n") != broken || unknown == broken {
 			t.Errorf("kOps %s: want broken %t, and unknown otherwise:\n%s", version, broken, text)
 		}
 	}

@@ -57,18 +57,18 @@ func TestAPlanFileThatIsNotToBeUsedSaysWhatDiffers(t *testing.T) {
 		cluster string
 		want    string
 	}{
-		"a step taken out":       {text[:from] + text[to:], "", "edited since it was written: its id is "},
-		"which step it was":      {text[:from] + text[to:], "", "step 9 is remove-policy, and the plan has update-control-plane there"},
-		"a step's words changed": {edit("title: remove dns-controller", "title: take it easy"), "", "step 11 (remove-dns-controller) says something else"},
-		"a fact changed":         {edit("value: version 4", "value: version 5"), "", "something beside its steps differs"},
+		"a step taken out":       {text[:from] + text[to:], "", "edited since it was written (checksum "},
+		"which step it was":      {text[:from] + text[to:], "", "step 9 is remove-policy, but should be update-control-plane"},
+		"a step's words changed": {edit("title: delete dns-controller", "title: take it easy"), "", "step 11 (remove-dns-controller) was changed"},
+		"a fact changed":         {edit("value: version 4", "value: version 5"), "", "a field outside its steps was changed"},
 		"another cluster":        {text, "boreas.k8s.local", "a plan for atlas.k8s.local, not for boreas.k8s.local"},
 		"an older format":        {edit("plan/v1", "plan/v0"), "", `written in format "muster.dev/plan/v0", and this muster reads "muster.dev/plan/v1"`},
 		"a field of the future":  {text + "surprise: 1\n", "", `unknown field "surprise"`},
-		"no plan":                {"kind: Cluster\n", "", "it says no format"},
-		"nothing":                {"", "", "it says no format"},
+		"no plan":                {"kind: Cluster\n", "", `it has no field "format"`},
+		"nothing":                {"", "", `it has no field "format"`},
 		"no YAML":                {"\t- {", "", "not a plan: yaml"},
 		"a key twice":            {text + "id: x\n", "", "not a plan"},
-		"a state that is none":   {edit(fmt.Sprint("- state: ", start.key()), fmt.Sprint("- state: ", crowded.key())), "", "its problem was edited: cluster atlas.k8s.local has 25 control-plane nodes"},
+		"a state that is none":   {edit(fmt.Sprint("- state: ", start.key()), fmt.Sprint("- state: ", crowded.key())), "", `its field "problem" was edited: cluster atlas.k8s.local has 25 control-plane nodes`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Read(t.Context(), "plan.yaml", []byte(test.data), test.cluster)
@@ -187,7 +187,7 @@ func TestWhyNot(t *testing.T) {
 			case want != "" && !strings.Contains(violated(got), want):
 				t.Errorf("violates %s, want %s", violated(got), want)
 			}
-			if text := got.Text(); !strings.HasPrefix(text, "That order ") || got.Safe() == strings.Contains(text, "An order that loses none: expose, prove, keep-dns-controller, ") {
+			if text := got.Text(); !strings.HasPrefix(text, "That order ") || got.Safe() == strings.Contains(text, "A safe order: expose, prove, keep-dns-controller, ") {
 				t.Errorf("text %q", text)
 			}
 		})
@@ -210,7 +210,7 @@ func violated(i Proposal) string {
 func TestDiff(t *testing.T) {
 	with, without := mustPlan(t, gossiping(3, 20)), mustPlan(t, func() *Problem { p := gossiping(3, 20); p.NoBridge = true; return p }())
 	got := strings.Join(Diff(with, without), "\n")
-	for _, want := range []string{"bridges   true -> false", "replacements per worker   1 -> 2", "- 3  keep dns-controller running", "+ 5  replace the other workers, 1 at a time"} {
+	for _, want := range []string{"temporary changes   true -> false", "replacements per worker   1 -> 2", "- 3  keep dns-controller running", "+ 5  replace the other workers, 1 at a time"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)
 		}

@@ -21,8 +21,8 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			steps:   gossip.kopsReconcile(),
 			want: Violation{Invariant: "boot", Class: "gossip", Step: 1, Story: []string{
 				"the control plane's launch templates are those of kOps 1.36",
-				"kOps narrows nodes.atlas.k8s.local at once",
-				"the autoscaler adds a worker from a gossip template: its role no longer allows all that gossip needs at boot: to list instances, read the state store and get random numbers -> it never joins",
+				"kOps removes the gossip permissions from IAM role nodes.atlas.k8s.local",
+				"the autoscaler adds a worker with gossip: its IAM role lacks permissions that gossip needs at boot (to list instances, read the state store and call kms:GenerateRandom) -> it never joins",
 			}},
 		},
 		"None set while workers gossip prunes dns-controller under them": {
@@ -30,12 +30,12 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			steps:   append([]Step{gossip.setTopology()}, gossip.kopsReconcile()...),
 			want: Violation{Invariant: "publisher", Class: "gossip", Step: 2, Story: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
-				"the control plane's templates no longer gossip",
-				"kOps narrows nodes.atlas.k8s.local at once",
-				"kOps puts port 3988 on the load balancer",
+				"the control plane's launch templates no longer use gossip",
+				"kOps removes the gossip permissions from IAM role nodes.atlas.k8s.local",
+				"kOps adds port 3988 to the load balancer",
 				"kOps removes dns-controller from its add-ons",
-				"within a minute kOps removes dns-controller",
-				"nobody publishes the API's names any more, and a gossip worker of nodes-a still takes them from the overlay -> the next control-plane node that is replaced leaves it with an address that leads nowhere",
+				"within a minute, kOps deletes dns-controller",
+				"nothing updates the API's gossip records any more, and a worker with gossip in nodes-a still depends on them -> it gets a dead address when a control-plane node is replaced",
 			}},
 		},
 		"an empty endpoint list makes templates that cannot join": {
@@ -43,11 +43,11 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			steps:   []Step{bare.setTopology(), bare.kopsUpdate(true)},
 			want: Violation{Invariant: "boot", Class: "unresolved", Step: 2, Story: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
-				"the control plane's templates no longer gossip",
-				"kOps narrows nodes.atlas.k8s.local at once",
+				"the control plane's launch templates no longer use gossip",
+				"kOps removes the gossip permissions from IAM role nodes.atlas.k8s.local",
 				"kOps removes dns-controller from its add-ons",
-				"the first group's template is now unresolved",
-				"the autoscaler adds a worker from a template without any address: it asks for its configuration under a name that nothing resolves -> it never joins",
+				"the launch template of the first worker instance group now has no API address",
+				"the autoscaler adds a worker with no API address: it requests its configuration from a name that does not resolve -> it never joins",
 			}},
 		},
 		"the control plane first, when the way changes": {
@@ -58,10 +58,10 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			}(),
 			want: Violation{Invariant: "publisher", Class: "gossip", Step: 2, Story: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
-				"the control plane's templates no longer gossip",
-				"a node of control-plane-a dies",
-				"a control-plane node comes back from its group's template, which does not gossip",
-				"nobody publishes the API's names any more, and a gossip worker of nodes-a still takes them from the overlay -> the next control-plane node that is replaced leaves it with an address that leads nowhere",
+				"the control plane's launch templates no longer use gossip",
+				"a node of control-plane-a fails",
+				"a control-plane node is replaced by one that does not use gossip",
+				"nothing updates the API's gossip records any more, and a worker with gossip in nodes-a still depends on them -> it gets a dead address when a control-plane node is replaced",
 			}},
 		},
 		"Terraform's first pass has no address to write": {
@@ -69,8 +69,8 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			steps:   []Step{bare.setTopology(), bare.terraformFirstPass()},
 			want: Violation{Invariant: "boot", Class: "unresolved", Step: 2, Story: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
-				"the first group's template is now unresolved",
-				"the autoscaler adds a worker from a template without any address: it asks for its configuration under a name that nothing resolves -> it never joins",
+				"the launch template of the first worker instance group now has no API address",
+				"the autoscaler adds a worker with no API address: it requests its configuration from a name that does not resolve -> it never joins",
 			}},
 		},
 	} {

@@ -25,13 +25,13 @@ func TestPlanSaysTheLimitThatApplies(t *testing.T) {
 		most, minutes int
 		says          string
 	}{
-		"kOps's default": {"", Options{}, 1, 1325, "1 worker at a time in all instance groups together, by the spec's rollingUpdate"},
-		"the spec's":     {"maxSurge: 9%, maxUnavailable: 3", Options{}, 30, 61, "30 workers at a time in all instance groups together, by the spec's rollingUpdate"},
-		"a percentage":   {"", Options{MaxAway: tenth}, 30, 61, "30 workers at a time in all instance groups together, by --max-away 10% of 300 workers"},
-		"a number":       {"maxSurge: 50%", Options{MaxAway: three}, 3, 446, "3 workers at a time in all instance groups together, by --max-away\n"},
+		"kOps's default": {"", Options{}, 1, 1325, "1 worker at a time across all instance groups, by the spec's rollingUpdate"},
+		"the spec's":     {"maxSurge: 9%, maxUnavailable: 3", Options{}, 30, 61, "30 workers at a time across all instance groups, by the spec's rollingUpdate"},
+		"a percentage":   {"", Options{MaxAway: tenth}, 30, 61, "30 workers at a time across all instance groups, by --max-away 10% of 300 workers"},
+		"a number":       {"maxSurge: 50%", Options{MaxAway: three}, 3, 446, "3 workers at a time across all instance groups, by --max-away.\n"},
 		"a lab":          {"maxSurge: 50%", Options{Via: Lab, MaxAway: three}, 1, 1325, "a lab replaces 1 worker at a time; --max-away does not apply"},
 		"Terraform": {"maxSurge: 10%", Options{Via: Terraform, MaxAway: three}, 30, 61,
-			"kops rolling-update replaces 30 workers at a time at most, group by group, as the spec's rollingUpdate says; with reconcile --terraform, Muster replaces 3 in all groups together"},
+			"kops rolling-update replaces 30 workers at a time at most, one instance group after the other, by the spec's rollingUpdate; with reconcile --terraform, Muster replaces 3 at a time across all instance groups"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			data, err := Seal(planLarge(t, test.spec, test.options), nil).YAML()

@@ -69,11 +69,11 @@ func TestAPlanOfAnotherModelIsLookedAtAndNotUsed(t *testing.T) {
 	for name, test := range map[string]struct{ model, program, want string }{
 		"of a later muster": {
 			"0123456789ab", "1.4.0",
-			"plan.yaml: made with model 0123456789ab of clusters, and this muster has " + Model() + "; if a run of it has begun, finish it with muster 1.4.0, which made it; otherwise make a new plan with muster plan",
+			"plan.yaml: made by an incompatible Muster release (cluster model 0123456789ab, and this release has " + Model() + "); if a run of it has started, finish the run with muster 1.4.0, which made it; otherwise make a new plan with muster plan",
 		},
 		"of one from before models had names": {
 			"", "",
-			"plan.yaml: an earlier muster made it, and it does not say with which model of clusters; if a run of it has begun, finish it with the muster that began it; otherwise make a new plan with muster plan",
+			"plan.yaml: made by an earlier Muster release, which did not record its cluster model; if a run of it has started, finish the run with the release that started it; otherwise make a new plan with muster plan",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -104,7 +104,7 @@ func TestAPlanCannotBeGivenThisModelByHand(t *testing.T) {
 		t.Errorf("%v; want that it was edited", err)
 	}
 	other := strings.Replace(string(data), "value: version 4", "value: version 5", 1)
-	if _, err := ReadRecorded(t.Context(), "plan.yaml", []byte(other), ""); err == nil || !strings.Contains(err.Error(), "only the muster that made it can say") {
+	if _, err := ReadRecorded(t.Context(), "plan.yaml", []byte(other), ""); err == nil || !strings.Contains(err.Error(), "only the Muster release that made it can tell") {
 		t.Errorf("%v; want that this muster cannot say what was edited", err)
 	}
 }

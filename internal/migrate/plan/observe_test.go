@@ -289,8 +289,8 @@ func TestAReleaseWithoutGossipHasNoPlanForIt(t *testing.T) {
 		ask  Options
 		want string // prefix of the reason; empty for a plan
 	}{
-		"a cluster that gossips":           {nil, cluster.Release137, Options{}, "lyra.k8s.local gossips, and kOps 1.37 refuses gossip clusters; plan for the release that configured its nodes (plan -f: --kops-version 1.36), and go back to 1.36 if a newer one has touched it"},
-		"a cluster that is to gossip":      {asNone, cluster.Release137, Options{To: cluster.Gossip}, "kOps 1.37 refuses gossip clusters, hybrid ones too; only under kOps 1.36 can this one become gossip"},
+		"a cluster that gossips":           {nil, cluster.Release137, Options{}, "lyra.k8s.local uses gossip, and kOps 1.37 refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version 1.36), and return to kOps 1.36 if a newer version has updated the cluster"},
+		"a cluster that is to gossip":      {asNone, cluster.Release137, Options{To: cluster.Gossip}, "kOps 1.37 refuses gossip and hybrid clusters; you need kOps 1.36 to change the DNS mode to gossip"},
 		"a cluster that is none and stays": {asNone, cluster.Release137, Options{}, ""},
 		"the release before":               {nil, cluster.Release136, Options{}, ""},
 	} {
@@ -313,8 +313,8 @@ func TestAReleaseWithoutGossipHasNoPlanForIt(t *testing.T) {
 func TestWhatCannotBePlannedForSaysWhy(t *testing.T) {
 	o, stored := lyraSeen()
 	o.Groups[0].Instances = nil
-	if _, err := FromObservation(lyraSpec(t), cluster.Release135, stored, o, Options{}); err == nil || !strings.Contains(err.Error(), "no control-plane node was observed") {
-		t.Errorf("error %v, want that no control-plane node was observed", err)
+	if _, err := FromObservation(lyraSpec(t), cluster.Release135, stored, o, Options{}); err == nil || !strings.Contains(err.Error(), "no control-plane node was found") {
+		t.Errorf("error %v, want that no control-plane node was found", err)
 	}
 
 	o, _ = lyraSeen()

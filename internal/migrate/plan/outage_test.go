@@ -37,8 +37,8 @@ func TestTheClassicLoadBalancerLosesItsTargetsBeforeThereIsAnother(t *testing.T)
 		t.Fatalf("not found among %+v", all)
 	}
 	want := Violation{Invariant: "people", Step: 1, Story: []string{
-		"kOps takes the targets from the classic load balancer",
-		"no load balancer serves the API any more -> kubectl has no address of it, yours included",
+		"kOps deregisters all instances from the Classic Load Balancer",
+		"no load balancer serves the API any more -> kubectl and CI lose the API",
 	}}
 	if diff := cmp.Diff(want, all[i]); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

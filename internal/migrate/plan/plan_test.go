@@ -82,7 +82,7 @@ func TestPlans(t *testing.T) {
 		},
 		"no load balancer and none to be made is refused": {
 			problem: withoutBalancer(3, 2),
-			want:    "refused: there is no load balancer that could serve nodes, and none may be made",
+			want:    "refused: the cluster has no load balancer that workers could use",
 		},
 		"no load balancer and a list of addresses is a plan, even with one control-plane node": {
 			problem: with(withoutBalancer(1, 2), func(p *Problem) { p.Endpoints = Addresses }),
@@ -94,7 +94,7 @@ func TestPlans(t *testing.T) {
 		},
 		"a list beside a classic load balancer is refused where no other may be made": {
 			problem: with(withClassic(Kops), func(p *Problem) { p.CreateBalancer = false }),
-			want:    "refused: the API's load balancer is a classic one, with which kOps refuses None, and no other may be made",
+			want:    "refused: kOps refuses None with a Classic Load Balancer; add an NLB",
 		},
 		"a list in a lab leaves people the classic load balancer": {
 			problem: withClassic(Lab),
@@ -121,7 +121,7 @@ func TestPlans(t *testing.T) {
 			problem: with(gossiping(3, 3), func(p *Problem) { p.From, p.To, p.Endpoints = cluster.Hybrid, cluster.Gossip, Balancer }).starting(func(s *State) {
 				s.Templates, s.Live, s.Lookup, s.Config, s.Old = Set(Hybrid), Set(Hybrid), false, true, true
 			}),
-			want: "refused: gossip would let workers do more in the cloud than they may now",
+			want: "refused: gossip needs cloud permissions that the workers do not have",
 		},
 		"half-way to hybrid the way back to gossip is open": {
 			problem: with(gossiping(3, 3), func(p *Problem) { p.To = cluster.Gossip }).starting(func(s *State) {
@@ -149,7 +149,7 @@ func with(p *Problem, change func(p *Problem)) *Problem {
 }
 
 func TestAPlanSaysThatTheClassicLoadBalancerStays(t *testing.T) {
-	const stays = "taken for granted: people keep the classic load balancer: they have no other address of the API\n"
+	const stays = "\n- the Classic Load Balancer stays, because kubectl and CI have no other address of the API\n"
 	for via, want := range map[Executor]bool{Kops: false, Terraform: false, Lab: true} {
 		text := Seal(mustPlan(t, withClassic(via)), nil).Text()
 		if got := strings.Contains(text, stays); got != want {
@@ -176,7 +176,7 @@ func TestALostLoadBalancerLeavesTheWayBack(t *testing.T) {
 
 func TestExcusedViolationsAreDescribed(t *testing.T) {
 	pl := mustPlan(t, gossiping(3, 3).starting(func(s *State) { s.Templates, s.Lookup, s.Config = Set(Unresolved), false, true }))
-	want := "boot: an unresolved worker cannot join: it asks for its configuration under a name that nothing resolves"
+	want := "a worker with no API address cannot join: it requests its configuration from a name that does not resolve"
 	if !slices.Contains(pl.Certificate.Excused, want) {
 		t.Errorf("excused %q, want %q among them", pl.Certificate.Excused, want)
 	}
@@ -206,7 +206,7 @@ func TestARefusalTellsWhereTheDirectWayLosesANode(t *testing.T) {
 		t.Errorf("invariant %q, want boot", r.Invariant)
 	}
 	last := r.Story[len(r.Story)-1]
-	if want := "under a name that nothing resolves -> it never joins"; !strings.HasSuffix(last, want) {
+	if want := "from a name that does not resolve -> it never joins"; !strings.HasSuffix(last, want) {
 		t.Errorf("the story ends %q, want %q", last, want)
 	}
 }

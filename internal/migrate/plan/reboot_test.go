@@ -84,8 +84,8 @@ func TestCounterexamplesTellARebootFromAFirstBoot(t *testing.T) {
 	pl := planForImage(t, debian11, cluster.Release135, Options{})
 	for order, want := range map[string]string{
 		"without preserve-hosts":            "reboots: cloud-init rewrites /etc/hosts",
-		"reconcile twice":                   "the autoscaler adds a worker from a gossip template: its role no longer allows",
-		"remove-policy before roll-workers": "reboots: its role no longer allows listing instances, so protokube does not start -> its hosts block is never updated again",
+		"reconcile twice":                   "the autoscaler adds a worker with gossip: its IAM role lacks permissions",
+		"remove-policy before roll-workers": "reboots: its IAM role no longer allows listing instances, so protokube does not start -> its /etc/hosts is never updated again",
 	} {
 		got, err := WhyNot(t.Context(), pl, order)
 		if text := got.Text(); err != nil || !strings.Contains(text, want) {

@@ -94,7 +94,7 @@ func TestThereIsNoWayBackAfterADeletion(t *testing.T) {
 	pl := mustPlan(t, gossiping(3, 6))
 	last := len(pl.Steps)
 	now, _ := carriedOut(t, pl, last)
-	if _, err := pl.Rollback(t.Context(), []State{now}, last, 0); err == nil || !strings.Contains(err.Error(), "deleted in step") {
+	if _, err := pl.Rollback(t.Context(), []State{now}, last, 0); err == nil || !strings.Contains(err.Error(), "(scrub) deletes the old launch template versions") {
 		t.Errorf("Return after scrub: %v; want that something was deleted", err)
 	}
 }

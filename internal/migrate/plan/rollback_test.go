@@ -28,7 +28,7 @@ func TestEveryStepBeforeADeletionHasAWayBack(t *testing.T) {
 					}
 					gone := false
 					for _, w := range pl.Back {
-						gone = gone || pl.Steps[w.After-1].Irreversible
+						gone = gone || slices.Contains([]string{StepDropClassic, StepScrub}, pl.Steps[w.After-1].ID)
 						if (w.None != "") != gone {
 							t.Errorf("after %s: back by %v, none because %q", pl.Steps[w.After-1].ID, w.Steps, w.None)
 						}
@@ -56,7 +56,7 @@ func TestTheWayBackFromAListTakesTheAgentOut(t *testing.T) {
 	}
 	carried := p.origin()
 	carried.Agent, carried.Old = true, true
-	if missing := p.stepsOf(t, []string{"restore-workers"})[0].ready(p, carried); missing != "the spec is that of before" {
+	if missing := p.stepsOf(t, []string{"restore-workers"})[0].ready(p, carried); missing != "the spec has its previous DNS mode and hooks" {
 		t.Errorf("with muster-agent in the spec templates are restored; missing is %q", missing)
 	}
 }
@@ -64,7 +64,7 @@ func TestTheWayBackFromAListTakesTheAgentOut(t *testing.T) {
 func TestAPlanByKopsWithAListSaysWhoCarriesItOut(t *testing.T) {
 	for via, want := range map[Executor]bool{Kops: true, Terraform: false, Lab: false} {
 		pl := mustPlan(t, withClassic(via))
-		if got := strings.Contains(Seal(pl, nil).Text(), "\ntaken for granted: you carry it out, step by step: "); got != want {
+		if got := strings.Contains(Seal(pl, nil).Text(), "\n- you run the steps yourself: "); got != want {
 			t.Errorf("via %s it is said: %v, want %v", via, got, want)
 		}
 	}
@@ -76,14 +76,15 @@ func TestAPlanSaysInOneLineWhyThereIsNoWayBack(t *testing.T) {
 	}))
 	text := Seal(pl, nil).Text()
 	for _, want := range []string{
-		"\nway back: none; what can be restored is gossip; back to hybrid leads a plan of its own\n",
-		"\ntaken for granted: the kOps that restores makes gossip of the spec: ",
+		"\nRollback is not possible. Step",
+		"; there is no rollback afterwards, because this plan is itself a return to gossip; to go to hybrid again, make a new plan\n",
+		"\n- your previous kOps (--kops-before) configures gossip; ",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
-	if how := strings.Join(pl.Steps[0].How, "\n"); !strings.Contains(how, "--kops-before: kops update cluster --name atlas.k8s.local") {
+	if how := strings.Join(pl.Steps[0].How, "\n"); !strings.Contains(how, "(--kops-before): kops update cluster --name atlas.k8s.local") {
 		t.Errorf("%s is carried out by %q", pl.Steps[0].ID, how)
 	}
 }

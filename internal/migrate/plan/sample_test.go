@@ -116,12 +116,12 @@ func TestEachSampleHasAPlanOrTheRightRefusal(t *testing.T) {
 		{"gossip-1.35", Options{To: cluster.Hybrid}, "expose prove add-policy update-workers canary roll-workers update-control-plane remove-policy", 1},
 		{"gossip-1.35-classic-lb", Options{}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub", 1},
 		{"gossip-1.35-classic-lb", Options{Endpoints: Addresses}, "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub", 1},
-		{"gossip-1.35-no-lb", Options{}, "refused: there is no load balancer that could serve nodes, and none may be made", 0},
+		{"gossip-1.35-no-lb", Options{}, "refused: the cluster has no load balancer that workers could use", 0},
 		{"gossip-1.35-no-lb", Options{Endpoints: Addresses}, "hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
 		{"gossip-1.35-no-lb", Options{CreateBalancer: true}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
 		{"hybrid-1.36", Options{}, "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 1},
 		{"hybrid-1.36", Options{To: cluster.Hybrid}, "", 0},
-		{"hybrid-1.36", Options{To: cluster.Gossip}, "refused: gossip would let workers do more in the cloud than they may now", 0},
+		{"hybrid-1.36", Options{To: cluster.Gossip}, "refused: gossip needs cloud permissions that the workers do not have", 0},
 		{"hybrid-1.36-empty-endpoints", Options{}, "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 1},
 		{"none-1.36", Options{}, "", 0},
 	} {
@@ -136,6 +136,7 @@ func TestEachSampleHasAPlanOrTheRightRefusal(t *testing.T) {
 				t.Errorf("%d starts; the sample leaves nothing open: %+v", len(p.Starts), p.Starts)
 			}
 			pl := mustFind(t, &p)
+			checkHeadline(t, Seal(pl, nil))
 			got := strings.Join(ids(pl), " ")
 			if pl.Refused != nil {
 				got = "refused: " + pl.Refused.Why
@@ -164,6 +165,7 @@ func TestNoPlanTakesThePeoplesLastAddress(t *testing.T) {
 						t.Fatal(err)
 					}
 					pl := mustFind(t, &p)
+					checkHeadline(t, Seal(pl, nil))
 					for i, step := range pl.Steps {
 						was, _ := carriedOut(t, pl, i)
 						is, _ := carriedOut(t, pl, i+1)

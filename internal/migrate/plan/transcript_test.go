@@ -41,9 +41,10 @@ func TestTranscripts(t *testing.T) {
 				if f = Seal(mustFind(t, p), nil); f.Refused != nil {
 					return f.Text(), nil
 				}
+				checkHeadline(t, f)
 				return numbered(ids(f.Plan)) + f.HowOftenReplaced(), nil
 			},
-			"show": func(string) (string, error) { return strings.Replace(f.Text(), f.Short()+"…", "ID", 1), nil },
+			"show": func(string) (string, error) { return strings.Replace(f.Text(), "Plan "+f.Short(), "Plan ID", 1), nil },
 			"explain": func(id string) (string, error) {
 				step, err := f.Find(id)
 				return f.Explain(step), err

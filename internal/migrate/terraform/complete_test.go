@@ -229,14 +229,14 @@ func TestWhatKopsDidNotWriteSoIsRefused(t *testing.T) {
 		addr           netip.Addr
 		want           string
 	}{
-		"another release":                {"aws_s3_object_kops-version.txt_content", "1.36.2", "1.35.2", inside, "was written by kOps 1.35.2; only what kOps 1.36 writes"},
+		"another release":                {"aws_s3_object_kops-version.txt_content", "1.36.2", "1.35.2", inside, "was written by kOps 1.35.2; Muster patches only files that kOps 1.36 generated"},
 		"no release":                     {"aws_s3_object_kops-version.txt_content", "1.36.2", "latest", inside, `kOps version "latest" is not of the form`},
 		"an edited configuration":        {config, "kube-proxy:v1", "kube-proxy:v2", inside, "no node would accept it; generate both again"},
 		"a boot configuration cut short": {script, "\n__EOF_KUBE_ENV\n", "\n", inside, "breaks off"},
 		"two hashes":                     {script, "NodeupConfigHash:", "NodeupConfigHash: x\nNodeupConfigHash:", inside, "is not the YAML of kOps"},
-		"workers that gossip":            {script, "  servers:\n  - https://kops-controller.internal.minimal.example.com:3988/\n", "", inside, "workers do not ask kops-controller"},
-		"a cluster with DNS":             {spec, "type: None", "type: Public", inside, "its workers do not boot with the load balancer's addresses"},
-		"another cloud":                  {spec, "cloudProvider: aws", "cloudProvider: gce", inside, "is on gce; it is on AWS that"},
+		"workers that gossip":            {script, "  servers:\n  - https://kops-controller.internal.minimal.example.com:3988/\n", "", inside, "workers do not get their configuration from kops-controller"},
+		"a cluster with DNS":             {spec, "type: None", "type: Public", inside, "its workers do not need the load balancer's addresses"},
+		"another cloud":                  {spec, "cloudProvider: aws", "cloudProvider: gce", inside, "is on gce; the patch is needed only on AWS"},
 		"no address inside":              {addr: outside, want: "has no address in the cluster's networks"},
 	} {
 		t.Run(title, func(t *testing.T) {

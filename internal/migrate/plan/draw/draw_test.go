@@ -39,7 +39,7 @@ func TestDrawingsShowThePlanAndEscapeForeignText(t *testing.T) {
 		"mermaid": {Mermaid(f, story), []string{"flowchart TD\n", "s0 -->|", "c0[\"it says &#34;&lt;never&gt;&#34; &amp; stops\"]:::lost"}},
 		"dot":     {Dot(f, story), []string{"digraph plan {", "s13 -> s14", `label="it says \"<never>\" & stops", color=red`}},
 		"html": {HTML(f, story), []string{
-			"<!doctype html>", "default-src 'none'", "The shortest story of an order that loses nodes", "<li class=\"new\">load balancer serves 443 and 3988</li>", "<li class=\"gone\">load balancer serves 443</li>", "<li>it says &#34;&lt;never&gt;&#34; &amp; stops", "<details id=\"step-14\">", ">version 4</td>",
+			"<!doctype html>", "default-src 'none'", "How an unsafe order fails", "<li class=\"new\">load balancer serves 443 and 3988</li>", "<li class=\"gone\">load balancer serves 443</li>", "<li>it says &#34;&lt;never&gt;&#34; &amp; stops", "<details id=\"step-14\">", ">version 4</td>",
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -63,5 +63,20 @@ func TestDrawingsShowThePlanAndEscapeForeignText(t *testing.T) {
 func TestThePageOfARefusalShowsItsCounterexample(t *testing.T) {
 	if got := HTML(planned(t, false), nil); !strings.Contains(got, `<ol class="lost">`) {
 		t.Errorf("no story in:\n%s", got)
+	}
+}
+
+func TestThePageBeginsWithTheVerdictRisksAndAssumptions(t *testing.T) {
+	f := planned(t, true)
+	f.Certificate.Risks = []string{"cloud-init may rewrite the hosts file"}
+	_, rest, _ := strings.Cut(HTML(f, nil), "<body>")
+	for _, want := range []string{
+		"gossip -&gt; None, 14 steps, ", "23 nodes replaced, no API downtime.", "Rollback is possible until step 13.",
+		"<h2>Risks</h2>", f.Certificate.Risks[0], "<h2>Assumptions</h2>", f.Certificate.Assumptions[0], "<h2>Steps</h2>", "<h2>States</h2>",
+	} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, want); !found {
+			t.Fatalf("%q is missing or out of order in:\n%s", want, HTML(f, nil))
+		}
 	}
 }

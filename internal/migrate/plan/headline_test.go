@@ -1,0 +1,199 @@
+package plan
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/test/fixture"
+)
+
+// listedStep matches a step in the text of a plan: its number, ID and marks, and its reason in the next line.
+var listedStep = regexp.MustCompile(`(?m)^ *(\d+)  \S.* \(([a-z-]+)\)(?:  \[(.*)\])?\n {7}\S.*$`)
+
+// checkHeadline holds the first two lines of a plan's text against the list of steps below them, and against what the search has
+// stored: the rollbacks, the totals and the announced downtime. It does not call [File.Headline].
+func checkHeadline(t *testing.T, f File) {
+	t.Helper()
+	if len(f.Steps) == 0 {
+		return
+	}
+	text := f.Text()
+	headline, _, _ := strings.Cut(text, "\n\n")
+	says := func(want string) {
+		t.Helper()
+		if !strings.Contains(headline, want) {
+			t.Errorf("the headline lacks %q:\n%s", want, text)
+		}
+	}
+	says(fmt.Sprintf(", %s, about %s, %s replaced, ", words.Count(len(f.Steps), "step"), words.Minutes(f.Cost.Minutes), words.Count(f.Replaced.Total, "node")))
+
+	listed := listedStep.FindAllStringSubmatch(text, -1)
+	if len(listed) != len(f.Steps) || len(f.Back) != len(f.Steps) {
+		t.Fatalf("%d steps, %d of them listed in the same layout, %d rollbacks:\n%s", len(f.Steps), len(listed), len(f.Back), text)
+	}
+	limit := slices.IndexFunc(f.Back, func(w WayBack) bool { return w.None != "" })
+	var approvals []string
+	for i, s := range f.Steps {
+		number, id, marks := listed[i][1], listed[i][2], listed[i][3]
+		downtime := slices.ContainsFunc(f.Certificate.Outages, func(o string) bool { return strings.HasPrefix(o, "step "+number+": ") })
+		last := strings.Contains(marks, "no rollback afterwards")
+		switch {
+		case id != s.ID, strings.Contains(marks, "needs approval") != s.Hold, strings.Contains(marks, "API downtime") != downtime:
+			t.Errorf("step %s is listed as %s [%s]; approval: %t, downtime: %t", s.ID, id, marks, s.Hold, downtime)
+		case i == limit && !(last && s.Hold && s.Irreversible):
+			t.Errorf("step %s is the first without a rollback, and is listed with [%s]", s.ID, marks)
+		case last && f.Back[i].None == "":
+			t.Errorf("step %s has the rollback %v, and is listed with [%s]", s.ID, f.Back[i].Steps, marks)
+		case limit >= 0 && i > limit && f.Back[i].None == "":
+			t.Errorf("step %s has a rollback, though the headline ends them at step %d", s.ID, limit)
+		}
+		if s.Hold {
+			approvals = append(approvals, number)
+		}
+	}
+	switch limit {
+	case -1:
+		says("\nRollback is possible after every step. ")
+	case 0:
+		says("\nRollback is not possible. ")
+	default:
+		says(fmt.Sprintf("\nRollback is possible until step %d. ", limit))
+	}
+	sentence := regexp.MustCompile(`\. ([^.]*) needs? approval\.`).FindString(headline)
+	if named := regexp.MustCompile(`\d+`).FindAllString(sentence, -1); sentence == "" || !slices.Equal(named, approvals) {
+		t.Errorf("steps %v need approval, and the headline says %q", approvals, sentence)
+	}
+	if none := len(f.Certificate.Outages) == 0; none != strings.Contains(headline, ", no API downtime.") || none == strings.Contains(headline, " min of API downtime.") {
+		t.Errorf("the downtime is %q, and the headline says:\n%s", f.Certificate.Outages, headline)
+	}
+	installs := slices.ContainsFunc(f.Steps, func(s Planned) bool { return s.ID == StepAddAgent || s.ID == StepServe || s.ID == StepPreserveHosts })
+	if nothing := strings.Contains(headline, "installs nothing on nodes"); nothing != (!installs && f.Problem.Via != Lab) {
+		t.Errorf("the steps are %v, and the headline says:\n%s", ids(f.Plan), headline)
+	}
+}
+
+// The plans of the transcripts, and of the samples as their cloud shows them, are checked by the tests that make them.
+func TestTheHeadlineOfEachManifestAgreesWithItsSteps(t *testing.T) {
+	for _, path := range append(fixture.SampleManifests(t), fixture.Path("examples/atlas.k8s.local.yaml")) {
+		data, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := cluster.Parse(path, data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		checkHeadline(t, Seal(mustFind(t, new(FromSpec(c, cluster.Release135, Options{CreateBalancer: true}))), nil))
+	}
+}
+
+func TestTheHeadlineAgreesWithTheStepsOfUnusualPlans(t *testing.T) {
+	on := func(cloud cluster.Cloud) *Problem {
+		return with(gossiping(3, 4), func(p *Problem) { p.Cloud, p.Starts[0].State.ControlPlaneOldNodeup = cloud, false })
+	}
+	for name, tt := range map[string]struct {
+		problem *Problem
+		want    string
+	}{
+		"one control-plane node":       {gossiping(1, 1), "2 nodes replaced, about 5 min of API downtime."},
+		"downtime for each of three":   {on(cluster.DigitalOcean), "about 9 min of API downtime."},
+		"OpenStack":                    {on(cluster.OpenStack), "Rollback is possible until step"},
+		"to hybrid":                    {with(gossiping(3, 4), func(p *Problem) { p.To = cluster.Hybrid }), "possible after every step. No step needs approval."},
+		"floating IPs that you set up": {withClassic(Terraform), "installs muster-agent and muster-peer on nodes."},
+		"a boothook":                   {with(gossiping(3, 4), func(p *Problem) { p.PreserveHosts = []string{"nodes-a"} }).starting(func(s *State) { s.BoothookMissing, s.BoothookUnapplied = true, true }), "installs a boothook on nodes."},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := Seal(mustPlan(t, tt.problem), nil)
+			checkHeadline(t, f)
+			if headline, _, _ := strings.Cut(f.Text(), "\n\n"); !strings.Contains(headline, tt.want) {
+				t.Errorf("no %q in:\n%s", tt.want, headline)
+			}
+		})
+	}
+}
+
+func TestTheLastPointOfRollbackWaitsForApprovalAndSaysWhy(t *testing.T) {
+	s := readSample(t, "hybrid-1.36-empty-endpoints")
+	c, r := s.spec(t)
+	p, err := FromObservation(c, r, s.stored(), s.observation(t), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := Seal(mustPlan(t, &p), nil)
+	h := f.Headline()
+	if h.NoRollback == 0 || h.NoRollback == len(f.Steps) || h.RollbackUntil != h.NoRollback-1 {
+		t.Fatalf("%+v; want rollback to end before the last step", h)
+	}
+	step := f.Steps[h.NoRollback-1]
+	if !step.Hold || !strings.Contains(step.Why, "previous launch templates have no API address") {
+		t.Errorf("step %s: approval %t, reason %q", step.ID, step.Hold, step.Why)
+	}
+
+	// An earlier release stored that step without the approval.
+	released := f
+	released.Steps = slices.Clone(f.Steps)
+	old := &released.Steps[step.Number-1]
+	old.Hold, old.Irreversible = false, false
+	if !released.StepsToRun()[step.Number-1].Hold || !slices.Equal(released.Headline().Approvals, h.Approvals) || !slices.Equal(released.Marks(*old), f.Marks(step)) {
+		t.Errorf("a released plan has the approvals %v and the marks %q; want %v and %q", released.Headline().Approvals, released.Marks(*old), h.Approvals, f.Marks(step))
+	}
+	if old.Hold {
+		t.Error("the stored step was changed, which would break the file's checksum")
+	}
+}
+
+func TestAnInterruptedSearchPromisesNoRollback(t *testing.T) {
+	f := File{Plan: mustPlan(t, gossiping(3, 4))}
+	for found, want := range map[int]string{4: "possible until step 4, and unknown for later steps", 0: "unknown, because the search for it was interrupted"} {
+		short := f
+		short.Back = f.Back[:found]
+		if got := short.Headline().DescribeRollback(); got != want {
+			t.Errorf("with %d rollbacks: got %q, want %q", found, got, want)
+		}
+	}
+}
+
+func TestEachStepClaimsOnlyWhatItDoes(t *testing.T) {
+	p := gossiping(3, 4)
+	p.Groups = append(p.Groups, Group{Name: "nodes-b", Role: cluster.RoleNode, Live: map[string]int{"gossip": 3}}, Group{Name: "empty", Role: cluster.RoleNode})
+	f := File{Plan: mustPlan(t, p)}
+	for id, want := range map[string]string{
+		StepCanary:           "2 nodes replaced",
+		StepRollWorkers:      "5 nodes replaced",
+		StepRollControlPlane: "   replace 3 control-plane nodes, one at a time\n  a control-plane node keeps using gossip until it is replaced\n",
+		StepScrub:            "   delete old launch template versions\n",
+	} {
+		step, err := f.Find(id)
+		if got := f.Explain(step); err != nil || !strings.Contains(got, want) {
+			t.Errorf("no %q in step %s (%v):\n%s", want, id, err, got)
+		}
+	}
+}
+
+// Steps are identified by their IDs, so a release may change their words.
+func TestAPlanWithOtherWordsIsStillAccepted(t *testing.T) {
+	now := mustPlan(t, gossiping(3, 4))
+	earlier := now
+	earlier.Steps = nil
+	for _, s := range now.Steps {
+		s.Title, s.Why, s.Gates, s.After = "another title", "another reason", []string{"another check"}, "another state"
+		earlier.Steps = append(earlier.Steps, s)
+	}
+	data, err := Seal(earlier, nil).YAML()
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := Read(t.Context(), "plan.yaml", data, "")
+	if err == nil {
+		err = f.Reprove(t.Context(), "plan.yaml")
+	}
+	if differences := Diff(f.Plan, now); err != nil || len(differences) > 0 {
+		t.Errorf("error %v, differences %q", err, differences)
+	}
+}
