@@ -27,15 +27,15 @@ type Flags struct {
 // AddTo gives a command the flags.
 func (o *Flags) AddTo(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArrayVar(&o.execs, "gate-exec", nil, "`NAME=COMMAND`: a gate of your own; exit code 0 passes, 1 fails, anything else is unknown. No shell; may be repeated")
-	f.StringArrayVar(&o.prometheus, "gate-prometheus", nil, "`NAME=URL|QUERY|CONDITION`: a gate of your own, such as 'errors=http://prom:9090|sum(rate(errors[1m]))|< 0.5'; may be repeated")
-	f.DurationVar(&o.within, "gate-timeout", 0, "how long a gate of your own may take to pass (default 2m)")
+	f.StringArrayVar(&o.execs, "gate-exec", nil, "`NAME=COMMAND`: a custom check, run without a shell; exit code 0 passes, 1 fails, anything else is unknown; repeatable")
+	f.StringArrayVar(&o.prometheus, "gate-prometheus", nil, "`NAME=URL|QUERY|CONDITION`: a custom check, such as 'errors=http://prom:9090|sum(rate(errors[1m]))|< 0.5'; repeatable")
+	f.DurationVar(&o.within, "gate-timeout", 0, "how long a custom check may take to pass (default 2m)")
 }
 
 // For returns the gates of a cluster, whose name takes the place of {cluster}.
 func (o *Flags) For(cluster string) (all []reconcile.Gate, err error) {
 	if o.within < 0 {
-		return nil, console.Usagef("--gate-timeout %v; want a time such as 90s or 15m", o.within)
+		return nil, console.Usagef("--gate-timeout %v; want a duration such as 90s or 15m", o.within)
 	}
 	for _, kind := range []struct {
 		flag  string

@@ -48,7 +48,7 @@ func (r liveCluster) hostsGates(s plan.Planned) []reconcile.Gate {
 		return nil
 	}
 	return []reconcile.Gate{{
-		Name: "migrated nodes keep api.internal at a reboot", Within: hostsCheckTimeout, Every: hostsCheckTimeout,
+		Name: "migrated nodes keep api.internal in /etc/hosts after a reboot", Within: hostsCheckTimeout, Every: hostsCheckTimeout,
 		Check: func(ctx context.Context) (report.Verdict, string) { return r.checkHosts(ctx, s) },
 	}}
 }

@@ -33,17 +33,17 @@ func NewProbe(s console.Streams) *cobra.Command {
 	var o probeOptions
 	cmd := &cobra.Command{
 		Use:   "probe --server-name NAME --ca FILE --target PATH=ADDRESS:PORT",
-		Short: "Call the API all the time, over each path, and print every answer",
-		Long: `probe calls the API server as a kubelet would, with a new connection each time,
-over each path given, until it is stopped. Each call is one line of JSON on standard
-output: path, when it began, how long it took, what went wrong. muster reconcile runs
-it on workers; it also serves to look by hand.
+		Short: "Probe the API continuously at several addresses, and print each result",
+		Long: `probe calls the API server as a kubelet would, with a new connection each time, at
+each target, until it is stopped. It prints one line of JSON per call: the target's
+path, the start time, the duration and any error. muster reconcile runs it on
+workers; you can also run it by hand.
 
   muster probe --server-name api.internal.atlas.k8s.local --ca ca.crt \
     --target name=:443 --target load-balancer=172.20.0.250:443
 
-Without an address the server's name is looked up in the hosts file before every
-call. A server that answers 401 or 403 answers.`,
+For a target without an address, the server name is looked up in the hosts file
+before every call. A response of 401 or 403 counts as a success.`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := o.config(cmd.Context(), s)
@@ -54,11 +54,11 @@ call. A server that answers 401 or 403 answers.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.serverName, "server-name", "", "`name` that the server's certificate has to carry")
-	f.StringVar(&o.ca, "ca", "", "`file` with the authorities that it has to come from")
-	f.StringVar(&o.hosts, "hosts-file", "/etc/hosts", "`file` to look the name up in")
-	f.StringArrayVar(&o.targets, "target", nil, "path to probe, as `PATH=ADDRESS:PORT`, or PATH=:PORT by the name in the hosts file; may be given several times")
-	f.DurationVar(&o.interval, "interval", 100*time.Millisecond, "pause between two calls of a path; a failed one is repeated after 20 ms")
+	f.StringVar(&o.serverName, "server-name", "", "`name` that the server's certificate must have")
+	f.StringVar(&o.ca, "ca", "", "`file` with the CA certificates that verify the server")
+	f.StringVar(&o.hosts, "hosts-file", "/etc/hosts", "hosts `file` in which to look up the server name")
+	f.StringArrayVar(&o.targets, "target", nil, "what to probe, as `PATH=ADDRESS:PORT`, where PATH is a label; PATH=:PORT takes the address from the hosts file; repeatable")
+	f.DurationVar(&o.interval, "interval", 100*time.Millisecond, "pause between two calls to a target; a failed call is repeated after 20 ms")
 	return cmd
 }
 
@@ -67,11 +67,11 @@ func (o *probeOptions) config(ctx context.Context, s console.Streams) (probe.Con
 	cfg := probe.Config{ServerName: o.serverName, HostsFile: o.hosts, Interval: o.interval}
 	switch {
 	case o.serverName == "":
-		return cfg, console.Usagef("no --server-name, such as api.internal.atlas.k8s.local")
+		return cfg, console.Usagef("--server-name is required, such as api.internal.atlas.k8s.local")
 	case o.ca == "":
-		return cfg, console.Usagef("no --ca; a server that is not verified proves nothing")
+		return cfg, console.Usagef("--ca is required, to verify the server's certificate")
 	case len(o.targets) == 0:
-		return cfg, console.Usagef("nothing to probe; give --target PATH=ADDRESS:PORT")
+		return cfg, console.Usagef("nothing to probe; pass --target PATH=ADDRESS:PORT")
 	case o.interval < minInterval:
 		return cfg, console.Usagef("--interval %v; want %v or more", o.interval, minInterval)
 	}
@@ -81,7 +81,7 @@ func (o *probeOptions) config(ctx context.Context, s console.Streams) (probe.Con
 	}
 	cfg.Roots = x509.NewCertPool()
 	if !cfg.Roots.AppendCertsFromPEM(pem) {
-		return cfg, console.Usagef("--ca %s: no certificate in it", o.ca)
+		return cfg, console.Usagef("--ca %s: the file has no certificate", o.ca)
 	}
 	for _, text := range o.targets {
 		t, err := parseTarget(text)

@@ -14,16 +14,16 @@ import (
 func NewReconcile(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reconcile cluster NAME | lab",
-		Short: "Carry a plan out, go on after a crash, go back when asked",
-		Long: `reconcile carries a plan out that muster plan made, one action at a time. After each
-it asks gates, and only those that pass let it go on: what fails and what is unknown
-both stop it. Everything is journalled in the state store before and after, so that
-the same command goes on where an earlier one was stopped, interrupted or killed.
+		Short: "Run a migration plan, resume it, or roll it back",
+		Long: `reconcile runs a plan that muster plan wrote, one action at a time. After each action
+it runs checks, and continues only if they pass: a check that fails or cannot be
+evaluated stops the run. Every action is recorded in a journal in the state store,
+so the same command resumes a run that was stopped, interrupted or killed.
 
   muster plan cluster atlas.k8s.local --to none -o plan.yaml
-  muster reconcile cluster atlas.k8s.local --plan plan.yaml          shows what it would do
-  muster reconcile cluster atlas.k8s.local --plan plan.yaml --yes    does it
-  muster reconcile cluster atlas.k8s.local --yes                     goes on
+  muster reconcile cluster atlas.k8s.local --plan plan.yaml          a dry run
+  muster reconcile cluster atlas.k8s.local --plan plan.yaml --yes    starts the run
+  muster reconcile cluster atlas.k8s.local --yes                     resumes it
   muster reconcile status atlas.k8s.local
 
 Some steps wait for approval: see muster reconcile approve. With --wait=false, or
@@ -42,20 +42,22 @@ func newReconcileCluster(s console.Streams) *cobra.Command {
 	var o reconcileOptions
 	cmd := &cobra.Command{
 		Use:   "cluster NAME [--plan FILE] [--yes]",
-		Short: "Carry a plan out on a cluster, or go on with the one under way",
-		Long: `cluster carries a plan out on a cluster of the state store. Without --plan it goes on
-with the plan that is under way. Without --yes it shows the steps that are left, what
-they need and what would be done, and changes nothing: read-only credentials are
-enough. --shadow asks every gate besides.
+		Short: "Run a plan on a cluster, or resume the run in progress",
+		Long: `cluster runs a plan on a cluster in the state store. Without --plan it resumes the
+run in progress.
+
+Without --yes it is a dry run: it lists the remaining steps with their commands, the
+resources that they change and the instances that they replace. A dry run changes
+nothing and needs only read-only credentials. --shadow also evaluates each check once.
 
 Every start verifies that the kubeconfig, the cloud account and the state store belong
 to the cluster (exit 2 if not). A run remembers its flags; those that you pass win.
 
-Refused (exit 4) are a plan that was made from another state of the cluster, and
-one that only a person can go through on its cloud; the refusal says how. A
-cluster that changes in the middle stops the run. While one process carries a
-plan out, others are kept away by a lock in the state store (exit 5). A run that
-does not wait exits where it needs approval or is paused (exit 3).
+Muster refuses a plan (exit 4) if the cluster has changed since the plan was made, or
+if it cannot run the plan on this cloud. It stops (exit 1) if something else changes
+the cluster during the run. A lock in the state store keeps a second process from
+running at the same time (exit 5). A run that does not wait exits when it needs
+approval or is paused (exit 3).
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -75,9 +77,9 @@ func newReconcileLab(s console.Streams) *cobra.Command {
 	var o reconcileOptions
 	cmd := &cobra.Command{
 		Use:   "lab --dir DIR [--plan FILE] [--yes]",
-		Short: "Carry a plan out on a lab that muster lab up keeps running",
-		Long: `lab carries a plan out that was made with --via lab, on a lab that is up. The lab
-keeps lock and journal in its own directory.
+		Short: "Run a plan on a lab that muster lab up has started",
+		Long: `lab runs a plan that was made with --via lab on a lab, a simulated cluster that muster
+lab up has started. The lock and the journal are kept in the lab's directory.
 
   muster lab up -f cluster.yaml
   muster plan -f cluster.yaml --via lab -o plan.yaml
@@ -102,13 +104,12 @@ func newReconcileAbort(s console.Streams) *cobra.Command {
 	var why string
 	cmd := &cobra.Command{
 		Use:   "abort NAME [--yes]",
-		Short: "End a run where it is, and take its bridges down",
-		Long: `abort ends a run: it goes no further, and what the plan put up only for a while is
-taken down. It does not go back; see muster reconcile rollback. Where a node still
-needs a bridge it is refused (exit 4), and nothing is taken down.
+		Short: "End a run and remove its temporary changes",
+		Long: `abort ends a run and removes its temporary changes, such as the temporary IAM policy.
+It does not undo other steps; for that, see muster reconcile rollback. If a node
+still needs a temporary change, the abort is refused (exit 4) and removes nothing.
 
-A run that is under way in another process is asked to do this after the action that
-it is at.
+If another process is running the plan, it aborts after its current action.
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -134,10 +135,13 @@ func newReconcileRollback(s console.Streams) *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
 		Use:   "rollback NAME [--to STEP] [--yes]",
-		Short: "Go back to where the cluster was before the plan, or after one of its steps",
-		Long: `rollback finds the cheapest way back from where the cluster is now, proves it as a
-plan is proven, and carries it out. It goes on by itself when it is started again.
-Where no order of steps back keeps every node's way, it is refused (exit 4).
+		Short: "Undo a run, completely or back to one of its steps",
+		Long: `rollback undoes a run, completely or back to one of its steps. It plans the rollback
+from the cluster's current state, with the same safety checks as muster plan, and
+replaces only nodes that were already migrated. Without --yes it is a dry run. To
+resume a rollback that has stopped, run the same command again.
+
+If every possible rollback would cut a node off from the API, it is refused (exit 4).
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -159,6 +163,6 @@ Where no order of steps back keeps every node's way, it is refused (exit 4).
 	o.runFlags.AddTo(cmd)
 	o.addCommon(cmd)
 	o.addExecutor(cmd)
-	cmd.Flags().StringVar(&to, "to", "0", "the `step` of the plan behind which to end, by number or name; 0 is where it began (default: that of the rollback under way, else 0)")
+	cmd.Flags().StringVar(&to, "to", "0", "the last `step` to keep, by number or ID; 0 undoes all steps (default: that of an unfinished rollback, else 0)")
 	return cmd
 }

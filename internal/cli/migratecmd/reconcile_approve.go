@@ -40,7 +40,7 @@ func newReconcileApprove(s console.Streams) *cobra.Command {
 		})
 	cmd.Long = `approve approves the step at which a run waits for approval. With --step it
 approves that step and no other, also ahead of time. Use --step in scripts, and
-when several people watch a run. Approving a step twice changes nothing.
+when several operators watch a run. Approving a step twice changes nothing.
 
   muster reconcile approve atlas.k8s.local
   muster reconcile approve atlas.k8s.local --step 12

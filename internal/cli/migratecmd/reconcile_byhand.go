@@ -58,7 +58,7 @@ func (w *watcher) look(ctx context.Context) (reconcile.World, error) {
 		return reconcile.World{}, err
 	}
 	if err := w.controllers.Mark(ctx, seen.Cloud); err != nil {
-		return reconcile.World{}, fmt.Errorf("the load balancer cannot tell whether a kops-controller older than kOps 1.36 is healthy, and it cannot be asked through the API server (--kubeconfig): %w", err)
+		return reconcile.World{}, fmt.Errorf("the load balancer cannot tell whether a kops-controller older than kOps 1.36 is healthy, and kops-controller cannot be reached through the API server (check --kubeconfig): %w", err)
 	}
 	now, facts, err := seen.Problem(w.problem.Options())
 	if err != nil {

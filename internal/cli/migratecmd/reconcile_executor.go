@@ -27,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bylab"
+	"github.com/muster-dev/muster/internal/migrate/terraform"
 	"github.com/muster-dev/muster/internal/migrate/vantage"
 )
 
@@ -56,21 +57,21 @@ func (x *executorFlags) addTo(cmd *cobra.Command) {
 	x.list.addTo(cmd)
 	x.terraform.addTo(cmd)
 	f := cmd.Flags()
-	f.StringVar(&x.kops, "kops", "", "the kops `binary` that applies the cluster; a script has to exec it, or it outlives a muster that is killed (default: $KOPS, then PATH)")
-	f.StringVar(&x.kopsBefore, "kops-before", "", "the kops `binary` that made the cluster as it was, for the way back")
-	f.StringVar(&x.kubeconfig, "kubeconfig", "", "`file` that leads to the cluster's API (default: $KUBECONFIG, else ~/.kube/config)")
-	f.StringVar(&x.context, "context", "", "`name` of the kubeconfig's context; it has to lead to the cluster (default: the current one if it does, else the one with the cluster's name)")
+	f.StringVar(&x.kops, "kops", "", "the kOps 1.36 `binary` that updates the cluster; a wrapper script must exec it, or kops keeps running if muster is killed (default: $KOPS, then PATH)")
+	f.StringVar(&x.kopsBefore, "kops-before", "", "the kOps `binary` that managed the cluster before the migration; a rollback needs it")
+	f.StringVar(&x.kubeconfig, "kubeconfig", "", "kubeconfig `file` of the cluster (default: $KUBECONFIG, else ~/.kube/config)")
+	f.StringVar(&x.context, "context", "", "`name` of the kubeconfig's context; it must belong to the cluster (default: the current one if it does, else the one with the cluster's name)")
 	f.StringVar(&x.targetDir, "target-dir", "", "`directory` that kops update cluster --target=terraform writes to (plans via terraform)")
-	f.StringSliceVar(&x.confirmed, "confirmed", nil, "`steps`, by name, that you have seen done, of those that no look at a cluster shows (plans via terraform)")
+	f.StringSliceVar(&x.confirmed, "confirmed", nil, "IDs of `steps` that you have done and whose result Muster cannot observe (plans via terraform)")
 	f.DurationVar(&x.interval, "interval", 0, "pause between two observations of the cluster, each about 20 requests on AWS (default 5s; 30s on Hetzner, and while waiting for you to apply Terraform)")
 	f.DurationVar(&x.join, "join-timeout", 15*time.Minute, "how long a new node, or the cluster, may fail validation during a rolling replacement; then the run stops")
 	f.DurationVar(&x.minReady, "min-ready", 10*time.Second, "how long a new node, and the cluster, must pass validation before the next node is drained")
 	f.DurationVar(&x.postDrain, "post-drain-delay", 5*time.Second, "pause between draining a node and terminating its instance")
 	f.StringSliceVar(&x.ignorePods, "ignore-pod", nil, "critical `pods` that validation ignores, as NAMESPACE/NAME, in which * matches any text")
-	f.DurationVar(&x.drain, "drain-timeout", 15*time.Minute, "how long one node may take to be drained, its pods' grace periods included; then the run stops")
-	f.DurationVar(&x.apply, "apply-timeout", 2*time.Hour, "how long a step may take to be applied by somebody else; then the run stops (plans via terraform)")
-	f.StringVar(&x.probeImage, "probe-image", "", "`image` with muster as its entry point, to measure from workers with (default: workers do not measure)")
-	f.DurationVar(&x.probeEvery, "probe-interval", vantage.DefaultEvery, "pause between two probes of the API on a path; twenty are sent before anything is done")
+	f.DurationVar(&x.drain, "drain-timeout", 15*time.Minute, "how long draining one node may take, including its pods' grace periods; then the run stops")
+	f.DurationVar(&x.apply, "apply-timeout", 2*time.Hour, "how long to wait for you to apply a step; then the run stops (plans via terraform)")
+	f.StringVar(&x.probeImage, "probe-image", "", "container `image` with muster as its entry point, to probe the API from workers (default: no probes from workers)")
+	f.DurationVar(&x.probeEvery, "probe-interval", vantage.DefaultEvery, "pause between two probes of an API address; 20 are sent before the first change")
 }
 
 // check refuses durations that make no sense.
@@ -84,7 +85,7 @@ func (x *executorFlags) check() error {
 		{"min-ready", x.minReady, true}, {"post-drain-delay", x.postDrain, true},
 	} {
 		if d.is < 0 || d.is == 0 && !d.zero {
-			return console.Usagef("--%s %v; want a time such as 90s or 15m", d.flag, d.is)
+			return console.Usagef("--%s %v; want a duration such as 90s or 15m", d.flag, d.is)
 		}
 	}
 	for _, pattern := range x.ignorePods {
@@ -108,9 +109,9 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	}
 	if (via == plan.Lab) != (o.dir != "") {
 		if via == plan.Lab {
-			return console.Usagef("the plan is for a lab; name it with --dir DIR")
+			return console.Usagef("the plan is for a lab; pass the lab's directory with --dir DIR")
 		}
-		return console.Usagef("the plan is for %s and not for a lab; leave --dir out", via)
+		return console.Usagef("the plan was made with --via %s, not for a lab; leave out --dir", via)
 	}
 	if via == plan.Lab {
 		lab := labctl.Client{Dir: o.dir}
@@ -156,7 +157,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 		if r.terraform, err = o.findTerraform(ctx, w, *cfg); err != nil {
 			return err
 		}
-		if cfg.Executor, err = r.kops(ctx); err != nil {
+		if cfg.Executor, err = r.kops(ctx, cfg.Plan.Steps); err != nil {
 			return err
 		}
 	}
@@ -202,9 +203,9 @@ func (r liveCluster) via() kube.Config {
 
 // kops makes the executor that works with the operator's kops. A dry run does without
 // the cluster's API.
-func (r liveCluster) kops(ctx context.Context) (_ *bykops.Executor, err error) {
+func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *bykops.Executor, err error) {
 	cfg := bykops.Config{
-		Problem: r.problem, Called: r.called, Store: r.store, Provider: r.provider, Overlay: bykops.Gossip{Spec: r.spec, Via: r.via()},
+		Problem: r.problem, Steps: terraform.IDs(steps), Called: r.called, Store: r.store, Provider: r.provider, Overlay: bykops.Gossip{Spec: r.spec, Via: r.via()},
 		Controllers: bykops.Forwarded{Cluster: r.spec.Name, Via: r.via()},
 		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval,
 		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods, Terraform: r.terraform,

@@ -8,7 +8,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/audit/workload"
-	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -47,18 +46,11 @@ func (o *reconcileOptions) findLeftovers(ctx context.Context, r reconcile.Result
 
 // printLeftovers prints each leftover with the command that removes it.
 func (o *reconcileOptions) printLeftovers(w io.Writer, l leftovers) {
-	kubectl := "kubectl"
-	if o.kubeconfig != "" {
-		kubectl += " --kubeconfig " + console.Quote(o.kubeconfig)
-	}
-	if o.context != "" {
-		kubectl += " --context " + console.Quote(o.context)
-	}
 	if len(l.Found) > 0 {
 		fmt.Fprintln(w, "left over from gossip; kOps no longer uses these, so remove them unless your own workloads do:")
 	}
 	for _, found := range l.Found {
-		fmt.Fprintf(w, "  %s\n    %s\n", found.Object, found.Removal(kubectl))
+		fmt.Fprintf(w, "  %s\n    %s\n", found.Object, found.Removal(o.kubectl()))
 	}
 	if l.Unknown != "" {
 		fmt.Fprintf(w, "could not check for leftovers of gossip (muster explain MU329): %s\n", l.Unknown)

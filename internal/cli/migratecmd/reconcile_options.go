@@ -46,17 +46,17 @@ func (o *reconcileOptions) addExecutor(cmd *cobra.Command) {
 
 func (o *reconcileOptions) addCommon(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.BoolVar(&o.yes, "yes", false, "do it; without, show what would be done and change nothing")
+	f.BoolVar(&o.yes, "yes", false, "make the changes; without it, the command is a dry run")
 	f.BoolVar(&o.wait, "wait", false, "keep running while waiting for approval or paused (default: on a terminal)")
 	f.StringVarP(&o.output, "output", "o", "text", "text or json")
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "every gate gets a line, and what actions say")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "print every check and the output of actions; in a dry run, list all instances and resources")
 	o.flags.add(cmd, o.gates.AddTo, true)
 }
 
 func (o *reconcileOptions) addPlan(cmd *cobra.Command) {
 	o.addCommon(cmd)
-	cmd.Flags().StringVar(&o.plan, "plan", "", "plan `file` that muster plan wrote (default: the plan under way)")
-	cmd.Flags().BoolVar(&o.shadow, "shadow", false, "ask all gates once, and change nothing")
+	cmd.Flags().StringVar(&o.plan, "plan", "", "plan `file` that muster plan wrote (default: the plan of the run in progress)")
+	cmd.Flags().BoolVar(&o.shadow, "shadow", false, "do a dry run that also evaluates each check once")
 }
 
 // checkFlags refuses values that make no sense, and returns the operator's own gates.

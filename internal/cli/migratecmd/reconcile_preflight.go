@@ -101,10 +101,10 @@ func expiresWithin(expires time.Time, left time.Duration) bool {
 }
 
 func roundMinutes(d time.Duration) string {
-	if days := int(d.Hours() / 24); days > 2 {
-		return fmt.Sprintf("%d days", days)
+	if d < time.Minute {
+		return words.Minutes(0)
 	}
-	return words.Minutes(max(0, int(d.Minutes())))
+	return words.Duration(d.Truncate(time.Minute))
 }
 
 func warnf(w io.Writer, format string, args ...any) {

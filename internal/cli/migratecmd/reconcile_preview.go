@@ -1,85 +1,149 @@
 package migratecmd
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"time"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
-// needWords say whether what a step needs is so.
-var needWords = map[cloud.Answer]string{cloud.Yes: "that is so", cloud.No: "that is not so", cloud.Unknown: "that is not known"}
+// previewLimit bounds a dry run.
+const previewLimit = 10 * time.Minute
 
-// printPreview shows what a run would do. args name the cluster in suggested commands.
-func printPreview(w io.Writer, p reconcile.Preview, args string) {
-	if p.Over != "" {
-		fmt.Fprintf(w, "nothing to do: %s\n", p.Over)
+// preview shows what a run would do.
+func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg reconcile.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, previewLimit)
+	defer cancel()
+	p, err := reconcile.DryRun(ctx, cfg, o.shadow)
+	if err != nil {
+		return err
+	}
+	if err := addSpecDiffs(ctx, &p, cfg); err != nil {
+		return err
+	}
+	if o.missing != nil {
+		p.Lacks = append(p.Lacks, o.missing.Error())
+	}
+	if p.Refused == "" && len(o.upgrade.Blockers) > 0 {
+		p.Refused = o.describeBlockers()
+	}
+	d := dryRun{Preview: p, cfg: cfg, upgrade: o.upgrade, shadow: o.shadow, verbose: o.verbose}
+	if o.output == "json" {
+		err = console.WriteJSON(s.Out, d.json(o.kopsPreview))
+	} else {
+		d.print(s.Out, s.Width())
+	}
+	if err == nil && p.Refused != "" {
+		return console.Refusal{Err: errors.New(p.Refused)}
+	}
+	return err
+}
+
+// dryRun is a preview with what is needed to print it.
+type dryRun struct {
+	reconcile.Preview
+	cfg             reconcile.Config
+	upgrade         audit.Upgrade
+	shadow, verbose bool
+}
+
+// dryRunJSON is what a dry run prints as JSON.
+type dryRunJSON struct {
+	reconcile.Preview
+	audit.Upgrade
+	KopsPreview *preview.Summary `json:"kopsPreview,omitempty"`
+	// Minutes and Replaces are the sums of the steps.
+	Minutes  int `json:"minutes"`
+	Replaces int `json:"replaces"`
+	// Ready means that nothing is known to keep --yes from starting; Verdict says why in words.
+	Ready   bool   `json:"ready"`
+	Verdict string `json:"verdict,omitempty"`
+}
+
+func (d dryRun) json(kops *preview.Summary) dryRunJSON {
+	h := d.Headline(d.cfg.Plan)
+	out := dryRunJSON{Preview: d.Preview, Upgrade: d.upgrade, KopsPreview: kops, Minutes: h.Minutes, Replaces: h.Replaced.Total}
+	if d.Over == "" && d.Refused == "" {
+		out.Verdict, out.Ready = d.verdict()
+	}
+	return out
+}
+
+// print writes the headline, the steps, what stands against starting, and the verdict.
+func (d dryRun) print(w io.Writer, width int) {
+	switch {
+	case d.Over != "":
+		fmt.Fprintf(w, "nothing to do: %s\n", d.Over)
+		return
+	case d.Refused != "": // which is the command's error
+		d.printChanged(w)
 		return
 	}
-	for _, line := range p.Changed {
-		fmt.Fprintf(w, "changed   %s\n", line)
+	d.printHeadline(w)
+	for i, s := range d.Steps {
+		fmt.Fprintln(w)
+		d.printStep(w, s, i == 0)
 	}
-	if p.Refused != "" {
-		return
+	printUpgrade(w, width, d.upgrade)
+	fmt.Fprintln(w)
+	d.printReadiness(w)
+	verdict, _ := d.verdict()
+	fmt.Fprintln(w, verdict)
+}
+
+func (d dryRun) printHeadline(w io.Writer) {
+	h := d.Headline(d.cfg.Plan)
+	totals := fmt.Sprintf("%s, about %s, %s replaced, %s",
+		words.Count(h.Steps, "step"), words.Minutes(max(h.Minutes, 1)), words.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
+	switch d.Direction {
+	case report.Back:
+		fmt.Fprintf(w, "Dry run. %s: rollback to %s, %s.\n", d.Cluster, reconcile.DescribeTarget(d.cfg.To), totals)
+	case report.Abort:
+		fmt.Fprintf(w, "Dry run. %s: abort, %s to remove. Other steps are not undone.\n", d.Cluster, words.Count(h.Steps, "temporary change"))
+	default:
+		fmt.Fprintf(w, "Dry run. %s: %s.\n", d.Cluster, h)
+		if all := len(d.cfg.Plan.Steps); h.Steps < all {
+			fmt.Fprintf(w, "That is what is left of run %s: %d of %d steps are done. ", d.Run, all-h.Steps, all)
+		}
+		fmt.Fprintf(w, "Rollback is %s.\n", d.cfg.Plan.Headline().DescribeRollback())
 	}
-	for _, f := range p.Failing {
+}
+
+// printReadiness prints what must be true before the next step can start.
+func (d dryRun) printReadiness(w io.Writer) {
+	for _, c := range d.Checks {
+		if d.shadow || c.Verdict != report.Pass {
+			fmt.Fprintln(w, describeCheck(reconcile.PreviewGate{Gate: c}))
+		}
+	}
+	d.printChanged(w)
+	for _, f := range d.Failing {
 		fmt.Fprintf(w, "failing   %s\n", f)
 	}
-	if len(p.Failing) > 0 {
+	if len(d.Failing) > 0 {
 		fmt.Fprintf(w, "          %s\n", reconcile.FailureAdvice)
 	}
-	if said := p.Control.Abort; said != nil {
-		fmt.Fprintf(w, "abort     asked for %s: --yes ends the run here; withdraw it with: muster reconcile resume %s\n", said, args)
+	for _, what := range d.Lacks {
+		fmt.Fprintf(w, "missing   %s\n", what)
 	}
-	if said := p.Control.Paused; said != nil {
-		fmt.Fprintf(w, "paused    %s: --yes does nothing until you run: muster reconcile resume %s\n", said, args)
+	if r := d.Control.Abort; r != nil {
+		fmt.Fprintf(w, "abort     requested %s; withdraw it with: muster reconcile resume %s\n", r, d.cfg.Called)
 	}
-	fmt.Fprintf(w, "%s   run %s   %s   %s left\n\n", p.Cluster, p.Run, p.Direction, console.Count(len(p.Steps), "step", "steps"))
-	for i, s := range p.Steps {
-		marks := ""
-		if s.Hold {
-			marks += "   waits for approval"
-		}
-		if s.Begun {
-			marks += "   (begun)"
-		}
-		fmt.Fprintf(w, "%3d  %s%s\n", s.Number, s.Title, marks)
-		if !s.Downtime.IsZero() {
-			fmt.Fprintf(w, "       API downtime: %s\n", s.Downtime.Description)
-		}
-		for _, n := range s.Needs {
-			if i == 0 { // what later steps need is decided by those before them
-				fmt.Fprintf(w, "       only if %s: %s\n", n.Says, needWords[n.Holds])
-			}
-		}
-		for _, a := range s.Actions {
-			what := a.What
-			if a.Node != "" && !strings.Contains(what, a.Node) {
-				what = a.Node + ": " + what
-			}
-			if what != s.Title { // which is printed already
-				fmt.Fprintf(w, "       %s\n", what)
-			}
-			for _, command := range a.Commands {
-				fmt.Fprintf(w, "         %s\n", command)
-			}
-			for line := range strings.Lines(a.Writes) {
-				fmt.Fprintf(w, "         %s\n", strings.TrimSuffix(line, "\n"))
-			}
-			for _, g := range a.Gates {
-				if g.Verdict != "" {
-					fmt.Fprintf(w, "         gate %-8s %s: %s\n", g.Verdict, g.Name, g.Reason)
-				}
-			}
-		}
-		switch {
-		case s.Unknown != "":
-			fmt.Fprintf(w, "       cannot be said yet: %s\n", s.Unknown)
-		case len(s.Actions) == 0:
-			fmt.Fprintf(w, "       nothing to do now; decided when the steps before it are done\n")
-		}
+	if r := d.Control.Paused; r != nil {
+		fmt.Fprintf(w, "paused    %s; end the pause with: muster reconcile resume %s\n", r, d.cfg.Called)
+	}
+}
+
+func (d dryRun) printChanged(w io.Writer) {
+	for _, line := range d.Changed {
+		fmt.Fprintf(w, "changed   %s\n", line)
 	}
 }

@@ -16,7 +16,7 @@ func TestAWayBackFromAListLeavesOnlyTheReservations(t *testing.T) {
 	f.Steps = []plan.Planned{{Number: 1, ID: plan.StepHoldAddresses}, {Number: 2, ID: plan.StepServe}}
 	var out strings.Builder
 	err := new(reconcileOptions).reportEnd(console.Streams{Out: &out}, reconcile.Result{Ended: reconcile.EndedReturned}, reconcile.Config{Plan: f})
-	if err != nil || strings.Count(out.String(), "stays") != 1 || !strings.Contains(out.String(), "the reservations") {
+	if err != nil || strings.Count(out.String(), "Not removed") != 1 || !strings.Contains(out.String(), "the reservations") {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }
@@ -31,7 +31,7 @@ func TestTheEndOfARunSaysWhatRemains(t *testing.T) {
 		text   string
 		want   bool
 	}{
-		{reconcile.Result{Ended: reconcile.EndedDone}, 0, "the control plane was not replaced", true},
+		{reconcile.Result{Ended: reconcile.EndedDone}, 0, "The control plane was not replaced", true},
 		{reconcile.Result{Ended: reconcile.EndedReturned}, 0, "listener, target group and rules for port 3988 (step 1)", true},
 		{reconcile.Result{Ended: reconcile.EndedReturned}, 1, "3988", false},
 	} {

@@ -120,7 +120,7 @@ func steerCommand(s console.Streams, use, short string, say func(ctx context.Con
 				return err
 			}
 			if at.status.Over != "" {
-				return console.Usagef("run %s of %s is over: %s", at.status.Run, f.Name, at.status.Over)
+				return console.Usagef("run %s of %s %s", at.status.Run, f.Name, reconcile.DescribeOver(at.status.Over))
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), statestore.Timeout)
 			defer cancel()
@@ -130,7 +130,7 @@ func steerCommand(s console.Streams, use, short string, say func(ctx context.Con
 			}
 			switch {
 			case !at.status.Lock.Held(time.Now()):
-				said += "; no process is at it now"
+				said += "; no process is running the plan now"
 			case at.status.Lock.OwnerGone():
 				said += "; " + f.unlockAdvice()
 			}
@@ -144,17 +144,17 @@ func steerCommand(s console.Streams, use, short string, say func(ctx context.Con
 }
 
 func newReconcilePause(s console.Streams) *cobra.Command {
-	return steerCommand(s, "pause NAME", "Let a run stop before its next action", func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
+	return steerCommand(s, "pause NAME", "Pause a run before its next action", func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
 		err := at.updateControl(ctx, func(c *reconcile.Control) { c.Paused = &w })
-		return "paused: nothing is changed after the action under way", err
+		return "paused: the run makes no change after its current action", err
 	})
 }
 
 func newReconcileResume(s console.Streams) *cobra.Command {
-	return steerCommand(s, "resume NAME", "Take a pause back, or an abort that has not begun", func(ctx context.Context, at runState, _ reconcile.Request) (string, error) {
+	return steerCommand(s, "resume NAME", "End a pause, or withdraw an abort that has not started", func(ctx context.Context, at runState, _ reconcile.Request) (string, error) {
 		said := "resumed"
 		if at.status.Control.Abort != nil {
-			said += ": the abort is taken back"
+			said += ": the abort is withdrawn"
 		}
 		err := at.updateControl(ctx, func(c *reconcile.Control) { c.Paused, c.Abort = nil, nil })
 		return said, err
@@ -172,7 +172,7 @@ func (o *reconcileOptions) askToAbort(ctx context.Context, s console.Streams, wh
 		return true, o.withAdvice(&lock.HeldError{State: at.status.Lock})
 	}
 	if !o.yes {
-		return true, console.Usagef("%s is under way: %s; add --yes to let it abort after the action under way", at.status.Cluster, at.status.Lock)
+		return true, console.Usagef("the run of %s is in progress, locked by %s; add --yes to abort it after its current action", at.status.Cluster, at.status.Lock)
 	}
 	w := reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
@@ -180,7 +180,7 @@ func (o *reconcileOptions) askToAbort(ctx context.Context, s console.Streams, wh
 	if err := at.updateControl(ctx, func(c *reconcile.Control) { c.Abort = &w }); err != nil {
 		return true, err
 	}
-	_, err = fmt.Fprintf(s.Out, "asked: %s aborts after the action under way\n", at.status.Lock.Owner)
+	_, err = fmt.Fprintf(s.Out, "abort requested: %s will abort after its current action\n", at.status.Lock.Owner)
 	return true, err
 }
 
@@ -189,10 +189,10 @@ func newReconcileUnlock(s console.Streams) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "unlock NAME --force",
-		Short: "Take the lock away from whoever has it, and say whose it was",
-		Long: `unlock breaks a cluster's lock. A lock that nobody renews expires by itself after two
-minutes; break it only if you know that its process is gone. One that is not gone finds
-out before its next action and stops.
+		Short: "Remove a cluster's lock, and print who had it",
+		Long: `unlock removes a cluster's lock. A lock that is not renewed expires by itself after
+two minutes, so remove it only if you know that its process no longer runs. A
+process that still runs notices the loss before its next action, and stops.
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -214,17 +214,17 @@ out before its next action and stops.
 				_, err = fmt.Fprintf(s.Out, "%s is not locked\n", f.Name)
 				return err
 			case !force:
-				return console.Usagef("%s is locked by %s; --force takes the lock away", f.Name, is)
+				return console.Usagef("%s is locked by %s; to remove the lock, add --force", f.Name, is)
 			}
 			was, err := lock.Break(ctx, st, key)
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(s.Out, "unlocked   it was %s\n", was)
+			_, err = fmt.Fprintf(s.Out, "removed the lock of %s\n", was)
 			return err
 		},
 	}
 	f.AddTo(cmd)
-	cmd.Flags().BoolVar(&force, "force", false, "take it away, whoever has it")
+	cmd.Flags().BoolVar(&force, "force", false, "remove the lock even if its owner may still be running")
 	return cmd
 }

@@ -26,7 +26,7 @@ type runFlags struct {
 
 func (f *runFlags) AddTo(cmd *cobra.Command) {
 	f.Flags.AddTo(cmd)
-	cmd.Flags().StringVar(&f.dir, "dir", "", "the lab's `directory`, for a plan that is carried out on a lab")
+	cmd.Flags().StringVar(&f.dir, "dir", "", "the lab's `directory`, for a plan that runs on a lab")
 }
 
 // resolve finds out which cluster in which store is meant.
@@ -35,7 +35,7 @@ func (f *runFlags) resolve(cmd *cobra.Command, args []string) error {
 		return f.ParseName(cmd, args)
 	}
 	if len(args) > 0 {
-		return console.Usagef("%s: --dir names the cluster already, the lab's; leave %q out", cmd.CommandPath(), args[0])
+		return console.Usagef("%s: --dir already identifies the lab's cluster; leave out %q", cmd.CommandPath(), args[0])
 	}
 	dir, err := filepath.Abs(f.dir)
 	if err != nil {
@@ -47,7 +47,7 @@ func (f *runFlags) resolve(cmd *cobra.Command, args []string) error {
 		name = st.Cluster
 	case name != "": // the journal outlives the lab
 	case errors.Is(err, labctl.ErrNoLab):
-		return console.Usagef("no lab answers: %w --dir %s", err, f.dir)
+		return console.Usagef("%w --dir %s", err, f.dir)
 	default:
 		return err
 	}
@@ -69,7 +69,7 @@ func (f *runFlags) current(ctx context.Context, st store.Store) (reconcile.Recor
 	defer cancel()
 	r, err := reconcile.Current(ctx, st, f.Name)
 	if errors.Is(err, reconcile.ErrNoRun) {
-		return r, console.Usagef("no plan of %s has been begun; make one with muster plan, then muster reconcile with --plan FILE", f.Name)
+		return r, console.Usagef("%s has no run yet; make a plan with muster plan, and start it with muster reconcile --plan FILE", f.Name)
 	}
 	return r, err
 }

@@ -77,7 +77,7 @@ func (o *reconcileOptions) checkHandover(via plan.Executor) error {
 	if !o.operatorApplies(via) || !o.past.drivesTerraform() || !unfinished || !o.past.status.Begun || next.ID == plan.StepMakeBalancer {
 		return nil
 	}
-	return console.Usagef("step %d (%s) was begun with --terraform and may be half done; pass --terraform PATH until the step is done or rolled back", next.Number, next.ID)
+	return console.Usagef("step %d (%s) was started with --terraform and may be partly applied; pass --terraform PATH until the step is done or rolled back", next.Number, next.ID)
 }
 
 // findTerraform finds the binary of --terraform, and checks what it is to apply; nil without that flag. Warnings go to w.

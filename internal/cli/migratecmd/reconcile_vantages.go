@@ -62,7 +62,7 @@ func (r liveCluster) workerVantages(config *rest.Config, seen *cloud.Observation
 		if slices.ContainsFunc(seen.Groups, func(s cloud.Group) bool { return s.Name == g.Name && len(s.Living()) > 0 }) {
 			all = append(all, workers)
 		} else {
-			missing = append(missing, report.Unmeasured{Vantage: workers.Name(), Why: "the group had no worker when the run began"})
+			missing = append(missing, report.Unmeasured{Vantage: workers.Name(), Why: "the instance group had no worker when the run started"})
 		}
 	}
 	return all, missing

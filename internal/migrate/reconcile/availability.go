@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -48,7 +49,7 @@ func (d *driver) measure(ctx context.Context) *measurement {
 			w.mu.Lock()
 			w.failed[v.Name()] = err
 			w.mu.Unlock()
-			d.Progress.Note(fmt.Sprintf("%s measures no more: %v", v.Name(), err))
+			d.Progress.Note(fmt.Sprintf("API probes from %s have stopped: %v", v.Name(), err))
 		})
 	}
 	if len(d.Vantages) > 0 {
@@ -81,7 +82,7 @@ func (d *driver) baseline(ctx context.Context, w *measurement) error {
 		return nil
 	}
 	d.awaitRecovery(ctx, w, next)
-	d.Progress.Note("measuring before anything is done")
+	d.Progress.Note("measuring API availability before the first change")
 	for began := time.Now(); time.Since(began) < baselineTimeout && !d.baselineComplete(w); {
 		if !sleep(ctx, time.Second) {
 			return context.Cause(ctx)
@@ -93,11 +94,11 @@ func (d *driver) baseline(ctx context.Context, w *measurement) error {
 		best, ok := report.BestPath(before, v.Name())
 		switch {
 		case w.failure(v.Name()) != nil:
-			return stopf("%s cannot measure: %v", v.Name(), w.failure(v.Name()))
+			return stopf("cannot probe the API from %s: %v", v.Name(), w.failure(v.Name()))
 		case !ok || best.Sent < baselineProbes:
-			return stopf("%s sent %d probes in %v, and %d are needed to compare with", v.Name(), best.Sent, baselineTimeout, baselineProbes)
+			return stopf("only %s came from %s in %s, and a baseline needs %d", words.Count(best.Sent, "API probe"), v.Name(), words.Duration(baselineTimeout), baselineProbes)
 		case best.Failed == best.Sent:
-			return stopf("%s reaches the API on no path: %s", v.Name(), best.LastErr)
+			return stopf("cannot reach the API from %s: %s", v.Name(), best.LastErr)
 		}
 		d.tolerance[v.Name()] = max(2*longestGap(best), minTolerance)
 	}
@@ -134,7 +135,7 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 			continue
 		}
 		gates = append(gates, Gate{
-			Name: "the API was reached all the time from " + v.Name(), Within: availabilityTimeout,
+			Name: "the API stayed available from " + v.Name(), Within: availabilityTimeout,
 			Check: func(context.Context) (report.Verdict, string) {
 				return judgeAvailability(v.Name(), d.meter.Recent(), d.meter.Failing(), d.tolerance[v.Name()])
 			},
@@ -165,11 +166,12 @@ func judgeAvailability(vantage string, recent, failing []report.Availability, to
 	best, ok := report.BestPath(works, vantage)
 	switch {
 	case sent == 0:
-		return report.Unknown, "nothing was measured"
+		return report.Unknown, "no probe was sent"
 	case !ok:
-		return report.Fail, "no path works now"
+		return report.Fail, "the API is unreachable now"
 	case longestGap(best) > tolerance:
-		return report.Fail, fmt.Sprintf("%s was the best path, and without an answer for %v; at most %v", best.Path, longestGap(best).Round(time.Millisecond), tolerance)
+		return report.Fail, fmt.Sprintf("even the best path, %s, had no answer for %s; the limit is %s", best.Path, words.Duration(longestGap(best)), words.Duration(tolerance))
 	}
-	return report.Pass, fmt.Sprintf("%s: %d sent, %d failed, longest gap %v of at most %v", best.Path, best.Sent, best.Failed, longestGap(best).Round(time.Millisecond), tolerance)
+	return report.Pass, fmt.Sprintf("%s: %s sent, %s failed, longest gap %s (limit %s)",
+		best.Path, words.Thousands(best.Sent), words.Thousands(best.Failed), words.Duration(longestGap(best)), words.Duration(tolerance))
 }

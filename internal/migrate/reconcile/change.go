@@ -14,6 +14,12 @@ type ChangeLister interface {
 	Changes(ctx context.Context, s plan.Planned) ([]Change, error)
 }
 
+// CommandLister is an [Executor] that knows a step's commands better than the plan does.
+type CommandLister interface {
+	// Commands returns the commands that a step will run, or that the operator has to; nil leaves that to the plan.
+	Commands(s plan.Planned) []string
+}
+
 // Change is a change to one cloud resource or Kubernetes object.
 type Change struct {
 	Verb Verb `json:"verb"`

@@ -75,8 +75,8 @@ type Progress interface {
 	Gate(node string, g report.Gate)
 	// Outcome is called when an action ends; failure is empty if it succeeded.
 	Outcome(a Action, failure string)
-	// Waiting is called when the run starts to wait for a person: for what, and how
-	// to continue.
+	// Waiting is called when the run starts to wait for a person: for what, in one line, and how
+	// to continue, which may take several.
 	Waiting(what, how string)
 	// Note is called with any other line worth showing.
 	Note(text string)
@@ -99,6 +99,9 @@ type Result struct {
 	Ended string `json:"ended"`
 	// Step describes the step that the run is at; empty after the last.
 	Step string `json:"step,omitempty"`
+	// StepNumber and StepID identify that step.
+	StepNumber int    `json:"stepNumber,omitempty"`
+	StepID     string `json:"stepId,omitempty"`
 	// Reached is the last step of the plan that was begun and not undone; 0 if none.
 	Reached int `json:"reached,omitempty"`
 	// Why says what stopped the run, or what it waits for.
@@ -108,6 +111,12 @@ type Result struct {
 	Confirm string `json:"confirm,omitempty"`
 	// Changed lists facts that differ from what was expected, one line each.
 	Changed []string `json:"changed,omitempty"`
+	// State says what state a run that has stopped leaves the cluster in, one fact a line.
+	State []string `json:"clusterState,omitempty"`
+	// CanRollBack reports whether a migration that is unfinished can be rolled back.
+	CanRollBack bool `json:"canRollBack,omitempty"`
+	// Prompt is set if the run waits for approval.
+	Prompt *ApprovalPrompt `json:"approvalPrompt,omitempty"`
 }
 
 // The values of [Result.Ended].
@@ -165,10 +174,10 @@ func (c *Config) validate() error {
 		}
 	}
 	if c.Plan.Refused != nil {
-		errs = append(errs, &RefusedError{Why: "this is no plan but a refusal: " + c.Plan.Refused.Why})
+		errs = append(errs, &RefusedError{Why: "the file has no steps, because the planner refused: " + c.Plan.Refused.Why})
 	}
 	if c.Direction == report.Back && (c.To < 0 || c.To > len(c.Plan.Steps)) {
-		errs = append(errs, fmt.Errorf("reconcile: no step %d; the plan has 1 to %d, and 0 is where it began", c.To, len(c.Plan.Steps)))
+		errs = append(errs, fmt.Errorf("reconcile: no step %d; the plan has steps 1 to %d, and 0 is the state before step 1", c.To, len(c.Plan.Steps)))
 	}
 	if c.Called == "" {
 		c.Called = c.Plan.Problem.Cluster

@@ -87,7 +87,7 @@ func UpdateControl(ctx context.Context, s store.Store, cluster, id string, chang
 		return append(data, '\n'), err
 	})
 	if err != nil {
-		return fmt.Errorf("steer run %s of %s: %w", id, cluster, err)
+		return fmt.Errorf("store the request for run %s of %s: %w", id, cluster, err)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func parseControl(where string, data []byte) (Control, error) {
 		return c, nil
 	}
 	if err := json.Unmarshal(data, &c); err != nil {
-		return c, fmt.Errorf("%s: not what muster writes there: %w; look at it and remove it", where, err)
+		return c, fmt.Errorf("%s is not a valid control file: %w; inspect it, then delete it", where, err)
 	}
 	return c, nil
 }

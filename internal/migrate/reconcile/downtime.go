@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -56,7 +57,8 @@ func (d *driver) recoveryGate(vantage string) Gate {
 			}
 			d.meter.EndDowntime(vantage)
 			best, _ := report.BestPath(d.meter.Recent(), vantage)
-			return report.Pass, fmt.Sprintf("%s: %d sent, %d failed, announced downtime lasted %v", best.Path, best.Sent, best.Failed, longestGap(best).Round(time.Millisecond))
+			return report.Pass, fmt.Sprintf("%s: %s sent, %s failed, announced downtime lasted %s",
+				best.Path, words.Thousands(best.Sent), words.Thousands(best.Failed), words.Duration(longestGap(best)))
 		},
 	}
 }

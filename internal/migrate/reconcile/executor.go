@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Executor carries out a plan's steps on one kind of cluster: the lab, one managed
@@ -156,7 +157,7 @@ func (g Gate) Await(ctx context.Context) report.Gate {
 		case verdict == report.Fail:
 			failure = reason
 		case verdict == report.Unknown && failure != "":
-			verdict, reason = report.Fail, fmt.Sprintf("%s; the last look could not be taken: %s", failure, reason)
+			verdict, reason = report.Fail, fmt.Sprintf("%s; the last attempt could not be evaluated: %s", failure, reason)
 		case verdict == report.Unknown && ctx.Err() != nil && answer.Reason != "":
 			reason = answer.Reason
 		}
@@ -166,7 +167,7 @@ func (g Gate) Await(ctx context.Context) report.Gate {
 		}
 		if time.Since(began)+every > g.Within || !sleep(ctx, every) {
 			if g.Within > 0 {
-				answer.Reason = fmt.Sprintf("%s (after %v)", reason, time.Since(began).Round(time.Second))
+				answer.Reason = fmt.Sprintf("%s (after %s)", reason, words.Duration(time.Since(began).Round(time.Second)))
 			}
 			return answer
 		}

@@ -30,10 +30,26 @@ func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates
 			return "", err
 		}
 		if answer.Verdict != report.Pass {
-			return fmt.Sprintf("gate %q: %s: %s", answer.Name, answer.Verdict, answer.Reason), nil
+			return describeFailure(answer), nil
 		}
 	}
 	return "", nil
+}
+
+// describeFailure says why a check did not pass.
+func describeFailure(g report.Gate) string {
+	if g.Verdict == report.Fail {
+		return fmt.Sprintf("check %q failed: %s", g.Name, g.Reason)
+	}
+	return fmt.Sprintf("check %q could not be evaluated: %s", g.Name, g.Reason)
+}
+
+// stepGates returns the caller's further checks before a step.
+func (d *driver) stepGates(s plan.Planned) []Gate {
+	if d.StepGates == nil || d.at.leg.Direction != report.Forward {
+		return nil
+	}
+	return d.StepGates(s)
 }
 
 // explained returns a gate that says what it waits for, at most once a minute and only what is new.
@@ -42,7 +58,7 @@ func (d *driver) explained(g Gate) Gate {
 	g.Check = func(ctx context.Context) (report.Verdict, string) {
 		verdict, reason := check(ctx)
 		if verdict != report.Pass && reason != told && time.Since(last) >= time.Minute {
-			d.Progress.Said(fmt.Sprintf("waiting for %q: %s", g.Name, reason))
+			d.Progress.Said(fmt.Sprintf("waiting for check %q: %s", g.Name, reason))
 			last, told = time.Now(), reason
 		}
 		return verdict, reason

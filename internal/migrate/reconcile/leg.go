@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -42,7 +43,7 @@ func (d *driver) chooseLeg(ctx context.Context, to report.Direction, after int) 
 		if changed := plan.Changed(d.at.facts, d.world.Facts); len(changed) > 0 {
 			return b, &RefusedError{
 				Why: "the cluster changed since the plan was made", Changed: changed,
-				Next: "make a new one: " + d.Plan.Problem.Again(d.Called),
+				Next: "make a new plan: " + d.Plan.Problem.Again(d.Called),
 			}
 		}
 		if b.Leg == 1 {
@@ -64,7 +65,7 @@ func (d *driver) checkDirection(to report.Direction) error {
 	again := "make a new plan: " + d.Plan.Problem.Again(d.Called)
 	switch {
 	case to != report.Forward && leg.Number == 0:
-		return &RefusedError{Why: "nothing of the plan has been begun"}
+		return &RefusedError{Why: "the plan has not been started"}
 	case to != report.Forward:
 		return nil
 	case over == EndedAborted:
@@ -72,9 +73,9 @@ func (d *driver) checkDirection(to report.Direction) error {
 	case over == EndedReturned:
 		return &RefusedError{Why: "the run was rolled back", Next: again}
 	case leg.Direction == report.Back && !d.at.legDone():
-		return &RefusedError{Why: fmt.Sprintf("a way back to after step %d is under way", leg.After), Next: fmt.Sprintf("go on with it: muster reconcile rollback %s --to %d --yes", d.Called, leg.After)}
+		return &RefusedError{Why: "a rollback to " + DescribeTarget(leg.After) + " is unfinished", Next: fmt.Sprintf("resume it with: muster reconcile rollback %s --to %d --yes", d.Called, leg.After)}
 	case leg.Direction == report.Abort:
-		return &RefusedError{Why: "an abort is under way", Next: "go on with it: muster reconcile abort " + d.Called + " --yes"}
+		return &RefusedError{Why: "an abort is unfinished", Next: "resume it with: muster reconcile abort " + d.Called + " --yes"}
 	}
 	return nil
 }
@@ -87,12 +88,12 @@ func (d *driver) beginPlan(ctx context.Context) error {
 		return err
 	}
 	if err == nil && underWay(other) == 1 {
-		next := fmt.Sprintf("see muster reconcile status %s; finish it, roll it back, or abort it", d.Called)
+		next := fmt.Sprintf("finish, roll back or abort that run first; see: muster reconcile status %s", d.Called)
 		if foreign := other.Plan.Usable("run " + other.ID); foreign != nil {
 			next = foreign.Error()
 		}
 		return &RefusedError{
-			Why:  fmt.Sprintf("another plan is under way: run %s, %s -> %s", other.ID, other.Plan.Problem.From, other.Plan.Problem.To),
+			Why:  fmt.Sprintf("another plan is in progress: run %s, %s", other.ID, describeModes(other.Plan.Problem)),
 			Next: next,
 		}
 	}
@@ -131,6 +132,17 @@ func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, err
 	return way.Steps, nil
 }
 
+// unmet describes a precondition that is not known to be met.
+var unmet = map[cloud.Answer]string{cloud.No: "is not met", cloud.Unknown: "could not be evaluated"}
+
+// DescribeTarget names the state that a rollback returns to; see [Config.To].
+func DescribeTarget(step int) string {
+	if step == 0 {
+		return "the state before step 1"
+	}
+	return fmt.Sprintf("the state after step %d", step)
+}
+
 // abortSteps returns the steps that take the bridges down, newest first. It refuses
 // if anything still needs one of them.
 func (d *driver) abortSteps() ([]plan.Planned, error) {
@@ -147,13 +159,13 @@ func (d *driver) abortSteps() ([]plan.Planned, error) {
 		for _, n := range needs {
 			if n.Holds != yes {
 				return nil, &RefusedError{
-					Why:  fmt.Sprintf("step %d (%s) cannot be taken back now: whether %q holds: %s", b.Number, b.Title, n.Says, n.Holds),
-					Next: fmt.Sprintf("roll back (muster reconcile rollback %s) or go on; the bridge stays up until then", d.Called),
+					Why:  fmt.Sprintf("the temporary change of step %d (%s) cannot be removed yet: precondition %q %s", b.Number, b.ID, n.Says, unmet[n.Holds]),
+					Next: fmt.Sprintf("resume the migration, or roll it back: muster reconcile rollback %s", d.Called),
 				}
 			}
 		}
 		steps = append(steps, plan.Planned{
-			Number: len(steps) + 1, ID: b.Undo, Title: "take back: " + b.Title, Why: "the run is aborted",
+			Number: len(steps) + 1, ID: b.Undo, Title: "undo: " + b.Title, Why: "the run is aborted",
 			Gates: []string{}, Effects: []string{}, Meanwhile: []string{}, How: b.How,
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // outputLog keeps the last lines of an action's output. It is safe for concurrent
@@ -46,5 +47,5 @@ func (l *outputLog) lines() []string {
 	if l.dropped == 0 {
 		return l.last
 	}
-	return append([]string{fmt.Sprintf("… %d lines before", l.dropped)}, l.last...)
+	return append([]string{fmt.Sprintf("… %s omitted", words.Count(l.dropped, "earlier line"))}, l.last...)
 }

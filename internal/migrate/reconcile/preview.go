@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ type Preview struct {
 	Lacks []string `json:"lacks,omitempty"`
 	// Failing is what fails cluster validation before the migration has begun.
 	Failing []report.Failure `json:"failing,omitempty"`
+	// Checks must pass now for the next step to start. Only shadow mode evaluates more than the step's preconditions.
+	Checks []report.Gate `json:"checks,omitempty"`
 	// Refused is why the run would not begin; empty if it would.
 	Refused string `json:"refused,omitempty"`
 	// Changed lists facts that differ from what was expected, one line each.
@@ -39,7 +42,12 @@ type PreviewStep struct {
 	ID     string `json:"id"`
 	Title  string `json:"title"`
 	Hold   bool   `json:"hold,omitempty"`
-	Begun  bool   `json:"begun,omitempty"`
+	// Approved means that the step needs approval and has it.
+	Approved bool `json:"approved,omitempty"`
+	// NoRollback means that no rollback is possible once the step has started.
+	NoRollback bool `json:"noRollback,omitempty"`
+	Begun      bool `json:"begun,omitempty"`
+	Minutes    int  `json:"minutes"` // estimated
 	// Downtime is the API downtime that it causes.
 	Downtime plan.Downtime `json:"downtime,omitzero"`
 	// Needs are the plan's gates before the step, evaluated now. For steps after the
@@ -49,6 +57,18 @@ type PreviewStep struct {
 	Actions []PreviewAction `json:"actions"`
 	// Unknown is why it cannot tell.
 	Unknown string `json:"unknown,omitempty"`
+
+	// The rest is what the step will do once the steps before it have run.
+
+	// Commands are the commands and cloud API calls of the step.
+	Commands []string `json:"commands,omitempty"`
+	// Changes are those to resources other than the spec and instances.
+	Changes []Change `json:"changes,omitempty"`
+	// SpecDiff is the change to the spec, as lines of text. The caller of [DryRun] sets it.
+	SpecDiff []string `json:"specDiff,omitempty"`
+	// Replaces counts the nodes that the step replaces, and Instances are those of them that exist now.
+	Replaces  int              `json:"replaces,omitempty"`
+	Instances []report.Machine `json:"instances,omitempty"`
 }
 
 // PreviewAction is an action that would be carried out.
@@ -63,7 +83,34 @@ type PreviewAction struct {
 	Commands []string `json:"commands,omitempty"`
 	// Gates are checked after it. They have verdicts only in shadow mode: those of
 	// now, with nothing done.
-	Gates []report.Gate `json:"gates"`
+	Gates []PreviewGate `json:"gates"`
+}
+
+// PreviewGate is a check that follows an action.
+type PreviewGate struct {
+	report.Gate
+	// NotYet means that the check does not pass because its action has not run, which is no failure.
+	NotYet bool `json:"notYet,omitempty"`
+	// Custom means that the check is the operator's own. It must pass now as well, and is among [Preview.Checks].
+	Custom bool `json:"custom,omitempty"`
+}
+
+// Headline sums up the remaining steps of a plan's run.
+func (p Preview) Headline(f plan.File) plan.Headline {
+	h := f.Headline()
+	h.Steps, h.Minutes, h.Replaced, h.Downtime = len(p.Steps), 0, plan.Replacements{}, nil
+	for _, s := range p.Steps {
+		h.Minutes += s.Minutes
+		h.Replaced.Total += s.Replaces
+		if s.ID == plan.StepRollControlPlane {
+			h.Replaced.ControlPlane += s.Replaces
+		}
+		if !s.Downtime.IsZero() {
+			h.Downtime = append(h.Downtime, plan.StepDowntime{Step: s.Number, Downtime: s.Downtime})
+		}
+	}
+	h.Replaced.Workers = h.Replaced.Total - h.Replaced.ControlPlane
+	return h
 }
 
 // DryRun returns what a run would do, and does none of it: it reads the state store
@@ -103,39 +150,89 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	if begun.Leg != d.at.leg.Number {
 		d.at.leg = Leg{Number: begun.Leg, Direction: begun.Direction, After: begun.After, Steps: begun.Steps}
 		if begun.Direction == report.Forward {
-			d.at.leg.Steps = d.Plan.Steps[begun.After:]
+			d.at.leg.Steps = d.Plan.StepsToRun()[begun.After:]
 		}
 		d.at.begun, d.at.facts = false, d.world.Facts
 	}
-	if s, ok := d.next(); ok {
-		p.Changed = plan.Changed(d.at.facts, d.world.Facts)
-		if d.at.begun {
-			p.Changed = d.Plan.Problem.ChangedByOthers(s.ID, d.at.facts, d.world.Facts)
-		}
-	}
-	for i, s := range d.at.leg.Steps[d.at.leg.Done:] {
-		step, err := d.preview(ctx, s, shadow)
-		if err != nil {
-			return p, err
-		}
-		step.Begun = i == 0 && d.at.begun
-		p.Steps = append(p.Steps, step)
-	}
-	return p, nil
+	err = d.previewLeg(ctx, &p, shadow)
+	return p, err
 }
 
-func (d *driver) preview(ctx context.Context, s plan.Planned, shadow bool) (PreviewStep, error) {
-	step := PreviewStep{Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.Hold, Downtime: d.downtime(s), Needs: []plan.Need{}, Actions: []PreviewAction{}}
-	states, err := d.states()
+// previewLeg adds the remaining steps of the leg to a preview, and what would keep the first of them from starting.
+func (d *driver) previewLeg(ctx context.Context, p *Preview, shadow bool) error {
+	next, ok := d.next()
+	if !ok {
+		return nil
+	}
+	p.Changed = plan.ChangedBetweenSteps(d.at.facts, d.world.Facts)
+	if d.at.begun {
+		p.Changed = d.Plan.Problem.ChangedByOthers(next.ID, d.at.facts, d.world.Facts)
+	}
+	v := previewer{driver: d, shadow: shadow, custom: evaluate(ctx, d.Gates, shadow)}
+	for _, s := range d.at.leg.Steps[d.at.leg.Done:] {
+		step, err := v.step(ctx, s)
+		if err != nil {
+			return err
+		}
+		_, approved := p.Control.Approval(d.at.leg.Number, s)
+		step.Approved = approved && s.Hold
+		p.Steps = append(p.Steps, step)
+	}
+	if p.Steps[0].Begun = d.at.begun; !d.at.begun {
+		for _, n := range p.Steps[0].Needs {
+			p.Checks = append(p.Checks, report.Gate{Name: n.Says, Verdict: verdicts[n.Holds]})
+		}
+		if shadow {
+			p.Checks = append(p.Checks, evaluate(ctx, d.stepGates(next), true)...)
+		}
+	}
+	if shadow {
+		p.Checks = append(p.Checks, v.custom...)
+	}
+	return context.Cause(ctx)
+}
+
+// evaluate checks each gate once in shadow mode, and otherwise only names it.
+func evaluate(ctx context.Context, gates []Gate, shadow bool) (results []report.Gate) {
+	for _, g := range gates {
+		result := report.Gate{Name: g.Name}
+		if shadow {
+			g.Within = 0
+			result = g.Await(ctx)
+		}
+		results = append(results, result)
+	}
+	return results
+}
+
+// previewer describes the remaining steps of a leg, in order.
+type previewer struct {
+	*driver
+	shadow   bool
+	custom   []report.Gate // the results of the operator's own checks
+	forecast forecast
+}
+
+func (v *previewer) step(ctx context.Context, s plan.Planned) (PreviewStep, error) {
+	step := PreviewStep{
+		Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.Hold, Minutes: s.Cost.Minutes, Downtime: v.downtime(s),
+		NoRollback: s.Irreversible,
+		Needs:      []plan.Need{}, Actions: []PreviewAction{},
+	}
+	states, err := v.states()
 	if err == nil {
-		step.Needs, err = d.Plan.Problem.Needs(s.ID, states)
+		step.Needs, err = v.Plan.Problem.Needs(s.ID, states)
 	}
 	if err != nil {
 		return step, err
 	}
 	asking, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
-	actions, err := d.Executor.Actions(asking, s)
+	actions, err := v.Executor.Actions(asking, s)
+	if lister, ok := v.Executor.(ChangeLister); ok {
+		changes, listErr := lister.Changes(asking, s)
+		step.Changes, err = changes, cmp.Or(err, listErr)
+	}
 	if ctx.Err() != nil {
 		return step, context.Cause(ctx)
 	}
@@ -146,18 +243,41 @@ func (d *driver) preview(ctx context.Context, s plan.Planned, shadow bool) (Prev
 		actions = slices.Replace(actions, i, i+1, actions[i].Roll.Expected...)
 	}
 	for _, a := range actions {
-		p := PreviewAction{ID: a.ID, What: a.What, Group: a.Group, Node: a.Node, Writes: a.Writes, Commands: a.Commands, Gates: []report.Gate{}}
-		for _, g := range append(a.Gates[:len(a.Gates):len(a.Gates)], d.Gates...) {
-			answer := report.Gate{Name: g.Name}
-			if shadow {
-				g.Within = 0
-				answer = g.Await(ctx)
-			}
-			p.Gates = append(p.Gates, answer)
-		}
-		step.Actions = append(step.Actions, p)
+		step.Actions = append(step.Actions, v.action(ctx, a))
+		step.Commands = append(step.Commands, a.Commands...)
 	}
+	if len(step.Commands) == 0 {
+		step.Commands = v.plannedCommands(s)
+	}
+	step.Instances, step.Replaces = v.forecast.next(v.Plan.Plan, s, v.world.Nodes, actions)
 	return step, nil
+}
+
+func (v *previewer) action(ctx context.Context, a Action) PreviewAction {
+	p := PreviewAction{ID: a.ID, What: a.What, Group: a.Group, Node: a.Node, Writes: a.Writes, Commands: a.Commands, Gates: []PreviewGate{}}
+	for _, g := range evaluate(ctx, a.Gates, v.shadow) {
+		// A step that has to be confirmed is unknown until then.
+		p.Gates = append(p.Gates, PreviewGate{Gate: g, NotYet: g.Verdict == report.Fail || g.Verdict == report.Unknown && a.Confirm != ""})
+	}
+	for _, g := range v.custom {
+		p.Gates = append(p.Gates, PreviewGate{Gate: g, Custom: true})
+	}
+	return p
+}
+
+// plannedCommands returns the commands of a step whose actions name none. The plan's are what will run only via kops, and
+// not for a change to the spec, which Muster writes to the state store itself.
+func (v *previewer) plannedCommands(s plan.Planned) []string {
+	if lister, ok := v.Executor.(CommandLister); ok {
+		if commands := lister.Commands(s); commands != nil {
+			return commands
+		}
+	}
+	p := v.Plan.Problem
+	if p.Via != plan.Kops || len(s.How) == 0 || s.EditsSpec() && s.ID != plan.StepMakeBalancer {
+		return nil
+	}
+	return p.Commands(s.ID, plan.Workspace{})
 }
 
 // lacks returns what the executor lacks for the rest of a leg.

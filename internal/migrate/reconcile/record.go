@@ -39,7 +39,7 @@ type Record struct {
 }
 
 // ErrNoRun reports that the state store has no run of the cluster.
-var ErrNoRun = errors.New("no plan has been begun")
+var ErrNoRun = errors.New("no plan has been started")
 
 // Runs returns the IDs of all runs of a cluster, sorted.
 func Runs(ctx context.Context, s store.Store, cluster string) ([]string, error) {

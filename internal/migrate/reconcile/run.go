@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Run carries out a plan, or resumes where an earlier run of it ended or died. It
@@ -29,9 +30,9 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	cfg.Progress = redactedProgress{cfg.Progress}
 	name := cfg.Plan.Problem.Cluster
-	reason := fmt.Sprintf("plan %s, %s -> %s, %s", RunID(cfg.Plan), cfg.Plan.Problem.From, cfg.Plan.Problem.To, cfg.Direction)
+	reason := fmt.Sprintf("plan %s, %s, %s", RunID(cfg.Plan), describeModes(cfg.Plan.Problem), legNames[cfg.Direction])
 	if last, err := lock.Inspect(ctx, cfg.Store, LockKey(name)); err == nil && last.Abandoned(time.Now()) {
-		cfg.Progress.Note(fmt.Sprintf("the lock of %s has expired and was not released; seeing for %v whether it is renewed all the same", last.Owner, lock.WatchTime))
+		cfg.Progress.Note(fmt.Sprintf("the lock of %s has expired and was not released; waiting %s to make sure that it is not being renewed", last.Owner, words.Duration(lock.WatchTime)))
 	}
 	held, err := lock.Acquire(ctx, cfg.Store, LockKey(name), cfg.Owner, reason)
 	if err != nil {
@@ -147,16 +148,27 @@ func (d *driver) nothingLeft() (Result, bool) {
 	over := d.at.over()
 	switch {
 	case d.Direction == report.Forward && over == EndedDone:
-		return Result{Ended: EndedNothing, Why: "the plan has been carried out"}, true
+		return Result{Ended: EndedNothing, Why: "all steps of the plan are done"}, true
 	case d.Direction == report.Forward && len(d.Plan.Steps) == 0:
 		return Result{Ended: EndedNothing, Why: "the plan has no steps"}, true
 	case d.Direction == report.Abort && (over == EndedAborted || over == EndedReturned):
-		return Result{Ended: EndedNothing, Why: "the run is over: " + over}, true
+		return Result{Ended: EndedNothing, Why: "the run " + DescribeOver(over)}, true
 	case d.Direction == report.Back && d.at.leg.Number > 0 && d.at.reached <= d.To && !d.at.begun && d.at.legDone():
-		return Result{Ended: EndedNothing, Why: fmt.Sprintf("the cluster is where it was after step %d", d.at.reached)}, true
+		return Result{Ended: EndedNothing, Why: "the cluster is already in " + DescribeTarget(d.at.reached)}, true
 	}
 	return Result{}, false
 }
+
+// DescribeOver completes the sentence "the run ..." for a value of [Status.Over].
+func DescribeOver(over string) string {
+	return map[string]string{EndedDone: "has finished", EndedReturned: "was rolled back", EndedAborted: "was aborted"}[over]
+}
+
+// legNames name the directions of a run.
+var legNames = map[report.Direction]string{report.Forward: "migration", report.Back: "rollback", report.Abort: "abort"}
+
+// describeModes returns "gossip -> None".
+func describeModes(p plan.Problem) string { return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To) }
 
 // begin journals that a leg begins or is resumed.
 func (d *driver) begin(ctx context.Context, b report.Begun) error {
@@ -204,7 +216,12 @@ func (d *driver) end(ctx context.Context, r Result, err error) (Result, error) {
 		return r, context.Cause(d.alive)
 	}
 	if next, ok := d.next(); ok {
-		r.Step = fmt.Sprintf("%d of %d, %s", next.Number, len(d.at.leg.Steps), next.Title)
+		r.Step = fmt.Sprintf("%d of %d, %s", next.Number, d.stepCount(), next.Title)
+		r.StepNumber, r.StepID = next.Number, next.ID
+		r.CanRollBack = d.at.leg.Direction == report.Forward && canRollBack(d.Plan, d.at.reached)
+		if r.Ended == EndedStopped {
+			r.State = d.describeCluster(next)
+		}
 	}
 	r.Reached = d.at.reached
 	e := report.Ended{Why: r.Why, Availability: d.meter.Take()}
@@ -237,7 +254,7 @@ func (d *driver) look(ctx context.Context) error { return d.lookFor(ctx, 0) }
 func (d *driver) lookFor(ctx context.Context, timeout time.Duration) error {
 	w, err := retryFor(ctx, timeout, d.Executor.Look)
 	if err != nil {
-		return fmt.Errorf("look at %s: %w", d.cluster, err)
+		return fmt.Errorf("observe %s: %w", d.cluster, err)
 	}
 	d.world = w
 	d.Progress.Looked(w)

@@ -15,6 +15,6 @@ func (d *driver) checkSpecChangesKept() error {
 	if len(lost) == 0 || d.at.leg.Direction != report.Forward {
 		return nil
 	}
-	why := "the spec was reverted, perhaps by kops replace; muster reconcile spec-changes " + d.Called + " prints what it must have"
+	why := "the spec was reverted, perhaps by kops replace; muster reconcile spec-changes " + d.Called + " prints the changes that it needs"
 	return stop{Ended: EndedStopped, Why: why, Changed: lost}
 }

@@ -65,7 +65,7 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 			return d.finishStep(s)
 		}
 		if rounds[a.ID]++; rounds[a.ID] > maxRounds {
-			return stopf("%s was done %d times and is not done", a.What, maxRounds)
+			return stopf("action %q had no lasting effect after %d attempts; something may be reverting it", a.What, maxRounds)
 		}
 		switch err := d.performUnlessPaused(ctx, s, a); {
 		case errors.Is(err, errRollPaused), errors.Is(err, errWaited):
@@ -102,7 +102,7 @@ func (d *driver) checkUnchanged(s plan.Planned) error {
 		return err
 	}
 	if changed := d.Plan.Problem.ChangedByOthers(s.ID, d.at.facts, d.world.Facts); len(changed) > 0 {
-		return stop{Ended: EndedStopped, Why: "somebody else changed the cluster in the middle of the step", Changed: changed}
+		return stop{Ended: EndedStopped, Why: "something else changed the cluster during the step", Changed: changed}
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ const maxRounds = 3
 func (d *driver) nextAction(ctx context.Context, s plan.Planned, looked map[string]bool, timeout time.Duration) (Action, bool, error) {
 	left, err := retryFor(ctx, timeout, func(ctx context.Context) ([]Action, error) { return d.actions(ctx, s) })
 	if err != nil {
-		return Action{}, false, fmt.Errorf("lay out step %d, %s: %w", s.Number, s.ID, err)
+		return Action{}, false, fmt.Errorf("determine the actions of step %d (%s): %w", s.Number, s.ID, err)
 	}
 	for _, a := range left {
 		if !a.onlyChecks() || !looked[a.ID] {
@@ -168,17 +168,14 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	if err := d.checkSpecChangesKept(); err != nil {
 		return err
 	}
-	if changed := plan.Changed(d.at.facts, d.world.Facts); len(changed) > 0 {
-		return stop{Ended: EndedStopped, Why: "the cluster is not what the step before left", Changed: changed}
+	if changed := plan.ChangedBetweenSteps(d.at.facts, d.world.Facts); len(changed) > 0 {
+		return stop{Ended: EndedStopped, Why: "something else changed the cluster after the previous step", Changed: changed}
 	}
 	gates, err := d.needs(s)
 	if err != nil {
 		return err
 	}
-	if d.StepGates != nil && d.at.leg.Direction == report.Forward {
-		gates = append(gates, d.StepGates(s)...)
-	}
-	switch failure, err := d.checkGates(ctx, s, Action{}, append(gates, d.Gates...)); {
+	switch failure, err := d.checkGates(ctx, s, Action{}, slices.Concat(gates, d.stepGates(s), d.Gates)); {
 	case err != nil:
 		return err
 	case failure != "":

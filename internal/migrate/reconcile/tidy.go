@@ -67,7 +67,7 @@ func (d *driver) abandon(ctx context.Context, s plan.Planned, a Action, cleanUp 
 		return fmt.Errorf("clean up after %s: %w", a.What, err)
 	}
 	e := journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Action: a.ID, Result: EndedStopped}
-	return d.write(e, report.Outcome{Error: "not finished: the run changed its direction", Evidence: evidence})
+	return d.write(e, report.Outcome{Error: "left unfinished because of a rollback or an abort", Evidence: evidence})
 }
 
 // halfDoneActions returns a step's actions, those that are left and those that are done
@@ -84,9 +84,9 @@ func (d *driver) halfDoneActions(ctx context.Context, s plan.Planned) ([]Action,
 			return nil, err
 		}
 		if i.Node != "" {
-			return nil, fmt.Errorf("see what step %d, %s, has left half done: %w", s.Number, s.ID, err)
+			return nil, fmt.Errorf("find the unfinished actions of step %d (%s): %w", s.Number, s.ID, err)
 		}
 	}
-	d.Progress.Note("not tidied up after step " + s.ID + ": " + err.Error())
+	d.Progress.Note("could not clean up after step " + s.ID + ": " + err.Error())
 	return nil, nil
 }

@@ -19,7 +19,7 @@ func unholds(p plan.Problem, after int) bool {
 func withUnhold(steps []plan.Planned) []plan.Planned {
 	return append(steps, plan.Planned{
 		Number: len(steps) + 1, ID: plan.StepHoldAddresses, Back: true,
-		Title: "end the holding of the control plane's addresses", Why: "no worker goes there any more",
+		Title: "unassign the control plane's floating IPs", Why: "no worker uses them any more",
 		Gates: []string{}, Effects: []string{}, Meanwhile: []string{}, How: []string{},
 	})
 }
@@ -27,7 +27,7 @@ func withUnhold(steps []plan.Planned) []plan.Planned {
 // LeftBehind returns what the way back leaves of the steps behind it, as far as they were taken.
 func (c Config) LeftBehind() []string {
 	if unholds(c.Plan.Problem, c.To) {
-		return []string{"the reservations of the addresses, which keep them from other machines (step 1)"}
+		return []string{"the reservations of the floating IPs, which keep other instances from getting them (step 1)"}
 	}
 	return c.Plan.LeftBehind(c.To)
 }

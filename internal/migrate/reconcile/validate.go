@@ -13,7 +13,7 @@ type Validator interface {
 }
 
 // FailureAdvice follows a list of validation failures that were there before the migration.
-const FailureAdvice = "a rolling replacement waits for what concerns its nodes, and then stops; fix it first, or exempt a pod with --ignore-pod NAMESPACE/NAME"
+const FailureAdvice = "such failures can stop the replacement of nodes; fix them first, or exempt a pod with --ignore-pod NAMESPACE/NAME"
 
 // validate returns what fails validation before a migration begins, and nothing once it has begun.
 func (d *driver) validate(ctx context.Context) []report.Failure {

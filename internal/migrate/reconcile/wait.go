@@ -31,7 +31,7 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 			return false, stopBlind(ctx, err)
 		}
 		if c.Abort != nil && d.at.leg.Direction != report.Abort {
-			if err := d.writeNote(s, "abort", "abort asked for "+c.Abort.String()); err != nil {
+			if err := d.writeNote(s, "abort", "abort requested "+c.Abort.String()); err != nil {
 				return false, err
 			}
 			return false, stop{Ended: abortRequested}
@@ -41,34 +41,42 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 		case ended == "":
 			return waiting != "", d.noteContinuation(c, s, waiting != "")
 		case why != waiting:
-			if ended == EndedHolding {
-				d.adviseApproval(ctx, s)
-			}
-			if d.Wait {
-				d.Progress.Waiting(why, how)
-			}
-			if err := d.writeNote(s, ended, why); err != nil {
+			if err := d.announceWait(ctx, s, ended, why, how); err != nil {
 				return false, err
 			}
 			waiting = why
 		}
 		if !d.Wait {
-			return false, stop{Ended: ended, Why: why + "; " + how}
+			return false, stop{Ended: ended, Why: why + "; " + how, Prompt: d.prompt(ended)}
 		}
 		sleep(ctx, d.Poll)
 	}
 }
 
-func (d *driver) adviseApproval(ctx context.Context, s plan.Planned) {
-	adviser, ok := d.Executor.(ApprovalAdviser)
-	if !ok {
-		return
+// announceWait journals what the run waits for, and reports that if the process is going to wait.
+func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, how string) error {
+	note := approvalNote{NoteDetail: report.NoteDetail{What: why}}
+	if adviser, ok := d.Executor.(ApprovalAdviser); ok && ended == EndedHolding {
+		ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
+		defer cancel()
+		note.Advice = adviser.AdviseApproval(ctx, s)
 	}
-	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
-	defer cancel()
-	for _, line := range adviser.AdviseApproval(ctx, s) {
-		d.Progress.Note(line)
+	if err := d.write(journal.Entry{Kind: journal.Note, Step: report.StepKey(s), Result: ended}, note); err != nil || !d.Wait {
+		return err
 	}
+	if p := d.prompt(ended); p != nil {
+		how = strings.Join(p.Lines(d.Called, ""), "\n")
+	}
+	d.Progress.Waiting(why, how)
+	return nil
+}
+
+// prompt returns the prompt for the next step if the run waits for its approval, and otherwise nil.
+func (d *driver) prompt(ended string) *ApprovalPrompt {
+	if p, ok := (Record{Plan: d.Plan, Entries: d.journal.Entries()}).ApprovalPrompt(); ok && ended == EndedHolding {
+		return &p
+	}
+	return nil
 }
 
 // recheckApproval ends the run if a step's approval was withdrawn during the checks before the step, which can take minutes.
@@ -82,7 +90,8 @@ func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
 		return stopBlind(ctx, err)
 	}
 	if _, ok := c.Approval(d.at.leg.Number, s); !ok {
-		return stop{Ended: EndedHolding, Why: fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, ApproveCommand(d.Called, s))}
+		why := fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, ApproveCommand(d.Called, s))
+		return stop{Ended: EndedHolding, Why: why, Prompt: d.prompt(EndedHolding)}
 	}
 	return nil
 }
@@ -93,9 +102,9 @@ func (d *driver) waitReason(c Control, s plan.Planned) (ended, why, how string) 
 	_, approved := c.Approval(d.at.leg.Number, s)
 	switch {
 	case c.Paused != nil:
-		return EndedPaused, "paused " + c.Paused.String(), "resume it with: muster reconcile resume " + d.Called
+		return EndedPaused, "paused " + c.Paused.String(), "end the pause with: muster reconcile resume " + d.Called
 	case s.Hold && !d.at.begun && !approved:
-		return EndedHolding, fmt.Sprintf("step %d waits for approval: %s: %s%s", s.Number, s.Title, s.Why, DowntimeNotice(d.Plan.Problem, s.ID)),
+		return EndedHolding, fmt.Sprintf("step %d waits for approval: %s%s", s.Number, s.Title, DowntimeNotice(d.Plan.Problem, s.ID)),
 			"approve it with: " + ApproveCommand(d.Called, s)
 	}
 	return "", "", ""
@@ -120,18 +129,18 @@ func (d *driver) writeNote(s plan.Planned, result, what string) error {
 // awaitPerson reports that an action is a person's to do and, with Config.Wait,
 // waits until its gates pass, if they can.
 func (d *driver) awaitPerson(ctx context.Context, s plan.Planned, a Action, missing string) error {
-	verdict := report.Fail
+	verdict := `" failed: ` // see describeFailure
 	if a.Confirm != "" {
-		verdict = report.Unknown
+		verdict = `" could not be evaluated: `
 	}
-	_, reason, _ := strings.Cut(missing, fmt.Sprintf(": %s: ", verdict))
-	turn := stop{Ended: EndedHolding, Why: fmt.Sprintf("your turn: %s: %s", a.What, cmp.Or(reason, missing)), Confirm: a.Confirm}
+	_, reason, _ := strings.Cut(missing, verdict)
+	turn := stop{Ended: EndedHolding, Why: fmt.Sprintf("waiting for you: %s: %s", a.What, cmp.Or(reason, missing)), Confirm: a.Confirm}
 	advice := d.kubeconfigAdvice(s)
 	turn.Why += advice
 	if !d.Wait || a.Confirm != "" || advice != "" {
 		return turn
 	}
-	d.Progress.Waiting(turn.Why, "it goes on by itself once that is done")
+	d.Progress.Waiting(turn.Why, "the run continues by itself once that is done")
 	for sleep(ctx, d.Poll) {
 		if err := d.checkControl(ctx, s); err != nil {
 			return err

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile/child"
 	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -41,13 +42,13 @@ func Exec(text string) (reconcile.Gate, error) {
 	}
 	argv, err := splitWords(command)
 	if err != nil {
-		return reconcile.Gate{}, fmt.Errorf("gate %s: %w", name, err)
+		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
 	}
 	if len(argv) == 0 {
-		return reconcile.Gate{}, fmt.Errorf("gate %s: no command", name)
+		return reconcile.Gate{}, fmt.Errorf("check %s: no command", name)
 	}
 	if _, err := exec.LookPath(argv[0]); err != nil {
-		return reconcile.Gate{}, fmt.Errorf("gate %s: %w", name, err)
+		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
 	}
 	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: func(ctx context.Context) (report.Verdict, string) {
 		return runCommand(ctx, argv)
@@ -64,7 +65,7 @@ func runCommand(ctx context.Context, argv []string) (report.Verdict, string) {
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return report.Unknown, evidence(fmt.Sprintf("no answer within %v", checkTimeout), out.last)
+		return report.Unknown, evidence(fmt.Sprintf("the command did not finish within %s", words.Duration(checkTimeout)), out.last)
 	case err == nil:
 		return report.Pass, evidence("exit code 0", out.last)
 	case errors.As(err, &exit) && exit.ExitCode() == 1:

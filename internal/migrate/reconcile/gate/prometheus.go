@@ -38,14 +38,14 @@ func Prometheus(text string) (reconcile.Gate, error) {
 	u, err := url.Parse(base)
 	switch {
 	case err != nil, u != nil && (u.Host == "" || u.Scheme != "http" && u.Scheme != "https"):
-		return reconcile.Gate{}, fmt.Errorf("gate %s: its URL is not one of a Prometheus server; want http:// or https://", name)
+		return reconcile.Gate{}, fmt.Errorf("check %s: want the URL of a Prometheus server, starting with http:// or https://", name)
 	case q.text == "":
-		return reconcile.Gate{}, fmt.Errorf("gate %s: no query", name)
+		return reconcile.Gate{}, fmt.Errorf("check %s: no query", name)
 	}
 	q.user, u.User = u.User, nil
 	q.url = u.JoinPath("api/v1/query")
 	if q.holds, q.condition, err = parseCondition(rest[cut+1:]); err != nil {
-		return reconcile.Gate{}, fmt.Errorf("gate %s: %w", name, err)
+		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
 	}
 	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: q.check}, nil
 }
@@ -67,7 +67,7 @@ func parseCondition(text string) (holds func(float64) bool, says string, err err
 		if number, ok := strings.CutPrefix(text, op.sign); ok {
 			limit, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 			if err != nil {
-				return nil, "", fmt.Errorf("condition %q: %q is no number", text, strings.TrimSpace(number))
+				return nil, "", fmt.Errorf("condition %q: %q is not a number", text, strings.TrimSpace(number))
 			}
 			return func(v float64) bool { return op.holds(v, limit) }, text, nil
 		}
@@ -91,7 +91,7 @@ func (q query) check(ctx context.Context) (report.Verdict, string) {
 		return report.Unknown, err.Error()
 	}
 	if len(values) == 0 {
-		return report.Unknown, "the query has no sample; does the metric exist?"
+		return report.Unknown, "the query returned no samples; does the metric exist?"
 	}
 	for _, v := range values {
 		if !q.holds(v) { // NaN satisfies no condition but !=
@@ -126,7 +126,7 @@ func (q query) run(ctx context.Context) ([]float64, error) {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {
-		return nil, fmt.Errorf("read the answer of %s: %w", q.url.Host, err)
+		return nil, fmt.Errorf("read the response of %s: %w", q.url.Host, err)
 	}
 	return parseSamples(resp.Status, body)
 }
@@ -142,7 +142,7 @@ func parseSamples(status string, body []byte) ([]float64, error) {
 		} `json:"data"`
 	}
 	if err := json.Unmarshal(body, &answer); err != nil {
-		return nil, fmt.Errorf("%s, and no answer of a Prometheus server", status)
+		return nil, fmt.Errorf("%s, and the response is not from a Prometheus server", status)
 	}
 	if answer.Status != "success" {
 		return nil, fmt.Errorf("%s: %s", status, truncate(redact.Text(answer.Error)))
@@ -165,7 +165,7 @@ func parseSamples(status string, body []byte) ([]float64, error) {
 			points = append(points, s.Value)
 		}
 	default:
-		return nil, fmt.Errorf("the query answers a %s; want a vector or a scalar", truncate(answer.Data.ResultType))
+		return nil, fmt.Errorf("the query returns a %s; want a vector or a scalar", truncate(answer.Data.ResultType))
 	}
 	var values []float64
 	for _, p := range points {

@@ -1,0 +1,93 @@
+package migratecmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+const nothingChanged = "Nothing was changed."
+
+// verdict returns the last line of a dry run, and whether the run can start.
+func (d dryRun) verdict() (line string, ready bool) {
+	tally := d.tallyChecks()
+	if problems := d.problems(tally); len(problems) > 0 {
+		return fmt.Sprintf("Not ready: %s. %s", strings.Join(problems, ", "), nothingChanged), false
+	}
+	line = nothingChanged
+	if d.shadow {
+		line = fmt.Sprintf("Ready: no check failed (%d pass, %d not yet). %s", tally.passed, tally.notYet, line)
+	}
+	if len(d.Failing) > 0 {
+		line = "The cluster does not pass validation (see above). " + line
+	}
+	return line + " " + d.nextCommand(), true
+}
+
+// checkTally counts the results of checks.
+type checkTally struct{ passed, notYet, failed, unknown int }
+
+func (d dryRun) tallyChecks() (t checkTally) {
+	var all []reconcile.PreviewGate
+	for _, c := range d.Checks {
+		all = append(all, reconcile.PreviewGate{Gate: c})
+	}
+	for _, s := range d.Steps {
+		all = append(all, stepChecks(s)...)
+	}
+	for _, g := range all {
+		switch {
+		case g.NotYet:
+			t.notYet++
+		case g.Verdict == report.Pass:
+			t.passed++
+		case g.Verdict == report.Fail:
+			t.failed++
+		default:
+			t.unknown++
+		}
+	}
+	return t
+}
+
+// problems returns what keeps the run from starting, or would stop it.
+func (d dryRun) problems(t checkTally) (all []string) {
+	add := func(applies bool, problem string) {
+		if applies {
+			all = append(all, problem)
+		}
+	}
+	add(len(d.Lacks) > 0, console.Count(len(d.Lacks), "requirement is", "requirements are")+" missing")
+	add(t.failed > 0, words.Count(t.failed, "check")+" failed")
+	add(t.unknown > 0, words.Count(t.unknown, "check")+" could not be evaluated")
+	add(len(d.Changed) > 0, "something else has changed the cluster")
+	add(len(d.Steps) > 0 && d.Steps[0].Unknown != "", "the next step cannot be previewed")
+	add(d.Control.Paused != nil && d.Control.Abort == nil, "the run is paused")
+	return all
+}
+
+// nextCommand says what to type to do what the dry run shows.
+func (d dryRun) nextCommand() string {
+	how := "add --yes."
+	if d.shadow {
+		how = "use --yes instead of --shadow."
+	}
+	switch {
+	case d.Direction == report.Abort || d.Control.Abort != nil:
+		return "To abort the run, " + how
+	case d.Direction == report.Back:
+		return "To roll back, " + how
+	}
+	switch next := d.Steps[0]; {
+	case next.Number == 1 && !next.Begun:
+		return "To start, " + how
+	case next.Hold && !next.Approved && !next.Begun:
+		return fmt.Sprintf("Step %d waits for approval: %s", next.Number, reconcile.ApproveCommand(d.cfg.Called, plan.Planned{Number: next.Number}))
+	}
+	return "To resume, " + how
+}

@@ -1,0 +1,98 @@
+package migratecmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// waitError returns the error of a run that has exited to wait for the operator. Nothing has failed.
+func (o *reconcileOptions) waitError(r reconcile.Result, cfg reconcile.Config) error {
+	resume := strings.TrimSpace(o.resumeCommand(cfg.Direction) + " " + r.Confirm)
+	if p := r.Prompt; p != nil {
+		why, _, _ := strings.Cut(r.Why, "; ") // the prompt has the rest
+		return console.Findings{Err: fmt.Errorf("%s\n%s", why, reconcile.Rows(p.Lines(o.Args(), resume)))}
+	}
+	var rows reconcile.Rows
+	rows.Add("then resume", resume)
+	return console.Findings{Err: fmt.Errorf("%s\n%s", r.Why, rows)}
+}
+
+// stopError returns the error of a run that has stopped: what happened, what state the cluster is in, and what to type. Its
+// first line is complete by itself, since a fleet shows only that. Long evidence goes to w.
+func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconcile.Config) error {
+	_, title, _ := strings.Cut(r.Step, ", ") // which the only action of a step repeats
+	why, evidence, _ := strings.Cut(strings.TrimPrefix(r.Why, title+": "), "\n")
+	for _, line := range excerpt(evidence) {
+		fmt.Fprintln(w, "  "+line)
+	}
+	if len(r.Changed) > 0 {
+		why += " (" + strings.Join(r.Changed, "; ") + ")"
+	}
+	what := map[report.Direction]string{report.Back: "the rollback ", report.Abort: "the abort "}[cfg.Direction] + r.Ended
+	if r.StepID != "" {
+		what += fmt.Sprintf(" in step %d (%s)", r.StepNumber, r.StepID)
+	}
+	var rows reconcile.Rows
+	rows.Add("State", r.State...)
+	if len(r.Changed) > 0 {
+		rows.Add("Fix", "undo that change and resume, or abort and make a new plan")
+	}
+	rows = append(rows, "")
+	rows.Add("inspect", o.inspectCommands(r)...)
+	rows.Add("resume", o.resumeCommand(cfg.Direction))
+	if r.CanRollBack {
+		rows.Add("roll back", reconcile.RollbackCommand(o.Args()))
+	}
+	if len(r.Changed) > 0 && cfg.Direction != report.Abort {
+		rows.Add("abort", "muster reconcile abort "+o.Args()+" --yes")
+	}
+	return errors.New(what + ": " + why + "\n" + rows.String())
+}
+
+// inspectCommands returns commands that show more about a stop, and change nothing.
+func (o *reconcileOptions) inspectCommands(r reconcile.Result) []string {
+	commands := []string{"muster report cluster " + o.Args()}
+	if o.dir != "" {
+		return append(commands, "muster lab status "+o.Args())
+	}
+	commands = append(commands, o.kubectl()+" get nodes -o wide")
+	if reconcile.ReplacesNodes(r.StepID) {
+		commands = append(commands, o.kubectl()+" get pods -A -o wide")
+	}
+	return commands
+}
+
+// kubectl returns the start of a kubectl command for the verified context.
+func (o *reconcileOptions) kubectl() string {
+	command := "kubectl"
+	if o.kubeconfig != "" {
+		command += " --kubeconfig " + console.Quote(o.kubeconfig)
+	}
+	if o.context != "" {
+		command += " --context " + console.Quote(o.context)
+	}
+	return command
+}
+
+// excerpt shortens the evidence of a stopped action: to its beginning, which says what
+// was judged, and its end, the last lines of a machine's console. The journal has all of
+// it.
+func excerpt(evidence string) []string {
+	const begin, end = 4, 16
+	lines := strings.Split(strings.TrimRight(evidence, "\n"), "\n")
+	switch more := len(lines) - begin - end; {
+	case evidence == "":
+		return nil
+	case more > 1:
+		return slices.Concat(lines[:begin], []string{fmt.Sprintf("  ... %s; muster report has them all", words.Count(more, "line"))}, lines[len(lines)-end:])
+	}
+	return lines
+}

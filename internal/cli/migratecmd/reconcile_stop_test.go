@@ -1,0 +1,56 @@
+package migratecmd
+
+import (
+	"io"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+func TestAStopSaysWhatHappenedAndWhatToType(t *testing.T) {
+	var o reconcileOptions
+	o.Name, o.context, o.resumeArgs = "atlas.k8s.local", "atlas", " --context atlas"
+	for name, tt := range map[string]struct {
+		direction report.Direction
+		result    reconcile.Result
+		want      string
+	}{
+		"a canary": {
+			report.Forward,
+			reconcile.Result{StepNumber: 7, StepID: plan.StepCanary, Why: "i-0b51 is not Ready\nits console", State: []string{"one", "two"}, CanRollBack: true},
+			`stopped in step 7 (canary): i-0b51 is not Ready
+  State        one
+               two
+
+  inspect      muster report cluster atlas.k8s.local
+               kubectl --context atlas get nodes -o wide
+               kubectl --context atlas get pods -A -o wide
+  resume       muster reconcile cluster atlas.k8s.local --context atlas --yes
+  roll back    muster reconcile rollback atlas.k8s.local   (a dry run)`,
+		},
+		"a change during a rollback": {
+			report.Back,
+			reconcile.Result{StepNumber: 1, StepID: plan.StepUnsetNone, Why: "it changed", Changed: []string{"the spec"}, State: []string{"one"}},
+			`the rollback stopped in step 1 (unset-none): it changed (the spec)
+  State        one
+  Fix          undo that change and resume, or abort and make a new plan
+
+  inspect      muster report cluster atlas.k8s.local
+               kubectl --context atlas get nodes -o wide
+  resume       muster reconcile rollback atlas.k8s.local --context atlas --yes
+  abort        muster reconcile abort atlas.k8s.local --yes`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tt.result.Ended = reconcile.EndedStopped
+			got := o.stopError(io.Discard, tt.result, reconcile.Config{Direction: tt.direction})
+			if diff := cmp.Diff(tt.want, got.Error()); diff != "" {
+				t.Errorf("stop (-want +got):\n%s", diff)
+			}
+		})
+	}
+}

@@ -1,0 +1,81 @@
+package reconcile
+
+import (
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// forecast works out which instances the remaining steps replace. An executor knows only which are outdated now, and most
+// become outdated when an earlier step updates their launch template. The zero value is ready to use.
+type forecast struct {
+	updated map[cluster.Role]bool // an earlier step updates the role's launch templates
+	rolled  map[cluster.Role]bool // an earlier step replaces all outdated instances of the role
+	listed  []report.Machine      // by earlier steps
+}
+
+// next returns the running instances that the next step replaces, and how many it replaces in all. running is nil if the
+// executor sees no instances; actions are the step's as of now.
+func (f *forecast) next(pl plan.Plan, s plan.Planned, running []report.Machine, actions []Action) (instances []report.Machine, total int) {
+	if f.updated == nil {
+		f.updated, f.rolled = map[cluster.Role]bool{}, map[cluster.Role]bool{}
+	}
+	switch s.ID {
+	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld:
+		f.updated[cluster.RoleNode] = true
+	case plan.StepUpdateControlPlane:
+		f.updated[cluster.RoleControlPlane] = true
+	}
+	role := rolledRole(s.ID)
+	if role == "" {
+		return nil, 0
+	}
+	for _, a := range actions {
+		if m := (report.Machine{Group: a.Group, Name: a.Node}); a.Node != "" && !slices.Contains(instances, m) {
+			instances = append(instances, m)
+		}
+	}
+	// Without an update ahead the executor's answer is complete, unless the operator picks the instances.
+	known := !f.updated[role] && (len(instances) > 0 || s.Back || pl.Problem.Via != plan.Terraform)
+	if f.updated[role] && running != nil && replacesAll(pl, role) {
+		instances = slices.DeleteFunc(slices.Clone(running), func(m report.Machine) bool { return !hasRole(pl.Problem, m.Group, role) })
+		known = !f.rolled[role] // a second replacement is of instances that the first one launches
+	}
+	instances = f.claim(instances, s.ID == plan.StepCanary)
+	f.rolled[role] = f.rolled[role] || s.ID != plan.StepCanary
+	if known {
+		return instances, len(instances)
+	}
+	return instances, max(len(instances), s.Cost.Replaced)
+}
+
+// claim returns the instances that no earlier step replaces; for a canary, only the first of each group.
+func (f *forecast) claim(instances []report.Machine, canary bool) (claimed []report.Machine) {
+	taken, hasCanary := make(map[report.Machine]bool, len(f.listed)), map[string]bool{}
+	for _, m := range f.listed {
+		taken[m] = true
+	}
+	for _, m := range instances {
+		if !taken[m] && !hasCanary[m.Group] {
+			claimed, hasCanary[m.Group] = append(claimed, m), canary
+		}
+	}
+	f.listed = append(f.listed, claimed...)
+	return claimed
+}
+
+// replacesAll reports whether a plan replaces every node of a role. It may leave those that are already migrated.
+func replacesAll(pl plan.Plan, role cluster.Role) bool {
+	left := pl.Replaced.Workers
+	if role == cluster.RoleControlPlane {
+		left = pl.Replaced.ControlPlane
+	}
+	for _, g := range pl.Problem.Groups {
+		if g.Role == role {
+			left -= g.Size()
+		}
+	}
+	return left >= 0
+}

@@ -1,0 +1,167 @@
+package reconcile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// ApprovalPrompt is what an operator needs to know to approve a step. It follows from the plan and the journal alone.
+type ApprovalPrompt struct {
+	Step       int           `json:"step"`
+	ID         string        `json:"id"`
+	Title      string        `json:"title"`
+	Minutes    int           `json:"minutes"` // estimated
+	Downtime   plan.Downtime `json:"downtime,omitzero"`
+	NoRollback bool          `json:"noRollback,omitempty"` // once the step has started
+	// Replaced counts the nodes that were replaced so far.
+	Replaced NodeCount `json:"replaced"`
+	// Verified are the checks that have passed since the last node was replaced, oldest first.
+	Verified []PassedCheck `json:"verified"`
+	// CheckFirst is what the run cannot verify, for the operator to do.
+	CheckFirst []string `json:"checkFirst"`
+
+	canRollBack bool // before the step
+}
+
+// PassedCheck is the latest result of a check.
+type PassedCheck struct {
+	Name string    `json:"name"`
+	Step int       `json:"step"`
+	At   time.Time `json:"at"`
+}
+
+// approvalNote is the detail of the note that a run waits for approval. It keeps the executor's advice for commands that
+// cannot observe the cluster.
+type approvalNote struct {
+	report.NoteDetail
+	Advice []string `json:"advice,omitempty"`
+}
+
+// ApprovalPrompt returns the prompt for the run's next step; false unless that step waits for approval.
+func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
+	at, err := replay(r.Plan, r.Entries)
+	if err != nil || at.begun || at.leg.Done >= len(at.leg.Steps) {
+		return ApprovalPrompt{}, false
+	}
+	s := at.leg.Steps[at.leg.Done]
+	if _, approved := r.Control.Approval(at.leg.Number, s); approved || !s.Hold {
+		return ApprovalPrompt{}, false
+	}
+	done := summarize(r.Plan, at.leg, r.Entries)
+	return ApprovalPrompt{
+		Step: s.Number, ID: s.ID, Title: s.Title, Minutes: s.Cost.Minutes, Downtime: r.Plan.Problem.Downtime(s.ID),
+		NoRollback: !canRollBack(r.Plan, s.Number), canRollBack: canRollBack(r.Plan, at.reached),
+		Replaced: done.replaced, Verified: done.passed,
+		CheckFirst: append(checkFirst(r.Plan.Problem, s), journaledAdvice(r.Entries, s)...),
+	}, true
+}
+
+// canRollBack reports whether a plan has a rollback once a step has started.
+func canRollBack(f plan.File, step int) bool {
+	first := f.Headline().NoRollback
+	return step > 0 && (first == 0 || step < first)
+}
+
+// checkFirst returns what to check before a step that needs approval.
+func checkFirst(p plan.Problem, s plan.Planned) []string {
+	all := []string{"your workloads are healthy"}
+	if p.Via != plan.Lab {
+		all = append(all, "the cluster validates: kops validate cluster --name "+p.Cluster)
+	}
+	if !p.Downtime(s.ID).IsZero() {
+		all = append(all, "you have announced the API downtime")
+	}
+	switch s.ID {
+	case plan.StepNarrow:
+		all = append(all, "no workload relies on the IAM permissions that this step removes")
+	case plan.StepDropClassic:
+		all = append(all, "no kubeconfig or DNS record still points at the Classic Load Balancer")
+	case plan.StepScrub:
+		all = append(all, "every client of the API works, including CI", "nothing outside kOps uses an old launch template version")
+	}
+	return all
+}
+
+// journaledAdvice returns what the executor advised when the run last came to a step's approval, with the time.
+func journaledAdvice(entries []journal.Entry, s plan.Planned) []string {
+	for _, e := range slices.Backward(entries) {
+		var note approvalNote
+		if e.Kind != journal.Note || e.Result != EndedHolding || e.Step != report.StepKey(s) || detail(e, &note) != nil {
+			continue
+		}
+		for i, line := range note.Advice {
+			note.Advice[i] = fmt.Sprintf("%s (at %s)", line, clockTime(e.Time))
+		}
+		return note.Advice
+	}
+	return nil
+}
+
+func clockTime(t time.Time) string { return t.UTC().Format("15:04 MST") }
+
+// Lines returns the prompt as text. called identifies the cluster in commands. resume is the command that starts the run
+// again; empty while a process waits.
+func (p ApprovalPrompt) Lines(called, resume string) []string {
+	next := []string{
+		fmt.Sprintf("step %d (%s): %s", p.Step, p.ID, p.Title),
+		"about " + words.Minutes(max(p.Minutes, 1)) + ", no API downtime",
+	}
+	if !p.Downtime.IsZero() {
+		next[1] = "about " + words.Minutes(max(p.Minutes, 1))
+		next = append(next, "API downtime: "+p.Downtime.Description)
+	}
+	if p.NoRollback {
+		next = append(next, "no rollback afterwards")
+	}
+	var rows Rows
+	rows.Add("Verified", p.verified()...)
+	rows.Add("Next", next...)
+	rows.Add("Check first", p.CheckFirst...)
+	rows = append(rows, "")
+	rows.Add("approve", ApproveCommand(called, plan.Planned{Number: p.Step}))
+	if resume != "" {
+		rows.Add("then resume", resume)
+	}
+	if p.canRollBack {
+		rows.Add("roll back", RollbackCommand(called))
+	}
+	return rows
+}
+
+func (p ApprovalPrompt) verified() (lines []string) {
+	if p.Replaced != (NodeCount{}) {
+		lines = append(lines, p.Replaced.String()+" replaced")
+	}
+	for _, c := range p.Verified {
+		lines = append(lines, fmt.Sprintf("%s (step %d, %s)", c.Name, c.Step, clockTime(c.At)))
+	}
+	if len(lines) == 0 {
+		return []string{"nothing yet"}
+	}
+	return lines
+}
+
+// RollbackCommand returns the command that shows a rollback, with a remark that it changes nothing.
+func RollbackCommand(called string) string {
+	return "muster reconcile rollback " + called + "   (a dry run)"
+}
+
+// Rows are indented lines with a column of labels.
+type Rows []string
+
+// Add adds lines, the first of them beside a label.
+func (r *Rows) Add(label string, lines ...string) {
+	for _, line := range lines {
+		*r = append(*r, fmt.Sprintf("  %-11s  %s", label, line))
+		label = ""
+	}
+}
+
+func (r Rows) String() string { return strings.Join(r, "\n") }

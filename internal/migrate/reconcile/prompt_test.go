@@ -1,0 +1,136 @@
+package reconcile
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+type advisingExecutor struct{ Executor }
+
+func (advisingExecutor) AdviseApproval(_ context.Context, s plan.Planned) []string {
+	return []string{"advice on " + s.ID}
+}
+
+// addCheck gives the actions of steps a check that passes.
+func (s *scene) addCheck(names map[string]string) {
+	s.executor.hook = func(step string, a *Action) {
+		a.Gates = nil
+		if name, ok := names[step]; ok {
+			a.Gates = []Gate{answers(name, 0, func() (report.Verdict, string) { return report.Pass, "" })}
+		}
+	}
+}
+
+func TestAnApprovalPromptSaysWhatWasVerifiedWhatIsNextAndWhatToType(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene()
+		s.addCheck(map[string]string{
+			plan.StepAddPolicy: "the policy exists", plan.StepRollWorkers: "the node is Ready", plan.StepUpdateControlPlane: "a new node would join",
+		})
+		s.cfg.Executor = advisingExecutor{s.cfg.Executor}
+		r := s.run(t)
+		if r.Ended != EndedHolding || r.Prompt == nil {
+			t.Fatalf("ended %+v; want a prompt", r)
+		}
+		want := []string{
+			"  Verified     4 workers replaced",
+			"               the node is Ready (step 8, 00:00 UTC)",
+			"               a new node would join (step 10, 00:00 UTC)",
+			"  Next         step 12 (roll-control-plane): replace 3 control-plane nodes, one at a time",
+			"               about 30 min, no API downtime",
+			"  Check first  your workloads are healthy",
+			"               the cluster validates: kops validate cluster --name atlas.k8s.local",
+			"               advice on roll-control-plane (at 00:00 UTC)",
+			"",
+			"  approve      muster reconcile approve atlas --step 12",
+			"  then resume  RESUME",
+			"  roll back    muster reconcile rollback atlas   (a dry run)",
+		}
+		if diff := cmp.Diff(want, r.Prompt.Lines("atlas", "RESUME")); diff != "" {
+			t.Errorf("prompt (-want +got):\n%s", diff)
+		}
+		later, _ := s.record(t).ApprovalPrompt()
+		if diff := cmp.Diff(want, later.Lines("atlas", "RESUME")); diff != "" {
+			t.Errorf("prompt from the state store alone (-want +got):\n%s", diff)
+		}
+
+		s.say(t, func(c *Control) { c.Approve(1, s.plan.Steps[r.StepNumber-1], Request{By: "ann"}) })
+		if p, ok := s.record(t).ApprovalPrompt(); ok {
+			t.Errorf("an approved step has the prompt %+v", p)
+		}
+		last := s.run(t).Prompt
+		if text := strings.Join(last.Lines("atlas", ""), "\n"); !last.NoRollback || last.Replaced != (NodeCount{4, 3}) ||
+			!strings.Contains(text, "no rollback afterwards") || !strings.Contains(text, "roll back  ") || strings.Contains(text, "resume") {
+			t.Errorf("the last prompt is\n%s\nwant all nodes, the last chance to roll back, and no resume", text)
+		}
+	})
+}
+
+type waitingProgress struct {
+	noProgress
+	how chan string
+}
+
+func (p waitingProgress) Waiting(_, how string) { p.how <- how }
+
+func TestARunThatWaitsShowsThePrompt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, shown := newScene(), waitingProgress{how: make(chan string, 1)}
+		s.cfg.Wait, s.cfg.Progress = true, shown
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if r, _ := Run(ctx, s.cfg); r.Ended != EndedInterrupted {
+			t.Fatalf("ended %+v; want it to wait until it is interrupted", r)
+		}
+		p, _ := s.record(t).ApprovalPrompt()
+		if diff := cmp.Diff(p.Lines("atlas.k8s.local", ""), strings.Split(<-shown.how, "\n")); diff != "" {
+			t.Errorf("shown (-want +got):\n%s", diff)
+		}
+	})
+}
+
+func TestAStopSaysWhatStateTheClusterIsIn(t *testing.T) {
+	for step, want := range map[string][]string{
+		plan.StepExpose: {"0 of 14 steps done; step 1 is unfinished", "no node replaced so far"},
+		plan.StepUpdateWorkers: {
+			"5 of 14 steps done; step 6 is unfinished", "no node replaced so far",
+			"temporary changes not removed yet: keep-dns-controller, add-policy", urgency(plan.StepUpdateWorkers),
+		},
+		plan.StepRollControlPlane: {
+			"11 of 14 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1", urgency(plan.StepRollControlPlane),
+		},
+		plan.StepScrub: {"13 of 14 steps done; step 14 is unfinished", "4 workers and 3 control-plane nodes replaced so far"},
+	} {
+		t.Run(step, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScene()
+				s.release(t)
+				s.during(step, func(a *Action) {
+					a.Gates = []Gate{answers("it works", 0, func() (report.Verdict, string) { return report.Fail, "no" })}
+				})
+				r := s.run(t)
+				if diff := cmp.Diff(want, r.State); diff != "" {
+					t.Errorf("state (-want +got):\n%s", diff)
+				}
+				number := 1 + slices.IndexFunc(s.plan.Steps, func(p plan.Planned) bool { return p.ID == step })
+				if r.StepID != step || r.StepNumber != number {
+					t.Errorf("stopped in step %d (%s), want %d (%s)", r.StepNumber, r.StepID, number, step)
+				}
+				s.cfg.Direction = report.Back
+				p, err := DryRun(t.Context(), s.cfg, false)
+				if err != nil || r.CanRollBack != (p.Refused == "") {
+					t.Errorf("the stop offers a rollback: %v; its dry run is refused: %q, %v", r.CanRollBack, p.Refused, err)
+				}
+			})
+		})
+	}
+}

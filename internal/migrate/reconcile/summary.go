@@ -1,0 +1,163 @@
+package reconcile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// NodeCount counts nodes by role.
+type NodeCount struct {
+	Workers      int `json:"workers"`
+	ControlPlane int `json:"controlPlane"`
+}
+
+// String returns "6 workers and 1 control-plane node", or "no node".
+func (c NodeCount) String() string {
+	var parts []string
+	if c.Workers > 0 {
+		parts = append(parts, words.Count(c.Workers, "worker"))
+	}
+	if c.ControlPlane > 0 {
+		parts = append(parts, words.Count(c.ControlPlane, "control-plane node"))
+	}
+	if len(parts) == 0 {
+		return "no node"
+	}
+	return strings.Join(parts, " and ")
+}
+
+// rolledRole returns the role whose nodes a step replaces; empty if it replaces none.
+func rolledRole(stepID string) cluster.Role {
+	switch stepID {
+	case plan.StepCanary, plan.StepRollWorkers:
+		return cluster.RoleNode
+	case plan.StepRollControlPlane:
+		return cluster.RoleControlPlane
+	}
+	return ""
+}
+
+// ReplacesNodes reports whether a step is one of those that replace nodes.
+func ReplacesNodes(stepID string) bool { return rolledRole(stepID) != "" }
+
+// hasRole reports whether the plan knows an instance group with a role.
+func hasRole(p plan.Problem, group string, role cluster.Role) bool {
+	return slices.ContainsFunc(p.Groups, func(g plan.Group) bool { return g.Name == group && g.Role == role })
+}
+
+// summary is what the journal says about the current leg.
+type summary struct {
+	replaced NodeCount
+	// passed are the checks of actions whose latest result is a pass. Those from before the last replacement are
+	// left out: they were about other nodes.
+	passed []PassedCheck
+
+	counted    int             // replacements of the current step that are in replaced
+	unfinished map[string]bool // replacements, by the IDs of their actions
+}
+
+// summarize reads the entries of a leg. [replay] has accepted them, so a detail that cannot be read only says nothing.
+func summarize(f plan.File, leg Leg, entries []journal.Entry) summary {
+	sum := summary{passed: []PassedCheck{}, unfinished: map[string]bool{}}
+	current := false
+	for _, e := range entries {
+		if b := (report.Begun{}); e.Kind == journal.Begun && detail(e, &b) == nil {
+			current = b.Leg == leg.Number
+		}
+		if i := slices.IndexFunc(leg.Steps, func(s plan.Planned) bool { return report.StepKey(s) == e.Step }); current && i >= 0 {
+			sum.add(f.Problem, leg.Steps[i], e)
+		}
+	}
+	return sum
+}
+
+func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
+	var (
+		intent  report.Intent
+		check   report.Asked
+		outcome report.Outcome
+	)
+	done := e.Kind == journal.Outcome && e.Result == resultDone
+	switch {
+	case e.Kind == journal.Intent && detail(e, &intent) == nil && intent.Replaces > 0:
+		sum.unfinished[e.Action], sum.passed = true, sum.passed[:0]
+	case e.Kind == journal.Gate && e.Action != "" && detail(e, &check) == nil:
+		sum.passed = slices.DeleteFunc(sum.passed, func(c PassedCheck) bool { return c.Name == check.Name })
+		if e.Result == string(report.Pass) {
+			sum.passed = append(sum.passed, PassedCheck{Name: check.Name, Step: s.Number, At: e.Time})
+		}
+	case done && sum.unfinished[e.Action]:
+		delete(sum.unfinished, e.Action)
+		sum.count(s, 1)
+	case done && e.Action == "" && detail(e, &outcome) == nil:
+		// Where the operator replaces the nodes, only the end of the step tells which are gone.
+		gone := slices.DeleteFunc(outcome.Gone, func(m report.Machine) bool { return !hasRole(p, m.Group, rolledRole(s.ID)) })
+		if sum.counted == 0 {
+			sum.count(s, len(gone))
+		}
+		sum.counted = 0
+	}
+}
+
+func (sum *summary) count(s plan.Planned, n int) {
+	sum.counted += n
+	if rolledRole(s.ID) == cluster.RoleControlPlane {
+		sum.replaced.ControlPlane += n
+	} else {
+		sum.replaced.Workers += n
+	}
+}
+
+// describeCluster says what state a run that ends early leaves the cluster in, one fact a line. It goes by the journal, since
+// the cluster may be what cannot be observed.
+func (d *driver) describeCluster(s plan.Planned) []string {
+	leg := d.at.leg
+	started := "has not started"
+	if d.at.begun {
+		started = "is unfinished"
+	}
+	lines := []string{
+		fmt.Sprintf("%d of %s done; step %d %s", s.Number-1, words.Count(d.stepCount(), "step"), s.Number, started),
+		summarize(d.Plan, leg, d.journal.Entries()).replaced.String() + " replaced so far",
+	}
+	var nodes, temporary []string
+	for _, e := range d.at.open {
+		if i := (report.Intent{}); detail(e, &i) == nil && i.Replaces > 0 && i.Node != "" {
+			nodes = append(nodes, i.Node)
+		}
+	}
+	if len(nodes) > 0 {
+		lines = append(lines, "unfinished replacements: "+strings.Join(nodes, ", "))
+	}
+	for _, b := range d.at.bridges {
+		temporary = append(temporary, b.ID)
+	}
+	if len(temporary) > 0 {
+		lines = append(lines, "temporary changes not removed yet: "+strings.Join(temporary, ", "))
+	}
+	if risk := urgency(s.ID); risk != "" && len(d.at.open) > 0 {
+		lines = append(lines, risk)
+	}
+	return lines
+}
+
+// stepCount returns the number of the leg's last step.
+func (d *driver) stepCount() int { return d.at.leg.Steps[len(d.at.leg.Steps)-1].Number }
+
+// urgency says why a step should not stay unfinished for long; empty if it may.
+func urgency(stepID string) string {
+	switch stepID {
+	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepUpdateControlPlane, plan.StepRestoreWorkers, plan.StepRestoreControlPlane:
+		return "the update may be incomplete, and new nodes may be unable to join until it is finished or rolled back"
+	case plan.StepRollControlPlane:
+		return "a control-plane node may be down: check that first"
+	}
+	return ""
+}
