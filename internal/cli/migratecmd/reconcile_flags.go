@@ -92,7 +92,7 @@ func (m *flagMemory) restore(w io.Writer, h history, d report.Direction) error {
 func (m *flagMemory) checkComplete() error {
 	for _, f := range m.flags {
 		if f.lost {
-			return console.Usagef("the run had --%s, which is not stored in the state store because it may hold a secret; pass it again, or --%[1]s= to continue without it", f.Name)
+			return console.Usagef("the run had --%s, which is not stored in the state store because it may contain a secret; pass it again, or --%[1]s= to continue without it", f.Name)
 		}
 	}
 	return nil
