@@ -287,9 +287,9 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 	}{
 		{"nothing is lost", 0, nil, EndedDone, ""},
 		{"a gap that nobody notices", 500 * time.Millisecond, nil, EndedDone, ""},
-		{"a gap that somebody does", 5 * time.Second, nil, EndedStopped, "was the best path, and without an answer for 5"},
-		{"it does not come back", time.Hour, nil, EndedStopped, "no path works now"},
-		{"it cannot be measured", 0, errors.New("no route"), EndedStopped, "operator cannot measure: no route"},
+		{"a gap that somebody does", 5 * time.Second, nil, EndedStopped, "the best path, load-balancer, had no answer for 5 s"},
+		{"it does not come back", time.Hour, nil, EndedStopped, "the API is unreachable now"},
+		{"it cannot be measured", 0, errors.New("no route"), EndedStopped, "cannot probe the API from operator: no route"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

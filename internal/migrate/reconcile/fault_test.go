@@ -44,7 +44,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					a.Gates = []Gate{answers("the canary is a node", 5*time.Minute, func() (report.Verdict, string) { return report.Fail, "no node after 5 min" })}
 				})
 			},
-			ended: EndedStopped, why: `gate "the canary is a node": fail: no node after 5 min`,
+			ended: EndedStopped, why: `check "the canary is a node" failed: no node after 5 min`,
 			after: func(t *testing.T, s *scene) {
 				if len(s.executor.aborted) != 1 || len(s.backend.t.Replaced) != 0 {
 					t.Errorf("tidied up %v, replaced %v; want the canary alone tidied up, and nothing replaced", s.executor.aborted, s.backend.t.Replaced)
@@ -87,7 +87,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					a.Gates = append(a.Gates, answers("the API answers", time.Minute, func() (report.Verdict, string) { return report.Unknown, "connection refused" }))
 				})
 			},
-			ended: EndedStopped, why: "unknown: connection refused (after 1m0s)",
+			ended: EndedStopped, why: "could not be evaluated: connection refused (after 1 min)",
 		},
 		{
 			name: "a spec that is edited in the middle of a step stops it between two actions",
@@ -100,7 +100,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					}
 				})
 			},
-			ended: EndedStopped, why: "somebody else changed the cluster in the middle of the step",
+			ended: EndedStopped, why: "something else changed the cluster during the step",
 			after: func(t *testing.T, s *scene) {
 				if n := len(s.backend.t.Replaced); n != 3 { // two canaries, and the one during which it was edited
 					t.Errorf("%d places filled anew; want 3", n)
@@ -137,7 +137,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("expose", func(a *Action) { a.Do = func(context.Context, func(string)) error { return nil } })
 			},
-			ended: EndedStopped, why: "was done 3 times and is not done",
+			ended: EndedStopped, why: "had no lasting effect after 3 attempts",
 		},
 		{
 			name: "an action that does not end is ended, and stops",
@@ -147,7 +147,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					a.Do = func(ctx context.Context, _ func(string)) error { <-ctx.Done(); return ctx.Err() }
 				})
 			},
-			ended: EndedStopped, why: "not done after 1m0s",
+			ended: EndedStopped, why: "timed out after 1 min",
 		},
 		{
 			name: "a cluster that cannot be seen stops",
@@ -159,7 +159,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					}))
 				})
 			},
-			ended: EndedStopped, why: "look at atlas.k8s.local: 503 Service Unavailable",
+			ended: EndedStopped, why: "observe atlas.k8s.local: 503 Service Unavailable",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -226,7 +226,7 @@ func TestAPlanIsRefusedWhenTheClusterHasChangedSince(t *testing.T) {
 		if !errors.As(err, &refused) || len(refused.Changed) != 1 {
 			t.Fatalf("%v; want a refusal that says what changed", err)
 		}
-		if want := "make a new one: muster plan cluster atlas.k8s.local --state file:///srv/state --to none -o plan.yaml"; refused.Next != want {
+		if want := "make a new plan: muster plan cluster atlas.k8s.local --state file:///srv/state --to none -o plan.yaml"; refused.Next != want {
 			t.Errorf("next %q, want %q", refused.Next, want)
 		}
 		if ids, err := Runs(t.Context(), s.store, "atlas.k8s.local"); err != nil || len(ids) > 0 {

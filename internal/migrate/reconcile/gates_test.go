@@ -17,7 +17,7 @@ func TestACheckThatItsTimeoutCutsShortDoesNotHideTheReason(t *testing.T) {
 			}
 			return report.Unknown, "the launch template cannot be read"
 		}}
-		if got := g.Await(t.Context()); got.Verdict != report.Unknown || got.Reason != "the launch template cannot be read (after 1m3s)" {
+		if got := g.Await(t.Context()); got.Verdict != report.Unknown || got.Reason != "the launch template cannot be read (after 1 min 3 s)" {
 			t.Errorf("got %+v", got)
 		}
 	})

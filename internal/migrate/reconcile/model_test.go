@@ -57,13 +57,13 @@ func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 		if status, err := s.record(t).Status(lock.State{}); err != nil || status.Run != RunID(foreign) || status.Leg.Done != 0 {
 			t.Errorf("it is seen as %+v, %v", status, err)
 		}
-		const want = "made with model 0123456789ab"
+		const want = "cluster model 0123456789ab"
 		cfg := s.cfg
 		cfg.Plan = foreign
 		for name, direction := range map[string]report.Direction{"forward": report.Forward, "back": report.Back, "abort": report.Abort} {
 			cfg.Direction = direction
 			var fault *plan.FileError
-			if _, err := Run(t.Context(), cfg); !errors.As(err, &fault) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "finish it with muster 1.4.0") {
+			if _, err := Run(t.Context(), cfg); !errors.As(err, &fault) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "finish the run with muster 1.4.0") {
 				t.Errorf("%s: %v; want a fault of the plan", name, err)
 			}
 			if _, err := DryRun(t.Context(), cfg, true); !errors.As(err, &fault) {

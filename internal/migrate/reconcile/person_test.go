@@ -41,7 +41,7 @@ func TestAnActionForAPersonHoldsTheRunAndDoesNotFailIt(t *testing.T) {
 		do := s.byAPerson(t)
 		for range 2 {
 			r := s.run(t)
-			if r.Ended != EndedHolding || !strings.HasPrefix(r.Why, "your turn: ") || !strings.HasSuffix(r.Why, ": there is none; type kops update cluster") {
+			if r.Ended != EndedHolding || !strings.HasPrefix(r.Why, "waiting for you: ") || !strings.HasSuffix(r.Why, ": there is none; type kops update cluster") {
 				t.Fatalf("ended %+v; want that it is their turn, and what to type", r)
 			}
 		}
@@ -67,7 +67,10 @@ func TestAnActionThatOnlyAPersonCanConfirmEndsTheRun(t *testing.T) {
 					a.Confirm = "--confirmed expose"
 					a.Gates = []Gate{answers("it is done", 0, func() (report.Verdict, string) { return report.Unknown, "nobody has said so" })}
 				})
-				want := Result{Ended: EndedHolding, Step: "1 of 14, expose port 3988 on the load balancer", Reached: 1, Confirm: "--confirmed expose", Why: "your turn: expose port 3988 on the load balancer: nobody has said so"}
+				want := Result{
+					Ended: EndedHolding, Step: "1 of 14, add port 3988 to the NLB", StepNumber: 1, StepID: "expose", Reached: 1, CanRollBack: true,
+					Confirm: "--confirmed expose", Why: "waiting for you: add port 3988 to the NLB: nobody has said so",
+				}
 				if diff := cmp.Diff(want, s.run(t)); diff != "" {
 					t.Fatalf("(-want +got):\n%s", diff)
 				}

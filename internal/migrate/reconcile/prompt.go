@@ -17,6 +17,7 @@ type ApprovalPrompt struct {
 	Step       int           `json:"step"`
 	ID         string        `json:"id"`
 	Title      string        `json:"title"`
+	Why        string        `json:"why"`
 	Minutes    int           `json:"minutes"` // estimated
 	Downtime   plan.Downtime `json:"downtime,omitzero"`
 	NoRollback bool          `json:"noRollback,omitempty"` // once the step has started
@@ -56,7 +57,7 @@ func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
 	}
 	done := summarize(r.Plan, at.leg, r.Entries)
 	return ApprovalPrompt{
-		Step: s.Number, ID: s.ID, Title: s.Title, Minutes: s.Cost.Minutes, Downtime: r.Plan.Problem.Downtime(s.ID),
+		Step: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Minutes: s.Cost.Minutes, Downtime: r.Plan.Problem.Downtime(s.ID),
 		NoRollback: !canRollBack(r.Plan, s.Number), canRollBack: canRollBack(r.Plan, at.reached),
 		Replaced: done.replaced, Verified: done.passed,
 		CheckFirst: append(checkFirst(r.Plan.Problem, s), journaledAdvice(r.Entries, s)...),
@@ -109,14 +110,11 @@ func clockTime(t time.Time) string { return t.UTC().Format("15:04 MST") }
 // Lines returns the prompt as text. called identifies the cluster in commands. resume is the command that starts the run
 // again; empty while a process waits.
 func (p ApprovalPrompt) Lines(called, resume string) []string {
-	next := []string{
-		fmt.Sprintf("step %d (%s): %s", p.Step, p.ID, p.Title),
-		"about " + words.Minutes(max(p.Minutes, 1)) + ", no API downtime",
-	}
+	downtime := "no API downtime"
 	if !p.Downtime.IsZero() {
-		next[1] = "about " + words.Minutes(max(p.Minutes, 1))
-		next = append(next, "API downtime: "+p.Downtime.Description)
+		downtime = "API downtime: " + p.Downtime.Description
 	}
+	next := []string{fmt.Sprintf("step %d (%s): %s", p.Step, p.ID, p.Title), p.Why, "takes about " + words.Minutes(max(p.Minutes, 1)) + "; " + downtime}
 	if p.NoRollback {
 		next = append(next, "no rollback afterwards")
 	}
