@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -59,4 +60,51 @@ func TestAWSARunIsNotResumedInAnotherAccount(t *testing.T) {
 		muster(cli.ExitUsage, "began in AWS account 111111111111, and these credentials are for 123456789012", strings.Fields("reconcile "+command)...)
 	}
 	muster(cli.ExitOK, "1 entry", "journal")
+}
+
+func TestAWSADryRunOfAnUntouchedClusterSaysWhatEachStepWillDo(t *testing.T) {
+	name, path := awstest.LoadSample(t, awstest.Start(t), "gossip-1.35").Name, filepath.Join(t.TempDir(), "plan.json")
+	t.Setenv("KUBECONFIG", os.DevNull)
+	t.Setenv("KOPS", "")
+	t.Setenv("PATH", t.TempDir())
+	muster := func(args ...string) string {
+		t.Helper()
+		var out, errs bytes.Buffer
+		if code := cli.Main(append(args, name, "--state", "s3://kops-state"), strings.NewReader(""), &out, &errs); code != cli.ExitOK {
+			t.Fatalf("muster %s: exit %d\n%s%s", strings.Join(args, " "), code, &out, &errs)
+		}
+		t.Logf("muster %s\n%s", strings.Join(args, " "), &out)
+		return out.String()
+	}
+	expect := func(text string, patterns ...string) {
+		t.Helper()
+		for _, pattern := range patterns {
+			if !regexp.MustCompile("(?m)" + pattern).MatchString(text) {
+				t.Errorf("no match for %q", pattern)
+			}
+		}
+	}
+	planned, _, _ := strings.Cut(muster("plan", "cluster", "-o", path), "\n")
+	_, headline, _ := strings.Cut(planned, " for ")
+
+	dry := muster("reconcile", "cluster", "--plan", path)
+	expect(dry,
+		`\ADry run\. `+regexp.QuoteMeta(headline)+`$`,
+		`^ +kops update cluster .*--instance-group-roles=node --yes$`,
+		`^ +- spec.topology.dns.type: Private\n +\+ spec.topology.dns.type: None$`,
+		`^ +~ launch template nodes-us-east-1a`,
+		`\(canary\)\n(?: {7}.*\n)* +-/\+ 1 instance of nodes-us-east-1a: i-\w+$`,
+		`\(scrub\)  \[needs approval; no rollback afterwards\]\n(?: {7}.*\n)* +- launch template version`,
+		`^missing   .*kops`,
+		`^Not ready: 2 requirements are missing\. Nothing was changed\.\n\z`)
+	if strings.Contains(dry, "nothing to do") || strings.Contains(dry, "add --yes") {
+		t.Error("the dry run says that a step has nothing to do, or suggests --yes")
+	}
+	expect(muster("reconcile", "cluster", "--plan", path, "-o", "json"), `"instances": \[`, `"specDiff": \[`, `"changes": \[`, `"noRollback": true`, `"ready": false`)
+
+	shadow := muster("reconcile", "cluster", "--plan", path, "--shadow")
+	expect(shadow, `^ +not yet   the control plane's launch templates`, `^ +not yet   spec.topology.dns.type is None`, `^missing   .*kops`, `^Not ready: .*\n\z`)
+	if failed := regexp.MustCompile(`(?m)^ *failed .*`).FindString(shadow); failed != "" {
+		t.Errorf("an untouched cluster has %q", failed)
+	}
 }

@@ -63,7 +63,7 @@ func TestAStepThatMusterBeganIsNotLeftToTheOperator(t *testing.T) {
 		begun             bool
 		want              string
 	}{
-		{"in a step", "--terraform=tofu", "--terraform=", true, "step 5 (canary) was begun with --terraform"},
+		{"in a step", "--terraform=tofu", "--terraform=", true, "step 5 (canary) was started with --terraform"},
 		{"between steps", "--terraform=tofu", "--terraform=", false, ""},
 		{"the flag is remembered", "--terraform=tofu", "--target-dir=out", true, ""},
 		{"muster takes over", "--target-dir=out", "--terraform=tofu", true, ""},
