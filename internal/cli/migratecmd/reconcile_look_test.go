@@ -83,7 +83,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 	if done, err := look(world(nil)); done != cloud.Yes || err != nil {
 		t.Errorf("exposed: %s, %v; want yes", done, err)
 	}
-	if _, err := look(world(errors.New("no kubeconfig"))); err == nil || !strings.Contains(err.Error(), "(--kubeconfig): no kubeconfig") {
+	if _, err := look(world(errors.New("no kubeconfig"))); err == nil || !strings.Contains(err.Error(), "(check --kubeconfig): no kubeconfig") {
 		t.Errorf("got %v; want why it cannot be told, and what to give", err)
 	}
 }
