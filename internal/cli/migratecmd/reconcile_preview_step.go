@@ -71,7 +71,7 @@ func (d dryRun) actionLines(s reconcile.PreviewStep) (lines []string) {
 	for _, a := range s.Actions {
 		listed := slices.Contains(s.Instances, report.Machine{Group: a.Group, Name: a.Node})
 		switch {
-		case a.What == s.Title:
+		case a.What == s.Title, a.Writes != "":
 		case a.Node != "" && reconcile.ReplacesNodes(s.ID) && (!listed || d.Direction == report.Forward):
 		case a.Node != "" && !strings.Contains(a.What, a.Node):
 			lines = append(lines, a.Node+": "+a.What)
@@ -93,11 +93,11 @@ func changeLines(changes []reconcile.Change) (lines []string) {
 	return lines
 }
 
-// documentLines returns the documents that a step writes, each once.
+// documentLines returns the documents that a step writes, each below the action that writes it.
 func documentLines(s reconcile.PreviewStep) (lines []string) {
-	for i, a := range s.Actions {
-		if slices.ContainsFunc(s.Actions[:i], func(b reconcile.PreviewAction) bool { return b.Writes == a.Writes }) {
-			continue
+	for _, a := range s.Actions {
+		if a.Writes != "" && a.What != s.Title {
+			lines = append(lines, a.What+":")
 		}
 		for line := range strings.Lines(a.Writes) {
 			lines = append(lines, "  "+strings.TrimSuffix(line, "\n"))
