@@ -65,13 +65,13 @@ func (cfg Config) Alias(name string) (kubeconfig string, remove func(), err erro
 	}
 	file, err := os.CreateTemp("", "muster-context-")
 	if err != nil {
-		return "", nil, fmt.Errorf("pass on context %q: %w", cfg.Context, err)
+		return "", nil, fmt.Errorf("write a temporary kubeconfig for context %q: %w", cfg.Context, err)
 	}
 	remove = func() { _ = os.Remove(file.Name()) } // one that stays does no harm
 	_, err = file.Write(data)
 	if err = errors.Join(err, file.Close()); err != nil {
 		remove()
-		return "", nil, fmt.Errorf("pass on context %q: %w", cfg.Context, err)
+		return "", nil, fmt.Errorf("write a temporary kubeconfig for context %q: %w", cfg.Context, err)
 	}
 	return file.Name() + string(filepath.ListSeparator) + files, remove, nil // the first file that defines a name wins
 }

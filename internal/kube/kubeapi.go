@@ -19,6 +19,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
+
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Config selects the cluster.
@@ -34,7 +36,7 @@ type ConfigError struct{ err error }
 
 // Error implements error.
 func (e *ConfigError) Error() string {
-	return fmt.Sprintf("kubeconfig: %v; give a file with --kubeconfig or $KUBECONFIG, and --context", e.err)
+	return fmt.Sprintf("kubeconfig: %v; select the cluster with --kubeconfig or $KUBECONFIG, and --context", e.err)
 }
 
 // Unwrap implements error.
@@ -51,7 +53,7 @@ func (e *StatusError) NotFound() bool { return e.Code == http.StatusNotFound }
 
 // Error implements error.
 func (e *StatusError) Error() string {
-	return fmt.Sprintf("the API server answers %d: %s", e.Code, e.Message)
+	return fmt.Sprintf("the API server returned HTTP %d: %s", e.Code, e.Message)
 }
 
 // Denied reports whether the credentials do not allow the request.
@@ -113,10 +115,10 @@ func (c *Client) Get(ctx context.Context, path string, query url.Values, limit i
 	case err != nil:
 		return err
 	case int64(len(body)) > limit:
-		return fmt.Errorf("the answer of the API server has more than %d bytes", limit)
+		return fmt.Errorf("the API server's response is larger than %s bytes", words.Thousands(int(limit)))
 	}
 	if err := json.Unmarshal(body, answer); err != nil {
-		return fmt.Errorf("the answer of the API server is not what was asked for: %w", err)
+		return fmt.Errorf("decode the API server's response: %w", err)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func (g *Gateway) Dial(ctx context.Context, addr netip.AddrPort) (net.Conn, erro
 			return c, nil
 		}
 	}
-	return nil, fmt.Errorf("reach %s through the API server: no pod of %s with hostNetwork runs on a node with that address", addr, namespace)
+	return nil, fmt.Errorf("reach %s through the API server: no node with that address runs a hostNetwork pod in %s", addr, namespace)
 }
 
 func (g *Gateway) forward(ctx context.Context, p Pod, addr netip.AddrPort) (net.Conn, error) {
@@ -112,7 +112,7 @@ func (g *Gateway) dialSPDY(ctx context.Context, at string) (httpstream.Connectio
 	}
 	if got := resp.Header.Get(httpstream.HeaderProtocolVersion); got != clientportforward.PortForwardProtocolV1Name {
 		closeTunnel(conn)
-		return nil, fmt.Errorf("the API server speaks %q, not %q", got, clientportforward.PortForwardProtocolV1Name)
+		return nil, fmt.Errorf("the API server uses the port-forward protocol %q, not %q", got, clientportforward.PortForwardProtocolV1Name)
 	}
 	return conn, nil
 }

@@ -43,10 +43,10 @@ func Open(ctx context.Context, cfg kube.Config) (*Gateway, error) {
 	defer client.Close()
 	g := &Gateway{config: client.Rest, base: client.Base}
 	if g.pods, err = list(ctx, client); err != nil {
-		return nil, fmt.Errorf("list pods of %s at %s: %w", namespace, g.base.Host, err)
+		return nil, fmt.Errorf("list pods in %s at %s: %w", namespace, g.base.Host, err)
 	}
 	if len(g.pods) == 0 {
-		return nil, fmt.Errorf("list pods of %s at %s: none runs with hostNetwork, so none leads to a node", namespace, g.base.Host)
+		return nil, fmt.Errorf("list pods in %s at %s: no running pod uses hostNetwork, so a port-forward cannot reach any node", namespace, g.base.Host)
 	}
 	return g, nil
 }
@@ -81,7 +81,7 @@ func list(ctx context.Context, client *kube.Client) ([]Pod, error) {
 	var refused *kube.StatusError
 	switch {
 	case errors.As(err, &refused) && refused.Denied():
-		return nil, fmt.Errorf("%w; it takes list on pods and create on pods/portforward in %s", err, namespace)
+		return nil, fmt.Errorf("%w; you need the permissions list on pods and create on pods/portforward in %s", err, namespace)
 	case err != nil:
 		return nil, err
 	}

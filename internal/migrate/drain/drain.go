@@ -35,6 +35,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Config configures a drain.
@@ -118,7 +119,7 @@ func Node(ctx context.Context, c Config, name string, say func(line string)) err
 	defer cancel()
 	switch err := Cordon(within, c.Client, name); {
 	case apierrors.IsNotFound(err):
-		say("node " + name + " is gone; nothing to drain")
+		say("node " + name + " no longer exists; nothing to drain")
 		return nil
 	case err != nil:
 		return err
@@ -134,19 +135,19 @@ func Node(ctx context.Context, c Config, name string, say func(line string)) err
 	case err == nil:
 		return nil
 	case errors.Is(context.Cause(draining), errNodeGone):
-		say("node " + name + " has gone meanwhile; nothing left to drain")
+		say("node " + name + " was deleted during the drain; nothing left to drain")
 		return nil
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	case within.Err() != nil:
-		err = fmt.Errorf("not done after %v", c.Timeout.Round(time.Millisecond))
+		err = fmt.Errorf("timed out after %s", words.Duration(c.Timeout))
 	}
 	// ctx may be over; what blocked is worth listing all the same.
 	diagnosis, stop := context.WithTimeout(context.WithoutCancel(ctx), diagnosisTimeout)
 	defer stop()
 	remaining, listErr := d.remaining(diagnosis)
 	if listErr != nil {
-		err = fmt.Errorf("%w (what is left: %w)", err, listErr)
+		err = fmt.Errorf("%w (the remaining pods are unknown: %w)", err, listErr)
 	}
 	return &BlockedError{Node: name, Pods: remaining, Err: err}
 }
@@ -192,7 +193,7 @@ func (d *drainer) evict(ctx context.Context) error {
 	var evictions sync.WaitGroup
 	for n, p := range pods {
 		if metav1.GetControllerOf(&p) == nil {
-			d.sayf("%s/%s belongs to no controller: nothing recreates it elsewhere", p.Namespace, p.Name)
+			d.sayf("pod %s/%s has no controller, so it will not be recreated after its eviction", p.Namespace, p.Name)
 		}
 		evictions.Go(func() { errs[n] = d.evictPod(ctx, p) })
 	}
@@ -299,7 +300,7 @@ func (d *drainer) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 		}
 		reported = time.Now()
 		if remaining, err := d.remaining(ctx); err == nil && len(remaining) > 0 {
-			d.sayf("waiting for %d pods, first %s", len(remaining), remaining[0])
+			d.sayf("node %s still has %s to evict, such as %s", d.node, words.Count(len(remaining), "pod"), remaining[0])
 		}
 	}
 }

@@ -37,7 +37,7 @@ func MarkScheduled(ctx context.Context, client typed.Client, name string, schedu
 		return map[string]any{}, map[string]any{"taints": taints}
 	})
 	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("mark node %s: %w", name, err)
+		return fmt.Errorf("update the taints of node %s: %w", name, err)
 	}
 	return nil
 }

@@ -11,10 +11,17 @@ import (
 	"github.com/muster-dev/muster/internal/words"
 )
 
+// Successor is what is known about the next instance of a control-plane group.
+type Successor struct {
+	audit.Successor
+	// Unreadable says why the files that it reads at boot could not be listed; empty if they were.
+	Unreadable string
+}
+
 // Successors evaluates whether the next instance of each of some control-plane groups can boot, by group. osImages holds what
-// the Nodes report as their operating system, by instance ID. A read that is denied is not checked; any other that fails is an
-// error, since a retry may succeed.
-func (c *Cluster) Successors(ctx context.Context, groups []cloud.Group, osImages map[string]string) (map[string]audit.Successor, error) {
+// the Nodes report as their operating system, by instance ID. A read that fails is an error, since a retry may succeed,
+// unless it is denied. The AMI then counts as not checked: the IAM policy of earlier releases lacks ec2:DescribeImages.
+func (c *Cluster) Successors(ctx context.Context, groups []cloud.Group, osImages map[string]string) (map[string]Successor, error) {
 	var ids []string
 	for _, g := range groups {
 		ids = append(ids, g.Template.Image)
@@ -25,9 +32,9 @@ func (c *Cluster) Successors(ctx context.Context, groups []cloud.Group, osImages
 	}
 	in := c.Audit()
 	in.Inspection = audit.Inspection{Images: images, OSImages: osImages}
-	all, index := map[string]audit.Successor{}, c.newObjectIndex()
+	all, index := map[string]Successor{}, c.newObjectIndex()
 	for _, g := range groups {
-		s := in.Successor(g)
+		s := Successor{Successor: in.Successor(g)}
 		if denied != nil {
 			s.NotChecked = append(s.NotChecked, "whether the AMI still exists: "+words.Line(denied.Error()))
 		}
@@ -41,7 +48,7 @@ func (c *Cluster) Successors(ctx context.Context, groups []cloud.Group, osImages
 
 // checkBootObjects adds to s which of the objects that a group's node configuration names are missing. Unlike the audit it never
 // assumes a partial copy of the state store: a control-plane node is about to be terminated.
-func (x objectIndex) checkBootObjects(ctx context.Context, g cloud.Group, s *audit.Successor) error {
+func (x objectIndex) checkBootObjects(ctx context.Context, g cloud.Group, s *Successor) error {
 	c := x.cluster
 	if at := slices.IndexFunc(c.Gaps, func(gap cloud.Gap) bool { return gap.What == nodeConfiguration && gap.Subject == g.Name }); at >= 0 {
 		return errors.New(c.Gaps[at].String())
@@ -50,9 +57,7 @@ func (x objectIndex) checkBootObjects(ctx context.Context, g cloud.Group, s *aud
 	if err != nil {
 		return err
 	}
-	if objects.Unread != "" {
-		s.NotChecked = append(s.NotChecked, "whether the objects exist that it reads at boot: "+objects.Unread)
-	}
+	s.Unreadable = objects.Unread
 	for _, url := range objects.Elsewhere {
 		s.NotChecked = append(s.NotChecked, "whether "+url+" exists: it is outside the cluster's folder of the state store")
 	}

@@ -3,6 +3,8 @@ package roll
 import (
 	"fmt"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // verb is the kind of an action. An outdated instance goes through detach (with surge only), deregister, drain and
@@ -41,8 +43,14 @@ func (a action) String() string {
 	id := a.instance.ID
 	switch a.verb {
 	case detach:
-		return fmt.Sprintf("detaching %s: %s launches a replacement, and its load balancers stop sending to %s", id, a.group, id)
+		if a.instance.Karpenter {
+			return fmt.Sprintf("creating a NodeClaim, so that Karpenter launches a replacement for %s in %s", id, a.group)
+		}
+		return fmt.Sprintf("detaching %s from %s: Auto Scaling launches a replacement, and the group's load balancers stop sending traffic to %[1]s", id, a.group)
 	case deregister:
+		if a.instance.StaysRegistered {
+			return "preparing to drain " + id + ", which stays registered with its load balancers until it is terminated"
+		}
 		return "deregistering " + id + " from its load balancers"
 	case drain:
 		return "draining node " + a.instance.Node.Name
@@ -59,7 +67,7 @@ func (a action) String() string {
 func summarize(items []string, separator string) string {
 	const most = 3
 	if len(items) > most {
-		return fmt.Sprintf("%s%sand %d more", strings.Join(items[:most], separator), separator, len(items)-most)
+		return fmt.Sprintf("%s%sand %s more", strings.Join(items[:most], separator), separator, words.Thousands(len(items)-most))
 	}
 	return strings.Join(items, separator)
 }

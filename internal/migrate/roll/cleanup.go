@@ -105,7 +105,7 @@ func (r *Roll) CleanUp(ctx context.Context) (note string, err error) {
 		errs = append(errs, r.taint(ctx, c.untaint, false))
 	}
 	if len(detached) > 0 {
-		note = fmt.Sprintf("still running, but detached from their instance groups because replacements have registered: %s; the next run continues with them", summarize(detached, ", "))
+		note = fmt.Sprintf("old instances that keep running, because their replacements have registered: %s; a resumed run finishes replacing them", summarize(detached, ", "))
 	}
 	return note, errors.Join(errs...)
 }
@@ -114,7 +114,7 @@ func (r *Roll) CleanUp(ctx context.Context) (note string, err error) {
 func (r *Roll) confirmTermination(ctx context.Context, id string) (bool, error) {
 	v := r.observe(ctx)
 	if v.Unknown != "" {
-		return false, fmt.Errorf("%s is not terminated: %s", id, v.Unknown)
+		return false, fmt.Errorf("%s was not terminated: %s", id, v.Unknown)
 	}
 	for _, g := range v.groups {
 		at := slices.IndexFunc(g.members, func(i *instanceView) bool { return i.ID == id })
@@ -131,5 +131,5 @@ func (r *Roll) confirmTermination(ctx context.Context, id string) (bool, error) 
 		err := r.Supervisor.CheckLock(ctx)
 		return err == nil, err
 	}
-	return false, fmt.Errorf("%s is not terminated: the cloud no longer lists it", id)
+	return false, fmt.Errorf("%s was not terminated: the cloud no longer lists it", id)
 }

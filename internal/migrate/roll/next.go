@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // decision is what a roll does next.
@@ -32,21 +33,21 @@ func next(v *view) decision {
 	stalled := idle && v.Time.Sub(v.history.progressed) >= v.JoinTimeout+v.MinReady
 	switch {
 	case v.Unknown != "" && stalled:
-		return decision{stop: fmt.Sprintf("the cluster could not be observed within %v: %s", v.JoinTimeout, v.Unknown)}
+		return decision{stop: fmt.Sprintf("the cluster could not be observed within %s: %s", words.Duration(v.JoinTimeout), v.Unknown)}
 	case v.Unknown != "":
 		return decision{waiting: v.Unknown}
 	case v.Fatal != "":
 		return decision{stop: v.Fatal}
 	}
 	timedOut := func(failures []Failure) decision {
-		return decision{stop: fmt.Sprintf("the cluster did not pass validation within %v: %s", v.JoinTimeout, v.describe(failures))}
+		return decision{stop: fmt.Sprintf("the cluster did not pass validation within %s: %s", words.Duration(v.JoinTimeout), v.describe(failures))}
 	}
 	if overdue := v.overdue(); len(overdue) > 0 {
 		return timedOut(overdue)
 	}
 	for _, g := range v.groups {
 		if g.rolled && v.history.outdatedInARow[g.Name] > maxOutdatedInARow {
-			return decision{stop: "the new instances of " + g.Name + " are outdated, too, so the replacement would never end"}
+			return decision{stop: g.Name + " keeps launching outdated instances, so the replacement would never end; check which launch template version it uses"}
 		}
 	}
 	blockers := v.blockers()
@@ -63,7 +64,7 @@ func next(v *view) decision {
 	case idle && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinished() > 0 }):
 		return decision{paused: true}
 	case stalled && len(pending) == 0:
-		return decision{stop: fmt.Sprintf("no replacement has advanced for %v; a new node may keep failing soon after it passes validation", v.JoinTimeout)}
+		return decision{stop: fmt.Sprintf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", words.Duration(v.JoinTimeout))}
 	case stalled:
 		return timedOut(pending)
 	}

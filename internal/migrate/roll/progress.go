@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Progress is how far a roll has come.
@@ -16,9 +17,9 @@ type Progress struct {
 }
 
 func (p Progress) String() string {
-	text := fmt.Sprintf("%d of %d nodes are up to date", p.Done, p.Total)
+	text := fmt.Sprintf("%s of %s nodes are up to date", words.Thousands(p.Done), words.Thousands(p.Total))
 	if p.Left > 0 {
-		text += fmt.Sprintf(", about %.0f min left", max(p.Left.Minutes(), 1))
+		text += ", about " + words.Minutes(max(int(p.Left.Round(time.Minute).Minutes()), 1)) + " left"
 	}
 	return text
 }

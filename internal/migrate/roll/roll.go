@@ -8,7 +8,7 @@ import (
 )
 
 // ErrPaused reports that a roll ended on [Orders.Pause], with no replacement in progress.
-var ErrPaused = errors.New("the roll is paused")
+var ErrPaused = errors.New("the rolling replacement is paused")
 
 const (
 	// waitLogInterval is how often, at most, a roll reports what it waits for.
@@ -197,7 +197,7 @@ func (r *Roll) perform(ctx context.Context, a action) error {
 		return sleep(ctx, r.PostDrainDelay)
 	case taint:
 		if err := r.taint(ctx, a.nodes, true); err != nil && ctx.Err() == nil {
-			log("evicted pods may move more than once: " + err.Error())
+			log("could not taint the outdated nodes, so pods may be evicted more than once: " + err.Error())
 		}
 		return nil
 	case terminate:

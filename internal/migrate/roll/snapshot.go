@@ -58,6 +58,10 @@ type Instance struct {
 	Stopped bool
 	// Warm instances wait in the group's warm pool. They are not nodes.
 	Warm bool
+	// Karpenter is true if Karpenter manages the instance. It is then never really detached: a NodeClaim launches its replacement.
+	Karpenter bool
+	// StaysRegistered is true if [Cloud.Deregister] leaves the instance in its load balancers.
+	StaysRegistered bool
 	// Node is nil if the instance has not registered.
 	Node *Node
 	// Target is set for a control-plane instance that the roll keeps out of the API load balancer while it boots.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Validate returns all failures of a cluster, as `kops validate cluster` would report them.
@@ -30,7 +32,7 @@ func (s Snapshot) etcdFailures() []Failure {
 }
 
 func (g Group) shortage() Failure {
-	return Failure{"instance group " + g.Name, fmt.Sprintf("has %d of %d instances", g.Desired-g.missing(), g.Desired)}
+	return Failure{"instance group " + g.Name, fmt.Sprintf("has %s of %s", words.Thousands(g.Desired-g.missing()), words.Count(g.Desired, "instance"))}
 }
 
 // unavailable says why an instance is not available.
@@ -44,7 +46,12 @@ func (v *view) unavailable(i *instanceView) Failure {
 	case i.status == leaving:
 		return Failure{"node " + i.Node.Name, "is being replaced"}
 	}
-	return Failure{"node " + i.Node.Name, fmt.Sprintf("has not passed validation for %v yet", v.MinReady)}
+	return Failure{"node " + i.Node.Name, v.notSettled()}
+}
+
+// notSettled describes a node or a cluster that passes validation, but not yet for [Options.MinReady].
+func (v *view) notSettled() string {
+	return "has been healthy for less than " + words.Duration(v.MinReady)
 }
 
 // blockers returns the failures that keep the roll from taking any working node out of service. As in kOps
@@ -64,7 +71,7 @@ func (v *view) blockers() []Failure {
 		}
 	}
 	if len(failures) == 0 && v.Time.Sub(v.history.failed) < v.MinReady {
-		return []Failure{{"the cluster", fmt.Sprintf("has not passed validation for %v yet", v.MinReady)}}
+		return []Failure{{"the cluster", v.notSettled()}}
 	}
 	return failures
 }

@@ -80,7 +80,7 @@ func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string
 		missing = append(missing, report.Unmeasured{Vantage: fmt.Sprintf("operator, %s at %s", t.Path, at), Why: errs[i].Error()})
 	}
 	if len(cfg.Targets) == 0 {
-		return Operator{}, missing, fmt.Errorf("the API server does not answer this machine: %w", errs[0])
+		return Operator{}, missing, fmt.Errorf("the API server is unreachable from this machine: %w", errs[0])
 	}
 	return Operator{cfg}, missing, nil
 }

@@ -68,7 +68,7 @@ func (w *Workers) ensurePod(ctx context.Context, node string) error {
 		now := int64(0)
 		err = pods.Delete(ctx, existing.Name, metav1.DeleteOptions{GracePeriodSeconds: &now})
 		if err == nil {
-			err = fmt.Errorf("the pod on %s has ended; the next one follows", node)
+			err = fmt.Errorf("the probe pod on %s has exited and is being recreated", node)
 		}
 		return err
 	}

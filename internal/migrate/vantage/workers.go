@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Config configures the vantage point of one group's workers. Fields without a default are required.
@@ -74,7 +75,7 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 	case ctx.Err() != nil:
 		return nil
 	case err != nil:
-		return fmt.Errorf("measure from %s: %w", w.Name(), err)
+		return fmt.Errorf("probe the API from %s: %w", w.Name(), err)
 	}
 	watching, stop := context.WithCancelCause(ctx)
 	podSet := &podSet{workers: w, merged: reconcile.VantageGroup{Sink: sink}, fail: stop, cancels: make(map[string]context.CancelFunc), answered: make(map[probe.Path]time.Time)}
@@ -85,7 +86,7 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 			podSet.setNodes(watching, nodes)
 		}
 		if time.Since(began) > w.cfg.Start && !podSet.anySample() {
-			stop(fmt.Errorf("no pod measured anything within %v: %s", w.cfg.Start, w.describeFailure(watching, err)))
+			stop(fmt.Errorf("no probe pod reported a result within %s: %s", words.Duration(w.cfg.Start), w.describeFailure(watching, err)))
 		}
 		select {
 		case <-watching.Done():
@@ -96,12 +97,12 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 	cleanupCtx, done := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer done()
 	if err := w.removePods(cleanupCtx); err != nil {
-		return fmt.Errorf("%s: pods may be left: kubectl -n %s delete pod -l %s: %w", w.Name(), w.cfg.Namespace, w.selector(), err)
+		return fmt.Errorf("delete the probe pods on %s: %w; run: kubectl -n %s delete pod -l %s", w.Name(), err, w.cfg.Namespace, w.selector())
 	}
 	if ctx.Err() != nil {
 		return nil
 	}
-	return fmt.Errorf("measure from %s: %w", w.Name(), context.Cause(watching))
+	return fmt.Errorf("probe the API from %s: %w", w.Name(), context.Cause(watching))
 }
 
 // chooseNodes returns the oldest and the newest worker that is ready and not cordoned: a cordoned one is about to be
@@ -144,7 +145,7 @@ func (w *Workers) describeFailure(ctx context.Context, listing error) string {
 		return err.Error()
 	}
 	if len(pods.Items) == 0 {
-		return "no instance of the group is a Node that is Ready and schedulable"
+		return "the instance group has no node that is Ready and schedulable"
 	}
 	p := pods.Items[0] // the others probably wait for the same
 	for _, c := range p.Status.ContainerStatuses {
@@ -152,7 +153,7 @@ func (w *Workers) describeFailure(ctx context.Context, listing error) string {
 			return fmt.Sprintf("%s: %s %s", p.Spec.NodeName, c.State.Waiting.Reason, c.State.Waiting.Message)
 		}
 	}
-	return fmt.Sprintf("%s: its pod is %s", p.Spec.NodeName, cmp.Or(string(p.Status.Phase), "not started"))
+	return fmt.Sprintf("the probe pod on %s is %s", p.Spec.NodeName, cmp.Or(string(p.Status.Phase), "not started"))
 }
 
 // removeStalePods removes the pods of earlier runs. It waits for an API that is down.

@@ -29,6 +29,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Config configures an executor. Fields without a default are required.
@@ -114,15 +115,17 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	}
 	a := e.action(s)
 	a.Do = func(ctx context.Context, say func(string)) error { return e.waitApplied(ctx, s, say) }
-	a.Gates = []reconcile.Gate{{Name: "the world shows it", Check: func(ctx context.Context) (report.Verdict, string) { return e.checkShown(ctx, s) }}}
+	a.Gates = []reconcile.Gate{{Name: "the step is applied", Check: func(ctx context.Context) (report.Verdict, string) { return e.checkShown(ctx, s) }}}
 	return []reconcile.Action{a}, nil
 }
 
 // action is the action common to all steps. Its limit is a backstop: Do has a deadline
 // of its own, with a better message.
 func (e *Executor) action(s plan.Planned) reconcile.Action {
-	return reconcile.Action{ID: "by-hand", What: "wait until it is applied", Limit: e.cfg.Within + time.Minute}
+	return reconcile.Action{ID: "by-hand", What: "wait until you have applied the step", Limit: e.cfg.Within + time.Minute, Commands: e.Commands(s)}
 }
+
+const confirmedCheck = "the operator has confirmed the step"
 
 // unobservable returns the action of a step that cannot be observed.
 func (e *Executor) unobservable(s plan.Planned) reconcile.Action {
@@ -137,13 +140,13 @@ func (e *Executor) unobservable(s plan.Planned) reconcile.Action {
 	case ok:
 	case slices.Contains(e.cfg.Confirmed, s.ID):
 		a.Do = func(context.Context, func(string)) error { return nil } // the operator has run its commands
-		gate = reconcile.Gate{Name: "the operator says that it is done", Check: func(context.Context) (report.Verdict, string) {
-			return report.Pass, "--confirmed " + s.ID + ": the operator's word, and nobody else's"
+		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (report.Verdict, string) {
+			return report.Pass, "with --confirmed " + s.ID + "; Muster has not verified the result"
 		}}
 	default:
 		a.Person, a.Confirm = true, "--confirmed "+s.ID
-		gate = reconcile.Gate{Name: "it is done", Check: func(context.Context) (report.Verdict, string) {
-			return report.Unknown, "no look at the cluster shows it, and nobody has said that it is done"
+		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (report.Verdict, string) {
+			return report.Unknown, "Muster cannot see the result of this step, and you have not confirmed it yet"
 		}}
 	}
 	check := gate.Check
@@ -160,16 +163,16 @@ func (e *Executor) unobservable(s plan.Planned) reconcile.Action {
 var applySteps = []string{plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController, plan.StepNarrow}
 
 // errUnresolved stops a run whose templates would start nodes that never join.
-var errUnresolved = errors.New("a worker born now asks for its configuration under a name that nothing resolves")
+var errUnresolved = errors.New("new workers would never join, because they request their configuration from a name that does not resolve")
 
 // unresolved is [errUnresolved] with what to do.
 func (e *Executor) unresolved() error {
-	return fmt.Errorf("%w: what was applied has no address of the load balancer; %s, and apply that", errUnresolved, terraform.Remedy(e.cfg.Problem.Cloud, cmp.Or(e.cfg.Workspace().Dir, "DIR")))
+	return fmt.Errorf("%w: the applied files lack the load balancer's addresses; %s, and apply the result", errUnresolved, terraform.Remedy(e.cfg.Problem.Cloud, cmp.Or(e.cfg.Workspace().Dir, "DIR")))
 }
 
 // portsNotice is the way on where no look ever shows gossip's ports closed. kOps lets workers reach every port for Amazon VPC
 // CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and a security group that only some workers have leaves the answer open.
-const portsNotice = "other rules may keep them open, as with Amazon VPC CNI or further security groups; nothing listens there, so run again with --confirmed " + plan.StepClosePorts
+const portsNotice = "other rules can keep these ports open, such as those for Amazon VPC CNI or in additional security groups. No node listens on the ports, so in that case resume with --confirmed " + plan.StepClosePorts
 
 // waitApplied prints the instructions and waits until the cluster shows the step.
 func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(string)) error {
@@ -194,7 +197,7 @@ func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(str
 			say(fmt.Sprintf("applied after %s", waited(began)))
 			return nil
 		case err != nil && ctx.Err() == nil:
-			missing = "a look that succeeds; the last one: " + err.Error()
+			missing = "a successful observation of the cluster; the last attempt failed: " + err.Error()
 		case err != nil: // the deadline passed during a look
 			missing = last
 		}
@@ -206,7 +209,7 @@ func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(str
 		select {
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return fmt.Errorf("nobody applied step %d (%s) within %s; still missing: %s; the run goes on from here when it is started again", s.Number, s.ID, e.cfg.Within, cmp.Or(missing, "a last look"))
+				return fmt.Errorf("step %d (%s) was not applied within %s; still missing: %s", s.Number, s.ID, words.Duration(e.cfg.Within), cmp.Or(missing, "a complete observation of the cluster"))
 			}
 			return ctx.Err()
 		case <-time.After(e.cfg.Every):
@@ -271,12 +274,12 @@ func (e *Executor) checkShown(ctx context.Context, s plan.Planned) (report.Verdi
 	case err != nil:
 		return report.Unknown, err.Error()
 	case done == cloud.Yes:
-		return report.Pass, cmp.Or(s.After, "nothing is left of it")
+		return report.Pass, "the state store and the cloud show nothing left to apply"
 	case done == cloud.No:
-		return report.Fail, "not so yet: " + strings.Join(left, "; ")
+		return report.Fail, "still missing: " + strings.Join(left, "; ")
 	default:
-		return report.Unknown, "not seen: whether " + strings.Join(left, "; ")
+		return report.Unknown, "could not observe whether " + strings.Join(left, "; ")
 	}
 }
 
-func waited(since time.Time) time.Duration { return time.Since(since).Round(time.Second) }
+func waited(since time.Time) string { return words.Duration(time.Since(since).Round(time.Second)) }

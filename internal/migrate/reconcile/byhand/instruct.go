@@ -8,11 +8,16 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
-// instruct prints what is to be done. The commands are this release's, whichever made the plan.
+// Commands returns what the operator has to run for a step. They are this release's, whichever made the plan.
+func (e *Executor) Commands(s plan.Planned) []string {
+	return e.cfg.Problem.Commands(s.ID, e.cfg.Workspace())
+}
+
+// instruct prints what is to be done.
 func (e *Executor) instruct(s plan.Planned, say func(string)) {
 	say("to do: " + s.Title)
-	say("because: " + s.Why)
-	for _, line := range e.cfg.Problem.Commands(s.ID, e.cfg.Workspace()) {
+	say("why: " + s.Why)
+	for _, line := range e.Commands(s) {
 		say("  " + line)
 	}
 }

@@ -13,13 +13,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
+const noBalancer = "the API has no Network Load Balancer"
+
 // makeBalancer returns a wait for a person: a load balancer costs money and changes
 // the network, so they create it with kOps themselves.
 func (e *Executor) makeBalancer(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	made := func(w world) (bool, string) {
 		lb, ok := w.balancer()
 		if !ok {
-			return false, "there is none; " + e.howToMakeBalancer()
+			return false, noBalancer + "; " + e.howToMakeBalancer()
 		}
 		l, _ := lb.Listener(443)
 		want := w.size(cluster.RoleControlPlane)
@@ -28,7 +30,7 @@ func (e *Executor) makeBalancer(_ context.Context, w world, s plan.Planned) ([]r
 	if ok, _ := made(w); ok && !w.begun {
 		return nil, nil
 	}
-	a := e.personAction("balancer", s.Title, made)
+	a := e.personAction("balancer", s.Title, "every control-plane node is a healthy target of the NLB on port 443", made)
 	a.Do = func(ctx context.Context, say func(string)) error { return e.awaitServing(ctx, made, say) }
 	return []reconcile.Action{a}, nil
 }
@@ -37,7 +39,7 @@ func (e *Executor) howToMakeBalancer() string {
 	if e.Terraform != nil {
 		return "create it with the commands of this step, which a dry run lists: muster reconcile cluster " + e.Called
 	}
-	return "set spec.api.loadBalancer with class Network, then with the kOps that made the cluster: kops update cluster --name " + e.Problem.Cluster + " --create-kube-config=false --yes"
+	return "set spec.api.loadBalancer.class to Network, then run with the kOps version that last updated the cluster: kops update cluster --name " + e.Problem.Cluster + " --create-kube-config=false --yes"
 }
 
 // balancerTimeout is how long a new load balancer may take until every target is
@@ -84,20 +86,21 @@ func (e *Executor) expose(_ context.Context, w world, s plan.Planned) ([]reconci
 		return nil, nil
 	}
 	if !ok {
-		return nil, errors.New("no network load balancer was observed")
+		return nil, errors.New(noBalancer)
 	}
+	check := "every control-plane node is a working target of the load balancer on " + portList(ports)
 	if e.Infrastructure == nil {
-		return []reconcile.Action{e.personAction("listener", s.Title, answers)}, nil
+		return []reconcile.Action{e.personAction("listener", s.Title, check, answers)}, nil
 	}
 	return []reconcile.Action{{
 		ID: "listener", What: s.Title,
 		Do: func(ctx context.Context, say func(string)) error {
 			for _, port := range ports {
-				say(fmt.Sprintf("port %d of %s: target group, listener, and the ways through the security groups, as kOps 1.36 names them", port, lb.Name))
+				say(fmt.Sprintf("adding port %d to %s: a target group, a listener and security group rules, with the names that kOps 1.36 uses", port, lb.Name))
 			}
 			return e.Infrastructure.Expose(ctx, want)
 		},
-		Gates: []reconcile.Gate{e.boolGate("the configuration service answers through the load balancer", 5*time.Minute, answers)},
+		Gates: []reconcile.Gate{e.boolGate(check, 5*time.Minute, answers)},
 	}}, nil
 }
 
@@ -112,7 +115,7 @@ func (e *Executor) exposeAgain(ctx context.Context, w world, say func(string)) e
 	if err != nil {
 		return err
 	}
-	say(lb.Name + " sends across zones again, for workers that still use it")
+	say("re-enabling cross-zone load balancing on " + lb.Name + ", for the workers that still use it")
 	return e.Infrastructure.Expose(ctx, want)
 }
 

@@ -41,14 +41,14 @@ func (e *Executor) withdraw(ctx context.Context, w world, s plan.Planned) ([]rec
 	}
 	return []reconcile.Action{{
 		ID: "withdraw", What: s.Title, Do: e.withdrawRecord,
-		Gates: []reconcile.Gate{{Name: "the temporary gossip record is withdrawn", Check: func(ctx context.Context) (report.Verdict, string) {
+		Gates: []reconcile.Gate{{Name: "the state store lists no temporary gossip record", Check: func(ctx context.Context) (report.Verdict, string) {
 			switch now, err := e.readBridge(ctx); {
 			case err != nil:
 				return report.Unknown, err.Error()
 			case now.left():
-				return report.Fail, "dns-controller was not restarted to overwrite it"
+				return report.Fail, "dns-controller has not been restarted to overwrite the record"
 			}
-			return report.Pass, "dns-controller, if there is one, was restarted"
+			return report.Pass, "no record is left to remove"
 		}}},
 	}}, nil
 }
@@ -63,9 +63,9 @@ func (e *Executor) withdrawRecord(ctx context.Context, say func(string)) error {
 	case err != nil:
 		return fmt.Errorf("restart dns-controller, so that its own records replace the temporary one: %w", err)
 	case found:
-		say("dns-controller is restarted and overwrites the temporary gossip record")
+		say("restarted dns-controller, which overwrites the temporary gossip record")
 	default:
-		say("there is no dns-controller to restart; the record stays until the last node that gossips is replaced")
+		say("dns-controller is not deployed, so the record remains until the last node that uses gossip is replaced")
 	}
 	return e.writeState(ctx, e.bridgeKey(), bridgeRecord{})
 }

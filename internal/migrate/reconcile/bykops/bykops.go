@@ -57,7 +57,7 @@ var (
 // New returns an executor. It calls nothing.
 func New(c Config) (*Executor, error) {
 	if err := c.validate(); err != nil {
-		return nil, fmt.Errorf("carry out by kops: %w", err)
+		return nil, fmt.Errorf("cannot run this plan: %w", err)
 	}
 	c.Called = cmp.Or(c.Called, c.Problem.Cluster)
 	c.JoinWithin = cmp.Or(c.JoinWithin, 15*time.Minute)
@@ -86,10 +86,10 @@ func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, bridged 
 	}
 	if ctx.Err() != nil {
 		// An observation cut off by a deadline is incomplete.
-		return nil, false, fmt.Errorf("look at %s: %w", e.Problem.Cluster, ctx.Err())
+		return nil, false, fmt.Errorf("observe %s: %w", e.Problem.Cluster, ctx.Err())
 	}
 	if seen.Cloud == nil {
-		return nil, false, fmt.Errorf("look at the machines of %s: %s", e.Problem.Cluster, seen.Blind)
+		return nil, false, fmt.Errorf("list the instances of %s: %s", e.Problem.Cluster, seen.Blind)
 	}
 	if gap, incomplete := seen.Cloud.Incomplete(); incomplete {
 		return nil, false, fmt.Errorf("the observation of %s is incomplete: %s", e.Problem.Cluster, gap)
@@ -132,7 +132,7 @@ func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
 	layOut, ok := e.steps()[s.ID]
 	if !ok {
-		return nil, fmt.Errorf("step %s: no executor by kops carries it out", s.ID)
+		return nil, fmt.Errorf("this version of Muster cannot run the step %s", s.ID)
 	}
 	w, err := e.observeOrReuse(ctx)
 	if err != nil {
@@ -225,11 +225,11 @@ func (e *Executor) Lacks(steps []plan.Planned) (what []string) {
 
 // noKops returns the error for a missing kops binary.
 func (e *Executor) noKops() error {
-	return cmp.Or(e.NoKops, errors.New("no kops binary was named; give it with --kops or $KOPS"))
+	return cmp.Or(e.NoKops, errors.New("no kops binary is set; pass --kops, or set $KOPS"))
 }
 
 // errNoBefore reports that [Config.Before] is needed.
-var errNoBefore = errors.New("the way back needs the kOps that made the cluster; name its binary with --kops-before")
+var errNoBefore = errors.New("a rollback needs the kops binary that managed the cluster before the migration; pass it with --kops-before")
 
 // group returns an observed group by name.
 func (w world) group(name string) (cloud.Group, bool) {
@@ -271,7 +271,7 @@ func (w world) balancer() (cloud.LoadBalancer, bool) {
 // wait polls until look reports nothing pending, or ctx ends. Errors of look are
 // retried: API servers are unavailable at times, above all while they are replaced.
 func (e *Executor) wait(ctx context.Context, what string, look func(context.Context) (pending string, err error)) error {
-	last := "nothing was seen yet"
+	last := "no check has finished"
 	for {
 		pending, err := look(ctx)
 		switch {
@@ -286,7 +286,7 @@ func (e *Executor) wait(ctx context.Context, what string, look func(context.Cont
 		case <-time.After(e.Poll):
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return fmt.Errorf("%s: not within the time given: %s", what, last)
+				return fmt.Errorf("%s: timed out: %s", what, last)
 			}
 			return fmt.Errorf("%s: %w", what, context.Cause(ctx))
 		}
@@ -297,6 +297,17 @@ func (e *Executor) done(step string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.completed[step]
+}
+
+// comesAfter reports whether the plan has one of some steps before a step of the migration.
+func (e *Executor) comesAfter(s plan.Planned, ids ...string) bool {
+	earlier := e.Steps[:min(max(s.Number-1, 0), len(e.Steps))]
+	return !s.Back && slices.ContainsFunc(earlier, func(id string) bool { return slices.Contains(ids, id) })
+}
+
+// rendersNone reports whether the spec has DNS mode None when a step runs. A dry run asks before the spec is edited.
+func (e *Executor) rendersNone(w world, s plan.Planned) bool {
+	return w.Spec.UsesNoneDNS() || e.comesAfter(s, plan.StepSetNone)
 }
 
 // markDone records that a step's change succeeded. A step of a rollback invalidates

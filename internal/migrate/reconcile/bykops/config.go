@@ -49,6 +49,8 @@ type Infrastructure interface {
 type Config struct {
 	// Problem is the plan's. Required.
 	Problem plan.Problem
+	// Steps are the IDs of the plan's steps, in order. Without them a dry run describes each step as if it were the first.
+	Steps []string
 	// Called names the cluster in suggested commands, with the flags they need. Default: its name.
 	Called string
 	// Store is the cluster's state store. Required.
@@ -108,9 +110,9 @@ func (c Config) validate() error {
 	need(c.Problem.Cluster != "", "no plan")
 	need(c.Store != nil, "no state store")
 	need(c.Provider != nil, "no cloud")
-	need(c.Problem.Endpoints != plan.Addresses || c.Problem.HoldsAddresses() && c.List.Subnets != nil, "muster holds the addresses of a list only on AWS, and where there is no load balancer; make the plan --via terraform, whose steps your own pipeline carries out while muster waits, or with --endpoints load-balancer")
-	need((c.Machines == nil) == (c.Infrastructure == nil), "half of what changes AWS")
-	need((c.Terraform != nil) == (c.Problem.Via == plan.Terraform), "Terraform is for plans via terraform, and they need it")
+	need(c.Problem.Endpoints != plan.Addresses || c.Problem.HoldsAddresses() && c.List.Subnets != nil, "Muster manages floating IPs only on AWS, in a cluster without a load balancer; make a new plan with --endpoints load-balancer, or with --via terraform and apply its steps yourself")
+	need((c.Machines == nil) == (c.Infrastructure == nil), "Machines and Infrastructure must both be set, or both be nil")
+	need((c.Terraform != nil) == (c.Problem.Via == plan.Terraform), "Terraform must be set for a plan via terraform, and only for that")
 	for _, pattern := range c.IgnorePods {
 		faults = append(faults, CheckPodPattern(pattern))
 	}
@@ -121,7 +123,7 @@ func (c Config) validate() error {
 func CheckPodPattern(pattern string) error {
 	namespace, name, _ := strings.Cut(pattern, "/")
 	if _, err := path.Match(pattern, ""); err != nil || namespace == "" || name == "" || strings.Contains(name, "/") {
-		return fmt.Errorf("%q names no pods; want NAMESPACE/NAME, in which * matches any text, such as 'kube-system/metrics-server-*'", words.Short(pattern))
+		return fmt.Errorf("%q is not a pod pattern; want NAMESPACE/NAME, in which * matches any text, such as 'kube-system/metrics-server-*'", words.Short(pattern))
 	}
 	return nil
 }

@@ -148,7 +148,7 @@ func (f Forwarded) Answering(ctx context.Context, nodes []netip.Addr) ([]netip.A
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(api.Rest.CAData) {
-		return nil, errors.New("the kubeconfig has no certificate authority to check kops-controller by")
+		return nil, errors.New("the kubeconfig has no certificate authority, which is needed to verify kops-controller's certificate")
 	}
 	gateway, err := portforward.Open(ctx, f.Via)
 	if err != nil {
@@ -189,7 +189,7 @@ func (f Forwarded) ask(ctx context.Context, gateway *portforward.Gateway, node n
 	}
 	answer, err := transport.RoundTrip(request)
 	if err != nil {
-		return fmt.Errorf("ask kops-controller of %s: %w", node, err)
+		return fmt.Errorf("call kops-controller on %s: %w", node, err)
 	}
 	return answer.Body.Close()
 }
@@ -199,7 +199,7 @@ func (f Forwarded) ask(ctx context.Context, gateway *portforward.Gateway, node n
 func (w world) behindBalancer(ports []int) (ok bool, why string) {
 	lb, found := w.balancer()
 	if !found {
-		return false, "no network load balancer was observed"
+		return false, noBalancer
 	}
 	want := w.size(cluster.RoleControlPlane)
 	var says []string
@@ -218,9 +218,9 @@ func (w world) behindBalancer(ports []int) (ok bool, why string) {
 		case working < want:
 			return false, fmt.Sprintf("%d of %d control-plane nodes answer on port %d", working, want, port)
 		case l.Healthy() == 0:
-			says = append(says, fmt.Sprintf("%d control-plane nodes answer on port %d of %s; they have no /healthz before kOps 1.36, and while no target passes its check the load balancer sends to all", working, port, lb.Name))
+			says = append(says, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s; their health checks fail, which is normal before kOps 1.36, and the load balancer then sends traffic to all targets", working, want, port, lb.Name))
 		default:
-			says = append(says, fmt.Sprintf("%d control-plane nodes answer on port %d of %s (%s)", working, port, lb.Name, l.Check))
+			says = append(says, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s (health check: %s)", working, want, port, lb.Name, l.Check))
 		}
 	}
 	return true, strings.Join(says, "; ")

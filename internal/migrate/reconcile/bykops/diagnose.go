@@ -54,21 +54,22 @@ func (e *Executor) diagnoseGroup(ctx context.Context, w world, g cloud.Group, id
 		if judged.Name != g.Name {
 			continue
 		}
-		fmt.Fprintf(&b, "a new node of %s, from what is seen: %s", g.Name, judged.Joinable)
+		fmt.Fprintf(&b, "audit of a new node of %s: %s", g.Name, judged.Joinable)
 		if judged.BrokenLink != "" {
-			fmt.Fprintf(&b, "; first broken link: %s: %s", judged.BrokenLink, judged.Link(judged.BrokenLink).Detail)
+			fmt.Fprintf(&b, "; first requirement that is not met: %s: %s", judged.BrokenLink, judged.Link(judged.BrokenLink).Detail)
 		}
 		b.WriteByte('\n')
 	}
 	switch boot := g.Template.Boot; {
 	case boot == nil:
 	case g.Role == cluster.RoleControlPlane: // in every DNS mode
-		fmt.Fprintf(&b, "boots with: the state store %s, configuration hash %s\n", boot.ConfigBase, boot.ConfigHash)
+		fmt.Fprintf(&b, "boot configuration: state store %s, configuration hash %s\n", boot.ConfigBase, boot.ConfigHash)
 	default:
-		fmt.Fprintf(&b, "boots with: %s, servers %v, API server addresses %v, configuration hash %s\n", bootconfig.Path(boot), boot.Servers, boot.APIServerIPs, boot.ConfigHash)
+		fmt.Fprintf(&b, "boot configuration: finds the API by %s, configuration servers %v, API server addresses %v, configuration hash %s\n",
+			bootconfig.Path(boot), boot.Servers, boot.APIServerIPs, boot.ConfigHash)
 	}
 	if e.Machines == nil {
-		return b.String() + "on " + strings.Join(ids, " or ") + ", see journalctl -u kops-configuration\n"
+		return b.String() + "for nodeup's log, log in to " + strings.Join(ids, " or ") + " and run: journalctl -u kops-configuration\n"
 	}
 	for _, id := range ids {
 		text, err := e.Machines.Console(ctx, id)
@@ -76,7 +77,7 @@ func (e *Executor) diagnoseGroup(ctx context.Context, w world, g cloud.Group, id
 		case err != nil:
 			fmt.Fprintf(&b, "console of %s: %v\n", id, err)
 		case text == "":
-			fmt.Fprintf(&b, "console of %s: nothing yet\n", id)
+			fmt.Fprintf(&b, "console of %s: no output yet\n", id)
 		default:
 			fmt.Fprintf(&b, "console of %s:\n", id)
 			kopsbin.Lines(text, func(line string) { b.WriteString("  " + line + "\n") })

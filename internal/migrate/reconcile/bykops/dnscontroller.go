@@ -1,6 +1,7 @@
 package bykops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func (e *Executor) keepDNSController(ctx context.Context, w world, s plan.Planne
 }
 
 func (e *Executor) dnsControllerGate() reconcile.Gate {
-	return reconcile.Gate{Name: "dns-controller is kept and available", Within: rescheduleWithin, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "dns-controller is available and protected from pruning", Within: rescheduleWithin, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
 		status, err := e.dnsController(ctx)
 		switch {
 		case err != nil:
@@ -80,7 +81,7 @@ func (e *Executor) dnsControllerGate() reconcile.Gate {
 		case !status.Available:
 			return report.Fail, dnsControllerUnavailable
 		}
-		return report.Pass, "its Deployment is available, and kOps's pruning selects none of its objects"
+		return report.Pass, "its Deployment has an available pod, and none of its objects has the label by which kOps prunes"
 	}}
 }
 
@@ -88,11 +89,11 @@ const dnsControllerUnavailable = "its Deployment has no available pod; see kubec
 
 // lostDNSController returns the error for a dns-controller that is no longer kept, with what to do.
 func (e *Executor) lostDNSController(status dnscontroller.Status) error {
-	next := fmt.Sprintf("roll back (muster reconcile rollback %s), which has kOps deploy it again", e.Called)
+	next := fmt.Sprintf("to make kOps deploy it again, roll back: muster reconcile rollback %s", e.Called)
 	if len(status.Missing) == 0 {
-		next = "run " + status.KeepCommands() + ", then resume"
+		next = "before you resume, run: " + status.KeepCommands()
 	}
-	return fmt.Errorf("dns-controller is no longer kept (%s), and nodes that gossip need it to find a new control-plane node; %s", status.Lost(), next)
+	return fmt.Errorf("dns-controller is not protected from pruning (%s), and nodes that use gossip need it to find a new control-plane node; %s", status.Lost(), next)
 }
 
 // dependsOnKeptDNSController reports whether only its exemption from pruning keeps dns-controller running for nodes that need it.
@@ -183,9 +184,9 @@ func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Pla
 		case err != nil:
 			return report.Unknown, words.Line(err.Error())
 		case status.Marked():
-			return report.Fail, "it still has the annotation " + dnscontroller.Annotation
+			return report.Fail, "its objects still have the annotation " + dnscontroller.Annotation
 		}
-		return report.Pass, "its objects have kOps's label"
+		return report.Pass, "none of its objects has the annotation " + dnscontroller.Annotation
 	}
 	if v, _ := released(ctx); v == report.Pass && !w.begun {
 		return nil, nil
@@ -198,7 +199,7 @@ func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Pla
 			}
 			return dnscontroller.Release(ctx, e.Kube, say)
 		},
-		Gates: []reconcile.Gate{{Name: "kOps manages dns-controller again", Within: time.Minute, Every: e.Poll, Check: released}},
+		Gates: []reconcile.Gate{{Name: "dns-controller is not protected from pruning", Within: time.Minute, Every: e.Poll, Check: released}},
 	}}, nil
 }
 
@@ -209,7 +210,7 @@ func (e *Executor) removeDNSController(ctx context.Context, w world, s plan.Plan
 	}
 	a := reconcile.Action{
 		ID: "dns-controller", What: s.Title,
-		Gates: []reconcile.Gate{e.verdictGate("dns-controller is gone", 5*time.Minute, e.dnsControllerGone)},
+		Gates: []reconcile.Gate{e.verdictGate("dns-controller is removed", 5*time.Minute, e.dnsControllerGone)},
 	}
 	if status, err := e.dnsController(ctx); e.Problem.CanKeepDNSController() && (err != nil || status.Marked()) {
 		a.Do = func(ctx context.Context, say func(string)) error {
@@ -224,17 +225,17 @@ func (e *Executor) removeDNSController(ctx context.Context, w world, s plan.Plan
 
 func (e *Executor) dnsControllerGone(ctx context.Context, w world) (report.Verdict, string) {
 	if v, why := e.inAllStates(w, func(s plan.State) bool { return !s.Controller }); v != report.Pass {
-		return v, "the add-on in the store: " + why
+		return v, cmp.Or(why, "the add-on's manifest in the state store still deploys it")
 	}
 	if e.Kube == nil {
-		return report.Unknown, "the cluster's API was not asked"
+		return report.Unknown, errNoKube.Error()
 	}
 	if e.Problem.CanKeepDNSController() {
 		switch status, err := e.dnsController(ctx); {
 		case err != nil:
 			return report.Unknown, words.Line(err.Error())
 		case status.Marked():
-			return report.Fail, "objects that were kept still exist"
+			return report.Fail, "the objects that Muster protected from pruning still exist"
 		}
 	}
 	pods, err := e.Kube.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "k8s-app=dns-controller"})
@@ -242,7 +243,7 @@ func (e *Executor) dnsControllerGone(ctx context.Context, w world) (report.Verdi
 		return report.Unknown, words.Line(err.Error())
 	}
 	if slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return p.DeletionTimestamp == nil }) {
-		return report.Fail, "its pod still runs"
+		return report.Fail, "its pod is still running"
 	}
-	return report.Pass, "no pod, and an empty add-on"
+	return report.Pass, "it has no running pod, and its add-on in the state store deploys nothing"
 }

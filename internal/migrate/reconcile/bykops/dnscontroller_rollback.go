@@ -76,14 +76,14 @@ func (e *Executor) thenUnpinDNSController(replace layout) layout {
 func (e *Executor) unpinDNSController() reconcile.Action {
 	return reconcile.Action{
 		ID: "dns-controller", What: "let dns-controller run on any control-plane node", Do: e.placeDNSController,
-		Gates: []reconcile.Gate{{Name: "dns-controller is not pinned", Within: time.Minute, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
+		Gates: []reconcile.Gate{{Name: "dns-controller is not pinned to a node", Within: time.Minute, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
 			switch pinned, err := dnscontroller.PinnedTo(ctx, e.Kube); {
 			case err != nil:
 				return report.Unknown, err.Error()
 			case pinned != "":
 				return report.Fail, "it is pinned to " + pinned
 			}
-			return report.Pass, "its pod has no node selector"
+			return report.Pass, "no node selector names a host"
 		}}},
 	}
 }
@@ -93,7 +93,7 @@ func (e *Executor) unpinDNSController() reconcile.Action {
 func (e *Executor) placeDNSController(ctx context.Context, say func(string)) error {
 	ctx, cancel := context.WithTimeout(ctx, controlPlaneTimeout)
 	defer cancel()
-	return e.wait(ctx, "move dns-controller to a control-plane node that gossips", func(ctx context.Context) (string, error) {
+	return e.wait(ctx, "pin dns-controller to a control-plane node that uses gossip", func(ctx context.Context) (string, error) {
 		gossiping, oldLeft, err := e.restoredControlPlaneNodes(ctx)
 		pinned, pinErr := dnscontroller.PinnedTo(ctx, e.Kube)
 		switch err = errors.Join(err, pinErr); {

@@ -37,12 +37,12 @@ func (e *Executor) verdictGate(name string, within time.Duration, check func(con
 
 // personAction is an action that only a person can do, with a gate that passes once
 // they have.
-func (e *Executor) personAction(id, what string, check func(world) (bool, string)) reconcile.Action {
-	return reconcile.Action{ID: id, What: what, Person: true, Gates: []reconcile.Gate{e.boolGate(what, 0, check)}}
+func (e *Executor) personAction(id, what, checkName string, check func(world) (bool, string)) reconcile.Action {
+	return reconcile.Action{ID: id, What: what, Person: true, Gates: []reconcile.Gate{e.boolGate(checkName, 0, check)}}
 }
 
 // inAllStates evaluates a condition in every state that the cluster may be in: true in
-// all is a pass, false in all a fail, anything else unknown.
+// all is a pass, false in all a fail, anything else unknown. Only unknown has a reason.
 func (e *Executor) inAllStates(w world, ask func(plan.State) bool) (report.Verdict, string) {
 	p, _, err := e.withoutPolicy(w.Cluster).Problem(e.Problem.Options())
 	if err != nil {
@@ -56,21 +56,35 @@ func (e *Executor) inAllStates(w world, ask func(plan.State) bool) (report.Verdi
 	}
 	switch yes {
 	case len(p.Starts):
-		return report.Pass, fmt.Sprintf("in each of %d possible states", len(p.Starts))
+		return report.Pass, ""
 	case 0:
-		return report.Fail, fmt.Sprintf("in none of %d possible states", len(p.Starts))
+		return report.Fail, ""
 	}
-	return report.Unknown, fmt.Sprintf("in %d of %d possible states: %s", yes, len(p.Starts), assumed(p))
+	return report.Unknown, assumed(p)
+}
+
+// stateCheck returns [Executor.inAllStates] as a check, with the reasons for a pass and for a failure.
+func (e *Executor) stateCheck(ask func(plan.State) bool, passed, failed string) func(context.Context, world) (report.Verdict, string) {
+	return func(_ context.Context, w world) (report.Verdict, string) {
+		switch v, why := e.inAllStates(w, ask); v {
+		case report.Pass:
+			return v, passed
+		case report.Fail:
+			return v, failed
+		default:
+			return v, why
+		}
+	}
 }
 
 // assumed names an unobserved fact that keeps a verdict unknown.
 func assumed(p plan.Problem) string {
 	for _, s := range p.Starts {
 		if len(s.Assumes) > 0 {
-			return "not seen whether " + s.Assumes[0]
+			return "could not observe whether " + s.Assumes[0]
 		}
 	}
-	return "not seen"
+	return "part of the cluster could not be observed"
 }
 
 // allReplaced reports whether some roles have no instance of the old generation left, a
@@ -78,18 +92,18 @@ func assumed(p plan.Problem) string {
 func (w world) allReplaced(roles []cluster.Role) (ok bool, left string) {
 	for _, gap := range w.Cloud.Gaps {
 		if gap.What == cloud.GapWarmPool {
-			return false, "what waits there is not known: " + gap.String()
+			return false, "the instances of a warm pool are unknown: " + gap.String()
 		}
 	}
 	for _, role := range roles {
 		for _, g := range w.groups(role) {
 			for _, i := range g.Living() {
 				if isOutdated(i) {
-					return false, fmt.Sprintf("%s of %s is of generation %s", i.ID, g.Name, i.Generation)
+					return false, fmt.Sprintf("%s of %s %s", i.ID, g.Name, describeOutdated(i))
 				}
 			}
 			if warm := outdatedWarm(g); len(warm) > 0 {
-				return false, fmt.Sprintf("%s in the warm pool of %s is of generation %s", warm[0].ID, g.Name, warm[0].Generation)
+				return false, fmt.Sprintf("%s in the warm pool of %s %s", warm[0].ID, g.Name, describeOutdated(warm[0]))
 			}
 		}
 	}
@@ -101,7 +115,7 @@ func (w world) ending() string {
 	for _, g := range w.Cloud.Groups {
 		for _, i := range g.Instances {
 			if isOutdated(i) && strings.HasPrefix(i.State, "terminating:") {
-				return fmt.Sprintf("%s of %s is ending", i.ID, g.Name)
+				return fmt.Sprintf("%s of %s is still terminating", i.ID, g.Name)
 			}
 		}
 	}

@@ -181,9 +181,9 @@ func (e *Executor) updateNodeClasses(ctx context.Context, say func(string)) erro
 }
 
 func (e *Executor) nodeClassGate() reconcile.Gate {
-	return e.karpenterGate("Karpenter launches nodes with the current nodeup script", func(g karpenterGroup) string {
+	return e.karpenterGate("the EC2NodeClasses in use are Ready and have the state store's nodeup script", func(g karpenterGroup) string {
 		if stale := g.staleClasses(); len(stale) > 0 {
-			return fmt.Sprintf("EC2NodeClass %s has another script; suspend whatever reverts it, such as a GitOps sync", stale[0].Name)
+			return fmt.Sprintf("EC2NodeClass %s has a different script; suspend whatever reverts it, such as a GitOps sync", stale[0].Name)
 		}
 		for _, p := range g.Pools {
 			class, _ := g.ClassOf(p)
@@ -215,7 +215,7 @@ func (e *Executor) resumeDisruptionAction(rollback bool) reconcile.Action {
 	return reconcile.Action{
 		ID: "nodepools", What: "let Karpenter disrupt nodes again",
 		Do: func(ctx context.Context, say func(string)) error { return e.resumeDisruption(ctx, rollback, say) },
-		Gates: []reconcile.Gate{e.karpenterGate("the NodePools have their own disruption budgets", func(g karpenterGroup) string {
+		Gates: []reconcile.Gate{e.karpenterGate("Karpenter's disruption is not paused in instance groups that are up to date", func(g karpenterGroup) string {
 			if g.needsCleanUp(false) {
 				return "a NodePool of " + g.Name + " still has the annotation " + karpenter.PausedAnnotation
 			}

@@ -104,7 +104,7 @@ func (e *Executor) awaitKarpenterAddon(ctx context.Context) error {
 		}
 		var applied struct{ ManifestHash string }
 		if json.Unmarshal([]byte(namespace.Metadata.Annotations["addons.k8s.io/"+karpenter.Addon]), &applied) != nil || applied.ManifestHash != want {
-			return "the control plane has not applied it, or one of its objects is not Ready; see kubectl -n kube-system get deployment/karpenter,ec2nodeclasses,nodepools", nil
+			return "the control plane has not applied the add-on, or one of its objects is not Ready; see kubectl -n kube-system get deployment/karpenter,ec2nodeclasses,nodepools", nil
 		}
 		return "", nil
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // withEmptyGroupCanaries adds, before the roll, a canary for each Karpenter group that is scaled to zero. Otherwise a fault of
@@ -45,7 +46,7 @@ func (e *Executor) emptyGroupCanary(group string, pool karpenter.NodePool, canar
 	name := karpenter.CanaryName(group)
 	return reconcile.Action{
 		ID: canary.ID, Group: group, Limit: e.JoinWithin + e.MinReady + 2*requestTimeout,
-		What: fmt.Sprintf("launch one node of %s, which has none, from NodePool %s; delete it once it has joined", group, pool.Name),
+		What: fmt.Sprintf("launch a canary in the empty instance group %s from NodePool %s, and delete it once it has joined", group, pool.Name),
 		Do: func(ctx context.Context, say func(string)) error {
 			if err := e.createClaim(ctx, pool.Canary(group)); err != nil {
 				return err
@@ -81,7 +82,7 @@ func (e *Executor) awaitCanary(ctx context.Context, name string, say func(string
 			healthySince = time.Now()
 		}
 		if time.Since(healthySince) < e.MinReady {
-			return fmt.Sprintf("node %s has not passed validation for %v yet", node, e.MinReady), nil
+			return fmt.Sprintf("node %s has been healthy for less than %s", node, words.Duration(e.MinReady)), nil
 		}
 		say("node " + node + " has joined and passes validation")
 		return "", nil

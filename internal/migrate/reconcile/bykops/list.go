@@ -42,11 +42,11 @@ func (e *Executor) withList(steps map[string]layout) map[string]layout {
 	if !e.Problem.HoldsAddresses() {
 		return steps
 	}
-	withdraw := titled("withdraw the temporary gossip record", e.withdraw)
+	withdraw := titled("remove the temporary gossip record", e.withdraw)
 	steps[plan.StepHoldAddresses] = e.reserve
 	steps[plan.StepServe] = e.startHolders
-	steps[plan.StepAddAgent] = e.editGroups(e.withAgent)
-	steps[plan.StepRemoveAgent] = inTurn(e.editGroups(withoutAgent), withdraw)
+	steps[plan.StepAddAgent] = e.editGroups("the instance groups' specs install muster-agent", e.withAgent)
+	steps[plan.StepRemoveAgent] = inTurn(e.editGroups("no instance group's spec installs muster-agent", withoutAgent), withdraw)
 	steps[plan.StepUpdateControlPlane] = inTurn(withdraw, steps[plan.StepUpdateControlPlane])
 	steps[plan.StepScrub] = inTurn(e.handOver, steps[plan.StepScrub])
 	return steps
@@ -75,12 +75,12 @@ func titled(title string, l layout) layout {
 // lacks returns what is missing for steps.
 func (l List) lacks(uses func(ids ...string) bool) (what []string) {
 	if l.Image == "" && uses(plan.StepServe) {
-		what = append(what, "the current control-plane nodes run muster-agent in a pod, and this muster has no published image of it; "+
-			"name an image of muster-agent with --agent-image")
+		what = append(what, "the current control-plane nodes run muster-agent in a pod, and this build of Muster has no published image of it; "+
+			"pass an image of muster-agent with --agent-image")
 	}
 	if !l.Agent.HasBinary() && uses(plan.StepAddAgent) {
-		what = append(what, "new nodes download muster-agent, and this muster is not a published release; "+
-			"use a release, or say from where with --agent-url and --agent-sha256")
+		what = append(what, "new nodes download muster-agent, and this build of Muster is not a published release; "+
+			"use a release, or pass --agent-url and --agent-sha256")
 	}
 	return what
 }
@@ -120,7 +120,7 @@ func (e *Executor) endpoints(ctx context.Context, w world) ([]netip.Addr, error)
 func (e *Executor) requireEndpoints(ctx context.Context, w world) ([]netip.Addr, error) {
 	addrs, err := e.endpoints(ctx, w)
 	if err == nil && len(addrs) == 0 {
-		err = fmt.Errorf("no address of %s was seen that nodes could reach", e.front())
+		err = fmt.Errorf("found no address of %s that nodes can reach", e.front())
 	}
 	return addrs, err
 }
@@ -128,7 +128,7 @@ func (e *Executor) requireEndpoints(ctx context.Context, w world) ([]netip.Addr,
 // front names whose addresses workers are to use.
 func (e *Executor) front() string {
 	if e.Problem.HoldsAddresses() {
-		return "the list"
+		return "the control plane"
 	}
 	return "the load balancer"
 }
@@ -154,10 +154,10 @@ func (e *Executor) reserve(ctx context.Context, w world, s plan.Planned) ([]reco
 		for _, g := range groups {
 			has := func(r cloud.Role) bool { return r.Name == g.Template.Permissions && r.Policies[policy] != "" }
 			if !slices.ContainsFunc(w.Cloud.Roles, has) {
-				return false, "the role of " + g.Name + " has no policy " + policy
+				return false, "the IAM role of " + g.Name + " has no policy " + policy
 			}
 		}
-		return true, "policy " + policy
+		return true, "found the policy " + policy
 	}
 	if ok, _ := permitted(w); ok && len(r) == len(groups) && !w.begun {
 		return nil, nil
@@ -165,7 +165,7 @@ func (e *Executor) reserve(ctx context.Context, w world, s plan.Planned) ([]reco
 	return []reconcile.Action{{
 		ID: "reserve", What: s.Title,
 		Do:    func(ctx context.Context, say func(string)) error { return e.reserveFor(ctx, groups, policy, say) },
-		Gates: []reconcile.Gate{e.boolGate("the control plane may take its addresses", time.Minute, permitted)},
+		Gates: []reconcile.Gate{e.boolGate("the control plane's IAM role has the policy for floating IPs", time.Minute, permitted)},
 	}}, nil
 }
 
@@ -175,13 +175,13 @@ func (e *Executor) reserveFor(ctx context.Context, groups []cloud.Group, policy 
 	for _, g := range groups {
 		living := g.Living()
 		if len(living) == 0 {
-			return fmt.Errorf("%s has no instance that shows its subnet; run again when it has", g.Name)
+			return fmt.Errorf("%s has no running instance, so its subnet is unknown; resume when it has one", g.Name)
 		}
 		r, err := e.List.Subnets.Reserve(ctx, g.Name, living[0].ID)
 		if err != nil {
 			return err
 		}
-		say(fmt.Sprintf("%s in %s is reserved for %s", r.Addr, r.Subnet, g.Name))
+		say(fmt.Sprintf("reserved the floating IP %s in %s for %s", r.Addr, r.Subnet, g.Name))
 		all[g.Name], roles[g.Template.Permissions] = r, true
 		terms.Partition, terms.Region, terms.Subnets = r.Partition, r.Region, append(terms.Subnets, r.Subnet)
 	}
@@ -190,7 +190,7 @@ func (e *Executor) reserveFor(ctx context.Context, groups []cloud.Group, policy 
 		return err
 	}
 	for role := range roles {
-		say("role " + role + " gets policy " + policy)
+		say("adding the policy " + policy + " to IAM role " + role)
 		if err := e.Infrastructure.PutPolicy(ctx, role, policy, string(document)); err != nil {
 			return err
 		}

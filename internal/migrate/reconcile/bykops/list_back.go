@@ -24,16 +24,16 @@ func (e *Executor) unhold(ctx context.Context, w world, s plan.Planned) ([]recon
 		return nil, err
 	}
 	return []reconcile.Action{{
-		ID: "unhold", What: fmt.Sprintf("delete DaemonSet %s, role and binding %s, and policy %s", holders, sliceReaders, e.holdPolicy()),
+		ID: "unhold", What: fmt.Sprintf("delete DaemonSet %s, Role and RoleBinding %s, and IAM policy %s", holders, sliceReaders, e.holdPolicy()),
 		Do: func(ctx context.Context, say func(string)) error {
 			waiting, cancel := context.WithTimeout(ctx, 5*time.Minute)
 			defer cancel()
-			if err := e.wait(waiting, "wait until no worker needs a held address", e.needsHolders); err != nil {
+			if err := e.wait(waiting, "wait until no worker needs a floating IP", e.needsHolders); err != nil {
 				return err
 			}
 			return e.removeHolding(ctx, w, say)
 		},
-		Gates: []reconcile.Gate{e.verdictGate("nothing holds the addresses", time.Minute, e.unheld)},
+		Gates: []reconcile.Gate{e.verdictGate("the DaemonSet and the IAM policy for floating IPs are deleted", time.Minute, e.unheld)},
 	}}, nil
 }
 
@@ -45,15 +45,15 @@ func (e *Executor) needsHolders(ctx context.Context) (string, error) {
 	}
 	w := world{Cluster: seen}
 	if at := slices.IndexFunc(w.Spec.Groups, func(g cluster.Group) bool { return g.Listed }); at >= 0 {
-		return "the spec of " + w.Spec.Groups[at].Name + " has a list", nil
+		return "the spec of " + w.Spec.Groups[at].Name + " still lists the floating IPs", nil
 	}
 	for _, g := range w.groups(cluster.RoleNode) {
 		if b := g.Template.Boot; b == nil || b.Listed {
-			return g.Name + " may boot with a list", nil
+			return "the launch template of " + g.Name + " may still use the floating IPs", nil
 		}
 		for _, i := range append(g.Living(), g.Warm()...) {
 			if isOutdated(i) && (i.Boot == nil || i.Boot.Listed) {
-				return i.ID + " may have booted with a list", nil
+				return i.ID + " may still use the floating IPs", nil
 			}
 		}
 	}
@@ -65,7 +65,7 @@ func (e *Executor) needsHolders(ctx context.Context) (string, error) {
 		}
 	}
 	if e.Overlay == nil || len(own) == 0 {
-		return "no way into the cluster's gossip", nil
+		return "cannot connect to the cluster's gossip mesh", nil
 	}
 	if v, why := e.Overlay.Includes(ctx, e.gossipNames(), own); v != report.Pass {
 		return fmt.Sprintf("dns-controller has not published the control plane's own addresses, %v: %s", own, why), nil
@@ -86,7 +86,7 @@ func (e *Executor) removeHolding(ctx context.Context, w world, say func(string))
 		return err
 	}
 	for _, role := range e.permittedRoles(w.Cloud) {
-		say("role " + role + ": taking " + e.holdPolicy() + " out")
+		say("deleting the policy " + e.holdPolicy() + " from IAM role " + role)
 		if err := e.Infrastructure.DeletePolicy(ctx, role, e.holdPolicy()); err != nil {
 			return err
 		}
@@ -107,12 +107,12 @@ func (e *Executor) permittedRoles(o *cloud.Observation) (names []string) {
 // holding names something that is left of the holding; empty if nothing is.
 func (e *Executor) holding(ctx context.Context, w world) (string, error) {
 	if roles := e.permittedRoles(w.Cloud); len(roles) > 0 {
-		return "role " + roles[0] + " has policy " + e.holdPolicy(), nil
+		return "IAM role " + roles[0] + " still has the policy " + e.holdPolicy(), nil
 	}
 	if there, err := e.hasHolders(ctx); err != nil || !there {
 		return "", err
 	}
-	return "DaemonSet " + holders + " is there", nil
+	return "DaemonSet " + holders + " still exists", nil
 }
 
 func (e *Executor) unheld(ctx context.Context, w world) (report.Verdict, string) {
@@ -122,5 +122,5 @@ func (e *Executor) unheld(ctx context.Context, w world) (report.Verdict, string)
 	case left != "":
 		return report.Fail, left
 	}
-	return report.Pass, "no DaemonSet, and no policy"
+	return report.Pass, "found neither DaemonSet " + holders + " nor the policy " + e.holdPolicy()
 }

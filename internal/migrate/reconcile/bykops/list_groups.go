@@ -34,7 +34,7 @@ func (e *Executor) withAgent(manifest []byte, role cluster.Role, list []netip.Ad
 	}
 	manifest, theirs, err := kopshook.Boothook(manifest, c)
 	if theirs != "" {
-		return nil, fmt.Errorf("entry %q of spec.additionalUserData has kops-controller's name and would overrule the list; take it out", theirs)
+		return nil, fmt.Errorf("entry %q of spec.additionalUserData contains kops-controller's hostname, and would override the floating IPs; remove that entry", theirs)
 	}
 	return manifest, err
 }
@@ -60,12 +60,12 @@ func withoutAgent(manifest []byte, role cluster.Role, _ []netip.Addr) ([]byte, e
 }
 
 // editGroups returns an edit of all groups for the list of addresses.
-func (e *Executor) editGroups(edit groupEdit) layout {
+func (e *Executor) editGroups(checkName string, edit groupEdit) layout {
 	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 		list, err := e.endpoints(ctx, w)
 		if err != nil {
 			return nil, err
 		}
-		return e.editManifests(ctx, w, s, edit.with(list))
+		return e.editManifests(ctx, w, s, checkName, edit.with(list))
 	}
 }

@@ -27,6 +27,8 @@ import (
 // have to pass webhooks on workers, which wait for the address.
 const holders = "muster-address"
 
+const floatingIPCheck = "a node of each control-plane instance group has the group's floating IP"
+
 func holderSet(image string, list []netip.Addr) *appsv1.DaemonSet {
 	labels := map[string]string{"app.kubernetes.io/name": holders}
 	return &appsv1.DaemonSet{
@@ -89,10 +91,10 @@ func (e *Executor) startHolders(ctx context.Context, w world, _ plan.Planned) ([
 			if err != nil {
 				return fmt.Errorf("write DaemonSet %s: %w", holders, err)
 			}
-			say("what its pods say: kubectl -n kube-system logs daemonset/" + holders)
+			say("to read its logs: kubectl -n kube-system logs daemonset/" + holders)
 			return nil
 		},
-		Gates: []reconcile.Gate{e.verdictGate("each control-plane node has its group's address", e.JoinWithin, e.addressesHeld)},
+		Gates: []reconcile.Gate{e.verdictGate(floatingIPCheck, e.JoinWithin, e.addressesHeld)},
 	}}, nil
 }
 
@@ -105,6 +107,9 @@ func (e *Executor) addressesHeld(ctx context.Context, w world) (report.Verdict, 
 	var says []string
 	for _, g := range w.groups(cluster.RoleControlPlane) {
 		addr, living := r[g.Name].Addr, g.Living()
+		if !addr.IsValid() {
+			return report.Fail, "no floating IP is reserved for " + g.Name
+		}
 		at := slices.IndexFunc(living, func(i cloud.Instance) bool { return slices.Contains(i.Held, addr) })
 		if at < 0 {
 			return report.Fail, fmt.Sprintf("no node of %s has %s", g.Name, addr)
@@ -117,7 +122,7 @@ func (e *Executor) addressesHeld(ctx context.Context, w world) (report.Verdict, 
 // problem says that a control-plane node lacks its group's address; empty if it has it, or there is none.
 func (r reservations) problem(group string, i cloud.Instance) string {
 	if own, ok := r[group]; ok && !i.Has(own.Addr) {
-		return "has not taken " + own.Addr.String()
+		return "does not have its floating IP " + own.Addr.String()
 	}
 	return ""
 }
@@ -128,18 +133,18 @@ func (e *Executor) handOver(ctx context.Context, w world, _ plan.Planned) ([]rec
 		return nil, err
 	}
 	return []reconcile.Action{{
-		ID: "holders", What: "leave the addresses to the nodes' own holders, and delete DaemonSet " + holders,
+		ID: "holders", What: "hand the floating IPs over to the nodes' systemd service, and delete DaemonSet " + holders,
 		Do: func(ctx context.Context, say func(string)) error {
 			list, err := e.requireEndpoints(ctx, w)
 			if err != nil {
 				return err
 			}
 			if err := e.proveGroups(ctx, list, []int{443, kopshook.HolderPort}, say); err != nil {
-				return fmt.Errorf("the DaemonSet stays; see journalctl -u muster-address on the control plane: %w", err)
+				return fmt.Errorf("the DaemonSet was not deleted: %w; on a control-plane node, run: journalctl -u muster-address", err)
 			}
 			return e.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Delete(ctx, holders, metav1.DeleteOptions{})
 		},
 		Abort: func(ctx context.Context) (string, error) { return "", e.removeProbes(ctx) },
-		Gates: []reconcile.Gate{e.verdictGate("each control-plane node has its group's address", time.Minute, e.addressesHeld)},
+		Gates: []reconcile.Gate{e.verdictGate(floatingIPCheck, time.Minute, e.addressesHeld)},
 	}}, nil
 }

@@ -63,7 +63,7 @@ func (e *Executor) forbidSlice(ctx context.Context, say func(string)) error {
 		case len(o.ManagedFields) == 1 && o.ManagedFields[0].Manager == fieldManager:
 			err = sliceRequest(api.Delete(), resource).Do(ctx).Error()
 		default:
-			say(resource + "/" + sliceReaders + " stays: somebody else has written it, too")
+			say(resource + "/" + sliceReaders + " is not deleted, because another field manager has changed it")
 		}
 		if err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("delete %s/%s: %w", resource, sliceReaders, err)

@@ -37,7 +37,7 @@ func (e *Executor) unedited(ctx context.Context, w world, edit manifestEdit) (le
 }
 
 // editManifests returns an edit of all instance groups, each with compare-and-swap.
-func (e *Executor) editManifests(ctx context.Context, w world, s plan.Planned, edit manifestEdit) ([]reconcile.Action, error) {
+func (e *Executor) editManifests(ctx context.Context, w world, s plan.Planned, checkName string, edit manifestEdit) ([]reconcile.Action, error) {
 	left, err := e.unedited(ctx, w, edit)
 	if err != nil || len(left) == 0 && !w.begun {
 		return nil, err
@@ -53,14 +53,14 @@ func (e *Executor) editManifests(ctx context.Context, w world, s plan.Planned, e
 			}
 			return nil
 		},
-		Gates: []reconcile.Gate{e.verdictGate("every group is changed", time.Minute, func(ctx context.Context, w world) (report.Verdict, string) {
+		Gates: []reconcile.Gate{e.verdictGate(checkName, time.Minute, func(ctx context.Context, w world) (report.Verdict, string) {
 			switch left, err := e.unedited(ctx, w, edit); {
 			case err != nil:
 				return report.Unknown, err.Error()
 			case len(left) > 0:
-				return report.Fail, left[0].Key + " is not"
+				return report.Fail, store.Where(e.Store, left[0].Key) + " still needs the change"
 			}
-			return report.Pass, "as read from the state store"
+			return report.Pass, "confirmed in the state store"
 		})},
 	}}, nil
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // errNoKube reports that [Config.Kube] is needed.
-var errNoKube = errors.New("the cluster's API was not asked: no kubeconfig leads to it")
+var errNoKube = errors.New("there is no kubeconfig for the cluster; pass --kubeconfig or --context")
 
 // pageSize is how many objects one request lists, as in kubectl.
 const pageSize = 500

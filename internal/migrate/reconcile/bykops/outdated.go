@@ -11,6 +11,14 @@ import (
 // isOutdated reports whether an instance is not known to match its group's current launch template.
 func isOutdated(i cloud.Instance) bool { return i.Generation != cloud.GenerationNew }
 
+// describeOutdated continues a sentence about an instance for which [isOutdated] is true.
+func describeOutdated(i cloud.Instance) string {
+	if i.Generation == cloud.GenerationOld {
+		return "is outdated"
+	}
+	return "cannot be compared with the current launch template"
+}
+
 // isOutdated reports whether an instance is to be replaced. Outside AWS, one that boots like the group's next is not:
 // there kOps makes new templates whose contents are the same.
 func (e *Executor) isOutdated(g cloud.Group, i cloud.Instance) bool {
@@ -41,7 +49,7 @@ func outdatedWarm(g cloud.Group) []cloud.Instance {
 func (e *Executor) checkGenerations(g cloud.Group) error {
 	for _, i := range e.outdated(g) {
 		if i.Generation == cloud.GenerationUnknown && (e.Machines == nil || g.Template.Boot == nil || g.Karpenter) {
-			return fmt.Errorf("it is not known whether %s of %s is outdated; see muster describe cluster %s", i.ID, g.Name, e.Problem.Cluster)
+			return fmt.Errorf("cannot tell whether %s of %s is outdated; to see what is unreadable, run: muster describe cluster %s", i.ID, g.Name, e.Problem.Cluster)
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/portforward"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Overlay reads the cluster's gossip mesh.
@@ -57,7 +58,7 @@ func (g Gossip) sides(ctx context.Context) ([]gossip.Side, error) {
 		}
 	}
 	if len(nodes) == 0 {
-		return nil, errors.New("no control-plane node leads into the cluster's gossip: none has a pod with its network")
+		return nil, errors.New("cannot connect to the gossip mesh: no control-plane node runs a hostNetwork pod to port-forward through")
 	}
 	var sides []gossip.Side
 	for _, c := range gossip.Configured(g.Spec) {
@@ -93,15 +94,15 @@ func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr
 			key := legacy.Key{Zone: legacy.Zone, Type: legacy.TypeA, Name: name}.String()
 			at := slices.IndexFunc(v.State, func(e legacy.Entry) bool { return e.Key == key && !e.Record.Tombstone })
 			if at < 0 {
-				return report.Fail, fmt.Sprintf("%s has no record of %s", v.Addr, name)
+				return report.Fail, fmt.Sprintf("gossip peer %s has no record of %s", v.Addr, name)
 			}
 			if !includes(strings.Split(v.State[at].Record.Value, ","), addrs) {
-				return report.Fail, fmt.Sprintf("%s has %s for %s", v.Addr, v.State[at].Record.Value, name)
+				return report.Fail, fmt.Sprintf("gossip peer %s resolves %s to %s", v.Addr, name, v.State[at].Record.Value)
 			}
 		}
 	}
 	if len(silent) > 0 {
-		return report.Unknown, fmt.Sprintf("%d peers have it, and %s did not answer", len(views), silent[0].Addr)
+		return report.Unknown, fmt.Sprintf("found the records on %s, but %s did not answer", words.Count(len(views), "gossip peer"), silent[0].Addr)
 	}
-	return report.Pass, fmt.Sprintf("%d peers that were asked have it", len(views))
+	return report.Pass, "found the records on " + words.Count(len(views), "gossip peer")
 }

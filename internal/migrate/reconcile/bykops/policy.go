@@ -60,14 +60,14 @@ func (e *Executor) rolesNeedingPolicy(w world) (map[string]cluster.Role, error) 
 	if noneGossips != report.Pass && !e.Problem.OwnRoles {
 		r, seen := w.Cloud.WorkersRole(w.Spec)
 		if !seen {
-			return nil, errors.New("the workers' IAM role was not observed")
+			return nil, errors.New("the workers' IAM role could not be read")
 		}
 		roles[r.Name] = cluster.RoleNode
 	}
 	for _, g := range plan.OldNodeupGroups(w.Spec, w.Cloud) {
 		r, seen := w.Cloud.RoleOf(g)
 		if !seen {
-			return nil, fmt.Errorf("the IAM role of %s was not observed", g.Name)
+			return nil, fmt.Errorf("the IAM role of %s could not be read", g.Name)
 		}
 		roles[r.Name] = g.Role
 	}
@@ -87,7 +87,7 @@ func (e *Executor) policy(w world, role cluster.Role) (string, error) {
 		}
 	}
 	if state == "" {
-		return "", errors.New("no launch template says where the state store is")
+		return "", errors.New("no launch template contains the location of the state store")
 	}
 	partition := iam.PartitionOfCluster(w.Spec, w.Cloud.Roles)
 	before := iam.Terms{Role: role, Topology: cluster.Gossip, Release: cluster.Release135, Cluster: e.Problem.Cluster, Partition: partition, State: state}
@@ -112,7 +112,10 @@ func (e *Executor) addPolicy(_ context.Context, w world, _ plan.Planned) (all []
 	}
 	for _, role := range slices.Sorted(maps.Keys(roles)) {
 		hasPolicy := func(w world) (bool, string) {
-			return slices.Contains(e.rolesWithPolicy(w.Cloud), role), e.policyName() + " in " + role
+			if slices.Contains(e.rolesWithPolicy(w.Cloud), role) {
+				return true, "found " + e.policyName()
+			}
+			return false, e.policyName() + " was not found"
 		}
 		if has, _ := hasPolicy(w); has && !w.begun {
 			continue
@@ -128,13 +131,13 @@ func (e *Executor) addPolicy(_ context.Context, w world, _ plan.Planned) (all []
 		all = append(all, reconcile.Action{
 			ID: id, What: "add a temporary IAM policy to " + role, Writes: document,
 			Do: func(ctx context.Context, say func(string)) error {
-				say("role " + role + ", policy " + e.policyName() + ", which allows:")
+				say("adding the policy " + e.policyName() + " to IAM role " + role + ", which allows:")
 				for _, line := range iam.Words(cloud.Role{Kind: cloud.KindPolicy, Policies: map[string]string{e.policyName(): document}}) {
 					say("  " + line)
 				}
 				return e.Infrastructure.PutPolicy(ctx, role, e.policyName(), document)
 			},
-			Gates: []reconcile.Gate{e.boolGate("the policy is there", time.Minute, hasPolicy)},
+			Gates: []reconcile.Gate{e.boolGate("IAM role "+role+" has the temporary policy", time.Minute, hasPolicy)},
 			Abort: func(ctx context.Context) (string, error) {
 				return "", e.Infrastructure.DeletePolicy(ctx, role, e.policyName())
 			},
@@ -151,18 +154,26 @@ func (e *Executor) removePolicy(_ context.Context, w world, s plan.Planned) ([]r
 		ID: "policy", What: s.Title,
 		Do: func(ctx context.Context, say func(string)) error {
 			for _, role := range e.rolesWithPolicy(w.Cloud) {
-				say("role " + role + ": deleting " + e.policyName())
+				say("deleting the policy " + e.policyName() + " from IAM role " + role)
 				if err := e.Infrastructure.DeletePolicy(ctx, role, e.policyName()); err != nil {
 					return err
 				}
 			}
 			return nil
 		},
-		Gates: []reconcile.Gate{e.boolGate("the policy is gone", time.Minute, func(w world) (bool, string) {
-			if w.bridged {
-				return false, e.policyName() + " is in " + strings.Join(e.rolesWithPolicy(w.Cloud), ", ")
-			}
-			return true, "no role has " + e.policyName()
-		})},
+		Gates: []reconcile.Gate{e.verdictGate("no IAM role of the cluster has the temporary policy", time.Minute, e.policyRemoved)},
 	}}, nil
+}
+
+func (e *Executor) policyRemoved(_ context.Context, w world) (report.Verdict, string) {
+	if w.bridged {
+		return report.Fail, e.policyName() + " is still in " + strings.Join(e.rolesWithPolicy(w.Cloud), ", ")
+	}
+	for _, gap := range w.Cloud.Gaps {
+		unlisted := func(r cloud.Role) bool { return r.Name == gap.Subject && r.Policies == nil }
+		if gap.What == cloud.GapPermissions && slices.ContainsFunc(w.Cloud.Roles, unlisted) {
+			return report.Unknown, gap.String()
+		}
+	}
+	return report.Pass, e.policyName() + " was not found"
 }

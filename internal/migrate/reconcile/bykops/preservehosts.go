@@ -22,14 +22,14 @@ func (e *Executor) preserveHosts(ctx context.Context, w world, s plan.Planned) (
 	case err != nil:
 		return nil, err
 	case startupScript:
-		return nil, errors.New("with spec.cloudConfig.gceUseStartupScript nodes do not boot once they have a boothook; unset it, or use an image without manage_etc_hosts, and plan again")
+		return nil, errors.New("nodes with a boothook do not boot if spec.cloudConfig.gceUseStartupScript is set; unset that field, or use an image without manage_etc_hosts, and make a new plan")
 	}
-	return e.editManifests(ctx, w, s, e.inPreservedGroups(kopshook.PreserveHosts))
+	return e.editManifests(ctx, w, s, "the affected instance groups' specs have the /etc/hosts boothook", e.inPreservedGroups(kopshook.PreserveHosts))
 }
 
 // unpreserveHosts returns the edit that removes the boothook again.
 func (e *Executor) unpreserveHosts(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	return e.editManifests(ctx, w, s, e.inPreservedGroups(kopshook.UnpreserveHosts))
+	return e.editManifests(ctx, w, s, "the affected instance groups' specs have no /etc/hosts boothook", e.inPreservedGroups(kopshook.UnpreserveHosts))
 }
 
 // inPreservedGroups limits an edit to the instance groups whose hosts block the plan preserves.

@@ -63,26 +63,37 @@ func (e *Executor) prove(ctx context.Context, w world, s plan.Planned) ([]reconc
 		ID: "prove", What: s.Title, Limit: 10 * time.Minute,
 		Do:    func(ctx context.Context, say func(string)) error { return e.proveGroups(ctx, addrs, ports, say) },
 		Abort: func(ctx context.Context) (string, error) { return "", e.removeProbes(ctx) },
-		Gates: []reconcile.Gate{e.verdictGate("a worker of each group reached every port", time.Minute, func(ctx context.Context, w world) (report.Verdict, string) {
+		Gates: []reconcile.Gate{e.verdictGate("workers have reached every address of "+e.front(), time.Minute, func(ctx context.Context, w world) (report.Verdict, string) {
 			ok, err := e.proven(ctx, w.Cluster)
 			switch {
 			case err != nil:
 				return report.Unknown, err.Error()
 			case !ok:
-				return report.Fail, e.front() + "'s addresses are not those that were reached"
+				return report.Fail, "no successful probe of the current addresses is recorded"
 			}
-			return report.Pass, fmt.Sprintf("ports %s at %v", listed(ports), addrs)
+			return report.Pass, fmt.Sprintf("%s at %s", portList(ports), joinAddrs(addrs))
 		})},
 	}}, nil
 }
 
-// listed joins ports for people.
-func listed(ports []int) string {
+// portList returns "port 3988" or "ports 443 and 3988".
+func portList(ports []int) string {
+	if len(ports) == 1 {
+		return "port " + strconv.Itoa(ports[0])
+	}
 	texts := make([]string, len(ports))
 	for i, p := range ports {
 		texts[i] = strconv.Itoa(p)
 	}
-	return strings.Join(texts[:len(texts)-1], ", ") + " and " + texts[len(texts)-1]
+	return "ports " + strings.Join(texts[:len(texts)-1], ", ") + " and " + texts[len(texts)-1]
+}
+
+func joinAddrs(addrs []netip.Addr) string {
+	texts := make([]string, len(addrs))
+	for i, a := range addrs {
+		texts[i] = a.String()
+	}
+	return strings.Join(texts, ", ")
 }
 
 // proveGroups proves ports of the addresses from one worker of each group.
@@ -107,13 +118,13 @@ func (e *Executor) proveGroups(ctx context.Context, addrs []netip.Addr, ports []
 			return n != nil && health.NodeProblem(n) == "" && !n.Spec.Unschedulable
 		})
 		if at < 0 {
-			return fmt.Errorf("no worker of %s is Ready, so none can be asked", g.Name)
+			return fmt.Errorf("no worker of %s is Ready and schedulable, so the probe pods cannot run there", g.Name)
 		}
 		node := nodes.of(living[at])
 		if err := e.probeFrom(ctx, node.Name, w.pauseImage(g.Name, node), addrs, ports); err != nil {
 			return fmt.Errorf("from %s of %s: %w", node.Name, g.Name, err)
 		}
-		say(fmt.Sprintf("%s of %s reached ports %s at %v", node.Name, g.Name, listed(ports), addrs))
+		say(fmt.Sprintf("%s of %s reached %s at %s", node.Name, g.Name, portList(ports), joinAddrs(addrs)))
 		p.From = append(p.From, node.Name)
 	}
 	return e.writeState(ctx, e.proofKey(), p)

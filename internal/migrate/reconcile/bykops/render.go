@@ -1,6 +1,7 @@
 package bykops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // updateTimeout bounds one kops update, which may wait for a load balancer.
@@ -26,6 +28,24 @@ func (e *Executor) kops(ctx context.Context, args []string, say func(string)) er
 		return e.noKops()
 	}
 	return e.keepOutput(ctx, e.Kops.Run(ctx, args, say))
+}
+
+// kopsBefore runs the binary that managed the cluster before the migration.
+func (e *Executor) kopsBefore(ctx context.Context, args []string, say func(string)) error {
+	if e.Before == nil {
+		return errNoBefore
+	}
+	return e.keepOutput(ctx, e.Before.Run(ctx, args, say))
+}
+
+// kopsBeforeCommand returns what [Executor.kopsBefore] runs, with a placeholder for a binary that a dry run does not have.
+func (e *Executor) kopsBeforeCommand(args []string) string {
+	return cmp.Or(e.Before, &kopsbin.Kops{Path: "OLD_KOPS"}).Command(args)
+}
+
+// updateArgs returns the arguments of kops update cluster, which by default would change the operator's kubeconfig.
+func (e *Executor) updateArgs(flags ...string) []string {
+	return append([]string{"update", "cluster", "--name", e.Problem.Cluster, "--create-kube-config=false"}, flags...)
 }
 
 // keepOutput stores the output of a failed kops or Terraform beside the journal, and adds to the error
@@ -49,18 +69,19 @@ func (e *Executor) keepOutput(ctx context.Context, err error) error {
 	if _, storeErr := e.Store.Put(keeping, key, []byte(output), store.Any); storeErr != nil {
 		return err // its cause is in the error, and the rest was shown
 	}
-	return fmt.Errorf("%w; all that it said: %s", err, store.Where(e.Store, key))
+	return fmt.Errorf("%w; full output: %s", err, store.Where(e.Store, key))
 }
 
-// update runs the plan's command for a step.
-func (e *Executor) update(s plan.Planned) func(context.Context, func(string)) error {
-	return func(ctx context.Context, say func(string)) error {
-		if len(s.How) != 1 {
-			return fmt.Errorf("the plan has %d commands for %s; one is expected", len(s.How), s.ID)
-		}
-		args, err := kopsbin.ParseCommand(s.How[0])
-		if err != nil {
-			return err
+// update returns the action that runs the plan's kops command for a step.
+func (e *Executor) update(s plan.Planned, gates ...reconcile.Gate) reconcile.Action {
+	a := reconcile.Action{ID: "update", What: s.Title, Limit: updateTimeout, Gates: gates}
+	args, invalid := plannedArgs(s) // a step via Terraform has other commands, and takes only the gates
+	if invalid == nil {
+		a.Commands = []string{e.Kops.Command(args)}
+	}
+	a.Do = func(ctx context.Context, say func(string)) error {
+		if invalid != nil {
+			return invalid
 		}
 		if err := e.kops(ctx, args, say); err != nil {
 			return err
@@ -68,51 +89,48 @@ func (e *Executor) update(s plan.Planned) func(context.Context, func(string)) er
 		e.markDone(s)
 		return nil
 	}
+	return a
+}
+
+func plannedArgs(s plan.Planned) ([]string, error) {
+	if len(s.How) != 1 {
+		return nil, fmt.Errorf("the plan has %d commands for %s; one is expected", len(s.How), s.ID)
+	}
+	return kopsbin.ParseCommand(s.How[0])
 }
 
 // updateWorkers returns the update that renders the workers' new templates.
-func (e *Executor) updateWorkers(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if _, missing := e.workersRendered(w); missing == "" && e.done(s.ID) && !w.begun {
+func (e *Executor) updateWorkers(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := workersRendered(ctx, w); v == report.Pass && e.done(s.ID) && !w.begun {
 		return nil, nil
 	}
-	return []reconcile.Action{{
-		ID: "update", What: s.Title, Limit: updateTimeout, Do: e.update(s),
-		Gates: []reconcile.Gate{
-			e.verdictGate("every template leads to "+e.front(), time.Minute, func(_ context.Context, w world) (report.Verdict, string) {
-				v, why := e.workersRendered(w)
-				if why == "" {
-					why = "boot configurations hold " + e.front() + "'s addresses"
-				}
-				return v, why
-			}),
-			e.everyRoleJoins(),
-		},
-	}}, nil
+	rendered := e.verdictGate("the workers' launch templates have IP addresses for the API", time.Minute, workersRendered)
+	return []reconcile.Action{e.update(s, rendered, e.everyRoleJoins())}, nil
 }
 
 // workersRendered judges whether each group of workers would boot without gossip, from
 // a list of addresses.
-func (e *Executor) workersRendered(w world) (report.Verdict, string) {
+func workersRendered(_ context.Context, w world) (report.Verdict, string) {
 	for _, g := range w.groups(cluster.RoleNode) {
 		switch path := bootconfig.Path(g.Template.Boot); path {
 		case cloud.BootAddresses:
 		case cloud.BootUnknown:
-			return report.Unknown, "what " + g.Name + " boots with could not be read"
+			return report.Unknown, "the user data of " + g.Name + " could not be read"
 		default:
-			return report.Fail, fmt.Sprintf("%s boots by %s: its list of addresses is empty", g.Name, path)
+			return report.Fail, fmt.Sprintf("the launch template of %s has no addresses (boot path: %s)", g.Name, path)
 		}
 		if len(g.Template.Boot.APIServerIPs) == 0 {
-			return report.Fail, g.Name + " boots without an address of the API server"
+			return report.Fail, "the launch template of " + g.Name + " has no address for the API server"
 		}
 		config, known := w.Configs[g.Name]
 		switch {
 		case w.Spec.UsesNoneDNS() && !known:
 			return report.Unknown, "the node configuration of " + g.Name + " could not be read"
 		case w.Spec.UsesNoneDNS() && config.Gossip:
-			return report.Fail, "the node configuration of " + g.Name + " still gossips"
+			return report.Fail, "the node configuration of " + g.Name + " still uses gossip"
 		}
 	}
-	return report.Pass, ""
+	return report.Pass, "new workers do not need gossip to find the API"
 }
 
 // everyRoleJoins is the check after each update. It covers every instance group, because kOps rewrites all IAM roles whichever groups
@@ -123,32 +141,40 @@ func (e *Executor) everyRoleJoins() reconcile.Gate {
 
 // updateControlPlane returns the update that renders the control plane's launch templates.
 func (e *Executor) updateControlPlane(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := controlPlaneRendered(ctx, w); v == report.Pass && e.done(s.ID) && !w.begun {
+	none, name := e.rendersNone(w, s), "the control plane's launch templates are from kOps 1.36"
+	if none {
+		name += " and do not use gossip"
+	}
+	rendered := func(_ context.Context, w world) (report.Verdict, string) { return controlPlaneRendered(w, none) }
+	if v, _ := rendered(ctx, w); v == report.Pass && e.done(s.ID) && !w.begun {
 		return nil, nil
 	}
-	return []reconcile.Action{{
-		ID: "update", What: s.Title, Limit: updateTimeout, Do: e.update(s),
-		Gates: []reconcile.Gate{e.verdictGate("the control plane's launch templates are updated", time.Minute, controlPlaneRendered), e.everyRoleJoins()},
-	}}, nil
+	return []reconcile.Action{e.update(s, e.verdictGate(name, time.Minute, rendered), e.everyRoleJoins())}, nil
 }
 
-// controlPlaneRendered judges whether kOps 1.36 has rendered the control plane's launch templates for the spec's DNS mode.
-func controlPlaneRendered(_ context.Context, w world) (report.Verdict, string) {
-	for _, g := range w.groups(cluster.RoleControlPlane) {
+// controlPlaneRendered judges whether kOps 1.36 has rendered the control plane's launch templates, and with none also
+// whether they are without gossip.
+func controlPlaneRendered(w world, none bool) (report.Verdict, string) {
+	groups, old := w.groups(cluster.RoleControlPlane), plan.OldNodeupGroups(w.Spec, w.Cloud)
+	for _, g := range groups {
 		config, known := w.Configs[g.Name]
 		switch {
 		case !known:
 			return report.Unknown, "the node configuration of " + g.Name + " could not be read"
-		case config.Gossip && w.Spec.UsesNoneDNS():
-			return report.Fail, "the node configuration of " + g.Name + " still gossips"
+		case config.Gossip && none:
+			return report.Fail, "the node configuration of " + g.Name + " still uses gossip"
 		case g.Template.Boot == nil:
-			return report.Unknown, "what " + g.Name + " boots with could not be read"
+			return report.Unknown, "the user data of " + g.Name + " could not be read"
+		}
+		// OldNodeupGroups leaves out the groups that have their own instance profile.
+		if r, err := cluster.ParseRelease(cmp.Or(g.Template.Boot.KopsVersion, w.Version)); err == nil && r < cluster.Release136 {
+			old = append(old, g)
 		}
 	}
-	if old := plan.OldNodeupGroups(w.Spec, w.Cloud); len(old) > 0 {
+	if len(old) > 0 {
 		return report.Fail, "the launch template of " + old[0].Name + " does not run nodeup of kOps 1.36"
 	}
-	return report.Pass, "kOps 1.36 has rendered them for the spec's DNS mode"
+	return report.Pass, "in " + words.Count(len(groups), "instance group")
 }
 
 // restore returns the update of a rollback: the kOps that created the cluster applies
@@ -158,19 +184,16 @@ func (e *Executor) restore(role cluster.Role) layout {
 		if e.done(s.ID) && !w.begun {
 			return nil, nil
 		}
+		// It is a downgrade, because the newer kOps has updated the cluster meanwhile.
+		args := e.updateArgs("--instance-group-roles="+e.rolesFlag(role), "--allow-kops-downgrade", "--yes")
+		check := "the workers' launch templates use the original DNS mode"
+		if role == cluster.RoleControlPlane {
+			check = "the control plane's launch templates use the original DNS mode"
+		}
 		return []reconcile.Action{{
-			ID: "restore", What: s.Title, Limit: updateTimeout,
+			ID: "restore", What: s.Title, Limit: updateTimeout, Commands: []string{e.kopsBeforeCommand(args)},
 			Do: func(ctx context.Context, say func(string)) error {
-				if e.Before == nil {
-					return errNoBefore
-				}
-				args := []string{
-					"update", "cluster", "--name", e.Problem.Cluster, "--create-kube-config=false",
-					"--instance-group-roles=" + e.rolesFlag(role),
-					"--allow-kops-downgrade", // the newer one has updated the cluster meanwhile
-					"--yes",
-				}
-				if err := e.keepOutput(ctx, e.Before.Run(ctx, args, say)); err != nil {
+				if err := e.kopsBefore(ctx, args, say); err != nil {
 					return err
 				}
 				if err := e.exposeAgain(ctx, w, say); err != nil {
@@ -180,7 +203,7 @@ func (e *Executor) restore(role cluster.Role) layout {
 				return nil
 			},
 			Gates: []reconcile.Gate{
-				e.verdictGate("the templates are those of before", time.Minute, func(_ context.Context, w world) (report.Verdict, string) { return e.restored(w, role) }),
+				e.verdictGate(check, time.Minute, func(_ context.Context, w world) (report.Verdict, string) { return e.restored(w, role) }),
 				e.everyRoleJoins(),
 			},
 		}}, nil

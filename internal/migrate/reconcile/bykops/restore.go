@@ -1,6 +1,7 @@
 package bykops
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,9 +13,11 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
+const notRestored = "the original launch templates are not restored yet"
+
 // unchanged explains why an instance of another template version stays.
 func unchanged(g cloud.Group, i cloud.Instance) string {
-	return fmt.Sprintf("%s stays: its template version %s holds what version %s does", i.ID, i.Version, g.Template.Version)
+	return fmt.Sprintf("%s is not replaced: its launch template version %s has the same contents as version %s", i.ID, i.Version, g.Template.Version)
 }
 
 // rollbackReason explains on a rollback, where some nodes may never have been touched,
@@ -22,13 +25,13 @@ func unchanged(g cloud.Group, i cloud.Instance) string {
 func rollbackReason(g cloud.Group, i cloud.Instance) string {
 	switch {
 	case g.Karpenter:
-		return ", whose user-data differs from the restored nodeup script"
+		return ", whose user data differs from the restored nodeup script"
 	case g.Template.Version == "":
 		return ""
 	case i.Generation == cloud.GenerationOld && i.Version != "":
-		return fmt.Sprintf(", whose template version %s differs from version %s", i.Version, g.Template.Version)
+		return fmt.Sprintf(", whose launch template version %s differs from version %s", i.Version, g.Template.Version)
 	}
-	return ", since what it was made from cannot be compared any more"
+	return ", because it cannot be compared with the current launch template"
 }
 
 // restored judges whether a role's templates are the original ones, and says which
@@ -36,7 +39,7 @@ func rollbackReason(g cloud.Group, i cloud.Instance) string {
 func (e *Executor) restored(w world, role cluster.Role) (report.Verdict, string) {
 	v, why := e.inAllStates(w, func(s plan.State) bool { return e.Problem.Restored(s, role) })
 	if v != report.Pass {
-		return v, why + " they are"
+		return v, cmp.Or(why, "they still have the migration's configuration")
 	}
 	var says []string
 	for _, g := range w.groups(role) {
@@ -50,7 +53,7 @@ func (e *Executor) restored(w world, role cluster.Role) (report.Verdict, string)
 		}
 	}
 	if len(says) == 0 {
-		return report.Pass, "every node is of its group's template version"
+		return report.Pass, "every node matches its instance group's launch template"
 	}
 	return report.Pass, strings.Join(says, "; ")
 }
@@ -66,14 +69,14 @@ func (e *Executor) requireRestored(w world, role cluster.Role) (expected []recon
 	for _, g := range w.groups(role) {
 		for _, i := range g.Living() {
 			if !isOutdated(i) {
-				expected = append(expected, reconcile.Action{Group: g.Name, Node: i.ID, What: fmt.Sprintf("replace %s of %s, made from template version %s", i.ID, g.Name, i.Version)})
+				expected = append(expected, reconcile.Action{Group: g.Name, Node: i.ID, What: fmt.Sprintf("replace %s of %s, launched from launch template version %s", i.ID, g.Name, i.Version)})
 				continue
 			}
 			stay = append(stay, fmt.Sprintf("%s (version %s)", i.ID, i.Version))
 		}
 	}
 	if len(stay) == 0 {
-		return expected, errors.New("the templates of before are not back yet")
+		return expected, errors.New(notRestored)
 	}
-	return expected, fmt.Errorf("the templates of before are not back yet; of %s those stay whose template version holds the same as they then do", strings.Join(stay, ", "))
+	return expected, fmt.Errorf("%s; these instances are replaced only if they differ from the restored launch template: %s", notRestored, strings.Join(stay, ", "))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // controlPlaneTimeout is the least time that a new control-plane node gets until its etcd members, its API server and its
@@ -64,7 +65,7 @@ func (e *Executor) replaceInstances(ctx context.Context, w world, s plan.Planned
 		if err := e.checkGenerations(g); err != nil {
 			return nil, err
 		}
-		expected = append(expected, e.expectedReplacements(g, nodes, s)...)
+		expected = append(expected, e.expectedReplacements(w, g, nodes, s)...)
 	}
 	if len(expected) == 0 {
 		return actions, nil
@@ -73,7 +74,7 @@ func (e *Executor) replaceInstances(ctx context.Context, w world, s plan.Planned
 }
 
 // expectedReplacements returns what a step would replace in a group, for a dry run. The roll chooses the order.
-func (e *Executor) expectedReplacements(g cloud.Group, nodes nodeIndex, s plan.Planned) (all []reconcile.Action) {
+func (e *Executor) expectedReplacements(w world, g cloud.Group, nodes nodeIndex, s plan.Planned) (all []reconcile.Action) {
 	left, canary := e.outdated(g), s.ID == plan.StepCanary
 	if canary {
 		proven := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
@@ -94,6 +95,9 @@ func (e *Executor) expectedReplacements(g cloud.Group, nodes nodeIndex, s plan.P
 		a := reconcile.ReplacementAction(roll.Replacement{Group: g.Name, ID: i.ID}, canary)
 		if s.Back {
 			a.What += rollbackReason(g, i)
+		}
+		if e.Machines == nil {
+			a.Commands = []string{e.lastKopsBinary(w).Command(append(e.deleteInstanceArgs(i), "--yes"))}
 		}
 		all = append(all, a)
 	}
@@ -165,15 +169,15 @@ func (e *Executor) manualReason(g cloud.Group, p limit.Policy) string {
 	case p.Manual:
 		return "rollingUpdate.drainAndTerminate is false"
 	case g.ID == "" && !g.Karpenter && e.Machines != nil:
-		return "no Auto Scaling group launches the nodes"
+		return "it has no Auto Scaling group"
 	}
 	return ""
 }
 
 func (e *Executor) manualReplacement(g cloud.Group, why string) reconcile.Action {
-	return e.personAction("by-hand/"+g.Name, fmt.Sprintf("%s for %s: replace its nodes yourself, then run again", why, g.Name), func(w world) (bool, string) {
+	return e.personAction("by-hand/"+g.Name, fmt.Sprintf("replace the nodes of %s yourself, because %s", g.Name, why), g.Name+" has no outdated nodes", func(w world) (bool, string) {
 		g, _ := w.group(g.Name)
-		return len(e.outdated(g)) == 0, fmt.Sprintf("%d nodes are outdated", len(e.outdated(g)))
+		return len(e.outdated(g)) == 0, "it has " + words.Count(len(e.outdated(g)), "outdated node")
 	})
 }
 

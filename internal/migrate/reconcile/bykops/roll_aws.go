@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
@@ -40,7 +39,7 @@ func (a autoScaling) Attach(ctx context.Context, group string, detached, surplus
 
 // Deregister leaves a single control-plane node registered: there is no other to send to.
 func (a autoScaling) Deregister(ctx context.Context, i roll.Instance, _ func(string)) error {
-	if w := a.cluster.last.Load(); w.controlPlaneSize() == 1 && a.cluster.step.ID == plan.StepRollControlPlane {
+	if i.StaysRegistered {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, deregisterTimeout)

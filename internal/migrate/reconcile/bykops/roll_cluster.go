@@ -54,7 +54,7 @@ func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) 
 		if err == nil || ctx.Err() != nil || left <= 0 || blocked != nil && len(blocked.Pods) > 0 {
 			return err
 		}
-		log("trying again: " + words.Line(err.Error()))
+		log("retrying the drain: " + words.Line(err.Error()))
 		select {
 		case <-time.After(c.Poll):
 		case <-ctx.Done():

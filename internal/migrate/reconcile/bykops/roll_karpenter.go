@@ -31,7 +31,7 @@ func (c *rollCluster) readKarpenter(ctx context.Context, s *roll.Snapshot, inv *
 			s.Fatal = cmp.Or(s.Fatal, "EC2NodeClass "+stale[0].Name+" does not have the current nodeup script"+advice)
 		}
 		if pool, ok := g.unpausedPool(); ok {
-			s.Fatal = cmp.Or(s.Fatal, "NodePool "+pool.Name+" has lost the budget that keeps Karpenter from replacing its nodes"+advice)
+			s.Fatal = cmp.Or(s.Fatal, "NodePool "+pool.Name+" has lost the disruption budget that keeps Karpenter from replacing its nodes"+advice)
 		}
 	}
 	return nil

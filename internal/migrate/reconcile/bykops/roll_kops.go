@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // kopsDelete is the [roll.Cloud] outside AWS: `kops delete instance`. kOps is told each instance by name, since on some
@@ -40,13 +41,13 @@ func (kopsDelete) Register(context.Context, roll.Instance) error { return nil }
 
 func (k kopsDelete) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
 	if !slices.Equal(k.first.Load().Manifest, k.last.Load().Manifest) {
-		return fmt.Errorf("%s is not terminated: somebody else changed the spec, which kOps would apply", i.ID)
+		return fmt.Errorf("%s was not terminated: the spec was changed during the run, and kOps would apply that change", i.ID)
 	}
 	if i.Node != nil && kops.On(k.Problem.Cloud).ReusesNames {
 		deleting, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		if err := k.Kube.CoreV1().Nodes().Delete(deleting, i.Node.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-			return fmt.Errorf("delete node %s, whose name the next instance gets: %w", i.Node.Name, err)
+			return fmt.Errorf("delete Node %s, whose name the new instance reuses: %w", i.Node.Name, err)
 		}
 	}
 	return k.deleteInstance(ctx, i.ID, log, "--yes")
@@ -58,11 +59,14 @@ func (k kopsDelete) deleteInstance(ctx context.Context, id string, log func(stri
 	w := *k.last.Load()
 	for _, g := range w.Cloud.Groups {
 		if at := slices.IndexFunc(g.Instances, func(i cloud.Instance) bool { return i.ID == id }); at >= 0 {
-			args := []string{"delete", "instance", cmp.Or(g.Instances[at].Link, id), "--name", k.Problem.Cluster, "--cloudonly", "--surge=false"}
-			return k.lastKops(ctx, w, log, append(args, flags...)...)
+			return k.lastKops(ctx, w, log, append(k.deleteInstanceArgs(g.Instances[at]), flags...)...)
 		}
 	}
 	return nil
+}
+
+func (e *Executor) deleteInstanceArgs(i cloud.Instance) []string {
+	return []string{"delete", "instance", cmp.Or(i.Link, i.ID), "--name", e.Problem.Cluster, "--cloudonly", "--surge=false"}
 }
 
 // needsRefill reports whether a group lacks instances that only kOps makes, as when kOps was interrupted after it had
@@ -72,14 +76,14 @@ func (e *Executor) needsRefill(w world, g cloud.Group) bool {
 }
 
 func (e *Executor) refill(w world, g cloud.Group) reconcile.Action {
+	args := e.updateArgs("--yes")
 	return reconcile.Action{
-		ID: "refill/" + g.Name, Group: g.Name, What: "kOps creates the instances that " + g.Name + " lacks", Limit: updateTimeout,
-		Do: func(ctx context.Context, say func(string)) error {
-			return e.lastKops(ctx, w, say, "update", "cluster", "--name", e.Problem.Cluster, "--create-kube-config=false", "--yes")
-		},
-		Gates: []reconcile.Gate{e.boolGate("the instance group has all its instances", 5*time.Minute, func(w world) (bool, string) {
+		ID: "refill/" + g.Name, Group: g.Name, What: "create the missing instances of " + g.Name, Limit: updateTimeout,
+		Commands: []string{e.lastKopsBinary(w).Command(args)},
+		Do:       func(ctx context.Context, say func(string)) error { return e.lastKops(ctx, w, say, args...) },
+		Gates: []reconcile.Gate{e.boolGate(g.Name+" has all its instances", 5*time.Minute, func(w world) (bool, string) {
 			g, _ := w.group(g.Name)
-			return !e.needsRefill(w, g), fmt.Sprintf("%d of %d", len(g.Existing()), w.desired(g))
+			return !e.needsRefill(w, g), fmt.Sprintf("it has %s of %s", words.Thousands(len(g.Existing())), words.Thousands(w.desired(g)))
 		})},
 	}
 }

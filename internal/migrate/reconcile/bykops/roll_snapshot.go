@@ -85,7 +85,7 @@ func (c *rollCluster) matchNodes(w world, index nodeIndex) (*inventory, error) {
 		}
 	}
 	if len(inv.nodes) == 0 {
-		return nil, fmt.Errorf("none of the API server's %d Nodes is an instance of %s; check the kubeconfig's context", len(index.all), c.Problem.Cluster)
+		return nil, fmt.Errorf("the API server lists %s, and none is an instance of %s; check the kubeconfig's context", words.Count(len(index.all), "Node"), c.Problem.Cluster)
 	}
 	// So that no instance is terminated undrained because its Node has an unexpected name.
 	for _, g := range w.Cloud.Groups {
@@ -179,6 +179,7 @@ func (c *rollCluster) group(inv *inventory, g cloud.Group, p limit.Policy, rolle
 	for _, i := range c.instances(g) {
 		instance := roll.Instance{
 			ID: i.ID, Addr: i.Addr.String(), Launched: i.Launched, Outdated: rolled && c.isOutdated(g, i), Detached: i.Detached, Stopped: !running[i.ID],
+			Karpenter: g.Karpenter, StaysRegistered: c.Machines == nil || group.ControlPlane && inv.controlPlaneSize() == 1,
 		}
 		if n := inv.nodes[i.ID]; n != nil {
 			instance.Node = &roll.Node{
@@ -222,7 +223,7 @@ func (c *rollCluster) launchProblem(g cloud.Group) string {
 	}
 	// Only a rollback restores gossip. The control plane reads the state store in every DNS mode.
 	if boot := bootconfig.Path(g.Template.Boot); boot != cloud.BootAddresses && (boot != cloud.BootGossip || !c.step.Back) {
-		return fmt.Sprintf("the launch template of %s does not have the API's addresses (it boots by: %s)", g.Name, boot)
+		return fmt.Sprintf("the launch template of %s does not have the API's addresses (boot path: %s)", g.Name, boot)
 	}
 	return ""
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// successorProblem says why the next instance of a control-plane group that is still to be replaced could not boot; empty if
-// nothing is known against it. The control plane has no canary: a node is terminated before its successor is launched.
+// successorProblem says why the next instance of a control-plane group that is still to be replaced could not boot, or why
+// its boot files could not be checked; empty otherwise. The control plane has no canary: a node is terminated before its successor is launched.
 //
 // It is part of every snapshot, and so also of the one after the drain that a termination requires.
 func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory) (string, error) {
@@ -31,6 +31,10 @@ func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory) (str
 		s := successors[g.Name]
 		if len(s.Problems) > 0 {
 			return fmt.Sprintf("a new instance of %s could not boot, so no control-plane node is terminated: %s", g.Name, strings.Join(s.Problems, "; ")), nil
+		}
+		if s.Unreadable != "" {
+			return fmt.Sprintf("cannot verify that the state store has the files that a new instance of %s reads at boot, so no control-plane node is terminated: %s; "+
+				"you need permission to list the cluster's folder in the state store (s3:ListBucket on AWS)", g.Name, s.Unreadable), nil
 		}
 		for _, what := range s.NotChecked {
 			if _, logged := c.notChecked.LoadOrStore(what, true); !logged {

@@ -55,6 +55,30 @@ func (s *scene) removeObject(key string) (restore func()) {
 	}
 }
 
+// unlistable is a state store that denies listing the keysets.
+type unlistable struct{ store.Store }
+
+func (s unlistable) List(ctx context.Context, prefix string) ([]string, error) {
+	if strings.HasSuffix(prefix, "/pki") {
+		return nil, store.ErrDenied
+	}
+	return s.Store.List(ctx, prefix)
+}
+
+func TestNoControlPlaneNodeIsTerminatedIfItsSuccessorsBootFilesCannotBeListed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := slowScene(t, 1)
+		f := s.runToEndOf(plan.StepUpdateControlPlane)
+		before := running(s.group("control-plane-a"))
+		s.wantStopWithoutLoss(f, func(c *bykops.Config) { c.Store = unlistable{c.Store} },
+			"cannot verify that the state store has the files that a new instance of control-plane-a reads at boot", "list pki/", "s3:ListBucket")
+		if now := running(s.group("control-plane-a")); !slices.Equal(now, before) {
+			t.Fatalf("the control plane was %v and is %v", before, now)
+		}
+		s.wantDone(f, nil)
+	})
+}
+
 func TestNoControlPlaneNodeIsTerminatedIfItsSuccessorCannotBoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := slowScene(t, 1)

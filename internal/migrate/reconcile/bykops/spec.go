@@ -14,9 +14,9 @@ import (
 // setTopology returns the change of the spec's DNS type: one field of one object, with
 // compare-and-swap.
 func (e *Executor) setTopology(none bool) layout {
-	value := "None"
+	value, check := "None", "spec.topology.dns.type is None"
 	if !none {
-		value = "Private"
+		value, check = "Private", "spec.topology.dns.type is not None"
 	}
 	return func(_ context.Context, w world, _ plan.Planned) ([]reconcile.Action, error) {
 		if w.Spec.UsesNoneDNS() == none && !w.begun {
@@ -40,8 +40,8 @@ func (e *Executor) setTopology(none bool) layout {
 				say(store.Where(e.Store, key) + ": spec.topology.dns.type is " + value)
 				return nil
 			},
-			Gates: []reconcile.Gate{e.boolGate("the spec asks for "+value, time.Minute, func(w world) (bool, string) {
-				return w.Spec.UsesNoneDNS() == none, fmt.Sprintf("spec.topology.dns.type is %s", w.Spec.DNSType)
+			Gates: []reconcile.Gate{e.boolGate(check, time.Minute, func(w world) (bool, string) {
+				return w.Spec.UsesNoneDNS() == none, fmt.Sprintf("the spec in the state store has %q", w.Spec.DNSType)
 			})},
 		}}, nil
 	}

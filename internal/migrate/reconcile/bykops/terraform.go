@@ -53,7 +53,7 @@ func (t *Terraform) lacks(steps []plan.Planned) []string {
 }
 
 // ErrNotInitialized is the error of a dry [Terraform.Preflight] that could not read the Terraform state.
-var ErrNotInitialized = errors.New("not checked whether the Terraform state manages the cluster: the root module is not initialized, and a dry run does not run init")
+var ErrNotInitialized = errors.New("could not check whether the Terraform state manages the cluster: the root module is not initialized, and a dry run does not run init")
 
 // preflightTimeout allows for an init that downloads the AWS provider.
 const preflightTimeout = 10 * time.Minute
@@ -62,7 +62,7 @@ const preflightTimeout = 10 * time.Minute
 // dry, it initializes a root module that is not.
 func (t *Terraform) Preflight(ctx context.Context, p plan.Problem, dry bool) error {
 	if !managesFiles(os.Getenv("KOPS_FEATURE_FLAGS")) {
-		return errors.New("KOPS_FEATURE_FLAGS has -TerraformManagedFiles, with which kOps writes to the state store at once instead of step by step; remove that flag, then generate and apply with the kOps that made the cluster")
+		return errors.New("KOPS_FEATURE_FLAGS has -TerraformManagedFiles, with which kOps writes to the state store at once instead of step by step; remove that flag, then generate and apply with the kOps version that last updated the cluster")
 	}
 	groups, err := t.generatedGroups(p)
 	if err != nil {

@@ -23,7 +23,7 @@ func (e *Executor) applyTerraform(ctx context.Context, s plan.Planned, log func(
 		return err
 	}
 	if err := dir.Verify(step); err != nil {
-		return fmt.Errorf("the generated files are refused, and nothing was applied: %w", err)
+		return fmt.Errorf("nothing was applied, because the generated files failed a check: %w", err)
 	}
 	targets, err := dir.Targets(step)
 	if err != nil {
@@ -40,7 +40,7 @@ func (e *Executor) applyTerraform(ctx context.Context, s plan.Planned, log func(
 	case err != nil:
 		return err
 	case changes == 0:
-		log("no changes: Terraform has nothing of this step left to apply")
+		log("no changes: Terraform has nothing left to apply for this step")
 		return nil
 	}
 	log(binary.Command("apply") + "   (the saved plan)")
@@ -49,7 +49,7 @@ func (e *Executor) applyTerraform(ctx context.Context, s plan.Planned, log func(
 
 // generator returns the kOps that generates the files of a step, and its arguments. If that kOps is nil, missing is the error to report.
 func (e *Executor) generator(s plan.Planned) (k *kopsbin.Kops, args []string, missing error) {
-	args = []string{"update", "cluster", "--name", e.Problem.Cluster, "--create-kube-config=false", "--target=terraform", "--out=" + e.Terraform.Dir}
+	args = e.updateArgs("--target=terraform", "--out="+e.Terraform.Dir)
 	if s.ID == plan.StepRestoreWorkers || s.ID == plan.StepRestoreControlPlane {
 		return e.Before, append(args, "--allow-kops-downgrade"), errNoBefore
 	}
@@ -127,7 +127,7 @@ func checkSavedPlan(dir *terraform.Dir, shown []byte, step terraform.Step, log f
 		log("refused: " + p.String())
 	}
 	if err := result.Err(); err != nil {
-		return 0, fmt.Errorf("the Terraform plan is refused, and nothing was applied: %w; %s", err, refusalAdvice(result.Problems))
+		return 0, fmt.Errorf("nothing was applied, because Muster refused the Terraform plan: %w; %s", err, refusalAdvice(result.Problems))
 	}
 	return len(result.Changes), nil
 }
@@ -136,7 +136,7 @@ func checkSavedPlan(dir *terraform.Dir, shown []byte, step terraform.Step, log f
 func refusalAdvice(problems []terraform.Problem) string {
 	otherFiles := func(p terraform.Problem) bool { return p.Code == terraform.Stale || p.Code == terraform.Incomplete }
 	if slices.ContainsFunc(problems, otherFiles) {
-		return "check that the root module uses --target-dir as --terraform-module says, and that no override file or TF_CLI_ARGS changes it, then resume"
+		return "check that --terraform-module names the module whose source is --target-dir, and that no override file or TF_CLI_ARGS changes the plan, then resume"
 	}
 	return "remove the cause and resume, or resume with --allow-change ADDRESS for each change that you accept"
 }

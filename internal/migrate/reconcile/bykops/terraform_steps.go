@@ -2,12 +2,11 @@ package bykops
 
 import (
 	"context"
+	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
@@ -71,15 +70,15 @@ func (e *Executor) MayBePartial(step string) bool {
 
 // terraformCommands returns what a step runs, for a dry run.
 func (e *Executor) terraformCommands(s plan.Planned) []string {
-	k, args, _ := e.generator(s)
-	kops := "kops"
-	if k != nil {
-		kops = k.Path
+	k, args, missing := e.generator(s)
+	generate := k.Command(args)
+	if errors.Is(missing, errNoBefore) {
+		generate = e.kopsBeforeCommand(args)
 	}
 	return []string{
-		kops + " " + strings.Join(args, " "),
+		generate,
 		e.Terraform.Binary.Command("plan", "-out=SAVED") + "   # limited to this step's resources",
-		e.Terraform.Binary.Command("apply", "SAVED") + "   # only if the plan is this step and nothing else",
+		e.Terraform.Binary.Command("apply", "SAVED") + "   # only if the plan has no other changes",
 	}
 }
 
@@ -145,12 +144,12 @@ func (e *Executor) attachTargetGroups(ctx context.Context) error {
 
 // classicGone returns the check that the API has no Classic Load Balancer.
 func (e *Executor) classicGone(context.Context, world, plan.Planned) ([]reconcile.Action, error) {
-	gone := e.boolGate("the Classic Load Balancer is gone", 2*time.Minute, func(w world) (bool, string) {
-		at := slices.IndexFunc(w.Cloud.LoadBalancers, func(lb cloud.LoadBalancer) bool { return lb.Class == "classic" && !lb.Aside })
+	gone := e.boolGate("the API has no Classic Load Balancer", 2*time.Minute, func(w world) (bool, string) {
+		at := slices.IndexFunc(w.Cloud.LoadBalancers, isAPIClassic)
 		if at >= 0 {
 			return false, w.Cloud.LoadBalancers[at].Name + " still exists; if it is not in the Terraform state, delete it yourself"
 		}
-		return true, "the API has none"
+		return true, "AWS lists none"
 	})
 	return []reconcile.Action{{Gates: []reconcile.Gate{gone}}}, nil
 }

@@ -69,7 +69,7 @@ func (e *Executor) rebuild(ctx context.Context, w world, s plan.Planned, b recon
 	}
 	n := slices.IndexFunc(laid, func(a reconcile.Action) bool { return a.ID == b.ID })
 	if n < 0 {
-		return reconcile.Action{}, fmt.Errorf("action %s was begun by another muster", b.ID)
+		return reconcile.Action{}, fmt.Errorf("action %s was started by another version of Muster; resume with that version", b.ID)
 	}
 	return laid[n], nil
 }

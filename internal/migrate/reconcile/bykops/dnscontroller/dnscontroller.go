@@ -51,6 +51,14 @@ var objects = []object{
 	{"clusterrolebinding/kops:dns-controller", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/kops:dns-controller"},
 }
 
+// Objects returns the add-on's objects as kubectl names them, such as deployment/dns-controller.
+func Objects() (names []string) {
+	for _, o := range objects {
+		names = append(names, o.name)
+	}
+	return names
+}
+
 // Status is the state of the add-on's objects. Its lists have their names.
 type Status struct {
 	Missing   []string // those that do not exist
@@ -78,11 +86,7 @@ func (s Status) Lost() string {
 
 // KeepCommands returns the kubectl commands that do what [Keep] does.
 func (Status) KeepCommands() string {
-	var names []string
-	for _, o := range objects {
-		names = append(names, o.name)
-	}
-	all := strings.Join(names, " ")
+	all := strings.Join(Objects(), " ")
 	return fmt.Sprintf("kubectl -n kube-system label %s %s- && kubectl -n kube-system annotate --overwrite %[1]s %[3]s=true", all, managedBy, Annotation)
 }
 

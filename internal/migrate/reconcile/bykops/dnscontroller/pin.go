@@ -30,7 +30,7 @@ func PinnedTo(ctx context.Context, c typed.Client) (string, error) {
 func Pin(ctx context.Context, c typed.Client, hostname string, log func(string)) error {
 	value, done := "null", "dns-controller may run on any control-plane node again"
 	if hostname != "" {
-		value, done = fmt.Sprintf("%q", hostname), "dns-controller is pinned to "+hostname+", which gossips"
+		value, done = fmt.Sprintf("%q", hostname), "dns-controller is pinned to "+hostname+", which uses gossip"
 	}
 	patch := fmt.Sprintf(`{"spec":{"template":{"spec":{"nodeSelector":{%q:%s}}}}}`, corev1.LabelHostname, value)
 	switch err := mergePatch(ctx, c, objects[0].path, patch); {

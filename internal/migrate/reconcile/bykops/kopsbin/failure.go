@@ -23,14 +23,14 @@ func (e *RunError) Error() string {
 		text += ": " + e.Cause
 	}
 	if e.Done != "" {
-		text += "; " + e.Done + " tasks are done, and the next run does the rest"
+		text += "; " + e.Done + " tasks are done, and a resumed run does the rest"
 	}
 	return text
 }
 
 func (e *RunError) Unwrap() error { return e.Err }
 
-var errDenied = errors.New("stopped, since it lacks a permission")
+var errDenied = errors.New("interrupted, because a permission is missing")
 
 // maxDenials is how often a task may be denied while no other gets on. kOps tries again every ten seconds, for ten minutes;
 // half a minute is left to a permission that is on its way, and a run that ends too soon can be repeated.

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/child"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Kops is a kops binary of a known version.
@@ -52,13 +53,13 @@ func Find(ctx context.Context, given, state string) (*Kops, error) {
 	found, err := exec.LookPath(path)
 	switch {
 	case err != nil && from == "PATH":
-		return nil, fmt.Errorf("no kops in PATH; install kOps %s, or name the binary with --kops or $KOPS", release)
+		return nil, fmt.Errorf("no kops in PATH; install kOps %s, or pass its path with --kops or $KOPS", release)
 	case err != nil:
-		return nil, fmt.Errorf("no kops at %s (%s); install kOps %s, or name the binary with --kops or $KOPS", path, from, release)
+		return nil, fmt.Errorf("no kops at %s (%s); install kOps %s, or pass its path with --kops or $KOPS", path, from, release)
 	}
 	k, is, err := openKops(ctx, found, state)
 	if err == nil && is != release {
-		return nil, fmt.Errorf("%s is kOps %s, and the plan is for %s; name that one with --kops", found, k.Version, release)
+		return nil, fmt.Errorf("%s is kOps %s, but the plan needs kOps %s; pass that binary with --kops", found, k.Version, release)
 	}
 	return k, err
 }
@@ -71,7 +72,7 @@ func FindRelease(ctx context.Context, given, state string, release cluster.Relea
 	}
 	k, is, err := openKops(ctx, found, state)
 	if err == nil && is != release {
-		return nil, fmt.Errorf("%s is kOps %s; name a binary of kOps %s", found, k.Version, release)
+		return nil, fmt.Errorf("%s is kOps %s; use a binary of kOps %s", found, k.Version, release)
 	}
 	return k, err
 }
@@ -90,7 +91,7 @@ func FindBefore(ctx context.Context, given, state string, p plan.Problem, spec *
 	}
 	k, is, err := openKops(ctx, found, state)
 	if err == nil && !slices.Contains(will, is) {
-		return nil, fmt.Errorf("%s is kOps %s, and what is to be restored was made by %s; name that one", found, k.Version, joinOr(will))
+		return nil, fmt.Errorf("%s is kOps %s, but restoring the original configuration needs kOps %s; pass that binary instead", found, k.Version, joinOr(will))
 	}
 	return k, err
 }
@@ -110,7 +111,7 @@ func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]c
 		return r > cluster.Deadline().Bridge || gossiping.Topology(r) != cluster.Gossip
 	})
 	if len(will) == 0 {
-		return nil, fmt.Errorf("no release of kOps makes gossip of the spec of %s", spec.Name)
+		return nil, fmt.Errorf("no kOps release configures gossip for the spec of %s", spec.Name)
 	}
 	return will, nil
 }
@@ -136,7 +137,7 @@ func openKops(ctx context.Context, found, state string) (*Kops, cluster.Release,
 	k.Version = strings.TrimPrefix(strings.TrimSpace(out.String()), "v")
 	is, err := cluster.ParseRelease(k.Version)
 	if err != nil {
-		return nil, 0, fmt.Errorf("%s version says %.40q; is it kops?", found, k.Version)
+		return nil, 0, fmt.Errorf("%s version prints %.40q; is it kops?", found, k.Version)
 	}
 	return k, is, nil
 }
@@ -144,20 +145,32 @@ func openKops(ctx context.Context, found, state string) (*Kops, cluster.Release,
 // ParseCommand splits a plan's kops command into arguments. A plan's commands have no
 // quotes, so one with any shell syntax was not written by Muster.
 func ParseCommand(line string) ([]string, error) {
-	words := strings.Fields(line)
-	if len(words) < 2 || words[0] != "kops" {
-		return nil, fmt.Errorf("%q is no command for kops", line)
+	fields := strings.Fields(line)
+	if len(fields) < 2 || fields[0] != "kops" {
+		return nil, fmt.Errorf("the plan's command %q is not a kops command", line)
 	}
 	if strings.ContainsAny(line, "\"'`$;|&<>\\*?(){}~") {
-		return nil, fmt.Errorf("%q: a command of a plan has no quotes and nothing for a shell", line)
+		return nil, fmt.Errorf("the plan's command %q has quotes or other shell syntax, which Muster never writes; make a new plan", line)
 	}
-	return words[1:], nil
+	return fields[1:], nil
+}
+
+// Command returns a command line as it is typed into a shell. A nil Kops, which a dry run may have, is called kops.
+func (k *Kops) Command(args []string) string {
+	line := "kops"
+	if k != nil {
+		line = words.Shell(k.Path)
+	}
+	for _, arg := range args {
+		line += " " + words.Shell(arg)
+	}
+	return line
 }
 
 // Run runs kops and passes its output to say line by line, with secrets redacted. That it
 // failed is a [*RunError].
 func (k *Kops) Run(ctx context.Context, args []string, say func(string)) error {
-	say(k.Path + " " + strings.Join(args, " ") + "   (kOps " + k.Version + ")")
+	say(k.Command(args) + "   (kOps " + k.Version + ")")
 	running, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	var d diagnosis

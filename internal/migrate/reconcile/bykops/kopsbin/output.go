@@ -67,7 +67,7 @@ func (l *lineWriter) flush() {
 		l.partial = nil
 	}
 	if l.count > maxLines {
-		l.say(fmt.Sprintf("... and %d more lines of kops", l.count-maxLines))
+		l.say(fmt.Sprintf("... and %s of kops output", words.Count(l.count-maxLines, "more line")))
 	}
 }
 

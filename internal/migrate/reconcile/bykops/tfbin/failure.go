@@ -53,10 +53,10 @@ var (
 func (b *Binary) cause(out *output) string {
 	first, all := out.firstError(), strings.Join(slices.Concat(out.errors, out.text), " ")
 	if strings.Contains(all, "errored.tfstate") {
-		return "it could not save its state; before you resume, run: " + b.Command("state", "push", "errored.tfstate")
+		return "the Terraform state could not be saved; before you resume, run: " + b.Command("state", "push", "errored.tfstate")
 	}
 	if m := lockInfo.FindStringSubmatch(first); m != nil {
-		return fmt.Sprintf("the Terraform state is locked by %s; wait until that has finished or, if it no longer runs: %s", m[2], b.Command("force-unlock", m[1]))
+		return fmt.Sprintf("the Terraform state is locked by %s; wait for that process to finish or, if it is no longer running, run: %s", m[2], b.Command("force-unlock", m[1]))
 	}
 	if reason := needsInit.FindString(first); reason != "" {
 		return fmt.Sprintf("%s; run %s, with -upgrade if kOps now requires a newer provider", reason, b.Command("init"))

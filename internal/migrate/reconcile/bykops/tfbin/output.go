@@ -63,7 +63,7 @@ func (o *output) Write(p []byte) (int, error) {
 func (o *output) flush() {
 	o.endLine()
 	if o.logged > maxLogged {
-		o.log(fmt.Sprintf("... and %d more lines of Terraform", o.logged-maxLogged))
+		o.log(fmt.Sprintf("... and %s of Terraform output", words.Count(o.logged-maxLogged, "more line")))
 	}
 }
 
