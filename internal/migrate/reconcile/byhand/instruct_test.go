@@ -7,7 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
@@ -20,6 +22,30 @@ func TestTheCommandsStoredInAPlanAreNotPrinted(t *testing.T) {
 	New(Config{Problem: pl.Problem, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "my infra"} }}).instruct(s, said.say)
 	if text := said.text(); strings.Contains(text, s.How[0]) || !strings.Contains(text, "muster terraform targets --name "+pl.Problem.Cluster+" --target-dir 'my infra'") {
 		t.Errorf("it says:\n%s", text)
+	}
+}
+
+func TestADryRunHasTheCommandsThatTheRunPrints(t *testing.T) {
+	pl := found(t)
+	w := &world{states: []plan.State{pl.Problem.Starts[0].State}, nodes: machines(pl.Problem)}
+	e := New(Config{Problem: pl.Problem, Look: w.look, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "my infra", Kops: "./kops-1.36"} }})
+	p, err := reconcile.DryRun(t.Context(), reconcile.Config{Plan: plan.Seal(pl, nil), Store: &mem.Store{}, Executor: e, Owner: "test"}, true)
+	if err != nil || len(p.Steps) != len(pl.Steps) {
+		t.Fatalf("%+v, %v", p, err)
+	}
+	for n, s := range p.Steps {
+		var said script
+		e.instruct(pl.Steps[n], said.say)
+		if got, want := "  "+strings.Join(s.Commands, "\n  "), strings.Join(said.lines[2:], "\n"); got != want {
+			t.Errorf("step %s: the dry run has\n%s\nand the run prints\n%s", s.ID, got, want)
+		}
+		for _, a := range s.Actions {
+			for _, g := range a.Gates {
+				if g.Verdict == report.Pass {
+					t.Errorf("step %s: %q passes on an untouched cluster", s.ID, g.Name)
+				}
+			}
+		}
 	}
 }
 

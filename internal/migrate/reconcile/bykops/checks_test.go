@@ -83,8 +83,14 @@ func TestOnlyChecksThatAreTruePassOnAnUntouchedCluster(t *testing.T) {
 		},
 		"floating IPs": func(t *testing.T) {
 			s, _ := listScene(t)
-			f := s.planFor(plan.Options{To: cluster.None, Endpoints: plan.Addresses})
+			f := s.planList()
 			wantPassing(t, s.executor(f, nil), f, append(noOldVersions("control-plane-b", "control-plane-c"), append(lyra, "the state store lists no temporary gossip record")...)...)
+		},
+		"Karpenter": func(t *testing.T) {
+			k := karpenterScene(t, 1)
+			f := k.start()
+			wantPassing(t, k.config(f, reconcile.Config{}).Executor.(*bykops.Executor), f, append(lyra,
+				"the EC2NodeClasses in use are Ready and have the state store's nodeup script", "Karpenter's disruption is not paused in instance groups that are up to date")...)
 		},
 		"hybrid on Hetzner": func(t *testing.T) {
 			s := hybridOn(t, cluster.Hetzner)

@@ -95,6 +95,10 @@ func TestAKarpenterGroupIsMigrated(t *testing.T) {
 				if verified := strings.Contains(told.String(), "has joined and passes validation"); verified != (nodes == 0) {
 					t.Errorf("a node was launched only to verify the group: %t\n%s", verified, told)
 				}
+				log := told.String()
+				if claims := strings.Count(log, "creating a NodeClaim"); claims != nodes || strings.Contains(log, " from burst: ") || strings.Count(log, "detaching ") != 2 {
+					t.Errorf("%d NodeClaims were logged; want %d, and only the two nodes of the Auto Scaling group as detached\n%s", claims, nodes, told)
+				}
 			})
 		})
 	}

@@ -179,7 +179,7 @@ func (e *Executor) deleteClassic(name string) reconcile.Action {
 func (e *Executor) scrub(_ context.Context, w world, _ plan.Planned) (all []reconcile.Action, err error) {
 	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
 		for _, g := range w.groups(role) {
-			if g.Template.Older == 0 && !w.begun || g.Template.ID == "" {
+			if g.Template.Older == 0 && !w.begun || g.Template.ID == "" || g.Karpenter {
 				continue
 			}
 			if e.Infrastructure == nil {

@@ -234,6 +234,26 @@ func TestAStepWhoseApplyFailedIsAppliedAgainAlthoughTheClusterShowsIt(t *testing
 	})
 }
 
+func TestADryRunNamesTheCommandsOfATerraformStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTerraformScene(t)
+		s.plans(map[string]string{listenerAddress: "create"})
+		expose := s.dryRun(s.file, report.Forward, s.newProcess()).Steps[0]
+		if len(expose.Commands) != 3 || len(expose.Changes) == 0 || len(s.generated) > 0 || s.calls() != "" {
+			t.Fatalf("the dry run has %+v, and ran kops %q", expose, s.generated)
+		}
+		s.runUntil(plan.StepProve, s.newProcess())
+		if want := "kops" + strings.TrimPrefix(s.generated[0], "1.36.2"); expose.Commands[0] != want || s.calls() != "plan show apply" {
+			t.Errorf("the dry run has %q; the run used %q", expose.Commands[0], want)
+		}
+		for n, verb := range []string{"plan", "apply"} {
+			if want := s.config.Binary.Path + " -chdir=" + s.config.Dir + " " + verb; !strings.HasPrefix(expose.Commands[n+1], want) {
+				t.Errorf("the dry run has %q; want %s", expose.Commands[n+1], want)
+			}
+		}
+	})
+}
+
 // The same is left by a crash between the apply and the attachment.
 func TestMusterTakesOverAStepThatTheOperatorHasHalfDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
