@@ -27,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bylab"
+	"github.com/muster-dev/muster/internal/migrate/terraform"
 	"github.com/muster-dev/muster/internal/migrate/vantage"
 )
 
@@ -204,7 +205,7 @@ func (r liveCluster) via() kube.Config {
 // the cluster's API.
 func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *bykops.Executor, err error) {
 	cfg := bykops.Config{
-		Problem: r.problem, Called: r.called, Store: r.store, Provider: r.provider, Overlay: bykops.Gossip{Spec: r.spec, Via: r.via()},
+		Problem: r.problem, Steps: terraform.IDs(steps), Called: r.called, Store: r.store, Provider: r.provider, Overlay: bykops.Gossip{Spec: r.spec, Via: r.via()},
 		Controllers: bykops.Forwarded{Cluster: r.spec.Name, Via: r.via()},
 		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval,
 		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods, Terraform: r.terraform,
