@@ -24,16 +24,20 @@ func newIAMOperator(s console.Streams) *cobra.Command {
 	var o operatorOptions
 	cmd := &cobra.Command{
 		Use:   "operator-policy",
-		Short: "Print the AWS policy that muster's commands need",
-		Long: `operator-policy prints the read-only policy under which muster sees everything of
-a cluster on AWS: what "muster describe cluster --explain-calls" shows, no more.
-With --state s3://... it holds the state store too.
+		Short: "Print the AWS IAM policy that Muster needs",
+		Long: `Print the read-only IAM policy that Muster needs to audit and plan a cluster on AWS. With
+--state s3://..., the policy also allows reading the state store, and denies reading its
+private keys and secrets.
 
-With --changes it also allows what "muster reconcile" changes by itself: instances,
-targets, the temporary IAM policy, old template versions. What kOps changes for it needs
-what kOps always needed. Name the cluster with --name: then only its nodes' roles may
-be changed, and only what carries its tag, KubernetesCluster. Without it the policy
-holds for every kOps cluster of the account, as a fleet needs it.
+With --changes, the policy also allows the changes that "muster reconcile" makes itself:
+to instances, load balancer targets, the temporary IAM policy and old launch template
+versions. It allows reading the keys and secrets in the state store, because kops reads
+them in every update. The identity also needs the permissions with which you run kops
+update cluster today. Do not attach the read-only policy to the same identity.
+
+With --changes and --name, the policy covers only that cluster: its node roles, resources
+with its KubernetesCluster tag, and its folder of the state store. Without --name, it
+covers every kOps cluster in the account, as a fleet needs.
 
   muster iam operator-policy --state s3://kops-state > operator.json
   muster iam operator-policy --changes --name atlas.k8s.local --state s3://kops-state
@@ -47,7 +51,7 @@ holds for every kOps cluster of the account, as a fleet needs it.
 				return err
 			}
 			if o.changes && o.name == "" {
-				fmt.Fprintln(s.Err, "muster: this policy may change every kOps cluster of the account; give --name to hold it to one cluster")
+				fmt.Fprintln(s.Err, "muster: this policy allows changes to every kOps cluster in the account; pass --name to restrict it to one cluster")
 			}
 			text, err := iam.JSON(p)
 			if err != nil {
@@ -57,10 +61,10 @@ holds for every kOps cluster of the account, as a fleet needs it.
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&o.name, "name", "", "the `cluster` that --changes is for")
-	cmd.Flags().StringVar(&o.state, "state", "", "`URL` of the state store, to be read too: s3://...")
-	cmd.Flags().BoolVar(&o.changes, "changes", false, "also what muster reconcile changes")
-	cmd.Flags().BoolVar(&o.addresses, "addresses", false, "also what a plan along a list changes: reservations in any subnet, and the control plane's role")
+	cmd.Flags().StringVar(&o.name, "name", "", "restrict --changes to this `cluster`")
+	cmd.Flags().StringVar(&o.state, "state", "", "also allow access to the state store at this `URL`: s3://...")
+	cmd.Flags().BoolVar(&o.changes, "changes", false, "also allow the changes that muster reconcile makes")
+	cmd.Flags().BoolVar(&o.addresses, "addresses", false, "also allow the changes of a plan with --endpoints list: CIDR reservations in any subnet, and the control plane's role")
 	cmd.Flags().StringVar(&o.partition, "partition", "", "AWS `partition`, such as aws-us-gov (default: that of AWS_REGION or the AWS profile, else aws)")
 	return cmd
 }
@@ -69,7 +73,7 @@ holds for every kOps cluster of the account, as a fleet needs it.
 func (o operatorOptions) policy() (policy.Policy, error) {
 	p := policy.Policy{Version: policy.Version2012, Statements: []policy.Statement{allow("SeeTheCluster", aws.Permissions(), "*")}}
 	if strings.ContainsAny(o.name, "*?$/ ") {
-		return p, console.Usagef("--name %q is no cluster's name", o.name)
+		return p, console.Usagef("--name %q is not a valid cluster name", o.name)
 	}
 	if o.changes {
 		p.Statements = append(p.Statements, o.changing()...)
@@ -84,10 +88,7 @@ func (o operatorOptions) policy() (policy.Policy, error) {
 	}
 	if ok {
 		arn, path := "arn:"+o.partition+":s3:::", strings.TrimSuffix(bucket, "/")
-		p.Statements = append(p.Statements, readBucket(arn, path)...)
-		if o.changes {
-			p.Statements = append(p.Statements, writeCluster(arn+path+"/", store.Layout(cmp.Or(o.name, "*"))))
-		}
+		p.Statements = append(p.Statements, o.stateStore(arn, path)...)
 	}
 	return p, nil
 }
@@ -145,26 +146,25 @@ func roleName(name string) string {
 	return name
 }
 
-// readBucket allows reading a state store, secrets and keys excepted.
-func readBucket(arn, path string) []policy.Statement {
+// stateStore returns the statements about the state store at a path of S3.
+//
+// Muster reads no key or secret, so the read-only policy denies them. A migration runs kops under the same identity, and every
+// update reads them (v1.36.2:upup/pkg/fi/fitasks/keypair.go:80, secret.go:46); a Deny would override any other policy. So that the
+// policy for one cluster does not expose the keys of its neighbours, it allows reading only that cluster's folder.
+func (o operatorOptions) stateStore(arn, path string) []policy.Statement {
 	bucket, _, _ := strings.Cut(path, "/")
-	return []policy.Statement{
-		{
-			Sid: "ListTheStateStore", Effect: policy.Allow,
-			Action:   policy.Selector{Patterns: []string{"s3:GetBucketLocation", "s3:ListBucket"}},
-			Resource: policy.Selector{Patterns: []string{arn + bucket}},
-		},
-		{
-			Sid: "ReadTheStateStore", Effect: policy.Allow,
-			Action:   policy.Selector{Patterns: []string{"s3:GetObject"}},
-			Resource: policy.Selector{Patterns: []string{arn + path + "/*"}},
-		},
-		{
-			Sid: "NoKeysNorSecrets", Effect: policy.Deny,
-			Action:   policy.Selector{Patterns: []string{"s3:GetObject"}},
-			Resource: policy.Selector{Patterns: []string{arn + path + "/*/pki/private/*", arn + path + "/*/secrets/*"}},
-		},
+	root := arn + path + "/"
+	list := allow("ListTheStateStore", []string{"s3:GetBucketLocation", "s3:ListBucket"}, arn+bucket)
+	getObject := policy.Selector{Patterns: []string{"s3:GetObject"}}
+	read := policy.Statement{Sid: "ReadTheStateStore", Effect: policy.Allow, Action: getObject, Resource: policy.Selector{Patterns: []string{root + "*"}}}
+	if !o.changes {
+		secrets := policy.Selector{Patterns: []string{root + "*/pki/private/*", root + "*/secrets/*"}}
+		return []policy.Statement{list, read, {Sid: "NoKeysNorSecrets", Effect: policy.Deny, Action: getObject, Resource: secrets}}
 	}
+	if o.name != "" {
+		read.Resource.Patterns = []string{root + o.name + "/*", root + store.Fleets + "/*"}
+	}
+	return []policy.Statement{list, read, writeCluster(root, store.Layout(cmp.Or(o.name, "*")))}
 }
 
 // writeCluster allows what a migration writes in a state store: the spec, its groups, and Muster's own objects, also where

@@ -44,3 +44,36 @@ func TestAnOperatorChangesNothingButClusters(t *testing.T) {
 		})
 	}
 }
+
+// kops runs under the identity that migrates, and reads the cluster's keysets and secrets in every update.
+func TestOnlyThePolicyForAMigrationReadsKeysAndSecrets(t *testing.T) {
+	const atlas, lyra = "atlas.k8s.local", "lyra.k8s.local"
+	const key, secret = "/pki/private/kubernetes-ca/keyset.yaml", "/secrets/admin"
+	readOnly, one, fleet := operatorOptions{}, operatorOptions{changes: true, name: atlas}, operatorOptions{changes: true}
+	tests := []struct {
+		options operatorOptions
+		object  string
+		want    policy.Decision
+	}{
+		{readOnly, atlas + "/config", policy.Allowed},
+		{readOnly, atlas + key, policy.ExplicitlyDenied},
+		{readOnly, atlas + secret, policy.ExplicitlyDenied},
+		{one, atlas + key, policy.Allowed},
+		{one, atlas + secret, policy.Allowed},
+		{one, "muster-fleets/1234.json", policy.Allowed},
+		{one, lyra + key, policy.Denied}, // but not explicitly: the identity may manage that cluster under another policy
+		{fleet, lyra + key, policy.Allowed},
+		{fleet, lyra + secret, policy.Allowed},
+	}
+	for _, tt := range tests {
+		tt.options.state, tt.options.partition = "s3://kops-state/prod", "aws"
+		p, err := tt.options.policy()
+		if err != nil {
+			t.Fatal(err)
+		}
+		request := policy.Request{Action: "s3:GetObject", Resource: "arn:aws:s3:::kops-state/prod/" + tt.object}
+		if got := policy.Evaluate([]policy.Policy{p}, request); got != tt.want {
+			t.Errorf("%+v: %s is %s; want %s", tt.options, tt.object, got, tt.want)
+		}
+	}
+}
