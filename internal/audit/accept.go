@@ -28,23 +28,23 @@ func ReadAcceptances(data []byte) ([]Acceptance, error) {
 			Until   string `yaml:"until"`
 		} `yaml:"accept"`
 	}
-	file, err := strictyaml.Decode[document](data, "a file of acceptances")
+	file, err := strictyaml.Decode[document](data, "a file of accepted findings")
 	if err != nil && !errors.Is(err, strictyaml.ErrEmpty) {
 		first, _, _ := strings.Cut(err.Error(), "\n")
-		return nil, fmt.Errorf("read acceptances: %s", first)
+		return nil, fmt.Errorf("read the accepted findings: %s", first)
 	}
 	var all []Acceptance
 	for i, a := range file.Accept {
-		where := fmt.Sprintf("acceptance %d (%s)", i+1, cmp.Or(a.ID, "unknown"))
+		where := fmt.Sprintf("entry %d (%s)", i+1, cmp.Or(a.ID, "unknown"))
 		if _, ok := RuleOf(a.ID); !ok {
-			return nil, fmt.Errorf("%s: no finding has this id; muster explain lists them", where)
+			return nil, fmt.Errorf("%s: no finding has this ID; muster explain lists them", where)
 		}
 		if a.Reason == "" {
-			return nil, fmt.Errorf("%s: has no reason; say why it can wait", where)
+			return nil, fmt.Errorf("%s: reason is missing; write why the finding is acceptable", where)
 		}
 		last, err := time.Parse(time.DateOnly, a.Until)
 		if err != nil {
-			return nil, fmt.Errorf("%s: until is %q; give a last day such as 2027-03-31", where, a.Until)
+			return nil, fmt.Errorf("%s: until is %q; give the last valid day, such as 2027-03-31", where, a.Until)
 		}
 		all = append(all, Acceptance{ID: a.ID, Subject: a.Subject, Reason: a.Reason, Until: last.AddDate(0, 0, 1)})
 	}

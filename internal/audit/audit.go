@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Finding is one violation of a [Rule].
@@ -151,10 +152,10 @@ func (in Input) certificates() []Certificate {
 func (in Input) unobserved() []string {
 	list := []string{}
 	if in.Version == "" {
-		list = append(list, "kOps version: the state store was not read or does not say")
+		list = append(list, "the kOps version: the state store was not read, or does not record it")
 	}
 	if in.Cloud == nil {
-		list = append(list, "the cloud: instances, templates, load balancers, network rules and permissions")
+		list = append(list, "the cloud: instances, launch templates, load balancers, network rules and permissions")
 	} else {
 		list = append(list, gapLines(in.Cloud.Gaps)...)
 	}
@@ -167,22 +168,22 @@ func (in Input) unobserved() []string {
 		list = append(list, gapLines(in.Probes.Gaps)...)
 	}
 	if in.Probes == nil || in.Probes.TLSNames == nil && len(in.Probes.Gaps) == 0 {
-		list = append(list, "serving certificates: seen from inside the network only")
+		list = append(list, "serving certificates: they can be read only from inside the cluster's network")
 	}
 	if in.gossips() && in.Overlay == nil {
-		list = append(list, "what the gossip overlay carries: --gossip takes what muster gossip inspect -o json prints")
+		list = append(list, "gossip records: pass --gossip with the output of muster gossip inspect -o json")
 	}
 	switch {
 	case in.Workloads != nil:
 		list = append(list, gapLines(in.Workloads.Gaps)...)
 	case in.gossips():
-		list = append(list, "pods that copied the nodes' hosts file, or call protokube, and Services that are annotated for names: seen through the cluster's API, with --kubeconfig or --context")
+		list = append(list, "pods that depend on /etc/hosts or protokube, and Services with DNS annotations: pass --kubeconfig or --context")
 	}
 	if groups := in.unknownHostsAtBoot(); len(groups) > 0 {
-		list = append(list, "whether cloud-init rewrites /etc/hosts in "+strings.Join(groups, ", ")+": read from a node's log, with --kubeconfig or --context")
+		list = append(list, "whether cloud-init rewrites /etc/hosts in "+strings.Join(groups, ", ")+": pass --kubeconfig or --context")
 	}
 	if text := in.unreadHosts(); text != "" {
-		list = append(list, text+": --hosts takes copies of the files")
+		list = append(list, text+": pass copies of the files with --hosts")
 	}
 	return list
 }
@@ -190,7 +191,7 @@ func (in Input) unobserved() []string {
 // unreadHosts says which hosts files were not read; empty if all were.
 func (in Input) unreadHosts() string {
 	if in.Cloud == nil || len(in.Hosts) == 0 {
-		return "the nodes' hosts blocks"
+		return "/etc/hosts of the nodes"
 	}
 	unread, all := 0, 0
 	for _, g := range in.Cloud.Groups {
@@ -207,7 +208,7 @@ func (in Input) unreadHosts() string {
 	if unread == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the hosts blocks of %d of %d nodes", unread, all)
+	return fmt.Sprintf("/etc/hosts of %s of %s", words.Thousands(unread), words.Count(all, "node"))
 }
 
 // gapLines formats gaps, those of one kind with the same reason on one line.

@@ -241,9 +241,14 @@ func TestEveryFindingHasAPage(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		for _, want := range []string{"# " + rule.ID + ": " + rule.Title, "Severity: " + string(rule.Severity) + ". " + rule.Outlook() + "\n", "## Why it matters", "## What to do", rule.Link} {
+		for _, want := range []string{"# " + rule.ID + ": " + rule.Title, "\n" + rule.Outlook() + "\n", "## What it means", "## Why it matters", "## How to fix it", rule.Link} {
 			if !strings.Contains(string(page), want) {
 				t.Errorf("docs/findings/%s.md lacks %q", rule.ID, want)
+			}
+		}
+		for line := range strings.SplitSeq(string(page), "\n") {
+			if isCode := strings.HasPrefix(line, "    "); len(line) > 100 && !isCode {
+				t.Errorf("docs/findings/%s.md has a line of %d columns: %s", rule.ID, len(line), line)
 			}
 		}
 	}

@@ -53,9 +53,9 @@ func (r Report) Verdict() string {
 	case len(blockers) > 0:
 		return "Not ready to migrate: " + count + "." + why
 	case slices.ContainsFunc(r.Groups, func(g Group) bool { return g.Joinable != Joins }):
-		return "No blocker was found, but it is not known whether new nodes join." + why
+		return "No blockers found, but it is unknown whether new nodes can join." + why
 	case len(r.NotChecked) > 0:
-		return "Ready to migrate, as far as was checked." + why
+		return "Ready to migrate, but see what was not checked." + why
 	}
 	return "Ready to migrate." + why
 }
@@ -105,7 +105,7 @@ func planEffects(in Input, r *Report) {
 	if len(in.Plan.Downtime) == 0 {
 		r.expect("API downtime", "none")
 	}
-	r.expect("Nodes replaced", "%d, workers first", in.Plan.Replaced)
+	r.expect("Nodes replaced", "%s, workers first", words.Thousands(in.Plan.Replaced))
 	if release, _ := in.Applied(); release < cluster.Release136 {
 		r.expect("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; a dry run of muster reconcile lists them", cluster.Release136)
 	}

@@ -109,7 +109,7 @@ func (c *chain) objects() {
 	case len(g.Elsewhere) > 0:
 		c.add(LinkObjects, Unseen, "outside the cluster's folder of the state store: %s", firstFew(g.Elsewhere, ", "))
 	default:
-		c.add(LinkObjects, Holds, "the state store has all %d objects that the node configuration names", len(g.Found))
+		c.add(LinkObjects, Holds, "the state store has all %d objects that the node reads at boot", len(g.Found))
 	}
 }
 

@@ -16,14 +16,14 @@ import (
 func deadline(in Input, r *Report) {
 	release, known := in.release()
 	if !known {
-		text := "not known"
+		text := "is unknown"
 		if in.Version != "" {
-			text = fmt.Sprintf("%q; judged by the rules of %s", in.Version, release)
+			text = fmt.Sprintf("%q is not one that Muster knows; the audit applies the rules of kOps %s", in.Version, release)
 		}
-		r.addFinding("MU103", in.Spec.Name, "kOps version %s", text)
+		r.addFinding("MU103", in.Spec.Name, "the kOps version %s", text)
 	}
 	if in.noneIsAhead() {
-		f := r.addFinding("MU104", in.Spec.Name, "dns.type is None, and the control plane's node configuration still gossips; judged as %s", in.Topology())
+		f := r.addFinding("MU104", in.Spec.Name, "spec.topology.dns.type is None, but the control plane is still configured for gossip; the audit treats the cluster as %s", ModeName(in.Topology()))
 		if in.workersHaveNone() {
 			f.Why, f.Next = "a migration has applied None to the workers, and not yet to the control plane", "continue the migration, or roll it back"
 		}
@@ -31,11 +31,11 @@ func deadline(in Input, r *Report) {
 	release, _ = in.Applied()
 	if in.gossips() {
 		d := cluster.Deadline()
-		text := fmt.Sprintf("%s under kOps %s; %s refuses it", in.Topology(), in.nameRelease(release), d.Refused)
+		text := fmt.Sprintf("the DNS mode is %s (kOps %s), which kOps %s does not support", in.Topology(), in.nameRelease(release), d.Refused)
 		r.addFinding("MU101", in.Spec.Name, "%s", text)
 	}
 	if in.Topology() == cluster.Gossip && release < cluster.Release136 && in.Spec.Topology(cluster.Release136) == cluster.Hybrid {
-		r.addFinding("MU102", in.Spec.Name, "gossip under kOps %s, hybrid under %s", in.nameRelease(release), cluster.Release136)
+		r.addFinding("MU102", in.Spec.Name, "the DNS mode is gossip with kOps %s, and an update with kOps %s would change it to hybrid", in.nameRelease(release), cluster.Release136)
 	}
 }
 
@@ -76,7 +76,7 @@ func migration(in Input, r *Report) {
 		}
 	}
 	if spec.Size(cluster.RoleControlPlane) == 1 {
-		r.addFinding("MU603", spec.Name, "minSize of all control-plane groups together is 1")
+		r.addFinding("MU603", spec.Name, "the cluster has only one control-plane node")
 	}
 	if in.Manifest.Terraform {
 		r.addFinding("MU606", spec.Name, "spec.target.terraform is set")
@@ -96,8 +96,8 @@ func observedBalancers(in Input, r *Report) {
 	}
 	for _, lb := range in.Cloud.LoadBalancers {
 		if lb.Class == classic && !lb.Aside {
-			f := r.addFinding("MU601", lb.Name, "the spec asks for class Network, and the classic one is still there")
-			f.Severity, f.GoneAfter, f.Next = Low, Stays, "delete it once no kubeconfig names it"
+			f := r.addFinding("MU601", lb.Name, "the spec has class Network, but this Classic Load Balancer still exists")
+			f.Severity, f.GoneAfter, f.Next = Low, Stays, "delete it once no kubeconfig uses it"
 		}
 	}
 }
@@ -169,10 +169,10 @@ func policyFindings(in Input, r *Report, role cloud.Role, terms iam.Terms, held 
 		})
 	}
 	if len(unrevoked) > 0 {
-		r.addFinding("MU207", role.Name, "%s", strings.Join(unrevoked, ", "))
+		r.addFinding("MU207", role.Name, "no longer needed, and not revoked by kOps: %s", strings.Join(unrevoked, ", "))
 	}
 	if len(unclear) > 0 {
-		r.addFinding("MU204", role.Name, "%s", strings.Join(unclear, ", "))
+		r.addFinding("MU204", role.Name, "unknown whether needed: %s", strings.Join(unclear, ", "))
 	}
 	why, unread := in.gap(cloud.GapPermissions, role.Name)
 	if unread {
@@ -180,7 +180,7 @@ func policyFindings(in Input, r *Report, role cloud.Role, terms iam.Terms, held 
 	}
 	for _, n := range held.Missing {
 		if len(role.Managed) == 0 && !unread {
-			f := r.addFinding("MU203", role.Name, "%s is missing: %s %s", strings.Join(n.Actions, ", "), n.Caller, n.Why)
+			f := r.addFinding("MU203", role.Name, "the role lacks %s: %s %s", strings.Join(n.Actions, ", "), n.Caller, n.Why)
 			r.blocksIfBroken(in, f, LinkPermissions)
 			if neededLater(terms, n) {
 				f.GoneAfter = Stays
@@ -196,7 +196,7 @@ func describeExcess(excess, wider []string) string {
 		parts = append(parts, "not needed: "+strings.Join(excess, ", "))
 	}
 	if len(wider) > 0 {
-		parts = append(parts, "needed, but wider than needed: "+strings.Join(wider, ", "))
+		parts = append(parts, "needed, but on fewer resources: "+strings.Join(wider, ", "))
 	}
 	return strings.Join(parts, "; ")
 }
@@ -230,15 +230,15 @@ func neededLater(t iam.Terms, n iam.Need) bool {
 func readPermissions(in Input, r *Report, role cloud.Role, terms iam.Terms) {
 	list := policy.Request{Action: describeInstances, Resource: "*"}
 	if network := listsInstances(terms); network != "" && allows(role, list) {
-		f := r.addFinding("MU201", role.Name, "may list every instance of the account (%s on *), and has to: %s needs it", describeInstances, network)
+		f := r.addFinding("MU201", role.Name, "can list every instance in the account (%s on *), which %s requires", describeInstances, network)
 		f.Severity, f.GoneAfter = Info, Stays
 	} else if allows(role, list) {
-		r.addFinding("MU201", role.Name, "may list every instance of the account (%s on *)", describeInstances).GoneAfter = in.goneOnceNarrowed(role, func(rest cloud.Role) bool {
+		r.addFinding("MU201", role.Name, "can list every instance in the account (%s on *)", describeInstances).GoneAfter = in.goneOnceNarrowed(role, func(rest cloud.Role) bool {
 			return allows(rest, list)
 		})
 	}
 	if object := storeRead(in, role); object != "" {
-		r.addFinding("MU205", role.Name, "may read %s", object).GoneAfter = in.goneOnceNarrowed(role, func(rest cloud.Role) bool {
+		r.addFinding("MU205", role.Name, "can read %s", object).GoneAfter = in.goneOnceNarrowed(role, func(rest cloud.Role) bool {
 			return storeRead(in, rest) != ""
 		})
 	}
@@ -290,7 +290,7 @@ func secrets(in Input, r *Report) {
 		}
 		slices.Sort(names)
 		if names = slices.Compact(names); len(names) > 0 {
-			r.addFinding("MU206", g.Name, "user-data exports %s", strings.Join(names, ", "))
+			r.addFinding("MU206", g.Name, "the user data exports %s", strings.Join(names, ", "))
 		}
 	}
 }

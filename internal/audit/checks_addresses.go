@@ -54,7 +54,7 @@ func surgeAddresses(in Input, r *Report, g cloud.Group, surge int) {
 		return
 	}
 	f := r.addFinding("MU711", g.Name, "%s has too few free IP addresses to surge by %d, at %d per node: %s", g.Name, surge, perNode, describeSubnets(subnets))
-	f.Next = fmt.Sprintf("free addresses, add a subnet to the group, or replace its nodes without a surge by setting spec.rollingUpdate.maxSurge to 0: "+
+	f.Next = fmt.Sprintf("free up addresses, add a subnet to the instance group, or replace its nodes without a surge by setting spec.rollingUpdate.maxSurge to 0: "+
 		"kops edit instancegroup %s --name %s", g.Name, in.Spec.Name)
 	if free > 0 {
 		r.warnOfAddresses(f)
@@ -86,7 +86,7 @@ func newBalancerAddresses(in Input, r *Report) {
 		return
 	}
 	f := r.addFinding("MU711", "spec.api.loadBalancer", "a new NLB needs %d free IP addresses in each of its subnets: %s", balancerAddresses, describeSubnets(full))
-	f.Next = "free addresses, or choose other subnets in spec.api.loadBalancer.subnets: kops edit cluster --name " + in.Spec.Name
+	f.Next = "free up addresses, or choose other subnets in spec.api.loadBalancer.subnets: kops edit cluster --name " + in.Spec.Name
 	if in.Spec.API.LoadBalancer == nil {
 		r.warnOfAddresses(f)
 	}

@@ -29,7 +29,7 @@ func (b Backup) problem() string {
 	if !b.Found {
 		return fmt.Sprintf("etcd cluster %s has no backup in %s", b.Etcd, b.Store)
 	}
-	return fmt.Sprintf("the latest backup of etcd cluster %s is %s old, and one is due every %s", b.Etcd, roughDuration(b.Age), roughDuration(b.Interval))
+	return fmt.Sprintf("the latest backup of etcd cluster %s is %s old, although the backup interval is %s", b.Etcd, roughDuration(b.Age), roughDuration(b.Interval))
 }
 
 // DescribeBackups says how old the backups are from which the cluster could be restored, and whether all are recent. The text is

@@ -116,7 +116,7 @@ func (in Input) AddonProblem() (observed, next string) {
 	}
 	observed, next = firstFew(lines, "; "), in.writeObjects(append(tasks, in.taskName("addons/bootstrap-channel.yaml")))
 	if len(changed) > 0 {
-		observed += "; the control plane records the channel's hash as applied, and then never applies the manifest with that hash"
+		observed += "; the control plane would record the add-on as up to date without applying the right manifest"
 		next += ". Then have the add-ons applied again: " + reapply(changed)
 	}
 	return observed, next

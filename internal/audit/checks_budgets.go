@@ -53,7 +53,7 @@ func disruptionBudgets(in Input, r *Report) {
 		switch why := b.neverAllows(); {
 		case b.SharedPod != "":
 			f = r.addFinding("MU710", b.String(), "PodDisruptionBudgets %s and %s both cover pod %s, and Kubernetes evicts no pod that has more than one", b, b.SharedWith, b.SharedPod)
-			f.Next = fmt.Sprintf("delete one of them, or narrow its selector: kubectl -n %s edit pdb %s", b.Namespace, b.Name)
+			f.Next = fmt.Sprintf("delete one of them, or change its selector: kubectl -n %s edit pdb %s", b.Namespace, b.Name)
 		case why != "" && b.Allowed:
 			delegated = append(delegated, b.String())
 		case why != "" && b.Manager != "": // operators of databases and storage relax theirs once a node is cordoned

@@ -89,7 +89,7 @@ func (c imageCheck) reportDeprecatedAMI() bool {
 	if !ami.Unlisted || !strings.Contains(c.group.Image, "/") || !namesAMI(c.group.Image, ami) {
 		return false
 	}
-	next := fmt.Sprintf("name the same AMI by its ID, which replaces no instance: kops edit instancegroup %s --name %s --set spec.image=%s", c.group.Name, c.in.Spec.Name, id)
+	next := fmt.Sprintf("set the same AMI by its ID, which replaces no instance: kops edit instancegroup %s --name %s --set spec.image=%s", c.group.Name, c.in.Spec.Name, id)
 	c.addFinding(next, `spec.image %s is deprecated, so kops update fails with "could not find Image"`, words.Clip(c.group.Image, maxImageName))
 	return true
 }
@@ -183,7 +183,7 @@ func (c imageCheck) changeImage() string {
 		applied, known = c.in.Spec.KubernetesMinor()
 	}
 	if known && applied < int(cluster.Release137) && !upgrade.RecommendedOS().SupportedBy(cluster.Release(applied)) {
-		return fmt.Sprintf("change spec.image on the way to kOps 1.36; the upgrade path of muster audit cluster %s says at which stage", c.in.Spec.Name)
+		return fmt.Sprintf("change spec.image during the upgrade to kOps 1.36; the upgrade path of muster audit cluster %s shows at which stage", c.in.Spec.Name)
 	}
 	if c.group.Karpenter { // up to 1.35 kOps does not choose its AMI (v1.35.2:docs/operations/karpenter.md:66)
 		return fmt.Sprintf("set spec.amiSelectorTerms of the group's EC2NodeClass and spec.image of %s to an image of %s, and wait until Karpenter has replaced its nodes",
@@ -192,7 +192,7 @@ func (c imageCheck) changeImage() string {
 	if partition := c.in.Spec.AWSPartition(); image == "" || partition != "" && partition != "aws" {
 		return fmt.Sprintf("set spec.image of %s to an image of %s, then update the cluster and roll the group with %s", c.group.Name, upgrade.RecommendedOS(), c.currentKops())
 	}
-	return fmt.Sprintf("move the group to %s with %s: kops edit instancegroup %[3]s --name %[4]s --set spec.image=%[5]s && "+
+	return fmt.Sprintf("change the instance group to %s with %s: kops edit instancegroup %[3]s --name %[4]s --set spec.image=%[5]s && "+
 		"%[6]s && kops rolling-update cluster --name %[4]s --instance-group %[3]s --yes",
 		upgrade.RecommendedOS(), c.currentKops(), c.group.Name, c.in.Spec.Name, image, c.in.updateCommands())
 }

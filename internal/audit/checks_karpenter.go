@@ -108,8 +108,8 @@ func (c karpenterCheck) instances() {
 		c.block(fmt.Sprintf("drain its nodes, then: aws autoscaling delete-auto-scaling-group --auto-scaling-group-name %s --force-delete", g.ID),
 			"%s has spec.manager Karpenter and still has the Auto Scaling group %s, which kOps no longer updates", g.Name, g.ID)
 	case unreadable:
-		c.block("allow ec2:DescribeInstanceAttribute (muster iam operator-policy); if the user-data is not kOps's, delete the node",
-			"it is not known which nodes of %s are outdated: %s", g.Name, why)
+		c.block("allow ec2:DescribeInstanceAttribute (muster iam operator-policy); if kOps did not write the node's user data, delete the node",
+			"it is unknown which nodes of %s are outdated: %s", g.Name, why)
 	case g.Template.Permissions == "" && len(g.Instances) == 0 && !rolesUnreadable:
 		c.block("have Karpenter launch a node of the group, and keep it during the migration",
 			"%s has no instance, and no other instance group shows the IAM role that its nodes get", g.Name)
@@ -194,7 +194,7 @@ func expectKarpenter(in Input, r *Report, groups []string) {
 	var static strings.Builder
 	for _, g := range in.Manifest.Spec.Groups {
 		if size := g.Spec.At("minSize").Text(); size != "" && slices.Contains(groups, g.Name) {
-			fmt.Fprintf(&static, " That of %s launches its minSize of %s at once.", g.Name, size)
+			fmt.Fprintf(&static, " The NodePool of %s launches its minSize of %s at once.", g.Name, size)
 		}
 	}
 	r.expect("New NodePools", "kOps 1.36 adds an EC2NodeClass and a NodePool for %s, which can launch nodes without the limits of your own.%s", names, &static)

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // gossipPorts are the default ports of dns-controller (3993, 3998) and protokube
@@ -32,7 +33,7 @@ func overlay(in Input, r *Report) {
 		}
 	}
 	if slices.Sort(foreign); len(foreign) > 0 {
-		r.addFinding("MU320", in.Spec.Name, "the overlay carries %s", strings.Join(foreign, ", "))
+		r.addFinding("MU320", in.Spec.Name, "gossip has records for %s", strings.Join(foreign, ", "))
 	}
 	apiNames(in, r)
 	deadAddresses(in, r)
@@ -50,11 +51,11 @@ func apiNames(in Input, r *Report) {
 			continue
 		}
 		name := "api.internal." + in.Spec.Name
-		seen := "the hosts file has no address for " + name
+		seen := "/etc/hosts has no address for " + name
 		if len(file.API) > 0 {
-			seen = fmt.Sprintf("the hosts file has only %v for %s, where there is no API server", file.API, name)
+			seen = fmt.Sprintf("/etc/hosts has only %v for %s, and no API server has such an address", file.API, name)
 		} else if file.Malformed != "" {
-			seen = fmt.Sprintf("no resolver understands %q, the line for %s in the hosts file", file.Malformed, name)
+			seen = fmt.Sprintf("the line %q for %s in /etc/hosts is malformed", file.Malformed, name)
 		}
 		r.addFinding("MU327", node, "%s", seen).GoneAfter = in.goneOnceReplaced(in.roleOf(node))
 	}
@@ -65,15 +66,15 @@ func passwords(in Input, r *Report) {
 	g := in.Spec.Gossip
 	switch {
 	case g == nil, !g.Secret.Set():
-		r.addFinding("MU310", in.Spec.Name, "spec.gossipConfig.secret is not set: anyone who reaches port %d can set api.internal", in.gossipPort())
+		r.addFinding("MU310", in.Spec.Name, "spec.gossipConfig.secret is not set: anyone who can reach port %d can redirect api.internal", in.gossipPort())
 	case g.Protocol == cluster.ProtocolMemberlist:
-		r.addFinding("MU310", in.Spec.Name, "spec.gossipConfig.protocol is memberlist, which ignores the secret: anyone who reaches port %d can set api.internal", in.gossipPort())
+		r.addFinding("MU310", in.Spec.Name, "spec.gossipConfig.protocol is memberlist, which ignores the secret: anyone who can reach port %d can redirect api.internal", in.gossipPort())
 	}
 	switch {
 	case g == nil, g.Secondary == nil:
-		r.addFinding("MU311", in.Spec.Name, "memberlist is the secondary overlay, as kOps defaults it")
+		r.addFinding("MU311", in.Spec.Name, "the secondary gossip protocol is memberlist (kOps's default), which is not encrypted")
 	case g.Protocol == cluster.ProtocolMemberlist || g.Secondary.Protocol != cluster.ProtocolMesh && !g.Secondary.ProtocolEmpty:
-		r.addFinding("MU311", in.Spec.Name, "spec.gossipConfig uses memberlist")
+		r.addFinding("MU311", in.Spec.Name, "spec.gossipConfig uses memberlist, which is not encrypted")
 	}
 	var where []string
 	for path, c := range map[string]*cluster.GossipConfig{"spec.gossipConfig": g, "spec.dnsControllerGossipConfig": in.Spec.DNSControllerGossip} {
@@ -88,7 +89,7 @@ func passwords(in Input, r *Report) {
 		}
 	}
 	if slices.Sort(where); len(where) > 0 {
-		r.addFinding("MU312", in.Spec.Name, "%s is set", strings.Join(where, ", "))
+		r.addFinding("MU312", in.Spec.Name, "the gossip secret is readable in %s", strings.Join(where, ", "))
 	}
 }
 
@@ -101,10 +102,10 @@ func ports(in Input, r *Report) {
 	// Gossiping workers write to the overlay by design: closing dns-controller's ports
 	// to them would not keep them out.
 	if open := openPorts(in, partyWorkers, gossipPorts); len(open) > 0 && in.Topology() == cluster.Hybrid && !in.workersGossip() {
-		r.addFinding("MU313", in.Spec.Name, "workers reach ports %s of the control plane", portList(open))
+		r.addFinding("MU313", in.Spec.Name, "the control plane's gossip ports %s are open to workers", portList(open))
 	}
 	if open := openPorts(in, cloud.PartyWorld, gossipPorts); len(open) > 0 {
-		f := r.addFinding("MU314", in.Spec.Name, "everybody reaches ports %s of the control plane", portList(open))
+		f := r.addFinding("MU314", in.Spec.Name, "the control plane's ports %s are open to every address", portList(open))
 		if !in.gossips() {
 			f.Severity = Medium
 		}
@@ -114,7 +115,7 @@ func ports(in Input, r *Report) {
 // exposure reports whether everybody reaches kops-controller.
 func exposure(in Input, r *Report) {
 	if in.Cloud != nil && in.Cloud.Network.Allows(cloud.PartyWorld, partyControl, "tcp", portConfig) == cloud.Yes {
-		r.addFinding("MU315", in.Spec.Name, "everybody reaches port %d of the control plane", portConfig)
+		r.addFinding("MU315", in.Spec.Name, "the control plane's port %d (kops-controller) is open to every address", portConfig)
 	}
 }
 
@@ -179,7 +180,7 @@ func deadAddresses(in Input, r *Report) {
 			}
 		}
 		if len(dead) > 0 {
-			r.addFinding("MU321", node, "the hosts block holds %s, which no machine has", strings.Join(dead, ", ")).GoneAfter = in.goneOnceReplaced(in.roleOf(node))
+			r.addFinding("MU321", node, "/etc/hosts has stale entries: %s", strings.Join(dead, ", ")).GoneAfter = in.goneOnceReplaced(in.roleOf(node))
 		}
 	}
 }
@@ -190,18 +191,18 @@ func dependents(in Input, r *Report) {
 	if in.Topology() == cluster.None && in.Store != nil {
 		for _, a := range in.Store.Addons {
 			if a.Name == addonDNS && !a.Empty {
-				r.addFinding("MU323", a.Name, "the bootstrap channel still installs it")
+				r.addFinding("MU323", a.Name, "the bootstrap channel still installs this add-on")
 			}
 		}
 	}
 	if in.gossips() && in.Manifest.Cilium && !in.ciliumMountsHosts() {
-		r.addFinding("MU324", "Cilium", "spec.networking.cilium is set; its pods see the hosts file that was there when they started")
+		r.addFinding("MU324", "Cilium", "its pods copy /etc/hosts when they start, and miss later changes of the API's addresses")
 	}
 	if in.Topology() == cluster.Public || in.Topology() == cluster.Private {
 		return
 	}
 	if len(in.Manifest.ProtokubeRefs) > 0 {
-		r.addFinding("MU326", in.Spec.Name, "%s", strings.Join(in.Manifest.ProtokubeRefs, ", "))
+		r.addFinding("MU326", in.Spec.Name, "protokube is mentioned in %s", strings.Join(in.Manifest.ProtokubeRefs, ", "))
 	}
 	workloads(in, r)
 }
@@ -223,14 +224,14 @@ func workloads(in Input, r *Report) {
 	for _, w := range in.Workloads.Pods {
 		subject := w.Namespace + "/" + w.Owner
 		if w.HostNetwork && !w.MountsHosts && len(w.Names) > 0 && in.gossips() {
-			r.addFinding("MU325", subject, "%d pods with their node's network ask for %s and have a copy of its hosts file", w.Pods, strings.Join(w.Names, ", "))
+			r.addFinding("MU325", subject, "%s is looked up in a copy of /etc/hosts by %s", strings.Join(w.Names, ", "), words.Count(w.Pods, "host-network pod"))
 		}
 		published := slices.DeleteFunc(slices.Clone(w.Published), func(n string) bool { return n == in.Spec.API.PublicName })
 		if len(published) > 0 && in.gossips() {
 			r.addFinding("MU328", subject, "dns-controller publishes %s for it", strings.Join(published, ", "))
 		}
 		if w.Protokube {
-			r.addFinding("MU326", subject, "%d pods name protokube in a command, an argument or their environment", w.Pods)
+			r.addFinding("MU326", subject, "protokube is mentioned in the command, arguments or environment of %s", words.Count(w.Pods, "pod"))
 		}
 	}
 }
@@ -262,7 +263,7 @@ func staticAddresses(in Input, r *Report) {
 		}
 		slices.Sort(stale)
 		if stale = slices.Compact(stale); len(stale) > 0 {
-			f := r.addFinding("MU322", g.Name, "nodes were or will be born with %s, which is nobody's", strings.Join(stale, ", "))
+			f := r.addFinding("MU322", g.Name, "the user data has API addresses that no load balancer or control-plane node has: %s", strings.Join(stale, ", "))
 			r.blocksIfBroken(in, f, LinkEndpoints)
 		}
 	}
@@ -276,7 +277,7 @@ func supplyChain(in Input, r *Report) {
 		return
 	}
 	if in.Cloud == nil {
-		r.addFinding("MU402", in.Spec.Name, "every node that gossips runs protokube")
+		r.addFinding("MU402", in.Spec.Name, "every node that uses gossip runs protokube, which contains unmaintained code")
 		return
 	}
 	on, all := 0, 0
@@ -293,7 +294,7 @@ func supplyChain(in Input, r *Report) {
 		}
 	}
 	if on > 0 {
-		r.addFinding("MU402", in.Spec.Name, "protokube carries weaveworks/mesh on %d of %d nodes", on, all)
+		r.addFinding("MU402", in.Spec.Name, "protokube, which contains the unmaintained weaveworks/mesh, runs on %s of %s", words.Thousands(on), words.Count(all, "node"))
 	}
 }
 

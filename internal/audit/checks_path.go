@@ -19,7 +19,7 @@ func oldVersions(in Input, r *Report) {
 		return
 	}
 	if _, ok := in.Spec.KubernetesMinor(); !ok {
-		r.notChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q names no version", words.Short(in.Spec.KubernetesVersion))
+		r.notChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q is not a version number", words.Short(in.Spec.KubernetesVersion))
 	}
 	goal := upgrade.MigrationMinimum()
 	if r.UpgradePath = in.pathTo(goal); r.UpgradePath == nil {

@@ -167,7 +167,7 @@ func (in Input) revertOfGroup(g cluster.Group) (v revert, ok bool) {
 	case boot == nil:
 		return v, false
 	case boot.Listed && !g.Listed && in.Spec.API.LoadBalancer == nil:
-		v.observed = fmt.Sprintf("the launch template of %s has the boothook %s, but its spec does not: after the next update, new nodes would have no address of the API", g.Name, cluster.Boothook)
+		v.observed = fmt.Sprintf("the launch template of %s has the boothook %s, but its spec does not: after the next update, new nodes would have no API address", g.Name, cluster.Boothook)
 		v.next = "Restore the entries of muster-agent from an earlier version of the state store, or add them with muster install --via kops --instance-group " + g.Name
 	case boot.PreservesHosts && !g.PreservesHosts && !in.Manifest.hasAgent(g.Name) && in.Topology() != cluster.Gossip && in.hostsAtBoot(seen, g.Hosts).Hosts != cloudinit.Kept:
 		v.observed = fmt.Sprintf("the launch template of %s has the boothook %s, but its spec does not: after the next update, new nodes could lose the API at a reboot", g.Name, cluster.HostsBoothook)
@@ -184,7 +184,7 @@ func readyIfReverted(r Report, out *Readiness) (reverted bool) {
 	for _, f := range r.Findings {
 		if f.ID == specReverted {
 			out.block("%s", f.Summary(r.Cluster))
-			out.Becomes, reverted = "nothing yet: restore the spec first", true
+			out.Becomes, reverted = "unknown until the spec is restored", true
 		}
 	}
 	return reverted

@@ -119,7 +119,7 @@ func validation(in Input, r *Report) {
 func cordonedGroups(in Input, r *Report) {
 	if health := in.Inspection.Run.Health; health != nil && in.progress() == cluster.Gossip {
 		for _, group := range health.Cordoned {
-			r.addFinding("MU715", group, "every node of %s is cordoned, so none can verify that the group reaches the API without gossip", group)
+			r.addFinding("MU715", group, "every node of %s is cordoned, so Muster cannot verify that the instance group can reach the API without gossip", group)
 		}
 	}
 }

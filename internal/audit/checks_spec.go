@@ -49,7 +49,7 @@ func (in Input) fixOf(p upgrade.Problem) string {
 	if in.gossips() && in.pathTo(upgrade.MigrationMinimum()) != nil { // the cluster's kOps may refuse the change
 		return "follow the upgrade path of " + TooOld + " first, and audit again"
 	}
-	return p.Fix + ". With the kOps that the cluster has: " + strings.Join(p.Commands(in.Spec.Name, in.Manifest.Spec), " && ")
+	return p.Fix + ". With the cluster's current kOps: " + strings.Join(p.Commands(in.Spec.Name, in.Manifest.Spec), " && ")
 }
 
 // describeUpgrade adds what an upgrade to a release changes without blocking, and what the spec does not tell.

@@ -106,7 +106,7 @@ func pendingKubernetesVersion(in Input, r *Report) {
 	for _, i := range in.controlPlane() {
 		if !migrated && kubelets[i.ID] == "" && i.Generation != cloud.GenerationNew {
 			r.notChecked("Kubernetes version of control-plane instance %s, which may have been launched before the last update: "+
-				"it is read from its Node, with --kubeconfig or --context", i.ID)
+				"pass --kubeconfig or --context", i.ID)
 			return
 		}
 	}

@@ -46,9 +46,9 @@ func (c *chain) seeds() {
 			c.add(LinkEndpoints, Undecided, "%s", why)
 			return
 		}
-		c.add(LinkEndpoints, Broken, "no control-plane instance runs that could be a seed")
+		c.add(LinkEndpoints, Broken, "no control-plane instance is running, so there is no gossip seed")
 	case c.path == cloud.BootGossip && c.in.overlayLacksAPI():
-		c.add(LinkEndpoints, Broken, "the overlay has no address of an API server for api.internal.%s; see why dns-controller publishes none", c.in.Spec.Name)
+		c.add(LinkEndpoints, Broken, "gossip has no API server address for api.internal.%s; check dns-controller's log", c.in.Spec.Name)
 	case n == 1:
 		c.add(LinkEndpoints, Holds, "gossip: 1 control-plane instance as a seed")
 	default:
@@ -105,7 +105,7 @@ func (c *chain) addresses() {
 		}
 	}
 	if len(stale) > 0 {
-		detail += "; nobody's address any more: " + strings.Join(stale, " ")
+		detail += "; stale addresses: " + strings.Join(stale, " ")
 	}
 	if first := servers[0]; first.state == Broken && first.addr.IsValid() {
 		detail += c.firstAddressDelay(first.addr)
@@ -115,12 +115,12 @@ func (c *chain) addresses() {
 
 // firstAddressDelay describes what a dead first address costs a node that goes on to the next one. nodeup has no dial timeout.
 func (c *chain) firstAddressDelay(addr netip.Addr) string {
-	delay := fmt.Sprintf("; a new node can wait several minutes for the first address, %s", addr)
+	delay := fmt.Sprintf("; a new node may wait several minutes for the first address, %s, to time out", addr)
 	switch {
 	case c.boot.ProbesList:
 		return ""
 	case c.boot.Listed:
-		return delay + ", since the boothook of an earlier release does not probe the addresses"
+		return delay + ", since the boothook of an earlier Muster release does not probe the addresses"
 	}
 	return delay
 }
@@ -143,13 +143,13 @@ func (c *chain) server(text string, only bool) (s server) {
 	case slices.ContainsFunc(c.in.controlPlane(), func(i cloud.Instance) bool { return i.Has(addr) }):
 		s.direct = true
 	case !known:
-		s.state, s.detail = Undecided, fmt.Sprintf("%s is no control-plane node, and the load balancer's addresses are not known", addr)
+		s.state, s.detail = Undecided, fmt.Sprintf("%s does not belong to a control-plane node, and the load balancer's addresses are unknown", addr)
 	case missing:
-		s.state, s.detail = Undecided, fmt.Sprintf("%s is not the load balancer's, and it is not known whether it is a control-plane node's: %s", addr, unread)
+		s.state, s.detail = Undecided, fmt.Sprintf("%s does not belong to the load balancer, and the control-plane nodes' addresses are unknown: %s", addr, unread)
 	case only:
-		s.state, s.detail = Broken, fmt.Sprintf("the first address, %s, is neither the load balancer's nor a control-plane node's, and a node does not try the second", addr)
+		s.state, s.detail = Broken, fmt.Sprintf("the first address, %s, belongs to neither the load balancer nor a control-plane node, and a node does not try the second", addr)
 	default:
-		s.state, s.detail = Broken, fmt.Sprintf("no address is the load balancer's or a control-plane node's; the first is %s", addr)
+		s.state, s.detail = Broken, fmt.Sprintf("none of the addresses belongs to the load balancer or a control-plane node; the first is %s", addr)
 	}
 	return s
 }
@@ -171,15 +171,15 @@ func (c *chain) hosted() bool {
 func (c *chain) serverName(server string) (State, string) {
 	u, err := url.Parse(server)
 	if err != nil || u.Hostname() == "" {
-		return Broken, fmt.Sprintf("%q is no URL of a server", server)
+		return Broken, fmt.Sprintf("%q is not a valid server URL", server)
 	}
 	host := u.Hostname()
 	if cluster.OwnsName(c.in.Spec.Name, host) && !c.hosted() {
-		return Broken, fmt.Sprintf("no address, only the name %s, which nothing resolves for a node that is new", host)
+		return Broken, fmt.Sprintf("the user data has no API address, only the name %s, which a new node cannot resolve", host)
 	}
 	switch addrs, ok := c.resolved(host); {
 	case !ok:
-		return Undecided, fmt.Sprintf("whether a new node resolves %s was not asked", host)
+		return Undecided, fmt.Sprintf("the name %s was not looked up", host)
 	case len(addrs) == 0:
 		return Broken, host + " does not resolve"
 	}
@@ -207,9 +207,9 @@ func (c *chain) apiAddresses() {
 	}
 	switch ips := c.boot.APIServerIPs; {
 	case len(ips) == 0:
-		c.add(LinkNames, Broken, "the boot configuration has no address for api.internal, so the kubelet finds no API server")
+		c.add(LinkNames, Broken, "the user data has no address for api.internal, so the kubelet finds no API server")
 	case !slices.ContainsFunc(ips, mayAnswer):
-		c.add(LinkNames, Broken, "api.internal leads to %s, where there is neither the load balancer nor a control-plane node", strings.Join(ips, " "))
+		c.add(LinkNames, Broken, "api.internal points to %s, which is neither the load balancer nor a control-plane node", strings.Join(ips, " "))
 	}
 }
 

@@ -39,7 +39,7 @@ func (in Input) osOfGroup(g cluster.Group) identifiedOS {
 	case applied && (running.known || !named):
 		return running
 	case named && !described && !resolvesAnew(g.Image) && running.known && supports(running.OS) && !supports(os):
-		return identifiedOS{source: fmt.Sprintf("its name says %s, but %s; the edit may not have been applied", os, running.source)}
+		return identifiedOS{source: fmt.Sprintf("its name indicates %s, but %s; the edit may not have been applied", os, running.source)}
 	case named:
 		return identifiedOS{os, true, "spec.image is " + words.Clip(g.Image, maxImageName)}
 	case described && !resolvesAnew(g.Image): // the launch template has another image
@@ -50,7 +50,7 @@ func (in Input) osOfGroup(g cluster.Group) identifiedOS {
 
 const (
 	maxImageName = 160
-	silentName   = "its name does not tell"
+	silentName   = "its name does not identify the operating system"
 )
 
 func supports(os upgrade.OS) bool { return os.SupportedBy(cluster.Release136) }

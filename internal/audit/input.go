@@ -151,7 +151,7 @@ func (in Input) gossipPort() int {
 // gap returns the reason if a part of the observation is missing.
 func (in Input) gap(what, subject string) (why string, missing bool) {
 	if in.Cloud == nil {
-		return "the cloud was not looked at", true
+		return "the cloud was not read", true
 	}
 	for _, g := range in.Cloud.Gaps {
 		if g.What == what && (g.Subject == subject || g.Subject == "") {

@@ -108,7 +108,7 @@ func (in Input) group(name string, role cluster.Role) Group {
 			why, missing = in.gap(cloud.GapGroups, name)
 		}
 		if !missing {
-			why = "the cloud has no such group"
+			why = "the instance group does not exist in the cloud"
 		}
 		out.Verdict = conclude(cloud.BootUnknown, []Link{{LinkTemplate, Undecided, why}}, in.Strict)
 		return out
@@ -149,7 +149,7 @@ func (in Input) template(g cloud.Group) Link {
 	if g.Template.ID == "" {
 		why, missing := in.gap("template", g.Name)
 		if !missing {
-			why = "the group names no template"
+			why = "the instance group has no launch template"
 		}
 		return Link{LinkTemplate, Undecided, why}
 	}
@@ -189,7 +189,7 @@ func (c *chain) start(boot *cloud.BootConfig) bool {
 	if boot == nil {
 		why, missing := c.in.gap(cloud.GapBoot, c.group.Name)
 		if !missing {
-			why = "the user-data was not read"
+			why = "the user data was not read"
 		}
 		c.add(LinkBoot, Undecided, "%s", why)
 		return false

@@ -46,15 +46,15 @@ func (c *chain) bootConfiguration() {
 	b := c.boot
 	switch {
 	case c.path == cloud.BootUnknown:
-		c.add(LinkBoot, Broken, "names neither a state store nor a configuration server")
+		c.add(LinkBoot, Broken, "the user data names neither a state store nor a configuration server")
 	case b.Cluster != c.in.Spec.Name:
-		c.add(LinkBoot, Broken, "is for cluster %q", b.Cluster)
+		c.add(LinkBoot, Broken, "the user data is for cluster %q", b.Cluster)
 	case b.Group != "" && b.Group != c.group.Name:
-		c.add(LinkBoot, Broken, "is for group %q", b.Group)
+		c.add(LinkBoot, Broken, "the user data is for instance group %q", b.Group)
 	case b.Role != "" && b.Role != c.group.Role:
-		c.add(LinkBoot, Broken, "is for role %s, and the group has %s", b.Role, c.group.Role)
+		c.add(LinkBoot, Broken, "the user data is for role %s, but the instance group has role %s", b.Role, c.group.Role)
 	default:
-		c.add(LinkBoot, Holds, "for this cluster and group")
+		c.add(LinkBoot, Holds, "the user data is for this cluster and instance group")
 	}
 }
 
@@ -64,7 +64,7 @@ func (c *chain) names() {
 		return
 	}
 	if why, missing := c.in.instancesUnread(); missing && c.in.Topology() == cluster.None {
-		c.add(LinkNames, Undecided, "whether any of the control plane still gossips is not known: %s", why)
+		c.add(LinkNames, Undecided, "it is unknown whether any control-plane node still uses gossip: %s", why)
 		return
 	}
 	of := func(g cloud.Generation) bool {
@@ -73,14 +73,14 @@ func (c *chain) names() {
 	switch {
 	case c.in.Topology() != cluster.None, of(cloud.GenerationOld):
 	case of(cloud.GenerationUnknown):
-		c.add(LinkNames, Undecided, "whether any of the control plane still gossips is not known: nothing says which of its nodes are new")
+		c.add(LinkNames, Undecided, "it is unknown whether any control-plane node still uses gossip: outdated nodes cannot be told from up-to-date ones")
 		return
 	default:
-		c.add(LinkNames, Broken, "the control plane no longer gossips, so there is nobody to learn api.internal from")
+		c.add(LinkNames, Broken, "the control plane no longer uses gossip, so the node cannot learn the address of api.internal")
 		return
 	}
 	if c.in.Store == nil || c.in.Store.Addons == nil {
-		c.add(LinkNames, Undecided, "whether dns-controller still publishes api.internal was not read from the state store")
+		c.add(LinkNames, Undecided, "the add-ons in the state store were not read, so it is unknown whether dns-controller publishes api.internal")
 		return
 	}
 	for _, a := range c.in.Store.Addons {
@@ -89,7 +89,7 @@ func (c *chain) names() {
 			return
 		}
 	}
-	c.add(LinkNames, Broken, "dns-controller is no longer installed: nobody publishes api.internal")
+	c.add(LinkNames, Broken, "dns-controller is no longer installed, so api.internal is not published")
 }
 
 // network evaluates the network rules on the node's way to the control plane.
@@ -114,7 +114,7 @@ func (c *chain) network() {
 		hops = slices.DeleteFunc(hops, func(h hop) bool { return h.port == portConfig })
 	}
 	if c.in.Cloud == nil {
-		c.add(LinkNetwork, Undecided, "the cloud was not looked at")
+		c.add(LinkNetwork, Undecided, "the cloud was not read")
 		return
 	}
 	var open, ports []string
@@ -126,7 +126,7 @@ func (c *chain) network() {
 		}
 		switch allowed {
 		case cloud.No:
-			c.add(LinkNetwork, Broken, "no rule lets %s through", text)
+			c.add(LinkNetwork, Broken, "no firewall rule allows %s", text)
 			return
 		case cloud.Unknown:
 			open = append(open, text)
@@ -136,7 +136,7 @@ func (c *chain) network() {
 		}
 	}
 	if len(open) > 0 {
-		c.add(LinkNetwork, Undecided, "not all rules were read: %s", strings.Join(open, ", "))
+		c.add(LinkNetwork, Undecided, "not all firewall rules were read: %s", strings.Join(open, ", "))
 		return
 	}
 	c.add(LinkNetwork, Holds, "ports %s", strings.Join(ports, ", "))
@@ -165,7 +165,7 @@ func (c *chain) targets() {
 		return
 	}
 	if c.path == cloud.BootGossip || c.direct {
-		c.add(LinkAPI, Unseen, "whether the control-plane nodes' API servers answer is not seen from here")
+		c.add(LinkAPI, Unseen, "the API servers can be checked only from inside the cluster's network")
 		return
 	}
 	balancers := c.balancers()
@@ -173,7 +173,7 @@ func (c *chain) targets() {
 		if why, missing := c.in.gap(cloud.GapLoadBalancers, ""); missing {
 			c.add(LinkAPI, Undecided, "%s", why)
 		} else {
-			c.add(LinkAPI, Broken, "no load balancer stands in front of the API")
+			c.add(LinkAPI, Broken, "the API has no load balancer")
 		}
 		return
 	}
@@ -231,7 +231,7 @@ func (in Input) ListenersThatEndTLS() (lines []string) {
 	for _, lb := range in.Cloud.LoadBalancers {
 		for _, port := range []int{portAPI, portConfig} {
 			if l, ok := lb.Listener(port); ok && lb.Class != classic && !lb.Aside && EndsTLS(in.Spec.Cloud, l) {
-				lines = append(lines, fmt.Sprintf("port %d of %s ends TLS with a certificate that nodes reject: make it a listener that passes TCP through", port, lb.Name))
+				lines = append(lines, fmt.Sprintf("port %d of %s terminates TLS with a certificate that nodes reject; change it to a TCP listener", port, lb.Name))
 			}
 		}
 	}
@@ -251,7 +251,7 @@ func (c *chain) target(link string, port int, balancers []cloud.LoadBalancer) {
 		}
 	}
 	if best == nil && ends != "" {
-		c.add(link, Broken, "port %d of %s ends TLS with a certificate of its own, which nodes reject: they want the cluster's", port, ends)
+		c.add(link, Broken, "port %d of %s terminates TLS with its own certificate, but nodes trust only the cluster's CA", port, ends)
 		return
 	}
 	if best == nil {
@@ -274,17 +274,17 @@ func (c *chain) target(link string, port int, balancers []cloud.LoadBalancer) {
 	case best.Healthy() > 0:
 		c.add(link, Holds, "%d of %d targets healthy on port %d (%s)", serving, len(best.Targets), port, best.Check)
 	case serving > 0:
-		c.add(link, Holds, "%d of %d targets answer on port %d, and while none passes the check (%s) all get traffic", serving, len(best.Targets), port, best.Check)
+		c.add(link, Holds, "%d of %d targets answer on port %d; none passes the health check (%s), so the load balancer sends traffic to all", serving, len(best.Targets), port, best.Check)
 	case best.Targets == nil && missing:
 		c.add(link, Undecided, "target health: %s", why)
 	case best.Targets == nil:
 		c.add(link, Undecided, "the targets of port %d were not read", port)
 	case undecided > 0:
-		c.add(link, Undecided, "health of %d of %d targets on port %d is not known", undecided, len(best.Targets), port)
+		c.add(link, Undecided, "the health of %d of %d targets on port %d is unknown", undecided, len(best.Targets), port)
 	case len(best.Targets) == 0:
 		c.add(link, Broken, "port %d has no target", port)
 	case c.in.Cloud.AnyUnheard(*best):
-		c.add(link, Undecided, "none of %d targets passes the check on port %d (%s), which kops-controller cannot before kOps 1.36; all get traffic then", len(best.Targets), port, best.Check)
+		c.add(link, Undecided, "none of %d targets passes the health check on port %d (%s), which is expected before kOps 1.36; the load balancer then sends traffic to all", len(best.Targets), port, best.Check)
 	default:
 		c.add(link, Broken, "none of %d targets is healthy on port %d", len(best.Targets), port)
 	}
@@ -305,17 +305,17 @@ func (c *chain) hash() {
 				return
 			}
 		}
-		c.add(LinkHash, Broken, "the state store holds no node configuration for the group")
+		c.add(LinkHash, Broken, "the state store has no node configuration for the instance group")
 		return
 	}
 	switch {
 	case c.boot.ConfigHash == "" && !c.usesController():
-		c.add(LinkHash, Holds, "the state store holds it, and the boot configuration pins none")
+		c.add(LinkHash, Holds, "the state store has the node configuration, and the user data requires no particular hash")
 	case c.boot.ConfigHash == "":
-		c.add(LinkHash, Undecided, "the boot configuration pins no hash")
+		c.add(LinkHash, Undecided, "the user data has no hash of the node configuration")
 	case config.Hash == c.boot.ConfigHash:
 		c.add(LinkHash, Holds, "%s", config.Hash)
 	default:
-		c.add(LinkHash, Broken, "the state store has %s, the template pins %s: nodeup refuses it and tries again for ever; let kOps update the cluster", config.Hash, c.boot.ConfigHash)
+		c.add(LinkHash, Broken, "the node configuration has hash %s, but the launch template expects %s, so nodeup rejects it and retries forever; update the cluster with kOps", config.Hash, c.boot.ConfigHash)
 	}
 }

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Markdown returns the report as a page: blockers, what to expect, verdicts, findings, what was not checked.
 func Markdown(r Report) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", cell(r.Cluster), r.Topology, cell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
+	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", cell(r.Cluster), ModeName(r.Topology), cell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
 	fmt.Fprintf(&b, "%s\n\n", r.Verdict())
 	var blockers, expect []string
 	for _, f := range r.Blockers() {
@@ -22,26 +24,29 @@ func Markdown(r Report) string {
 	writeList(&b, "Blockers", blockers)
 	writeUpgradePath(&b, r.UpgradePath)
 	writeList(&b, "What to expect", expect)
-	b.WriteString("## Would a new node join?\n\n| group | verdict | how | what decides |\n|---|---|---|---|\n")
+	b.WriteString("## Would a new node join?\n\n| instance group | verdict | boot method | reason |\n|---|---|---|---|\n")
 	for _, g := range r.Groups {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", cell(g.Name), g.Joinable, g.Path, cell(g.Deciding()))
 		for _, re := range g.Reboots {
 			fmt.Fprintf(&b, "| %s | after a reboot: %s | %s | %s |\n",
-				cell(fmt.Sprintf("%d of version %s", len(re.Instances), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, cell(re.Deciding()))
+				cell(fmt.Sprintf("%s of launch template version %s", words.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, cell(re.Deciding()))
 		}
 	}
 	b.WriteString("\n## Findings\n\n")
 	if len(r.Findings) == 0 {
 		b.WriteString("None.\n")
 	} else {
-		b.WriteString("| id | severity | subject | observed | blocks | gone after | what to do |\n|---|---|---|---|---|---|---|\n")
+		b.WriteString("| id | severity | subject | observed | blocks | removed by the migration | fix |\n|---|---|---|---|---|---|---|\n")
 	}
 	for _, f := range r.Findings {
-		severity := string(f.Severity)
+		severity, removed := string(f.Severity), "yes"
+		if f.GoneAfter == Stays {
+			removed = "no"
+		}
 		if f.Accepted != nil {
 			severity += ", accepted until " + f.Accepted.Last() + ": " + f.Accepted.Reason
 		}
-		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s. %s. | %s | %s | %s |\n", f.ID, f.Link, cell(severity), cell(f.Subject), cell(f.Observed), cell(f.Why), f.Blocks, f.GoneAfter, cell(f.Next))
+		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s. %s. | %s | %s | %s |\n", f.ID, f.Link, cell(severity), cell(f.Subject), cell(f.Observed), cell(f.Why), f.Blocks, removed, cell(f.Next))
 	}
 	b.WriteString("\n")
 	writeList(&b, "Assumptions", r.Assumed)
@@ -77,7 +82,7 @@ func (v Verdict) Deciding() string {
 		l = v.undecidedLink()
 	default:
 		if l = v.Link(LinkEndpoints); l.Name == "" {
-			return "every link holds"
+			return "all requirements are met"
 		}
 		return l.Detail
 	}

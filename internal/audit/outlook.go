@@ -24,7 +24,17 @@ const (
 
 // String returns the stage for people, such as "new nodes".
 func (s Stage) String() string {
-	return strings.NewReplacer("-1", " 1", "-", " ", "kops", "kOps").Replace(string(s))
+	switch s {
+	case NewNodes:
+		return "new nodes"
+	case ToHybrid:
+		return "the migration"
+	case ToNone:
+		return "the migration to None"
+	case ToKops137:
+		return "kOps 1.37"
+	}
+	return string(s)
 }
 
 // Stays is the GoneAfter of findings that no migration resolves.

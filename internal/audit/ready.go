@@ -40,17 +40,17 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 	target := in.Spec.Topology(release)
 	if release >= cluster.Release137 && target == cluster.Gossip {
 		target = cluster.None // so that only other refusals are added below
-		out.block("the topology is %s, which kOps %s refuses; move to None with %s first", in.Topology(), release, cluster.Release136)
+		out.block("the DNS mode is %s, which kOps %s does not support; migrate to None with kOps %s first", ModeName(in.Topology()), release, cluster.Release136)
 		out.Plan = cluster.None
 	}
 	leaves := release == cluster.Release136 && target == cluster.Hybrid && in.Topology() == cluster.Gossip
 	switch cut := in.Spec.CutOffByUpdate(in.Topology()); {
 	case in.noneIsAhead() && release == cluster.Release136:
 		out.Plan = target
-		out.block("the spec says None, and no update has applied it: a plain one begins the move, and loses what still gossips (MU104)")
+		out.block("the spec has DNS mode None, which was never applied; kops update cluster would start the migration, and nodes that use gossip would lose the API (MU104)")
 	case leaves && in.Spec.Cloud.NarrowsAtOnce() && !in.Spec.WorkersBringRoles():
 		out.Plan = target
-		out.block("a plain update removes IAM permissions from the workers' role at once, while workers that gossip still need them: a new one then never joins, and a rebooted one no longer updates its hosts block (MU102)")
+		out.block("kops update cluster removes IAM permissions that gossip workers still need; a new gossip worker would not join, and a rebooted one would stop updating /etc/hosts (MU102)")
 	case release == cluster.Release136 && cut != "":
 		out.block("%s", cut)
 		if leaves {
@@ -60,16 +60,16 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 	out.Becomes = in.becomes(target, release, out.Plan != "")
 	if why, path := in.outOfReach(r, release); len(why) > 0 {
 		out.InTheWay, out.Plan, out.UpgradePath = append(why, out.InTheWay...), "", path
-		out.Becomes = "nothing yet: the blockers come first"
+		out.Becomes = "unknown until the blockers are fixed"
 	}
 	if in.noneIsAhead() && release >= cluster.Release137 {
-		out.block("the spec says None, and no update has applied it; finish the move with kOps %s first", cluster.Release136)
+		out.block("the spec has DNS mode None, which was never applied; finish the migration with kOps %s first", cluster.Release136)
 	}
 	if current, known := in.release(); known && current > release {
-		out.block("the cluster is configured by kOps %s already", current)
+		out.block("kOps %s has already updated the cluster", current)
 	}
 	if before := in.TopologyBefore136(); before != "" && release == cluster.Release136 {
-		out.Unknown = append(out.Unknown, fmt.Sprintf("the kOps that configured it: if it is older than 1.36, the cluster is %s and the update changes it; --kops-version says which it was", before))
+		out.Unknown = append(out.Unknown, fmt.Sprintf("the kOps version that last updated the cluster: if it is older than 1.36, the DNS mode is %s and the update changes it; pass --kops-version", before))
 	}
 	for _, f := range in.Spec.Refusals(target, release) {
 		out.block("%s", f)
@@ -93,7 +93,7 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 		}
 	}
 	if in.Cloud == nil {
-		out.Unknown = append(out.Unknown, "the cloud was not looked at: whether nodes join today, and what runs; only an audit of the cluster itself, without -f, can answer yes")
+		out.Unknown = append(out.Unknown, "the cloud was not read, so it is unknown which nodes run and whether new ones can join; audit the cluster itself, without -f")
 	} else {
 		in.readyCloud(&out, target)
 	}
@@ -120,24 +120,24 @@ func (in Input) outOfReach(r Report, release cluster.Release) (why []string, pat
 
 // becomes describes the cluster after an update by the release.
 func (in Input) becomes(target cluster.Topology, release cluster.Release, needsPlan bool) string {
-	was := in.Topology()
+	was, mode := in.Topology(), ModeName(target)
 	switch lb := in.Spec.API.LoadBalancer; {
 	case in.noneIsAhead():
-		return fmt.Sprintf("%s, as its spec says: the update begins the move; muster plan --to none finds an order that loses no node", target)
+		return fmt.Sprintf("%s, as in the spec; the update would start the migration, so use muster plan --to none", mode)
 	case release >= cluster.Release137 && was != target:
-		return "nothing: it refuses the cluster as it is"
+		return "unchanged, because kOps refuses the cluster"
 	case was != target && len(in.Spec.Refusals(target, release)) > 0:
-		return fmt.Sprintf("%s, in which nodes are lost as the spec is", target)
+		return fmt.Sprintf("%s, in which nodes would lose the API with this spec", mode)
 	case was != target && !needsPlan:
-		return fmt.Sprintf("%s: workers that gossip keep what they need until they are replaced", target)
+		return fmt.Sprintf("%s; workers that use gossip keep working until they are replaced", mode)
 	case was != target:
-		return fmt.Sprintf("%s, not by a plain update: muster plan --to %s finds an order that loses no node", target, target)
+		return fmt.Sprintf("%s; to get there safely, use muster plan --to %s", mode, target)
 	case target == cluster.Gossip && lb != nil && in.Spec.Cloud == cluster.AWS:
-		return fmt.Sprintf("%s still, since its load balancer is a classic one: nothing changes for workers, and class Network comes before hybrid and None (MU601)", target)
+		return fmt.Sprintf("still %s, because hybrid and None need an NLB, and the cluster has a Classic Load Balancer (MU601)", mode)
 	case target == cluster.Gossip:
-		return fmt.Sprintf("%s still, since it has no load balancer, which comes before hybrid and None (MU602)", target)
+		return fmt.Sprintf("still %s, because the cluster has no load balancer (MU602)", mode)
 	default:
-		return fmt.Sprintf("%s still", target)
+		return "still " + mode
 	}
 }
 
@@ -160,15 +160,15 @@ func (in Input) readyCloud(out *Readiness, target cluster.Topology) {
 			if why, missing := in.gap(cloud.GapLoadBalancers, ""); missing {
 				out.Unknown = append(out.Unknown, "load balancers: "+why)
 			} else if in.Spec.API.LoadBalancer != nil {
-				out.block("the spec asks for a load balancer and the cloud has none: workers would get no address")
+				out.block("the spec has a load balancer that does not exist in the cloud, so workers would get no API address")
 			}
 		case len(addrs) == 0 && !known:
-			out.block("no address of the load balancer can be found: workers would get a name that nothing resolves")
+			out.block("the load balancer's addresses cannot be found, so workers would get a name that they cannot resolve")
 		}
 	}
 	if out.Release >= cluster.Release137 {
 		if why, missing := in.instancesUnread(); missing {
-			out.Unknown = append(out.Unknown, "whether nodes of an older generation are left: "+why)
+			out.Unknown = append(out.Unknown, "whether outdated nodes are left: "+why)
 		}
 		for _, g := range in.Cloud.Groups {
 			// After None an older control-plane node may be one that still gossips.
@@ -178,7 +178,7 @@ func (in Input) readyCloud(out *Readiness, target cluster.Topology) {
 				machines = g.Existing()
 			}
 			if moved && slices.ContainsFunc(machines, func(i cloud.Instance) bool { return i.Generation != cloud.GenerationNew }) {
-				out.block("%s still has nodes of an older generation; replace them with kOps %s first", g.Name, cluster.Release136)
+				out.block("%s still has outdated nodes; replace them with kOps %s first", g.Name, cluster.Release136)
 			}
 		}
 	}

@@ -41,9 +41,9 @@ func (r Reboot) Deciding() string {
 // Age returns "older" or "current", for people.
 func (r Reboot) Age() string {
 	if r.Current {
-		return "current"
+		return "up-to-date"
 	}
-	return "older"
+	return "outdated"
 }
 
 // DropsHosts reports whether a live node of an instance group would lose api.internal if it rebooted now.
@@ -63,7 +63,7 @@ func (in Input) reboots(g cloud.Group) (all []Reboot) {
 			boot = g.Template.Boot
 		}
 		c := chain{in: in, group: g, live: true}
-		c.add(LinkTemplate, Holds, "%d live, launched from version %s", len(r.Instances), cmp.Or(r.Version, "unknown"))
+		c.add(LinkTemplate, Holds, "%d running, launched from version %s", len(r.Instances), cmp.Or(r.Version, "unknown"))
 		if c.start(boot) {
 			c.reboot(&r)
 		}
@@ -160,12 +160,12 @@ func (c *chain) protokube(hosts cloudinit.Evidence) (frozen string) {
 	case link.State != Broken:
 		return ""
 	case hosts.Hosts == cloudinit.Kept, c.boot.PreservesHosts:
-		*link = Link{LinkHostsFile, Holds, "the hosts block is on disk, but would never change again"}
+		*link = Link{LinkHostsFile, Holds, "/etc/hosts keeps its entries, but they would never be updated again"}
 	case hosts.Hosts == cloudinit.Rewritten:
-		link.Detail += "; and cloud-init drops the hosts block at boot (" + hosts.Source + ")"
+		link.Detail += "; and cloud-init removes api.internal from /etc/hosts at boot (" + hosts.Source + ")"
 		return ""
 	default:
-		*link = Link{LinkHostsFile, Undecided, "protokube would not start, and cloud-init may drop the hosts block at boot: " + hosts.Source}
+		*link = Link{LinkHostsFile, Undecided, "protokube would not start, and cloud-init may remove api.internal from /etc/hosts at boot: " + hosts.Source}
 	}
 	return denied
 }
@@ -174,15 +174,15 @@ func (c *chain) protokube(hosts cloudinit.Evidence) (frozen string) {
 func (c *chain) workerHostsFile(hosts cloudinit.Evidence, agent bool) {
 	switch {
 	case c.boot.PreservesHosts:
-		c.add(LinkHostsFile, Holds, "a boothook preserves the block")
+		c.add(LinkHostsFile, Holds, "a boothook preserves api.internal in /etc/hosts")
 	case agent:
-		c.add(LinkHostsFile, Holds, "muster-agent writes the block")
+		c.add(LinkHostsFile, Holds, "muster-agent writes api.internal to /etc/hosts")
 	case hosts.Hosts == cloudinit.Kept:
-		c.add(LinkHostsFile, Holds, "the block is on disk, and cloud-init keeps the file (%s)", hosts.Source)
+		c.add(LinkHostsFile, Holds, "api.internal is in /etc/hosts, and cloud-init keeps the file (%s)", hosts.Source)
 	case hosts.Hosts == cloudinit.Rewritten:
-		c.add(LinkHostsFile, Broken, "cloud-init drops api.internal from /etc/hosts at boot (%s), and nothing writes it again", hosts.Source)
+		c.add(LinkHostsFile, Broken, "cloud-init removes api.internal from /etc/hosts at boot (%s), and nothing restores it", hosts.Source)
 	default:
-		c.add(LinkHostsFile, Undecided, "cloud-init may drop api.internal from /etc/hosts at boot: %s", hosts.Source)
+		c.add(LinkHostsFile, Undecided, "cloud-init may remove api.internal from /etc/hosts at boot: %s", hosts.Source)
 	}
 }
 
@@ -191,7 +191,7 @@ func (c *chain) workerHostsFile(hosts cloudinit.Evidence, agent bool) {
 // uses the loopback address; pods such as Cilium use api.internal.
 func (c *chain) controlPlaneHostsFile(hosts cloudinit.Evidence) {
 	if c.in.Store != nil && c.in.Store.NodeConfigs[c.group.Name].Hash == c.boot.ConfigHash {
-		c.add(LinkHostsFile, Holds, "nodeup writes the block")
+		c.add(LinkHostsFile, Holds, "nodeup writes api.internal to /etc/hosts")
 		return
 	}
 	c.workerHostsFile(hosts, false)
@@ -202,7 +202,7 @@ func (in Input) hostsAtBoot(g cloud.Group, userData cloudinit.Hosts) cloudinit.E
 	node := in.Nodes[g.Name]
 	for _, i := range g.Instances {
 		if in.Hosts[i.ID].AtBoot == cloudinit.Rewritten {
-			node = cloudinit.Evidence{Hosts: cloudinit.Rewritten, Source: "the hosts file of " + i.ID, RunsBoothooks: true}
+			node = cloudinit.Evidence{Hosts: cloudinit.Rewritten, Source: "/etc/hosts of " + i.ID, RunsBoothooks: true}
 		}
 	}
 	at := slices.IndexFunc(in.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
@@ -253,7 +253,7 @@ func rebootFindings(in Input, r *Report) {
 		if in.isReverted(g.Name) {
 			continue // MU740 has the cause and the fix
 		}
-		harm := "a worker that does not gossip loses the API when it reboots"
+		harm := "without gossip, a worker loses the API when it reboots"
 		if g.Role != cluster.RoleNode {
 			harm = "without gossip, pods such as Cilium can lose api.internal when the node reboots"
 		}
@@ -269,7 +269,7 @@ func rebootFindings(in Input, r *Report) {
 			case b.Joinable == DoesNotJoin:
 				f = r.addFinding("MU503", subject, "%s", b.Deciding())
 			case b.Frozen != "":
-				f = r.addFinding("MU503", subject, "after a reboot its hosts block never changes again, and it loses the API with today's control-plane nodes: %s", b.Frozen)
+				f = r.addFinding("MU503", subject, "after a reboot /etc/hosts would no longer be updated, so the node would lose the API when the control plane is replaced: %s", b.Frozen)
 			case b.Joinable == Unknown:
 				f = r.addFinding("MU504", subject, "%s", b.Deciding())
 			default:

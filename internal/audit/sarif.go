@@ -31,7 +31,7 @@ func SARIF(r Report, version string) ([]byte, error) {
 		run.Results = append(run.Results, result(r, run.Tool.Driver.Rules, f))
 	}
 	for _, u := range r.Unknown {
-		run.Invocations[0].Notifications = append(run.Invocations[0].Notifications, sarifNotification{Level: "warning", Message: sarifText{"not looked at: " + u}})
+		run.Invocations[0].Notifications = append(run.Invocations[0].Notifications, sarifNotification{Level: "warning", Message: sarifText{"not checked: " + u}})
 	}
 	data, err := json.MarshalIndent(sarifLog{
 		Schema: "https://json.schemastore.org/sarif-2.1.0.json", Version: "2.1.0", Runs: []sarifRun{run},

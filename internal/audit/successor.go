@@ -40,7 +40,7 @@ func (in Input) Successor(g cloud.Group) (s Successor) {
 	case !os.known:
 		s.NotChecked = append(s.NotChecked, "operating system: "+os.source)
 	case err != nil:
-		s.NotChecked = append(s.NotChecked, "operating system: the version of nodeup is not known")
+		s.NotChecked = append(s.NotChecked, "operating system: the version of nodeup is unknown")
 	case !os.SupportedBy(nodeup):
 		s.Problems = append(s.Problems, fmt.Sprintf("image: nodeup %s does not run on %s (%s); change spec.image to %s", nodeup, os.OS, os.source, upgrade.RecommendedOS()))
 	}

@@ -15,7 +15,7 @@ import (
 func (in Input) Applied() (r cluster.Release, from string) {
 	if version := in.templatesVersion(); version != "" {
 		if r, err := cluster.ParseRelease(version); err == nil {
-			return r, "templates of kOps " + version
+			return r, "launch templates of kOps " + version
 		}
 	}
 	r, known := in.release()
@@ -85,11 +85,11 @@ func (in Input) assumed() []string {
 	if in.gossips() && in.pathTo(upgrade.MigrationMinimum()) != nil {
 		return nil // the upgrade path says which kOps it assumes
 	}
-	text := "kOps " + r.String() + " configured the cluster"
+	text := "kOps " + r.String() + " last updated the cluster"
 	if in.TopologyBefore136() != "" {
-		text += "; under " + cluster.Release136.String() + " it is " + string(in.Spec.Topology(cluster.Release136))
+		text += " (with kOps " + cluster.Release136.String() + " the DNS mode would be " + ModeName(in.Spec.Topology(cluster.Release136)) + ")"
 	}
-	return []string{text + ": --kops-version says which it was"}
+	return []string{text + "; if not, pass --kops-version"}
 }
 
 // noneIsAhead reports whether the spec says None, and the node configuration of the
@@ -126,4 +126,12 @@ func (in Input) allWorkersGossip() bool {
 func (in Input) gossips() bool {
 	t := in.Topology()
 	return t == cluster.Gossip || t == cluster.Hybrid
+}
+
+// ModeName returns a DNS mode as text for people, in which None is written as in a kOps spec.
+func ModeName(t cluster.Topology) string {
+	if t == cluster.None {
+		return string(cluster.DNSNone)
+	}
+	return string(t)
 }

@@ -22,7 +22,7 @@ import (
 func (c *chain) certificate() {
 	if !c.usesController() || len(c.boot.Servers) == 0 {
 		if !c.controlPlane() {
-			c.add(LinkHandshake, Unseen, "the exchange with the overlay and kops-controller happens inside the network")
+			c.add(LinkHandshake, Unseen, "gossip and kops-controller can be checked only from inside the cluster's network")
 		}
 		return
 	}
@@ -31,7 +31,7 @@ func (c *chain) certificate() {
 		return // the endpoints are broken already
 	}
 	if c.boot.CA == "" && c.boot.CAHash == "" {
-		c.add(LinkCertificate, Broken, "the boot configuration carries no CA, so that no certificate can be trusted")
+		c.add(LinkCertificate, Broken, "the user data has no CA certificate, so the node cannot verify kops-controller")
 		return
 	}
 	want := c.boot.TLSServerName
@@ -44,14 +44,14 @@ func (c *chain) certificate() {
 	}
 	// It is issued for one name (kOps 1.36.2, nodeup/pkg/model/kops_controller.go).
 	if own := "kops-controller.internal." + c.in.Spec.Name; c.boot.TLSServerName != "" && !strings.EqualFold(want, own) {
-		c.add(LinkCertificate, Broken, "kOps issues kops-controller's certificate for %s, and the node checks %s", own, want)
+		c.add(LinkCertificate, Broken, "kOps issues kops-controller's certificate for %s, but the node expects %s", own, want)
 		return
 	}
 	if _, isAddr := serverAddr(c.boot.Servers[0]); isAddr && c.boot.TLSServerName == "" {
 		c.bareAddress(want)
 		return
 	}
-	c.add(LinkCertificate, Unseen, "whether %s serves a certificate for %s is seen inside the network only", u.Host, want)
+	c.add(LinkCertificate, Unseen, "whether %s serves a certificate for %s can be checked only from inside the cluster's network", u.Host, want)
 }
 
 // served evaluates a certificate that a probe has read, as the node would.
@@ -59,15 +59,15 @@ func (c *chain) served(at, want string) {
 	names, leaf := c.in.Probes.TLSNames[at], c.in.Probes.Leaves[at]
 	switch now := c.in.Now; {
 	case !slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(strings.TrimSuffix(n, "."), want) }):
-		c.add(LinkCertificate, Broken, "%s carries %s, and the node checks %s", at, strings.Join(names, ", "), want)
+		c.add(LinkCertificate, Broken, "the certificate of %s is for %s, but the node expects %s", at, strings.Join(names, ", "), want)
 	case leaf != nil && now.After(leaf.NotAfter):
-		c.add(LinkCertificate, Broken, "that of %s expired at %s; a control-plane node gets a new one when it is replaced", at, leaf.NotAfter.UTC().Format(time.RFC3339))
+		c.add(LinkCertificate, Broken, "the certificate of %s expired at %s; a control-plane node gets a new one when it is replaced", at, leaf.NotAfter.UTC().Format(time.RFC3339))
 	case leaf != nil && now.Before(leaf.NotBefore):
-		c.add(LinkCertificate, Broken, "that of %s is not valid before %s: the control plane's clock is wrong, or this machine's", at, leaf.NotBefore.UTC().Format(time.RFC3339))
+		c.add(LinkCertificate, Broken, "the certificate of %s is not valid before %s; check the clocks of the control plane and of this machine", at, leaf.NotBefore.UTC().Format(time.RFC3339))
 	case leaf != nil && c.boot.CA != "" && !issuedBy(leaf, c.boot.CA, now):
-		c.add(LinkCertificate, Broken, "that of %s is of no valid CA that the boot configuration carries", at)
+		c.add(LinkCertificate, Broken, "the certificate of %s is not signed by a valid CA in the user data", at)
 	default:
-		c.add(LinkCertificate, Holds, "%s carries %s", at, want)
+		c.add(LinkCertificate, Holds, "the certificate of %s is valid for %s", at, want)
 	}
 }
 
@@ -121,13 +121,13 @@ func (c *chain) bareAddress(want string) {
 	}
 	switch {
 	case without && slices.Contains(generations, cloud.GenerationNew):
-		c.add(LinkCertificate, Broken, "the node checks the address %s itself, and certificates of a kOps 1.36 control plane carry no addresses", want)
+		c.add(LinkCertificate, Broken, "the node expects a certificate for the address %s, but the certificates of a kOps 1.36 control plane contain no addresses", want)
 		return
 	case without && slices.Contains(generations, cloud.GenerationUnknown):
-		c.add(LinkCertificate, Undecided, "the node checks the address %s itself, and nothing says whether the control plane is that of kOps 1.36 yet, whose certificates carry no addresses", want)
+		c.add(LinkCertificate, Undecided, "the node expects a certificate for the address %s, and it is unknown whether the control plane already runs kOps 1.36, whose certificates contain no addresses", want)
 		return
 	}
-	c.add(LinkCertificate, Unseen, "whether the certificate carries the address %s is seen inside the network only", want)
+	c.add(LinkCertificate, Unseen, "whether the certificate contains the address %s can be checked only from inside the cluster's network", want)
 }
 
 // permissions evaluates whether the node has the permissions that its boot path needs.
@@ -136,10 +136,10 @@ func (c *chain) permissions() {
 	role, ok := c.in.role(name)
 	switch {
 	case c.group.Role == cluster.RoleAPIServer:
-		c.add(LinkPermissions, Unseen, "what a node of role %s needs of the cloud is not known to muster", cluster.RoleAPIServer)
+		c.add(LinkPermissions, Unseen, "Muster does not know which permissions a node of role %s needs", cluster.RoleAPIServer)
 		return
 	case c.controlPlane() && c.in.Spec.Cloud != cluster.AWS:
-		c.add(LinkPermissions, Unseen, "what a control-plane node needs of %s is not known to muster", c.in.Spec.Cloud)
+		c.add(LinkPermissions, Unseen, "Muster does not know which permissions a control-plane node needs on %s", c.in.Spec.Cloud)
 		return
 	case c.in.Spec.Cloud != cluster.AWS:
 		c.otherPermissions(role, ok)
@@ -179,9 +179,9 @@ func (c *chain) permissions() {
 	}
 	switch {
 	case len(open) > 0:
-		c.add(LinkPermissions, Undecided, "%s: whether it allows %s depends on what was not read", name, strings.Join(open, ", "))
+		c.add(LinkPermissions, Undecided, "%s: whether it allows %s depends on policies or conditions that could not be evaluated", name, strings.Join(open, ", "))
 	case len(granted) == 0:
-		c.add(LinkPermissions, Holds, "none is needed")
+		c.add(LinkPermissions, Holds, "no permission is needed")
 	default:
 		c.add(LinkPermissions, Holds, "%s allows %s", name, strings.Join(granted, ", "))
 	}
@@ -195,7 +195,7 @@ func (c *chain) noRole(name string) {
 	}
 	why, missing := c.in.gap(cloud.GapPermissions, name)
 	if !missing {
-		why = "the template names no role that was read"
+		why = "the launch template's role was not read"
 	}
 	c.add(LinkPermissions, Undecided, "%s", why)
 }
@@ -225,7 +225,7 @@ func (c *chain) terms(held []policy.Policy) iam.Terms {
 func (c *chain) otherPermissions(role cloud.Role, known bool) {
 	switch {
 	case c.path != cloud.BootGossip:
-		c.add(LinkPermissions, Holds, "none is needed to reach kops-controller")
+		c.add(LinkPermissions, Holds, "no permission is needed to reach kops-controller")
 	case c.in.Spec.Cloud == cluster.GCE || c.in.Spec.Cloud == cluster.Azure:
 		if !known {
 			c.noRole(c.group.Template.Permissions)
@@ -240,7 +240,7 @@ func (c *chain) otherPermissions(role cloud.Role, known bool) {
 // bindings evaluates the roles bound for gossiping workers on GCE and Azure.
 func (c *chain) bindings(role cloud.Role) {
 	if len(role.Bindings) == 0 {
-		c.add(LinkPermissions, Broken, "nothing is bound for the workers, and gossip needs to list instances and read the state store")
+		c.add(LinkPermissions, Broken, "the workers have no role binding, but gossip needs to list instances and read the state store")
 		return
 	}
 	all := strings.Join(role.Bindings, ", ")
@@ -250,7 +250,7 @@ func (c *chain) bindings(role cloud.Role) {
 		return
 	}
 	if !slices.ContainsFunc(held.Holdings, func(h iam.Holding) bool { return h.Caller == "protokube" }) {
-		c.add(LinkPermissions, Undecided, "whether gossip can list instances by %s is not known", all)
+		c.add(LinkPermissions, Undecided, "it is unknown whether %s allows protokube to list instances", all)
 		return
 	}
 	c.add(LinkPermissions, Holds, "%s", all)
@@ -266,8 +266,8 @@ var seedCredentials = map[cluster.Cloud]string{
 func (c *chain) credentials() {
 	prefix := seedCredentials[c.in.Spec.Cloud]
 	if !slices.ContainsFunc(c.boot.Credentials, func(name string) bool { return strings.HasPrefix(name, prefix) }) {
-		c.add(LinkPermissions, Broken, "the user-data carries no credentials of the cloud, and gossip needs them to list servers")
+		c.add(LinkPermissions, Broken, "the user data has no cloud credentials, but gossip needs them to list servers")
 		return
 	}
-	c.add(LinkPermissions, Holds, "credentials in the user-data: %s", strings.Join(c.boot.Credentials, ", "))
+	c.add(LinkPermissions, Holds, "credentials in the user data: %s", strings.Join(c.boot.Credentials, ", "))
 }

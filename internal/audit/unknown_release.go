@@ -56,7 +56,7 @@ func unknownRelease(in Input, r *Report) {
 
 // unknownNeeds reports what a role of workers is allowed to read, but not what it lacks or has in excess.
 func unknownNeeds(in Input, r *Report, role cloud.Role, terms iam.Terms) {
-	r.addFinding("MU204", role.Name, "not compared with what nodes of kOps %s need", words.Short(in.Version)).Next = in.unknownReleaseAdvice()
+	r.addFinding("MU204", role.Name, "Muster does not know which permissions the nodes of kOps %s need", words.Short(in.Version)).Next = in.unknownReleaseAdvice()
 	if in.Spec.Cloud == cluster.AWS {
 		readPermissions(in, r, role, terms)
 	}
@@ -66,7 +66,7 @@ func (in Input) unknownReleaseAdvice() string {
 	if nearest, _ := in.release(); nearest == cluster.Release134 {
 		return "audit the cluster again when kOps " + nearest.String() + " or later has updated it"
 	}
-	return "use a newer muster"
+	return "use a newer version of Muster"
 }
 
 // nameRelease returns the release that a text should name where the rules of applied stand in for those of an older kOps.

@@ -42,7 +42,7 @@ func decide(f Facts) decision {
 	}
 	d.why = strings.Join(reasons, ", ")
 	if before := in.TopologyBefore136(); before != "" {
-		d.why += fmt.Sprintf("; %s under kOps %s, %s under %s", before, cluster.Release135, f.Spec.Topology(cluster.Release136), cluster.Release136)
+		d.why += fmt.Sprintf("; %s with kOps %s, %s with kOps %s", before, cluster.Release135, f.Spec.Topology(cluster.Release136), cluster.Release136)
 		d.topology = unknown
 	}
 	return d
@@ -66,7 +66,7 @@ func deadline(spec *cluster.Cluster) string {
 		return ""
 	}
 	d := cluster.Deadline()
-	return fmt.Sprintf("kOps %s refuses gossip clusters; %s is the only bridge", d.Refused, d.Bridge)
+	return fmt.Sprintf("kOps %s does not support gossip; only kOps %s can migrate the cluster", d.Refused, d.Bridge)
 }
 
 // Permission is the summary of a role's permissions.
@@ -86,12 +86,12 @@ func permission(r cloud.Role, f Facts, d decision) Permission {
 	out := Permission{Role: r.Name, Roles: r.Roles, Breadth: unknown, Excess: []string{}}
 	terms := iam.Facts{Cluster: f.Spec.Name, Topology: cluster.Topology(d.topology), Release: d.release, Spec: f.Permissions, Seen: f.Seen}.Terms(r)
 	if !d.known || terms.Check() != nil {
-		out.Line = holdingsText(r) + "; what it needs under this topology is not known"
+		out.Line = holdingsText(r) + "; it is unknown which permissions the nodes need in this DNS mode"
 		return out
 	}
 	c, err := iam.CompareRole(f.Spec.Cloud, r, terms)
 	if err != nil {
-		out.Line = "a policy that cannot be read: " + err.Error()
+		out.Line = "a policy is unreadable: " + err.Error()
 		return out
 	}
 	out.Breadth = "narrow"
@@ -149,14 +149,19 @@ func excessText(idle, wider []string, unclear int) string {
 		const show = 3
 		fmt.Fprintf(&b, ", %d %s: %s", len(part.all), part.text, strings.Join(part.all[:min(show, len(part.all))], ", "))
 		if len(part.all) > show {
-			b.WriteString(", ...")
+			fmt.Fprintf(&b, " and %d more", len(part.all)-show)
 		}
 	}
 	if unclear > 0 {
 		fmt.Fprintf(&b, ", %d unclear", unclear)
 	}
 	if b.Len() == 0 {
-		return ", all of it needed"
+		return ", all permissions needed"
 	}
 	return b.String()
+}
+
+// hasGap reports whether there is a gap of a kind.
+func hasGap(gaps []cloud.Gap, what string) bool {
+	return slices.ContainsFunc(gaps, func(g cloud.Gap) bool { return g.What == what })
 }

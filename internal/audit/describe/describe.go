@@ -1,11 +1,9 @@
-// Package describe summarizes a cluster from its spec, its state store and its cloud,
-// as JSON and as one screen of text.
+// Package describe summarizes a cluster from its spec, its state store and its cloud.
 //
 // It reads nothing itself, and lists as unknown what was not observed. It does not plan
 // changes or evaluate the cluster; packages plan and audit do.
 //
-// Invariants: the package is pure; the screen and the JSON show the same data; neither
-// contains a secret.
+// Invariants: the package is pure, and a description contains no secret.
 package describe
 
 import (
@@ -140,7 +138,7 @@ func Describe(f Facts) *Description {
 		d.Unknown = append(d.Unknown, cloud.Gap{What: "kOps version", Why: "the state store has no kops-version.txt; no kOps has updated the cluster yet"})
 	}
 	if f.Seen == nil {
-		d.Unknown = append(d.Unknown, cloud.Gap{What: "cloud", Why: cmp.Or(f.Blind, "it was not asked")})
+		d.Unknown = append(d.Unknown, cloud.Gap{What: "cloud", Why: cmp.Or(f.Blind, "it was not read")})
 		for _, g := range f.Spec.Groups {
 			d.Groups = append(d.Groups, unobserved(g))
 		}
@@ -163,7 +161,7 @@ func Describe(f Facts) *Description {
 
 // unobserved returns the summary of a group that is known only from the spec.
 func unobserved(g cluster.Group) Group {
-	return Group{Name: g.Name, Role: g.Role, BootPath: cloud.BootUnknown, Leads: "not seen", Addresses: []string{}, Servers: []string{}, Desired: g.MinSize}
+	return Group{Name: g.Name, Role: g.Role, BootPath: cloud.BootUnknown, Leads: "not found in the cloud, or not read", Addresses: []string{}, Servers: []string{}, Desired: g.MinSize}
 }
 
 // addMissing adds the groups of the spec that the cloud does not have.
@@ -171,7 +169,7 @@ func (d *Description) addMissing(f Facts) {
 	for _, g := range f.Spec.Groups {
 		if !slices.ContainsFunc(d.Groups, func(have Group) bool { return have.Name == g.Name }) {
 			d.Groups = append(d.Groups, unobserved(g))
-			d.Unknown = append(d.Unknown, cloud.Gap{What: "group", Subject: g.Name, Why: "the spec has it, the cloud does not show it"})
+			d.Unknown = append(d.Unknown, cloud.Gap{What: "group", Subject: g.Name, Why: "it is in the spec, but was not found in the cloud"})
 		}
 	}
 	slices.SortStableFunc(d.Groups, func(a, b Group) int {
@@ -242,11 +240,11 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision decision)
 	switch r.path {
 	case cloud.BootGossip:
 		if (role == cluster.RoleControlPlane || role == cluster.RoleAPIServer) && !gossips(b, f, decision) {
-			return route{path: cloud.BootAddresses, leads: "state store, then its own API server (" + ownServer + ")"}
+			return route{path: cloud.BootAddresses, leads: "reads the state store, then uses its own API server (" + ownServer + ")"}
 		}
-		r.leads = "state store, then seeds by cloud tag, then gossip"
+		r.leads = "reads the state store, finds gossip seeds by cloud tag, then joins the gossip mesh"
 		if t := decision.topology; role == cluster.RoleNode && t != string(cluster.Gossip) && t != unknown {
-			r.oddity = "its template still gossips although the topology is " + t + ": a new node boots as an old one"
+			r.oddity = "the DNS mode is " + audit.ModeName(cluster.Topology(t)) + ", but the launch template still uses gossip, so new nodes use gossip too"
 		}
 	case cloud.BootAddresses:
 		r.leads = strings.Join(addresses(b), " ")
@@ -254,12 +252,12 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision decision)
 		case len(stale) == 0:
 			r.leads += " (" + owner + ")"
 		case f.Seen == nil, slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, func(what string) bool { return hasGap(f.Seen.Gaps, what) }):
-			r.leads += " (whose they are was not seen)"
+			r.leads += " (owner unknown)"
 		case owner != "":
-			r.leads += " (" + owner + "; " + strings.Join(stale, " ") + " of nothing that was seen)"
-			r.oddity = "its template leads also to " + strings.Join(stale, ", ") + ", of nothing that was seen"
+			r.leads += " (" + owner + "; stale: " + strings.Join(stale, " ") + ")"
+			r.oddity = "the launch template also has addresses that no load balancer or control-plane node has: " + strings.Join(stale, ", ")
 		default:
-			r.leads += " (of nothing that was seen)"
+			r.leads += " (stale)"
 		}
 	case cloud.BootName:
 		name, t := hosts(b)[0], decision.topology
@@ -269,12 +267,12 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision decision)
 		case t == string(cluster.Public), t == string(cluster.Private):
 			r.leads = name + ", from hosted DNS"
 		default:
-			r.leads = name + ", a name that nothing resolves; no address"
+			r.leads = name + ", which a new node cannot resolve; no API address"
 		}
 	default:
-		r.leads = "the boot configuration names neither a server nor the state store"
+		r.leads = "the user data names neither a server nor the state store"
 		if b == nil {
-			r.leads = "the template could not be read"
+			r.leads = "the launch template could not be read"
 		}
 	}
 	return r
@@ -373,7 +371,7 @@ func (d *Description) setAttention(f Facts) {
 		}
 		for _, r := range g.Reboots {
 			if r.Joinable == audit.DoesNotJoin {
-				add("%s: %d %s %s would not come back from a reboot: %s", g.Name, len(r.Instances), r.Age(), plural(len(r.Instances), "node"), r.Deciding())
+				add("%s: %d %s %s would lose the API at a reboot: %s", g.Name, len(r.Instances), r.Age(), plural(len(r.Instances), "node"), r.Deciding())
 			}
 		}
 	}
@@ -389,11 +387,11 @@ func (d *Description) setAttention(f Facts) {
 				add("load balancer %s: no healthy target behind port %d", lb.Name, l.Port)
 			}
 			if l.EndsTLS && lb.Class != "classic" && (l.Port == 443 || l.Port == 3988) {
-				add("load balancer %s: port %d ends TLS with a certificate that nodes reject: no worker can join through it", lb.Name, l.Port)
+				add("load balancer %s: port %d terminates TLS with a certificate that nodes reject, so no worker can join through it", lb.Name, l.Port)
 			}
 		}
 	}
 	if f.Spec.API.LoadBalancer == nil && len(ofAPI) == 0 && !slices.ContainsFunc(d.Unknown, func(g cloud.Gap) bool { return g.What == cloud.GapLoadBalancers }) {
-		add("no load balancer: workers cannot leave gossip before there is one, or a list of addresses")
+		add("no load balancer: to migrate, plan with --create-balancer or --endpoints list")
 	}
 }

@@ -2,11 +2,11 @@ package describe_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -88,38 +88,23 @@ func TestALoadBalancerAsideIsShownAndNotJudged(t *testing.T) {
 	}
 }
 
-func TestDrawShowsOneScreen(t *testing.T) {
+func TestAClusterInTheMiddleOfARollingUpdate(t *testing.T) {
 	d := describe.Describe(facts())
-	d.Calls = []cloud.Call{{Action: "ec2:DescribeInstances", Resource: "all", Permission: "ec2:DescribeInstances", Took: 1500 * time.Microsecond}}
-	var b strings.Builder
-	if err := d.Draw(&b); err != nil {
-		t.Fatal(err)
+	var got []string
+	for _, g := range d.Groups {
+		got = append(got, fmt.Sprintf("%s %d/%d, %d detached, %+v %v: %s", g.Name, g.Instances, g.Desired, g.Detached, g.Generations, g.OldPaths, g.Leads))
 	}
-	want := `lyra.k8s.local   hybrid   (name ends in .k8s.local, dns.type Private, load balancer class Network, kOps 1.36.2)   aws
-deprecated: kOps 1.37 refuses gossip clusters; 1.36 is the only bridge
-
-GROUP            ROLE          NODES             NEW  OLD         UNKNOWN  BOOTS BY   LEADS TO
-control-plane-a  ControlPlane  1/1               1    0           0        gossip     state store, then seeds by cloud tag, then gossip
-nodes-a          Node          3/2 (1 detached)  1    1 (gossip)  1        addresses  10.9.0.250 (load balancer)
-
-LOAD BALANCER  api-lyra   network, public   10.9.0.250
-  443   API              1/1 healthy  TCP
-  3988  kops-controller  0/1 healthy  HTTPS /healthz
-
-PERMISSIONS           OF    BREADTH
-nodes.lyra.k8s.local  Node  broad    1 policy, 1 not needed: ec2:DescribeInstances
-
-ATTENTION
-  load balancer api-lyra: no healthy target behind port 3988
-
-UNKNOWN
-  target health of api-lyra: denied
-
-1 CALLS                OF   TOOK  PERMISSION
-ec2:DescribeInstances  all  2ms   ec2:DescribeInstances
-`
-	if diff := cmp.Diff(want, b.String()); diff != "" {
-		t.Errorf("screen (-want +got):\n%s", diff)
+	got = slices.Concat([]string{d.Decided, d.Deadline}, got, []string{d.Permissions[0].Breadth + ": " + d.Permissions[0].Line}, d.Attention)
+	want := []string{
+		"name ends in .k8s.local, dns.type Private, load balancer class Network, kOps 1.36.2",
+		"kOps 1.37 does not support gossip; only kOps 1.36 can migrate the cluster",
+		"control-plane-a 1/1, 0 detached, {New:1 Old:0 Unknown:0} []: reads the state store, finds gossip seeds by cloud tag, then joins the gossip mesh",
+		"nodes-a 3/2, 1 detached, {New:1 Old:1 Unknown:1} [gossip]: 10.9.0.250 (load balancer)",
+		"broad: 1 policy, 1 not needed: ec2:DescribeInstances",
+		"load balancer api-lyra: no healthy target behind port 3988",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
@@ -266,10 +251,6 @@ func TestWithoutTheCloudTheRestIsShown(t *testing.T) {
 	}
 	if len(d.Unknown) != 1 || d.Unknown[0].Why != f.Blind {
 		t.Errorf("unknown %+v", d.Unknown)
-	}
-	var b strings.Builder
-	if err := d.Draw(&b); err != nil || !strings.Contains(b.String(), "LOAD BALANCER  unknown") {
-		t.Errorf("screen %s, %v", b.String(), err)
 	}
 }
 

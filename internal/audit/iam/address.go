@@ -16,7 +16,7 @@ var holdRow = row{roles: control, with: []Feature{HeldAddresses}, need: Need{
 		equals(resourceTag, "{cluster}"), equals("aws:ResourceTag/k8s.io/role/control-plane", "1"),
 		{Operator: "ArnLike", Key: "ec2:Subnet", Values: []string{"arn:{partition}:ec2:{region}:*:subnet/{subnet}"}},
 	},
-	Why: "takes over its group's address; without it workers do not find a control-plane node that has replaced another",
+	Why: "assigns the instance group's floating IP to the node; without it workers cannot find a replaced control-plane node",
 }}
 
 // HoldNeed returns what a control plane needs to hold its addresses in the terms' subnets.

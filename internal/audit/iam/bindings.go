@@ -35,7 +35,7 @@ func CompareRole(provider cluster.Cloud, role cloud.Role, t Terms) (Comparison, 
 		}
 		c = compare(held, added, t)
 		for _, name := range role.Managed {
-			c.Holdings = append(c.Holdings, Holding{What: "policy " + name, Standing: Unclear, Why: "an attached policy whose text was not read"})
+			c.Holdings = append(c.Holdings, Holding{What: "policy " + name, Standing: Unclear, Why: "the document of this attached policy was not read"})
 		}
 	}
 	for _, b := range role.Bindings {
@@ -122,26 +122,26 @@ func inGossip(t Terms) bool {
 var grants = map[cluster.Cloud][]grant{
 	cluster.GCE: {
 		{names: []string{"roles/compute.viewer"}, needed: func(t Terms) bool { return !controlPlane(t) && inGossip(t) }, caller: "protokube",
-			why: "lists zones and instances as gossip seeds", notNeededWhy: "kOps up to 1.35 binds it for every worker and kOps 1.36 does not take it back; it lists the whole project"},
+			why: "lists zones and instances as gossip seeds", notNeededWhy: "kOps up to 1.35 binds it for every worker and kOps 1.36 does not revoke it; it allows listing the whole project"},
 		{names: []string{"roles/container.serviceagent"}, needed: controlPlane, caller: "cloud-controller-manager, CSI driver",
-			why: "runs load balancers, routes and volumes", notNeededWhy: "it is the control plane's"},
+			why: "runs load balancers, routes and volumes", notNeededWhy: "only the control plane needs it"},
 		{names: []string{"roles/storage.objectadmin"}, needed: controlPlane, caller: "etcd-manager",
-			why: "writes and expires etcd's backups", notNeededWhy: "it is the control plane's: it rewrites backups"},
+			why: "writes and expires etcd's backups", notNeededWhy: "only the control plane needs it; it allows overwriting backups"},
 		{names: []string{"roles/storage.objectviewer"}, needed: func(t Terms) bool { return controlPlane(t) || inGossip(t) }, caller: "nodeup",
-			why: "reads configuration from the state store", notNeededWhy: "nodes that ask kops-controller read no state store"},
+			why: "reads configuration from the state store", notNeededWhy: "nodes that use kops-controller do not read the state store"},
 	},
 	cluster.Azure: {
 		{names: []string{"8e3af657-a8ff-443c-a75c-2fe8c4bcb635", "owner"}, needed: inGossip, enough: "Reader on the resource group, or Contributor for the control plane", caller: "protokube",
-			why: "lists scale sets and their network interfaces as gossip seeds", notNeededWhy: "kOps up to 1.35 assigns it to every scale set and kOps 1.36 does not take it back; az role assignment delete does"},
+			why: "lists scale sets and their network interfaces as gossip seeds", notNeededWhy: "kOps up to 1.35 assigns it to every scale set and kOps 1.36 does not revoke it; remove it with az role assignment delete"},
 		{names: []string{"b24988ac-6180-42a0-ab88-20f7382dd24c", "contributor"}, needed: controlPlane, caller: "cloud-controller-manager",
-			why: "runs load balancers and disks", notNeededWhy: "it is the control plane's"},
+			why: "runs load balancers and disks", notNeededWhy: "only the control plane needs it"},
 		{names: []string{"ba92f5b4-2d11-453d-a403-e96b0029c9fe", "storage blob data contributor"}, needed: func(t Terms) bool { return controlPlane(t) || inGossip(t) }, caller: "nodeup, etcd-manager",
-			why: "reads the state store, and on the control plane writes backups", notNeededWhy: "kOps up to 1.35 assigns it to every scale set and kOps 1.36 does not take it back; it rewrites the state store"},
+			why: "reads the state store, and on the control plane writes backups", notNeededWhy: "kOps up to 1.35 assigns it to every scale set and kOps 1.36 does not revoke it; it allows overwriting the state store"},
 	},
 }
 
 func binding(provider cluster.Cloud, text string, t Terms) Holding {
-	h := Holding{What: text, Standing: Excess, Why: "nothing of kOps asks it"}
+	h := Holding{What: text, Standing: Excess, Why: "no kOps component needs it"}
 	name, _, _ := strings.Cut(policy.Fold(text), " on ")
 	// "storage blob data contributor" contains "contributor": the longest name wins.
 	best := 0
@@ -168,18 +168,18 @@ func secret(name string, t Terms) Holding {
 	h := Holding{What: "secret " + name, Standing: Excess}
 	switch {
 	case strings.HasPrefix(name, "S3_") || strings.HasPrefix(name, "AWS_"):
-		h.Why = "opens the state store to whoever reads the node's metadata"
+		h.Why = "anyone who can read the node's metadata can access the state store"
 		if controlPlane(t) {
 			h.Standing, h.Caller, h.Why = Needed, "nodeup, etcd-manager", "reads the state store and writes backups"
 		}
 	case controlPlane(t) && strings.HasPrefix(name, "OS_"), controlPlane(t) && t.Release < cluster.Release137:
-		h.Standing, h.Caller, h.Why = Needed, "cloud-controller-manager, etcd-manager", "asks the cloud about volumes, load balancers and servers"
+		h.Standing, h.Caller, h.Why = Needed, "cloud-controller-manager, etcd-manager", "looks up volumes, load balancers and servers"
 	case controlPlane(t):
 		h.Why = fmt.Sprintf("kOps %s no longer exports it to control-plane nodes; add-ons have it as a Secret", cluster.Release137)
 	case t.Topology == cluster.Gossip:
-		h.Standing, h.Caller, h.Why = Wider, "protokube", "lists servers as gossip seeds, but the token may do everything in the project"
+		h.Standing, h.Caller, h.Why = Wider, "protokube", "lists servers as gossip seeds, but the token has full access to the project"
 	default:
-		h.Why = "nodes that ask kops-controller need no cloud; rotate it, since old templates and metadata keep it"
+		h.Why = "nodes that use kops-controller need no cloud credentials; rotate it, since old launch templates and metadata keep a copy"
 	}
 	return h
 }

@@ -7,27 +7,27 @@ type Feature string
 
 // The features, with the fields that switch them on.
 const (
-	Registry      Feature = "the account's registry"                 // iam.allowContainerRegistry
-	RegistryCache Feature = "the registry's pull-through cache"      // containerd.useECRCredentialsForMirrors
-	AmazonVPC     Feature = "the Amazon VPC CNI"                     // networking.amazonvpc
-	CiliumENI     Feature = "Cilium with addresses of interfaces"    // networking.cilium.ipam: eni
-	Calico        Feature = "Calico"                                 // networking.calico, unless awsSrcDstCheck is DoNothing
-	KubeRouter    Feature = "kube-router"                            // networking.kuberouter
-	Kindnet       Feature = "kindnet"                                // networking.kindnet
-	Kubenet       Feature = "kubenet"                                // networking.kubenet
-	IPv6          Feature = "IPv6"                                   // nonMasqueradeCIDR
-	WarmPools     Feature = "warm pools"                             // warmPool with enableLifecycleHook, of workers
-	WarmServers   Feature = "warm pools of API servers"              // the same, of API servers
-	Nvidia        Feature = "Nvidia GPUs"                            // containerd.nvidiaGPU, of the cluster or a group
-	Encryption    Feature = "encryption of Secrets"                  // encryptionConfig
-	Termination   Feature = "the node termination handler's queue"   // nodeTerminationHandler, unless it is switched off
-	Snapshots     Feature = "volume snapshots"                       // snapshotController
-	Balancers     Feature = "the AWS load balancer controller"       // awsLoadBalancerController
-	WAF           Feature = "WAF of load balancers"                  // its enableWAF
-	WAFv2         Feature = "WAFv2 of load balancers"                // its enableWAFv2
-	Shield        Feature = "Shield of load balancers"               // its enableShield
-	ManagedGroups Feature = "security groups of load balancers"      // cloudConfig.nlbSecurityGroupMode: Managed
-	HeldAddresses Feature = "addresses that the control plane holds" // a group's hook [HoldHook]
+	Registry      Feature = "ECR access"                           // iam.allowContainerRegistry
+	RegistryCache Feature = "the ECR pull-through cache"           // containerd.useECRCredentialsForMirrors
+	AmazonVPC     Feature = "the Amazon VPC CNI"                   // networking.amazonvpc
+	CiliumENI     Feature = "Cilium in ENI mode"                   // networking.cilium.ipam: eni
+	Calico        Feature = "Calico"                               // networking.calico, unless awsSrcDstCheck is DoNothing
+	KubeRouter    Feature = "kube-router"                          // networking.kuberouter
+	Kindnet       Feature = "kindnet"                              // networking.kindnet
+	Kubenet       Feature = "kubenet"                              // networking.kubenet
+	IPv6          Feature = "IPv6"                                 // nonMasqueradeCIDR
+	WarmPools     Feature = "warm pools"                           // warmPool with enableLifecycleHook, of workers
+	WarmServers   Feature = "warm pools of API servers"            // the same, of API servers
+	Nvidia        Feature = "Nvidia GPUs"                          // containerd.nvidiaGPU, of the cluster or a group
+	Encryption    Feature = "encryption of Secrets"                // encryptionConfig
+	Termination   Feature = "the node termination handler's queue" // nodeTerminationHandler, unless it is switched off
+	Snapshots     Feature = "volume snapshots"                     // snapshotController
+	Balancers     Feature = "the AWS load balancer controller"     // awsLoadBalancerController
+	WAF           Feature = "WAF of load balancers"                // its enableWAF
+	WAFv2         Feature = "WAFv2 of load balancers"              // its enableWAFv2
+	Shield        Feature = "Shield of load balancers"             // its enableShield
+	ManagedGroups Feature = "security groups of load balancers"    // cloudConfig.nlbSecurityGroupMode: Managed
+	HeldAddresses Feature = "floating IPs for the control plane"   // a group's hook [HoldHook]
 )
 
 // Spec is what a cluster's spec says about the permissions of its nodes.

@@ -49,7 +49,7 @@ func (j judge) holding(action string) Holding {
 	need, known := about(action, j.needs)
 	if proof.Verdict == policy.Subset {
 		if !known {
-			need.Why = "allows nothing, because a denial takes it away"
+			need.Why = "has no effect, because a Deny statement overrides it"
 		}
 		return Holding{What: action, Standing: Needed, Caller: need.Caller, Why: need.Why}
 	}
@@ -58,7 +58,7 @@ func (j judge) holding(action string) Holding {
 		for _, part := range statementsOf(parts, i) {
 			one := j.part(action, part)
 			if one.Standing == Excess && i >= len(parts)-j.added {
-				one.Standing, one.Why = Unknown, "kOps did not write this policy, and its own programs do not need it here ("+one.Why+"); what else does is not known"
+				one.Standing, one.Why = Unknown, "kOps did not write this policy, and no kOps component needs this permission ("+one.Why+"); it is unknown what else uses it"
 			}
 			if slices.Index(worst, one.Standing) < slices.Index(worst, h.Standing) {
 				h = one
@@ -111,9 +111,9 @@ func (j judge) part(action string, part []policy.Policy) Holding {
 		h.Standing, h.Caller = Wider, enough.Caller
 		h.Why = strings.Join(enough.Actions, ", ") + " on " + strings.Join(enough.Resources, ", ") + conditionText(enough.Conditions) + " is enough for what kOps installs: " + enough.Why
 	case within(j.needs, j.possible, j.other, j.bucket):
-		h.Standing, h.Why = Unknown, "not needed on the state store's bucket, as far as kOps goes; --name and --state tell whether this is it"
+		h.Standing, h.Why = Unknown, "kOps does not need it on the state store's bucket; pass --name and --state to check whether this is that bucket"
 	default:
-		h.Standing, h.Why = Unknown, "more than kOps grants to such nodes; who needs it, and what for, is not known"
+		h.Standing, h.Why = Unknown, "kOps does not grant this to such nodes; it is unknown what uses it"
 	}
 	return h
 }

@@ -45,13 +45,13 @@ func ParseRelease(version string) (cluster.Release, error) {
 func (t Terms) Check() error {
 	switch {
 	case t.Role != cluster.RoleControlPlane && t.Role != cluster.RoleNode && t.Role != cluster.RoleAPIServer:
-		return fmt.Errorf("role %q has no table of needs; it is %s, %s or %s", t.Role, cluster.RoleControlPlane, cluster.RoleNode, cluster.RoleAPIServer)
+		return fmt.Errorf("Muster does not know the permissions of role %q; use %s, %s or %s", t.Role, cluster.RoleControlPlane, cluster.RoleNode, cluster.RoleAPIServer)
 	case !slices.Contains([]cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private}, t.Topology):
-		return fmt.Errorf("topology %q has no table of needs; it is %s, %s, %s, %s or %s", t.Topology, cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private)
+		return fmt.Errorf("Muster does not know the permissions for DNS mode %q; use %s, %s, %s, %s or %s", t.Topology, cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private)
 	case t.Topology == cluster.Hybrid && t.Release != cluster.Release136:
-		return fmt.Errorf("kOps %s has no hybrid; %s alone does", t.Release, cluster.Release136)
+		return fmt.Errorf("kOps %s has no DNS mode hybrid; only kOps %s has it", t.Release, cluster.Release136)
 	case t.Topology == cluster.Gossip && t.Release >= cluster.Release137:
-		return fmt.Errorf("kOps %s has no gossip; %s is the last that does", t.Release, cluster.Release136)
+		return fmt.Errorf("kOps %s does not support gossip; kOps %s is the last release that does", t.Release, cluster.Release136)
 	}
 	return nil
 }
@@ -161,9 +161,9 @@ func (r row) doubt(t Terms) string {
 	case on == maybe:
 		return "needed if the spec, which was not read, has " + strings.Join(names, " or ")
 	case on == no:
-		return "kOps grants it for " + strings.Join(names, " or ") + ", which the spec does not have; who else uses it is not known"
+		return "kOps grants it for " + strings.Join(names, " or ") + ", which the spec does not have; it is unknown what else uses it"
 	case r.addOn && t.Spec.ServiceAccounts:
-		return r.need.Caller + " has a role of its own since the spec says so; older pods of it may still use this one"
+		return r.need.Caller + " has its own IAM role according to the spec; its older pods may still use the node's role"
 	case r.from != 0 && t.Release < r.from:
 		return fmt.Sprintf("%s needs it from kOps %s on", r.need.Caller, r.from)
 	}
@@ -178,7 +178,7 @@ func (r row) useless(t Terms) string {
 	case r.to != 0 && t.Release > r.to:
 		return fmt.Sprintf("only %s of kOps up to %s needs it", r.need.Caller, r.to)
 	case slices.Contains(r.topologies, cluster.Gossip):
-		return "only nodes that gossip need it: " + r.need.Caller + " " + r.need.Why
+		return "only nodes that use gossip need it: " + r.need.Caller + " " + r.need.Why
 	}
 	return "only clusters with a hosted zone need it: " + r.need.Caller + " " + r.need.Why
 }

@@ -53,19 +53,19 @@ func concat(parts ...[]row) (all []row) {
 
 var regionsNeed = Need{
 	Name: "ListRegions", Caller: "nodeup", Actions: []string{"ec2:DescribeRegions"}, Resources: everything,
-	Why: "looks for the state store in each region if its bucket is another account's",
+	Why: "looks for the state store in each region if its bucket belongs to another account",
 }
 
 // bootRows are what nodes boot by (lines 402-405, 460-468, 855-902).
 var bootRows = []row{
 	{roles: []cluster.Role{cluster.RoleNode, cluster.RoleAPIServer}, topologies: gossip, need: Need{
 		Name: "FindSeeds", Boot: true, Caller: "protokube", Actions: []string{"ec2:DescribeInstances"}, Resources: everything,
-		Why: "looks itself up and lists the cluster's instances as gossip seeds; without it a node that boots finds nobody to gossip with",
+		Why: "looks itself up and lists the cluster's instances as gossip seeds; without it a booting node finds no gossip peers",
 	}},
 	{roles: workers, topologies: gossip, need: Need{
 		Name: "ReadOwnConfiguration", Boot: true, Caller: "nodeup", Actions: []string{"s3:GetObject"},
 		Resources: []string{"arn:{partition}:s3:::{state}/cluster-completed.spec", "arn:{partition}:s3:::{state}/igconfig/node/*"},
-		Why:       "reads its configuration from the state store; without it a node that boots stops there",
+		Why:       "reads its configuration from the state store; without it a new node does not boot",
 	}},
 	{roles: workers, topologies: gossip, need: Need{
 		Name: "LocateStateStore", Caller: "nodeup", Actions: []string{"s3:GetBucketLocation", "s3:ListBucket"}, Resources: []string{stateBucket},
@@ -74,28 +74,28 @@ var bootRows = []row{
 	// upup/pkg/fi/nodeup/command.go:613 of v1.35.2: a refusal ends nodeup, at each boot. 1.36 does not ask.
 	{roles: allNodes, to: cluster.Release135, need: Need{
 		Name: "SeedRandomness", Boot: true, Caller: "nodeup", Actions: []string{"kms:GenerateRandom"}, Resources: everything,
-		Why: "seeds the machine's random numbers; where it is refused, nodeup of kOps up to 1.35 stops and the node does not join",
+		Why: "seeds the random number generator; without it nodeup of kOps up to 1.35 stops and the node does not join",
 	}},
 	// util/pkg/vfs/s3context.go:292 of v1.35.2.
 	// kOps 1.36 makes no gossip clusters: those that it has come from 1.35 with their workers, which run nodeup at each boot.
 	{roles: workers, topologies: gossip, from: cluster.Release136, need: Need{
 		Name: "BootOlderWorkers", Older: true, Caller: "nodeup of kOps 1.35", Actions: []string{"ec2:DescribeRegions", "kms:GenerateRandom"}, Resources: everything,
-		Why: "seeds the machine's random numbers and looks for the state store; a worker that kOps 1.35 made does not come back without it",
+		Why: "seeds the random number generator and looks for the state store; without it a worker of kOps 1.35 does not boot",
 	}},
 	{roles: workers, topologies: gossip, to: cluster.Release135, need: regionsNeed},
 	{roles: apiServers, to: cluster.Release135, need: regionsNeed},
 	{roles: allNodes, to: cluster.Release136, need: Need{
 		Name: "MachineType", Boot: true, Caller: "nodeup", Actions: []string{"ec2:DescribeInstanceTypes"}, Resources: everything,
-		Why: "looks up what its machine type can hold before it starts kubelet; kOps 1.37 does without, but for some features",
+		Why: "looks up the limits of its instance type before it starts the kubelet; kOps 1.37 needs this only for some features",
 	}},
 	// nodeup/pkg/model/kubelet.go:711 and upup/pkg/fi/nodeup/command.go; line 863 of 1.37's iam_builder.go.
 	{roles: allNodes, from: cluster.Release137, with: []Feature{AmazonVPC, CiliumENI, Nvidia}, need: Need{
 		Name: "MachineType", Boot: true, Caller: "nodeup", Actions: []string{"ec2:DescribeInstanceTypes"}, Resources: everything,
-		Why: "looks up how many pods and which GPU its machine type has",
+		Why: "looks up the pod limit and the GPU of its instance type",
 	}},
 	{roles: allNodes, with: []Feature{IPv6}, need: Need{
 		Name: "TakePrefix", Boot: true, Caller: "nodeup", Actions: []string{"ec2:AssignIpv6Addresses"}, Resources: everything,
-		Why: "takes the IPv6 prefix that the node's pods get their addresses from",
+		Why: "assigns the IPv6 prefix for the node's pods",
 	}},
 	{roles: control, with: []Feature{IPv6}, need: Need{
 		Name: "KnowPrefixes", Caller: "kops-controller", Actions: []string{"ec2:DescribeNetworkInterfaces"}, Resources: everything,
@@ -114,12 +114,12 @@ var bootRows = []row{
 	{roles: control, need: Need{
 		Name: "KnowNodesAndVolumes", Boot: true, Caller: "kops-controller, etcd-manager, protokube",
 		Actions: []string{"ec2:DescribeInstances", "ec2:DescribeVolumes"}, Resources: everything,
-		Why: "proves that a worker which asks to join is the cluster's, finds etcd's volumes and gossip seeds",
+		Why: "verifies that a joining worker belongs to the cluster, and finds etcd's volumes and gossip seeds",
 	}},
 	// etcd-manager v3.0.20260707: vendor/k8s.io/kops/util/pkg/vfs/s3context.go:318 is its only call.
 	{roles: control, to: cluster.Release136, need: Need{
 		Name: "KnowRegion", Caller: "etcd-manager", Actions: []string{"ec2:DescribeRegions"}, Resources: everything,
-		Why: "looks for the backup bucket in each region if the bucket is another account's",
+		Why: "looks for the backup bucket in each region if the bucket belongs to another account",
 	}},
 }
 
@@ -130,7 +130,7 @@ func warmRow(roles []cluster.Role, f Feature, actions []string, conditions []pol
 	}
 	return row{roles: roles, with: []Feature{f}, need: Need{
 		Name: name, Caller: "nodeup", Actions: actions, Resources: everything, Conditions: conditions,
-		Why: "says that a machine of a warm pool is ready; without it the hook runs out and the machine is thrown away",
+		Why: "reports that a warm pool instance is ready; without it the lifecycle hook times out and the instance is terminated",
 	}}
 }
 
@@ -138,19 +138,19 @@ func warmRow(roles []cluster.Role, f Feature, actions []string, conditions []pol
 var storeRows = []row{
 	{roles: withAPI, need: Need{
 		Name: "ReadStateStore", Boot: true, Caller: "nodeup, kops-controller", Actions: []string{"s3:Get*"}, Resources: []string{"arn:{partition}:s3:::{state}/*"},
-		Why: "reads configuration, keys and what workers are served; private keys are among it",
+		Why: "reads the configuration, the private keys, and the node configurations of workers",
 	}},
 	{roles: control, need: Need{
 		Name: "KeepEtcdBackups", Caller: "etcd-manager",
 		Actions:   []string{"s3:DeleteObject", "s3:DeleteObjectVersion", "s3:GetObject", "s3:PutObject"},
 		Resources: []string{"arn:{partition}:s3:::{etcd}/*"},
-		Why:       "writes and expires etcd's backups, and reads the cluster's size from beside them",
+		Why:       "writes and expires etcd's backups, and reads the etcd cluster's size from the backup store",
 	}},
 	{roles: control, need: Need{
 		Name: "LocateStores", Caller: "nodeup, etcd-manager",
 		Actions:   []string{"s3:GetBucketLocation", "s3:GetEncryptionConfiguration", "s3:ListBucket", "s3:ListBucketVersions"},
 		Resources: []string{stateBucket, "arn:{partition}:s3:::{etcd-bucket}"},
-		Why:       "finds the buckets' regions, lists them, and writes as they are encrypted",
+		Why:       "lists the buckets, and looks up their regions and encryption settings",
 	}},
 	{roles: apiServers, need: Need{
 		Name: "LocateStateStore", Caller: "nodeup", Actions: []string{"s3:GetBucketLocation", "s3:ListBucket"}, Resources: []string{stateBucket},
@@ -165,12 +165,12 @@ var dataKeys = []string{"kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey*", "k
 var keyRows = []row{
 	{roles: withAPI, to: cluster.Release135, need: Need{
 		Name: "UseKeys", Caller: "etcd-manager, EBS CSI driver, kube-apiserver", Actions: dataKeys, Resources: everything,
-		Why: "encrypted volumes and buckets are used with it, and Secrets that a KMS plugin encrypts; without it etcd does not start on encrypted volumes",
+		Why: "uses encrypted volumes and buckets, and Secrets that a KMS plugin encrypts; without it etcd does not start on encrypted volumes",
 	}},
 	{roles: withAPI, from: cluster.Release136, need: Need{
 		Name: "UseKeysThroughServices", Caller: "etcd-manager, EBS CSI driver", Actions: dataKeys, Resources: everything,
 		Conditions: throughServices,
-		Why:        "encrypted volumes and buckets are used through EC2 and S3; without it etcd does not start on encrypted volumes",
+		Why:        "uses encrypted volumes and buckets through EC2 and S3; without it etcd does not start on encrypted volumes",
 	}},
 	{roles: withAPI, from: cluster.Release136, with: []Feature{Encryption}, need: Need{
 		Name: "UseKeysDirectly", Boot: true, Caller: "kube-apiserver's KMS plugin", Actions: dataKeys, Resources: everything,
@@ -187,7 +187,7 @@ var keyRows = []row{
 	}},
 	{roles: withAPI, from: cluster.Release137, need: Need{
 		Name: "KnowKeys", Caller: "etcd-manager, EBS CSI driver", Actions: []string{"kms:DescribeKey"}, Resources: everything,
-		Conditions: throughServices, Why: "EC2 looks up the keys of encrypted volumes",
+		Conditions: throughServices, Why: "lets EC2 look up the keys of encrypted volumes",
 	}},
 	{roles: withAPI, from: cluster.Release137, with: []Feature{Encryption}, need: Need{
 		Name: "KnowKeysDirectly", Caller: "kube-apiserver's KMS plugin", Actions: []string{"kms:DescribeKey"}, Resources: everything,
@@ -209,7 +209,7 @@ var idleRows = []row{
 		Actions: []string{"autoscaling:DescribeAutoScalingInstances"},
 	}},
 	{roles: allNodes, idle: true, need: Need{
-		Why: "lists every instance of the account; of workers only those that gossip need it, or whose network asks it", Resources: everything,
+		Why: "allows listing every instance in the account; workers need it only for gossip and for some CNIs", Resources: everything,
 		Actions: []string{"ec2:DescribeInstances"},
 	}},
 	{roles: allNodes, idle: true, need: Need{
@@ -218,16 +218,16 @@ var idleRows = []row{
 	}},
 	// util/pkg/vfs: s3context.go:249 is asked by writes alone, s3fs.go:187 by deletions.
 	{roles: []cluster.Role{cluster.RoleNode, cluster.RoleAPIServer}, idle: true, need: Need{
-		Why: "only who writes to the store or deletes old versions from it needs it", Resources: []string{stateBucket},
+		Why: "needed only to write to the state store or to delete old object versions", Resources: []string{stateBucket},
 		Actions: []string{"s3:GetEncryptionConfiguration", "s3:ListBucketVersions"},
 	}},
 	// Up to 1.34 and 1.35.1 workers with hosted DNS have it (line 460 of v1.30.4).
 	{roles: workers, idle: true, need: Need{
-		Why: "nodes that ask kops-controller do not read the state store", Resources: []string{stateBucket},
+		Why: "nodes that use kops-controller do not read the state store", Resources: []string{stateBucket},
 		Actions: []string{"s3:GetBucketLocation", "s3:ListBucket"},
 	}},
 	{roles: workers, idle: true, need: Need{
-		Why: "reads the state store; nodes that ask kops-controller for their configuration do not", Actions: []string{"s3:Get*"},
+		Why: "nodes that get their configuration from kops-controller do not read the state store", Actions: []string{"s3:Get*"},
 		Resources: []string{"arn:{partition}:s3:::{state}/cluster-completed.spec", "arn:{partition}:s3:::{state}/igconfig/node/*"},
 	}},
 }

@@ -32,16 +32,16 @@ var addOnRows = concat(ccmRows, diskRows, []row{
 			"autoscaling:DescribeScalingActivities", "ec2:DescribeImages", "ec2:DescribeInstanceTypes", "ec2:DescribeLaunchTemplateVersions",
 			"ec2:GetInstanceTypesFromInstanceRequirements",
 		},
-		Why: "knows what nodes a group would add",
+		Why: "looks up which nodes an Auto Scaling group would add",
 	}},
 	{roles: control, addOn: true, with: []Feature{Termination}, need: Need{
 		Name: "HearOfTermination", Caller: "node termination handler", Resources: everything,
 		Actions: []string{"autoscaling:DescribeAutoScalingInstances", "autoscaling:DescribeTags", "ec2:DescribeInstances", "sqs:DeleteMessage", "sqs:ReceiveMessage"},
-		Why:     "drains nodes that AWS is about to take away",
+		Why:     "drains nodes that AWS is about to terminate",
 	}},
 	{roles: control, addOn: true, with: []Feature{Termination}, need: Need{
 		Name: "LetTerminate", Caller: "node termination handler", Resources: everything, Conditions: own, Actions: []string{"autoscaling:CompleteLifecycleAction"},
-		Why: "lets a node go once it is drained; without it each waits for a time-out",
+		Why: "completes the lifecycle hook of a drained node; without it each termination waits for a timeout",
 	}},
 	{roles: control, addOn: true, from: cluster.Release137, topologies: hosted, need: dnsNeed("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
 		"route53:ChangeResourceRecordSets", "route53:GetHostedZone", "route53:ListResourceRecordSets")},
@@ -71,12 +71,12 @@ var ccmRows = []row{
 			"elasticloadbalancing:DescribeLoadBalancers", "elasticloadbalancing:DescribeTargetGroups", "elasticloadbalancing:DescribeTargetHealth",
 			"iam:CreateServiceLinkedRole", "kms:DescribeKey",
 		},
-		Why: "knows nodes, and runs load balancers of Services",
+		Why: "looks up nodes, and manages the load balancers of Services",
 	}},
 	{roles: control, addOn: true, from: cluster.Release134, need: Need{
 		Name: "KnowMoreOfNetwork", Caller: "cloud-controller-manager", Resources: everything,
 		Actions: []string{"ec2:DescribeInstanceTopology", "elasticloadbalancing:DescribeTargetGroupAttributes"},
-		Why:     "what the one since kOps 1.34 asks besides",
+		Why:     "also needs these from kOps 1.34 on",
 	}},
 	{roles: control, addOn: true, need: Need{
 		Name: "ChangeOwnBalancers", Caller: "cloud-controller-manager", Resources: everything, Conditions: own,
@@ -90,32 +90,32 @@ var ccmRows = []row{
 			"elasticloadbalancing:ModifyTargetGroup", "elasticloadbalancing:RegisterInstancesWithLoadBalancer", "elasticloadbalancing:RegisterTargets",
 			"elasticloadbalancing:SetLoadBalancerPoliciesForBackendServer", "elasticloadbalancing:SetLoadBalancerPoliciesOfListener",
 		},
-		Why: "changes load balancers and security groups that carry the cluster's tag",
+		Why: "changes load balancers and security groups that have the cluster's tag",
 	}},
 	{roles: control, addOn: true, from: cluster.Release134, need: Need{
 		Name: "ChangeOwnTargets", Caller: "cloud-controller-manager", Resources: everything, Conditions: own, Actions: []string{"elasticloadbalancing:ModifyTargetGroupAttributes"},
-		Why: "changes target groups that carry the cluster's tag",
+		Why: "changes target groups that have the cluster's tag",
 	}},
 	{roles: control, addOn: true, with: []Feature{ManagedGroups}, need: Need{
 		Name: "SetSecurityGroups", Caller: "cloud-controller-manager", Resources: everything, Conditions: own, Actions: []string{"elasticloadbalancing:SetSecurityGroups"},
-		Why: "gives load balancers their security groups, as nlbSecurityGroupMode asks",
+		Why: "gives load balancers their security groups, as nlbSecurityGroupMode requires",
 	}},
 	{roles: control, addOn: true, need: Need{
 		Name: "MakeOwnBalancers", Caller: "cloud-controller-manager", Resources: everything, Conditions: ownNew,
 		Actions: []string{"ec2:CreateSecurityGroup", "elasticloadbalancing:CreateListener", "elasticloadbalancing:CreateLoadBalancer", "elasticloadbalancing:CreateTargetGroup"},
-		Why:     "makes load balancers that carry the cluster's tag from birth",
+		Why:     "creates load balancers with the cluster's tag",
 	}},
 	{roles: control, addOn: true, need: Need{
 		Name: "SecurityGroupsInNetwork", Caller: "cloud-controller-manager", Resources: []string{"arn:{partition}:ec2:*:*:vpc/*"}, Actions: []string{"ec2:CreateSecurityGroup"},
-		Why: "a security group is made in a network, which has no tag in the request",
+		Why: "creates security groups in a VPC, which has no tag in the request",
 	}},
 	{roles: control, addOn: true, need: Need{
 		Name: "TagSecurityGroupsAtBirth", Caller: "cloud-controller-manager", Resources: securityGroups, Conditions: bornBy("CreateSecurityGroup"), Actions: []string{"ec2:CreateTags"},
-		Why: "marks new security groups as the cluster's",
+		Why: "adds the cluster's tag to new security groups",
 	}},
 	{roles: control, addOn: true, need: Need{
 		Name: "TagOwnSecurityGroups", Caller: "cloud-controller-manager", Resources: securityGroups, Conditions: ownKept, Actions: []string{"ec2:CreateTags", "ec2:DeleteTags"},
-		Why: "changes tags of what is the cluster's, but not whose it is",
+		Why: "changes the tags of the cluster's resources, except the cluster's own tag",
 	}},
 }
 
@@ -123,7 +123,7 @@ var diskRows = []row{
 	{roles: control, addOn: true, need: Need{
 		Name: "KnowVolumes", Caller: "EBS CSI driver", Resources: everything,
 		Actions: []string{"ec2:DescribeInstances", "ec2:DescribeTags", "ec2:DescribeVolumes", "ec2:DescribeVolumesModifications"},
-		Why:     "knows which volume is where",
+		Why:     "looks up volumes and their attachments",
 	}},
 	{roles: control, addOn: true, to: cluster.Release135, need: Need{
 		Name: "KnowAccount", Caller: "EBS CSI driver", Resources: everything, Actions: []string{"ec2:DescribeAccountAttributes"},
@@ -132,55 +132,55 @@ var diskRows = []row{
 	{roles: control, addOn: true, from: cluster.Release136, need: Need{
 		Name: "KnowVolumeStatus", Caller: "EBS CSI driver", Resources: everything,
 		Actions: []string{"ec2:DescribeAvailabilityZones", "ec2:DescribeInstanceTypes", "ec2:DescribeVolumeStatus"},
-		Why:     "the driver since kOps 1.36 asks it",
+		Why:     "needs it from kOps 1.36 on",
 	}},
 	{roles: control, addOn: true, need: Need{
 		Name: "ChangeOwnVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: own,
 		Actions: []string{"ec2:AttachVolume", "ec2:DeleteVolume", "ec2:DetachVolume", "ec2:ModifyVolume"},
-		Why:     "attaches and changes volumes that carry the cluster's tag; without it pods wait for their volumes",
+		Why:     "attaches and changes volumes that have the cluster's tag; without it pods wait for their volumes",
 	}},
 	{roles: control, addOn: true, need: Need{
 		Name: "MakeOwnVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: ownNew, Actions: []string{"ec2:CreateVolume"},
-		Why: "makes volumes that carry the cluster's tag from birth",
+		Why: "creates volumes with the cluster's tag",
 	}},
 	{roles: control, addOn: true, to: cluster.Release135, need: Need{
 		Name: "MakeOwnSnapshots", Caller: "EBS CSI driver", Resources: everything, Conditions: ownNew, Actions: []string{"ec2:CreateSnapshot"},
-		Why: "the driver that kOps up to 1.35 brings makes snapshots that carry the cluster's tag",
+		Why: "creates snapshots with the cluster's tag, up to kOps 1.35",
 	}},
 	{roles: control, addOn: true, from: cluster.Release136, need: Need{
 		Name: "CopyVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: ownNew, Actions: []string{"ec2:CopyVolumes"},
-		Why: "the driver since kOps 1.36 clones volumes",
+		Why: "clones volumes, from kOps 1.36 on",
 	}},
 	{roles: control, addOn: true, to: cluster.Release135, need: Need{
 		Name: "TagVolumesAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: bornBy("CreateSnapshot", "CreateVolume"), Actions: []string{"ec2:CreateTags"},
-		Why: "marks new volumes and snapshots as the cluster's",
+		Why: "adds the cluster's tag to new volumes and snapshots",
 	}},
 	{roles: control, addOn: true, from: cluster.Release136, need: Need{
 		Name: "TagVolumesAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: bornBy("CopyVolumes", "CreateVolume"), Actions: []string{"ec2:CreateTags"},
-		Why: "marks new volumes as the cluster's",
+		Why: "adds the cluster's tag to new volumes",
 	}},
 	{roles: control, addOn: true, need: Need{
 		Name: "TagOwnVolumes", Caller: "EBS CSI driver", Resources: disks, Conditions: ownKept, Actions: []string{"ec2:CreateTags", "ec2:DeleteTags"},
-		Why: "changes tags of what is the cluster's, but not whose it is",
+		Why: "changes the tags of the cluster's resources, except the cluster's own tag",
 	}},
 	{roles: control, addOn: true, with: []Feature{Snapshots}, need: Need{
 		Name: "MakeSnapshots", Caller: "EBS CSI driver", Resources: everything,
-		Actions: []string{"ec2:CreateSnapshot", "ec2:DescribeAvailabilityZones", "ec2:DescribeSnapshots"}, Why: "makes snapshots of volumes",
+		Actions: []string{"ec2:CreateSnapshot", "ec2:DescribeAvailabilityZones", "ec2:DescribeSnapshots"}, Why: "creates snapshots of volumes",
 	}},
 	{roles: control, addOn: true, with: []Feature{Snapshots}, need: Need{
 		Name: "DeleteOwnSnapshots", Caller: "EBS CSI driver", Resources: everything, Conditions: own, Actions: []string{"ec2:DeleteSnapshot"},
-		Why: "deletes snapshots that carry the cluster's tag",
+		Why: "deletes snapshots that have the cluster's tag",
 	}},
 	{roles: control, addOn: true, with: []Feature{Snapshots}, from: cluster.Release134, need: Need{
 		Name: "RestoreOwnSnapshots", Caller: "EBS CSI driver", Resources: []string{"arn:{partition}:ec2:*:*:snapshot/*"}, Conditions: own, Actions: []string{"ec2:CreateVolume"},
-		Why: "makes volumes of snapshots that carry the cluster's tag",
+		Why: "creates volumes from snapshots that have the cluster's tag",
 	}},
 	{roles: control, addOn: true, with: []Feature{Snapshots}, from: cluster.Release136, need: Need{
 		Name: "RestoreFast", Caller: "EBS CSI driver", Resources: everything, Conditions: own, Actions: []string{"ec2:EnableFastSnapshotRestores"},
-		Why: "prepares snapshots for volumes that are fast from the start",
+		Why: "enables fast snapshot restore",
 	}},
 	{roles: control, addOn: true, with: []Feature{Snapshots}, from: cluster.Release136, need: Need{
 		Name: "TagSnapshotsAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: bornBy("CreateSnapshot"), Actions: []string{"ec2:CreateTags"},
-		Why: "marks new snapshots as the cluster's",
+		Why: "adds the cluster's tag to new snapshots",
 	}},
 }

@@ -2,7 +2,7 @@ package iam
 
 import "github.com/muster-dev/muster/internal/cluster"
 
-const checks = "switches off the check of source and destination, which drops the pods' packets between nodes"
+const checks = "disables the source/destination check, which would drop pod traffic between nodes"
 
 // networkRows are what pods get addresses and routes by (lines 410-424, 478-492, 512-526, 826-853, 1319-1359). Without
 // them new pods stay without an address, or cannot be reached from other nodes.
@@ -14,7 +14,7 @@ var networkRows = []row{
 			"ec2:DescribeInstances", "ec2:DescribeInstanceTypes", "ec2:DescribeNetworkInterfaces", "ec2:DescribeTags",
 			"ec2:DetachNetworkInterface", "ec2:ModifyNetworkInterfaceAttribute", "ec2:UnassignPrivateIpAddresses",
 		},
-		Why: "gives pods addresses of the node's network interfaces; without it new pods stay without one",
+		Why: "assigns IP addresses to pods from the node's network interfaces; without it new pods get no address",
 	}},
 	{roles: allNodes, with: []Feature{AmazonVPC}, from: cluster.Release135, need: Need{
 		Name: "AmazonVPCSubnets", Caller: "Amazon VPC CNI", Resources: everything, Actions: []string{"ec2:DescribeSubnets"},
@@ -26,7 +26,7 @@ var networkRows = []row{
 	}},
 	{roles: allNodes, with: []Feature{AmazonVPC}, need: Need{
 		Name: "AmazonVPCTags", Caller: "Amazon VPC CNI", Resources: []string{"arn:{partition}:ec2:*:*:network-interface/*"}, Actions: []string{"ec2:CreateTags"},
-		Why: "marks the network interfaces that it makes",
+		Why: "tags the network interfaces that it creates",
 	}},
 	{roles: withAPI, with: []Feature{CiliumENI}, need: Need{
 		Name: "CiliumAddresses", Caller: "Cilium operator", Resources: everything,
@@ -35,15 +35,15 @@ var networkRows = []row{
 			"ec2:DescribeNetworkInterfaces", "ec2:DescribeSecurityGroups", "ec2:DescribeSubnets", "ec2:DescribeVpcs",
 			"ec2:ModifyNetworkInterfaceAttribute", "ec2:UnassignPrivateIpAddresses",
 		},
-		Why: "gives nodes network interfaces whose addresses pods get; without it new pods stay without one",
+		Why: "attaches the network interfaces from which pods get their IP addresses; without it new pods get no address",
 	}},
 	{roles: withAPI, with: []Feature{CiliumENI}, to: cluster.Release(33), need: Need{
 		Name: "CiliumPeerings", Caller: "Cilium operator", Resources: everything, Actions: []string{"ec2:DescribeVpcPeeringConnections", "ec2:DetachNetworkInterface"},
-		Why: "what the operator of kOps up to 1.33 asks besides",
+		Why: "also needs these up to kOps 1.33",
 	}},
 	{roles: withAPI, with: []Feature{CiliumENI}, from: cluster.Release134, need: Need{
 		Name: "CiliumRoutes", Caller: "Cilium operator", Resources: everything, Actions: []string{"ec2:DescribeInstances", "ec2:DescribeRouteTables", "ec2:DescribeTags"},
-		Why: "what the operator since kOps 1.34 asks besides",
+		Why: "also needs these from kOps 1.34 on",
 	}},
 	{roles: allNodes, with: []Feature{Calico}, need: Need{
 		Name: "CalicoForwarding", Caller: "Calico", Resources: everything, Actions: []string{"ec2:DescribeInstances", "ec2:ModifyNetworkInterfaceAttribute"}, Why: checks,
@@ -74,11 +74,11 @@ var registryRows = []row{
 			"ecr:BatchCheckLayerAvailability", "ecr:BatchGetImage", "ecr:DescribeRepositories", "ecr:GetAuthorizationToken",
 			"ecr:GetDownloadUrlForLayer", "ecr:GetRepositoryPolicy", "ecr:ListImages",
 		},
-		Resources: everything, Why: "pulls from the account's registry, as spec.iam.allowContainerRegistry asks",
+		Resources: everything, Why: "pulls images from ECR, because spec.iam.allowContainerRegistry is set",
 	}},
 	{roles: allNodes, with: []Feature{RegistryCache}, need: Need{
 		Name: "FillImageCache", Caller: "containerd",
 		Actions:   []string{"ecr:BatchImportUpstreamImage", "ecr:CreateRepository", "ecr:ReplicateImage", "ecr:TagResource"},
-		Resources: everything, Why: "pulls images of other registries through the account's, which fetches them when they are first asked for",
+		Resources: everything, Why: "pulls images of other registries through the ECR pull-through cache",
 	}},
 }

@@ -96,7 +96,7 @@ func (p *prober) name(ctx context.Context, host string) {
 	case errors.As(err, &dns) && dns.IsNotFound && p.in.Topology() != cluster.Private:
 		addrs = nil
 	default:
-		p.gap("name", host, "does not resolve from here: "+err.Error())
+		p.gap("name", host, "does not resolve from this machine: "+err.Error())
 		return
 	}
 	for i, a := range addrs {
@@ -131,7 +131,7 @@ func (p *prober) certificate(ctx context.Context, s server) {
 	names := namesIn(leaf)
 	ours := slices.ContainsFunc(names, func(n string) bool { return belowDomain(p.in.Spec.Name, n) })
 	if !ours && !isPublic(s.addr) {
-		p.gap("serving certificate", s.addr, fmt.Sprintf("what answers from here carries %s, and no name of the cluster", summarize(names)))
+		p.gap("serving certificate", s.addr, fmt.Sprintf("the server that this machine reaches has a certificate for %s, and for none of the cluster's names", summarize(names)))
 		return
 	}
 	p.mu.Lock()

@@ -61,8 +61,8 @@ var unmaintained = []struct {
 	last     string
 	why      string
 }{
-	{"github.com/weaveworks/mesh", nil, "2019-11", "its authors are gone; topology messages grow with the square of the nodes, and peers have no identity"},
-	{"github.com/jacksontj/memberlistmesh", nil, "2019-09", "never encrypts, and takes records from anybody"},
+	{"github.com/weaveworks/mesh", nil, "2019-11", "unmaintained; its traffic grows with the square of the number of nodes, and peers have no identity"},
+	{"github.com/jacksontj/memberlistmesh", nil, "2019-09", "never encrypts, and accepts records from anyone"},
 	{"github.com/hashicorp/memberlist", []string{"v0.1.", "v0.2.", "v0.3.", "v0.4.", "v0.5."}, "2026-09",
 		"maintained, but this version lacks the limits on message sizes of July 2026"},
 }
@@ -81,7 +81,7 @@ func findUnmaintained(modules []Module) (dead []Dead) {
 }
 
 // ErrNotGo means that a file is not a Go program, or has no build information.
-var ErrNotGo = errors.New("no Go program with build information")
+var ErrNotGo = errors.New("not a Go binary with build information")
 
 // ReadFile reads one program. The error is of kind [ErrNotGo] if it is not one.
 func ReadFile(path string) (Program, error) {
@@ -119,7 +119,7 @@ var kernelDirs = []string{"proc", "sys", "dev"}
 func Scan(ctx context.Context, root string, seen func(path string)) (Report, error) {
 	dir, err := os.OpenRoot(root)
 	if err != nil {
-		return Report{}, fmt.Errorf("look at %s: %w", root, err)
+		return Report{}, fmt.Errorf("scan %s: %w", root, err)
 	}
 	defer func() { _ = dir.Close() }() // read only
 	r := Report{Programs: []Program{}, Unread: []string{}}
@@ -147,7 +147,7 @@ func Scan(ctx context.Context, root string, seen func(path string)) (Report, err
 		return nil
 	})
 	if err != nil {
-		return r, fmt.Errorf("look at %s: %w", root, err)
+		return r, fmt.Errorf("scan %s: %w", root, err)
 	}
 	slices.SortStableFunc(r.Programs, func(a, b Program) int { return strings.Compare(a.Path, b.Path) })
 	return r, nil

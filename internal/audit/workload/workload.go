@@ -85,7 +85,7 @@ func readConfigs(ctx context.Context, api API, pods []pod) (texts map[configRef]
 		return strings.Compare(a.namespace+"/"+a.name, b.namespace+"/"+b.name)
 	})
 	if refs = slices.Compact(refs); len(refs) > maxConfigs {
-		gaps = append(gaps, cloud.Gap{What: "ConfigMaps", Why: fmt.Sprintf("%d are mounted into pods with their node's network, of which %d were read", len(refs), maxConfigs)})
+		gaps = append(gaps, cloud.Gap{What: "ConfigMaps", Why: fmt.Sprintf("host-network pods mount %d ConfigMaps, of which only %d were read", len(refs), maxConfigs)})
 		refs = refs[:maxConfigs]
 	}
 	found := make([]string, len(refs))

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -36,13 +38,13 @@ func NewAudit(s console.Streams) *cobra.Command {
 	var o auditNodeOptions
 	cmd := &cobra.Command{
 		Use:   "audit cluster | --node | --root DIR | --binary FILE",
-		Short: "Would a node join, and what is there that should not be?",
-		Long: `"muster audit cluster" looks at a cluster; see its own --help.
+		Short: "Check whether a cluster is ready to migrate, or scan for unmaintained gossip code",
+		Long: `To audit a cluster, run "muster audit cluster"; it has its own --help.
 
-With --node, --root or --binary, audit reads the build information of Go programs: of
-all on this machine, of all on an image mounted at DIR, or of one file. It reports
-programs that contain unmaintained modules, such as protokube with weaveworks/mesh.
-With -o cyclonedx it writes a bill of materials of all of them.
+With --node, --root or --binary, audit reads the build information of Go binaries: all
+on this machine, all in an image mounted at DIR, or one file. It reports binaries that
+contain unmaintained modules, such as protokube with weaveworks/mesh. With -o cyclonedx
+it writes a software bill of materials.
 
 ` + console.ExitCodes,
 		Example: "  muster audit --node\n  muster audit --root /mnt/image -o cyclonedx > sbom.json\n  muster audit --binary /opt/kops/bin/protokube",
@@ -64,9 +66,9 @@ With -o cyclonedx it writes a bill of materials of all of them.
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&o.node, "node", false, "look at this machine")
-	f.StringVar(&o.root, "root", "", "look at the image mounted at this `directory`")
-	f.StringVar(&o.binary, "binary", "", "look at this `file`")
+	f.BoolVar(&o.node, "node", false, "scan this machine")
+	f.StringVar(&o.root, "root", "", "scan the image mounted at this `directory`")
+	f.StringVar(&o.binary, "binary", "", "scan this `file`")
 	f.StringVarP(&o.output, "output", "o", "", "table, json or cyclonedx")
 	cmd.AddCommand(newAuditCluster(s))
 	return cmd
@@ -76,54 +78,55 @@ func newAuditCluster(s console.Streams) *cobra.Command {
 	var o auditOptions
 	cmd := &cobra.Command{
 		Use:   "cluster [NAME] --state URL | -f SPEC",
-		Short: "Can the cluster migrate, and what will that do?",
-		Long: `Cluster lists the blockers of a migration, which is also an upgrade to kOps 1.36 and
-replaces every node. Then it says what to expect, and what could not be checked.
+		Short: "Check whether a cluster is ready to migrate, and show what to expect",
+		Long: `Check whether a cluster is ready to migrate from gossip to DNS mode None. The migration
+also upgrades the cluster to kOps 1.36 and replaces every node. The audit changes nothing.
 
-It follows, for each instance group, the chain from a machine's first boot to
-a node: template, boot configuration, endpoints, network rules, healthy targets of both
-services, certificate, permissions, node configuration. For live nodes it checks what a
-reboot needs: api.internal in /etc/hosts, and an API server there. Then it lists findings, worst first, with what
-each blocks (new nodes, the move to hybrid or to none, kOps 1.37, or nothing) and the
-topology after which it is gone; one that stays is yours to mend. muster explain ID says
-more of each.
+The output has the verdict, the blockers with their fixes, what to expect, the other
+findings, and what could not be checked. Run "muster explain ID" for more on a finding.
 
-With --state it looks at the cluster as its cloud and state store have it, and only
-reads. It also resolves, from here, the names that nodes boot by, and makes TLS
-handshakes with boot servers and load balancers (ports 443 and 3988) to read the names
-in their certificates, without trusting them. What does not answer within 2 s counts as
-not seen; --no-probes skips all of this. With --kubeconfig or --context it also looks for
-pods that have a copy of a node's hosts file and ask for the cluster's names, and for
-pods that call protokube, and reads in cloud-init's log on a node of each group whether
-/etc/hosts is rewritten at boot. With -f it judges a manifest alone.
+For each instance group, the audit checks whether a new node would join: its launch
+template, user data, API addresses, firewall rules, load balancer targets, certificate,
+permissions and node configuration. For running nodes, it checks whether they would still
+reach the API after a reboot.
 
-With --ready-for and --kops, that binary judges the spec, too: it runs kops update
-cluster without --yes, which changes nothing. Its refusal is a blocker.
+With --state, the audit reads the state store and the cloud. From this machine, it also
+resolves the names that nodes use at boot, and connects to ports 443 and 3988 of the
+control plane and the load balancer to read their certificates. A server that does not
+answer within 2 s is listed as not checked; --no-probes skips these connections. With -f,
+the audit checks only a manifest.
 
-What only nodes can see, files bring: --gossip what muster gossip inspect -o json
-printed, --hosts a copy of a node's /etc/hosts.
+With --kubeconfig or --context, it also checks nodes, PodDisruptionBudgets, pods that
+depend on /etc/hosts or protokube, and whether cloud-init rewrites /etc/hosts at boot.
+--gossip and --hosts add what can be read only on a node.
 
-What could not be looked at is listed, and never taken as fine. You can accept findings
-in a file, each with a reason and a last day:
+With --ready-for and --kops, that kops binary also checks the spec, in a dry run of kops
+update cluster. If kops refuses the spec, that is a blocker.
+
+To accept findings, list them in a file for --accept, each with a reason and a last day:
 
   accept:
   - id: MU310
     subject: atlas.k8s.local
-    reason: the ports are closed to all but nodes
+    reason: only nodes can reach the gossip ports
     until: 2027-03-31
 
-exit codes: 0 nothing at or above --fail-on, 3 findings (with --ready-for: not ready),
-1 the cloud or the store could not be looked at, 2 usage or bad input`,
+Exit codes:
+  0  no finding is at or above --fail-on
+  1  the cloud or the state store could not be read
+  2  usage or bad input
+  3  a finding is at or above --fail-on, even if it is not a blocker
+     (with --ready-for: the cluster is not ready)`,
 		Example: "  muster audit cluster atlas.k8s.local --state s3://kops-state\n  muster audit cluster -f cluster.yaml -o sarif\n  muster audit cluster atlas.k8s.local --state s3://kops-state --ready-for 1.37",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(o.files) > 0 && len(args) > 0 {
-				return console.Usagef("a name and -f do not go together: the manifest names its cluster")
+				return console.Usagef("a cluster name cannot be used with -f: the manifest has the name")
 			}
 			if len(o.files) > 0 && o.kube != (kube.Config{}) {
-				return console.Usagef("--kubeconfig and --context do not go with -f, which judges a manifest alone")
+				return console.Usagef("--kubeconfig and --context cannot be used with -f, which checks only a manifest")
 			}
 			if len(o.files) > 0 && len(o.more.Hosts) > 0 {
-				return console.Usagef("--hosts does not go with -f: which addresses are alive is seen in the cloud")
+				return console.Usagef("--hosts cannot be used with -f: the addresses are checked against the cloud; use --state")
 			}
 			if len(o.files) == 0 {
 				if err := o.ParseName(cmd, args); err != nil {
@@ -136,16 +139,16 @@ exit codes: 0 nothing at or above --fail-on, 3 findings (with --ready-for: not r
 	o.AddTo(cmd)
 	o.more.AddTo(cmd)
 	f := cmd.Flags()
-	f.StringArrayVarP(&o.files, "filename", "f", nil, "manifest `file` with the cluster and its instance groups, or - for standard input, instead of --state; once for each of several files")
-	f.StringVar(&o.version, "kops-version", "", "the kOps `version` that configured the cluster, where the store does not say")
+	f.StringArrayVarP(&o.files, "filename", "f", nil, "audit this manifest `file` instead of --state (- for standard input); repeat for several files")
+	f.StringVar(&o.version, "kops-version", "", "the kOps `version` that last updated the cluster, if the state store does not record it")
 	f.StringVarP(&o.output, "output", "o", "", "table, json, sarif or markdown")
-	f.StringVar(&o.failOn, "fail-on", string(audit.High), "the lowest `severity` that gives exit 3: critical, high, medium, low, info, or none")
+	f.StringVar(&o.failOn, "fail-on", string(audit.High), "the lowest `severity` that causes exit code 3: critical, high, medium, low, info, or none")
 	f.StringVar(&o.accept, "accept", "", "`file` of accepted findings")
-	f.StringVar(&o.readyFor, "ready-for", "", "answer only whether kOps `1.36 or 1.37` can be used on the cluster now")
-	f.StringVar(&o.kops, "kops", "", "with --ready-for, also run the preview of this kops `binary`, of that release")
-	f.StringVar(&o.kube.Kubeconfig, "kubeconfig", "", "look at the cluster's pods as well, by the kubeconfig in this `file`")
-	f.StringVar(&o.kube.Context, "context", "", "or by this context's `name` in it, or in $KUBECONFIG or ~/.kube/config")
-	f.BoolVar(&o.strict, "strict", false, "take what cannot be seen from here for unknown")
+	f.StringVar(&o.readyFor, "ready-for", "", "check only whether kOps `1.36 or 1.37` can update the cluster now")
+	f.StringVar(&o.kops, "kops", "", "with --ready-for, also check the spec in a dry run of this kops `binary`, which must be of that release")
+	f.StringVar(&o.kube.Kubeconfig, "kubeconfig", "", "also check nodes and pods, using this kubeconfig `file`")
+	f.StringVar(&o.kube.Context, "context", "", "also check nodes and pods, using the context with this `name` in --kubeconfig, $KUBECONFIG or ~/.kube/config")
+	f.BoolVar(&o.strict, "strict", false, "report joining as unknown if a requirement cannot be checked from this machine")
 	return cmd
 }
 
@@ -212,19 +215,45 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 		}
 		return errors.Join(reportReady(s, answer, o), unseen)
 	}
-	if err := printAudit(s, r, o); err != nil {
+	var failing []audit.Finding
+	if o.failOn != "none" && unseen == nil { // else the exit code is 1
+		failing = r.Open(audit.Severity(o.failOn))
+	}
+	if err := printAudit(s, r, o, explainExitCode(failing, o.failOn)); err != nil {
 		return err
 	}
-	if unseen != nil {
-		return unseen
-	}
-	if o.failOn != "none" && len(r.Open(audit.Severity(o.failOn))) > 0 {
+	if len(failing) > 0 {
 		return console.ErrFound
 	}
-	return nil
+	return unseen
 }
 
-func printAudit(s console.Streams, r audit.Report, o auditOptions) error {
+// explainExitCode says why the audit exits with 3 although nothing blocks the migration; empty in any other case. failing are the
+// findings at or above the severity failOn.
+func explainExitCode(failing []audit.Finding, failOn string) string {
+	if len(failing) == 0 || slices.ContainsFunc(failing, audit.Finding.IsBlocker) {
+		return ""
+	}
+	var ids []string
+	for _, f := range failing {
+		ids = append(ids, f.ID)
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	outlook := "These are not blockers, and the migration removes them."
+	switch remains := slices.ContainsFunc(failing, func(f audit.Finding) bool { return f.GoneAfter == audit.Stays }); {
+	case len(ids) == 1 && remains:
+		outlook = "It is not a blocker."
+	case len(ids) == 1:
+		outlook = "It is not a blocker, and the migration removes it."
+	case remains:
+		outlook = "These are not blockers."
+	}
+	return fmt.Sprintf("The exit code is 3 because of %s (--fail-on %s). %s", strings.Join(ids, ", "), failOn, outlook)
+}
+
+// printAudit prints the report. exitNote, if not empty, is added to the formats that are for people.
+func printAudit(s console.Streams, r audit.Report, o auditOptions, exitNote string) error {
 	switch o.output {
 	case "json":
 		return console.WriteJSONUnescaped(s.Out, r)
@@ -236,10 +265,14 @@ func printAudit(s console.Streams, r audit.Report, o auditOptions) error {
 		_, err = s.Out.Write(data)
 		return err
 	case "markdown":
-		_, err := fmt.Fprint(s.Out, audit.Markdown(r))
+		page := audit.Markdown(r)
+		if exitNote != "" {
+			page += "\n" + exitNote + "\n"
+		}
+		_, err := fmt.Fprint(s.Out, page)
 		return err
 	default:
-		return auditTable(s, r, o)
+		return auditTable(s, r, o, exitNote)
 	}
 }
 

@@ -2,7 +2,6 @@ package auditcmd
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +15,7 @@ import (
 func NewDescribe(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe",
-		Short: "Show what a cluster really is",
+		Short: "Show the current state of a cluster",
 	}
 	cmd.AddCommand(newDescribeCluster(s))
 	return cmd
@@ -31,13 +30,14 @@ func newDescribeCluster(s console.Streams) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "cluster NAME",
-		Short: "One screen: topology, generations, boot paths, load balancer, permissions",
-		Long: `cluster reads a cluster's spec from the state store, looks at its machines in the
-cloud, and shows both on one screen: how nodes find the API and how that was
-decided, the groups with their generations and where a new node's boot path
-leads, the load balancer with its targets, and how broad each role is. What could
-not be seen is listed as unknown. It only reads; "muster iam operator-policy"
-prints the permissions that it needs on AWS.
+		Short: "Show a cluster's DNS mode, instance groups, load balancer and permissions",
+		Long: `Show the current state of a cluster, from its state store and its cloud: the DNS mode,
+how many nodes of each instance group are up to date or outdated, how a new node finds
+the API, the load balancer's targets, and the permissions of each role. Anything that
+could not be read is listed as unknown.
+
+The command changes nothing. "muster iam operator-policy" prints the AWS permissions
+that it needs.
 
   muster describe cluster atlas.k8s.local --state s3://kops-state
 
@@ -53,7 +53,7 @@ AWS_ENDPOINT_URL, S3_ENDPOINT, HCLOUD_TOKEN and so on.
 				return console.Usagef("-o %q is unknown; write table or json", output)
 			}
 			if timeout <= 0 {
-				return console.Usagef("--timeout %s leaves no time; write one such as 2m", timeout)
+				return console.Usagef("--timeout %s is not positive; use a value such as 2m", timeout)
 			}
 			seen, err := flags.Observe(cmd.Context(), s, timeout)
 			if err != nil {
@@ -68,11 +68,7 @@ AWS_ENDPOINT_URL, S3_ENDPOINT, HCLOUD_TOKEN and so on.
 			if output == "json" {
 				return console.WriteJSONUnescaped(s.Out, d)
 			}
-			var screen strings.Builder
-			if err := d.Draw(&screen); err != nil {
-				return err
-			}
-			if _, err := fmt.Fprint(s.Out, s.Fit(screen.String())); err != nil || d.Deadline == "" {
+			if err := printDescription(s, d); err != nil || d.Deadline == "" {
 				return err
 			}
 			_, err = fmt.Fprintf(s.Out, "\n%s", console.Next("muster audit cluster "+flags.Args(), "muster plan cluster "+flags.Args()+" --to none"))
@@ -82,6 +78,6 @@ AWS_ENDPOINT_URL, S3_ENDPOINT, HCLOUD_TOKEN and so on.
 	flags.AddTo(cmd)
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "`format`: table or json")
 	cmd.Flags().BoolVar(&explain, "explain-calls", false, "show the API calls that were made, and the permission that each needs")
-	cmd.Flags().DurationVar(&timeout, "timeout", statestore.CloudTimeout, "how long to ask the cloud at most")
+	cmd.Flags().DurationVar(&timeout, "timeout", statestore.CloudTimeout, "how long to wait for the cloud's API")
 	return cmd
 }

@@ -3,7 +3,6 @@ package auditcmd
 import (
 	"fmt"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +19,7 @@ func NewExplain(s console.Streams) *cobra.Command {
 	}
 	return &cobra.Command{
 		Use:   "explain [ID]",
-		Short: "Say what a finding means and what to do, or list all findings",
+		Short: "Explain a finding and how to fix it, or list all findings",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return console.CommandLinef(cmd, "%s takes one finding, not %d", cmd.CommandPath(), len(args))
@@ -30,12 +29,7 @@ func NewExplain(s console.Streams) *cobra.Command {
 		ValidArgs: ids,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				tab := tabwriter.NewWriter(s.Out, 0, 8, 2, ' ', 0)
-				fmt.Fprintln(tab, "ID\tSEVERITY\tCAN BLOCK\tGONE AFTER\tTITLE")
-				for _, r := range audit.Rules() {
-					fmt.Fprintf(tab, "%s\t%s\t%s\t%s\t%s\n", r.ID, r.Severity, r.CanBlock(), r.GoneAfter, r.Title)
-				}
-				return tab.Flush()
+				return listFindings(s)
 			}
 			page, ok := pages.Page(strings.ToUpper(args[0]))
 			if !ok {
@@ -45,4 +39,19 @@ func NewExplain(s console.Streams) *cobra.Command {
 			return err
 		},
 	}
+}
+
+// listFindings prints every finding with its default severity, and what it can block.
+func listFindings(s console.Streams) error {
+	rows := [][]string{{"ID", "SEVERITY", "TITLE"}}
+	for _, r := range audit.Rules() {
+		title := r.Title
+		if blocks := r.CanBlock(); blocks != audit.Nothing.String() {
+			title += " (can block " + blocks + ")"
+		}
+		rows = append(rows, []string{r.ID, string(r.Severity), title})
+	}
+	page := newPage(s)
+	page.rows(rows)
+	return page.print()
 }

@@ -66,7 +66,7 @@ func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in a
 	}
 	in.Plan = observe.Outline(problem)
 	if seen.Blind != "" {
-		unseen = fmt.Errorf("could not look: %s", seen.Blind)
+		unseen = fmt.Errorf("could not read the cloud: %s", seen.Blind)
 	}
 	if api == nil {
 		return in, unseen, nil
@@ -96,7 +96,7 @@ const apiTimeout = time.Minute
 // why.
 func gatherWorkloads(ctx context.Context, s console.Streams, api *kube.Client, spec *cluster.Cluster) (found *audit.Workloads, unseen, err error) {
 	if console.IsTerminal(s.Err) {
-		fmt.Fprintf(s.Err, "muster: looking at pods through %s ...\n", api.Base.Host)
+		fmt.Fprintf(s.Err, "muster: reading pods from %s ...\n", api.Base.Host)
 	}
 	asking, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
@@ -106,7 +106,7 @@ func gatherWorkloads(ctx context.Context, s console.Streams, api *kube.Client, s
 		return nil, nil, ctx.Err()
 	case err != nil:
 		gap := cloud.Gap{What: "pods", Why: err.Error()}
-		return &audit.Workloads{Gaps: []cloud.Gap{gap}}, fmt.Errorf("could not look through the API server %s: %w", api.Base.Host, err), nil
+		return &audit.Workloads{Gaps: []cloud.Gap{gap}}, fmt.Errorf("could not read pods from the API server %s: %w", api.Base.Host, err), nil
 	}
 	if spec.UsesNoneDNS() {
 		if found.Leftovers, err = workload.Leftovers(asking, api); err != nil {

@@ -15,10 +15,10 @@ import (
 func NewIAM(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "iam",
-		Short: "What nodes may do, what they need, and proof that a change narrows",
-		Long: `iam reads AWS policy documents and decides about them, offline and without
-credentials. A file holds one policy as AWS prints it, or what
-"aws iam get-role-policy" answers.`,
+		Short: "Audit, compare and generate IAM policies",
+		Long: `Audit, compare and generate AWS IAM policies. Commands that read policy files work
+offline and need no credentials. A file contains one policy document, or the output of
+"aws iam get-role-policy".`,
 	}
 	cmd.AddCommand(newIAMProve(s), newIAMDiff(s), newIAMAudit(s), newIAMRender(s), newIAMOperator(s))
 	return cmd
@@ -49,7 +49,7 @@ func readTwo(ctx context.Context, s console.Streams, files []string) (first, sec
 func twoFiles(first, second string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 2 {
-			return console.CommandLinef(cmd, "%s wants two files, %s and %s", cmd.CommandPath(), first, second)
+			return console.CommandLinef(cmd, "%s takes two files, %s and %s", cmd.CommandPath(), first, second)
 		}
 		return nil
 	}
@@ -59,15 +59,15 @@ func newIAMProve(s console.Streams) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "prove NEW.json OLD.json",
-		Short: "Prove that a policy allows nothing that another does not",
-		Long: `Prove answers whether every request that NEW allows is allowed by OLD too:
+		Short: "Verify that a new policy allows no more than an old one",
+		Long: `Verify that OLD allows every request that NEW allows. The answer is one of:
 
-  subset          yes, for every action, resource and context            exit 0
-  not a subset    no; a request that NEW allows and OLD does not follows  exit 3
-  cannot decide   a condition that is not modelled decides               exit 1
+  subset         yes, for every action, resource and context         exit 0
+  not a subset   no; the output has a request that only NEW allows   exit 3
+  cannot decide  it depends on a condition Muster cannot evaluate    exit 1
 
-It never says subset when that is wrong. Denials count on both sides, and so do
-several statements that cover one only together.`,
+The answer is never "subset" if NEW allows more. Deny statements are evaluated in both
+policies, and several statements of OLD can together cover one statement of NEW.`,
 		Example: "  muster iam prove new.json old.json",
 		Args:    twoFiles("NEW", "OLD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -88,7 +88,7 @@ several statements that cover one only together.`,
 // verdicts are the texts for the verdicts of a proof, with room for two policies.
 var verdicts = map[policy.Verdict]string{
 	policy.Subset:       "subset: %s allows nothing that %s does not",
-	policy.NotSubset:    "not a subset: %s allows what %s does not, such as",
+	policy.NotSubset:    "not a subset: %s allows requests that %s does not, such as",
 	policy.CannotDecide: "cannot decide whether %s allows nothing that %s does not",
 }
 
@@ -127,11 +127,13 @@ func newIAMDiff(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff A.json B.json",
 		Short: "Show what B allows that A does not, and the reverse",
-		Long: `Diff compares two policies by what they allow, not by how they are written: each
-action that one of them holds and the other does not hold as well, with a request
-that shows it.
+		Long: `Compare two policies by what they allow, not by how they are written. The output lists
+each action for which one policy allows more than the other, with an example request.
 
-exit codes: 0 they allow the same, 3 they differ, 1 that cannot be decided`,
+Exit codes:
+  0  the policies allow the same
+  1  Muster cannot decide
+  3  the policies differ`,
 		Args: twoFiles("A", "B"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := console.CheckOutput(output, "json"); err != nil {
@@ -155,12 +157,14 @@ func reportDiff(s console.Streams, d iam.Difference, files []string, output stri
 		}
 	} else {
 		fmt.Fprintln(s.Out, diffVerdict(d, files))
+		var rows [][]string
 		for _, h := range d.Lost {
-			fmt.Fprintf(s.Out, "  - %-44s %s\n", h.What, h.Why)
+			rows = append(rows, []string{"- " + h.What, h.Why})
 		}
 		for _, h := range d.Gained {
-			fmt.Fprintf(s.Out, "  + %-44s %s\n", h.What, h.Why)
+			rows = append(rows, []string{"+ " + h.What, h.Why})
 		}
+		console.FoldRowsTo(s.Out, rows, s.Width())
 	}
 	for _, p := range []policy.Proof{d.Narrower, d.Wider} {
 		if p.Verdict == policy.CannotDecide {
@@ -177,14 +181,14 @@ func diffVerdict(d iam.Difference, files []string) string {
 	a, b := files[0], files[1]
 	switch narrower, wider := d.Narrower.Verdict, d.Wider.Verdict; {
 	case narrower == policy.CannotDecide || wider == policy.CannotDecide:
-		return "whether " + b + " allows what " + a + " does cannot be decided in full"
+		return "cannot fully compare " + a + " and " + b
 	case narrower == policy.Subset && wider == policy.Subset:
 		return a + " and " + b + " allow the same"
 	case narrower == policy.Subset:
-		return b + " is narrower than " + a
+		return b + " allows less than " + a
 	case wider == policy.Subset:
-		return b + " is wider than " + a
+		return b + " allows more than " + a
 	default:
-		return b + " allows less than " + a + " in some ways and more in others"
+		return a + " and " + b + " each allow requests that the other does not"
 	}
 }

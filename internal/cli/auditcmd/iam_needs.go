@@ -33,17 +33,17 @@ type termsOptions struct {
 
 func (o *termsOptions) add(cmd *cobra.Command, formats string) {
 	f := cmd.Flags()
-	f.StringVar(&o.role, "role", "node", "whose permissions: `node`, control-plane or apiserver")
-	f.StringVar(&o.topology, "topology", "", "gossip, hybrid, none, public or private: `how` the cluster finds its API")
+	f.StringVar(&o.role, "role", "node", "the node role: `node`, control-plane or apiserver")
+	f.StringVar(&o.topology, "topology", "", "the cluster's DNS `mode`: gossip, hybrid, none, public or private")
 	f.StringVar(&o.release, "kops-version", "", "the kOps `version` that configured the nodes, such as 1.36")
-	f.StringArrayVar(&o.specs, "spec", nil, "the cluster's `manifest`, once for each file: networks, add-ons and registries that it switches on need permissions")
+	f.StringArrayVar(&o.specs, "spec", nil, "the cluster's `manifest`, for the permissions of its CNI, add-ons and registries; repeat for several files")
 	f.StringVar(&o.name, "name", "", "the cluster's `name` (KOPS_CLUSTER_NAME)")
 	f.StringVar(&o.state, "state", "", "the state store's `URL`, such as s3://kops-state (KOPS_STATE_STORE)")
-	f.StringVar(&o.backups, "backups", "", "where etcd's backups are, as a `URL` (default: the state store)")
+	f.StringVar(&o.backups, "backups", "", "`URL` of the etcd backup store (default: the state store)")
 	f.StringVar(&o.partition, "partition", "", "AWS `partition`, such as aws or aws-us-gov")
 	f.StringVar(&o.region, "region", "", "AWS `region`")
-	f.BoolVar(&o.registry, "registry", false, "nodes pull from the account's own registry (spec.iam.allowContainerRegistry)")
-	f.BoolVar(&o.accounts, "service-accounts", false, "add-ons have roles of their own (spec.iam.useServiceAccountExternalPermissions)")
+	f.BoolVar(&o.registry, "registry", false, "nodes pull images from ECR (spec.iam.allowContainerRegistry)")
+	f.BoolVar(&o.accounts, "service-accounts", false, "add-ons have their own IAM roles (spec.iam.useServiceAccountExternalPermissions)")
 	f.StringVarP(&o.output, "output", "o", "", formats)
 }
 
@@ -64,7 +64,7 @@ func (o *termsOptions) terms(ctx context.Context, s console.Streams) (t iam.Term
 		return t, console.Usagef("--role %q; want node, control-plane or apiserver", o.role)
 	}
 	if o.release == "" || o.topology == "" && len(o.specs) == 0 {
-		return t, console.Usagef("--topology and --kops-version are missing: what a role needs depends on both")
+		return t, console.Usagef("pass --kops-version, and --topology or --spec: the permissions that a role needs depend on them")
 	}
 	if t.Release, err = iam.ParseRelease(o.release); err != nil {
 		return t, console.Usagef("--kops-version: %w", err)
@@ -115,7 +115,7 @@ func storePath(flag, url, name string) (string, error) {
 		return "", console.Usagef("%s %q; want a store on S3 such as s3://kops-state", flag, url)
 	}
 	if name == "" {
-		return "", console.Usagef("%s wants --name beside it: the cluster's objects are below its name", flag)
+		return "", console.Usagef("%s requires --name: the cluster's objects are in a folder with that name", flag)
 	}
 	return path + "/" + name, nil
 }
@@ -124,27 +124,30 @@ func newIAMAudit(s console.Streams) *cobra.Command {
 	var o termsOptions
 	cmd := &cobra.Command{
 		Use:   "audit POLICY.json | --name NAME --state URL",
-		Short: "Set what a role holds against what its nodes need",
-		Long: `Audit sets each action that a policy allows against what nodes of the role need
-under the given topology and kOps version, with who asks it and why. Names that are
-not given (--name, --state, --partition, --region) are taken for any.
+		Short: "Compare a role's permissions with what its nodes need",
+		Long: `Compare each action that a policy allows with what the nodes of the role need in the
+given DNS mode and kOps version. The output names the component that needs each action,
+and why. If you leave out --name, --state, --partition or --region, any value matches.
 
-Without a file it looks at a cluster: the roles of its nodes, whatever the cloud calls
-them (policies, bound roles, tokens in user-data), under the topology and the kOps
-version that the state store has, or those of the flags.
+Without a file, the command audits the node roles of a cluster: policies, role bindings,
+and tokens in user data. The DNS mode and the kOps version then come from the state
+store, unless you set them with flags.
 
-Networks of pods, add-ons and registries need permissions of their own. With --spec,
-or a cluster to look at, they are known; otherwise what they may need is "unknown", and
-so is what kOps grants to no such node. Leave those until you know who uses them.
+The CNI, add-ons and container registries need permissions of their own. To recognize
+them in a policy file, pass --spec; otherwise they are reported as unknown. So is any
+permission that kOps does not grant to such nodes. Do not remove a permission until you
+know what uses it.
 
-exit codes: 0 held is what is needed, 3 something is wider, not needed, unknown or missing`,
+Exit codes:
+  0  the role has exactly the permissions that it needs
+  3  a permission is missing, not needed, wider than needed or unknown`,
 		Example: "  muster iam audit nodes.json --topology hybrid --kops-version 1.36\n  muster iam audit masters.json --role control-plane --topology none --kops-version 1.36 -o json",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				o.fromEnvironment()
 			}
 			if len(args) > 1 || len(args) == 0 && (o.name == "" || o.state == "") {
-				return console.CommandLinef(cmd, "%s wants one file with a policy, or --name and --state of a cluster", cmd.CommandPath())
+				return console.CommandLinef(cmd, "%s takes one policy file, or --name and --state of a cluster", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -236,14 +239,14 @@ func newIAMRender(s console.Streams) *cobra.Command {
 	var o termsOptions
 	cmd := &cobra.Command{
 		Use:   "render --spec MANIFEST --kops-version VERSION --state URL",
-		Short: "Write the least privilege of a role, as JSON or Terraform",
-		Long: `Render writes the policy that grants nodes of a role what they need and nothing
-else: as a document (the default), or with -o terraform as HCL that attaches it to
-kOps's role, each statement with who asks it and why. It changes nothing.
+		Short: "Print a least-privilege policy for a node role, as JSON or Terraform",
+		Long: `Print a policy with only the permissions that the nodes of a role need. The default output
+is a policy document. With -o terraform, it is HCL that attaches the policy to kOps's role,
+with a comment on what needs each statement. The command changes nothing.
 
-Give it the cluster's manifest (kops get NAME -o yaml): networks of pods, add-ons and
-registries need permissions, and without the manifest they are left out. Without its
-network's permissions, new pods get no addresses.
+Pass the cluster's manifest (kops get NAME -o yaml) with --spec. Without it, the policy
+lacks the permissions of the CNI, add-ons and container registries, and new pods may get
+no IP address.
 
 Without --partition, ARNs are in the partition of the manifest's zones, else of --region,
 else of AWS_REGION or the AWS profile.`,
@@ -257,7 +260,7 @@ else of AWS_REGION or the AWS profile.`,
 				o.fromEnvironment()
 			}
 			if o.state = cmp.Or(o.state, os.Getenv("KOPS_STATE_STORE")); o.name == "" && len(o.specs) == 0 || o.state == "" {
-				return console.Usagef("--name and --state are missing: a policy that names neither would hold for any cluster")
+				return console.Usagef("pass --state, and --name or --spec: otherwise the policy would apply to every cluster")
 			}
 			t, err := o.terms(cmd.Context(), s)
 			if err != nil {
@@ -280,15 +283,15 @@ func defaultPartition(ctx context.Context, region string) string {
 
 // nothingNeeded says so, by whether the spec was read.
 var nothingNeeded = map[bool]string{
-	true:  "nothing is needed: kOps writes no inline policy for this role",
-	false: "nothing is needed, as far as the flags say",
+	true:  "no permission is needed: kOps writes no inline policy for this role",
+	false: "no permission is needed with these flags",
 }
 
 func render(s console.Streams, t iam.Terms, o termsOptions) error {
 	needs := iam.Needs(t)
 	if !t.Spec.Read {
-		fmt.Fprintln(s.Err, "muster: the cluster's manifest was not read, so what its network, add-ons and registries need is left out: "+
-			"give --spec before you use this, or pods may get no addresses")
+		fmt.Fprintln(s.Err, "muster: without --spec, the policy lacks the permissions of the CNI, add-ons and registries; "+
+			"pass --spec before you use it, or pods may get no IP address")
 	}
 	if len(needs) == 0 {
 		fmt.Fprintln(s.Err, nothingNeeded[t.Spec.Read])

@@ -63,7 +63,7 @@ func auditRoles(ctx context.Context, s console.Streams, o termsOptions) error {
 func (o termsOptions) facts(in *audit.Input) (f iam.Facts, err error) {
 	release, err := iam.ParseRelease(in.Version)
 	if err != nil {
-		return f, console.Usagef("the state store does not say a kOps version that muster knows; give --kops-version: %w", err)
+		return f, console.Usagef("the state store has no kOps version that Muster knows; pass --kops-version: %w", err)
 	}
 	f = in.Permissions()
 	f.Release = release
@@ -88,11 +88,11 @@ func printRoles(s console.Streams, all []roleComparison, gaps []cloud.Gap, outpu
 	}
 	for _, g := range gaps {
 		if g.What == "permissions" {
-			fmt.Fprintln(s.Out, "not seen: "+g.String())
+			fmt.Fprintln(s.Out, "not checked: "+g.String())
 		}
 	}
 	if len(all) == 0 {
-		return errors.New("no role of the cluster's nodes could be seen")
+		return errors.New("could not read any of the cluster's node roles")
 	}
 	return nil
 }

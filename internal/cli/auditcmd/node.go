@@ -1,19 +1,18 @@
 package auditcmd
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit/programs"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/node/daemon"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 type auditNodeOptions struct {
@@ -70,7 +69,7 @@ func readPrograms(ctx context.Context, s console.Streams, o auditNodeOptions) (p
 		root = "/"
 	}
 	if info, err := os.Stat(root); err != nil || !info.IsDir() {
-		return programs.Report{}, console.Usagef("--root %q is no directory that can be read", root)
+		return programs.Report{}, console.Usagef("--root %q is not a readable directory", root)
 	}
 	looked, last, every := 0, time.Now(), 10*time.Second
 	if console.IsTerminal(s.Err) {
@@ -79,29 +78,28 @@ func readPrograms(ctx context.Context, s console.Streams, o auditNodeOptions) (p
 	return programs.Scan(ctx, root, func(path string) {
 		if looked++; time.Since(last) > every {
 			last = time.Now()
-			fmt.Fprintf(s.Err, "muster: %d files, now %s\n", looked, path)
+			fmt.Fprintf(s.Err, "muster: scanned %s, now at %s\n", words.Count(looked, "file"), path)
 		}
 	})
 }
 
 func programTable(s console.Streams, r programs.Report) error {
-	dead := 0
-	var rows bytes.Buffer
-	tab := tabwriter.NewWriter(&rows, 0, 8, 2, ' ', 0)
+	var rows [][]string
 	for _, p := range r.Programs {
+		path := p.Path
+		if p.Running {
+			path += " (running)"
+		}
 		for _, d := range p.Dead {
-			dead++
-			running := ""
-			if p.Running {
-				running = ", running"
-			}
-			fmt.Fprintf(tab, "MU402  high\t%s%s\t%s %s\tlast release %s: %s\n", p.Path, running, d.Path, d.Version, d.LastRelease, d.Why)
+			rows = append(rows, []string{"MU402", "high", fmt.Sprintf("%s contains %s %s, last released %s: %s", path, d.Path, d.Version, d.LastRelease, d.Why)})
 		}
 	}
-	if err := tab.Flush(); err != nil {
-		return err
+	binaries := words.Thousands(len(r.Programs)) + " Go binaries"
+	if len(r.Programs) == 1 {
+		binaries = "1 Go binary"
 	}
-	_, err := fmt.Fprintf(s.Out, "%s in %s; %s looked at, %d could not be read\n%s", console.Count(dead, "unmaintained module", "unmaintained modules"),
-		console.Count(len(r.Programs), "Go program", "Go programs"), console.Count(r.Looked, "file", "files"), len(r.Unread), &rows)
-	return err
+	page := newPage(s)
+	page.linef("%s in %s; %s scanned, %s unreadable", words.Count(len(rows), "unmaintained module"), binaries, words.Count(r.Looked, "file"), words.Thousands(len(r.Unread)))
+	page.rows(rows)
+	return page.print()
 }

@@ -21,22 +21,22 @@ func reportReady(s console.Streams, r readiness, o auditOptions) error {
 }
 
 func printReadiness(s console.Streams, r readiness, o auditOptions) {
-	answer := "no"
 	switch {
 	case r.Ready:
-		answer = "yes"
+		fmt.Fprintf(s.Out, "Ready for kOps %s.\n", r.Release)
 	case r.Plan != "" && r.Release == cluster.Release136:
-		answer = "not by a plain update"
+		fmt.Fprintf(s.Out, "Not ready for kOps %s: kops update cluster is not safe without a plan.\n", r.Release)
+	default:
+		fmt.Fprintf(s.Out, "Not ready for kOps %s.\n", r.Release)
 	}
-	fmt.Fprintf(s.Out, "ready for kOps %s: %s\n", r.Release, answer)
 	list := func(label string, texts ...string) {
 		for _, text := range texts {
 			console.PrintAdvice(s.Out, s.Width(), fmt.Sprintf("%-10s", label), text)
 		}
 	}
-	list("becomes", r.Becomes)
 	list("blocker", r.InTheWay...)
 	list("unknown", r.Unknown...)
+	list("expect", "DNS mode after the update: "+r.Becomes)
 	for _, e := range r.Expect {
 		list("expect", e.Text)
 	}

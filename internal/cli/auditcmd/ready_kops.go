@@ -25,7 +25,7 @@ func (o auditOptions) findKops(ctx context.Context, release cluster.Release) (*k
 	case o.kops == "":
 		return nil, nil
 	case len(o.files) > 0:
-		return nil, console.Usagef("--kops does not go with -f: kOps judges a cluster in its state store; use --state")
+		return nil, console.Usagef("--kops cannot be used with -f: kops reads the cluster from its state store; use --state")
 	case release == 0:
 		return nil, console.Usagef("--kops needs --ready-for 1.36 or --ready-for 1.37, the release of that binary")
 	}

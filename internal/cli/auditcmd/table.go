@@ -1,7 +1,6 @@
 package auditcmd
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -10,44 +9,42 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // auditTable prints the verdict, the blockers and what to expect, then the details. It ends with the verdict again and what
 // to type next, which stay on the screen.
-func auditTable(s console.Streams, r audit.Report, o auditOptions) error {
-	var page bytes.Buffer
-	section := func(title string, rows [][]string) {
-		if len(rows) > 0 {
-			fmt.Fprintf(&page, "\n%s\n", title)
-			console.FoldRowsTo(&page, rows, s.Width())
-		}
-	}
-	var staying, going []audit.Finding
+func auditTable(s console.Streams, r audit.Report, o auditOptions, exitNote string) error {
+	page := newPage(s)
+	var remaining, removed []audit.Finding
 	for _, f := range r.Findings {
 		switch {
 		case f.IsBlocker():
 		case f.GoneAfter == audit.Stays:
-			staying = append(staying, f)
+			remaining = append(remaining, f)
 		default:
-			going = append(going, f)
+			removed = append(removed, f)
 		}
 	}
-	fmt.Fprintf(&page, "%s   %s   kOps %s   Kubernetes %s   %s\n%s\n",
-		r.Cluster, r.Topology, cmp.Or(r.KopsVersion, "unknown"), console.Cell(cmp.Or(r.KubernetesVersion, "unknown")), r.Cloud, r.Verdict())
-	printBlockers(&page, s.Width(), r)
-	printUpgradePath(&page, s.Width(), r.UpgradePath)
-	section("WHAT TO EXPECT", expectationRows(r.Expect))
-	section("WOULD A NEW NODE JOIN?   "+joinSummary(r), verdictRows(r.Groups))
-	section("FINDINGS THAT STAY", findingRows(r.Cluster, staying, "BLOCKS", func(f audit.Finding) string { return f.Blocks.String() }))
-	section("FINDINGS THAT THE MIGRATION REMOVES", findingRows(r.Cluster, going, "GONE AFTER", func(f audit.Finding) string { return string(f.GoneAfter) }))
-	section("ASSUMPTIONS", lines(r.Assumed))
-	section("NOT CHECKED", lines(slices.Concat(r.NotChecked, r.Unknown)))
-	fmt.Fprintf(&page, "\n%s\nFindings: %s.\n", r.Verdict(), countSeverities(r))
-	if next := nextCommands(r, o); len(next) > 0 {
-		fmt.Fprint(&page, console.Next(next...))
+	page.linef("%s   %s   kOps %s   Kubernetes %s   %s", r.Cluster, audit.ModeName(r.Topology), cmp.Or(r.KopsVersion, "unknown"),
+		console.Cell(cmp.Or(r.KubernetesVersion, "unknown")), r.Cloud)
+	page.linef("%s", r.Verdict())
+	printBlockers(page, s.Width(), r)
+	printUpgradePath(page, s.Width(), r.UpgradePath)
+	page.section("WHAT TO EXPECT", expectationRows(r.Expect))
+	page.section("WOULD A NEW NODE JOIN?   "+joinSummary(r), verdictRows(r.Groups))
+	printWarnings(page, s.Width(), groupSimilar(r.Cluster, remaining))
+	page.section("FINDINGS THAT THE MIGRATION REMOVES", findingRows(groupSimilar(r.Cluster, removed)))
+	page.section("ASSUMPTIONS", lines(r.Assumed))
+	page.section("NOT CHECKED", lines(slices.Concat(r.NotChecked, r.Unknown)))
+	page.linef("\n%s\nFindings: %s.", r.Verdict(), countSeverities(r))
+	if exitNote != "" {
+		page.linef("%s", exitNote)
 	}
-	_, err := page.WriteTo(s.Out)
-	return err
+	if next := nextCommands(r, o); len(next) > 0 {
+		page.WriteString(console.Next(next...))
+	}
+	return page.print()
 }
 
 // lines returns a list.
@@ -58,22 +55,27 @@ func lines(texts []string) (rows [][]string) {
 	return rows
 }
 
+var joinWords = map[audit.Joinable]string{audit.Joins: "yes", audit.DoesNotJoin: "no", audit.Unknown: "unknown"}
+
 // verdictRows returns a row for each group and for each verdict on a reboot, or one
 // for all groups if they are alike.
 func verdictRows(groups []audit.Group) (rows [][]string) {
 	alike := len(groups) > 1
 	for _, g := range groups {
 		alike = alike && len(g.Reboots) == 0 && g.Joinable == groups[0].Joinable && g.Deciding() == groups[0].Deciding()
-		rows = append(rows, []string{g.Name, string(g.Joinable), g.Deciding()})
+		rows = append(rows, []string{g.Name, joinWords[g.Joinable], g.Deciding()})
 		for _, re := range g.Reboots {
-			rows = append(rows, []string{fmt.Sprintf("  %d %s, after a reboot", len(re.Instances), re.Age()), string(re.Joinable), re.Deciding()})
+			rows = append(rows, []string{"  reboot of " + words.Count(len(re.Instances), re.Age()+" node"), joinWords[re.Joinable], re.Deciding()})
 		}
 	}
 	if alike {
-		rows = [][]string{{fmt.Sprintf("all %d groups", len(groups)), rows[0][1], rows[0][2]}}
+		rows = [][]string{{"all " + words.Count(len(groups), "instance group"), rows[0][1], rows[0][2]}}
 	}
 	return rows
 }
+
+// accepted is shown in place of the severity of an accepted finding.
+const accepted audit.Severity = "accepted"
 
 // similarFindings are findings that differ only in their subject.
 type similarFindings struct {
@@ -87,7 +89,7 @@ func groupSimilar(clusterName string, findings []audit.Finding) (all []similarFi
 	for _, f := range findings {
 		subject := f.Subject
 		if f.Accepted != nil {
-			f.Severity = "accepted"
+			f.Severity = accepted
 			f.Observed += fmt.Sprintf(" (accepted until %s: %s)", f.Accepted.Last(), f.Accepted.Reason)
 		}
 		f.Subject, f.Accepted = "", nil
@@ -118,16 +120,32 @@ func (f similarFindings) describe() string {
 	return f.Title + ": " + f.String()
 }
 
-// findingRows returns a table of findings with one more column.
-func findingRows(clusterName string, findings []audit.Finding, heading string, column func(audit.Finding) string) [][]string {
-	if len(findings) == 0 {
-		return nil
-	}
-	rows := [][]string{{"ID", "SEVERITY", heading, "WHAT"}}
-	for _, f := range groupSimilar(clusterName, findings) {
-		rows = append(rows, []string{f.ID, string(f.Severity), column(f.Finding), f.String()})
+func findingRows(findings []similarFindings) (rows [][]string) {
+	for _, f := range findings {
+		rows = append(rows, []string{f.ID, string(f.Severity), f.String()})
 	}
 	return rows
+}
+
+// printWarnings lists, with their fixes, the findings that are not blockers and that a migration does not remove.
+func printWarnings(w io.Writer, width int, findings []similarFindings) {
+	severityWidth := 0
+	for _, f := range findings {
+		severityWidth = max(severityWidth, len(f.Severity))
+	}
+	for i, f := range findings {
+		if i == 0 {
+			fmt.Fprintln(w, "\nWARNINGS")
+		}
+		paragraphs := []string{f.String()}
+		if f.Blocks == audit.ToKops137 {
+			paragraphs[0] += " (blocks the upgrade to kOps 1.37)"
+		}
+		if f.Severity != accepted {
+			paragraphs = append(paragraphs, "fix: "+f.Next)
+		}
+		console.PrintAdvice(w, width, fmt.Sprintf("%s  %-*s", f.ID, severityWidth, f.Severity), paragraphs...)
+	}
 }
 
 // printBlockers says for each blocker what was seen and what to do.
@@ -164,16 +182,16 @@ func joinSummary(r audit.Report) string {
 	}
 	var parts []string
 	if names := groups[audit.DoesNotJoin]; len(names) > 0 {
-		parts = append(parts, "not in "+nameSome(names, len(r.Groups)))
+		parts = append(parts, "no, in "+nameSome(names, len(r.Groups)))
 	}
 	if names := groups[audit.Unknown]; len(names) > 0 {
-		parts = append(parts, "not known in "+nameSome(names, len(r.Groups)))
+		parts = append(parts, "unknown, in "+nameSome(names, len(r.Groups)))
 	}
 	if len(parts) == 0 {
-		parts = append(parts, "yes, in every group")
+		parts = append(parts, "yes, in every instance group")
 	}
 	if lost > 0 {
-		parts = append(parts, console.Count(lost, "live node", "live nodes")+" would not come back from a reboot")
+		parts = append(parts, words.Count(lost, "running node")+" would lose the API at a reboot")
 	}
 	return strings.Join(parts, "; ")
 }
@@ -182,29 +200,27 @@ func joinSummary(r audit.Report) string {
 func nameSome(names []string, all int) string {
 	switch {
 	case len(names) == all && all > 1:
-		return "any group"
+		return "every instance group"
 	case len(names) <= maxNames:
 		return strings.Join(names, ", ")
 	}
-	return strings.Join(names[:maxNames], ", ") + " and " + console.Count(len(names)-maxNames, "more group", "more groups")
+	return strings.Join(names[:maxNames], ", ") + " and " + words.Thousands(len(names)-maxNames) + " more"
 }
 
-// countSeverities counts findings by severity.
+// countSeverities counts the findings by severity, and the accepted ones apart.
 func countSeverities(r audit.Report) string {
+	counts := map[audit.Severity]int{}
+	for _, f := range r.Findings {
+		if f.Accepted != nil {
+			f.Severity = accepted
+		}
+		counts[f.Severity]++
+	}
 	var parts []string
-	for _, s := range audit.Severities() {
-		n := 0
-		for _, f := range r.Findings {
-			if f.Severity == s {
-				n++
-			}
-		}
-		if n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, s))
+	for _, s := range append(audit.Severities(), accepted) {
+		if n := counts[s]; n > 0 {
+			parts = append(parts, words.Thousands(n)+" "+string(s))
 		}
 	}
-	if len(parts) == 0 {
-		return "none"
-	}
-	return strings.Join(parts, ", ")
+	return console.OrNone(parts)
 }

@@ -26,7 +26,7 @@ func TestAnAuditWithManyFindingsFitsAPage(t *testing.T) {
 		Accepted: &audit.Acceptance{Reason: "closed", Until: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)}})
 	r.Unknown = []string{strings.Repeat("not seen ", 30)}
 	var out bytes.Buffer
-	if err := auditTable(console.Streams{Out: &out}, r, auditOptions{files: []string{"cluster.yaml"}}); err != nil {
+	if err := auditTable(console.Streams{Out: &out}, r, auditOptions{files: []string{"cluster.yaml"}}, ""); err != nil {
 		t.Fatal(err)
 	}
 	text := out.String()
@@ -36,7 +36,7 @@ func TestAnAuditWithManyFindingsFitsAPage(t *testing.T) {
 		}
 	}
 	findings, _, _ := strings.Cut(text, "\nWOULD A NEW")
-	if !strings.Contains(text, "MU310  accepted  none        no password (accepted until 2026-12-31: closed)") {
+	if !strings.Contains(text, "MU310  accepted  no password (accepted until 2026-12-31: closed)") {
 		t.Errorf("the accepted finding is missing:\n%s", text)
 	}
 	for what, want := range map[string]int{"Not ready to migrate: 1 blocker.": 1, "MU501  ": 1, "long-name-00,": 1, "with-a-long-name-39: same": 1, "fix: what to do": 1, "MU310": 0} {
@@ -44,7 +44,37 @@ func TestAnAuditWithManyFindingsFitsAPage(t *testing.T) {
 			t.Errorf("%q is there %d times; want %d:\n%s", what, got, want, findings)
 		}
 	}
-	if want := "WOULD A NEW NODE JOIN?   not in any group; 80 live nodes would not come back from a reboot"; !strings.Contains(text, want) {
+	if want := "WOULD A NEW NODE JOIN?   no, in every instance group; 80 running nodes would lose the API at a reboot"; !strings.Contains(text, want) {
 		t.Errorf("the page lacks %q:\n%s", want, text)
+	}
+}
+
+func TestAcceptedFindingsAreCountedApart(t *testing.T) {
+	r := audit.Report{Findings: []audit.Finding{{Severity: audit.High}, {Severity: audit.High, Accepted: &audit.Acceptance{}}, {Severity: audit.Low}}}
+	if got, want := countSeverities(r), "1 high, 1 low, 1 accepted"; got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+}
+
+func TestExitCodeWithoutABlockerIsExplained(t *testing.T) {
+	removed := func(id string) audit.Finding {
+		return audit.Finding{ID: id, Severity: audit.High, Blocks: audit.Nothing, GoneAfter: cluster.None}
+	}
+	remaining := audit.Finding{ID: "MU207", Severity: audit.High, Blocks: audit.Nothing, GoneAfter: audit.Stays}
+	blocker := audit.Finding{ID: "MU602", Severity: audit.High, Blocks: audit.ToHybrid, GoneAfter: audit.Stays}
+	for _, tt := range []struct {
+		failing []audit.Finding
+		want    string
+	}{
+		{nil, ""},
+		{[]audit.Finding{removed("MU310"), blocker}, ""},
+		{[]audit.Finding{removed("MU201"), removed("MU201")}, "The exit code is 3 because of MU201 (--fail-on high). It is not a blocker, and the migration removes it."},
+		{[]audit.Finding{remaining}, "The exit code is 3 because of MU207 (--fail-on high). It is not a blocker."},
+		{[]audit.Finding{removed("MU402"), removed("MU310")}, "The exit code is 3 because of MU310, MU402 (--fail-on high). These are not blockers, and the migration removes them."},
+		{[]audit.Finding{removed("MU310"), remaining}, "The exit code is 3 because of MU207, MU310 (--fail-on high). These are not blockers."},
+	} {
+		if got := explainExitCode(tt.failing, "high"); got != tt.want {
+			t.Errorf("got %q; want %q", got, tt.want)
+		}
 	}
 }

@@ -24,8 +24,8 @@ type Flags struct {
 // AddTo gives a command the flags.
 func (f *Flags) AddTo(cmd *cobra.Command) {
 	set := cmd.Flags()
-	set.BoolVar(&f.NoProbes, "no-probes", false, "resolve no name and connect to no server of the cluster from here")
-	set.StringVar(&f.Gossip, "gossip", "", "`file` with what muster gossip inspect -o json printed, or - for standard input")
+	set.BoolVar(&f.NoProbes, "no-probes", false, "skip the DNS lookups and TLS handshakes from this machine")
+	set.StringVar(&f.Gossip, "gossip", "", "`file` with the output of muster gossip inspect -o json, or - for standard input")
 	set.StringArrayVar(&f.Hosts, "hosts", nil, "`INSTANCE=FILE`: a copy of the /etc/hosts of the node with this instance ID; may be repeated")
 }
 
@@ -39,7 +39,7 @@ func (f Flags) Probe(ctx context.Context, s console.Streams, in *audit.Input) er
 		return nil
 	}
 	if console.IsTerminal(s.Err) {
-		fmt.Fprintf(s.Err, "muster: asking %s's servers for their certificates ...\n", in.Spec.Name)
+		fmt.Fprintf(s.Err, "muster: reading the serving certificates of %s ...\n", in.Spec.Name)
 	}
 	probing, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()

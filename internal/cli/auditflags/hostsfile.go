@@ -81,7 +81,7 @@ func checkOrigin(text []byte, id string, in *audit.Input) error {
 		for _, name := range fields[1:] {
 			host, _, _ := strings.Cut(name, ".")
 			if other := named[host]; err == nil && addr.IsLoopback() && other != "" && other != id {
-				return console.Usagef("--hosts %s: the file names its machine %s, which is instance %s; give each node its own file", id, name, other)
+				return console.Usagef("--hosts %s: the file has the hostname %s, which belongs to instance %s; copy each node's own /etc/hosts", id, name, other)
 			}
 			of, ok := strings.CutPrefix(strings.TrimSuffix(name, "."), "api.internal.")
 			switch {
@@ -93,7 +93,7 @@ func checkOrigin(text []byte, id string, in *audit.Input) error {
 		}
 	}
 	if foreign != "" && !ours {
-		return console.Usagef("--hosts %s: the file is of a node of cluster %s, and this is %s", id, foreign, in.Spec.Name)
+		return console.Usagef("--hosts %s: the file is from a node of cluster %s, not %s", id, foreign, in.Spec.Name)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-var errNoPeers = errors.New("it names no cluster and no peer that was asked")
+var errNoPeers = errors.New("the cluster name or the list of peers is missing")
 
 // NodeFiles is what an audit is given of things that only nodes see.
 type NodeFiles struct {
@@ -30,10 +30,10 @@ func (f Flags) ReadNodeFiles(ctx context.Context, s console.Streams) (n NodeFile
 	if f.Gossip != "" {
 		data, err := s.ReadText(ctx, f.Gossip)
 		if err != nil {
-			return n, console.Usagef("cannot read what the overlay carries: %w", err)
+			return n, console.Usagef("cannot read the file of --gossip: %w", err)
 		}
 		if n.cluster, n.overlay, err = parseInspection(data); err != nil {
-			return n, console.Usagef("%s is not what muster gossip inspect -o json prints: %w", console.InputName(f.Gossip), err)
+			return n, console.Usagef("%s is not the output of muster gossip inspect -o json: %w", console.InputName(f.Gossip), err)
 		}
 	}
 	for _, arg := range f.Hosts {
@@ -49,7 +49,7 @@ func (f Flags) ReadNodeFiles(ctx context.Context, s console.Streams) (n NodeFile
 			return n, console.Usagef("cannot read the hosts file of %s: %w", instance, err)
 		}
 		if !isHostsFile(data) {
-			return n, console.Usagef("--hosts %s: %s is no hosts file: no line has an address and a name; copy the node's /etc/hosts again", instance, console.InputName(file))
+			return n, console.Usagef("--hosts %s: %s is not a hosts file: no line has an address and a name; copy the node's /etc/hosts again", instance, console.InputName(file))
 		}
 		if n.hosts == nil {
 			n.hosts = make(map[string][]byte)
@@ -87,7 +87,7 @@ func parseInspection(data []byte) (cluster string, overlay map[string][]netip.Ad
 // AddTo adds what was read to the input of the cluster that it must be about.
 func (n NodeFiles) AddTo(in *audit.Input) error {
 	if n.cluster != "" && n.cluster != in.Spec.Name {
-		return console.Usagef("--gossip is about cluster %s, and this is %s", n.cluster, in.Spec.Name)
+		return console.Usagef("--gossip: the file is from cluster %s, not %s", n.cluster, in.Spec.Name)
 	}
 	in.Overlay = n.overlay
 	for _, id := range slices.Sorted(maps.Keys(n.hosts)) {

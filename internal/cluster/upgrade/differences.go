@@ -60,7 +60,7 @@ var since136 = []difference{
 	{
 		id: "file-addon", since: cluster.Release136, kind: Refused, find: inEachItem("addons", fileAddon),
 		why:    "refuses file:// add-on manifests",
-		fix:    "remove the entry, which leaves the add-on running; to have kOps go on updating it, copy its files to the state store and list that URL instead",
+		fix:    "remove the entry, which leaves the add-on running; to have kOps keep updating it, copy its files to the state store and list that URL instead",
 		source: "v1.36.2:pkg/apis/kops/validation/validation.go:184",
 	},
 	{
@@ -71,7 +71,7 @@ var since136 = []difference{
 	},
 	{
 		id: "calico-bpf", since: cluster.Release136, kind: Refused, find: calicoBPFWithKubeProxy,
-		why: "refuses kube-proxy beside Calico's eBPF mode (spec.networking.calico.bpfEnabled)",
+		why: "refuses kube-proxy together with Calico's eBPF mode (spec.networking.calico.bpfEnabled)",
 		fix: "set it to false, so that Calico alone implements Services", roll: true,
 		source: "v1.36.2:pkg/apis/kops/validation/validation.go:1704",
 	},
@@ -102,7 +102,7 @@ var since136 = []difference{
 	{
 		id: "karpenter-static-gate", since: cluster.Release136, kind: Refused, find: inEachKarpenterGroup(staticWithoutGate),
 		why:    "refuses minSize for a Karpenter group unless spec.karpenter.featureGates has StaticCapacity=true",
-		fix:    "remove it, so that Karpenter goes on scaling the group",
+		fix:    "remove it, so that Karpenter keeps scaling the group",
 		source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:349",
 	},
 	{
@@ -126,7 +126,7 @@ var since136 = []difference{
 	{
 		id: "containerd-group-version", since: cluster.Release136, last: cluster.Release136, kind: Breaks, find: inEachGroup(groupAheadOfContainerd),
 		why:    "writes a configuration for this version but installs the cluster's containerd 1, which cannot read it",
-		fix:    "remove it: it never chose the version that is installed",
+		fix:    "remove it: this field never determined which version is installed",
 		source: "v1.36.2:nodeup/pkg/model/containerd.go:501",
 	},
 	{
@@ -180,7 +180,7 @@ var since136 = []difference{
 	{
 		id: "mirror-path", since: cluster.Release136, last: cluster.Release136, kind: Changes, find: mirrorsWithPath,
 		why:    "makes containerd append /v2 to a mirror's path, so that pulls miss the mirror and go to the registry itself",
-		fix:    "if nodes cannot reach the registry, write its hosts.toml with override_path by spec.fileAssets instead",
+		fix:    "if nodes cannot reach the registry, write its hosts.toml with override_path through spec.fileAssets instead",
 		source: "v1.36.2:nodeup/pkg/model/containerd.go:758",
 	},
 	{

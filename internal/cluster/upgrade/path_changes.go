@@ -133,7 +133,7 @@ var changedBehaviour = markOnce([]pathChange{
 	{kops: 24, when: withoutNFSPackage, source: notesOf + "1.24-NOTES.md:36",
 		text: "If pods mount NFS volumes, add nfs-common or nfs-utils to spec.packages of their instance groups: kOps no longer installs it."},
 	{kops: 26, when: terminationHandlerByDefault, source: notesOf + "1.26-NOTES.md:36",
-		text: "Set FIELD to false to keep the node termination handler's mode: the default becomes Queue Processor."},
+		text: "Set FIELD to false to keep the node termination handler's mode: the default becomes the mode with an SQS queue."},
 	{kubernetes: 27, when: defaultInstanceMetadata, source: notesOf + "1.27-NOTES.md:16",
 		text: "If pods use the node's IAM role, set spec.instanceMetadata of the instance groups: the default becomes IMDSv2 with a hop limit of 1."},
 	{kops: 29, when: networkLoadBalancer, source: notesOf + "1.29-NOTES.md:12",

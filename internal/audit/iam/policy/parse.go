@@ -48,7 +48,7 @@ func Parse(file string, data []byte) (p Policy, err error) {
 	}
 	after := r.next()
 	if _, err := r.dec.Token(); !errors.Is(err, io.EOF) {
-		return p, r.at(after, "something follows the document; keep one document a file")
+		return p, r.at(after, "unexpected text after the policy; put one policy in each file")
 	}
 	return p, nil
 }
@@ -105,7 +105,7 @@ func (r *reader) object(what string, fold bool, member func(name string, at int)
 		return err
 	}
 	if t != json.Delim('{') {
-		return r.at(start, "%s is no object", what)
+		return r.at(start, "%s is not an object", what)
 	}
 	seen := map[string]bool{}
 	for r.dec.More() {
@@ -139,7 +139,7 @@ func (r *reader) policy(outermost bool) (p Policy, err error) {
 		case "Version":
 			p.Version, err = r.text("Version")
 			if err == nil && p.Version != Version2012 && p.Version != "2008-10-17" {
-				err = r.at(at, "Version is %q; AWS knows 2012-10-17 and 2008-10-17", p.Version)
+				err = r.at(at, "Version is %q; AWS accepts 2012-10-17 and 2008-10-17", p.Version)
 			}
 			return err
 		case "Id":
@@ -231,7 +231,7 @@ func (r *reader) statement() (s Statement, err error) {
 			var text string
 			text, err = r.text(name)
 			if s.Effect = Effect(text); err == nil && s.Effect != Allow && s.Effect != Deny {
-				err = r.at(at, "Effect is %q; it is Allow or Deny", text)
+				err = r.at(at, "Effect is %q; want Allow or Deny", text)
 			}
 		case "Action", "NotAction":
 			err = r.selector(&s.Action, name, at)
@@ -286,7 +286,7 @@ func (r *reader) text(what string) (string, error) {
 	}
 	s, ok := t.(string)
 	if !ok {
-		return "", r.at(at, "%s is no text", what)
+		return "", r.at(at, "%s is not a string", what)
 	}
 	return s, nil
 }
@@ -323,7 +323,7 @@ func (r *reader) value(what string, t json.Token, at int, scalars bool) (string,
 	switch v := t.(type) {
 	case string:
 		if v == "" && !scalars {
-			return "", r.at(at, "%s is an empty text", what)
+			return "", r.at(at, "%s is an empty string", what)
 		}
 		return v, nil
 	case bool:
@@ -335,5 +335,5 @@ func (r *reader) value(what string, t json.Token, at int, scalars bool) (string,
 			return v.String(), nil
 		}
 	}
-	return "", r.at(at, "%s is neither a text nor a list of texts", what)
+	return "", r.at(at, "%s is neither a string nor a list of strings", what)
 }

@@ -18,8 +18,8 @@ const (
 
 // doubtful says what separates a reading from the documented one.
 var doubtful = map[reading]string{
-	within:    "whether a * that ends a segment of an ARN reaches over the colon",
-	simulated: "whether a wildcard within a segment of an ARN reaches over a colon",
+	within:    "whether a * that ends a segment of an ARN also matches the colon",
+	simulated: "whether a wildcard within a segment of an ARN also matches a colon",
 }
 
 // ambiguous reports whether the readings differ on a resource of some policies: on an ARN with wildcards other than one at
