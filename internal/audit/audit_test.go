@@ -344,12 +344,12 @@ func TestAnAcceptedFindingStaysAndDoesNotCount(t *testing.T) {
 
 func TestReadAcceptancesRefusesWhatNobodyCouldMean(t *testing.T) {
 	tests := []struct{ name, data, want string }{
-		{"no yaml", "accept: [", "read acceptances"},
-		{"a second document", "accept: []\n---\naccept: []\n", "line 3: a second document; a file of acceptances is one"},
+		{"no yaml", "accept: [", "read the accepted findings"},
+		{"a second document", "accept: []\n---\naccept: []\n", "line 3: a second document; a file of accepted findings is one"},
 		{"unknown field", "accept:\n- {id: MU310, reasn: x}\n", "reasn"},
-		{"unknown id", "accept:\n- {id: MU999, reason: x, until: 2027-01-01}\n", "acceptance 1 (MU999): no finding has this id"},
-		{"no reason", "accept:\n- {id: MU310, until: 2027-01-01}\n", "acceptance 1 (MU310): has no reason"},
-		{"no end", "accept:\n- {id: MU310, reason: x}\n", `until is ""; give a last day`},
+		{"unknown id", "accept:\n- {id: MU999, reason: x, until: 2027-01-01}\n", "entry 1 (MU999): no finding has this ID"},
+		{"no reason", "accept:\n- {id: MU310, until: 2027-01-01}\n", "entry 1 (MU310): reason is missing"},
+		{"no end", "accept:\n- {id: MU310, reason: x}\n", `until is ""; give the last valid day`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -15,11 +15,11 @@ import (
 
 func TestAKopsThatIsNotKnownIsJudgedByTheNearestThatIs(t *testing.T) {
 	tests := []struct{ version, observed string }{
-		{"1.30.4", `kOps version "1.30.4"; judged by the rules of 1.34`},
-		{"v1.39.0-beta.1", `kOps version "v1.39.0-beta.1"; judged by the rules of 1.37`},
-		{"1.99999999999999999999", `kOps version "1.99999999999999999999"; judged by the rules of 1.35`},
-		{"main", `kOps version "main"; judged by the rules of 1.35`},
-		{"", "kOps version not known"},
+		{"1.30.4", `the kOps version "1.30.4" is not one that Muster knows; the audit applies the rules of kOps 1.34`},
+		{"v1.39.0-beta.1", `the kOps version "v1.39.0-beta.1" is not one that Muster knows; the audit applies the rules of kOps 1.37`},
+		{"1.99999999999999999999", `the kOps version "1.99999999999999999999" is not one that Muster knows; the audit applies the rules of kOps 1.35`},
+		{"main", `the kOps version "main" is not one that Muster knows; the audit applies the rules of kOps 1.35`},
+		{"", "the kOps version is unknown"},
 	}
 	for _, tt := range tests {
 		in := healthy()
@@ -50,7 +50,7 @@ func TestWhatTheNetworkOfPodsNeedsIsNoFault(t *testing.T) {
 			"ec2:DescribeInstances","ec2:DescribeInstanceTypes","ec2:DescribeNetworkInterfaces","ec2:DescribeSubnets","ec2:DescribeTags","ec2:DetachNetworkInterface",
 			"ec2:ModifyNetworkInterfaceAttribute","ec2:UnassignPrivateIpAddresses"]}]}`}
 	r := Run(in, nil)
-	if got := outlooks(r); !slices.Equal(got, []string{"MU201 nothing stays"}) || r.Findings[0].Severity != Info || !strings.Contains(r.Findings[0].Observed, "Amazon VPC CNI needs it") {
+	if got := outlooks(r); !slices.Equal(got, []string{"MU201 nothing stays"}) || r.Findings[0].Severity != Info || !strings.Contains(r.Findings[0].Observed, "Amazon VPC CNI requires") {
 		t.Errorf("findings %v, %+v; want one, for information", got, r.Findings)
 	}
 }
@@ -133,15 +133,15 @@ func TestAHostsFileClearsItsOwnNodeOnly(t *testing.T) {
 		t.Errorf("all files read, and not seen is %q", got)
 	}
 	delete(in.Hosts, "i-1")
-	if diff := cmp.Diff([]string{"the hosts blocks of 1 of 3 nodes: --hosts takes copies of the files"}, Run(in, nil).Unknown); diff != "" {
+	if diff := cmp.Diff([]string{"/etc/hosts of 1 of 3 nodes: pass copies of the files with --hosts"}, Run(in, nil).Unknown); diff != "" {
 		t.Errorf("not seen (-want +got):\n%s", diff)
 	}
 }
 
 func TestALostNodeIsAHighFinding(t *testing.T) {
 	for want, file := range map[string]HostsFile{
-		"the hosts file has no address for api.internal." + name:                                                                      {},
-		`no resolver understands "10.0.0.10:443 api.internal.` + name + `", the line for api.internal.` + name + " in the hosts file": {Malformed: "10.0.0.10:443 api.internal." + name},
+		"/etc/hosts has no address for api.internal." + name:                                                                      {},
+		`the line "10.0.0.10:443 api.internal.` + name + `" for api.internal.` + name + " in /etc/hosts is malformed": {Malformed: "10.0.0.10:443 api.internal." + name},
 	} {
 		in := healthy()
 		gossiping(&in)
@@ -214,7 +214,7 @@ func TestAnOverlayWithoutTheAPILetsNoWorkerJoin(t *testing.T) {
 		in := healthy()
 		gossiping(&in)
 		in.Overlay = tt.overlay
-		if found := Run(in, nil).NodesAtRisk(); (len(found) == 0) != tt.joins || !tt.joins && !strings.Contains(found[0].Observed, "the overlay has no address") {
+		if found := Run(in, nil).NodesAtRisk(); (len(found) == 0) != tt.joins || !tt.joins && !strings.Contains(found[0].Observed, "gossip has no API server address") {
 			t.Errorf("%s: got %+v; want workers that join: %v", what, found, tt.joins)
 		}
 	}

@@ -189,7 +189,7 @@ func TestWouldANewWorkerJoin(t *testing.T) {
 		{"gossip on Hetzner with a token for something else", both(gossiping, func(in *Input) {
 			in.Spec.Cloud, nodes(in).Template.Boot.Credentials = cluster.Hetzner, []string{"S3_SECRET_ACCESS_KEY"}
 		}), DoesNotJoin, LinkPermissions},
-		{"the cloud was not looked at", func(in *Input) { in.Cloud = nil }, Unknown, ""},
+		{"the cloud was not read", func(in *Input) { in.Cloud = nil }, Unknown, ""},
 		{"the cloud has no such group", func(in *Input) { in.Cloud.Groups = in.Cloud.Groups[:1] }, Unknown, ""},
 	}
 	for _, tt := range tests {
@@ -306,12 +306,12 @@ func TestReadyForSaysWhatTheReleaseMakesOfTheCluster(t *testing.T) {
 		release cluster.Release
 		want    string
 	}{
-		{"a network load balancer", gossiping, cluster.Release136, "hybrid, not by a plain update"},
-		{"a classic load balancer", classical, cluster.Release136, "gossip still, since its load balancer is a classic one: nothing changes for workers"},
-		{"no load balancer", both(gossiping, func(in *Input) { in.Spec.API.LoadBalancer = nil }), cluster.Release136, "gossip still, since it has no load balancer, which"},
-		{"gossip for 1.37", classical, cluster.Release137, "nothing: it refuses the cluster"},
-		{"None for 1.37", func(*Input) {}, cluster.Release137, "none still"},
-		{"None that no update has applied", both(gossiping, ahead), cluster.Release136, "none, as its spec says: the update begins the move"},
+		{"a network load balancer", gossiping, cluster.Release136, "hybrid; to get there safely"},
+		{"a classic load balancer", classical, cluster.Release136, "still gossip, because hybrid and None need an NLB"},
+		{"no load balancer", both(gossiping, func(in *Input) { in.Spec.API.LoadBalancer = nil }), cluster.Release136, "still gossip, because the cluster has no load balancer"},
+		{"gossip for 1.37", classical, cluster.Release137, "unchanged, because kOps refuses the cluster"},
+		{"None for 1.37", func(*Input) {}, cluster.Release137, "still None"},
+		{"None that no update has applied", both(gossiping, ahead), cluster.Release136, "None, as in the spec; the update would start the migration"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			in := healthy()
@@ -350,7 +350,7 @@ func TestReadyFor(t *testing.T) {
 			nodes(in).Instances = nil
 		}, cluster.Release137, false},
 		{"a worker that would not join", func(in *Input) { nodes(in).Template.Boot.CA = "" }, cluster.Release137, false},
-		{"the cloud was not looked at", func(in *Input) { in.Cloud = nil }, cluster.Release137, false},
+		{"the cloud was not read", func(in *Input) { in.Cloud = nil }, cluster.Release137, false},
 		{"back to where it came from", func(in *Input) { in.Version = "1.37.0" }, cluster.Release136, false},
 	}
 	for _, tt := range tests {
@@ -375,13 +375,13 @@ func TestADeadFirstAddressIsADelayUnlessTheBoothookProbes(t *testing.T) {
 			b.Listed, b.ProbesList = true, probes
 		}
 	}
-	const dead, alive, delay = "10.0.0.99", "10.0.0.250", "a new node can wait several minutes for the first address, 10.0.0.99"
+	const dead, alive, delay = "10.0.0.99", "10.0.0.250", "a new node may wait several minutes for the first address, 10.0.0.99"
 	for _, tt := range []struct {
 		name string
 		boot func(*cloud.BootConfig)
 		want string // "" for no delay
 	}{
-		{"a released boothook", list(false, dead, alive), delay + ", since the boothook of an earlier release"},
+		{"a released boothook", list(false, dead, alive), delay + ", to time out, since the boothook of an earlier Muster release"},
 		{"a boothook that probes", list(true, dead, alive), ""},
 		{"the second address is dead", list(false, alive, dead), ""},
 		{"a load balancer and kOps 1.37", func(b *cloud.BootConfig) {
@@ -391,7 +391,7 @@ func TestADeadFirstAddressIsADelayUnlessTheBoothookProbes(t *testing.T) {
 		in := healthy()
 		tt.boot(nodes(&in).Template.Boot)
 		v := groupNamed(t, Run(in, nil), workers)
-		if got := v.Deciding(); v.Joinable != Joins || !strings.Contains(got, tt.want) || tt.want == "" && strings.Contains(got, "can wait") {
+		if got := v.Deciding(); v.Joinable != Joins || !strings.Contains(got, tt.want) || tt.want == "" && strings.Contains(got, "may wait") {
 			t.Errorf("%s: %s, %q; want that it joins, and %q", tt.name, v.Joinable, got, tt.want)
 		}
 	}

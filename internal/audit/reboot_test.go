@@ -33,35 +33,35 @@ func TestARebootIsJudgedByWhatIsOnDisk(t *testing.T) {
 		says     string   // in the first of them
 	}{
 		{"the file is kept", func(*Input) {}, nil, nil, ""},
-		{"the file is rewritten", image(debian11), []string{"current does-not-join"}, []string{"MU506"}, "image " + debian11},
+		{"the file is rewritten", image(debian11), []string{"up-to-date does-not-join"}, []string{"MU506"}, "image " + debian11},
 		{"protokube writes it again", both(gossiping, image(debian11)), nil, []string{"MU506"}, ""},
 		{"muster-agent writes it again", both(image(debian11), func(in *Input) { in.Manifest.Agents = []string{workers} }), nil, nil, ""},
 		{"a boothook preserves it", both(image(debian11), hookInSpec, func(in *Input) { nodes(in).Template.Boot.PreservesHosts = true }), nil, nil, ""},
-		{"the boothook is in the spec only", both(image(debian11), hookInSpec), []string{"current does-not-join"}, []string{"MU503"}, "drops api.internal"},
+		{"the boothook is in the spec only", both(image(debian11), hookInSpec), []string{"up-to-date does-not-join"}, []string{"MU503"}, "removes api.internal"},
 		{"user-data asks for a rewrite", func(in *Input) {
 			in.Spec.Groups[1].Hosts, nodes(in).Template.Boot.Hosts = cloudinit.Rewritten, cloudinit.Rewritten
-		}, []string{"current does-not-join"}, []string{"MU506"}, "user-data"},
-		{"a node's log shows a rewrite", both(image(custom), logged(cloudinit.Rewritten)), []string{"current does-not-join"}, []string{"MU506"}, "the log"},
+		}, []string{"up-to-date does-not-join"}, []string{"MU506"}, "user-data"},
+		{"a node's log shows a rewrite", both(image(custom), logged(cloudinit.Rewritten)), []string{"up-to-date does-not-join"}, []string{"MU506"}, "the log"},
 		{"a copy of the file shows a rewrite", func(in *Input) {
 			f := in.Hosts["i-2"]
 			f.AtBoot = cloudinit.Rewritten
 			in.Hosts["i-2"] = f
-		}, []string{"current does-not-join"}, []string{"MU506"}, "the hosts file of i-2"},
-		{"nodeup refuses a newer configuration", newer, []string{"older joins"}, nil, ""},
+		}, []string{"up-to-date does-not-join"}, []string{"MU506"}, "/etc/hosts of i-2"},
+		{"nodeup refuses a newer configuration", newer, []string{"outdated joins"}, nil, ""},
 		{"kops-controller is down", both(newer, func(in *Input) {
 			in.Cloud.LoadBalancers[0].Listeners[1].Targets[0].Health = cloud.TargetUnhealthy
-		}), []string{"older joins"}, nil, ""},
+		}), []string{"outdated joins"}, nil, ""},
 		{"the API is down", both(newer, func(in *Input) {
 			in.Cloud.LoadBalancers[0].Listeners[0].Targets[0].Health = cloud.TargetUnhealthy
-		}), []string{"older does-not-join"}, []string{"MU503"}, LinkAPI},
-		{"an unknown image", both(newer, image(custom)), []string{"older unknown"}, []string{"MU504"}, "is not recognized"},
-		{"an unknown image whose log was read", both(newer, image(custom), logged(cloudinit.Kept)), []string{"older joins"}, nil, ""},
-		{"protokube is denied, the file is kept", denied, []string{"older joins"}, []string{"MU503"}, "never changes again"},
+		}), []string{"outdated does-not-join"}, []string{"MU503"}, LinkAPI},
+		{"an unknown image", both(newer, image(custom)), []string{"outdated unknown"}, []string{"MU504"}, "is not recognized"},
+		{"an unknown image whose log was read", both(newer, image(custom), logged(cloudinit.Kept)), []string{"outdated joins"}, nil, ""},
+		{"protokube is denied, the file is kept", denied, []string{"outdated joins"}, []string{"MU503"}, "would no longer be updated"},
 		{"protokube is denied, the file is rewritten", both(denied, image(debian11)),
-			[]string{"older does-not-join", "current does-not-join"}, []string{"MU503", "MU506"}, "drops the hosts block"},
+			[]string{"outdated does-not-join", "up-to-date does-not-join"}, []string{"MU503", "MU506"}, "removes api.internal from /etc/hosts"},
 		{"only nodeup is denied", both(gossiping, old, func(in *Input) {
 			in.Cloud.Roles[1].Policies[workersRole] = strings.Replace(gossipPolicy, `"kms:GenerateRandom",`, "", 1)
-		}), []string{"older joins"}, nil, ""},
+		}), []string{"outdated joins"}, nil, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			in := healthy()

@@ -34,7 +34,7 @@ func TestVerdictsOnRealClusters(t *testing.T) {
 				"MU310 nothing none", "MU311 nothing none", "MU324 nothing none", "MU402 nothing none", "MU601 nothing none"}},
 		{"gossip-1.35-no-lb", Joins, cloud.BootGossip, "",
 			[]string{"MU101 kOps 1.37 none", "MU201 nothing none", "MU202 nothing none", "MU205 nothing none",
-				"MU310 nothing none", "MU311 nothing none", "MU324 nothing none", "MU402 nothing none", "MU602 to hybrid stays", "MU603 nothing stays"}},
+				"MU310 nothing none", "MU311 nothing none", "MU324 nothing none", "MU402 nothing none", "MU602 the migration stays", "MU603 nothing stays"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.sample, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestFindingsOfARealClusterAreGoneAfterTheirTopology(t *testing.T) {
 func TestAPermissionThatNodesNeedIsNotCalledUnneeded(t *testing.T) {
 	r := Run(sample(t, "gossip-1.35"), nil)
 	f := r.Findings[slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == "MU202" })]
-	unneeded, wider, _ := strings.Cut(f.Observed, "wider than needed")
+	unneeded, wider, _ := strings.Cut(f.Observed, "needed, but on fewer resources")
 	if strings.Contains(unneeded, "s3:Get*") || !strings.Contains(wider, "s3:Get*") {
 		t.Errorf("MU202 says %q; workers that gossip do not boot without s3:Get*", f.Observed)
 	}

@@ -30,7 +30,7 @@ func TestASuccessorIsCheckedAgainstItsOwnNodeup(t *testing.T) {
 			in.Cloud.Roles = in.Cloud.Roles[1:]
 			in.Cloud.Gaps = []cloud.Gap{{What: cloud.GapPermissions, Subject: "masters", Why: "NoSuchEntity", Absent: true}}
 		}, "instance profile masters"},
-		"another node configuration": {func(in *Input) { in.Store.NodeConfigs[masters] = NodeConfig{Hash: "y"} }, "the template pins x"},
+		"another node configuration": {func(in *Input) { in.Store.NodeConfigs[masters] = NodeConfig{Hash: "y"} }, "the launch template expects x"},
 	} {
 		in := healthy()
 		tc.change(&in)

@@ -42,11 +42,11 @@ func TestAServedCertificateIsJudgedAsANodeWould(t *testing.T) {
 		want     State
 		says     string
 	}{
-		{"valid", ca, time.Hour, Holds, "carries"},
-		{"while the CA is rotated", other + ca, time.Hour, Holds, "carries"},
+		{"valid", ca, time.Hour, Holds, "is valid for"},
+		{"while the CA is rotated", other + ca, time.Hour, Holds, "is valid for"},
 		{"expired", ca, 25 * time.Hour, Broken, "expired at 2026-12-02T12:00:00Z"},
-		{"issued by a clock that is ahead", ca, -time.Hour, Broken, "clock is wrong"},
-		{"of another CA", other, time.Hour, Broken, "no valid CA"},
+		{"issued by a clock that is ahead", ca, -time.Hour, Broken, "check the clocks"},
+		{"of another CA", other, time.Hour, Broken, "not signed by a valid CA"},
 	} {
 		in := healthy()
 		in.Now, nodes(&in).Template.Boot.CA = now.Add(tt.later), tt.ca

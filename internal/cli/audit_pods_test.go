@@ -52,7 +52,7 @@ func TestAuditLooksAtPodsThroughTheAPI(t *testing.T) {
 	if _, out, errs := audit("--kubeconfig", kubeconfig); !strings.Contains(out, "[MU325]") || !strings.Contains(out, "mon/DaemonSet agent") {
 		t.Errorf("no MU325 for the agent:\n%s%s", out, errs)
 	}
-	if _, out, _ := audit(); !strings.Contains(out, "with --kubeconfig or --context") || strings.Contains(out, "[MU325]") {
+	if _, out, _ := audit(); !strings.Contains(out, "DNS annotations: pass --kubeconfig or --context") || strings.Contains(out, "[MU325]") {
 		t.Errorf("without a kubeconfig the pods are not listed as not seen:\n%s", out)
 	}
 	denied = true

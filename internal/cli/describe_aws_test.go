@@ -104,10 +104,10 @@ func TestAWSDescribeSamples(t *testing.T) {
 		"gossip-1.35":            {"gossip", "network API", 3, 3, "gossip", "gossip", 0, 0, "broad", ""},
 		"gossip-1.35-classic-lb": {"gossip", "classic API", 3, 2, "gossip", "gossip", 0, 0, "broad", ""},
 		"gossip-1.35-no-lb": {"gossip", "", 1, 2, "gossip", "gossip", 0, 0, "broad",
-			"no load balancer: workers cannot leave gossip before there is one, or a list of addresses"},
+			"no load balancer: to migrate, plan with --create-balancer or --endpoints list"},
 		"hybrid-1.36": {"hybrid", "network API kops-controller", 3, 3, "addresses", "gossip", 3, 3, "narrow", ""},
 		"hybrid-1.36-empty-endpoints": {"hybrid", "network API kops-controller", 3, 3, "name", "gossip", 0, 1, "narrow",
-			"nodes-us-east-1a: no new node can join: endpoints: no address, only the name kops-controller.internal.atlas.k8s.local, which nothing resolves for a node that is new"},
+			"nodes-us-east-1a: no new node can join: endpoints: the user data has no API address, only the name kops-controller.internal.atlas.k8s.local, which a new node cannot resolve"},
 		"none-1.36": {"none", "network API kops-controller", 3, 3, "addresses", "addresses", 3, 3, "narrow", ""},
 	}
 	for _, name := range names {

@@ -80,7 +80,7 @@ func TestALoadBalancerAsideIsShownAndNotJudged(t *testing.T) {
 	lb.Aside, lb.Listeners[0].Targets[0].Health = true, cloud.TargetUnhealthy
 	d := describe.Describe(f)
 	said := strings.Join(d.Attention, "\n")
-	if strings.Contains(said, "api-lyra") || !strings.Contains(said, "no load balancer: workers cannot leave gossip") {
+	if strings.Contains(said, "api-lyra") || !strings.Contains(said, "no load balancer: to migrate") {
 		t.Errorf("attention: %s", said)
 	}
 	if len(d.LoadBalancers) != 1 || !d.LoadBalancers[0].Aside {
@@ -154,7 +154,7 @@ func TestDescribeSaysHowItDecided(t *testing.T) {
 			f.Seen.Groups[1].Template.Boot = &cloud.BootConfig{Group: "nodes-a", Role: cluster.RoleNode, ConfigBase: "s3://state/lyra.k8s.local", KopsVersion: "1.35.2"}
 		}, "gossip", "templates of kOps 1.35.2"},
 		"templates stand in for the version": {func(f *describe.Facts) { f.KopsVersion = "" }, "hybrid", "templates of kOps 1.36.2"},
-		"without any version it is unknown":  {func(f *describe.Facts) { f.KopsVersion, f.Seen = "", nil }, "unknown", "gossip under kOps 1.35, hybrid under 1.36"},
+		"without any version it is unknown":  {func(f *describe.Facts) { f.KopsVersion, f.Seen = "", nil }, "unknown", "gossip with kOps 1.35, hybrid with kOps 1.36"},
 		"where all versions agree none is needed": {func(f *describe.Facts) {
 			f.KopsVersion, f.Seen, f.NodeConfigs, f.Spec.DNSType = "", nil, nil, cluster.DNSNone
 		}, "none", "dns.type None"},
@@ -182,23 +182,23 @@ func TestWhereABootPathLeads(t *testing.T) {
 	}{
 		"a name that nothing resolves": {func(f *describe.Facts) {
 			worker(f).Servers = []string{"https://kops-controller.internal.lyra.k8s.local:3988/"}
-		}, 1, cloud.BootName, "nothing resolves", ""},
+		}, 1, cloud.BootName, "cannot resolve", ""},
 		"a name in hosted DNS": {func(f *describe.Facts) {
 			f.Spec.Name = "lyra.example.com"
 			worker(f).Servers = []string{"https://kops-controller.internal.lyra.example.com:3988/"}
 		}, 1, cloud.BootName, "hosted DNS", ""},
 		"an address of nothing": {func(f *describe.Facts) { worker(f).Servers = []string{"https://10.9.9.9:3988/"} }, 1,
-			cloud.BootAddresses, "nothing that was seen", ""},
+			cloud.BootAddresses, "(stale)", ""},
 		"an address of nothing beside the load balancer's": {func(f *describe.Facts) {
 			worker(f).Servers = []string{"https://10.9.0.250:3988/", "https://10.9.9.9:3988/"}
-		}, 1, cloud.BootAddresses, "(load balancer; 10.9.9.9 of nothing that was seen)", "leads also to 10.9.9.9, of nothing that was seen"},
+		}, 1, cloud.BootAddresses, "(load balancer; stale: 10.9.9.9)", "no load balancer or control-plane node has: 10.9.9.9"},
 		"addresses of both": {func(f *describe.Facts) {
 			worker(f).Servers = []string{"https://10.9.0.1:3988/", "https://10.9.0.250:3988/"}
 		}, 1, cloud.BootAddresses, "(load balancer, control-plane nodes)", ""},
 		"an address while instances were not read": {func(f *describe.Facts) {
 			worker(f).Servers = []string{"https://10.9.9.9:3988/"}
 			f.Seen.Gaps = []cloud.Gap{{What: "instances", Why: "denied"}}
-		}, 1, cloud.BootAddresses, "was not seen", ""},
+		}, 1, cloud.BootAddresses, "owner unknown", ""},
 		"a name outside the cluster": {func(f *describe.Facts) {
 			worker(f).Servers = []string{"https://lb.example.com:3988/"}
 		}, 1, cloud.BootName, "lb.example.com, which was not looked up", ""},
@@ -208,17 +208,17 @@ func TestWhereABootPathLeads(t *testing.T) {
 		"an address while the balancer's were not read": {func(f *describe.Facts) {
 			worker(f).Servers = []string{"https://10.9.9.9:3988/"}
 			f.Seen.Gaps = []cloud.Gap{{What: "addresses", Subject: "api-lyra", Why: "denied"}}
-		}, 1, cloud.BootAddresses, "was not seen", ""},
+		}, 1, cloud.BootAddresses, "owner unknown", ""},
 		"control-plane nodes": {func(f *describe.Facts) { worker(f).Servers = []string{"https://10.9.0.1:3988/"} }, 1,
 			cloud.BootAddresses, "control-plane nodes", ""},
 		"gossip, although it is hybrid": {func(f *describe.Facts) {
 			f.Seen.Groups[1].Instances[1].Boot = &cloud.BootConfig{Servers: worker(f).Servers}
 			worker(f).Servers, worker(f).ConfigBase = nil, "s3://state/lyra.k8s.local"
-		}, 1, cloud.BootGossip, "then gossip", "boots as an old one"},
+		}, 1, cloud.BootGossip, "then joins the gossip mesh", "new nodes use gossip too"},
 		"a control plane that does not gossip": {func(f *describe.Facts) {
 			f.NodeConfigs["control-plane-a"] = describe.NodeConfig{Hash: "aGFzaA=="}
 		}, 0, cloud.BootAddresses, "127.0.0.1", ""},
-		"a control plane that gossips still, though its spec says None": {func(f *describe.Facts) { f.Spec.DNSType = cluster.DNSNone }, 0, cloud.BootGossip, "then gossip", ""},
+		"a control plane that gossips still, though its spec says None": {func(f *describe.Facts) { f.Spec.DNSType = cluster.DNSNone }, 0, cloud.BootGossip, "then joins the gossip mesh", ""},
 		"a control plane of None whose configuration nobody read": {func(f *describe.Facts) {
 			f.Spec.DNSType, f.NodeConfigs = cluster.DNSNone, nil
 		}, 0, cloud.BootAddresses, "127.0.0.1", ""},
@@ -258,7 +258,7 @@ func TestAGroupThatTheCloudLacksIsUnknown(t *testing.T) {
 	f := facts()
 	f.Seen.Groups = f.Seen.Groups[:1]
 	d := describe.Describe(f)
-	gap := cloud.Gap{What: "group", Subject: "nodes-a", Why: "the spec has it, the cloud does not show it"}
+	gap := cloud.Gap{What: "group", Subject: "nodes-a", Why: "it is in the spec, but was not found in the cloud"}
 	if len(d.Groups) != 2 || d.Groups[1].BootPath != cloud.BootUnknown || !slices.Contains(d.Unknown, gap) {
 		t.Errorf("groups %+v, unknown %+v", d.Groups, d.Unknown)
 	}
@@ -346,7 +346,7 @@ func TestTargetsOfUnknownHealthAreNotCalledUnhealthy(t *testing.T) {
 func TestAListenerThatEndsTLSNeedsAttention(t *testing.T) {
 	f := facts()
 	f.Seen.LoadBalancers[0].Listeners[0].Protocol = "TLS"
-	want := "load balancer api-lyra: port 443 ends TLS with a certificate that nodes reject: no worker can join through it"
+	want := "load balancer api-lyra: port 443 terminates TLS with a certificate that nodes reject, so no worker can join through it"
 	if d := describe.Describe(f); !slices.Contains(d.Attention, want) || !d.LoadBalancers[0].Listeners[0].EndsTLS {
 		t.Errorf("attention %q; want %q", d.Attention, want)
 	}
@@ -361,7 +361,7 @@ func TestWhetherNodesJoinIsTheAuditsWord(t *testing.T) {
 	}
 	want := []string{
 		"nodes-a: no new node can join: node-configuration: nodeup refuses it",
-		"nodes-a: 1 older node would not come back from a reboot: node-configuration: nodeup refuses it",
+		"nodes-a: 1 outdated node would lose the API at a reboot: node-configuration: nodeup refuses it",
 		"load balancer api-lyra: no healthy target behind port 3988",
 	}
 	if diff := cmp.Diff(want, describe.Describe(f).Attention); diff != "" {

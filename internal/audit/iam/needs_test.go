@@ -73,10 +73,10 @@ func TestTermsThatMeanNothingAreRefused(t *testing.T) {
 		terms Terms
 		want  string
 	}{
-		{"bastion", termsOf(cluster.RoleBastion, cluster.None, cluster.Release136), `role "Bastion" has no table`},
-		{"no topology", termsOf(cluster.RoleNode, "", cluster.Release136), `topology "" has no table`},
-		{"hybrid before 1.36", termsOf(cluster.RoleNode, cluster.Hybrid, cluster.Release135), "kOps 1.35 has no hybrid"},
-		{"gossip after 1.36", termsOf(cluster.RoleNode, cluster.Gossip, cluster.Release137), "kOps 1.37 has no gossip"},
+		{"bastion", termsOf(cluster.RoleBastion, cluster.None, cluster.Release136), `does not know the permissions of role "Bastion"`},
+		{"no topology", termsOf(cluster.RoleNode, "", cluster.Release136), `does not know the permissions for DNS mode ""`},
+		{"hybrid before 1.36", termsOf(cluster.RoleNode, cluster.Hybrid, cluster.Release135), "kOps 1.35 has no DNS mode hybrid"},
+		{"gossip after 1.36", termsOf(cluster.RoleNode, cluster.Gossip, cluster.Release137), "kOps 1.37 does not support gossip"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

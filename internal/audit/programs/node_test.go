@@ -155,7 +155,7 @@ func TestScanEndsWhenItIsToldTo(t *testing.T) {
 	if _, err := Scan(ctx, t.TempDir(), nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("Scan = %v; want canceled", err)
 	}
-	if _, err := Scan(context.Background(), filepath.Join(t.TempDir(), "none"), nil); err == nil || !strings.Contains(err.Error(), "look at ") {
+	if _, err := Scan(context.Background(), filepath.Join(t.TempDir(), "none"), nil); err == nil || !strings.Contains(err.Error(), "scan ") {
 		t.Errorf("Scan = %v; want an error that names the directory", err)
 	}
 }

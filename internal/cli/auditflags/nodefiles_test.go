@@ -66,8 +66,8 @@ func TestWhatIsNoHostsFileProvesNothing(t *testing.T) {
 
 func TestAHostsFileOfAnotherMachineIsRefused(t *testing.T) {
 	for file, want := range map[string]string{
-		localhost + "127.0.1.1 ip-10-0-0-22.ec2.internal ip-10-0-0-22\n": "--hosts i-1: the file names its machine ip-10-0-0-22.ec2.internal, which is instance i-2; give each node its own file",
-		localhost + "10.9.0.1 api.internal.b.k8s.local\n":                "--hosts i-1: the file is of a node of cluster b.k8s.local, and this is a.k8s.local",
+		localhost + "127.0.1.1 ip-10-0-0-22.ec2.internal ip-10-0-0-22\n": "--hosts i-1: the file has the hostname ip-10-0-0-22.ec2.internal, which belongs to instance i-2; copy each node's own /etc/hosts",
+		localhost + "10.9.0.1 api.internal.b.k8s.local\n":                "--hosts i-1: the file is from a node of cluster b.k8s.local, not a.k8s.local",
 	} {
 		in := seen()
 		if err := (NodeFiles{hosts: map[string][]byte{"i-1": []byte(file)}}).AddTo(&in); err == nil || err.Error() != want {
@@ -97,7 +97,7 @@ func TestAHostsFileSaysTheSameHoweverItWasSaved(t *testing.T) {
 	with := func(pairs ...string) func(string) string { return strings.NewReplacer(pairs...).Replace }
 	for text, want := range map[string]string{
 		block + localhost:                        "map[" + api + ":[10.0.0.1]] [10.0.0.1]",
-		block + "127.0.1.1 ip-10-0-0-22\n":       "which is instance i-2",
+		block + "127.0.1.1 ip-10-0-0-22\n":       "which belongs to instance i-2",
 		"10.9.0.1 api.internal.b.k8s.local\n":    "of cluster b.k8s.local",
 		localhost + "10.0.0.1:443 " + api + "\n": "10.0.0.1:443 " + api,
 	} {
