@@ -41,7 +41,7 @@ func TestGetDecodesWhatIsBelowTheServersURL(t *testing.T) {
 	if err := c.Get(t.Context(), "api/v1/pods", url.Values{"limit": {"2"}}, 1<<10, &got); err != nil || got.Asked != "/prefix/api/v1/pods?limit=2" {
 		t.Errorf("Get = %v, asked %q; want /prefix/api/v1/pods?limit=2", err, got.Asked)
 	}
-	if err := c.Get(t.Context(), "api", nil, 4, &got); err == nil || !strings.Contains(err.Error(), "more than 4 bytes") {
+	if err := c.Get(t.Context(), "api", nil, 4, &got); err == nil || !strings.Contains(err.Error(), "larger than 4 bytes") {
 		t.Errorf("an answer over the limit: %v", err)
 	}
 }
@@ -53,7 +53,7 @@ func TestARefusalIsOneLine(t *testing.T) {
 	})
 	var refused *kube.StatusError
 	err := c.Get(t.Context(), "api/v1/pods", nil, 1<<10, &struct{}{})
-	if !errors.As(err, &refused) || !refused.Denied() || err.Error() != "the API server answers 403: pods is forbidden: no" {
+	if !errors.As(err, &refused) || !refused.Denied() || err.Error() != "the API server returned HTTP 403: pods is forbidden: no" {
 		t.Errorf("Get = %v; want a refusal on one line", err)
 	}
 }
@@ -81,7 +81,7 @@ func TestAKubeconfigThatIsNotThereSaysWhatToGive(t *testing.T) {
 		t.Errorf("Open = %v; want a *ConfigError that names the empty file", err)
 	}
 	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "none"))
-	const want = "kubeconfig: none found (tried $KUBECONFIG and ~/.kube/config); give a file with --kubeconfig or $KUBECONFIG, and --context"
+	const want = "kubeconfig: none found (tried $KUBECONFIG and ~/.kube/config); select the cluster with --kubeconfig or $KUBECONFIG, and --context"
 	if _, err := kube.Open(kube.Config{}); !errors.As(err, &config) || err.Error() != want {
 		t.Errorf("Open = %v; want %s", err, want)
 	}

@@ -22,7 +22,7 @@ func TestClusterReconcileAbortsAndRollsBack(t *testing.T) {
 	// A custom gate, checked during step 3, pauses the run after it, with the temporary IAM policy in place.
 	muster := filepath.Join(os.Getenv("MUSTER_BIN"), "muster")
 	gate := s.script("gate", muster+` journal -o json | grep -q '"action": "policy"' && `+muster+" reconcile pause --why 'a look around'; exit 0")
-	s.wantExit(3, func() *command { return s.reconcile(nil, "--gate-exec", "tickets="+gate) }, "paused by ", ": a look around; resume it with: muster reconcile resume")
+	s.wantExit(3, func() *command { return s.reconcile(nil, "--gate-exec", "tickets="+gate) }, "paused by ", ": a look around; end the pause with: muster reconcile resume")
 	s.do(0, "reconcile", "resume")
 	s.do(0, "reconcile", "abort")
 	s.policyBridge(true)
@@ -45,7 +45,7 @@ func TestClusterReconcileAbortsAndRollsBack(t *testing.T) {
 	s.wantExit(2, func() *command { // before anything is begun
 		return s.muster(nil, s.acting("rollback")...)
 	},
-		"the way back needs the kOps that made the cluster; name its binary with --kops-before")
+		"a rollback needs the kops binary that managed the cluster before the migration; pass it with --kops-before")
 	s.rollBack()
 	s.gossipsAgain()
 	s.do(0, "report", "cluster")

@@ -32,7 +32,7 @@ func TestBrokenClustersIncludeOneWhoseClockIsAhead(t *testing.T) {
 		defer server.Close()
 	}
 	for verb, code := range map[string]int{"audit": 3, "rehearse": 1} {
-		if out := s.do(code, verb, "cluster", s.name, "--state", stateStore, "-o", "json"); !strings.Contains(out, "the control plane's clock is wrong") {
+		if out := s.do(code, verb, "cluster", s.name, "--state", stateStore, "-o", "json"); !strings.Contains(out, "check the clocks of the control plane") {
 			t.Errorf("muster %s does not name the clock", verb)
 		}
 	}

@@ -9,6 +9,9 @@ import (
 // linger keeps a run at one worker while the test acts. Each of the three workers is needed for another disruption.
 const linger = "--post-drain-delay=8s"
 
+// kopsUpdateStarts matches the line that a run logs before it runs kops update cluster, and no advice that names that command.
+const kopsUpdateStarts = ` update cluster .* \(kOps .*\n`
+
 // reconcile starts the command that begins or resumes a migration.
 func (s *scene) reconcile(env []string, more ...string) *command {
 	s.Helper()

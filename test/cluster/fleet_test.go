@@ -118,7 +118,7 @@ func (f *labFleet) reconcile(ctx context.Context, flags ...string) int {
 		}
 		f.Logf("exit code %d\n%s", code, out)
 		if f.retries == 5 || !slices.ContainsFunc(f.status().In(wave.Failed), func(c fleet.Standing) bool {
-			return strings.Contains(c.Why, `gate "`) && !strings.Contains(c.Why, `gate "seeded": fail`)
+			return strings.Contains(c.Why, `check "`) && !strings.Contains(c.Why, `check "seeded" failed`)
 		}) {
 			return code
 		}
@@ -141,7 +141,7 @@ func (f *labFleet) want(state fleet.State, phases string) {
 		if at.State != state || c.Phase[0] != phases[i] || c.Begun == (c.Phase == wave.Waiting) {
 			f.Fatalf("%s %v, want %s %s", at.State, at.Clusters, state, phases)
 		}
-		if c.Phase == wave.Failed && !strings.Contains(c.Why, `gate "seeded": fail`) {
+		if c.Phase == wave.Failed && !strings.Contains(c.Why, `check "seeded" failed`) {
 			f.Errorf("%s %s; want it stopped by the seeded gate", c.Name, c)
 		}
 		if !f.isUp[i] {
@@ -263,7 +263,7 @@ func TestFleetMovesAStoredClusterThroughItsOwnContext(t *testing.T) {
 	s.onlyReads("fleet", "reconcile", "--plan=waves.yaml")
 	c := s.muster(nil, "fleet", "reconcile", "--plan=waves.yaml", "--yes", "--kubeconfig", elsewhere, "--poll=200ms", "--interval=1s", "--min-ready=1s", "--post-drain-delay=100ms", "--probe-interval=100ms")
 	eventually(t, 5*time.Minute, "the first step is done", func(context.Context) error {
-		if out := c.output(); !regexp.MustCompile(`moving: step [2-9]|failed: `).MatchString(out) {
+		if out := c.output(); !regexp.MustCompile(`running: step [2-9]|failed \(`).MatchString(out) {
 			return errors.New(out)
 		}
 		return nil

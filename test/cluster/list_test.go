@@ -47,7 +47,7 @@ func TestCrossingAlongAList(t *testing.T) {
 	// What failed while the only control-plane node was away is counted, and is no loss of a way.
 	s.tell(fmt.Sprintf("crossing no-lb-to-none %d %d %d %d %s\n", len(m.Steps), m.Replacements.Total, sent, len(failed)+away, verdict))
 	s.holdersPermissionIsNeeded()
-	if out := s.do(0, "plan", "cluster"); !strings.Contains(out, "nothing to do") {
+	if out := s.do(0, "plan", "cluster"); !strings.Contains(out, "Nothing to do") {
 		t.Error("the cluster is not taken for finished")
 	}
 	s.belongsToKops()

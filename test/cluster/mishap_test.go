@@ -26,7 +26,7 @@ func TestClusterReconcilesByWayOfHybridWhateverComesBetween(t *testing.T) {
 	before := instances(s.observe().Cloud)
 	s.do(0, "plan", "cluster", "--to", "hybrid", "-o", "plan.yaml")
 	s.kopsFails()
-	s.killed(` update cluster .*\n`)
+	s.killed(kopsUpdateStarts)
 	s.canaryNeverJoins(before)
 	s.interrupted(`deregistering i-`)
 	s.blockedForEver(s.secondOperator())
@@ -66,7 +66,7 @@ func (s *scene) kopsFails() {
 		return
 	}
 	c := s.wantStop(func() *command { return s.reconcile([]string{"MUSTER_KOPS_FAIL=half"}) },
-		"update the workers' templates: kops update: exit status 1: ", "deadline exceeded executing task LaunchTemplate")
+		"(update-workers): kops update: exit status 1: ", "deadline exceeded executing task LaunchTemplate")
 	if strings.Contains(c.output(), "kept-from-everybody") {
 		s.Error("a secret that kops printed is shown")
 	}
@@ -91,7 +91,7 @@ func (s *scene) canaryNeverJoins(before map[string][]string) {
 	s.Helper()
 	s.booter.Refuse(func(_ cloud.Group, i cloud.Instance) bool { return i.Generation == cloud.GenerationNew })
 	s.wantStop(func() *command { return s.reconcile(nil, "--join-timeout", "15s") },
-		"did not pass validation within 15s: ", "has not registered", "a new node of nodes-us-east-1a, from what is seen: joins", "console of i-")
+		"did not pass validation within 15 s: ", "has not registered", "audit of a new node of nodes-us-east-1a: joins", "console of i-")
 	s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
 	s.noCordon()
 	for _, g := range s.observe().Cloud.Groups {
@@ -144,7 +144,7 @@ func (s *scene) blockedForEver(c *command) {
 		s.Fatal(err)
 	}
 	s.do(0, "reconcile", "resume")
-	c = s.wantStop(c.thenResume("--drain-timeout", "10s"), "PodDisruptionBudget shop/web", "muster: stopped at step")
+	c = s.wantStop(c.thenResume("--drain-timeout", "10s"), "PodDisruptionBudget shop/web", "muster: stopped in step")
 	if !regexp.MustCompile(`shop/web-i-[0-9a-f]+ \(PodDisruptionBudget shop/web allows no disruption\)`).MatchString(c.output()) {
 		s.Error("the pod that blocks is not named with its budget")
 	}
@@ -183,7 +183,7 @@ func (s *scene) specEdited() {
 		s.Fatal(err)
 	}
 	s.put(key, regexp.MustCompile(`(?m)^( *kubernetesVersion: ).*$`).ReplaceAll(before.Data, []byte("${1}1.35.9")))
-	s.wantStop(c.thenResume(), "somebody else changed the cluster in the middle of the step (", "; once it is taken back, go on with: ")
+	s.wantStop(c.thenResume(), "something else changed the cluster during the step (", "undo that change and resume")
 	s.do(0, "reconcile", "cluster")
 	s.put(key, before.Data)
 }

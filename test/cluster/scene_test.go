@@ -212,7 +212,7 @@ func (c *command) waitOutput(pattern string) bool {
 }
 
 // tooSlow is the gate that stops a run if the machine starves the API server.
-var tooSlow = regexp.MustCompile(`gate "the API was reached all the time from [^"]+": fail`)
+var tooSlow = regexp.MustCompile(`check "the API stayed available from [^"]+" failed`)
 
 // starved reports whether a command ended because the machine is too busy for the gate on availability. An operator would
 // run it again as well.

@@ -113,7 +113,7 @@ func (v *versus) migrateUntilCanary() {
 
 	// The run reads the pause after kops update. Stopping the process keeps it from getting there first.
 	c := v.muster(nil, "reconcile", "cluster", "--plan", "plan.yaml", "--yes")
-	if !c.waitOutput(` update cluster .*\n`) {
+	if !c.waitOutput(kopsUpdateStarts) {
 		v.Fatal("this machine is too slow for the availability check")
 	}
 	v.must(c.cmd.Process.Signal(syscall.SIGSTOP))

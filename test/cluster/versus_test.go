@@ -74,7 +74,7 @@ func (v *versus) stopMuster(f fault) damage {
 	if code := c.cmd.ProcessState.ExitCode(); code != 1 {
 		v.Fatalf("muster exits %d; want 1", code)
 	}
-	_, message, _ := strings.Cut(c.output(), "muster: stopped at step")
+	_, message, _ := strings.Cut(c.output(), "muster: stopped in step")
 	v.wantCause(message, f.muster)
 	return v.damage()
 }

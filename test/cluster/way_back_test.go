@@ -16,8 +16,8 @@ func TestCrossingAndBack(t *testing.T) {
 	before := fixture.Env(t, "KOPS_BEFORE")
 	for name, place := range map[string]string{
 		"from the canary":                 `done: replace i-`,
-		"from the last worker":            `update the control plane's templates`,
-		"from the control plane's update": `update the control plane's templates(?s:.*)Cluster changes have been applied`,
+		"from the last worker":            `step +\d+/\d+ +update the control plane's launch templates`,
+		"from the control plane's update": `step +\d+/\d+ +update the control plane's launch templates(?s:.*)Cluster changes have been applied`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newCrossing(t, "gossip-1.35")

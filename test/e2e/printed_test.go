@@ -27,8 +27,8 @@ func (c *cluster) installOperatorTools() {
 
 var (
 	toDoLine       = regexp.MustCompile(`^( *)to do: `)
-	approveCommand = regexp.MustCompile(`approve it with: (.+?)(?:; then |$)`)
-	resumeCommand  = regexp.MustCompile(`then go on with: (.+)$`)
+	approveCommand = regexp.MustCompile(`^ +approve +(muster .+)$`)
+	resumeCommand  = regexp.MustCompile(`^ +then resume +(muster .+)$`)
 )
 
 const (

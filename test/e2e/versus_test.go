@@ -73,7 +73,7 @@ func compareWithKops(c *cluster) {
 		c.wantCause("kops", output, f.kops)
 
 		byMuster, output := c.runIntoFault(old, c.reconcile("cluster", "--interval=2s", "--join-timeout="+f.timeout.String(), drainTimeout))
-		_, message, _ := strings.Cut(output, "muster: stopped at step")
+		_, message, _ := strings.Cut(output, "muster: stopped in step")
 		c.wantCause("muster", message, f.muster)
 
 		c.figure(f.name+".drained-by-kops", "%d", byKops)

@@ -223,21 +223,21 @@ func TestFaultsSayWhere(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := g.Dial(t.Context(), netip.MustParseAddrPort("10.0.0.99:3999")); err == nil || !strings.Contains(err.Error(), "no pod of kube-system with hostNetwork runs") {
+		if _, err := g.Dial(t.Context(), netip.MustParseAddrPort("10.0.0.99:3999")); err == nil || !strings.Contains(err.Error(), "no node with that address runs a hostNetwork pod in kube-system") {
 			t.Errorf("dial: %v", err)
 		}
 	})
 	t.Run("permission", func(t *testing.T) {
 		server := newAPIServer(t)
 		server.Deny = http.StatusForbidden
-		if _, err := open(t, server); err == nil || !strings.Contains(err.Error(), "answers 403: pods is forbidden: no; it takes list on pods") {
+		if _, err := open(t, server); err == nil || !strings.Contains(err.Error(), "HTTP 403: pods is forbidden: no; you need the permissions list on pods") {
 			t.Errorf("open: %v", err)
 		}
 	})
 	t.Run("only pods with networks of their own", func(t *testing.T) {
 		server := newAPIServer(t)
 		server.Pods = []portforwardtest.Pod{pod("coredns", "cp-1", "10.0.0.1", false, "Running")}
-		if _, err := open(t, server); err == nil || !strings.Contains(err.Error(), "none runs with hostNetwork") {
+		if _, err := open(t, server); err == nil || !strings.Contains(err.Error(), "no running pod uses hostNetwork") {
 			t.Errorf("open: %v", err)
 		}
 	})

@@ -57,7 +57,7 @@ func TestADrainEvictsAllButStaticPods(t *testing.T) {
 	if !s.Node(node).Spec.Unschedulable {
 		t.Error("the node takes pods while it is drained")
 	}
-	if all := strings.Join(said, "\n"); !strings.Contains(all, "evicted shop/web-1") || !strings.Contains(all, "shop/lonely belongs to no controller") {
+	if all := strings.Join(said, "\n"); !strings.Contains(all, "evicted shop/web-1") || !strings.Contains(all, "pod shop/lonely has no controller") {
 		t.Errorf("said:\n%s", all)
 	}
 }
@@ -82,7 +82,7 @@ func TestABudgetThatNeverAllowsADisruptionEndsTheDrainAtItsDeadlineAndIsNamed(t 
 	if diff := cmp.Diff(want, blocked.Pods); diff != "" {
 		t.Errorf("what holds it (-want +got):\n%s", diff)
 	}
-	for _, part := range []string{"drain node " + node, "shop/web-1", "PodDisruptionBudget shop/web", "not done after 500ms"} {
+	for _, part := range []string{"drain node " + node, "shop/web-1", "PodDisruptionBudget shop/web", "timed out after 500 ms"} {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("%q does not say %q", err, part)
 		}

@@ -187,7 +187,7 @@ func TestReasonsForMeasuringNothing(t *testing.T) {
 	}{
 		"nobody may create pods":     {func(c *cluster) { c.forbid = true }, time.Minute, "ada may not create pods"},
 		"the image cannot be pulled": {func(c *cluster) { c.pulls = "no such image" }, 50 * time.Millisecond, "w1: ImagePullBackOff no such image"},
-		"the group has no worker":    {func(c *cluster) { c.nodes = nil }, 50 * time.Millisecond, "no instance of the group is a Node that is Ready"},
+		"the group has no worker":    {func(c *cluster) { c.nodes = nil }, 50 * time.Millisecond, "the instance group has no node that is Ready"},
 		"the cloud denies access":    {func(c *cluster) { c.cloudErr = errors.New("denied") }, 50 * time.Millisecond, "list the instances of nodes-a: denied"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -196,7 +196,7 @@ func TestReasonsForMeasuringNothing(t *testing.T) {
 			c.with(func() { tt.change(c) })
 			w := watch(t, c, func(cfg *Config) { cfg.Start = tt.start })
 			err := w.over()
-			if err == nil || !strings.Contains(err.Error(), tt.want) || !strings.HasPrefix(err.Error(), "measure from workers of nodes-a: ") {
+			if err == nil || !strings.Contains(err.Error(), tt.want) || !strings.HasPrefix(err.Error(), "probe the API from workers of nodes-a: ") {
 				t.Errorf("error %v; want %q in it", err, tt.want)
 			}
 			if left := c.measuring(); left != nil {

@@ -137,7 +137,7 @@ func TestAWholePlanIsCarriedOutByAPerson(t *testing.T) {
 					t.Errorf("step %s did not say %q", s.ID, h)
 				}
 			}
-			if pl.Problem.Observable(s.ID) && !strings.Contains(said.text(), "waited 15m0s for: ") {
+			if pl.Problem.Observable(s.ID) && !strings.Contains(said.text(), "waited 15 min for: ") {
 				t.Errorf("step %s did not say what it waits for:\n%s", s.ID, said.text())
 			}
 			if actions, err := e.Actions(t.Context(), s); err != nil || len(actions) > 0 {
@@ -155,7 +155,7 @@ func TestTerraformIsNeverApplied(t *testing.T) {
 		began := time.Now()
 		var said script
 		_, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), said.say)
-		if err == nil || !strings.Contains(err.Error(), "nobody applied step 1 (expose) within 1h0m0s; still missing: the configuration service answers through the load balancer; the run goes on from here") {
+		if err == nil || !strings.Contains(err.Error(), "step 1 (expose) was not applied within 1 h; still missing: kops-controller answers through the load balancer") {
 			t.Errorf("error %v", err)
 		}
 		if took := time.Since(began); took != time.Hour {
@@ -179,11 +179,11 @@ func TestPortsThatOtherRulesKeepOpenAreLeftOnTheOperatorsWord(t *testing.T) {
 		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
 		var said script
 		_, _, _, err := perform(t.Context(), New(Config{Problem: pl.Problem, Look: w.look}), step(t, pl, "close-ports"), said.say)
-		if err == nil || !strings.Contains(said.text(), "run again with --confirmed close-ports") {
+		if err == nil || !strings.Contains(said.text(), "resume with --confirmed close-ports") {
 			t.Errorf("got %v after\n%s\nwant a stop, and the way on", err, said.text())
 		}
 		e := New(Config{Problem: pl.Problem, Look: w.look, Confirmed: []string{"close-ports", "expose"}})
-		if _, verdict, reason, err := perform(t.Context(), e, step(t, pl, "close-ports"), said.say); err != nil || verdict != report.Pass || !strings.Contains(reason, "the operator's word") {
+		if _, verdict, reason, err := perform(t.Context(), e, step(t, pl, "close-ports"), said.say); err != nil || verdict != report.Pass || !strings.Contains(reason, "Muster has not verified the result") {
 			t.Errorf("once it is confirmed: %s, %s, %v", verdict, reason, err)
 		}
 		if _, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), said.say); err == nil {
@@ -208,30 +208,30 @@ func TestWhatStopsOrDelaysAStep(t *testing.T) {
 	}{
 		"templates that bear nodes which never join stop it at once": {
 			after: map[time.Duration]func(*world){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Unresolved) })},
-			step:  "update-workers", err: "under a name that nothing resolves: what was applied has no address of the load balancer; run muster patch terraform DIR --yes", took: 10 * time.Minute,
+			step:  "update-workers", err: "from a name that does not resolve: the applied files lack the load balancer's addresses; run muster patch terraform DIR --yes", took: 10 * time.Minute,
 		},
 		"one such template among good ones does, too": {
 			after: map[time.Duration]func(*world){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Unresolved, plan.None) })},
-			step:  "update-workers", err: "nothing resolves", took: 10 * time.Minute,
+			step:  "update-workers", err: "a name that does not resolve", took: 10 * time.Minute,
 		},
 		"half applied is not applied": {
 			after: map[time.Duration]func(*world){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Gossip, plan.None) })},
-			step:  "update-workers", err: "nobody applied step", took: 2 * time.Hour, said: "every group's template is now none",
+			step:  "update-workers", err: "was not applied within", took: 2 * time.Hour, said: "waited 15 min for: every worker launch template now has DNS mode None",
 		},
 		"what is seen in one of two ways is not done": {
 			begin: func(w *world) { w.states = append(w.states, w.states[0]) },
 			after: map[time.Duration]func(*world){10 * time.Minute: func(w *world) { w.states[0].Templates = plan.Set(plan.None); w.states[0].Old = true }},
-			step:  "update-workers", err: "nobody applied step", took: 2 * time.Hour,
+			step:  "update-workers", err: "was not applied within", took: 2 * time.Hour,
 		},
 		"a cloud that does not answer for a while is waited for": {
 			after: map[time.Duration]func(*world){
 				10 * time.Minute: func(w *world) { w.err = errors.New("throttled") },
 				30 * time.Minute: func(w *world) { w.err = nil; each(effects["update-workers"])(w) },
 			},
-			step: "update-workers", gate: report.Pass, said: "a look that succeeds; the last one: throttled", took: 30 * time.Minute,
+			step: "update-workers", gate: report.Pass, said: "a successful observation of the cluster; the last attempt failed: throttled", took: 30 * time.Minute,
 		},
 		"what no look shows stops without the operator's word": {
-			step: "prove", gate: report.Unknown, reason: "nobody has said that it is done",
+			step: "prove", gate: report.Unknown, reason: "you have not confirmed it yet",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

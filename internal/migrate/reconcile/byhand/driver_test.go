@@ -69,7 +69,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 			switch r := run(); r.Ended {
 			case reconcile.EndedHolding:
 				if id, ok := strings.CutPrefix(r.Confirm, "--confirmed "); ok {
-					if want := "your turn: prove ports 443 and 3988 from a worker: no look at the cluster shows it, and nobody has said that it is done"; id != "prove" || r.Why != want || len(said) > 0 {
+					if want := "waiting for you: test the NLB from workers: Muster cannot see the result of this step, and you have not confirmed it yet"; id != "prove" || r.Why != want || len(said) > 0 {
 						t.Fatalf("asked for %q: %s; want %s", r.Confirm, r.Why, want)
 					}
 					said = append(said, id)

@@ -156,7 +156,7 @@ const networkSpec = "    loadBalancer:\n      class: Network\n      type: Public
 // makesBalancer is the person who does what the step make-balancer says.
 func makesBalancer(s *scene, p kopstest.FakeAWS) func(reconcile.Result) bool {
 	return func(r reconcile.Result) bool {
-		if !strings.Contains(r.Why, "your turn: make a network load balancer for the API: there is none; set spec.api.loadBalancer with class Network") {
+		if !strings.Contains(r.Why, "waiting for you: create an NLB for the API: the API has no Network Load Balancer; set spec.api.loadBalancer.class to Network") {
 			return false
 		}
 		_, err := store.Update(s.t.Context(), s.store, store.Layout(s.name).Config(), func(old []byte) ([]byte, error) {

@@ -120,7 +120,7 @@ func (s *elsewhere) carry(f plan.File, c reconcile.Config, want string) reconcil
 		switch {
 		case err == nil && r.Ended == want:
 			return r
-		case turn < 2 && strings.Contains(r.Why, "delete old template versions"):
+		case turn < 2 && strings.Contains(r.Why, "delete the old launch template versions"):
 			s.site.DropTemplates()
 		case turn < 2 && strings.Contains(r.Why, "set spec.api.loadBalancer"):
 			s.edit("config", "    dns: {}\n", "    loadBalancer: {type: Public}\n")

@@ -211,7 +211,7 @@ func TestRunStopsIfAnnouncedDowntimeDoesNotEnd(t *testing.T) {
 		s.outage.length = time.Hour
 		f := s.plan(cluster.None)
 		s.release(f)
-		if r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedStopped); !strings.Contains(r.Step, "replace the control-plane nodes") {
+		if r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedStopped); !strings.Contains(r.Step, "replace the only control-plane node") {
 			t.Errorf("stopped at step %s: %s", r.Step, r.Why)
 		}
 	})
@@ -223,7 +223,7 @@ func TestUnannouncedDowntimeStopsTheRun(t *testing.T) {
 		f := s.plan(cluster.None)
 		s.release(f)
 		r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedStopped)
-		if !strings.Contains(r.Why, "the API was reached all the time from operator") {
+		if !strings.Contains(r.Why, "the API stayed available from operator") {
 			t.Error(r.Why)
 		}
 	})
@@ -250,7 +250,7 @@ func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
 			outage := apiOutage{length: time.Minute}
 			time.AfterFunc(12*time.Second, outage.begin) // after the baseline
 			r, told := s.leg(f, reconcile.Config{Vantages: []reconcile.Vantage{fakeProber{name: vantage, fails: outage.active}}}, nil)
-			if r.Ended != want || want == reconcile.EndedStopped && !strings.Contains(r.Step, "replace the control-plane nodes") {
+			if r.Ended != want || want == reconcile.EndedStopped && !strings.Contains(r.Step, "replace 3 control-plane nodes") {
 				t.Errorf("with downtime for %s: %+v, want %s\n%s", vantage, r, want, told)
 			}
 		})

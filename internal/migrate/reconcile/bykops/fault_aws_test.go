@@ -49,7 +49,7 @@ func TestAWSACanaryThatNeverJoinsIsRemoved(t *testing.T) {
 	if !strings.Contains(o.trouble, "has not registered") {
 		t.Errorf("stopped by %q", o.trouble)
 	}
-	for _, part := range []string{"a new node of nodes-a, from what is seen: joins", "boots with: addresses, servers [https://10.9.0.250:3988/]", "console of i-"} {
+	for _, part := range []string{"audit of a new node of nodes-a: joins", "finds the API by addresses, configuration servers [https://10.9.0.250:3988/]", "console of i-"} {
 		if !strings.Contains(o.evidence, part) {
 			t.Errorf("the evidence lacks %q:\n%s", part, o.evidence)
 		}
@@ -67,7 +67,7 @@ func TestAWSNoCanaryIsLaunchedFromATemplateThatGossips(t *testing.T) {
 	w.Update(again)
 	before := s.group("nodes-a")
 	o := follow(t, s.quick(func(c *bykops.Config) { c.JoinWithin = 2 * time.Second }), canary, nil)
-	if !strings.Contains(o.trouble, "does not have the API's addresses (it boots by: gossip)") {
+	if !strings.Contains(o.trouble, "does not have the API's addresses (boot path: gossip)") {
 		t.Errorf("stopped by %q", o.trouble)
 	}
 	s.untouched(before)
@@ -93,7 +93,7 @@ func TestAWSAnEmptyListOfAddressesStopsBeforeAnyNode(t *testing.T) {
 	if err := actions[0].Do(t.Context(), func(string) {}); err != nil {
 		t.Fatal(err)
 	}
-	if v, why := actions[0].Gates[0].Check(t.Context()); v != report.Fail || !strings.Contains(why, "nodes-a boots by name: its list of addresses is empty") {
+	if v, why := actions[0].Gates[0].Check(t.Context()); v != report.Fail || !strings.Contains(why, "the launch template of nodes-a has no addresses (boot path: name)") {
 		t.Errorf("the gate says %s: %s", v, why)
 	}
 }

@@ -81,9 +81,9 @@ func (p ruledAlso) Observe(ctx context.Context) (*cloud.Observation, error) {
 func TestRulesOfOthersStayAndKeepNoRunFromItsEnd(t *testing.T) {
 	for says, others := range map[string]cloud.Network{
 		// kOps's for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go, all-nodes-to-master).
-		"all the same, by a rule for all protocols": {Rules: []cloud.Rule{{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Protocol: "all", High: 65535}}},
+		"through a rule that Muster does not change": {Rules: []cloud.Rule{{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Protocol: "all", High: 65535}}},
 		// One group of workers has additionalSecurityGroups.
-		"let some workers through is not known": {Partial: true},
+		"unknown whether other rules leave the ports open": {Partial: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, p := fakeScene(t, nil, "")

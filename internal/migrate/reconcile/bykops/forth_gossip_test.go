@@ -88,12 +88,12 @@ func TestARollbackNeedsAKopsThatRendersTheOriginal(t *testing.T) {
 		want  string
 	}{
 		"back with the one that was there":           {cluster.None, network, "1.35.2", "1.35.1", ""},
-		"back with a later one":                      {cluster.None, network, "1.35.2", "1.36.2", "what is to be restored was made by 1.35; name that one"},
+		"back with a later one":                      {cluster.None, network, "1.35.2", "1.36.2", "restoring the original configuration needs kOps 1.35; pass that binary instead"},
 		"back to hybrid":                             {cluster.None, network, "1.36.1", "1.36.2", ""},
 		"to gossip with one that makes gossip":       {cluster.Gossip, network, "1.36.2", "1.35.2", ""},
-		"to gossip with one that would make hybrid":  {cluster.Gossip, network, "1.36.2", "1.36.2", "what is to be restored was made by 1.34 or 1.35; name that one"},
+		"to gossip with one that would make hybrid":  {cluster.Gossip, network, "1.36.2", "1.36.2", "restoring the original configuration needs kOps 1.34 or 1.35; pass that binary instead"},
 		"to gossip without a load balancer":          {cluster.Gossip, none, "1.36.2", "1.36.2", ""},
-		"to gossip with one that knows none of that": {cluster.Gossip, none, "1.36.2", "1.37.0", "what is to be restored was made by 1.34 or 1.35 or 1.36; name that one"},
+		"to gossip with one that knows none of that": {cluster.Gossip, none, "1.36.2", "1.37.0", "restoring the original configuration needs kOps 1.34 or 1.35 or 1.36; pass that binary instead"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k, err := kopsbin.FindBefore(t.Context(), version(tt.given), "s3://x", plan.Problem{To: tt.to}, tt.spec, tt.saw)
@@ -114,7 +114,7 @@ func TestALegThatLacksAKopsIsNotBegun(t *testing.T) {
 		f := s.toCanaries()
 		entries := len(s.journal())
 		without := s.executor(f, func(c *bykops.Config) { c.Kops, c.Before = nil, nil })
-		for direction, want := range map[report.Direction]string{report.Forward: "no kops binary was named", report.Back: "name its binary with --kops-before"} {
+		for direction, want := range map[report.Direction]string{report.Forward: "no kops binary is set", report.Back: "pass it with --kops-before"} {
 			c := reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: direction, Executor: without}
 			_, err := reconcile.Run(t.Context(), c)
 			if lacks := new(reconcile.MissingError); !errors.As(err, &lacks) || !strings.Contains(err.Error(), want) {

@@ -118,7 +118,7 @@ func TestAClusterGoesAlongAList(t *testing.T) {
 		if got := s.group("nodes-a").Template.Boot.APIServerIPs; !slices.Equal(got, list) {
 			t.Errorf("workers boot with %v", got)
 		}
-		if before, _, _ := strings.Cut(told.String(), "update-workers"); !strings.Contains(before, "dns-controller is kept and available: pass") {
+		if before, _, _ := strings.Cut(told.String(), "update-workers"); !strings.Contains(before, "dns-controller is available and protected from pruning: pass") {
 			t.Errorf("dns-controller was not kept\n%s", told)
 		}
 		if again := s.plan(cluster.None); len(again.Steps) > 0 {
@@ -132,7 +132,7 @@ func TestANodeThatDoesNotTakeItsAddressStopsTheRoll(t *testing.T) {
 		s, h := listScene(t)
 		h.broken.Store(true)
 		r, told := s.leg(s.planList(), reconcile.Config{}, nil)
-		if !strings.Contains(r.Why, "has not taken 10.9.97.254") || len(replacedBy(told)) != 3 {
+		if !strings.Contains(r.Why, "does not have its floating IP 10.9.97.254") || len(replacedBy(told)) != 3 {
 			t.Errorf("%+v, replaced %v; want both workers and one more\n%s", r, replacedBy(told), told)
 		}
 	})

@@ -80,7 +80,7 @@ func TestACanarySaysThatTheOldNodeLeavesItsLoadBalancers(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		f := s.plan(cluster.None)
 		_, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepCanary))}, nil)
-		if want := "its load balancers stop sending to"; !strings.Contains(told.String(), want) {
+		if want := "the group's load balancers stop sending traffic to"; !strings.Contains(told.String(), want) {
 			t.Errorf("it does not say %q:\n%s", want, told)
 		}
 	})

@@ -221,7 +221,7 @@ func TestARollResumedWithAnotherClustersAPIServerTerminatesNothing(t *testing.T)
 				s.wantStopWithoutLoss(f, func(c *bykops.Config) {
 					c.Kube, c.Controllers = other.Client(t), fakeControllers{errors.New("no such node")}
 					spyOn(func(call, id string) { t.Errorf("%s %s", call, id) })(c)
-				}, "none of the API server's 1 Nodes is an instance of lyra.k8s.local")
+				}, "the API server lists 1 Node, and none is an instance of lyra.k8s.local")
 			})
 		})
 	}
@@ -311,7 +311,7 @@ func TestAControlPlaneNodeThatDoesNotJoinIsDiagnosed(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		s.booter.Refuse(func(g cloud.Group, _ cloud.Instance) bool { return g.Role == cluster.RoleControlPlane })
 		r, _ := s.reconcileOnce(s.plan(cluster.None), reconcile.Config{}, nil)
-		if !strings.Contains(r.Why, "has not registered as a Node") || !strings.Contains(r.Why, "boots with: the state store s3://") {
+		if !strings.Contains(r.Why, "has not registered as a Node") || !strings.Contains(r.Why, "boot configuration: state store s3://") {
 			t.Error(r.Why)
 		}
 	})

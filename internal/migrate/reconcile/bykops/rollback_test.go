@@ -78,7 +78,7 @@ func checkCanariesAlone(t *testing.T, first int, want map[string]int, before rec
 				expected[a.Node]++
 			}
 		}
-		if step.ID == "roll-workers" && (!strings.Contains(step.Title, "that differ") || !strings.Contains(step.Unknown, "those stay whose template version holds the same")) {
+		if step.ID == "roll-workers" && (!strings.Contains(step.Title, "the migrated workers") || !strings.Contains(step.Unknown, "replaced only if they differ from the restored launch template")) {
 			t.Errorf("before it the roll was shown as %+v", step)
 		}
 	}
@@ -86,8 +86,8 @@ func checkCanariesAlone(t *testing.T, first int, want map[string]int, before rec
 		t.Errorf("before it %v were to be replaced, want %v", expected, want)
 	}
 	for _, says := range []string{
-		fmt.Sprintf("stays: its template version %d holds what version %d does", first, first+2),
-		fmt.Sprintf("whose template version %d differs from version %d", first+1, first+2),
+		fmt.Sprintf("is not replaced: its launch template version %d has the same contents as version %d", first, first+2),
+		fmt.Sprintf("whose launch template version %d differs from version %d", first+1, first+2),
 	} {
 		if !strings.Contains(told.String(), says) {
 			t.Errorf("nothing says %q\n%s", says, told)
@@ -106,7 +106,7 @@ func TestARollbackAfterTheCanariesReplacesOnlyThem(t *testing.T) {
 			t.Fatalf("back: %+v from %v\n%s", r, want, told)
 		}
 		checkCanariesAlone(t, 1, want, shown, told)
-		if !strings.Contains(told.String(), "sends across zones again") {
+		if !strings.Contains(told.String(), "re-enabling cross-zone load balancing") {
 			t.Errorf("the canary was left with the load balancer as the kOps of before has it\n%s", told)
 		}
 		s.checkRestored(before, p, "back from after the canaries", told)
@@ -134,7 +134,7 @@ func TestARollbackReplacesInstancesItCannotCompare(t *testing.T) {
 		if r.Ended != reconcile.EndedReturned {
 			t.Fatalf("back: %+v\n%s", r, told)
 		}
-		if got := replacedBy(told); len(got) != 2 || !strings.Contains(told.String(), "cannot be compared any more") {
+		if got := replacedBy(told); len(got) != 2 || !strings.Contains(told.String(), "cannot be compared with the current launch template") {
 			t.Errorf("replaced %v, want both workers\n%s", got, told)
 		}
 	})

@@ -227,7 +227,7 @@ func TestKopssNextUpdateOpensThePortsAgainAndTheStepSaysSo(t *testing.T) {
 		f := s.plan(cluster.None)
 		s.release(f)
 		_, told := s.leg(f, reconcile.Config{}, nil)
-		if !strings.Contains(told.String(), "kOps's next update opens them again") {
+		if !strings.Contains(told.String(), "your next kops update cluster opens these ports again") {
 			t.Errorf("the step does not say so:\n%s", told)
 		}
 		open := func() cloud.Answer {
@@ -248,7 +248,7 @@ func TestKopssNextUpdateOpensThePortsAgainAndTheStepSaysSo(t *testing.T) {
 
 func TestAPlanWithAListOfAddressesIsForAWS(t *testing.T) {
 	_, err := bykops.New(bykops.Config{Problem: plan.Problem{Cluster: "a.k8s.local", Endpoints: plan.Addresses}})
-	if err == nil || !strings.Contains(err.Error(), "make the plan --via terraform") {
+	if err == nil || !strings.Contains(err.Error(), "or with --via terraform") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -121,7 +121,7 @@ func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
 					t.Fatal(err)
 				}
 				r, told := s.leg(f, reconcile.Config{}, nil)
-				if !strings.Contains(r.Why, "dns-controller is no longer kept") || !strings.Contains(r.Why, test.advice) {
+				if !strings.Contains(r.Why, "dns-controller is not protected from pruning") || !strings.Contains(r.Why, test.advice) {
 					t.Fatalf("%+v; want the advice %q\n%s", r, test.advice, told)
 				}
 				if now := s.remains(p); now.Born != stopped.Born || fmt.Sprint(now.Groups) != fmt.Sprint(stopped.Groups) {

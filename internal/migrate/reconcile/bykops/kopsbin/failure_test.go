@@ -16,14 +16,14 @@ func TestAFailedKopsIsToldInOneLine(t *testing.T) {
 		denied = `W1218 17:39:36.163276    1821 executor.go:141] error running task "LaunchTemplate/nodes" (9m59s remaining to succeed): ` +
 			"operation error EC2: CreateLaunchTemplateVersion, https response error StatusCode: 403, RequestID: 1, api error " + denial + "\n"
 		gaveUp = "Error: error running tasks: deadline exceeded executing task LaunchTemplate/nodes. Example error: no luck\n"
-		rest   = "; 94 of 110 tasks are done, and the next run does the rest"
+		rest   = "; 94 of 110 tasks are done, and a resumed run does the rest"
 	)
 	done := func(n int) string {
 		return fmt.Sprintf("I1218 17:39:36.163321    1821 executor.go:113] Tasks: %d done / 110 total; 1 can run\n", n)
 	}
 	for _, tt := range []struct{ name, output, want string }{
 		{"a permission that stays away is not waited for", strings.Repeat(done(94)+denied, 60) + gaveUp,
-			"stopped, since it lacks a permission: LaunchTemplate/nodes: " + denial + rest},
+			"interrupted, because a permission is missing: LaunchTemplate/nodes: " + denial + rest},
 		{"it goes on while other tasks do", done(43) + denied + done(66) + denied + done(91) + denied + done(94) + denied + gaveUp, "exit status 1: no luck" + rest},
 		{"the cause comes after more than is kept", strings.Repeat(done(94), maxKept/len(done(94))+2) + gaveUp, "exit status 1: no luck" + rest},
 		{"a panic without its stack", "panic: Error parsing version\n\ngoroutine 1 [running]:\n", "exit status 1: it panicked: Error parsing version"},

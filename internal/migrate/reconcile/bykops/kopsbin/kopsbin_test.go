@@ -59,7 +59,7 @@ func TestTheOutputOfKopsIsBounded(t *testing.T) {
 		_, _ = l.Write([]byte("line\n"))
 	}
 	l.flush()
-	if n != maxLines+1 || last != "... and 800 more lines of kops" {
+	if n != maxLines+1 || last != "... and 800 more lines of kops output" {
 		t.Errorf("%d lines were said, the last %q", n, last)
 	}
 }
@@ -79,9 +79,9 @@ func TestKopsIsFoundAndItsReleaseChecked(t *testing.T) {
 	for _, tt := range []struct{ name, given, env, want string }{
 		{"the path that was given", right, old, ""},
 		{"the environment's", "", right, ""},
-		{"another release", old, "", "old is kOps 1.35.2, and the plan is for 1.36; name that one with --kops"},
+		{"another release", old, "", "old is kOps 1.35.2, but the plan needs kOps 1.36; pass that binary with --kops"},
 		{"no kops", odd, "", "is it kops?"},
-		{"none anywhere", "", "", "no kops in PATH; install kOps 1.36, or name the binary with --kops or $KOPS"},
+		{"none anywhere", "", "", "no kops in PATH; install kOps 1.36, or pass its path with --kops or $KOPS"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Setenv("KOPS", tt.env)

@@ -85,7 +85,7 @@ func TestThePlanThatIsShownIsAppliedAndThenRemoved(t *testing.T) {
 func TestAFailureIsOneLineWithWhatToDoAndNoSecret(t *testing.T) {
 	trace := "2026-12-26T19:52:47.271Z [DEBUG] provider: HTTP Request Sent:\n  http.request.body=\n  | user-data"
 	for _, c := range []struct{ output, want string }{
-		{locked, "the Terraform state is locked by ci@runner; wait until that has finished or, if it no longer runs: TOFU force-unlock 1c4ba4f2-59d1-6773-3034-9bc95886ae60"},
+		{locked, "the Terraform state is locked by ci@runner; wait for that process to finish or, if it is no longer running, run: TOFU force-unlock 1c4ba4f2-59d1-6773-3034-9bc95886ae60"},
 		{lockFile, "Inconsistent dependency lock file; run TOFU init, with -upgrade if kOps now requires a newer provider"},
 		{provisioner + "\n" + provisioner, "terraform_data.slow: local-exec provisioner error: Error running command 'x --password=(secret)': exit status 1. (and 1 more)"},
 		{configNotice + "\n\nError: Invalid target\n\nDot must be followed by attribute name.\n" + trace, "Invalid target Dot must be followed by attribute name."},
