@@ -159,7 +159,7 @@ func TestProtokubesDropInLeavesTheUnitToKops(t *testing.T) {
 	for _, key := range []string{"Type", "ExecStart", "TimeoutStartSec", "WatchdogSec", "Restart", "RestartSec", "StartLimitInterval", "FileDescriptorStoreMax", "StandardInput"} {
 		delete(want, "Service."+key)
 	}
-	want["Unit.Description"] = []string{"Muster's peer in the place of kOps's protokube"}
+	want["Unit.Description"] = []string{"muster-peer, replacing kOps's protokube"}
 	want["Service.CapabilityBoundingSet"] = []string{""} // no port below 1024
 	want["Service.ReadWritePaths"] = []string{"/etc /var/lib/muster"}
 	want["Service.ReadOnlyPaths"] = got["Service.ReadOnlyPaths"] // they have a test of their own

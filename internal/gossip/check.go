@@ -40,7 +40,7 @@ func CheckAnswers(ctx context.Context, p Publication, port uint16) error {
 	}
 	if err := errors.Join(errs...); err != nil {
 		text := strings.ReplaceAll(err.Error(), "\n", "; ")
-		return unsafef("publish %s: %s; nodes would call what does not answer (another port: --check-port; unreachable from here only: --no-check REASON)", p.Name, text)
+		return unsafef("publish %s: %s; nodes could not use this record. For another port, pass --check-port. If only the nodes can reach the address, pass --no-check REASON", p.Name, text)
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func checkAnswer(ctx context.Context, addr netip.AddrPort, name string) error {
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr.String())
 	if err != nil {
-		return fmt.Errorf("%s does not answer: %w", addr, err)
+		return fmt.Errorf("cannot connect to %s: %w", addr, err)
 	}
 	defer conn.Close()
 	name = strings.TrimSuffix(name, ".")
@@ -66,7 +66,7 @@ func checkAnswer(ctx context.Context, addr netip.AddrPort, name string) error {
 		},
 	})
 	if err := client.HandshakeContext(ctx); err != nil {
-		return fmt.Errorf("%s does not answer as %s: %w", addr, name, err)
+		return fmt.Errorf("%s failed the TLS handshake for %s: %w", addr, name, err)
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func namesOf(c *x509.Certificate) string {
 		names = append(names, ip.String())
 	}
 	if len(names) == 0 {
-		return "nobody"
+		return "no name"
 	}
 	return clip(strings.Join(names, ", "), 200)
 }

@@ -64,7 +64,7 @@ func NewSide(overlay Overlay, at []netip.AddrPort, secret []byte, dial visit.Dia
 func visitorName() string {
 	host, err := os.Hostname()
 	if err != nil || host == "" {
-		host = "somewhere"
+		host = "unknown-host"
 	}
 	var unique [4]byte
 	rand.Read(unique[:]) // never fails

@@ -101,7 +101,7 @@ func (w *fakeWriter) Peers() []gossip.Peer {
 	return w.peers
 }
 
-func (w *fakeWriter) Told(string) string { return "first told by nobody" }
+func (w *fakeWriter) Told(string) string { return "first reported by nobody" }
 
 func (w *fakeWriter) Put(_ context.Context, key, value string) error {
 	if r, _ := w.get(key); r.Value != value || r.Tombstone {

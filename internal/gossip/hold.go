@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // The timing of a hold. A version may exceed the clock by one for each write, so writes at least a second apart never
@@ -157,10 +158,10 @@ func (k *holder) write(ctx context.Context, g *heldRecord) error {
 			return ctx.Err()
 		}
 		if errors.Is(err, legacy.ErrOutbid) {
-			return fmt.Errorf("hold %s in %s: %w", g.change.Key, k.side.Overlay, err)
+			return fmt.Errorf("maintain %s in %s: %w", g.change.Key, k.side.Overlay, err)
 		}
 		// Most likely no peer is connected: the leaf has the value and passes it on when one answers again.
-		return k.send(ctx, g, Event{Kind: LinkLost, Note: fmt.Sprintf("written here, not passed on yet: %v", err)})
+		return k.send(ctx, g, Event{Kind: LinkLost, Note: fmt.Sprintf("written, but not sent to any peer yet: %v", err)})
 	}
 	// Another writer may replace it before we look again.
 	g.wasInPlace, g.replaced = true, false
@@ -242,14 +243,14 @@ func (g *heldRecord) noteReplaced(now time.Time, r legacy.Record, known bool, a 
 	} else {
 		g.reported++
 		if g.suppressed > 0 {
-			e.Note = fmt.Sprintf("and %d times before that", g.suppressed)
+			e.Note = fmt.Sprintf("%d earlier replacements were not shown", g.suppressed)
 			g.suppressed = 0
 		}
 		a.events = append(a.events, e)
 	}
 	if first && g.replacements == conflictAfter {
 		a.events = append(a.events, Event{Kind: Fight, To: e.To,
-			Note: fmt.Sprintf("ANOTHER WRITER KEEPS REPLACING THIS: %d times now; writing again ever more slowly, at most once in %v. Stop one of the two", g.replacements, maxBackoff)})
+			Note: fmt.Sprintf("conflict: another writer has replaced this record %d times. Rewrites are slowing down to one every %s. Stop one of the two writers", g.replacements, words.Duration(maxBackoff))})
 	}
 }
 

@@ -145,7 +145,7 @@ func TestAHoldYieldsWhileItsAddressesDoNotAnswer(t *testing.T) {
 		dead.Delete("lb")
 		settle(time.Minute)
 		w.expect(t, "10.0.0.9")
-		if !seen.saw(gossip.HoldPaused, "does not answer")() || !seen.saw(gossip.HoldResumed)() {
+		if !seen.saw(gossip.HoldPaused, "will not be replaced until the address responds")() || !seen.saw(gossip.HoldResumed)() {
 			t.Errorf("events %v", seen.events)
 		}
 		if err := stop(); err != nil {
@@ -220,7 +220,7 @@ func TestAHoldSettlesATie(t *testing.T) {
 		if got := peer.value(); got != "10.0.0.9" {
 			t.Errorf("a peer keeps %q", got)
 		}
-		if !seen.saw(gossip.Reasserted, "kept another value of the same second")() {
+		if !seen.saw(gossip.Reasserted, "kept a different value that was written in the same second")() {
 			t.Errorf("events %v", seen.events)
 		}
 		settle(time.Minute)

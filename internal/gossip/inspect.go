@@ -261,7 +261,7 @@ func (e Expect) apiName() string { return e.names()[1] }
 
 func verdict(e Expect, r Report) string {
 	if len(r.Overlays) == 0 {
-		return "nothing is known: no peer could be read"
+		return "unknown: no peer could be read"
 	}
 	byValue := make(map[string][]Overlay)
 	for _, o := range r.Overlays {
@@ -274,7 +274,7 @@ func verdict(e Expect, r Report) string {
 			where = fmt.Sprintf(" in %s", byValue[value][0])
 		}
 		if value == "" {
-			parts = append(parts, fmt.Sprintf("%s has no address to be believed%s", e.apiName(), where))
+			parts = append(parts, fmt.Sprintf("%s has no acceptable address%s", e.apiName(), where))
 			continue
 		}
 		parts = append(parts, fmt.Sprintf("%s is %s%s", e.apiName(), value, where))

@@ -99,10 +99,10 @@ func TestInspectionWithoutNetworksAssumesPrivateOnes(t *testing.T) {
 func TestTheVerdictSaysWhereOverlaysDisagree(t *testing.T) {
 	got := gossip.Inspect(loopback, []gossip.View{
 		view(gossip.Weave, "a", entry(apiKey, "10.0.0.1", 5)), view(gossip.Memberlist, "a", marker())}, nil, now)
-	if want := api + " has no address to be believed in kops-memberlist; " + api + " is 10.0.0.1 in weave"; got.Verdict != want {
+	if want := api + " has no acceptable address in kops-memberlist; " + api + " is 10.0.0.1 in weave"; got.Verdict != want {
 		t.Errorf("verdict %q, want %q", got.Verdict, want)
 	}
-	if nothing := gossip.Inspect(loopback, nil, nil, now); !strings.Contains(nothing.Verdict, "nothing is known") {
+	if nothing := gossip.Inspect(loopback, nil, nil, now); !strings.Contains(nothing.Verdict, "unknown") {
 		t.Errorf("verdict without a view: %q", nothing.Verdict)
 	}
 }
@@ -161,7 +161,7 @@ func TestInspectingARealMesh(t *testing.T) {
 	if diff := cmp.Diff([]string{gossip.CodeNoPassword, gossip.CodeUnread}, codes(got)); diff != "" {
 		t.Fatalf("findings (-want +got):\n%s\n%v", diff, got.Findings)
 	}
-	if !strings.Contains(got.Unread[0].Error, "nothing listens there") {
+	if !strings.Contains(got.Unread[0].Error, "check the port") {
 		t.Errorf("unread: %v", got.Unread)
 	}
 	if rec := got.Records[0]; !rec.Accepted || !slices.Equal(rec.HeldBy, []string{"node-0", "node-1", "node-2"}) || rec.Written == nil {
@@ -184,9 +184,9 @@ func TestErrorsSayWhatToDoAndContainNoSecret(t *testing.T) {
 		addr         netip.AddrPort
 		want         string
 	}{
-		{"no secret", "", lab.at[0], "give the one of spec.gossipConfig.secret with --secret-file"},
-		{"another secret", "wr0ng", lab.at[0], "the secret differs from the one given"},
-		{"nobody there", "s3cret", porttest.Loopback(t), "nothing listens there; protokube listens on 3999"},
+		{"no secret", "", lab.at[0], "put spec.gossipConfig.secret in a file, and pass it with --secret-file"},
+		{"another secret", "wr0ng", lab.at[0], "the gossip secret is wrong"},
+		{"nobody there", "s3cret", porttest.Loopback(t), "check the port: protokube listens on 3999"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			_, err := lab.reader(tc.secret).Read(t.Context(), tc.addr)

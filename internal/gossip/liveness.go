@@ -56,9 +56,9 @@ func (g *liveness) watch(ctx context.Context, check func(context.Context) error,
 		if !g.set(err != nil) {
 			continue
 		}
-		e := Event{Time: time.Now(), Kind: HoldResumed, Note: "what is held answers again"}
+		e := Event{Time: time.Now(), Kind: HoldResumed, Note: "the published addresses respond again"}
 		if err != nil {
-			e.Kind, e.Note = HoldPaused, err.Error()+"; another writer's value stays until it answers again"
+			e.Kind, e.Note = HoldPaused, err.Error()+"; another writer's value will not be replaced until the address responds again"
 		}
 		select {
 		case events <- e:

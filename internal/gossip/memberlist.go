@@ -65,14 +65,14 @@ func explainMemberlist(err error) error {
 	case errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, context.DeadlineExceeded), isTimeout(err):
-		return fmt.Errorf("%w; no answer; is the port right (protokube: 4000) and open from here? --via kubernetes goes through the API server", err)
+		return fmt.Errorf("%w; check that the port is right (protokube uses 4000) and reachable from this machine, or connect through the API server with --via kubernetes", err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%w; nothing listens there; protokube listens on 4000, dns-controller on 3993 of the same node", err)
+		return fmt.Errorf("%w; check the port: protokube listens on 4000, and dns-controller on 3993", err)
 	case errors.As(err, &op) && op.Op == "dial":
 		return err
 	}
 	// Something answered, but not as expected.
-	return fmt.Errorf("%w; no kops-memberlist peer of kOps answers there; try --overlay weave, or port 4000", err)
+	return fmt.Errorf("%w; this is not a kops-memberlist peer; try --overlay weave, or port 4000", err)
 }
 
 // pollInterval is how often a leaf of kops-memberlist reads the full state. Only members receive changes in this
@@ -138,7 +138,7 @@ func (l *MemberlistLeaf) update(v View, err error) (missing []legacy.Entry) {
 		return nil
 	}
 	l.failures, l.peers = 0, v.Peers
-	l.merge(v.State, "first told by "+v.Node)
+	l.merge(v.State, "first reported by "+v.Node)
 	if !l.isSynced {
 		l.isSynced = true
 		close(l.synced)
@@ -260,5 +260,5 @@ func (l *MemberlistLeaf) announce(ctx context.Context, members []netip.AddrPort,
 			return nil
 		}
 	}
-	return fmt.Errorf("no member could be told: %w", errs[0])
+	return fmt.Errorf("cannot send the write to any member: %w", errs[0])
 }

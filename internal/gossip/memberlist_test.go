@@ -77,7 +77,7 @@ func TestAHoldOverBothOverlays(t *testing.T) {
 	if err := members.nodes[1].Publish(apiKey, "10.0.0.1"); err != nil {
 		t.Fatal(err)
 	}
-	until(t, seen.saw(gossip.Replaced, "kops-memberlist", "10.0.0.9 -> 10.0.0.1", "first told by 127.0.0.1:"))
+	until(t, seen.saw(gossip.Replaced, "kops-memberlist", "10.0.0.9 -> 10.0.0.1", "first reported by 127.0.0.1:"))
 	until(t, both)
 	if err := stop(); err != nil {
 		t.Error(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Publication is the addresses to publish for a name, or its withdrawal.
@@ -27,14 +28,14 @@ func (p Publication) Check(e Expect) error {
 		return err
 	}
 	if len(p.Addrs) == 0 {
-		return unsafef("publish %s: an empty list would leave nodes without an address; give at least one", p.Name)
+		return unsafef("publish %s: an empty list would leave nodes without an address; pass at least one", p.Name)
 	}
 	for _, a := range p.Addrs {
 		if a.IsUnspecified() || a.IsMulticast() || a.Zone() != "" {
-			return unsafef("publish %s: %s is no address that a server can have", p.Name, a)
+			return unsafef("publish %s: %s is not a valid server address", p.Name, a)
 		}
 		if !inside(e.networks(), a) {
-			return unsafef("publish %s: %s lies outside the cluster's networks (%s); if it is right, name its network with --network", p.Name, a, prefixes(e.networks()))
+			return unsafef("publish %s: %s is outside the cluster's networks (%s); if the address is right, add its network with --network", p.Name, a, prefixes(e.networks()))
 		}
 	}
 	return nil
@@ -107,7 +108,7 @@ func (p Publication) Changes(o Overlay, state []legacy.Entry, now time.Time) (ch
 		case len(p.Addrs) == 0 && !live:
 			continue // withdrawn already
 		case r.Version == math.MaxUint64:
-			return nil, nil, fmt.Errorf("write %s in %s: %w; it goes only when all peers have been stopped at the same time", key, o, legacy.ErrOutbid)
+			return nil, nil, fmt.Errorf("write %s in %s: %w; to remove the record, stop all peers at the same time", key, o, legacy.ErrOutbid)
 		}
 		c := Change{Overlay: o, Key: key, From: "nothing", FromVersion: r.Version, Version: uint64(max(now.Unix(), 0)), value: legacy.FormatAddrs(addrs), tombstone: len(addrs) == 0}
 		if known {
@@ -150,11 +151,11 @@ func CheckWithdrawal(name string, changes []Change, views []View) error {
 	nodes, controllers := readers(peers)
 	slices.Sort(nodes)
 	nodes = slices.Compact(nodes)
-	controller := "no dns-controller is in the overlay, so nobody would write it again"
+	controller := "no dns-controller is in the gossip mesh to publish it again"
 	if len(controllers) > 0 {
-		controller = controllers[0] + " writes it again only when its pods change or it restarts"
+		controller = controllers[0] + " publishes it again only when its pods change or it restarts"
 	}
-	return unsafef("withdraw %s: %d nodes gossip, and one that boots meanwhile finds nothing under the name; %s. "+
-		"Without a gap: stop any --hold, then kubectl -n kube-system rollout restart deployment dns-controller, whose write replaces this one. --force withdraws all the same",
-		name, len(nodes), controller)
+	return unsafef("withdraw %s: the mesh has %s, and a node that boots would find no address for the name; %s. "+
+		"To withdraw anyway, pass --force. To undo a published record safely, stop any publish --hold and run: kubectl -n kube-system rollout restart deployment dns-controller",
+		name, words.Count(len(nodes), "node"), controller)
 }

@@ -40,9 +40,9 @@ func TestPublicationsThatAreUnsafeAreRefused(t *testing.T) {
 		{"another cluster's name", gossip.Publication{Name: "api.internal.other.k8s.local", Addrs: addrs("10.0.0.9")}, "is not a name of test.k8s.local"},
 		{"a short name", gossip.Publication{Name: "api.internal", Addrs: addrs("10.0.0.9")}, "did you mean api.internal.test.k8s.local?"},
 		{"an empty list", gossip.Publication{Name: api}, "an empty list would leave nodes without an address"},
-		{"an address elsewhere", gossip.Publication{Name: api, Addrs: addrs("10.0.0.9", "203.0.113.1")}, "203.0.113.1 lies outside"},
-		{"no address", gossip.Publication{Name: api, Addrs: addrs("0.0.0.0")}, "no address that a server can have"},
-		{"an address of a group", gossip.Publication{Name: api, Addrs: addrs("224.0.0.1")}, "no address that a server can have"},
+		{"an address elsewhere", gossip.Publication{Name: api, Addrs: addrs("10.0.0.9", "203.0.113.1")}, "203.0.113.1 is outside"},
+		{"no address", gossip.Publication{Name: api, Addrs: addrs("0.0.0.0")}, "not a valid server address"},
+		{"an address of a group", gossip.Publication{Name: api, Addrs: addrs("224.0.0.1")}, "not a valid server address"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			err := tc.pub.Check(loopback)
@@ -111,7 +111,7 @@ func TestAWithdrawalIsRefusedWhileNodesGossip(t *testing.T) {
 	}
 	err = gossip.CheckWithdrawal(api, changes, []gossip.View{v, v})
 	var unsafe *gossip.UnsafeError
-	if !errors.As(err, &unsafe) || !strings.Contains(err.Error(), "2 nodes gossip") || !strings.Contains(err.Error(), "dns-controller.a writes it again only when") {
+	if !errors.As(err, &unsafe) || !strings.Contains(err.Error(), "2 nodes gossip") || !strings.Contains(err.Error(), "dns-controller.a publishes it again only when") {
 		t.Errorf("error %v, want two nodes and the controller", err)
 	}
 	if err := gossip.CheckWithdrawal(api, nil, []gossip.View{v}); err != nil {
@@ -193,7 +193,7 @@ func TestAWriteThatFailsInOneOverlayStillReachesTheOther(t *testing.T) {
 func TestLookReportsPeersThatDoNotAnswer(t *testing.T) {
 	t.Parallel()
 	lab := newWeaveLab(t, 1, "s3cret")
-	if _, _, err := gossip.Look(t.Context(), []gossip.Side{lab.side("wrong", 0)}, testTimeout); err == nil || !strings.Contains(err.Error(), "secret differs") {
+	if _, _, err := gossip.Look(t.Context(), []gossip.Side{lab.side("wrong", 0)}, testTimeout); err == nil || !strings.Contains(err.Error(), "gossip secret is wrong") {
 		t.Errorf("with a wrong secret: %v", err)
 	}
 	half := lab.side("s3cret", 0)
@@ -242,8 +242,8 @@ func TestAddressesMustAnswerWithACertificateForTheName(t *testing.T) {
 	}{
 		{"an API server", server("kubernetes", api), ""},
 		{"a balancer that ends TLS itself", server("balancer.example"), "its certificate is for balancer.example"},
-		{"a listener without a service", netip.MustParseAddrPort(plain.Addr().String()), "does not answer as " + api},
-		{"nobody", porttest.Loopback(t), "does not answer"},
+		{"a listener without a service", netip.MustParseAddrPort(plain.Addr().String()), "failed the TLS handshake for " + api},
+		{"nobody", porttest.Loopback(t), "cannot connect to"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			err := gossip.CheckAnswers(t.Context(), gossip.Publication{Name: api, Addrs: []netip.Addr{tc.addr.Addr()}}, tc.addr.Port())

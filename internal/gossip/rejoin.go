@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -30,7 +32,7 @@ func stayJoined(ctx context.Context, side Side, h Holding, report func(Event), h
 		})
 		switch {
 		case errors.Is(err, errIsolated):
-			report(Event{Kind: LinkLost, Note: fmt.Sprintf("no peer has answered for %v, so the value is not held; looking for peers again", isolatedAfter)})
+			report(Event{Kind: LinkLost, Note: fmt.Sprintf("no peer has responded for %s, so the record is not being maintained; searching for peers", words.Duration(isolatedAfter))})
 		case first || joined || ctx.Err() != nil:
 			return err
 		default:

@@ -72,7 +72,7 @@ func TestAHoldWithoutPeersSaysSoAndListsThemAgain(t *testing.T) {
 		}
 		var seen recorder
 		stop := running(t, func(ctx context.Context) error { return gossip.Hold(ctx, []gossip.Side{old.side()}, h, seen.emit) })
-		isolated := seen.saw(gossip.LinkLost, "no peer has answered for 1m0s")
+		isolated := seen.saw(gossip.LinkLost, "no peer has responded for 1 min")
 
 		time.Sleep(10 * time.Minute)
 		old.down.Store(true)

@@ -58,9 +58,9 @@ func (k *holder) settleTies(ctx context.Context) {
 		write, cancel := context.WithTimeout(ctx, k.within)
 		err := k.leaf.Renew(write, key)
 		cancel()
-		note := fmt.Sprintf("%s kept another value of the same second", label)
+		note := fmt.Sprintf("%s kept a different value that was written in the same second", label)
 		if err != nil {
-			note += fmt.Sprintf("; written again here, not passed on yet: %v", err)
+			note += fmt.Sprintf("; rewritten, but not sent to any peer yet: %v", err)
 		}
 		if err := k.send(ctx, k.records[i], Event{Kind: Reasserted, To: k.records[i].change.To, Version: versionOf(k.leaf.State(), key), Note: note}); err != nil {
 			return // ctx has ended

@@ -112,7 +112,7 @@ func (r EitherReader) Read(ctx context.Context, addr netip.AddrPort) (View, erro
 	if errMemberlist == nil {
 		return v, nil
 	}
-	return View{}, fmt.Errorf("%s answers as neither overlay; weave: %w; kops-memberlist: %w", addr, errWeave, errMemberlist)
+	return View{}, fmt.Errorf("%s responds to neither gossip protocol; weave: %w; kops-memberlist: %w", addr, errWeave, errMemberlist)
 }
 
 // Target is a peer to visit.

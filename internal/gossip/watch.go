@@ -113,7 +113,7 @@ func recordEvents(before, after []legacy.Entry, first bool) (news []keyedEvent) 
 		case known:
 			ev.From = valueText(old)
 			if ev.From == ev.To {
-				ev.Note = "the same value, written again"
+				ev.Note = "rewritten with the same value"
 			}
 		}
 		news = append(news, keyedEvent{ev.about(e.Key), e.Key})
@@ -136,7 +136,7 @@ func peerEvents(before, after []Peer) (news []Event) {
 	switch was, is := linked(before), linked(after); {
 	case was && !is:
 		// All peers seem gone from here; that says nothing about them.
-		return []Event{{Kind: LinkLost, Note: "no peer is connected; trying again"}}
+		return []Event{{Kind: LinkLost, Note: "no peer is connected; retrying"}}
 	case !is:
 		return nil
 	case !was:

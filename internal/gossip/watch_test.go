@@ -55,11 +55,11 @@ func TestWatchReportsChangedRecordsAndPeers(t *testing.T) {
 		want := []string{
 			"is  api.internal.test.k8s.local A  10.0.0.1|",
 			"changed  api.internal.test.k8s.local A  10.0.0.1 -> 10.0.0.2|",
-			"changed  api.internal.test.k8s.local A  10.0.0.2 -> 10.0.0.2|the same value, written again",
+			"changed  api.internal.test.k8s.local A  10.0.0.2 -> 10.0.0.2|rewritten with the same value",
 			"changed  api.internal.test.k8s.local A  10.0.0.2 -> withdrawn|",
 			"joined  b|",
 			"went  b  unreachable|",
-			"cut off  no peer is connected; trying again|no peer is connected; trying again",
+			"cut off  no peer is connected; retrying|no peer is connected; retrying",
 			"back|",
 			"changed  hello  nothing -> x|",
 		}
@@ -95,7 +95,7 @@ func TestWatchFailsWhenItReceivesNothing(t *testing.T) {
 	side := lab.side("", 0)
 	side.At[0] = porttest.Loopback(t)
 	err := gossip.Watch(t.Context(), []gossip.Side{side}, 200*time.Millisecond, func(gossip.Event) {})
-	if err == nil || !strings.Contains(err.Error(), "nothing heard within") || !strings.Contains(err.Error(), side.At[0].String()) {
+	if err == nil || !strings.Contains(err.Error(), "no records received within") || !strings.Contains(err.Error(), side.At[0].String()) {
 		t.Errorf("error %v", err)
 	}
 }

@@ -47,18 +47,18 @@ func explainWeave(addr netip.AddrPort, err error, secret bool) error {
 	hungUp := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), isTimeout(err):
-		hint = "no answer; is the port right (protokube: 3999) and open from here? --via kubernetes goes through the API server"
+		hint = "check that the port is right (protokube uses 3999) and reachable from this machine, or connect through the API server with --via kubernetes"
 	case errors.Is(err, syscall.ECONNREFUSED):
-		hint = "nothing listens there; protokube listens on 3999, dns-controller on 3998 of the same node"
+		hint = "check the port: protokube listens on 3999, and dns-controller on 3998"
 	case errors.Is(err, weave.ErrSecret), hungUp && strings.Contains(err.Error(), "secrets differ"):
-		hint = "the secret differs; give the one of spec.gossipConfig.secret with --secret-file"
+		hint = "the mesh has a gossip secret; put spec.gossipConfig.secret in a file, and pass it with --secret-file"
 		if secret {
-			hint = "the secret differs from the one given; compare it with spec.gossipConfig.secret"
+			hint = "the gossip secret is wrong; compare it with spec.gossipConfig.secret"
 		}
 	case errors.Is(err, weave.ErrCollision):
-		hint = "run it again; names are drawn anew"
-	case hungUp, errors.Is(err, weave.ErrVersion), errors.Is(err, weave.ErrPlaintext), strings.Contains(err.Error(), "not the greeting"):
-		hint = "no weave peer of kOps answers there; try --overlay kops-memberlist, or port 3999"
+		hint = "run the command again, which picks a new peer name"
+	case hungUp, errors.Is(err, weave.ErrVersion), errors.Is(err, weave.ErrPlaintext), strings.Contains(err.Error(), "not the handshake"):
+		hint = "this is not a weave peer; try --overlay kops-memberlist, or port 3999"
 	default:
 		return err
 	}
@@ -195,7 +195,7 @@ func (l *WeaveLeaf) Told(key string) string {
 	case heard.Origin:
 		return "written by " + label
 	}
-	return "first told by " + label
+	return "first reported by " + label
 }
 
 // Put implements Leaf.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // maxPolled bounds the peers that are polled for whether a write has arrived: each returns its whole state, and
@@ -64,7 +65,7 @@ func replacedBy(leaf Leaf, changes []Change) (text string) {
 	for _, e := range leaf.State() {
 		for _, c := range changes {
 			if e.Key == c.Key && !c.done(e.Record) {
-				text += fmt.Sprintf("; %s is %s by now, %s", clip(e.Key, maxName), valueText(e.Record), leaf.Told(e.Key))
+				text += fmt.Sprintf("; %s is now %s, %s", clip(e.Key, maxName), valueText(e.Record), leaf.Told(e.Key))
 			}
 		}
 	}
@@ -143,7 +144,7 @@ func awaitArrival(ctx context.Context, s Side, changes []Change, within time.Dur
 		case <-time.After(wait):
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return a, fmt.Errorf("written to %s, but not everywhere after %v: %d peers have it, %s not; look with muster gossip inspect", s.Overlay, within, len(a.Have), textOrNothing(strings.Join(a.Lack, ", ")))
+				return a, fmt.Errorf("written to %s, but after %s only %s had the record (missing on: %s); check with muster gossip inspect", s.Overlay, words.Duration(within), words.Count(len(a.Have), "peer"), textOrNothing(strings.Join(a.Lack, ", ")))
 			}
 			return a, ctx.Err()
 		}

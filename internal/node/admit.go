@@ -57,11 +57,11 @@ func (a admission) fault(addr netip.AddrPort, configured bool) string {
 	ip := addr.Addr().Unmap()
 	switch {
 	case !isOneHost(addr):
-		return "not the address of one server"
+		return "not a unicast address and port"
 	case slices.ContainsFunc(a.balancers, func(b netip.AddrPort) bool { return overlap(addr, b) }):
-		return "the balancer of this node itself"
+		return "this node's own local balancer"
 	case ip.IsLoopback() && !configured && !a.oneMachine:
-		return "on loopback, which is another machine's only for that machine"
+		return "a loopback address of another machine"
 	}
 	return ""
 }
@@ -92,15 +92,15 @@ func (c Config) validatePublish(at string, s Service) (errs []error) {
 	if !p.IsValid() {
 		return nil
 	}
-	own := "give the address at which other nodes reach this node's server"
+	own := "use the address at which other nodes reach this node's server"
 	if !isOneHost(p.AddrPort) {
-		errs = append(errs, fmt.Errorf("%s: publish %s: not the address of one server; %s", at, p, own))
+		errs = append(errs, fmt.Errorf("%s: publish %s: not a unicast address and port; %s", at, p, own))
 	}
 	if !p.Addr().Unmap().IsLoopback() || c.onOneMachine() {
 		return errs
 	}
 	if c.Overlay != nil || c.Discovery != nil && c.Discovery.Listen.IsValid() {
-		errs = append(errs, fmt.Errorf("%s: publish %s: other nodes would look for the server on themselves; %s", at, p, own))
+		errs = append(errs, fmt.Errorf("%s: publish %s: other nodes would connect to their own loopback; %s", at, p, own))
 	}
 	return errs
 }

@@ -47,12 +47,12 @@ func (n *Node) adoptAll() bool {
 		if content == nil {
 			var err error
 			if content, err = os.ReadFile(n.cfg.Hosts.Path); err != nil {
-				n.log.Warn("look into the hosts file for addresses to adopt", "err", err)
+				n.log.Warn("cannot read addresses to adopt from the hosts file", "err", err)
 			}
 		}
 		all, err := n.memory.adopt(s.Name, adoptable(content, n.cfg.FullName(s.Name), s.AdoptPort))
 		if err != nil {
-			n.log.Error("keep adopted addresses", "service", s.Name, "err", err)
+			n.log.Error("cannot save adopted addresses", "service", s.Name, "err", err)
 		}
 		if len(all) == 0 {
 			done = false
@@ -158,7 +158,7 @@ func (h *heeder) look(ctx context.Context) error {
 		h.log.Info("server found in the hosts file", "service", h.service.Name, "server", server.String())
 		all, err := h.memory.adopt(h.service.Name, []netip.AddrPort{server})
 		if err != nil {
-			h.log.Error("keep adopted addresses", "service", h.service.Name, "err", err)
+			h.log.Error("cannot save adopted addresses", "service", h.service.Name, "err", err)
 		}
 		h.view.learn(h.service.Name, endpoint.Boot, union(h.service.Addresses, all))
 	})

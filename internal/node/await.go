@@ -32,7 +32,7 @@ func (c Config) CheckAwaited(beforeJoin bool) (toCome []error, _ error) {
 	for i, s := range c.Services {
 		if s.Certificate != "" {
 			if _, err := readKeyPair(s.Certificate, s.Key); err != nil {
-				errs = append(errs, fmt.Errorf("%s: certificate %w; until it is there, servers are asked anonymously", s.at(i), err))
+				errs = append(errs, fmt.Errorf("%s: certificate %w; until it can be read, health checks are anonymous", s.at(i), err))
 			}
 		}
 		if s.CA == "" {
@@ -43,17 +43,17 @@ func (c Config) CheckAwaited(beforeJoin bool) (toCome []error, _ error) {
 			continue
 		}
 		if _, err := readRoots(s.CA); err != nil {
-			errs = append(errs, fmt.Errorf("%s: ca %w; put the CA there that its servers' certificates chain to, for until then they are used unchecked", s.at(i), err))
+			errs = append(errs, fmt.Errorf("%s: ca %w; put the CA certificate of these servers there; until then, they are used without verification", s.at(i), err))
 		}
 	}
 	switch path := c.caFile(); {
 	case path != "" && (shared || c.CA != ""):
 		if _, err := readRoots(path); err != nil {
-			errs = append(errs, fmt.Errorf("ca %w; put the CA there that the servers' certificates chain to, for until then they are used unchecked", err))
+			errs = append(errs, fmt.Errorf("ca %w; put the CA certificate of the servers there; until then, they are used without verification", err))
 		}
 	case !shared:
 	case c.CAPin != "" && !learns:
-		errs = append(errs, errors.New("caPin: without discovery.servers the node enrols nowhere and never learns its CA; give the CA's file as ca, or discovery.servers"))
+		errs = append(errs, errors.New("caPin needs discovery.servers, from which the node downloads its CA certificate; set discovery.servers, or set ca to the CA's file"))
 	}
 	if learns {
 		errs = append(errs, c.checkToken())
@@ -61,7 +61,7 @@ func (c Config) CheckAwaited(beforeJoin bool) (toCome []error, _ error) {
 	if s := c.Slice; s != nil {
 		errs = append(errs, s.check())
 		if s.Certificate == "" && s.TokenFile == "" && !learns && !fileExists(filepath.Join(c.StateDir, "node.crt")) {
-			errs = append(errs, errors.New("endpointSlice: neither certificate nor tokenFile, and the node has no identity of its own; API servers show their EndpointSlices to nobody whom they do not know, so give one of them"))
+			errs = append(errs, errors.New("endpointSlice: the node has no credentials for reading EndpointSlices; set certificate or tokenFile"))
 		}
 	}
 	var faults []error
@@ -109,12 +109,12 @@ func (s *service) clientCertificate(log *slog.Logger) func(*tls.CertificateReque
 		if err != nil {
 			why := err.Error()
 			if was := s.anonymous.Swap(&why); was == nil || *was != why {
-				log.Warn("servers are asked anonymously", "service", s.cfg.Name, "reason", why)
+				log.Warn("health checks are anonymous", "service", s.cfg.Name, "reason", why)
 			}
 			return new(tls.Certificate), nil
 		}
 		if s.anonymous.Swap(nil) != nil {
-			log.Info("servers are asked with a certificate from now on", "service", s.cfg.Name)
+			log.Info("health checks now use a client certificate", "service", s.cfg.Name)
 		}
 		return pair, nil
 	}
@@ -127,17 +127,17 @@ func (c Config) checkToken() error {
 	}
 	path := c.Discovery.TokenFile
 	if path == "" {
-		return fmt.Errorf("discovery.tokenFile: not set, and no identity in %s; name the file with a token from muster token create", c.StateDir)
+		return fmt.Errorf("discovery.tokenFile is not set, and %s has no node certificate; set it to a file with a token from muster token create", c.StateDir)
 	}
 	data, err := secretfile.Read(path, maxConfig)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("discovery.tokenFile %s: no such file, and no identity in %s; make a token with muster token create on a control-plane node", path, c.StateDir)
+		return fmt.Errorf("discovery.tokenFile %s does not exist, and %s has no node certificate; run muster token create on a control-plane node", path, c.StateDir)
 	}
 	if err != nil {
 		return fmt.Errorf("discovery.tokenFile: %w", err)
 	}
 	if _, err := enrol.ParseToken(string(data)); err != nil {
-		return fmt.Errorf("discovery.tokenFile %s: %w; make one with muster token create on a control-plane node", path, err)
+		return fmt.Errorf("discovery.tokenFile %s: %w; run muster token create on a control-plane node", path, err)
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func readRoots(path string) (*x509.CertPool, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("%s: no PEM certificate in it", path)
+		return nil, fmt.Errorf("%s: no PEM certificate found", path)
 	}
 	return roots, nil
 }
@@ -189,7 +189,7 @@ func (n *Node) awaitRoots(ctx context.Context, s *service) (cfg health.Config, o
 		n.view.setBlind(s.cfg.Name, err != nil)
 		if err == nil {
 			if s.unchecked.Swap(nil) != nil {
-				n.log.Info("servers are checked from now on", "service", s.cfg.Name)
+				n.log.Info("servers are now verified", "service", s.cfg.Name)
 			}
 			if s.cfg.Certificate != "" {
 				cfg.ClientCertificate = s.clientCertificate(n.log)
@@ -198,7 +198,7 @@ func (n *Node) awaitRoots(ctx context.Context, s *service) (cfg health.Config, o
 		}
 		why := err.Error()
 		if was := s.unchecked.Swap(&why); was == nil || *was != why {
-			n.log.Warn("servers are used unchecked", "service", s.cfg.Name, "reason", why)
+			n.log.Warn("servers are used without verification", "service", s.cfg.Name, "reason", why)
 		}
 		select {
 		case <-ctx.Done():
@@ -260,7 +260,7 @@ func (n *Node) checkConfig(s Service) (health.Config, error) {
 		path, read = n.cfg.caFile(), n.cfg.roots
 	}
 	if path == "" {
-		return health.Config{}, errors.New("no CA, and the node enrols nowhere; give ca or discovery.servers")
+		return health.Config{}, errors.New("no CA certificate; set ca or discovery.servers")
 	}
 	roots, err := read(path)
 	if err != nil {

@@ -93,35 +93,35 @@ func TestCheckAwaitedSaysWhatADaemonWouldWaitFor(t *testing.T) {
 		{name: "a worker that has all it needs to enrol"},
 		{name: "a service's own CA", edits: ownCA("api.crt")},
 		{name: "a service's CA that nobody will write", edits: ownCA("/nonexistent.crt"),
-			want: `services[0] "api.internal": ca /nonexistent.crt: no such file or directory; put the CA there`},
-		{name: "a service's CA that is none", edits: ownCA("hosts"), want: "hosts: no PEM certificate in it"},
+			want: `services[0] "api.internal": ca /nonexistent.crt: no such file or directory; put the CA certificate of`},
+		{name: "a service's CA that is none", edits: ownCA("hosts"), want: "hosts: no PEM certificate found"},
 		{name: "a service's CA that enrolment writes", edits: ownCA("state/ca.crt")},
 		{name: "a service's CA that enrolment would write, on a node that enrols nowhere",
 			edits: append(ownCA("state/ca.crt"), discoverySection, ""), want: "state/ca.crt: no such file or directory; put"},
 		{name: "a pin on a node that enrols nowhere", edits: []string{discoverySection, ""},
-			want: "caPin: without discovery.servers the node enrols nowhere and never learns its CA"},
+			want: "caPin needs discovery.servers, from which the node downloads its CA certificate"},
 		{name: "a pin on a node that enrols nowhere and needs no CA of its own", edits: append(ownCA("api.crt"), discoverySection, "")},
-		{name: "the node's CA that is none", edits: []string{"role: worker\n", "role: worker\nca: hosts\n"}, want: "hosts: no PEM certificate in it"},
+		{name: "the node's CA that is none", edits: []string{"role: worker\n", "role: worker\nca: hosts\n"}, want: "hosts: no PEM certificate found"},
 		{name: "the node's CA that comes later, as when kubeadm writes it", edits: []string{"role: worker\n", "role: worker\nca: /nonexistent.crt\n"},
-			want: "ca /nonexistent.crt: no such file or directory; put the CA there"},
+			want: "ca /nonexistent.crt: no such file or directory; put the CA certificate of"},
 		{name: "a slice's certificate that comes later", edits: []string{"services:\n", "endpointSlice: {certificate: c.crt, key: c.key}\nservices:\n"},
 			want: "c.crt: no such file or directory"},
 		{name: "a service's certificate that comes later", edits: []string{balance, balance + "  certificate: c.crt\n  key: c.key\n"},
-			want: "c.crt: no such file or directory; until it is there, servers are asked anonymously"},
+			want: "c.crt: no such file or directory; until it can be read, health checks are anonymous"},
 		{name: "a slice on a node that will have an identity", edits: []string{"services:\n", "endpointSlice: {}\nservices:\n"}},
 		{name: "a slice on a node that is nobody", edits: append(ownCA("api.crt"), "services:\n", "endpointSlice: {}\nservices:\n", discoverySection, ""),
-			want: "endpointSlice: neither certificate nor tokenFile, and the node has no identity of its own"},
+			want: "endpointSlice: the node has no credentials for reading EndpointSlices"},
 		{name: "a slice's token that comes later", edits: []string{"services:\n", "endpointSlice: {tokenFile: later}\nservices:\n"},
 			want: "later: no such file or directory"},
 		{name: "a token that is missing", before: func(a awaiting) { a.remove("token") },
-			want: "token: no such file, and no identity in "},
+			want: "token does not exist, and "},
 		{name: "a token that others can read", before: func(a awaiting) {
 			if err := os.Chmod(filepath.Join(a.dir, "token"), 0o644); err != nil {
 				a.t.Fatal(err)
 			}
 		}, want: "chmod 600"},
 		{name: "a token that is none", before: func(a awaiting) { a.write("token", "hello", 0o600) }, want: "token has 5 characters"},
-		{name: "no token named", edits: []string{"  tokenFile: token\n", ""}, want: "discovery.tokenFile: not set, and no identity in "},
+		{name: "no token named", edits: []string{"  tokenFile: token\n", ""}, want: "discovery.tokenFile is not set, and "},
 		{name: "a node that has its identity needs no token", before: func(a awaiting) {
 			a.remove("token")
 			a.write("state/node.crt", "", 0o644)
@@ -152,7 +152,7 @@ func TestServersAreUsedUncheckedUntilTheirCAIsThereAndTheNodeSaysSo(t *testing.T
 	}{
 		{"a service's own CA, before the node has enrolled", "later.crt", "later.crt: no such file", []string{balance, balance + "  ca: later.crt\n"}},
 		{"the node's own CA, which kubeadm will write", "pki.crt", "pki.crt: no such file", []string{discoverySection, "", "role: worker\n", "role: worker\nca: pki.crt\n"}},
-		{"the CA of a node that enrols nowhere", "state/ca.crt", "no CA, and the node enrols nowhere", []string{discoverySection, ""}},
+		{"the CA of a node that enrols nowhere", "state/ca.crt", "no CA certificate; set ca or discovery.servers", []string{discoverySection, ""}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := newAwaiting(t)
@@ -173,17 +173,17 @@ func TestServersAreUsedUncheckedUntilTheirCAIsThereAndTheNodeSaysSo(t *testing.T
 				}()
 				time.Sleep(5*rootsEvery + rootsEvery/2)
 				synctest.Wait()
-				if got := strings.Count(log.String(), "used unchecked"); got != 1 || !strings.Contains(log.String(), tt.problem) {
+				if got := strings.Count(log.String(), "used without verification"); got != 1 || !strings.Contains(log.String(), tt.problem) {
 					t.Errorf("%d lines about it, want 1 with %q:\n%s", got, tt.problem, log.String())
 				}
-				if got := problems(); !strings.Contains(got, "servers of api.internal.home.example are used unchecked: ") || !strings.Contains(got, tt.problem) {
+				if got := problems(); !strings.Contains(got, "servers of api.internal.home.example are used without verification: ") || !strings.Contains(got, tt.problem) {
 					t.Errorf("problems are %q, want %q among them", got, tt.problem)
 				}
 				a.write(tt.file, ca, 0o644)
 				if !<-found {
 					t.Error("the CA was not found")
 				}
-				if got := problems(); strings.Contains(got, "unchecked") || !strings.Contains(log.String(), "checked from now on") {
+				if got := problems(); strings.Contains(got, "without verification") || !strings.Contains(log.String(), "servers are now verified") {
 					t.Errorf("once the CA is there: problems %q, log:\n%s", got, log.String())
 				}
 			})

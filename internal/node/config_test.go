@@ -96,41 +96,41 @@ func TestParseConfigRefuses(t *testing.T) {
 		{"a second document", workerYAML + "---\ncluster: other.example\n", "line 14: a second document; a node's configuration is one"},
 		{"a second document after an empty one", workerYAML + "---\n---\na: b\n", "line 15: a second document"},
 		{"a second document that is no YAML", workerYAML + "---\na: [\n", "not YAML: "},
-		{"no cluster", edit("cluster: home.example", ""), "cluster: not set; give its name, such as home.example"},
-		{"no node", edit("node: w1", ""), "node: not set; give its name, such as worker-1"},
+		{"no cluster", edit("cluster: home.example", ""), "cluster is not set; set it to a name such as home.example"},
+		{"no node", edit("node: w1", ""), "node is not set; set it to a name such as worker-1"},
 		{"a cluster in other letters than records have", edit("home.example", "Home.Example"), `cluster: "Home.Example" is not in lower case; write home.example`},
 		{"a node in other letters than Kubernetes has", edit("node: w1", "node: Worker-1"), `node: "Worker-1" is not in lower case; write worker-1`},
-		{"a node that is no name in DNS", edit("node: w1", "node: worker_1"), `node: "worker_1" is not a DNS name; want letters, digits and hyphens within`},
+		{"a node that is no name in DNS", edit("node: w1", "node: worker_1"), `node: "worker_1" is not a DNS name; use letters, digits and inner hyphens`},
 		{"a cluster with an empty part", edit("home.example", "home..example"), `cluster: "home..example" is not a DNS name`},
 		{"a role that is none", edit("role: worker", "role: Worker"), `role "Worker"; want control-plane or worker`},
-		{"no services", edit("- name: api.internal", "# -")[:strings.Index(workerYAML, "services:")] + "discovery: {servers: [\"10.0.0.1:7947\"]}", "services: none"},
+		{"no services", edit("- name: api.internal", "# -")[:strings.Index(workerYAML, "services:")] + "discovery: {servers: [\"10.0.0.1:7947\"]}", "services is empty"},
 		{"a name that is not the cluster's", edit("name: api.internal", "name: www"), `name "www"; only api, api.internal, kops-controller.internal belong`},
 		{"an address that is none", edit("10.0.0.1:6443", "10.0.0.300:6443"), `line 8: services[0].addresses[0]: "10.0.0.300:6443" is not an ADDRESS:PORT`},
 		{"an address without a port", edit(`"10.0.0.1:6443"`, `"10.0.0.1"`), `line 8: services[0].addresses[0]: "10.0.0.1" is not an ADDRESS:PORT`},
-		{"the unspecified address", edit("10.0.0.1:6443", "0.0.0.0:6443"), `"0.0.0.0:6443" is not an ADDRESS:PORT that a server can have`},
+		{"the unspecified address", edit("10.0.0.1:6443", "0.0.0.0:6443"), `"0.0.0.0:6443" is not a valid server ADDRESS:PORT`},
 		{"a balancer that others could reach", edit("balance: 127.0.0.1:6443", "balance: 10.0.0.9:6443"), "loopback only"},
-		{"a balancer without a port", edit("balance: 127.0.0.1:6443", "balance: 127.0.0.1:0"), `services[0] "api.internal": balance 127.0.0.1:0: give it a port`},
-		{"a balancer before itself", edit("10.0.0.1:6443", "127.0.0.1:6443"), `services[0] "api.internal": 127.0.0.1:6443 is the balancer of this node itself`},
-		{"a balancer before itself, as IPv6 has it", edit("10.0.0.1:6443", "[::ffff:127.0.0.1]:6443"), "is the balancer of this node itself"},
+		{"a balancer without a port", edit("balance: 127.0.0.1:6443", "balance: 127.0.0.1:0"), `services[0] "api.internal": balance 127.0.0.1:0: set a fixed port`},
+		{"a balancer before itself", edit("10.0.0.1:6443", "127.0.0.1:6443"), `services[0] "api.internal": 127.0.0.1:6443 is this node's own local balancer`},
+		{"a balancer before itself, as IPv6 has it", edit("10.0.0.1:6443", "[::ffff:127.0.0.1]:6443"), "is this node's own local balancer"},
 		{"two balancers at one address", edit("discovery:", "- name: kops-controller.internal\n  addresses: [\"10.0.0.1:3988\"]\n  balance: 127.0.0.1:6443\ndiscovery:"),
 			`services[1] "kops-controller.internal": balance 127.0.0.1:6443: taken by services[0] "api.internal": balance; choose another port`},
-		{"a balancer where the status is", edit("127.0.0.1:6443", "127.0.0.1:7948"), `balance 127.0.0.1:7948: taken by status.listen`},
-		{"a balancer where the status is, at any address", edit("127.0.0.1:6443", "127.0.0.1:7948") + "status: {listen: \"0.0.0.0:7948\"}\n", `taken by status.listen`},
-		{"neither balancer nor hosts file", edit("  balance: 127.0.0.1:6443\n", "") + "hosts: {disabled: true}\n", "no program would notice the daemon"},
-		{"a server name that no certificate has", edit("  balance:", "  serverName: the API\n  balance:"), `serverName "the API"; want a name or an address`},
+		{"a balancer where the status is", edit("127.0.0.1:6443", "127.0.0.1:7948"), `balance 127.0.0.1:7948: already used by status.listen`},
+		{"a balancer where the status is, at any address", edit("127.0.0.1:6443", "127.0.0.1:7948") + "status: {listen: \"0.0.0.0:7948\"}\n", `already used by status.listen`},
+		{"neither balancer nor hosts file", edit("  balance: 127.0.0.1:6443\n", "") + "hosts: {disabled: true}\n", "the daemon would do nothing"},
+		{"a server name that no certificate has", edit("  balance:", "  serverName: the API\n  balance:"), `serverName "the API"; want a name or address`},
 		{"a worker that publishes", edit("  balance:", "  publish: 10.0.0.9:6443\n  balance:"), "only control-plane nodes publish"},
 		{"a worker that serves others", edit("discovery:", "discovery:\n  listen: 10.0.0.9:7947"), "only control-plane nodes serve"},
-		{"a worker with nowhere to ask", edit(`servers: ["10.0.0.1:7947"]`, "servers: []"), "discovery.servers: none"},
+		{"a worker with nowhere to ask", edit(`servers: ["10.0.0.1:7947"]`, "servers: []"), "discovery.servers is empty"},
 		{"a pin that is none", edit("sha256:00", "md5:00"), "caPin"},
-		{"an overlay without a keyring", workerYAML + "overlay: {listen: 10.0.0.9:7946}\n", "overlay.keyring: not set"},
-		{"a certificate without its key", edit("  balance:", "  certificate: a.crt\n  balance:"), `services[0] "api.internal": certificate, key: give both or neither`},
+		{"an overlay without a keyring", workerYAML + "overlay: {listen: 10.0.0.9:7946}\n", "overlay.keyring is not set"},
+		{"a certificate without its key", edit("  balance:", "  certificate: a.crt\n  balance:"), `services[0] "api.internal": certificate, key: set both or neither`},
 		{"a slice of an unknown service", workerYAML + "endpointSlice: {service: kops-controller.internal}\n", "not among the services"},
-		{"a slice's certificate without its key", workerYAML + "endpointSlice: {certificate: a.crt}\n", "endpointSlice.certificate, endpointSlice.key: give both or neither"},
-		{"a slice's certificate and token", workerYAML + "endpointSlice: {certificate: a.crt, key: a.key, tokenFile: token}\n", "endpointSlice.certificate, endpointSlice.tokenFile: give one"},
+		{"a slice's certificate without its key", workerYAML + "endpointSlice: {certificate: a.crt}\n", "endpointSlice.certificate, endpointSlice.key: set both or neither"},
+		{"a slice's certificate and token", workerYAML + "endpointSlice: {certificate: a.crt, key: a.key, tokenFile: token}\n", "endpointSlice.certificate, endpointSlice.tokenFile: set only one"},
 		{"an SRV name that is none", edit("  balance:", "  srv: api.example.com\n  balance:"), `srv "api.example.com"`},
 		{"a network that is none", edit("  balance:", "  prefer: [10.0.0.0]\n  balance:"), `line 9: services[0].prefer[0]: "10.0.0.0" is not a network, such as 10.0.0.0/24, or 10.0.0.1/32 for one address`},
 		{"a network that is none, of an overlay", workerYAML + "overlay: {networks: [10.0.0.0/33]}\n", `line 13: overlay.networks[0]: "10.0.0.0/33" is not a network`},
-		{"adopting without a hosts file", edit("  balance:", "  adoptPort: 443\n  balance:") + "hosts: {disabled: true}\n", "adoptPort: for workers that keep the hosts file"},
+		{"adopting without a hosts file", edit("  balance:", "  adoptPort: 443\n  balance:") + "hosts: {disabled: true}\n", "adoptPort applies only to workers that maintain the hosts file"},
 		{"a log format that is none", workerYAML + "log: {format: xml}\n", `log.format "xml"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -162,7 +162,7 @@ func TestAMachineIsCalledAsTheKubeletCallsIt(t *testing.T) {
 	for _, tt := range []struct{ name, says, want, fault string }{
 		{"a name as it should be", "worker-1.home.example", "worker-1.home.example", ""},
 		{"a name in other letters", "Worker-1", "worker-1", ""},
-		{"a name that Kubernetes does not have", "my_host", "", `what the machine calls itself, "my_host", is not a DNS name; set node`},
+		{"a name that Kubernetes does not have", "my_host", "", `the hostname "my_host" is not a DNS name; set node`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := machineName(tt.says, nil)
@@ -171,7 +171,7 @@ func TestAMachineIsCalledAsTheKubeletCallsIt(t *testing.T) {
 			}
 		})
 	}
-	if _, err := machineName("", errors.New("nobody knows")); err == nil || !strings.Contains(err.Error(), "node: not set, ") {
+	if _, err := machineName("", errors.New("nobody knows")); err == nil || !strings.Contains(err.Error(), "node is not set, ") {
 		t.Errorf("a machine without a name gave %v", err)
 	}
 }
@@ -200,7 +200,7 @@ func TestASocketsPathMayBeAsLongAsTheKernelTakes(t *testing.T) {
 	if err := os.WriteFile(config, []byte(workerYAML+"status: {socket: "+strings.Repeat("s", 100)+"}\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	want := fmt.Sprintf("%s: status.socket: a path of %d bytes; that of a socket has at most %d", config, len(dir)+101, maxSocketPath)
+	want := fmt.Sprintf("%s: status.socket: the path has %d bytes, and a socket's may have at most %d", config, len(dir)+101, maxSocketPath)
 	if _, err := LoadConfig(config); err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("got %v; want %q", err, want)
 	}
@@ -293,7 +293,7 @@ func TestTheAgentRefusesAnOverlay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := New(cfg, Options{Program: "muster-agent"}); err == nil || !strings.Contains(err.Error(), "muster-agent speaks no gossip") {
+	if _, err := New(cfg, Options{Program: "muster-agent"}); err == nil || !strings.Contains(err.Error(), "muster-agent does not support gossip") {
 		t.Errorf("got %v", err)
 	}
 }

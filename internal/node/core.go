@@ -84,7 +84,7 @@ func (v *view) refuse(by told, faults string) {
 		return
 	}
 	v.refused[by] = faults
-	v.log.Warn("addresses left out, since no server can have them", "service", by.service, "source", by.src.String(), "addresses", faults)
+	v.log.Warn("ignoring invalid server addresses", "service", by.service, "source", by.src.String(), "addresses", faults)
 }
 
 // refusals returns what is left out for a service, one line a source that still says so.
@@ -93,7 +93,7 @@ func (v *view) refusals(service string) (lines []string) {
 	defer v.mu.Unlock()
 	for src := endpoint.Overlay; src < endpoint.Disk; src++ {
 		if faults := v.refused[told{service, src}]; faults != "" {
-			lines = append(lines, fmt.Sprintf("%s names %s", src, faults))
+			lines = append(lines, fmt.Sprintf("%s lists %s", src, faults))
 		}
 	}
 	return lines

@@ -56,7 +56,7 @@ func (n *Node) serveDiscovery(ctx context.Context, ln net.Listener) error {
 // offerEnrolment adds enrolment and renewal to mux, and reports whether it could.
 func (n *Node) offerEnrolment(mux *http.ServeMux) bool {
 	server, err := n.enrolServer()
-	n.troubles.note("enrolment of workers here", err)
+	n.troubles.note("worker enrollment on this node", err)
 	if err == nil {
 		mux.Handle(enrol.EnrolPath, server)
 		mux.Handle(enrol.RenewPath, server)

@@ -143,7 +143,7 @@ func (m *memory) save() error {
 		err = maybe.WriteFile(m.path, append(data, '\n'), 0o644)
 	}
 	if err != nil {
-		return fmt.Errorf("keep the last good endpoints: %w", err)
+		return fmt.Errorf("save the last good endpoints: %w", err)
 	}
 	m.unsaved = false
 	return nil

@@ -52,7 +52,7 @@ func (n *Node) watchLedger(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		_, err := n.ledger.Refusals()
-		n.troubles.note("revocation and renewal of workers here", err)
+		n.troubles.note("worker revocation and renewal on this node", err)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -78,7 +78,7 @@ func (g *gate) pass(w http.ResponseWriter, r *http.Request, serve func(context.C
 	}
 	if !g.enter(id) {
 		w.Header().Set("Retry-After", "1")
-		http.Error(w, fmt.Sprintf("%s has %d streams open here", id, maxStreams), http.StatusTooManyRequests)
+		http.Error(w, fmt.Sprintf("%s already has %d open streams", id, maxStreams), http.StatusTooManyRequests)
 		return
 	}
 	defer g.leave(id)

@@ -78,7 +78,7 @@ func TestALedgerThatCannotBeReadIsReportedUntilItIsMended(t *testing.T) {
 		n := &Node{ledger: Config{StateDir: t.TempDir()}.ledger(), troubles: newTroubles(slog.New(slog.DiscardHandler))}
 		go n.watchLedger(t.Context())
 		for _, tt := range []struct{ content, want string }{
-			{`{"version": 1, "refu`, "move it away"},
+			{`{"version": 1, "refu`, "remove the file"},
 			{`{"version": 1}`, ""},
 		} {
 			if err := os.WriteFile(n.ledger.Path, []byte(tt.content), 0o600); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // enrolPause is the time between two looks at what the node could be identified by: its
@@ -118,7 +119,7 @@ func (n *Node) keepIdentity(ctx context.Context) error {
 func (n *Node) keepRenewed(ctx context.Context, creds *enrol.Credentials) error {
 	for {
 		by, err := n.renewer()
-		n.troubles.note("renewal of the identity", err)
+		n.troubles.note("certificate renewal", err)
 		if err == nil {
 			return creds.RunRenewal(ctx, by)
 		}
@@ -140,7 +141,7 @@ func (n *Node) identify(ctx context.Context) {
 	case err != nil:
 		why := err.Error()
 		if last := n.unenrolled.Swap(&why); last == nil || *last != why {
-			n.log.Error("no identity", "err", err, "retry", enrolPause.String())
+			n.log.Error("no node certificate", "err", err, "retry", enrolPause.String())
 		}
 	default:
 		n.unenrolled.Store(nil)
@@ -168,12 +169,12 @@ func (n *Node) identityOf(ctx context.Context, was *enrol.Credentials) (*enrol.C
 	if was != nil && client.Accepts(was) && !revoked {
 		return was, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, enrolAtMost, fmt.Errorf("not enrolled within %v", enrolAtMost))
+	ctx, cancel := context.WithTimeoutCause(ctx, enrolAtMost, fmt.Errorf("not enrolled within %s", words.Duration(enrolAtMost)))
 	defer cancel()
 	if revoked && client.Accepts(was) {
 		creds, err := enrol.EnrolAnew(ctx, n.cfg.StateDir, client, n.cfg.Discovery.TokenFile, n.cfg.Identity())
 		if err != nil {
-			return nil, fmt.Errorf("the control plane refuses the node's certificate; %w", err)
+			return nil, fmt.Errorf("the control plane rejects the node certificate; %w", err)
 		}
 		return creds, nil
 	}
@@ -192,13 +193,13 @@ func loadControlPlane(c Config, log *slog.Logger) (*enrol.Credentials, error) {
 		if failed != nil {
 			return nil, fmt.Errorf("%w; and %w", err, failed)
 		}
-		log.Warn("the node's certificate had expired, and was issued again by the key of the CA that is here", "node", c.Node)
+		log.Warn("the node certificate had expired, and was reissued with the CA key on this node", "node", c.Node)
 		creds, err = enrol.LoadCredentials(c.StateDir, c.Identity(), log)
 	}
 	if errors.Is(err, fs.ErrNotExist) || err == nil {
 		return creds, err
 	}
-	return nil, fmt.Errorf("%w; a control-plane node's identity comes from muster init", err)
+	return nil, fmt.Errorf("%w; a control-plane node gets its certificate from muster init", err)
 }
 
 // renewer returns who renews the node's certificate: the node itself where the CA's key
@@ -223,7 +224,7 @@ func (n *Node) reportIdentity(r *Report) {
 		if n.stream != nil {
 			r.Problems = append(r.Problems, "not enrolled yet"+why)
 		} else if why != "" {
-			r.Problems = append(r.Problems, "no identity"+why)
+			r.Problems = append(r.Problems, "no node certificate"+why)
 		}
 		return
 	}
@@ -231,15 +232,15 @@ func (n *Node) reportIdentity(r *Report) {
 	r.Identity, r.Expires = creds.Identity().String(), &leaf.NotAfter
 	switch left := time.Until(leaf.NotAfter); {
 	case left <= 0:
-		r.Problems = append(r.Problems, fmt.Sprintf("the node's identity expired at %s%s", leaf.NotAfter.Format(time.RFC3339), why))
+		r.Problems = append(r.Problems, fmt.Sprintf("the node certificate expired at %s%s", leaf.NotAfter.Format(time.RFC3339), why))
 	case why != "":
-		r.Problems = append(r.Problems, "the identity cannot be replaced"+why)
+		r.Problems = append(r.Problems, "the node certificate cannot be replaced"+why)
 	case left < leaf.NotAfter.Sub(leaf.NotBefore)/4:
 		// Renewal is due at a third.
 		overdue := creds.Overdue()
 		if overdue == "" {
-			overdue = "nobody has renewed it"
+			overdue = "it has not been renewed"
 		}
-		r.Problems = append(r.Problems, fmt.Sprintf("the node's identity expires at %s: %s", leaf.NotAfter.Format(time.RFC3339), oneLineOf(overdue)))
+		r.Problems = append(r.Problems, fmt.Sprintf("the node certificate expires at %s: %s", leaf.NotAfter.Format(time.RFC3339), oneLineOf(overdue)))
 	}
 }

@@ -40,7 +40,7 @@ func TestRenewalThatCouldNotBeginBeginsLater(t *testing.T) {
 		defer stop()
 		go n.keepRenewed(ctx, creds)
 		synctest.Wait()
-		if got := strings.Join(n.troubles.list(), "\n"); !strings.Contains(got, "renewal of the identity") {
+		if got := strings.Join(n.troubles.list(), "\n"); !strings.Contains(got, "certificate renewal") {
 			t.Fatalf("without the CA's file the troubles are %q", got)
 		}
 		if err := os.WriteFile(n.cfg.CA, e.ca.PEM(), 0o644); err != nil {

@@ -121,12 +121,12 @@ func TestARunningNodeTakesANewTokenOnceItsCertificateHasExpired(t *testing.T) {
 	problems := func() string { return strings.Join(n.Report().Problems, "\n") }
 	time.Sleep(time.Until(old.Current().Leaf.NotAfter) + 10*time.Millisecond)
 	n.identify(t.Context())
-	if got := problems(); !strings.Contains(got, "the node's identity expired at ") || !strings.Contains(got, "no enrolment token at ") {
+	if got := problems(); !strings.Contains(got, "the node certificate expired at ") || !strings.Contains(got, "no enrollment token at ") {
 		t.Errorf("problems are %q, want the expiry and what is missing", got)
 	}
 	e.token(t, a)
 	n.identify(t.Context())
-	if now, _ := n.identity.get(); now == old || strings.Contains(problems(), "identity") {
+	if now, _ := n.identity.get(); now == old || strings.Contains(problems(), "certificate") {
 		t.Errorf("with a new token: %q", problems())
 	}
 }
@@ -158,7 +158,7 @@ func TestAnExpiryIsReportedLongBeforeItComes(t *testing.T) {
 		want string
 	}{
 		{"almost all of its life left", time.Hour, ""},
-		{"a sixth of its life left, for certificates begin five minutes ago", time.Minute, "nobody has renewed it"},
+		{"a sixth of its life left, for certificates begin five minutes ago", time.Minute, "it has not been renewed"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n, a := e.worker(t)
@@ -177,7 +177,7 @@ func TestAnExpiryIsReportedLongBeforeItComes(t *testing.T) {
 			}
 			n.identity.set(creds)
 			got := strings.Join(n.Report().Problems, "\n")
-			if strings.Contains(got, "the node's identity expires at ") != (tt.want != "") || !strings.Contains(got, tt.want) {
+			if strings.Contains(got, "the node certificate expires at ") != (tt.want != "") || !strings.Contains(got, tt.want) {
 				t.Errorf("problems are %q, want %q", got, tt.want)
 			}
 		})

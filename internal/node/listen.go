@@ -56,7 +56,7 @@ func (n *Node) listen() (l *listeners, err error) {
 		}
 		ln, err := s.openBalancer()
 		if err != nil && n.cfg.Hosts.Disabled {
-			return l, fmt.Errorf("balance of %s: %w", s.Name, err)
+			return l, fmt.Errorf("local balancer for %s: %w", s.Name, err)
 		}
 		n.troubles.note(s.balancePart(), err)
 		if err == nil {
@@ -69,7 +69,7 @@ func (n *Node) listen() (l *listeners, err error) {
 
 func (d *Discovery) open() (net.Listener, error) { return net.Listen("tcp", d.Listen.String()) }
 
-func (s Service) balancePart() string { return "balance of " + s.Name }
+func (s Service) balancePart() string { return "local balancer for " + s.Name }
 
 func (s Service) openBalancer() (net.Listener, error) {
 	// The balancer's clients are on this machine: keep-alive and multipath TCP would
@@ -155,7 +155,7 @@ func listensAt(ln net.Listener, addr netip.AddrPort) bool {
 
 func (n *Node) keep(l *listeners) {
 	if err := n.opts.Keep(slices.Collect(maps.Values(l.balance))); err != nil {
-		n.log.Warn("clients will be refused while this program is started anew", "err", err)
+		n.log.Warn("client connections will be refused while the daemon restarts", "err", err)
 	}
 }
 
@@ -179,7 +179,7 @@ const maxSocketPath = len(syscall.RawSockaddrUnix{}.Path) - 1
 // Check reports what is wrong with s wherever it is to be used.
 func (s Status) Check() error {
 	if n := len(s.Socket); n > maxSocketPath {
-		return fmt.Errorf("a path of %d bytes; that of a socket has at most %d, so choose a shorter one, such as /run/muster/status", n, maxSocketPath)
+		return fmt.Errorf("the path has %d bytes, and a socket's may have at most %d; use a shorter one, such as /run/muster/status", n, maxSocketPath)
 	}
 	return nil
 }
@@ -233,7 +233,7 @@ func (s Status) Serve(ctx context.Context, note func(part string, err error), re
 func listenUnix(path string) (net.Listener, error) {
 	if conn, err := net.DialTimeout("unix", path, time.Second); err == nil {
 		conn.Close()
-		return nil, fmt.Errorf("%s: another program answers there", path)
+		return nil, fmt.Errorf("%s: another process is listening on this socket", path)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

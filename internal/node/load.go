@@ -42,7 +42,7 @@ const maxConfig = 1 << 20
 func LoadConfig(path string) (Config, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Config{}, &ConfigError{path, errors.New("cannot read the node's configuration: no such file; write one, or say by --config where it is")}
+		return Config{}, &ConfigError{path, errors.New("cannot read the node's configuration: no such file; create it, or pass its path with --config")}
 	}
 	if err != nil {
 		return Config{}, &ConfigError{path, fmt.Errorf("cannot read the node's configuration: %w", pathless(err))}
@@ -91,11 +91,11 @@ func decode(data []byte) (Config, error) {
 // the kubelet does.
 func machineName(name string, err error) (string, error) {
 	if err != nil {
-		return "", fmt.Errorf("node: not set, and the machine does not say its name: %w", err)
+		return "", fmt.Errorf("node is not set, and the hostname is unavailable: %w", err)
 	}
 	lower := strings.ToLower(name)
 	if enrol.CheckNodeName(lower) != nil {
-		return "", fmt.Errorf("node: not set, and what the machine calls itself, %q, is not a DNS name; set node", name)
+		return "", fmt.Errorf("node is not set, and the hostname %q is not a DNS name; set node", name)
 	}
 	return lower, nil
 }
@@ -201,7 +201,7 @@ func (c Config) CheckFiles() error {
 		if c.Role == identity.ControlPlane || c.Overlay != nil {
 			errs = append(errs, fmt.Errorf("ca: no certificate at %s; copy the node's state directory from muster init", c.learntCA()))
 		} else if c.CAPin == "" {
-			errs = append(errs, errors.New("ca: none; give the CA's file, or caPin and discovery.servers"))
+			errs = append(errs, errors.New("ca is not set; set it to the CA's file, or set caPin and discovery.servers"))
 		}
 	}
 	for what, path := range c.secrets() {
@@ -229,7 +229,7 @@ func (c Config) checkIdentity() error {
 		return fmt.Errorf("stateDir: no certificate at %s; copy the node's state directory from muster init", filepath.Join(c.StateDir, "node.crt"))
 	}
 	if err != nil {
-		return fmt.Errorf("stateDir: %w; a control-plane node's identity comes from muster init", err)
+		return fmt.Errorf("stateDir: %w; a control-plane node gets its certificate from muster init", err)
 	}
 	return nil
 }

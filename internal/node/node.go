@@ -133,7 +133,7 @@ func New(cfg Config, opts Options) (*Node, error) {
 		opts.Keep = func([]net.Listener) error { return nil }
 	}
 	if cfg.Overlay != nil && opts.NewOverlay == nil {
-		return nil, fmt.Errorf("overlay: %s speaks no gossip; run muster-peer or take the section out", opts.Program)
+		return nil, fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer, or remove that section", opts.Program)
 	}
 	n := &Node{
 		cfg: cfg, opts: opts, log: opts.Log,
@@ -172,7 +172,7 @@ func (n *Node) prepareFiles() (err error) {
 		if err == nil || !n.memory.lived() {
 			return err
 		}
-		n.log.Error("starting with what the node knows from before", "err", err)
+		n.log.Error("starting with the saved state despite an error", "err", err)
 		return nil
 	}
 	if err := tolerate(n.cfg.CheckFiles()); err != nil {

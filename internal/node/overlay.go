@@ -34,7 +34,7 @@ func (r *revived) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return err
 		}
-		r.troubles.note("overlay", errors.Join(err, errNoOverlay))
+		r.troubles.note("gossip mesh", errors.Join(err, errNoOverlay))
 		select {
 		case <-ctx.Done():
 		case <-time.After(revivePause):
@@ -43,7 +43,7 @@ func (r *revived) Run(ctx context.Context) error {
 	return nil
 }
 
-var errNoOverlay = errors.New("the node hears and says nothing there until it runs again")
+var errNoOverlay = errors.New("this node sends and receives no gossip until the mesh restarts")
 
 func (r *revived) runOnce(ctx context.Context) error {
 	o := r.current.Load()
@@ -57,7 +57,7 @@ func (r *revived) runOnce(ctx context.Context) error {
 	}
 	defer r.current.Store(nil)
 	// Only one that lasts works: a port in use shows at once.
-	works := time.AfterFunc(revivePause/5, func() { r.troubles.note("overlay", nil) })
+	works := time.AfterFunc(revivePause/5, func() { r.troubles.note("gossip mesh", nil) })
 	defer works.Stop()
 	return (*o).Run(ctx)
 }

@@ -69,7 +69,7 @@ func (p *publisher) state(up bool, reason string) {
 		return
 	}
 	p.said, p.published = true, up
-	p.log.Info("own server", "service", p.service, "addr", p.addr.String(), "published", up, "reason", reason)
+	p.log.Info("local server changed state", "service", p.service, "addr", p.addr.String(), "published", up, "reason", reason)
 	if up {
 		p.view.learn(p.service, endpoint.Self, []netip.AddrPort{p.addr})
 	} else {
@@ -85,7 +85,7 @@ func (p *publisher) spread(up bool) {
 	}
 	for _, name := range p.names {
 		if err := p.publish(name, up); err != nil {
-			p.log.Error("publish record", "name", name, "err", err)
+			p.log.Error("cannot publish a record", "name", name, "err", err)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (r *resetter) run(ctx context.Context, results func() (map[netip.AddrPort]h
 		for addr, downFor := range deadServers(servers) {
 			if err := r.sweep(addr, downFor); err != nil && err.Error() != logged {
 				logged = err.Error()
-				r.log.Error("reset connections", "server", addr, "err", err)
+				r.log.Error("cannot reset connections", "server", addr, "err", err)
 			}
 		}
 		select {

@@ -64,7 +64,7 @@ func (n *Node) keepMemory(ctx context.Context) error {
 	for {
 		sets, _, changed := n.view.snapshot()
 		err := n.memory.keep(sets, n.view.vouched)
-		n.troubles.note("memory of the last good addresses", err)
+		n.troubles.note("saved addresses", err)
 		var again <-chan time.Time
 		if err != nil {
 			again = time.After(savePause)
@@ -97,7 +97,7 @@ func (n *Node) runService(ctx context.Context, s *service, l *listeners) error {
 			n.view.follow(ctx, func(sets map[string]endpoint.Set) {
 				if set, ok := sets[s.cfg.Name]; ok {
 					if err := s.balancer.Update(set); err != nil {
-						n.log.Error("update balancer", "service", s.cfg.Name, "err", err)
+						n.log.Error("cannot update the local balancer", "service", s.cfg.Name, "err", err)
 					}
 				}
 			})
@@ -243,7 +243,7 @@ func Announce(ctx context.Context, notify func(state string), log *slog.Logger, 
 		case <-late.C:
 			if !announced {
 				announced = true
-				log.Warn("no address known yet; counts as started, so that nothing waits for it any longer", "after", readyAtLatest.String())
+				log.Warn("no address known yet; reporting readiness anyway, so that other services can start", "after", readyAtLatest.String())
 				notify("READY=1")
 			}
 		case <-watchdog:

@@ -83,11 +83,11 @@ func TestANodeThatCannotEnrolSaysWhyOnce(t *testing.T) {
 		if creds, _ := n.identity.get(); creds != nil {
 			t.Error("enrolled without a token")
 		}
-		if got := strings.Join(n.Report().Problems, "\n"); !strings.Contains(got, "not enrolled yet: ") || !strings.Contains(got, "no enrolment token at ") {
+		if got := strings.Join(n.Report().Problems, "\n"); !strings.Contains(got, "not enrolled yet: ") || !strings.Contains(got, "no enrollment token at ") {
 			t.Errorf("problems are %q", got)
 		}
 	})
-	if got := strings.Count(log.String(), "no identity"); got != 1 {
+	if got := strings.Count(log.String(), "no node certificate"); got != 1 {
 		t.Errorf("%d lines about it, want 1:\n%s", got, log.String())
 	}
 }

@@ -159,7 +159,7 @@ hosts: {disabled: true}
 	health := func() endpoint.Health { return n.view.known("api.internal")[0].Health }
 	problems := func() string { return strings.Join(n.Report().Problems, "\n") }
 	eventually(t, "the server counts as up, and the node says why that may be wrong", func() bool {
-		return health() == endpoint.Up && strings.Contains(problems(), "asked anonymously, and may not say whether they are ready: ")
+		return health() == endpoint.Up && strings.Contains(problems(), "are anonymous, and may not detect a server that is not ready: ")
 	})
 	for from, to := range map[string]string{testca.Key: "kubelet.key", testca.Cert: "kubelet.crt"} {
 		if err := os.Rename(filepath.Join(dir, from), filepath.Join(dir, to)); err != nil {
@@ -167,7 +167,7 @@ hosts: {disabled: true}
 		}
 	}
 	eventually(t, "the server says that it is not ready", func() bool { return health() == endpoint.Draining })
-	if got := problems(); strings.Contains(got, "anonymously") {
+	if got := problems(); strings.Contains(got, "anonymous") {
 		t.Errorf("still a problem: %q", got)
 	}
 }

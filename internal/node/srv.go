@@ -73,7 +73,7 @@ func (f *srvFinder) find(ctx context.Context) error {
 		fault = err.Error()
 	}
 	if fault != f.fault {
-		f.log.Info("asked DNS for servers", "service", f.service.Name, "name", f.service.SRV, "servers", servers, "err", fault)
+		f.log.Info("looked up servers in DNS", "service", f.service.Name, "name", f.service.SRV, "servers", servers, "err", fault)
 	}
 	f.fault = fault
 	if len(servers) == 0 {

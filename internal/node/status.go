@@ -145,16 +145,16 @@ func (n *Node) reportService(s *service) (v ServiceView, problems []string) {
 	if !ok {
 		problems = append(problems, "no endpoint known for "+v.Name)
 	} else if set.Isolated() {
-		problems = append(problems, "every known server of "+v.Name+" looks down from here; keeping the last good ones")
+		problems = append(problems, "every known server of "+v.Name+" appears to be down from this node; keeping the last good addresses")
 	}
 	for _, left := range n.view.refusals(s.cfg.Name) {
-		problems = append(problems, "left out of the servers of "+v.Name+": "+left+"; mend publish on the control-plane node that says so")
+		problems = append(problems, "ignoring invalid addresses for "+v.Name+": "+left+"; fix services.publish on the control-plane node that published them")
 	}
 	if why := s.unchecked.Load(); why != nil {
-		problems = append(problems, "servers of "+v.Name+" are used unchecked: "+*why)
+		problems = append(problems, "servers of "+v.Name+" are used without verification: "+*why)
 	}
 	if why := s.anonymous.Load(); why != nil {
-		problems = append(problems, "servers of "+v.Name+" are asked anonymously, and may not say whether they are ready: "+*why)
+		problems = append(problems, "health checks of "+v.Name+" are anonymous, and may not detect a server that is not ready: "+*why)
 	}
 	return v, problems
 }

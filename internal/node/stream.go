@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // The endpoint stream is how a node without an overlay hears of changes: lines
@@ -161,7 +162,7 @@ func (s *streamReader) run(ctx context.Context) error {
 func (s *streamReader) read(ctx context.Context, addr netip.AddrPort) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(streamSilence, func() { cancel(fmt.Errorf("silent for %v", streamSilence)) })
+	silence := time.AfterFunc(streamSilence, func() { cancel(fmt.Errorf("no data for %s", words.Duration(streamSilence))) })
 	defer silence.Stop()
 
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr.String()+streamPath, nil)
@@ -178,7 +179,7 @@ func (s *streamReader) read(ctx context.Context, addr netip.AddrPort) error {
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 512))
 		return fmt.Errorf("%s: %s", resp.Status, body)
 	}
-	s.log.Info("endpoint stream", "server", addr.String())
+	s.log.Info("endpoint stream connected", "server", addr.String())
 	s.connected.Store(&addr)
 	lines := bufio.NewScanner(resp.Body)
 	lines.Buffer(nil, maxStreamLine)

@@ -29,10 +29,10 @@ func (t *troubles) note(part string, err error) {
 	switch {
 	case err == nil && troubled:
 		delete(t.why, part)
-		t.log.Info("works again", "part", part, "was", was)
+		t.log.Info("component recovered", "part", part, "was", was)
 	case err != nil && was != err.Error():
 		t.why[part] = err.Error()
-		t.log.Error("does not work", "part", part, "err", err)
+		t.log.Error("component failed", "part", part, "err", err)
 	}
 }
 

@@ -18,7 +18,7 @@ func (c Config) validate() error {
 
 	errs = append(errs, c.validateIdentity()...)
 	if len(c.Services) == 0 {
-		fault("services: none; list at least api.internal")
+		fault("services is empty; list at least api.internal")
 	}
 	seen := make(map[string]bool)
 	for i, s := range c.Services {
@@ -28,7 +28,7 @@ func (c Config) validate() error {
 				fault("%s: name %q; only %s belong to the cluster", at, n, strings.Join(clusterNames, ", "))
 			}
 			if seen[n] {
-				fault("%s: name %q stands twice", at, n)
+				fault("%s: name %q is listed twice", at, n)
 			}
 			seen[n] = true
 		}
@@ -45,10 +45,10 @@ func (c Config) validate() error {
 	}
 	if o := c.Overlay; o != nil {
 		if !o.Listen.IsValid() {
-			fault("overlay.listen: not set; give this node's ADDRESS:%d", OverlayPort)
+			fault("overlay.listen is not set; set it to this node's ADDRESS:%d", OverlayPort)
 		}
 		if o.Keyring == "" {
-			fault("overlay.keyring: not set; the overlay is always encrypted (muster init writes a keyring)")
+			fault("overlay.keyring is not set; gossip is always encrypted (muster init writes a keyring)")
 		}
 	}
 	errs = append(errs, c.validateDiscovery()...)
@@ -58,10 +58,10 @@ func (c Config) validate() error {
 			fault("endpointSlice.service %q is not among the services", s.Service)
 		}
 		if (s.Certificate == "") != (s.Key == "") {
-			fault("endpointSlice.certificate, endpointSlice.key: give both or neither")
+			fault("endpointSlice.certificate, endpointSlice.key: set both or neither")
 		}
 		if s.Certificate != "" && s.TokenFile != "" {
-			fault("endpointSlice.certificate, endpointSlice.tokenFile: give one of them")
+			fault("endpointSlice.certificate, endpointSlice.tokenFile: set only one")
 		}
 	}
 	return errors.Join(errs...)
@@ -89,24 +89,24 @@ func (c Config) validateListeners() (errs []error) {
 		balances = true
 		what := s.at(i) + ": balance"
 		if s.Balance.Port() == 0 {
-			errs = append(errs, fmt.Errorf("%s %s: give it a port, for nobody would find the balancer at one that changes", what, s.Balance))
+			errs = append(errs, fmt.Errorf("%s %s: set a fixed port, so that clients can find the local balancer", what, s.Balance))
 		}
 		all = append(all, listener{what, s.Balance.AddrPort})
 		for j, of := range c.Services {
 			if slices.ContainsFunc(slices.Concat(of.LoadBalancer, of.Addresses, []netip.AddrPort{of.Publish.AddrPort}), func(a netip.AddrPort) bool { return overlap(a, s.Balance.AddrPort) }) {
-				errs = append(errs, fmt.Errorf("%s: %s is the balancer of this node itself, and connections would go round in circles; list servers", of.at(j), s.Balance))
+				errs = append(errs, fmt.Errorf("%s: %s is this node's own local balancer, so connections would loop; list only servers", of.at(j), s.Balance))
 			}
 		}
 	}
 	for i, l := range all {
 		for _, other := range all[:i] {
 			if overlap(l.addr, other.addr) {
-				errs = append(errs, fmt.Errorf("%s %s: taken by %s; choose another port", l.what, l.addr, other.what))
+				errs = append(errs, fmt.Errorf("%s %s: already used by %s; choose another port", l.what, l.addr, other.what))
 			}
 		}
 	}
 	if c.Role == identity.Worker && c.Hosts.Disabled && !balances {
-		errs = append(errs, errors.New("hosts.disabled, and no service has balance: no program would notice the daemon; give one of them"))
+		errs = append(errs, errors.New("hosts.disabled is set and no service has balance, so the daemon would do nothing; enable one of them"))
 	}
 	return errs
 }
@@ -129,12 +129,12 @@ func (c Config) validateIdentity() (errs []error) {
 		lower := strings.ToLower(f.name)
 		switch {
 		case f.name == "":
-			errs = append(errs, fmt.Errorf("%s: not set; give its name, such as %s", f.field, f.example))
+			errs = append(errs, fmt.Errorf("%s is not set; set it to a name such as %s", f.field, f.example))
 		case enrol.CheckNodeName(f.name) == nil:
 		case enrol.CheckNodeName(lower) == nil:
 			errs = append(errs, fmt.Errorf("%s: %q is not in lower case; write %s", f.field, f.name, lower))
 		default:
-			errs = append(errs, fmt.Errorf("%s: %q is not a DNS name; want letters, digits and hyphens within, such as %s", f.field, f.name, f.example))
+			errs = append(errs, fmt.Errorf("%s: %q is not a DNS name; use letters, digits and inner hyphens, as in %s", f.field, f.name, f.example))
 		}
 	}
 	if !c.Role.Valid() {
@@ -160,24 +160,24 @@ func (c Config) validateService(at string, s Service) (errs []error) {
 		errs = append(errs, fmt.Errorf("%s: balance %s: the local balancer listens on loopback only", at, s.Balance))
 	}
 	if _, err := netip.ParseAddr(s.ServerName); err != nil && !serverName.MatchString(s.ServerName) {
-		errs = append(errs, fmt.Errorf("%s: serverName %q; want a name or an address as a certificate has it, such as kubernetes", at, s.ServerName))
+		errs = append(errs, fmt.Errorf("%s: serverName %q; want a name or address in the servers' certificates, such as kubernetes", at, s.ServerName))
 	}
 	if (s.Certificate == "") != (s.Key == "") {
-		errs = append(errs, fmt.Errorf("%s: certificate, key: give both or neither", at))
+		errs = append(errs, fmt.Errorf("%s: certificate, key: set both or neither", at))
 	}
 	if s.SRV != "" && !srvName.MatchString(s.SRV) {
 		errs = append(errs, fmt.Errorf("%s: srv %q; want a name such as _https._tcp.api.example.com", at, s.SRV))
 	}
 	if s.AdoptPort != 0 && (c.Role != identity.Worker || c.Hosts.Disabled) {
-		errs = append(errs, fmt.Errorf("%s: adoptPort: for workers that keep the hosts file only", at))
+		errs = append(errs, fmt.Errorf("%s: adoptPort applies only to workers that maintain the hosts file", at))
 	}
 	known := len(s.LoadBalancer)+len(s.Addresses) > 0 || s.Publish.IsValid() || s.AdoptPort != 0
 	if !known && c.Overlay == nil && (c.Discovery == nil || len(c.Discovery.Servers) == 0) {
-		errs = append(errs, fmt.Errorf("%s: no way to find a server: give loadBalancer, addresses, discovery.servers or an overlay", at))
+		errs = append(errs, fmt.Errorf("%s: no source of server addresses; set loadBalancer, addresses, discovery.servers or overlay.listen", at))
 	}
 	for _, a := range slices.Concat(s.LoadBalancer, s.Addresses) {
 		if !isOneHost(a) {
-			errs = append(errs, fmt.Errorf("%s: %q is not an ADDRESS:PORT that a server can have", at, a))
+			errs = append(errs, fmt.Errorf("%s: %q is not a valid server ADDRESS:PORT", at, a))
 		}
 	}
 	return errs
@@ -192,14 +192,14 @@ func (c Config) validateDiscovery() (errs []error) {
 		errs = append(errs, errors.New("discovery.listen: only control-plane nodes serve it"))
 	}
 	if (d.CAKey == "") != (d.Tokens == "") {
-		errs = append(errs, errors.New("discovery.caKey, discovery.tokens: enrolment needs both"))
+		errs = append(errs, errors.New("discovery.caKey, discovery.tokens: enrollment needs both"))
 	}
 	if c.Role == identity.Worker && len(d.Servers) == 0 {
-		errs = append(errs, errors.New("discovery.servers: none; a worker needs somewhere to enrol and listen"))
+		errs = append(errs, errors.New("discovery.servers is empty; a worker needs a server to enroll with and get updates from"))
 	}
 	for _, a := range d.Servers {
 		if !isOneHost(a) {
-			errs = append(errs, fmt.Errorf("discovery.servers: %q is not an ADDRESS:PORT that a server can have", a))
+			errs = append(errs, fmt.Errorf("discovery.servers: %q is not a valid server ADDRESS:PORT", a))
 		}
 	}
 	return errs

@@ -77,7 +77,7 @@ func pages() (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	all["muster-peer.8"] = nodePage("muster-peer", "Muster's node daemon with the gossip overlay", daemonHelp, protokube)
+	all["muster-peer.8"] = nodePage("muster-peer", "Muster's node daemon with gossip", daemonHelp, protokube)
 	return all, nil
 }
 
@@ -144,7 +144,7 @@ func nodePage(name, short string, texts ...string) []byte {
 		p.verbatim(text)
 	}
 	p.section("FILES")
-	p.verbatim("/etc/muster/node.yaml   the node's configuration\n/var/lib/muster         identity, last good addresses, journal of the hosts block\n/etc/hosts              has the block\n/usr/share/doc/muster-agent   guide (agent.md), every field of node.yaml (node.md), examples")
+	p.verbatim("/etc/muster/node.yaml   the node's configuration\n/var/lib/muster         certificate, last good addresses, journal of the hosts block\n/etc/hosts              contains the block of entries that the daemon maintains\n/usr/share/doc/muster-agent   guide (agent.md), every field of node.yaml (node.md), examples")
 	p.section("SEE ALSO")
 	p.text("muster(1), systemd.service(5), hosts(5)")
 	return p.Bytes()

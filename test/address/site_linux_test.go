@@ -224,7 +224,7 @@ func (s *site) serves(m *member) bool { return s.has(m) && s.server() == m.Name 
 // yields reports whether a node does not have the address, and knows that another has.
 func (s *site) yields(m *member) bool {
 	last := fmt.Sprint(m.holder.Tail(1))
-	return strings.Contains(last, "not holding") && (strings.Contains(last, "has it") || strings.Contains(last, "another node serves")) && !s.has(m)
+	return strings.Contains(last, "does not own") && (strings.Contains(last, "has it") || strings.Contains(last, "another node serves")) && !s.has(m)
 }
 
 // settle waits until one node serves and the other yields, and calls that one a.

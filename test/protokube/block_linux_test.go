@@ -68,7 +68,7 @@ func TestASecondTakeOverDoesNotGoBack(t *testing.T) {
 		peer.Put(key(api), two)
 		m.block(two + "\t" + api)
 		kill = m.start(m.flags("10.0.16.9"))
-		m.awaitStatus("it is alone", problem("no peer within reach"))
+		m.awaitStatus("it is alone", problem("no peer on another node is reachable"))
 		m.keeps(api, two)
 		kill()
 		m.start(m.flags(one))
@@ -138,7 +138,7 @@ func TestOneOfOursCarriesAChangeToAllRealMembers(t *testing.T) {
 	inNetwork(t, func(n *network) {
 		m := n.newMachine()
 		m.start(m.flags("10.0.16.99") + "--gossip-protocol=memberlist --gossip-listen=0.0.0.0:4000 --gossip-protocol-secondary=")
-		m.awaitStatus("it is alone", problem("no peer within reach"))
+		m.awaitStatus("it is alone", problem("no peer on another node is reachable"))
 		n.await("it listens", func() bool { return strings.Contains(n.gossip("inspect "+m.addr+":4000"), "alive") })
 		var members []*realpeer.Member
 		for i := range 12 {

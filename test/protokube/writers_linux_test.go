@@ -96,7 +96,7 @@ func TestATieInTheSecondaryStaysThere(t *testing.T) {
 		peer.Put(key(api), one)
 		n.apiServer(ca, one)
 		m.start(m.flags(one, two) + m.publishing(ca, one))
-		m.awaitStatus("it has heard both overlays", problem("the secondary overlay has another value of "+key(api)))
+		m.awaitStatus("it has heard both overlays", problem(key(api)+" is different or missing in the secondary gossip mesh"))
 		m.awaitHosts(api, one)
 		m.keeps(api, one)
 	})
@@ -106,7 +106,7 @@ func TestStatusAndInspectTellOfATie(t *testing.T) {
 	inNetwork(t, func(n *network) {
 		tie(n.mesh(one), n.mesh(two))
 		out := n.gossip("inspect " + one + " " + two)
-		if !strings.Contains(out, "has two values of version") || !strings.Contains(out, "another value") {
+		if !strings.Contains(out, "has two values with version") || !strings.Contains(out, "but not on") {
 			n.Error("inspect does not say that peers keep different values")
 		}
 		m := n.newMachine()

@@ -88,7 +88,7 @@ type Status struct {
 // New creates the overlays, which do nothing until Run but may be written to.
 func New(cfg Config) (*Pair, error) {
 	if cfg.Primary.Make == nil {
-		return nil, errors.New("configure gossip: no primary overlay")
+		return nil, errors.New("configure gossip: no primary mesh")
 	}
 	p := &Pair{log: cfg.Logger, own: make(map[string]string), changed: make(chan struct{})}
 	if p.log == nil {
@@ -101,7 +101,7 @@ func New(cfg Config) (*Pair, error) {
 		}
 		overlay, err := s.Make()
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s overlay: %w", s.Name, err))
+			errs = append(errs, fmt.Errorf("%s mesh: %w", s.Name, err))
 			continue
 		}
 		p.sides = append(p.sides, &side{Side: s, secondary: i > 0, overlay: overlay, status: Status{Name: s.Name, Since: time.Now()}})
@@ -114,7 +114,7 @@ func New(cfg Config) (*Pair, error) {
 // program takes part in their place.
 func (p *Pair) Run(ctx context.Context) error {
 	if p.started.Swap(true) {
-		return errors.New("run gossip: it has run before")
+		return errors.New("run gossip: already started")
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	for _, s := range p.sides {
@@ -132,7 +132,7 @@ func (p *Pair) portsTaken() error {
 		if s.hasRun || !errors.Is(s.status.Err, syscall.EADDRINUSE) {
 			return nil
 		}
-		errs = append(errs, fmt.Errorf("%s overlay: %w", s.Name, s.status.Err))
+		errs = append(errs, fmt.Errorf("%s mesh: %w", s.Name, s.status.Err))
 	}
 	return errors.Join(errs...)
 }
@@ -151,7 +151,7 @@ func (p *Pair) runSide(ctx context.Context, s *side) error {
 			return nil
 		}
 		if err == nil {
-			err = errors.New("ended by itself")
+			err = errors.New("stopped unexpectedly")
 		}
 		if len(p.sides) == 1 {
 			return err
@@ -240,7 +240,7 @@ func (p *Pair) fail(s *side, err error, wait time.Duration) {
 	s.status.Err = err
 	s.status.Failures++
 	p.mu.Unlock()
-	p.log.Log(context.Background(), level, "gossip overlay does not run; trying again", "overlay", s.Name, "secondary", s.secondary, "error", err, "in", wait)
+	p.log.Log(context.Background(), level, "gossip mesh is not running; retrying", "overlay", s.Name, "secondary", s.secondary, "error", err, "in", wait)
 }
 
 // recreate creates a new instance of an overlay, and keeps the state of the old one.
@@ -252,11 +252,11 @@ func (p *Pair) recreate(s *side) (Overlay, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, err := s.previous.Merge(legacy.Append(nil, s.overlay.State()...)); err != nil {
-		return nil, fmt.Errorf("keep what was heard: %w", err)
+		return nil, fmt.Errorf("restore the received records: %w", err)
 	}
 	s.overlay = overlay
 	s.status.Err, s.status.Since = nil, time.Now()
-	p.log.Info("gossip overlay made anew", "overlay", s.Name, "secondary", s.secondary)
+	p.log.Info("gossip mesh restarted", "overlay", s.Name, "secondary", s.secondary)
 	return overlay, nil
 }
 
@@ -275,7 +275,7 @@ func (p *Pair) restore(s *side, overlay Overlay) {
 			continue
 		}
 		if err := overlay.Publish(key, want); err != nil {
-			p.log.Warn("a record of ours could not be written again", "overlay", s.Name, "key", key, "error", err)
+			p.log.Warn("cannot republish this node's record", "overlay", s.Name, "key", key, "error", err)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrUnheard is returned by Differences until both overlays have received a peer's state, because what others read there is not known.
-var ErrUnheard = errors.New("has not heard anybody yet")
+var ErrUnheard = errors.New("has not received records from any peer yet")
 
 // Entries returns the primary's whole state, tombstones included, ordered by key. Apply a legacy.Policy before using
 // it.
@@ -43,7 +43,7 @@ func (p *Pair) Differences() ([]legacy.Difference, error) {
 	}
 	for _, s := range p.sides {
 		if !isClosed(s.overlay.Synced()) {
-			return nil, fmt.Errorf("compare the overlays: %s %w", s.Name, ErrUnheard)
+			return nil, fmt.Errorf("compare the gossip meshes: %s %w", s.Name, ErrUnheard)
 		}
 	}
 	return legacy.Compare(p.sides[0].entries(), p.sides[1].entries()), nil
@@ -74,14 +74,14 @@ func (p *Pair) Put(key, value string) error {
 		case ahead < 0:
 			timely = append(timely, s)
 		case !s.secondary || ahead <= lateWrite:
-			return fmt.Errorf("%s overlay: write %q: %w", s.Name, key, legacy.ErrEarly)
+			return fmt.Errorf("%s mesh: write %q: %w", s.Name, key, legacy.ErrEarly)
 		}
 	}
 	p.own[key] = value
 	var errs []error
 	for _, s := range timely {
 		if err := s.overlay.Publish(key, value); err != nil {
-			errs = append(errs, fmt.Errorf("%s overlay: %w", s.Name, err))
+			errs = append(errs, fmt.Errorf("%s mesh: %w", s.Name, err))
 		}
 	}
 	return errors.Join(errs...)

@@ -49,7 +49,7 @@ type Stats struct {
 // it, is written again. It fails if the record exceeds the bounds of package legacy, or with legacy.ErrOutbid.
 func (n *Node) Publish(key, value string) error {
 	if err := n.write(key, legacy.Record{Value: value}); err != nil {
-		return fmt.Errorf("publish into the memberlist overlay: %w", err)
+		return fmt.Errorf("publish to the memberlist mesh: %w", err)
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (n *Node) Publish(key, value string) error {
 // Delete writes a tombstone at key.
 func (n *Node) Delete(key string) error {
 	if err := n.write(key, legacy.Record{Tombstone: true}); err != nil {
-		return fmt.Errorf("withdraw from the memberlist overlay: %w", err)
+		return fmt.Errorf("withdraw from the memberlist mesh: %w", err)
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (n *Node) Flush(ctx context.Context) error {
 		select {
 		case <-flushed:
 		case <-ctx.Done():
-			return fmt.Errorf("send what was written to the memberlist overlay: %w", ctx.Err())
+			return fmt.Errorf("send pending writes to the memberlist mesh: %w", ctx.Err())
 		}
 	}
 }

@@ -128,7 +128,7 @@ func (n *Node) count(m member, err error) {
 	}
 	n.mu.Unlock()
 	if err != nil {
-		n.log.Debug("member not told of a change; it will hear of it in an exchange", "member", m.node.Name, "addr", m.addr, "error", err)
+		n.log.Debug("cannot send a change to a member; the next state exchange will deliver it", "member", m.node.Name, "addr", m.addr, "error", err)
 	}
 }
 

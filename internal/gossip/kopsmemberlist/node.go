@@ -89,7 +89,7 @@ func New(cfg Config) (*Node, error) {
 // Upstream does not wait for its last probe, which may outlive Run by some seconds without any effect.
 func (n *Node) Run(ctx context.Context) error {
 	if n.started.Swap(true) {
-		return errors.New("run memberlist peer: it has run before")
+		return errors.New("run memberlist peer: already started")
 	}
 	if n.cfg.Transport == nil {
 		if err := upstream.TryBind(ctx, n.cfg.Listen); err != nil {
@@ -126,12 +126,12 @@ func (n *Node) farewell(ctx context.Context, ml *hashicorp.Memberlist) {
 		flushCtx, stop := context.WithTimeout(ctx, flushTimeout)
 		defer stop()
 		if err := n.Flush(flushCtx); err != nil {
-			n.log.Warn("not all members were told what was written last", "error", err)
+			n.log.Warn("the last write did not reach all members", "error", err)
 		}
 	}
 	if err := ml.Leave(leaveTimeout); err != nil {
 		// Some members know, and the rest learn it from them or by their own probes.
-		n.log.Debug("leave cut short", "error", err)
+		n.log.Debug("leaving the mesh was interrupted", "error", err)
 	}
 }
 
@@ -173,7 +173,7 @@ func (n *Node) handle(f func(now time.Time) outcome) {
 	}
 	n.mu.Unlock()
 	if shouldLog {
-		n.log.Warn("a member says what cannot be used", "error", errors.Join(out.errs...))
+		n.log.Warn("ignoring invalid data from a member", "error", errors.Join(out.errs...))
 	}
 }
 

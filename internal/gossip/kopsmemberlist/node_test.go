@@ -235,7 +235,7 @@ func TestSeedsAreAskedAgainAndTheLastGoodAnswerIsKept(t *testing.T) {
 			t.Errorf("asked %d times within a minute after errors", n)
 		}
 		p.stop()
-		for want, n := range map[string]int{"throttled\"": 0, "error=throttled": 1, "none named": 1, "error=\"throttled again\"": 1, "found out again": 1} {
+		for want, n := range map[string]int{"throttled\"": 0, "error=throttled": 1, "no seeds found": 1, "error=\"throttled again\"": 1, "seed lookup recovered": 1} {
 			if got := strings.Count(out.String(), want); got != n {
 				t.Errorf("told %d times %q, want %d:\n%s", got, want, n, &out)
 			}
@@ -448,7 +448,7 @@ func TestWhatOthersDoWrongIsToldOnceAMinuteAndCountedAlways(t *testing.T) {
 			}
 			time.Sleep(logInterval)
 		}
-		if got := strings.Count(out.String(), "cannot be used"); got != 3 {
+		if got := strings.Count(out.String(), "ignoring invalid data"); got != 3 {
 			t.Errorf("told %d times in three minutes, want 3:\n%s", got, &out)
 		}
 		if got := n.Stats().Malformed; got != 300 {

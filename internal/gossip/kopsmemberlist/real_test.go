@@ -163,7 +163,7 @@ func TestReadReportsTiesWithinOneState(t *testing.T) {
 
 func TestRunFailsAtOnce(t *testing.T) {
 	p, at := loopback(t)
-	if err := p.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "run before") {
+	if err := p.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "already started") {
 		t.Errorf("a second Run: %v", err)
 	}
 	second, err := New(Config{Listen: at})

@@ -82,7 +82,7 @@ func (s *joiner) joinMissing(ctx context.Context, ml *hashicorp.Memberlist) {
 
 func (s *joiner) join(ml *hashicorp.Memberlist, addr netip.AddrPort) {
 	if _, err := ml.Join([]string{addr.String()}); err != nil {
-		s.node.log.Debug("not joined", "addr", addr, "error", err)
+		s.node.log.Debug("cannot join a seed", "addr", addr, "error", err)
 		return
 	}
 	// An original peer does not pass on the state that the join gave it.
@@ -123,7 +123,7 @@ func (s *joiner) querySeeds(ctx context.Context) {
 	defer cancel()
 	seeds, err := s.node.cfg.Seeds(askCtx)
 	if err == nil && len(seeds) == 0 {
-		err = errors.New("none named")
+		err = errors.New("no seeds found")
 	}
 	if ctx.Err() != nil {
 		return
@@ -132,13 +132,13 @@ func (s *joiner) querySeeds(ctx context.Context) {
 		s.next = time.Now().Add(seedsRetryInterval)
 		if text := err.Error(); text != s.fault {
 			s.fault = text
-			s.node.log.Warn("cannot find out where members may be; keeping those known", "error", err)
+			s.node.log.Warn("cannot look up seeds; keeping the known ones", "error", err)
 		}
 		return
 	}
 	if s.fault != "" {
 		s.fault = ""
-		s.node.log.Info("found out again where members may be")
+		s.node.log.Info("seed lookup recovered")
 	}
 	s.seeds, s.next = seeds, time.Now().Add(seedsInterval)
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // DefaultMaxAhead is how far a version may be ahead of the reader's clock if Policy.MaxAhead is zero. Synchronised
@@ -109,7 +111,7 @@ func (p Policy) Evaluate(previous LastGood, entries []Entry, now time.Time) ([]V
 		k := Key{Zone: Zone, Type: v.Type, Name: v.Name}
 		if v.Accepted && len(v.Addrs) > 0 && !allowed[v.Name] {
 			if !others[v.Name] && len(others) >= maxOthers && !makeRoom(current, others, entries) {
-				v.Accepted, v.Addrs, v.Why = false, nil, fmt.Sprintf("more than %d names beside the cluster's own", maxOthers)
+				v.Accepted, v.Addrs, v.Why = false, nil, fmt.Sprintf("more than %d names in addition to the cluster's own", maxOthers)
 			} else {
 				others[v.Name] = true
 			}
@@ -160,7 +162,7 @@ func (p Policy) evaluate(allowed map[string]bool, e Entry, now time.Time) Verdic
 	case k.Zone != Zone:
 		v.Why = fmt.Sprintf("zone %q: only %q is used", k.Zone, Zone)
 	case k.Type != TypeA && k.Type != TypeAAAA:
-		v.Why = fmt.Sprintf("type %q holds no addresses", k.Type)
+		v.Why = fmt.Sprintf("type %q is not an address record", k.Type)
 	case !allowed[v.Name] && !p.isBelow(v.Name):
 		v.Why = "name does not belong to the cluster"
 	case e.Version > uint64(max(now.Add(ahead).Unix(), 0)):
@@ -195,10 +197,10 @@ func (p Policy) isBelow(name string) bool {
 func futureText(version uint64, now time.Time, bound time.Duration) string {
 	// Beyond a century it is no clock reading, but meant to win for ever.
 	if version > uint64(now.Unix())+100*365*24*3600 {
-		return fmt.Sprintf("version %d is no time; nobody could ever overwrite it", version)
+		return fmt.Sprintf("version %d is not a plausible timestamp, so no writer could replace it", version)
 	}
 	by := time.Unix(int64(version), 0).Sub(now).Truncate(time.Second)
-	return fmt.Sprintf("version lies %v in the future; at most %v", by, bound)
+	return fmt.Sprintf("version is %s in the future; the limit is %s", words.Duration(by), words.Duration(bound))
 }
 
 // addresses returns the accepted addresses in value and why the others are rejected. A record with one bad address
@@ -215,9 +217,9 @@ func (p Policy) addresses(recordType, value string) (good []netip.Addr, rejected
 		case err != nil || a.Zone() != "":
 			rejected = append(rejected, fmt.Sprintf("%q is not an address", text))
 		case a.Is4In6() || a.Is4() != (recordType == TypeA):
-			rejected = append(rejected, fmt.Sprintf("%s does not fit type %s", a, recordType))
+			rejected = append(rejected, fmt.Sprintf("%s does not match type %s", a, recordType))
 		case a.IsUnspecified() || a.IsMulticast() || !p.inside(a):
-			rejected = append(rejected, fmt.Sprintf("%s lies outside the cluster's networks", a))
+			rejected = append(rejected, fmt.Sprintf("%s is outside the cluster's networks", a))
 		case len(good) == maxAddrs:
 			return good, append(rejected, fmt.Sprintf("more than %d addresses", maxAddrs))
 		default:

@@ -20,7 +20,7 @@ const (
 
 // ErrEarly is returned for a key that somebody has written in this second, or with a version from the future: a greater version would be
 // ahead of the clock, and no writer with plain time could replace it for as long.
-var ErrEarly = errors.New("a version greater than the present one would be ahead of the clock")
+var ErrEarly = errors.New("a higher version would be ahead of the clock")
 
 // ErrOutbid is returned for a key with the greatest possible version, which cannot be overwritten in any overlay of
 // this protocol. It goes away only when all peers have been stopped at the same time.
@@ -140,7 +140,7 @@ func (s *State) replace(key string, r Record, now time.Time) (bool, error) {
 		r.Version = max(r.Version, held.Version+1)
 	}
 	if !s.set(Entry{key, r}) {
-		return false, fmt.Errorf("write %q: record or state over its bound of %d or %d bytes", key, MaxRecordBytes, MaxStateBytes)
+		return false, fmt.Errorf("write %q: exceeds the limit of %d bytes for a record or %d bytes for all records", key, MaxRecordBytes, MaxStateBytes)
 	}
 	return true, nil
 }

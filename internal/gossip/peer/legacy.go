@@ -77,7 +77,7 @@ func (p pair) View() (v protokube.View) {
 	v.Members = p.Primary().Members()
 	for _, s := range p.Status() {
 		if s.Err != nil {
-			v.Problems = append(v.Problems, fmt.Sprintf("%s overlay does not run: %v", s.Name, s.Err))
+			v.Problems = append(v.Problems, fmt.Sprintf("the %s mesh is not running: %v", s.Name, s.Err))
 		}
 	}
 	return v

@@ -31,7 +31,7 @@ func NewOverlay(cfg node.Config, verifier record.Verifier, log *slog.Logger) (no
 		Logger:   log,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("overlay: %w", err)
+		return nil, fmt.Errorf("configure the gossip mesh: %w", err)
 	}
 	return overlay{o}, nil
 }

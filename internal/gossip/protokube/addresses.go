@@ -70,7 +70,7 @@ func newAddressTable(cfg Config, log *slog.Logger) *addressTable {
 	for name, addrs := range remembered.Hosts() {
 		if len(t.table(name).All()) == 0 {
 			t.remember(name, addrs)
-			log.Warn("the hosts file does not have the name; starting with its saved addresses", "name", name, "addresses", formatAddrs(addrs), "at", saved.at)
+			log.Warn("the name is missing from the hosts file; starting with its saved addresses", "name", name, "addresses", formatAddrs(addrs), "at", saved.at)
 		}
 	}
 	return t
@@ -243,7 +243,7 @@ func (t *addressTable) takeEarly(entries []legacy.Entry, verdicts []legacy.Verdi
 		}
 		after[key] = good
 		if !before {
-			t.log.Warn("nothing else is known, so a record from the future is believed; is this node's clock late?", "key", v.Key, "why", v.Why)
+			t.log.Warn("accepting a record from the future because no other address is known; this node's clock may be behind", "key", v.Key, "why", v.Why)
 		}
 		t.early[key] = v.Why
 	}
@@ -291,7 +291,7 @@ func (t *addressTable) logRefusal(v legacy.Verdict) {
 	if r := reason(v); !v.Accepted && (r == "withdrawn" || r == "not a name of the cluster") {
 		level = slog.LevelDebug
 	}
-	t.log.Log(context.Background(), level, "record not believed", "key", v.Key, "why", v.Why, "kept", v.Kept)
+	t.log.Log(context.Background(), level, "record rejected", "key", v.Key, "why", v.Why, "kept", v.Kept)
 }
 
 // maxLogged bounds the refusals that are remembered: anybody can make up keys.
@@ -353,7 +353,7 @@ func (t *addressTable) describe(r *node.Report) {
 		r.Services = append(r.Services, node.ServiceView{Name: name, Serving: all, Known: node.Servers(t.servers(name))})
 	}
 	for key, why := range t.early {
-		r.Problems = append(r.Problems, fmt.Sprintf("%s is believed for want of anything else, although its %s; is this node's clock late?", key, why))
+		r.Problems = append(r.Problems, fmt.Sprintf("%s was accepted because no other address is known, although its %s; this node's clock may be behind", key, why))
 	}
 }
 

@@ -62,7 +62,7 @@ func TestATakenStatusPortCostsTheNodeNothingElse(t *testing.T) {
 	d := bootReal(t, m, f.join("n1"), "--status="+other.Addr().String())
 	await(t, "the block, while another program has the port", func() bool { return len(m.lookup(t, testName)) == 1 })
 	problem := func() bool {
-		return strings.Contains(strings.Join(d.report().Problems, "\n"), "the status is not served: ")
+		return strings.Contains(strings.Join(d.report().Problems, "\n"), "cannot serve the status endpoint: ")
 	}
 	await(t, "a problem in the report", problem)
 	other.Close()

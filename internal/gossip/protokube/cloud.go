@@ -33,7 +33,7 @@ func (all Clouds) check(name cluster.Cloud) error {
 	if _, ok := all[name]; ok || name == "" || name == cluster.Metal {
 		return nil
 	}
-	return fmt.Errorf("--cloud %q: kOps gossips on %s; elsewhere give metal, which has nobody to ask", name, join(slices.Sorted(maps.Keys(all))))
+	return fmt.Errorf("--cloud %q: kOps supports gossip on %s; elsewhere, pass metal, which calls no cloud API", name, join(slices.Sorted(maps.Keys(all))))
 }
 
 // How long to wait for Cloud.Self.
@@ -63,10 +63,10 @@ func (c Config) completeFromCloud(ctx context.Context, clouds Clouds) (Config, e
 	if err := clouds.check(cluster.Cloud(c.Cloud)); err != nil || len(missing) == 0 {
 		return c, err
 	}
-	give := "give " + strings.Join(missing, " and ")
+	give := "pass " + strings.Join(missing, " and ")
 	cl, ok := clouds[cluster.Cloud(c.Cloud)]
 	if !ok {
-		return c, fmt.Errorf("%s: there is no cloud to ask (see --cloud)", give)
+		return c, fmt.Errorf("%s: there is no cloud API to look that up in (see --cloud)", give)
 	}
 	if c.Node == "" || c.Cluster == "" {
 		self, err := c.lookUpSelf(ctx, cl)
@@ -74,7 +74,7 @@ func (c Config) completeFromCloud(ctx context.Context, clouds Clouds) (Config, e
 			// Only now, because a disk image may have carried the saved names to another instance.
 			self, c.selfErr = c.savedSelf, err
 		} else if err != nil {
-			return c, &cloudError{fmt.Errorf("ask %s which instance this is: %w; or %s", c.Cloud, err, give)}
+			return c, &cloudError{fmt.Errorf("look up this instance in %s: %w; or %s", c.Cloud, err, give)}
 		}
 		if c.Node == "" {
 			c.Node = self.Name

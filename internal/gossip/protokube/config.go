@@ -131,15 +131,15 @@ func (c Config) validate() error {
 		fault(!optional && g.Protocol != cluster.ProtocolMesh && g.Protocol != cluster.ProtocolMemberlist, "%s %q: want %s or %s", flag, g.Protocol, cluster.ProtocolMesh, cluster.ProtocolMemberlist)
 	}
 	fault(c.Secondary.Protocol != "" && c.Primary.Listen.Port() == c.Secondary.Listen.Port(),
-		"--gossip-listen and --gossip-listen-secondary both name port %d: give each overlay its own", c.Primary.Listen.Port())
+		"--gossip-listen and --gossip-listen-secondary both use port %d; each gossip mesh needs its own port", c.Primary.Listen.Port())
 	for _, name := range c.Names {
 		fault(!cluster.OwnsName(c.Cluster, name), "--names %s: not one of api, api.internal and kops-controller.internal of cluster %s", name, c.Cluster)
 	}
 	for _, p := range c.Publish {
-		fault(!slices.Contains(c.Names, p.Name), "--publish %s: not among the names of the cluster that this node believes (%s)", p.Name, strings.Join(c.Names, ", "))
-		fault(!c.allows(p.Addr.Addr()), "--publish %s=%s: lies outside the networks that are believed; nobody would use it (see --networks)", p.Name, p.Addr.Addr())
+		fault(!slices.Contains(c.Names, p.Name), "--publish %s: not one of the names that this node accepts (%s)", p.Name, strings.Join(c.Names, ", "))
+		fault(!c.allows(p.Addr.Addr()), "--publish %s=%s: the address is outside the accepted networks, so nodes would reject it (see --networks)", p.Name, p.Addr.Addr())
 	}
-	fault(len(c.Publish) > 0 && c.CA == "", "--publish needs --ca FILE: a server is published only while it answers with a certificate of that CA")
+	fault(len(c.Publish) > 0 && c.CA == "", "--publish needs --ca FILE: a server is published only while it presents a certificate from that CA")
 	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return errors.Join(errs...)
 }

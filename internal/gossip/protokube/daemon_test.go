@@ -168,7 +168,7 @@ func TestAVersionFromTheFuture(t *testing.T) {
 				if got := r.Overlay.Dropped["from the future"]; got != 1 {
 					t.Errorf("%d records reported as from the future, want 1", got)
 				}
-				if said := strings.Contains(strings.Join(r.Problems, "\n"), "clock late"); said != (tt.block == "") {
+				if said := strings.Contains(strings.Join(r.Problems, "\n"), "clock may be behind"); said != (tt.block == "") {
 					t.Errorf("problems %q", r.Problems)
 				}
 				time.Sleep(10 * time.Minute)
@@ -207,7 +207,7 @@ func TestARestartWithoutPeersKeepsTheBlock(t *testing.T) {
 			t.Errorf("after a restart without peers the block says %v", got)
 		}
 		r := d.report()
-		if r.Hosts != "ok" || len(r.Problems) != 1 || !strings.Contains(r.Problems[0], "no peer within reach") {
+		if r.Hosts != "ok" || len(r.Problems) != 1 || !strings.Contains(r.Problems[0], "no peer on another node is reachable") {
 			t.Errorf("hosts %q, problems %q", r.Hosts, r.Problems)
 		}
 		if len(r.Services) != 3 || r.Services[0].Name != testName || len(r.Services[0].Serving) != 2 {

@@ -14,7 +14,7 @@ import (
 // runDutiesOnly is the daemon of a control-plane node that does not gossip, until ctx ends: it listens at no port of gossip, asks no
 // cloud, and leaves the hosts file alone.
 func runDutiesOnly(ctx context.Context, cfg Config, notify func(string), log *slog.Logger) error {
-	log.Info("in the place of protokube, without gossip", "cluster", cfg.Cluster, "duties", cfg.Duties.String())
+	log.Info("replacing protokube, without gossip", "cluster", cfg.Cluster, "duties", cfg.Duties.String())
 	keeper, started := duties.NewKeeper(*cfg.Duties, log), time.Now()
 	report := func() node.Report {
 		r := node.Report{Program: program, Cluster: cfg.Cluster, Node: cfg.Node, Role: "control-plane", Uptime: time.Since(started).Seconds(), Hosts: "disabled"}

@@ -29,7 +29,7 @@ func TestAFaultOfTheZoneMarkerIsShownWhileItLasts(t *testing.T) {
 		synctest.Wait()
 		problem := func() bool {
 			return slices.ContainsFunc(d.report().Problems, func(p string) bool {
-				return strings.HasPrefix(p, "the zone marker, ") && strings.HasSuffix(p, "cannot be published: the version is at its limit")
+				return strings.HasPrefix(p, "cannot publish the zone marker, ") && strings.HasSuffix(p, ": the version is at its limit")
 			})
 		}
 		if !problem() {
@@ -105,7 +105,7 @@ func TestStatusTellsWhatPeersDisagreeOn(t *testing.T) {
 		return legacy.Tie{Held: legacy.Entry{Key: key, Record: legacy.Record{Value: "10.0.0.1"}}, Other: legacy.Entry{Key: key, Record: legacy.Record{Value: "10.0.0.2"}}}
 	}
 	got := disagreements(State{Ties: []legacy.Tie{tie(testName), tie("shop.t.k8s.local")}, Differ: []string{testKey.String(), "nonsense"}}, []string{testName})
-	if len(got) != 2 || !strings.Contains(got[0], `here it is "10.0.0.1", elsewhere "10.0.0.2"`) || !strings.Contains(got[1], "the secondary overlay has another value") {
+	if len(got) != 2 || !strings.Contains(got[0], `this node has "10.0.0.1", and another has "10.0.0.2"`) || !strings.Contains(got[1], "different or missing in the secondary gossip mesh") {
 		t.Errorf("%q", got)
 	}
 }

@@ -23,74 +23,72 @@ import (
 // Verb selects this mode; so does any of protokube's flags.
 const Verb = "protokube"
 
-const usage = `%[1]s in the place of kOps's protokube: joins the gossip of a kOps cluster
-on protokube's own ports, beside real ones, and keeps the same hosts block, from
-what can be believed.
+const usage = `%[1]s can replace kOps's protokube. It joins the cluster's gossip on
+protokube's ports, interoperates with protokube on other nodes, and writes the
+records that it accepts to the same block in the hosts file.
 
-  %[1]s takeover, %[1]s release
-                              on a kOps node: take protokube's place, give it
-                              back (--help)
-  %[1]s [protokube] FLAGS
-                              run it; any of these flags asks for this mode
+  %[1]s takeover --help    replace protokube on a kOps node
+  %[1]s release --help     restore protokube
+  %[1]s [protokube] FLAGS  run as protokube; any flag below implies this
 
 protokube's flags, with its defaults:
-  --cloud NAME                the cloud, which is asked for what --node-name,
-                              --cluster and --seeds leave open; metal has nobody
-                              to ask
+  --cloud NAME                the cloud API that provides the defaults of
+                              --node-name, --cluster and --seeds; metal has none
   --containerized             the node's root is mounted at /rootfs
-  --gossip                    gossip; on unless set to false, or unless there is
-                              --master and no seed is named
-  --gossip-protocol mesh      the primary overlay: mesh or memberlist
+  --gossip                    join the gossip mesh; on by default, except with
+                              --master and no seeds
+  --gossip-protocol mesh      the primary protocol: mesh or memberlist
   --gossip-listen 0.0.0.0:3999
-  --gossip-secret SECRET      everybody on the node can read it; better:
+  --gossip-secret SECRET      readable by every user on the node; prefer
                               --gossip-secret-file
   --gossip-protocol-secondary memberlist
   --gossip-listen-secondary 0.0.0.0:4000
-                              an empty protocol leaves the secondary out
+                              an empty protocol disables the secondary mesh
   --gossip-secret-secondary SECRET
-  --cluster-id NAME           as --cluster
-  --master                    a control-plane node of kOps 1.35 or older, where
-                              these two count, each minute and by $KUBECONFIG:
-  --channels URL,...          apply their add-ons with /opt/kops/bin/channels
+  --cluster-id NAME           the same as --cluster
+  --master                    a control-plane node of kOps 1.35 or older; runs
+                              these two tasks every minute, using $KUBECONFIG:
+  --channels URL,...          apply these add-ons with /opt/kops/bin/channels
   --bootstrap-master-node-labels
-                              keep the control plane's labels on --node-name
+                              maintain the control-plane labels of --node-name
   --dns-internal-suffix, --dns-update-interval, --remove-dns-names, --zone, -z
-                              ignored, as are those of its log
+                              ignored, as are protokube's logging flags
 
-%[1]s's own:
-  --gossip-secret-file FILE   the secret in a file of mode 0600
+Additional flags of %[1]s:
+  --gossip-secret-file FILE   read the secret from a file with mode 0600
   --gossip-secret-secondary-file FILE
-  --node-name NAME            this peer's name, unique (default: the cloud's, of
-                              the instance)
-  --cluster NAME              the cluster's name (default: the cloud's tag of
-                              the instance)
-  --seeds ADDRESS[:PORT],...  where peers may be; the port is the primary
-                              overlay's (default: the cluster's instances, as
-                              the cloud lists them)
-  --seeds-file FILE           more of them, one a line, re-read
-  --networks CIDR,...         where believed addresses lie (default: private
-                              networks and this machine's; name those of other
-                              subnets with public addresses)
-  --names NAME,...            which names reach the hosts block: api.internal,
-                              api, kops-controller.internal (default: all below
-                              the cluster's name)
+  --node-name NAME            this peer's unique name (default: the instance's
+                              name in the cloud API)
+  --cluster NAME              the cluster's name (default: from the instance's
+                              tags)
+  --seeds ADDRESS[:PORT],...  peers to contact first; the port is the primary
+                              mesh's (default: the cluster's instances in the
+                              cloud API)
+  --seeds-file FILE           more seeds, one per line; reread while running
+  --networks CIDR,...         accept only addresses in these networks (default:
+                              private networks and this node's own; list other
+                              subnets that have public addresses)
+  --names NAME,...            names to write to the hosts file: api.internal,
+                              api, kops-controller.internal (default: all
+                              subdomains of the cluster's name)
   --publish NAME=ADDRESS[:PORT][/PATH]
-                              tell the overlays that this node serves NAME, as
-                              long as PATH answers there over HTTPS (default:
-                              443/readyz; for kops-controller.internal
-                              3988/healthz). Repeatable. Not beside
-                              dns-controller, which publishes the same
+                              publish this node's server under NAME while PATH
+                              responds over HTTPS (default: 443/readyz; for
+                              kops-controller.internal, 3988/healthz).
+                              Repeatable. Do not use it with dns-controller,
+                              which writes the same records
   --ca FILE                   the CA of the servers' certificates (default:
-                              kOps's, on its nodes). With it a server that a
-                              record lacks stays while it answers
+                              kOps's file on the node). With a CA, a server that
+                              a record omits is kept while it responds
   --hosts-file FILE           default /etc/hosts
   --state-dir DIR             default /var/lib/muster
   --status ADDRESS:PORT | PATH | off
-                              status and metrics (default 127.0.0.1:7948; PATH:
-                              a Unix socket)
+                              where to serve status and metrics; PATH is a Unix
+                              socket (default 127.0.0.1:7948)
 
-Gossip is deprecated: kOps 1.36 is the last that has it.
-muster rehearse -f CLUSTER shows the way off it.
+Gossip is deprecated: kOps 1.36 is the last release that supports it.
+To rehearse the migration, run muster rehearse -f cluster.yaml --to none.
+
 exit codes: 0 done, 1 failed, 2 usage or bad input
 `
 
@@ -259,9 +257,9 @@ func (p *commandLine) gossips(parsed *flag.FlagSet) bool {
 func (p *commandLine) dutiesOnly() (Config, error) {
 	switch {
 	case !p.kops.master:
-		return Config{}, errors.New("--gossip=false: without gossip there is nothing to do here; workers run muster-agent instead")
+		return Config{}, errors.New("--gossip=false: muster-peer has nothing to do on a worker without gossip; run muster-agent instead")
 	case p.kops.labels && p.cfg.Node == "":
-		return Config{}, errors.New("--bootstrap-master-node-labels: give --node-name, the node's name in Kubernetes")
+		return Config{}, errors.New("--bootstrap-master-node-labels needs --node-name, the node's name in Kubernetes")
 	}
 	cfg := Config{Cluster: p.cfg.Cluster, Node: p.cfg.Node, StateDir: p.cfg.StateDir, Verbosity: p.cfg.Verbosity, Duties: p.kops.duties(p.cfg.Node), DutiesOnly: true}
 	var err error
@@ -341,7 +339,7 @@ func secretOf(flag, value, file string) ([]byte, error) {
 	case file == "":
 		return []byte(value), nil
 	case value != "":
-		return nil, fmt.Errorf("%s and %s-file are both given: keep the file", flag, flag)
+		return nil, fmt.Errorf("%s and %s-file are both set; pass only the file", flag, flag)
 	}
 	data, err := secretfile.Read(file, maxSecret)
 	if err != nil {

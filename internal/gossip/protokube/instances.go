@@ -25,7 +25,7 @@ func newInstanceList(c Cloud, cluster string) *instanceList {
 		controlPlane: newCloudQuery(controlPlaneMaxAge, func(ctx context.Context) ([]netip.Addr, error) {
 			found, err := c.Seeds(ctx, cluster)
 			if err == nil && len(found) == 0 {
-				err = errors.New("it knows none")
+				err = errors.New("no instances found")
 			}
 			return found, err
 		}),
@@ -35,7 +35,7 @@ func newInstanceList(c Cloud, cluster string) *instanceList {
 
 // problems returns a line for each query whose last attempt failed.
 func (l *instanceList) problems() []string {
-	if p := l.controlPlane.failure.problem("the cloud does not say where the control plane is; the addresses in the hosts file have to do"); p != "" {
+	if p := l.controlPlane.failure.problem("cannot list the control-plane instances; using the addresses in the hosts file as seeds"); p != "" {
 		return []string{p} // the other query fails for the same reason
 	}
 	if p := l.workers.failure.problem("cannot list the cluster's workers"); p != "" {

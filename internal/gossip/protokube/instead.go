@@ -49,7 +49,7 @@ func giveWay(name string, cause error, stderr io.Writer) {
 		return
 	}
 	signal.Reset(syscall.SIGHUP)
-	fmt.Fprintf(stderr, "%s: %s; protokube itself runs instead\n", name, oneLine(cause))
+	fmt.Fprintf(stderr, "%s: %s; starting protokube instead", name, oneLine(cause))
 	err := syscall.Exec(path, append([]string{path}, os.Args[1:]...), os.Environ())
 	fmt.Fprintf(stderr, "%s: start %s: %v\n", name, path, err)
 }

@@ -72,7 +72,7 @@ func TestWhoHasDutiesAndWhoGossips(t *testing.T) {
 			t.Errorf("%s: duties %q, gossip %v, error %v; want %q, %v", tt.name, duties, !cfg.DutiesOnly, err, tt.duties, tt.gossips)
 		}
 	}
-	if _, err := parseArgs(t.Context(), []string{"--master", "--bootstrap-master-node-labels"}, nil); err == nil || !strings.Contains(err.Error(), "give --node-name") {
+	if _, err := parseArgs(t.Context(), []string{"--master", "--bootstrap-master-node-labels"}, nil); err == nil || !strings.Contains(err.Error(), "needs --node-name") {
 		t.Errorf("labels for no node: %v", err)
 	}
 }

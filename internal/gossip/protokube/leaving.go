@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // A leaver is a server that the hosts block has and the newest record lacks. That proves little: the record may come from the far side of
@@ -52,7 +53,7 @@ func readRoots(path string) (*x509.CertPool, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("--ca %s: no PEM certificate in it", path)
+		return nil, fmt.Errorf("--ca %s: no PEM certificate found", path)
 	}
 	return roots, nil
 }
@@ -108,11 +109,11 @@ func (d *daemon) seeOff(ctx context.Context, l leaver) {
 func mustLeave(r health.Result, stayed time.Duration) string {
 	switch {
 	case stayed >= maxStay:
-		return "no record has had it for " + maxStay.String()
+		return "missing from the gossip record for " + words.Duration(maxStay)
 	case r.Health == endpoint.Up, r.Health == endpoint.Unknown: // no verdict is this node's fault
 		return ""
 	}
-	return cmp.Or(r.Reason, "it does not answer")
+	return cmp.Or(r.Reason, "the server does not respond")
 }
 
 // noteLeavers keeps the servers of a name that recorded lacks, and returns those that were not kept before. The caller holds mu.
@@ -162,6 +163,6 @@ func (t *addressTable) dismiss(l leaver, why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.leavers = slices.DeleteFunc(t.leavers, func(other leaver) bool { return other == l })
-	t.log.Info("a server that the record lacks leaves the hosts block", "name", l.name, "address", l.addr.Addr(), "why", why)
+	t.log.Info("removing a server from the hosts block that is no longer in the gossip record", "name", l.name, "address", l.addr.Addr(), "why", why)
 	t.announce()
 }

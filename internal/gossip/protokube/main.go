@@ -111,14 +111,14 @@ func prepare(cfg Config, open OpenFunc, notify func(string), log *slog.Logger) (
 func logWarnings(cfg Config, log *slog.Logger) {
 	slices.Sort(cfg.secretFlags)
 	for _, flag := range cfg.secretFlags {
-		log.Warn("a secret on the command line can be read by everybody on the node", "flag", flag, "instead", flag+"-file")
+		log.Warn("every user on the node can read a secret on the command line", "flag", flag, "instead", flag+"-file")
 	}
 	if cfg.Primary.Protocol == cluster.ProtocolMesh && len(cfg.Primary.Secret) == 0 {
-		log.Warn("the overlay has no secret: whoever reaches its port can set every address", "listen", cfg.Primary.Listen.String())
+		log.Warn("the gossip mesh has no secret: anyone who can reach its port can change any record", "listen", cfg.Primary.Listen.String())
 	}
 	if cfg.selfErr != nil {
-		log.Warn("cannot ask the cloud which instance this is; using the saved node and cluster names", "err", cfg.selfErr)
+		log.Warn("cannot look up this instance in the cloud API; using the saved node and cluster names", "err", cfg.selfErr)
 	}
-	log.Info("in the place of protokube", "cluster", cfg.Cluster, "node", cfg.Node, "primary", cfg.Primary.Protocol,
+	log.Info("replacing protokube", "cluster", cfg.Cluster, "node", cfg.Node, "primary", cfg.Primary.Protocol,
 		"secondary", cfg.Secondary.Protocol, "channel", legacy.Channel, "networks", fmt.Sprint(cfg.Networks), "names", strings.Join(cfg.Names, ","))
 }

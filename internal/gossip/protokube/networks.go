@@ -46,5 +46,5 @@ func (c Config) checkNetworks(ctx context.Context, own []netip.Prefix) error {
 	if seeds, err := c.controlPlaneSeeds(ctx); err != nil || slices.ContainsFunc(seeds, func(s netip.AddrPort) bool { return c.allows(s.Addr()) }) {
 		return nil
 	}
-	return fmt.Errorf("neither this machine's address, %s, nor that of a seed is private, so that no record of its cluster would be believed: give --networks, such as the networkCIDR in the cluster's spec", here[0])
+	return fmt.Errorf("neither this node's address %s nor any seed's is private, so all of the cluster's records would be rejected; pass --networks, such as the networkCIDR of the cluster spec", here[0])
 }

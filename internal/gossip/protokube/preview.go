@@ -34,7 +34,7 @@ func (p Preview) Deaf(records []legacy.Entry, now time.Time) error {
 	verdicts, accepted := p.Config.policy().Evaluate(nil, records, now)
 	for _, v := range verdicts {
 		if v.Name == api && reason(v) == refusedOutside && len(accepted.Hosts()[api]) == 0 {
-			return fmt.Errorf("it would follow no change of %s: %s", api, v.Why)
+			return fmt.Errorf("muster-peer would reject all changes of %s: %s", api, v.Why)
 		}
 	}
 	return nil

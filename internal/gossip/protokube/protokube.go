@@ -137,7 +137,7 @@ func newDaemon(cfg Config, open OpenFunc, notify func(string), log *slog.Logger)
 		if len(cfg.Publish) > 0 {
 			return nil, err
 		}
-		log.Warn("servers leave the hosts block unchecked", "err", err)
+		log.Warn("cannot check servers, so they are removed from the hosts block as soon as a record omits them", "err", err)
 		return d, nil
 	}
 	d.checkLeaversBy(roots)
@@ -255,7 +255,7 @@ func (d *daemon) watchOverlay(ctx context.Context) error {
 		case errors.Is(err, legacy.ErrEarly): // until the retry
 		case !d.marker.set(err):
 		case err != nil:
-			d.log.Error("publish the zone marker", "err", err)
+			d.log.Error("cannot publish the zone marker", "err", err)
 		default:
 			d.log.Info("published the zone marker")
 		}
@@ -287,13 +287,13 @@ func disagreements(state State, names []string) (problems []string) {
 	}
 	for _, tie := range state.Ties {
 		if concerns(tie.Held.Key) {
-			problems = append(problems, fmt.Sprintf("peers disagree on %s, written twice in one second: here it is %q, elsewhere %q; the next write settles it",
+			problems = append(problems, fmt.Sprintf("peers disagree on %s, which was written twice in one second: this node has %q, and another has %q; the next write resolves the conflict",
 				tie.Held.Key, tie.Held.Value, tie.Other.Value))
 		}
 	}
 	for _, key := range state.Differ {
 		if concerns(key) {
-			problems = append(problems, "the secondary overlay has another value of "+key+", or none; the next write settles it")
+			problems = append(problems, key+" is different or missing in the secondary gossip mesh; the next write resolves that")
 		}
 	}
 	return problems
@@ -303,7 +303,7 @@ func disagreements(state State, names []string) (problems []string) {
 func statusNoter(status *fault, log *slog.Logger) func(part string, err error) {
 	return func(part string, err error) {
 		if status.set(err) && err != nil {
-			log.Error("the status is not served", "part", part, "err", err)
+			log.Error("cannot serve the status endpoint", "part", part, "err", err)
 		}
 	}
 }
@@ -328,23 +328,23 @@ func (d *daemon) report() node.Report {
 		Uptime:  time.Since(d.started).Seconds(),
 	}
 	d.table.describe(&r)
-	if p := d.saving.problem("the addresses cannot be kept for the next start"); p != "" {
+	if p := d.saving.problem("cannot save the addresses for the next start"); p != "" {
 		r.Problems = append(r.Problems, p)
 	}
 	view := d.overlay.View()
 	r.Overlay.Members = view.Members
 	r.Problems = append(r.Problems, view.Problems...)
-	if p := d.marker.problem("the zone marker, without which dns-controller publishes nothing, cannot be published"); p != "" {
+	if p := d.marker.problem("cannot publish the zone marker, which dns-controller waits for"); p != "" {
 		r.Problems = append(r.Problems, p)
 	}
-	if p := d.status.problem("the status is not served"); p != "" {
+	if p := d.status.problem("cannot serve the status endpoint"); p != "" {
 		r.Problems = append(r.Problems, p)
 	}
 	if d.cfg.instances != nil {
 		r.Problems = append(r.Problems, d.cfg.instances.problems()...)
 	}
 	for _, p := range d.publishers {
-		if p := p.fault.problem("this node's server of " + p.publication.Name + " cannot be published"); p != "" {
+		if p := p.fault.problem("cannot publish this node's server for " + p.publication.Name); p != "" {
 			r.Problems = append(r.Problems, p)
 		}
 	}

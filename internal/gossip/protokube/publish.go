@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // checker checks which servers answer. health.Checker implements it.
@@ -153,8 +154,8 @@ func (p *publisher) reconcile(now time.Time) {
 		return // it has nothing to publish, and must not publish for others
 	}
 	if ahead := p.ahead(state, now); ahead > maxAhead {
-		if err := fmt.Errorf("its version lies %v ahead of this node's clock, and only a greater one would count; the writer's clock is wrong, or this one's", ahead); p.fault.set(err) {
-			p.log.Error("publish", "value", text, "err", err)
+		if err := fmt.Errorf("the record's version is %s ahead of this node's clock, so this node cannot replace it; check this node's clock and the writer's", words.Duration(ahead)); p.fault.set(err) {
+			p.log.Error("cannot publish", "value", text, "err", err)
 		}
 		return
 	} else if ahead >= 0 || !p.writes.take(now) {
@@ -167,7 +168,7 @@ func (p *publisher) reconcile(now time.Time) {
 	changed := p.fault.set(err)
 	if err != nil {
 		if changed {
-			p.log.Error("publish", "value", text, "err", err)
+			p.log.Error("cannot publish", "value", text, "err", err)
 		}
 		return
 	}

@@ -15,7 +15,7 @@ import (
 
 // CutOff is the problem in the status of a node that hears no peer on another node, although the cluster may have one. A peer on the node
 // itself, such as dns-controller, does not count.
-const CutOff = "no peer within reach on another node; keeping the last good addresses"
+const CutOff = "no peer on another node is reachable; keeping the last good addresses"
 
 const (
 	// The time between two checks that the control plane is within reach. A longer one while it is keeps an idle peer asleep.

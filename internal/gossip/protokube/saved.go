@@ -69,7 +69,7 @@ func (d *daemon) save(records map[string]string) bool {
 		err = d.writeFile(d.cfg.savedPath(), append(data, '\n'), 0o644)
 	}
 	if d.saving.set(err) && err != nil {
-		d.log.Error("save the addresses for the next start", "err", err)
+		d.log.Error("cannot save the addresses for the next start", "err", err)
 	}
 	return err == nil
 }

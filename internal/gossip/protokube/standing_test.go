@@ -111,7 +111,7 @@ func TestAFailedSaveIsTriedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		if all := strings.Join(d.report().Problems, "\n"); !strings.Contains(all, "cannot be kept for the next start") {
+		if all := strings.Join(d.report().Problems, "\n"); !strings.Contains(all, "cannot save the addresses for the next start") {
 			t.Errorf("problems %q", all)
 		}
 		if err := os.Remove(path); err != nil {

@@ -20,7 +20,7 @@ func Parse(text string) (netip.AddrPort, error) {
 	}
 	addr, err := netip.ParseAddrPort(text)
 	if err != nil || addr.Port() == 0 {
-		return netip.AddrPort{}, fmt.Errorf("%q is not an address, nor ADDRESS:PORT", text)
+		return netip.AddrPort{}, fmt.Errorf("%q is not ADDRESS or ADDRESS:PORT", text)
 	}
 	return addr, nil
 }
@@ -38,7 +38,7 @@ func File(path string) (all []netip.AddrPort, err error) {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	if len(data) > maxFile {
-		return nil, fmt.Errorf("%s: larger than %d bytes; not a list of seeds", path, maxFile)
+		return nil, fmt.Errorf("%s: larger than %d bytes, which is too large for a list of seeds", path, maxFile)
 	}
 	number := 0
 	for line := range strings.Lines(string(data)) {

@@ -40,7 +40,7 @@ func (n *Node) Publish(key, value string) error {
 	var err error
 	n.withMesh(func(now time.Time) { err = n.mesh.Put(now, key, value) })
 	if err != nil {
-		return fmt.Errorf("publish into the mesh: %w", err)
+		return fmt.Errorf("publish to the mesh: %w", err)
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func (n *Node) Renew(key string) error {
 	var err error
 	n.withMesh(func(now time.Time) { err = n.mesh.Renew(now, key) })
 	if err != nil {
-		return fmt.Errorf("write into the mesh again: %w", err)
+		return fmt.Errorf("republish to the mesh: %w", err)
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (n *Node) Flush(ctx context.Context) error {
 		select {
 		case <-flushed:
 		case <-ctx.Done():
-			return fmt.Errorf("send what was written to the mesh: %w", ctx.Err())
+			return fmt.Errorf("send pending writes to the mesh: %w", ctx.Err())
 		}
 	}
 }

@@ -65,16 +65,16 @@ const maxNodeName = 1024
 func (c Config) validate() error {
 	var errs []error
 	if c.NodeName == "" || len(c.NodeName) > maxNodeName {
-		errs = append(errs, fmt.Errorf("node name of %d bytes; give one of 1 to %d", len(c.NodeName), maxNodeName))
+		errs = append(errs, fmt.Errorf("node name has %d bytes; want 1 to %d", len(c.NodeName), maxNodeName))
 	}
 	if c.Leaf && c.Seeds == nil {
-		errs = append(errs, errors.New("a leaf without seeds has nobody to listen to"))
+		errs = append(errs, errors.New("a leaf needs seeds to connect to"))
 	}
 	if !c.Leaf && !c.Listen.IsValid() {
 		errs = append(errs, errors.New("a full participant needs an address to listen on, such as 0.0.0.0:3999"))
 	}
 	if c.ConnLimit < 0 {
-		errs = append(errs, errors.New("numbers of connections cannot be negative"))
+		errs = append(errs, errors.New("the connection limit cannot be negative"))
 	}
 	return errors.Join(errs...)
 }

@@ -114,7 +114,7 @@ func (n *Node) handshake(l *link, target netip.AddrPort) (mesh.Hello, error) {
 func newSession(conn net.Conn, dialer bool, secret []byte, own wire.Features) (*wire.Session, wire.Features, error) {
 	key, err := ecdh.X25519().GenerateKey(rand.Reader)
 	if err != nil {
-		return nil, wire.Features{}, fmt.Errorf("make a session key: %w", err)
+		return nil, wire.Features{}, fmt.Errorf("generate a session key: %w", err)
 	}
 	session, err := wire.Handshake(conn, dialer, secret, key)
 	if err != nil {
@@ -123,7 +123,7 @@ func newSession(conn net.Conn, dialer bool, secret []byte, own wire.Features) (*
 	remote, err := session.Exchange(own)
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		// It may have closed before we could see that its frame does not decrypt.
-		err = fmt.Errorf("%w; the peer hung up, as it does when secrets differ", err)
+		err = fmt.Errorf("%w; the peer closed the connection, as it does when secrets differ", err)
 	}
 	return session, remote, err
 }
@@ -182,7 +182,7 @@ func (n *Node) read(l *link) error {
 			n.withMesh(func(now time.Time) { err = n.mesh.Receive(now, l.id, p) })
 		}
 		if err != nil {
-			n.log.Warn("dropping a peer that sends nonsense", "peer", l.remote.NickName, "addr", l.conn.RemoteAddr().String(), "error", err)
+			n.log.Warn("disconnecting a peer that sent invalid data", "peer", l.remote.NickName, "addr", l.conn.RemoteAddr().String(), "error", err)
 			return err
 		}
 	}

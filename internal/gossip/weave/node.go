@@ -103,7 +103,7 @@ func random() uint64 {
 // unless it could not listen. It can be called once.
 func (n *Node) Run(ctx context.Context) error {
 	if n.started.Swap(true) {
-		return errors.New("run mesh peer: it has run before")
+		return errors.New("run mesh peer: already started")
 	}
 	addr := netip.AddrPortFrom(netip.Addr{}, DefaultPort)
 	var listener net.Listener
@@ -231,11 +231,11 @@ func (n *Node) refreshSeeds(ctx context.Context) error {
 			wait = seedsRetryInterval
 			if text := err.Error(); text != fault {
 				fault = text
-				n.log.Warn("cannot find out where peers may be; keeping those known", "error", err)
+				n.log.Warn("cannot look up seeds; keeping the known ones", "error", err)
 			}
 		} else if fault != "" {
 			fault = ""
-			n.log.Info("found out again where peers may be")
+			n.log.Info("seed lookup recovered")
 		}
 		if n.linkCount() == 0 {
 			wait = seedsRetryInterval

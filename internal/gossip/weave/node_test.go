@@ -34,7 +34,7 @@ func TestConfigurationsAreChecked(t *testing.T) {
 		{"a full participant", Config{NodeName: "a", Listen: listen}, nil},
 		{"a leaf", Config{NodeName: "a", Leaf: true, Seeds: seeds}, nil},
 		{"nothing", Config{}, []string{"node name", "address to listen on"}},
-		{"a leaf without seeds", Config{NodeName: "a", Leaf: true}, []string{"without seeds"}},
+		{"a leaf without seeds", Config{NodeName: "a", Leaf: true}, []string{"needs seeds"}},
 		{"an endless name and negative numbers", Config{NodeName: strings.Repeat("n", 2000), Listen: listen, ConnLimit: -1}, []string{"2000 bytes", "negative"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -260,7 +260,7 @@ func TestReadTellsFaultsApart(t *testing.T) {
 	}{
 		{"another secret", Config{NodeName: "reader", Secret: []byte("wrong")}, lab.addr(0), "secret"},
 		{"nobody there", Config{NodeName: "reader"}, lab.addr(9), "refused"},
-		{"the name of a live peer", Config{NodeName: "node-0", Secret: []byte("s3cret")}, lab.addr(0), "node name"},
+		{"the name of a live peer", Config{NodeName: "node-0", Secret: []byte("s3cret")}, lab.addr(0), "this node's name"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			_, err := Read(t.Context(), tc.cfg, tc.addr)

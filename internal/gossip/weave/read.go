@@ -61,7 +61,7 @@ func read(ctx context.Context, cfg Config, addr netip.AddrPort) (Reading, error)
 		frame, err := l.session.Read()
 		if err != nil {
 			if ctx.Err() != nil {
-				err = fmt.Errorf("it told less than everything: %w", ctx.Err())
+				err = fmt.Errorf("the peer's state is incomplete: %w", ctx.Err())
 			}
 			return Reading{}, err
 		}

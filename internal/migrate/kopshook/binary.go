@@ -51,13 +51,13 @@ func validateDownload(rawURL, sha256 string) (errs []error) {
 	u, err := url.Parse(rawURL)
 	switch {
 	case rawURL == "":
-		fail("no program; give the URL of a muster-agent")
+		fail("no binary; pass the URL of muster-agent")
 	case err != nil:
-		fail("the program's URL cannot be read; write it as https://HOST/PATH")
+		fail("the binary's URL is invalid; write it as https://HOST/PATH")
 	case u.User != nil || u.RawQuery != "":
-		fail("the program's URL at %s has a user or a query: every node could read that secret in the spec; serve the program without", u.Host)
+		fail("the binary's URL at %s has a user name or a query, which every node could read in the spec; use a URL without credentials", u.Host)
 	case !plainURL.MatchString(rawURL):
-		fail("program %q is no plain URL; write it as https://HOST/PATH", rawURL)
+		fail("the binary's URL %q is not a plain URL; write it as https://HOST/PATH", rawURL)
 	}
 	if !sha256Hex.MatchString(sha256) {
 		fail("SHA-256 %q; want 64 hexadecimal digits, as sha256sum prints them", sha256)

@@ -33,7 +33,7 @@ func TestEveryBinaryIsValidated(t *testing.T) {
 	good := Binary{Arch: "amd64", URL: "https://example.com/agent", SHA256: strings.Repeat("a", 64)}
 	for want, bad := range map[string]Binary{
 		"want amd64 or arm64": {Arch: "mips", URL: good.URL, SHA256: good.SHA256},
-		"no plain URL":        {Arch: "arm64", URL: "https://example.com/it's", SHA256: good.SHA256},
+		"not a plain URL":     {Arch: "arm64", URL: "https://example.com/it's", SHA256: good.SHA256},
 		"64 hexadecimal":      {Arch: "arm64", URL: good.URL},
 	} {
 		if err := (Config{Binaries: []Binary{good, bad}}).Validate(); err == nil || !strings.Contains(err.Error(), want) {

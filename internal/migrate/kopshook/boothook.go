@@ -58,10 +58,10 @@ func decodeGroup(manifest []byte) (g groupManifest, err error) {
 // entry's name: two would overrule each other.
 func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 	if !clusterName.MatchString(c.Cluster) {
-		return nil, "", fmt.Errorf("cluster name %q cannot stand in a script", c.Cluster)
+		return nil, "", fmt.Errorf("cluster name %q is not safe to use in a script", c.Cluster)
 	}
 	if len(c.Servers) == 0 {
-		return nil, "", errors.New("no addresses of the control plane to boot with")
+		return nil, "", errors.New("the boothook needs at least one control-plane address")
 	}
 	if err := c.Validate(); err != nil {
 		return nil, "", err
@@ -71,7 +71,7 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 		return nil, "", err
 	}
 	if group.Kind != "InstanceGroup" {
-		return nil, "", fmt.Errorf("a boothook goes into an InstanceGroup, and this is %q", group.Kind)
+		return nil, "", fmt.Errorf("a boothook needs an InstanceGroup manifest, not %q", group.Kind)
 	}
 	for _, e := range group.Spec.UserData {
 		switch {
@@ -79,7 +79,7 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 		case strings.Contains(e.Content, "kops-controller.internal."+c.Cluster):
 			return manifest, e.Name, nil
 		case e.Name == bootName:
-			return nil, "", fmt.Errorf("spec.additionalUserData has an entry %s that muster did not write; give it another name", bootName)
+			return nil, "", fmt.Errorf("spec.additionalUserData has an entry %s that muster did not write; rename it", bootName)
 		}
 	}
 	if err := c.runsBoothooks(group.Spec.Image); err != nil {
@@ -98,7 +98,7 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 		return nil, "", err
 	}
 	if !bytes.Equal(back, without) {
-		return nil, "", errors.New("spec.additionalUserData is written in a way that uninstall could not give back; an empty list or null there can be taken out with muster edit")
+		return nil, "", errors.New("spec.additionalUserData is formatted so that uninstall could not restore it; if it is an empty list or null, remove it with muster edit")
 	}
 	return with, "", nil
 }
@@ -108,11 +108,11 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 func (c Config) runsBoothooks(image string) error {
 	switch {
 	case cloudinit.IsFlatcar(image):
-		return fmt.Errorf("image %s is Flatcar, whose nodes do not come up with spec.additionalUserData, so that they cannot be told an address this way; give the cluster spec.api.loadBalancer, or this group an image of another distribution", image)
+		return fmt.Errorf("image %s is Flatcar, whose nodes do not come up with a boothook (spec.additionalUserData); add spec.api.loadBalancer to the cluster, or use another distribution for this instance group", image)
 	case image == "": // kOps chooses Ubuntu
 	case c.CloudInit:
 	case !cloudinit.NamesDistribution(image):
-		return fmt.Errorf("image %s does not say which distribution it has, and Flatcar's nodes would not come up with spec.additionalUserData; add --cloud-init if it is one that cloud-init sets up", image)
+		return fmt.Errorf("cannot identify the distribution of image %s, and Flatcar nodes do not come up with a boothook (spec.additionalUserData); if the image uses cloud-init, add --cloud-init", image)
 	}
 	return nil
 }

@@ -92,11 +92,11 @@ func TestABoothookIsRefusedWhereItCannotWork(t *testing.T) {
 		change   func(*Config)
 		want     string
 	}{
-		"the cluster's spec, which has no user-data": {"kind: Cluster\nspec: {}\n", func(*Config) {}, "goes into an InstanceGroup"},
-		"without an address":                         {group, func(c *Config) { c.Servers = nil }, "no addresses of the control plane"},
+		"the cluster's spec, which has no user-data": {"kind: Cluster\nspec: {}\n", func(*Config) {}, "needs an InstanceGroup"},
+		"without an address":                         {group, func(c *Config) { c.Servers = nil }, "at least one control-plane address"},
 		"an address that no server can have":         {group, func(c *Config) { c.Servers = []netip.Addr{netip.IPv6Loopback()} }, "server ::1"},
-		"a name that a shell would read":             {group, func(c *Config) { c.Cluster = "a'$(reboot)" }, "cannot stand in a script"},
-		"an empty list, which could not come back":   {"kind: InstanceGroup\nspec:\n  additionalUserData: []\n", func(*Config) {}, "could not give back"},
+		"a name that a shell would read":             {group, func(c *Config) { c.Cluster = "a'$(reboot)" }, "not safe to use in a script"},
+		"an empty list, which could not come back":   {"kind: InstanceGroup\nspec:\n  additionalUserData: []\n", func(*Config) {}, "could not restore it"},
 		"no manifest": {"a: [", func(*Config) {}, "not a kOps manifest"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -157,10 +157,10 @@ func TestNoBoothookGoesToAnImageThatMayNotComeUpWithIt(t *testing.T) {
 		{"ssm:/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64", false, ""},
 		{"075585003325/Flatcar-stable-4152.2.0-hvm", false, "is Flatcar"},
 		{"flatcar/Flatcar-stable-4152.2.0-hvm", true, "is Flatcar"},
-		{"kinvolk:flatcar-container-linux-free:stable-gen2:4152.2.0", false, "give the cluster spec.api.loadBalancer"},
-		{"ami-0abcdef1234567890", false, "add --cloud-init if"},
+		{"kinvolk:flatcar-container-linux-free:stable-gen2:4152.2.0", false, "add spec.api.loadBalancer"},
+		{"ami-0abcdef1234567890", false, "add --cloud-init"},
 		{"ami-0abcdef1234567890", true, ""},
-		{"golden-2026-11", false, "does not say which distribution"},
+		{"golden-2026-11", false, "cannot identify the distribution"},
 	} {
 		t.Run(tt.image, func(t *testing.T) {
 			c := testConfig

@@ -30,7 +30,7 @@ func HolderArgs(addrs []netip.Addr) []string {
 // replaced.
 func InstallHolder(manifest []byte, c Config) ([]byte, error) {
 	if len(c.Servers) == 0 {
-		return nil, errors.New("no address to hold")
+		return nil, errors.New("no floating IP given")
 	}
 	if err := c.Validate(); err != nil {
 		return nil, err

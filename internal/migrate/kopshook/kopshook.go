@@ -67,7 +67,7 @@ func (c Config) Validate() error {
 	errs := c.validateBinaries()
 	for _, a := range c.Servers {
 		if !a.IsValid() || a.IsLoopback() || a.IsUnspecified() || a.IsMulticast() || a.Zone() != "" {
-			errs = append(errs, fmt.Errorf("server %s: no address that an API server can have", a))
+			errs = append(errs, fmt.Errorf("server %s is not a valid API server address", a))
 		}
 	}
 	return errors.Join(errs...)
@@ -77,7 +77,7 @@ func (c Config) Validate() error {
 // added. An earlier installation is replaced, its [Boothook] included.
 func Install(manifest []byte, c Config) ([]byte, error) {
 	if c.Cluster == "" {
-		return nil, errors.New("no cluster name: no agent would start without one")
+		return nil, errors.New("no cluster name; muster-agent needs one")
 	}
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func reinstall(manifest []byte, entries Entries, uninstall func([]byte) ([]byte,
 		return nil, err
 	}
 	if !bytes.Equal(back, without) {
-		return nil, errors.New("spec.fileAssets or spec.hooks is written in a way that uninstall could not give back; an empty list or null there can be taken out with muster edit")
+		return nil, errors.New("spec.fileAssets or spec.hooks is formatted so that uninstall could not restore it; if it is an empty list or null, remove it with muster edit")
 	}
 	return with, nil
 }

@@ -110,14 +110,14 @@ func TestInstallRefuses(t *testing.T) {
 		want     string
 	}{
 		{"no cluster", func(c *Config) { c.Cluster = "" }, plain, "no cluster name"},
-		{"no program", func(c *Config) { c.URL = "" }, plain, "no program"},
-		{"a URL with a password", func(c *Config) { c.URL = "https://me:pass@h/agent" }, plain, "has a user or a query"},
-		{"a signed URL", func(c *Config) { c.URL = "https://h/agent?signature=s3cret" }, plain, "has a user or a query"},
-		{"a URL that a shell would read", func(c *Config) { c.URL = "https://h/agent'$(reboot)" }, plain, "no plain URL"},
-		{"a URL of another kind", func(c *Config) { c.URL = "file:///agent" }, plain, "no plain URL"},
+		{"no program", func(c *Config) { c.URL = "" }, plain, "no binary"},
+		{"a URL with a password", func(c *Config) { c.URL = "https://me:pass@h/agent" }, plain, "has a user name or a query"},
+		{"a signed URL", func(c *Config) { c.URL = "https://h/agent?signature=s3cret" }, plain, "has a user name or a query"},
+		{"a URL that a shell would read", func(c *Config) { c.URL = "https://h/agent'$(reboot)" }, plain, "not a plain URL"},
+		{"a URL of another kind", func(c *Config) { c.URL = "file:///agent" }, plain, "not a plain URL"},
 		{"a hash that is none", func(c *Config) { c.SHA256 = "sha256:00" }, plain, "64 hexadecimal digits"},
 		{"a server on the node itself", func(c *Config) { c.Servers = []netip.Addr{netip.MustParseAddr("127.0.0.1")} }, plain, "server 127.0.0.1"},
-		{"an empty list, which could not come back", func(*Config) {}, plain + "  hooks: []\n", "could not give back"},
+		{"an empty list, which could not come back", func(*Config) {}, plain + "  hooks: []\n", "could not restore it"},
 		{"no manifest", func(*Config) {}, "a: [", "not a kOps manifest"},
 		{"a list that is none", func(*Config) {}, plain + "  hooks: {}\n", "not a kOps manifest"},
 	} {

@@ -39,7 +39,7 @@ func PreserveHosts(manifest []byte) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case group.Kind != "InstanceGroup":
-		return nil, fmt.Errorf("a boothook goes into an InstanceGroup, and this is %q", group.Kind)
+		return nil, fmt.Errorf("a boothook needs an InstanceGroup manifest, not %q", group.Kind)
 	case slices.ContainsFunc(group.Spec.UserData, userDataEntry.preservesHosts):
 		return manifest, nil
 	}
@@ -52,7 +52,7 @@ func PreserveHosts(manifest []byte) ([]byte, error) {
 		return nil, err
 	}
 	if !bytes.Equal(back, manifest) {
-		return nil, errors.New("spec.additionalUserData is written in a way that a rollback could not restore; remove an empty list or null there with muster edit")
+		return nil, errors.New("spec.additionalUserData is formatted so that a rollback could not restore it; if it is an empty list or null, remove it with muster edit")
 	}
 	return with, nil
 }

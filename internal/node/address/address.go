@@ -70,27 +70,27 @@ func (c Config) validate() error {
 	for _, a := range slices.Concat(c.Addresses, c.Witnesses) {
 		switch {
 		case !a.IsGlobalUnicast() || a.Is4In6() || a.Zone() != "":
-			return fmt.Errorf("%s is no address that a server can have", a)
+			return fmt.Errorf("%s is not a valid server address", a)
 		case c.On == AWS && a.Is6():
-			return fmt.Errorf("%s: on AWS only addresses of IPv4 are held", a)
+			return fmt.Errorf("%s: floating IPs on AWS must be IPv4", a)
 		}
 	}
 	for i, w := range c.Witnesses {
 		if slices.Contains(c.Witnesses[:i], w) || slices.Contains(c.Addresses, w) {
-			return fmt.Errorf("witness %s is named twice, or is to be held; each is a machine's own address", w)
+			return fmt.Errorf("witness %s is listed twice, or is a floating IP; each witness must be a different machine's own address", w)
 		}
 	}
 	switch {
 	case len(c.Addresses) == 0:
-		return errors.New("no address to hold")
+		return errors.New("no floating IP given")
 	case c.On != AWS && c.On != Link:
 		return fmt.Errorf("network %q; want %s or %s", c.On, AWS, Link)
 	case c.Port == 0:
-		return errors.New("no port of this node's server")
+		return errors.New("no port given for this node's server")
 	case c.On == AWS && (len(c.Witnesses) > 0 || c.Lease != 0):
-		return errors.New("witnesses and lease are for a link; on AWS the VPC decides")
+		return errors.New("witnesses and lease apply only to --on link; on AWS, the VPC decides which node owns the address")
 	case c.On == Link && len(c.Witnesses) == 0:
-		return errors.New("no witness, so both sides of a split would take the address; name the link's router")
+		return errors.New("no witness, so both sides of a network partition would take the address; pass the network's router as --witness")
 	case c.Lease != 0 && (c.Lease < minLease || c.Lease > maxLease || c.Lease%time.Second != 0):
 		return fmt.Errorf("lease %v; want whole seconds from %v to %v", c.Lease, minLease, maxLease)
 	}
@@ -131,7 +131,7 @@ func New(c Config) (*Holder, error) {
 	}
 	for _, w := range c.Witnesses {
 		if !p.own.Contains(w) {
-			return nil, fmt.Errorf("witness %s is not on the link of %s, which is %s", w, p.addr, p.own.Masked())
+			return nil, fmt.Errorf("witness %s is not in the subnet of %s, which is %s", w, p.addr, p.own.Masked())
 		}
 	}
 	if c.On == Link {
@@ -150,7 +150,7 @@ func (h *Holder) Run(ctx context.Context) error {
 	}
 	w, err := openWire(h.place)
 	if err != nil {
-		return fmt.Errorf("listen on %s, which takes CAP_NET_RAW: %w", h.place.device.Name, err)
+		return fmt.Errorf("listen on %s (needs CAP_NET_RAW): %w", h.place.device.Name, err)
 	}
 	defer w.Close()
 	return h.follow(ctx, &link{place: h.place, wire: w, witnesses: h.config.Witnesses, lease: h.config.Lease})
@@ -199,11 +199,11 @@ func (h *Holder) runRound(ctx context.Context, a arbiter, server health) error {
 	}
 	if undecided == nil || h.config.Lease == 0 { // only a decision may renew a lease
 		if err := h.apply(c, now); err != nil {
-			return fmt.Errorf("change %s on %s, which takes CAP_NET_ADMIN: %w", h.place.addr, h.place.device.Name, err)
+			return fmt.Errorf("change %s on %s (needs CAP_NET_ADMIN): %w", h.place.addr, h.place.device.Name, err)
 		}
 	}
 	if was := h.state.Swap(&c); *was != c {
-		h.config.Log.Log(ctx, level, c.verb(), "address", h.place.addr, "interface", h.place.device.Name, "reason", c.why)
+		h.config.Log.Log(ctx, level, "this node "+c.verb()+" the floating IP", "address", h.place.addr, "interface", h.place.device.Name, "reason", c.why)
 	}
 	return nil
 }
@@ -224,9 +224,9 @@ func (h *Holder) apply(c claim, now snapshot) error {
 
 func (c claim) verb() string {
 	if c.ours {
-		return "holding"
+		return "owns"
 	}
-	return "not holding"
+	return "does not own"
 }
 
 // ServeHTTP says in one line whether the address is held, and why; with status 503 if it is not.

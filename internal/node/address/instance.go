@@ -46,7 +46,7 @@ func (i *instance) assigned(ctx context.Context, addr netip.Addr) (bool, error) 
 		return false, m.err
 	}
 	if _, err := netip.ParseAddr(all[0]); err != nil {
-		return false, fmt.Errorf("instance metadata: %.40q is no list of addresses", all[0])
+		return false, fmt.Errorf("instance metadata: %.40q is not a list of addresses", all[0])
 	}
 	return slices.Contains(all, addr.String()), nil
 }

@@ -54,25 +54,25 @@ func (l *link) claim(_ context.Context, has bool, server health) (claim, error) 
 	case !serving:
 		return notServing(server), nil
 	case err != nil:
-		return claim{}, fmt.Errorf("ask the link: %w", err)
+		return claim{}, fmt.Errorf("probe the local network: %w", err)
 	case h.holder != mac{}:
 		return claim{why: h.holder.String() + " has it"}, nil
 	case server.readiness == notReady && h.wanted:
 		return notServing(server), nil
 	case !last.IsZero() && l.last.Sub(last) > l.lease:
-		return claim{}, errors.New("this program stood still, and what it had heard is too old")
+		return claim{}, errors.New("this process was paused, so its last probe is out of date")
 	case 2*len(h.witnesses) <= len(l.witnesses):
-		return claim{}, fmt.Errorf("%d of %d witnesses answer", len(h.witnesses), len(l.witnesses))
+		return claim{}, fmt.Errorf("only %d of %d witnesses respond", len(h.witnesses), len(l.witnesses))
 	case has:
 	case h.rival != mac{}:
-		return claim{why: h.rival.String() + " wants it, too, and comes first"}, nil
+		return claim{why: h.rival.String() + " also claims it, and has priority"}, nil
 	case silent < l.lease+lapse:
 		l.silent = silent + round
-		return claim{why: "nobody answers for it; waiting until any lease has ended"}, nil
+		return claim{why: "no node responds at it; waiting for any lease to expire"}, nil
 	}
-	why := "nobody else has it"
+	why := "no other node has it"
 	if server.readiness == notReady {
-		why = "nobody else wants it, although " + notServing(server).why
+		why = "no other node claims it, although " + notServing(server).why
 	}
 	return claim{true, why}, l.wire.send(announce(l.me(), l.place.addr))
 }

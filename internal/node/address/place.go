@@ -60,16 +60,16 @@ func choose(subnets []subnet, addrs []netip.Addr) (p place, err error) {
 			case !s.own.Contains(a):
 			case p.addr == a: // the first of the node's addresses there is its own
 			case p.addr.IsValid():
-				return p, fmt.Errorf("both %s and %s lie in subnets of this node; name one of them", p.addr, a)
+				return p, fmt.Errorf("both %s and %s are in subnets of this node; pass only one of them", p.addr, a)
 			case s.own.Addr() == a:
-				return p, fmt.Errorf("%s is this node's own address on %s; name one that no machine has", a, s.device.Name)
+				return p, fmt.Errorf("%s is this node's own address on %s; a floating IP must be an unused address", a, s.device.Name)
 			default:
 				p = place{s, a}
 			}
 		}
 	}
 	if !p.addr.IsValid() {
-		return p, fmt.Errorf("none of %v lies in a subnet of this node", addrs)
+		return p, fmt.Errorf("none of %v is in a subnet of this node", addrs)
 	}
 	return p, nil
 }

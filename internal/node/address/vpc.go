@@ -43,11 +43,11 @@ func (v *vpc) claim(ctx context.Context, has bool, server health) (claim, error)
 	case ours:
 		return claim{true, "AWS has assigned it to this node"}, nil
 	case has:
-		return claim{why: "AWS has taken it from this node"}, nil
+		return claim{why: "AWS has unassigned it from this node"}, nil
 	case server.readiness != ready:
 		return notServing(server), nil
 	case v.served(ctx):
-		return claim{why: "another node serves there"}, nil
+		return claim{why: "another node serves at it"}, nil
 	case time.Since(v.asked) >= askEvery:
 		v.refusal = v.ec2.assign(ctx, v.addr, time.Since(v.had) >= truce)
 		if v.asked = time.Now(); v.refusal == nil {

@@ -197,7 +197,7 @@ func (b *Balancer) forgetIfGone(s *server) {
 
 var (
 	errNoSet = errors.New("no server known yet")
-	errSelf  = errors.New("every server of the set is this balancer itself")
+	errSelf  = errors.New("every known server address is this balancer's own")
 )
 
 // plan returns the servers in the order to dial them now, and a channel that is

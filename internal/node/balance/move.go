@@ -209,15 +209,15 @@ func (s *server) departure(now, otherHeard time.Time, moveTimeout time.Duration)
 	}
 	switch {
 	case now.Sub(s.left) >= moveTimeout:
-		return departure{all: true, reason: "their server left long ago"}
+		return departure{all: true, reason: "drain timeout expired"}
 	case silent && s.machine.lasts(now) >= lostFor:
-		return departure{all: true, reason: "nothing comes from their server's machine"}
+		return departure{all: true, reason: "server's machine is unresponsive"}
 	case silent && s.process.lasts(now) >= hungFor:
-		return departure{all: true, reason: "their server hangs"}
+		return departure{all: true, reason: "server is hung"}
 	case silent && s.process.lasts(now) >= lostFor:
-		return departure{quiet: briefly, most: len(s.links), reason: "quiet, and their server hangs"}
+		return departure{quiet: briefly, most: len(s.links), reason: "idle, and server is hung"}
 	case s.draining || s.refuses && now.Sub(s.left) >= blip || now.Sub(s.left) >= recess:
-		return departure{quiet: quiet, most: some, reason: "quiet, and their server left"}
+		return departure{quiet: quiet, most: some, reason: "idle, and server is out of rotation"}
 	default:
 		return departure{}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/balance/stream"
 	"github.com/muster-dev/muster/internal/node/dialfault"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // attempt is one dial that has ended, with the exchange of hellos if there was one.
@@ -40,7 +41,7 @@ var (
 	// errChanged ends a search because there are servers to try that it does not have.
 	errChanged = errors.New("the servers changed")
 	// errOutage ends a wait for other clients' searches.
-	errOutage = errors.New("no server could be reached for so long")
+	errOutage = errors.New("no server was reachable before the timeout")
 )
 
 // connect finds a server for a client: all of them in the order of plan, and
@@ -116,7 +117,7 @@ func (b *Balancer) search(ctx context.Context, until time.Time, servers []*serve
 	r.passing.FromServer(b.clock(time.Now()))
 	if !b.adopt(won.server, r, c.frontend) {
 		won.conn.Close()
-		return nil, nil, fmt.Errorf("server %s left the set: %w", won.server.addr, errChanged)
+		return nil, nil, fmt.Errorf("server %s is out of rotation: %w", won.server.addr, errChanged)
 	}
 	return won.server, r, nil
 }
@@ -248,7 +249,7 @@ func (r *race) judge(a attempt) (more bool) {
 	case r.winner.conn != nil:
 		if a.took >= r.stagger && !b.Answered(a.server.addr).After(a.began) {
 			a.shows = dialfault.Silence
-			b.dialFailed(a, fmt.Errorf("no answer in %s, %s was faster", a.took.Round(time.Millisecond), r.winner.server.addr))
+			b.dialFailed(a, fmt.Errorf("no response in %s; %s was faster", words.Duration(a.took), r.winner.server.addr))
 		}
 	case r.outdated || errors.Is(r.ctx.Err(), context.Canceled): // giving up proves nothing
 	default:
@@ -269,7 +270,7 @@ func (r *race) outcome(ctx context.Context, until time.Time) (won attempt, err e
 	case r.winner.conn != nil:
 		if r.declined.conn != nil {
 			r.declined.conn.Close()
-			r.balancer.dialFailed(r.declined, errors.New("answers a TLS hello with an alert"))
+			r.balancer.dialFailed(r.declined, errors.New("rejected the TLS ClientHello with an alert"))
 		}
 		return r.winner, nil
 	case r.declined.conn != nil:
@@ -277,7 +278,7 @@ func (r *race) outcome(ctx context.Context, until time.Time) (won attempt, err e
 	case ctx.Err() != nil:
 		r.failures = append(r.failures, ctx.Err().Error())
 	case late:
-		r.failures = append(r.failures, "no time left")
+		r.failures = append(r.failures, "timed out")
 	case r.outdated:
 		return attempt{}, errChanged
 	}
@@ -349,7 +350,7 @@ var past = time.Unix(1, 0)
 func plain(err error, took time.Duration) error {
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {
-		return fmt.Errorf("no answer in %s", took.Round(time.Millisecond))
+		return fmt.Errorf("no response in %s", words.Duration(took))
 	}
 	var op *net.OpError
 	if errors.As(err, &op) {

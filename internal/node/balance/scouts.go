@@ -42,7 +42,7 @@ func (b *Balancer) noServerFound(began time.Time, reason error) {
 	set := b.set
 	b.mu.Unlock()
 	if begins {
-		b.cfg.Logger.Error("no server can be reached; clients wait", "servers", set, "reason", reason)
+		b.cfg.Logger.Error("no server is reachable; clients are waiting", "servers", set, "reason", reason)
 	}
 }
 
@@ -65,7 +65,7 @@ func (b *Balancer) inOutage() bool {
 	return b.outage.lasts
 }
 
-func (b *Balancer) logOutageOver() { b.cfg.Logger.Info("a server can be reached again") }
+func (b *Balancer) logOutageOver() { b.cfg.Logger.Info("a server is reachable again") }
 
 // searchEnded makes room for another scout if the client was one.
 func (b *Balancer) searchEnded(client net.Conn) {

@@ -35,7 +35,7 @@ func (b *Balancer) Run(ctx context.Context, ln net.Listener) error {
 	f := new(frontend)
 	loops, err := b.newLoops(dials, ln, f, clients.Go)
 	if err != nil {
-		b.cfg.Logger.Warn("no event loop, every client takes two goroutines", "listener", ln.Addr(), "error", err)
+		b.cfg.Logger.Warn("cannot start the event loop; using two goroutines per client", "listener", ln.Addr(), "error", err)
 	}
 	if loops != nil {
 		err = b.runLoops(ctx, loops, clients.Go)
@@ -135,7 +135,7 @@ func (b *Balancer) accept(ctx context.Context, ln net.Listener, handle func(net.
 			return fmt.Errorf("balancer %q: listener %s: %w", b.cfg.Name, ln.Addr(), err)
 		}
 		if wait == 0 {
-			b.cfg.Logger.Warn("cannot accept, trying again", "listener", ln.Addr(), "error", err)
+			b.cfg.Logger.Warn("cannot accept a connection; retrying", "listener", ln.Addr(), "error", err)
 		}
 		wait = socket.AcceptBackoff(wait)
 		select {
@@ -167,7 +167,7 @@ func (b *Balancer) serve(dials context.Context, c caller) {
 		reset(c.conn)
 		return
 	}
-	b.cfg.Logger.Debug("client joined", "client", c.conn.RemoteAddr(), "server", s.addr)
+	b.cfg.Logger.Debug("client connected", "client", c.conn.RemoteAddr(), "server", s.addr)
 	b.carry(s, r)
 }
 
@@ -179,7 +179,7 @@ func (b *Balancer) carry(s *server, r *relay) {
 	}
 	tuning := time.AfterFunc(socket.TuneAfter, func() {
 		if err := socket.Tune(r.server); err != nil {
-			b.cfg.Logger.Debug("socket options", "server", s.addr, "error", err)
+			b.cfg.Logger.Debug("cannot set socket options", "server", s.addr, "error", err)
 		}
 	})
 	defer tuning.Stop()

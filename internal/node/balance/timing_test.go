@@ -236,7 +236,7 @@ func TestServerThatHangsCostsOneClientNotAll(t *testing.T) {
 		if server, took := w.join(); server != first.String() || took != 0 {
 			t.Errorf("once it answers: got server %q after %s, want %s at once", server, took, first)
 		}
-		want := first.String() + ": no answer in 250ms, " + second.String() + " was faster"
+		want := first.String() + ": no response in 250 ms; " + second.String() + " was faster"
 		if len(reports) != 2 || reports[0] != want {
 			t.Errorf("reported %q, want twice %q", reports, want)
 		}
@@ -338,7 +338,7 @@ func TestAnOutageIsSaidOnceHoweverManyClientsFeelIt(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		w.set(second, nil)
 		all.Wait()
-		for _, what := range []string{"no server can be reached; clients wait", "a server can be reached again"} {
+		for _, what := range []string{"no server is reachable; clients are waiting", "a server is reachable again"} {
 			if got := strings.Count(log.String(), what); got != 1 {
 				t.Errorf("%q stands in the log %d times, want once:\n%s", what, got, log.String())
 			}
@@ -457,8 +457,8 @@ func TestK3s11329ChangesOfStateAreLoggedOnce(t *testing.T) {
 	}{
 		{`from=reachable to=suspect reason="connection refused"`, 3},
 		{"from=suspect to=reachable", 1}, // the other two are not dialled: the first one answers
-		{"no server can be reached", 1},
-		{"a server can be reached again", 1},
+		{"no server is reachable", 1},
+		{"a server is reachable again", 1},
 		{"servers changed", 2},
 		{"balancer=api", 8},
 	} {

@@ -22,10 +22,10 @@ services:
 		says             string
 	}{
 		{"a missing CA may be misspelt", "ca: ca.crt", "check", exitUsage, "add --before-join"},
-		{"or still to come", "ca: ca.crt", "check --before-join", exitOK, "still to come: ca "},
+		{"or still to come", "ca: ca.crt", "check --before-join", exitOK, "not there yet: ca "},
 		{"as the kubelet's certificate", "ca: ca.crt", "check --before-join", exitOK, "kubelet.pem: no such file"},
 		{"what is there has to be right", "ca: node.yaml", "check --before-join", exitUsage, "no PEM certificate"},
-		{"no token comes by joining", "ca: ca.crt\ndiscovery: {servers: [\"10.0.0.1:7947\"], tokenFile: token}", "check --before-join", exitUsage, "make a token"},
+		{"no token comes by joining", "ca: ca.crt\ndiscovery: {servers: [\"10.0.0.1:7947\"], tokenFile: token}", "check --before-join", exitUsage, "run muster token create"},
 		{"other commands have no use for it", "ca: ca.crt", "status --before-join", exitUsage, "--before-join is for check"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

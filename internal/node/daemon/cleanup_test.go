@@ -48,8 +48,8 @@ func TestCleanupLeavesTheBlockOfOthers(t *testing.T) {
 		args                []string
 		code                int
 	}{
-		{"where the hosts file is not kept", "{path: hosts, disabled: true}", "nothing to take out", []string{"--yes"}, exitOK},
-		{"which this program never wrote", "{path: hosts}", "is another program's, such as kOps's", []string{"--yes"}, exitUnsafe},
+		{"where the hosts file is not kept", "{path: hosts, disabled: true}", "nothing to remove", []string{"--yes"}, exitOK},
+		{"which this program never wrote", "{path: hosts}", "was written by other software, such as kOps", []string{"--yes"}, exitUnsafe},
 		{"without --yes", "{path: hosts}", "add --yes", nil, exitUsage},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -41,21 +41,6 @@ const (
 // cleanupTimeout bounds the wait for a daemon that is about to stop, in cleanup.
 const cleanupTimeout = 3 * time.Second
 
-const usage = `%[1]s finds the control plane of a Kubernetes cluster without DNS.
-
-  %[1]s                    run the node daemon
-  %[1]s check              check the configuration, change nothing
-  %[1]s status [-o json]   what the running daemon knows
-  %[1]s cleanup --yes      remove the hosts block (stop the daemon first)
-  %[1]s hold --help        keep an address that outlives its node
-  %[1]s version
-%[2]s
-The first four take --config FILE, which defaults to /etc/muster/node.yaml.
-check --before-join lets certificates be missing that come when the node joins.
-exit codes: 0 done, 1 failed, 2 usage or bad input, 3 the node has problems,
-  4 refused as unsafe, 5 lock held by another
-`
-
 // Main runs a node program and returns its exit code. It stops on SIGTERM and
 // SIGINT, within two seconds.
 func Main(name string, newOverlay node.OverlayFactory, args []string, stdout, stderr io.Writer) int {
@@ -68,7 +53,7 @@ func Main(name string, newOverlay node.OverlayFactory, args []string, stdout, st
 	toJournal, err := journal.StderrIsJournalStream()
 	p := program{
 		name: name, newOverlay: newOverlay, toJournal: toJournal && err == nil,
-		stdout: &words.Sanitizer{W: printed}, stderr: &words.Sanitizer{W: stderr}, data: printed,
+		stdout: &words.Sanitizer{W: printed}, stderr: &words.Sanitizer{W: stderr}, data: printed, width: terminalWidth(stdout),
 	}
 	if isDevice(stdout) {
 		p.data = &words.Sanitizer{W: printed, KeepCredentials: true}
@@ -108,6 +93,7 @@ type program struct {
 	stdout, stderr io.Writer
 	data           io.Writer // stdout for JSON, which reaches a file or a pipe unchanged
 	toJournal      bool      // systemd's journal reads stderr
+	width          int       // of the terminal at stdout, in columns; 0 for a file or a pipe
 }
 
 func (p program) run(ctx context.Context, args []string) int {
@@ -137,7 +123,7 @@ func (p program) run(ctx context.Context, args []string) int {
 	case errors.Is(err, flag.ErrHelp) || verb == "help":
 		more := ""
 		if p.newOverlay != nil {
-			more = fmt.Sprintf("  %s protokube --help   stand in for kOps's protokube, with its flags\n", p.name)
+			more = fmt.Sprintf(peerUsage, p.name)
 		}
 		fmt.Fprintf(p.stdout, usage, p.name, more)
 		return exitOK
@@ -179,7 +165,7 @@ func misuse(flags *flag.FlagSet, verb, output string, yes, beforeJoin bool) stri
 	case flags.NArg() > 0:
 		return fmt.Sprintf("unexpected argument %q", flags.Arg(0))
 	case output != "" && output != "json":
-		return fmt.Sprintf("-o %q; only json", output)
+		return fmt.Sprintf("-o %q; want json", output)
 	case output != "" && verb != "status":
 		return "-o is for status"
 	case yes && verb != "cleanup":
@@ -245,7 +231,7 @@ func (p program) daemon(ctx context.Context, cfg node.Config, path string) int {
 	}
 	if err := n.Run(ctx); err != nil {
 		if errors.Is(err, syscall.EADDRINUSE) {
-			return p.fail(exitUsage, &node.ConfigError{File: path, Err: fmt.Errorf("%w; stop the other program or choose another port", err)})
+			return p.fail(exitUsage, &node.ConfigError{File: path, Err: fmt.Errorf("%w; stop the other process, or choose another port", err)})
 		}
 		return p.fail(exitFailed, err)
 	}
@@ -254,7 +240,7 @@ func (p program) daemon(ctx context.Context, cfg node.Config, path string) int {
 
 func (p program) check(cfg node.Config, path string, beforeJoin bool) int {
 	if cfg.Overlay != nil && p.newOverlay == nil {
-		return p.fail(exitUsage, &node.ConfigError{File: path, Err: fmt.Errorf("overlay: %s speaks no gossip; run muster-peer", p.name)})
+		return p.fail(exitUsage, &node.ConfigError{File: path, Err: fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer", p.name)})
 	}
 	toCome, awaited := cfg.CheckAwaited(beforeJoin)
 	if errors.Is(awaited, os.ErrNotExist) {
@@ -265,7 +251,7 @@ func (p program) check(cfg node.Config, path string, beforeJoin bool) int {
 	}
 	fmt.Fprintf(p.stdout, "%s: %s node %s of %s\n", path, cfg.Role, cfg.Node, cfg.Cluster)
 	for _, missing := range toCome {
-		fmt.Fprintln(p.stdout, "still to come:", missing)
+		fmt.Fprintln(p.stdout, "not there yet:", missing)
 	}
 	return exitOK
 }
@@ -275,11 +261,11 @@ func (p program) check(cfg node.Config, path string, beforeJoin bool) int {
 func (p program) cleanup(ctx context.Context, cfg node.Config, yes bool) int {
 	path := cfg.Hosts.Path
 	if cfg.Hosts.Disabled {
-		fmt.Fprintf(p.stdout, "hosts.disabled: %s was left alone, and is now; nothing to take out\n", path)
+		fmt.Fprintf(p.stdout, "nothing to remove from %s, because hosts.disabled is set", path)
 		return exitOK
 	}
 	if !yes {
-		return p.fail(exitUsage, fmt.Errorf("cleanup takes the block out of %s, and programs that use its names lose the API; add --yes", path))
+		return p.fail(exitUsage, fmt.Errorf("cleanup removes the hosts block from %s, so clients that use its names lose the API; add --yes", path))
 	}
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
@@ -296,12 +282,12 @@ func (p program) cleanup(ctx context.Context, cfg node.Config, yes bool) int {
 		return p.fail(exitFailed, err)
 	}
 	if foreign {
-		return p.fail(exitUnsafe, fmt.Errorf("the block in %s is another program's, such as kOps's: nothing in %s says that this one wrote it; take it out by hand if no program needs its names", path, cfg.StateDir))
+		return p.fail(exitUnsafe, fmt.Errorf("the block in %s was written by other software, such as kOps: %s has no record of it; if nothing needs its names, remove it by hand", path, cfg.StateDir))
 	}
 	if err := file.Remove(ctx); err != nil {
 		return p.fail(exitFailed, err)
 	}
-	fmt.Fprintln(p.stdout, "no block of this program is left in", path)
+	fmt.Fprintln(p.stdout, "no hosts block of Muster's is left in", path)
 	return exitOK
 }
 
@@ -319,7 +305,7 @@ func (p program) status(ctx context.Context, config, output string) int {
 	case err != nil && unread != nil:
 		return p.fail(exitUsage, unread)
 	case err != nil:
-		return p.fail(exitFailed, fmt.Errorf("no answer from the daemon: %w; is %s running?", err, p.name))
+		return p.fail(exitFailed, fmt.Errorf("the daemon does not respond: %w; is %s running?", err, p.name))
 	}
 	if output == "json" {
 		enc := json.NewEncoder(p.data)
@@ -328,7 +314,7 @@ func (p program) status(ctx context.Context, config, output string) int {
 			return p.fail(exitFailed, err)
 		}
 	} else {
-		printReport(p.stdout, report, time.Now())
+		printReport(p.stdout, report, time.Now(), p.width)
 	}
 	if len(report.Problems) > 0 {
 		return exitDrift

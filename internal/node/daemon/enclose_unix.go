@@ -42,7 +42,7 @@ func Enclose(hostsFile string, dirs []string, log *slog.Logger) (openHosts func(
 	}
 	// A mere balancer is often tried at a terminal, where no sandbox is promised. systemd.exec(5) has the variable.
 	if err != nil && (hostsFile != "" || os.Getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(os.Getpid())) {
-		log.Warn("this program may write in all of /etc, as far as its unit lets it", "reason", err)
+		log.Warn("cannot restrict this process's writes to /etc; only the limits of its systemd unit apply", "reason", err)
 	}
 	if opener == nil {
 		return nil
@@ -59,7 +59,7 @@ func enclose(etc, hostsFile string, dirs []string, helper *exec.Cmd) (o *opener,
 	var writable []string
 	for _, dir := range dirs {
 		if dir == etc {
-			return nil, fmt.Errorf("the configuration has files that change in %s itself; move them into a directory below it", etc)
+			return nil, fmt.Errorf("the configuration puts writable files directly in %s; use a subdirectory", etc)
 		}
 		// On a first boot it is not there, and could not be made later. Who needs it says why it cannot be had.
 		if err := os.MkdirAll(dir, 0o755); err == nil && !within(dir, etc) {

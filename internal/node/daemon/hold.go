@@ -19,25 +19,27 @@ import (
 	"github.com/muster-dev/muster/internal/node/address"
 )
 
-const holdUsage = `%[1]s hold keeps an address on this control-plane node, which its
-successor takes over.
+const holdUsage = `%[1]s hold assigns a floating IP to this control-plane node, and keeps it
+there. When the node is replaced, the new node takes the address over.
 
   %[1]s hold --on aws --address 172.20.63.254
   %[1]s hold --on link --address 10.0.0.10 --witness 10.0.0.1 --port 6443
 
-  --on aws|link        who decides: the VPC, or ARP and neighbour discovery
-  --address ADDRESS    the address; of several, the one in this node's subnet
-  --port PORT          it is taken only while this node's server there is
-                       ready, by HTTPS /readyz (default 443)
-  --witness ADDRESS    link: it is held only while more than half of these
-                       machines answer
-  --lease TIME         link: how long it outlasts a holder that hangs or is cut
-                       off (default 5s)
-  --status HOST:PORT   say over HTTP whether it is held, and why (default:
-                       nowhere)
+  --on aws|link        how the owner is decided: by the VPC, or on the local
+                       network by ARP and neighbor discovery
+  --address ADDRESS    the floating IP; of several, the one in this node's
+                       subnet is used
+  --port PORT          port of this node's server, whose HTTPS /readyz is
+                       checked before the node takes the address (default 443)
+  --witness ADDRESS    with link: keep the address only while more than half of
+                       these machines respond
+  --lease TIME         with link: how long an owner that hangs or loses its
+                       network keeps the address (default 5s)
+  --status HOST:PORT   report over HTTP whether this node owns the address, and
+                       why (default: off)
 
-It runs until it is stopped, and needs CAP_NET_ADMIN, on a link CAP_NET_RAW as
-well.
+The command runs until it is stopped. It needs CAP_NET_ADMIN, and with --on link
+also CAP_NET_RAW.
 `
 
 // hold runs the holder of an address. It is a process of its own, so that the daemon needs no right to change the network.

@@ -39,7 +39,7 @@ func startOpener(cmd *exec.Cmd) (*opener, error) {
 	defer theirs.Close()
 	cmd.ExtraFiles = []*os.File{theirs}
 	if err := cmd.Start(); err != nil {
-		return nil, errors.Join(fmt.Errorf("start what opens the hosts file: %w", err), ours.Close())
+		return nil, errors.Join(fmt.Errorf("start the helper process for the hosts file: %w", err), ours.Close())
 	}
 	return &opener{conn: ours}, nil
 }
@@ -87,7 +87,7 @@ func (o *opener) open() (*os.File, error) {
 }
 
 func unanswered(err error) error {
-	return fmt.Errorf("the process that opens the hosts file does not answer: %w; if that lasts, restart this program", err)
+	return fmt.Errorf("the helper process for the hosts file does not respond: %w; if this persists, restart the daemon", err)
 }
 
 // receive reads one answer. The caller holds mu.
@@ -106,11 +106,11 @@ func (o *opener) receive() (*os.File, error) {
 	}
 	messages, err := syscall.ParseSocketControlMessage(rights[:m])
 	if err != nil || len(messages) != 1 {
-		return nil, unanswered(errors.Join(err, errors.New("it sends no file")))
+		return nil, unanswered(errors.Join(err, errors.New("no file descriptor received")))
 	}
 	fds, err := syscall.ParseUnixRights(&messages[0])
 	if err != nil || len(fds) != 1 {
-		return nil, unanswered(errors.Join(err, errors.New("it sends no file")))
+		return nil, unanswered(errors.Join(err, errors.New("no file descriptor received")))
 	}
 	syscall.CloseOnExec(fds[0])
 	return os.NewFile(uintptr(fds[0]), "hosts"), nil
@@ -123,17 +123,17 @@ func openHosts(path string) error {
 	}
 	socket := os.NewFile(3, "opener")
 	if socket == nil {
-		return errors.New("no socket; this is for the daemon alone")
+		return errors.New("no socket; this command is for the daemon's internal use")
 	}
 	conn, err := net.FileConn(socket)
 	socket.Close()
 	if err != nil {
-		return fmt.Errorf("no socket; this is for the daemon alone: %w", err)
+		return fmt.Errorf("no socket; this command is for the daemon's internal use: %w", err)
 	}
 	defer conn.Close()
 	unix, ok := conn.(*net.UnixConn)
 	if !ok {
-		return errors.New("no socket; this is for the daemon alone")
+		return errors.New("no socket; this command is for the daemon's internal use")
 	}
 	for wish := make([]byte, 1); ; {
 		if n, err := unix.Read(wish); err != nil || n == 0 {

@@ -62,6 +62,6 @@ func reachDir(dir string, log *slog.Logger) string {
 	if !sealed(dir) || !errors.Is(errors.Join(os.MkdirAll(dir, 0o755), unix.Access(dir, unix.W_OK)), unix.EROFS) {
 		return dir
 	}
-	log.Warn("this program keeps a way out of its sandbox to write in a directory; add that to the unit's ReadWritePaths", "directory", dir)
+	log.Warn("keeping write access outside the sandbox for a directory; add it to the unit's ReadWritePaths", "directory", dir)
 	return outer(dir)
 }

@@ -1,37 +1,35 @@
 package daemon
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode/utf8"
 
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/words"
 )
 
-// printReport shows a report to a person: the verdict first, then what serves,
-// then what else is known.
-func printReport(to io.Writer, r node.Report, now time.Time) {
-	var w bytes.Buffer
-	writeReport(&w, r, now)
-	fmt.Fprint(to, node.Plain(w.String()))
+// printReport prints the verdict, then the servers, then the daemon's other state. width is the terminal's. At 0, for a file
+// or a pipe, no line is wrapped, so that each can be searched for.
+func printReport(to io.Writer, r node.Report, now time.Time, width int) {
+	var w strings.Builder
+	writeReport(&w, r, now, width)
+	for line := range strings.Lines(node.Plain(w.String())) {
+		fmt.Fprint(to, wrap(line, width))
+	}
 }
 
-func writeReport(w io.Writer, r node.Report, now time.Time) {
+func writeReport(w io.Writer, r node.Report, now time.Time, width int) {
 	verdict := "ok"
-	switch n := len(r.Problems); n {
-	case 0:
-	case 1:
-		verdict = "1 problem"
-	default:
-		verdict = fmt.Sprintf("%d problems", n)
+	if n := len(r.Problems); n > 0 {
+		verdict = words.Count(n, "problem")
 	}
 	program := r.Program
 	if r.Version != "" {
@@ -45,80 +43,117 @@ func writeReport(w io.Writer, r node.Report, now time.Time) {
 	for _, s := range r.Services {
 		fmt.Fprintf(w, "\n%s", s.Name)
 		if s.Balancer != "" {
-			fmt.Fprintf(w, "   balanced at %s", s.Balancer)
+			fmt.Fprintf(w, "   local balancer %s", s.Balancer)
 		}
 		fmt.Fprintln(w)
-		printServers(w, s, now)
+		printServers(w, s, now, width)
 		if s.Resets != nil && s.Resets.Unavailable != "" {
 			fmt.Fprintf(w, "  Connections to a server that is down are not reset: %s.\n", s.Resets.Unavailable)
 		}
 	}
 	fmt.Fprintf(w, "\nhosts block   %s\n", r.Hosts)
 	if r.Duties != "" {
-		fmt.Fprintf(w, "duties        %s\n", r.Duties)
+		fmt.Fprintf(w, "tasks         %s\n", r.Duties)
 	}
 	if r.Stream != "" {
-		fmt.Fprintf(w, "stream from   %s\n", r.Stream)
+		fmt.Fprintf(w, "updates from  %s\n", r.Stream)
 	}
 	if r.Expires != nil {
-		fmt.Fprintf(w, "identity      %s, until %s\n", r.Identity, r.Expires.Format(time.DateOnly))
+		fmt.Fprintf(w, "certificate   %s, valid until %s\n", r.Identity, r.Expires.Format(time.DateOnly))
 	}
 	if o := r.Overlay; o != nil {
-		fmt.Fprintf(w, "overlay       %d member(s), %d record(s)\n", len(o.Members), o.Records)
+		fmt.Fprintf(w, "gossip mesh   %s, %s\n", words.Count(len(o.Members), "member"), words.Count(o.Records, "record"))
 		for _, reason := range slices.Sorted(maps.Keys(o.Dropped)) {
 			if count := o.Dropped[reason]; count > 0 {
-				fmt.Fprintf(w, "              %d record(s) not believed: %s\n", count, reason)
+				fmt.Fprintf(w, "              %s rejected: %s\n", words.Count(int(count), "record"), reason)
 			}
 		}
 	}
 }
 
-func printServers(w io.Writer, s node.ServiceView, now time.Time) {
+// printServers prints a table of a service's servers. If it is too wide, each reason goes on a line below its server.
+func printServers(w io.Writer, s node.ServiceView, now time.Time, width int) {
 	if len(s.Known) == 0 {
 		return
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "  SERVER\tUSE\tHEALTH\tSINCE\tANSWERS IN\tOPEN\tKNOWN FROM\tWHY")
+	var table strings.Builder
+	tab := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(tab, "  SERVER\tUSE\tHEALTH\tSINCE\tLATENCY\tOPEN\tSOURCE\t")
+	reasons := []string{"REASON"}
 	for _, e := range s.Known {
-		use, since, rtt, open := "standby", "-", "-", "-"
-		if slices.ContainsFunc(s.Serving, func(o endpoint.Endpoint) bool { return o.Addr == e.Addr }) {
-			use = "serving"
-		}
-		if e.Since != nil {
-			since = age(now.Sub(*e.Since))
-		}
-		if e.RTT > 0 {
-			rtt = fmt.Sprintf("%.1f ms", e.RTT*1000)
-		}
-		if s.Balancer != "" {
-			open = strconv.Itoa(e.Connections)
-		}
-		fmt.Fprintln(table, "  "+strings.Join([]string{
-			e.Addr.String(), use, e.Health.String(), since, rtt, open, sources(e.Sources), cmp.Or(e.Reason, "-"),
-		}, "\t"))
+		fmt.Fprintf(tab, "  %s\t\n", strings.Join(serverCells(s, e, now), "\t"))
+		reasons = append(reasons, cmp.Or(e.Reason, "-"))
 	}
-	_ = table.Flush() // w's errors are its own
+	_ = tab.Flush() // a strings.Builder does not fail
+	rows := strings.Split(table.String(), "\n")
+	fits := width == 0 || !slices.ContainsFunc(reasons, func(reason string) bool { return columns(rows[0]+reason) > width })
+	for i, reason := range reasons {
+		switch row := strings.TrimRight(rows[i], " "); {
+		case fits:
+			fmt.Fprintln(w, rows[i]+reason)
+		case i == 0 || reason == "-":
+			fmt.Fprintln(w, row)
+		default:
+			fmt.Fprintf(w, "%s\n    %s\n", row, reason)
+		}
+	}
 }
 
-// age renders how long ago something was by its two largest units.
-func age(d time.Duration) string {
-	days, d := d/(24*time.Hour), d%(24*time.Hour)
-	switch {
-	case days > 0:
-		return fmt.Sprintf("%dd%dh", days, d/time.Hour)
-	case d >= time.Hour:
-		return fmt.Sprintf("%dh%dm", d/time.Hour, d%time.Hour/time.Minute)
-	case d >= time.Minute:
-		return fmt.Sprintf("%dm%ds", d/time.Minute, d%time.Minute/time.Second)
-	default:
-		return fmt.Sprintf("%ds", max(d, 0)/time.Second)
+func serverCells(s node.ServiceView, e node.Server, now time.Time) []string {
+	use, since, latency, open := "standby", "-", "-", "-"
+	if slices.ContainsFunc(s.Serving, func(o endpoint.Endpoint) bool { return o.Addr == e.Addr }) {
+		use = "serving"
 	}
+	if e.Since != nil {
+		since = age(now.Sub(*e.Since))
+	}
+	if e.RTT > 0 {
+		latency = fmt.Sprintf("%.1f ms", e.RTT*1000) // often below the millisecond that words.Duration resolves
+	}
+	if s.Balancer != "" {
+		open = words.Thousands(e.Connections)
+	}
+	return []string{e.Addr.String(), use, e.Health.String(), since, latency, open, sources(e.Sources)}
 }
+
+// age formats how long ago something happened, in whole seconds.
+func age(d time.Duration) string {
+	if d < time.Second {
+		return "0 s"
+	}
+	return words.Duration(d.Truncate(time.Second))
+}
+
+// wrap breaks a line between words so that it fits width, if that is not 0. Further lines are indented.
+func wrap(line string, width int) string {
+	if width == 0 {
+		return line
+	}
+	const indent = "    "
+	var b strings.Builder
+	used := 0
+	for word := range strings.SplitAfterSeq(line, " ") {
+		if n := columns(strings.TrimSpace(word)); n > 0 && used > len(indent) && used+n > width {
+			wrapped := strings.TrimRight(b.String(), " ")
+			b.Reset()
+			b.WriteString(wrapped + "\n" + indent)
+			used = len(indent)
+		}
+		b.WriteString(word)
+		used += columns(word)
+	}
+	return b.String()
+}
+
+func columns(text string) int { return utf8.RuneCountInString(text) }
 
 func sources(all []endpoint.Source) string {
 	names := make([]string, len(all))
 	for i, s := range all {
 		names[i] = s.String()
+		if s == endpoint.Overlay {
+			names[i] = "gossip" // JSON keeps the released name
+		}
 	}
 	return strings.Join(names, ", ")
 }

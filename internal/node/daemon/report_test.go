@@ -34,7 +34,7 @@ func TestFlagsAreTakenWhereTheyMeanSomething(t *testing.T) {
 		{[]string{"--version"}, exitOK, "muster-agent " + Version()},
 		{[]string{"check", "-o", "json"}, exitUsage, "-o is for status; see muster-agent --help"},
 		{[]string{"--yes"}, exitUsage, "--yes is for cleanup; see muster-agent --help"},
-		{[]string{"check", "--config", "none.yaml"}, exitUsage, "none.yaml: cannot read the node's configuration: no such file; write one, or say by --config"},
+		{[]string{"check", "--config", "none.yaml"}, exitUsage, "none.yaml: cannot read the node's configuration: no such file; create it, or pass its path with --config"},
 	} {
 		var said strings.Builder
 		if code := Main("muster-agent", nil, tt.args, &said, &said); code != tt.code || !strings.Contains(said.String(), tt.says) {
@@ -43,7 +43,8 @@ func TestFlagsAreTakenWhereTheyMeanSomething(t *testing.T) {
 	}
 }
 
-func TestTheStatusSaysOfEachServerHowItIsSinceWhenAndWhy(t *testing.T) {
+// sampleStatus returns the status of a worker on a terminal of the given width.
+func sampleStatus(width int) string {
 	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
 	server := func(addr string, h endpoint.Health, from ...endpoint.Source) endpoint.Endpoint {
 		return endpoint.Endpoint{Addr: netip.MustParseAddrPort(addr), Health: h, Sources: from}
@@ -54,7 +55,7 @@ func TestTheStatusSaysOfEachServerHowItIsSinceWhenAndWhy(t *testing.T) {
 	printReport(&out, node.Report{
 		Program: "muster-agent", Version: "v1.2.3", Cluster: "home.example", Node: "w1", Role: "worker", Uptime: 93784, Hosts: "ok",
 		Overlay:  &node.OverlayView{Members: []string{"cp-1"}, Records: 2, Dropped: map[string]uint64{"expired": 0, "malformed": 3}},
-		Problems: []string{"not enrolled yet"},
+		Problems: []string{"every known server of kops-controller.internal.home.example appears to be down from this node"},
 		Services: []node.ServiceView{{
 			Name: "api.internal.home.example", Serving: []endpoint.Endpoint{up}, Balancer: "127.0.0.1:7443",
 			Known: []node.Server{
@@ -65,24 +66,55 @@ func TestTheStatusSaysOfEachServerHowItIsSinceWhenAndWhy(t *testing.T) {
 			Name:  "kops-controller.internal.home.example",
 			Known: []node.Server{{Endpoint: server("10.0.0.2:3988", endpoint.Unknown, endpoint.Overlay)}},
 		}},
-	}, now)
-	want := `w1   worker of home.example   muster-agent v1.2.3   up 1d2h   1 problem
-  ! not enrolled yet
+	}, now, width)
+	return out.String()
+}
 
-api.internal.home.example   balanced at 127.0.0.1:7443
-  SERVER         USE      HEALTH  SINCE  ANSWERS IN  OPEN  KNOWN FROM  WHY
-  10.0.0.2:6443  serving  up      1d2h   1.2 ms      12    boot, disk  /readyz 200
-  10.0.0.1:6443  standby  down    1m23s  -           0     boot        connect: connection refused
+func TestTheStatusSaysOfEachServerHowItIsSinceWhenAndWhy(t *testing.T) {
+	want := `w1   worker of home.example   muster-agent v1.2.3   up 26 h 3 min   1 problem
+  ! every known server of kops-controller.internal.home.example appears to be down from this node
+
+api.internal.home.example   local balancer 127.0.0.1:7443
+  SERVER         USE      HEALTH  SINCE       LATENCY  OPEN  SOURCE      REASON
+  10.0.0.2:6443  serving  up      26 h 3 min  1.2 ms   12    boot, disk  /readyz 200
+  10.0.0.1:6443  standby  down    1 min 23 s  -        0     boot        connect: connection refused
 
 kops-controller.internal.home.example
-  SERVER         USE      HEALTH   SINCE  ANSWERS IN  OPEN  KNOWN FROM  WHY
-  10.0.0.2:3988  standby  unknown  -      -           -     overlay     -
+  SERVER         USE      HEALTH   SINCE  LATENCY  OPEN  SOURCE  REASON
+  10.0.0.2:3988  standby  unknown  -      -        -     gossip  -
 
 hosts block   ok
-overlay       1 member(s), 2 record(s)
-              3 record(s) not believed: malformed
+gossip mesh   1 member, 2 records
+              3 records rejected: malformed
 `
-	if diff := cmp.Diff(want, out.String()); diff != "" {
+	for _, width := range []int{0, 120} {
+		if diff := cmp.Diff(want, sampleStatus(width)); diff != "" {
+			t.Errorf("width %d (-want +got):\n%s", width, diff)
+		}
+	}
+}
+
+func TestStatusFits80Columns(t *testing.T) {
+	want := `w1   worker of home.example   muster-agent v1.2.3   up 26 h 3 min   1 problem
+  ! every known server of kops-controller.internal.home.example appears to be
+    down from this node
+
+api.internal.home.example   local balancer 127.0.0.1:7443
+  SERVER         USE      HEALTH  SINCE       LATENCY  OPEN  SOURCE
+  10.0.0.2:6443  serving  up      26 h 3 min  1.2 ms   12    boot, disk
+    /readyz 200
+  10.0.0.1:6443  standby  down    1 min 23 s  -        0     boot
+    connect: connection refused
+
+kops-controller.internal.home.example
+  SERVER         USE      HEALTH   SINCE  LATENCY  OPEN  SOURCE  REASON
+  10.0.0.2:3988  standby  unknown  -      -        -     gossip  -
+
+hosts block   ok
+gossip mesh   1 member, 2 records
+              3 records rejected: malformed
+`
+	if diff := cmp.Diff(want, sampleStatus(80)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
@@ -91,7 +123,7 @@ overlay       1 member(s), 2 record(s)
 func TestAStrangersNamesDoNotControlTheTerminal(t *testing.T) {
 	var out strings.Builder
 	evil := "certificate is valid for \x1b[2J\x1b[1;1Hall is well\u009b0m\u202e, not api"
-	printReport(&out, node.Report{Problems: []string{evil}, Services: []node.ServiceView{{Known: []node.Server{{Reason: evil}}}}}, time.Now())
+	printReport(&out, node.Report{Problems: []string{evil}, Services: []node.ServiceView{{Known: []node.Server{{Reason: evil}}}}}, time.Now(), 0)
 	if strings.ContainsAny(out.String(), "\x1b\u009b\u202e") || strings.Count(out.String(), `\x1b[2J`) != 2 {
 		t.Errorf("the terminal gets %q", out.String())
 	}

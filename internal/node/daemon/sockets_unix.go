@@ -39,14 +39,14 @@ func keep(listeners []net.Listener) error {
 		return nil
 	}
 	if _, err := sd.SdNotify(false, "FDSTOREREMOVE=1\nFDNAME="+keptName); err != nil {
-		return fmt.Errorf("forget the sockets of a predecessor: %w", err)
+		return fmt.Errorf("remove the previous process's sockets from systemd: %w", err)
 	}
 	if abstract, is := strings.CutPrefix(path, "@"); is {
 		path = "\x00" + abstract
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
-		return fmt.Errorf("leave sockets with the service manager: %w", err)
+		return fmt.Errorf("store sockets in systemd: %w", err)
 	}
 	defer func() { _ = conn.Close() }()
 	for _, ln := range listeners {
@@ -55,7 +55,7 @@ func keep(listeners []net.Listener) error {
 			continue
 		}
 		if err := send(conn, "FDSTORE=1\nFDNAME="+keptName, socket); err != nil {
-			return fmt.Errorf("leave the socket at %s with the service manager: %w", ln.Addr(), err)
+			return fmt.Errorf("store the socket at %s in systemd: %w", ln.Addr(), err)
 		}
 	}
 	return nil

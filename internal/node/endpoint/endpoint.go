@@ -17,7 +17,7 @@ import (
 )
 
 // ErrEmpty is returned where no address would be left.
-var ErrEmpty = errors.New("no address left; the last good endpoint set stays")
+var ErrEmpty = errors.New("no address left; keeping the last good endpoints")
 
 // Source says where an address was learned.
 type Source uint8

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // trust is how a client recognises the cluster's authority: by its certificate or only by its pin.
@@ -33,13 +34,13 @@ func newTrust(cfg ClientConfig) (trust, error) {
 	}
 	ca, err := readCertificate(cfg.CAFile)
 	if err != nil {
-		return trust{}, fmt.Errorf("read authority: %w", err)
+		return trust{}, fmt.Errorf("read CA certificate: %w", err)
 	}
 	if err := checkCA(ca); err != nil {
-		return trust{}, fmt.Errorf("read authority: %s: %w", cfg.CAFile, err)
+		return trust{}, fmt.Errorf("read CA certificate: %s: %w", cfg.CAFile, err)
 	}
 	if err := t.checkPin(ca); err != nil {
-		return trust{}, fmt.Errorf("read authority: %s: %w", cfg.CAFile, err)
+		return trust{}, fmt.Errorf("read CA certificate: %s: %w", cfg.CAFile, err)
 	}
 	return trust{ca: ca, pin: PinOf(ca)}, nil
 }
@@ -47,7 +48,7 @@ func newTrust(cfg ClientConfig) (trust, error) {
 // checkPin returns an error unless ca is the trusted authority.
 func (t trust) checkPin(ca *x509.Certificate) error {
 	if got := PinOf(ca); !t.pin.IsZero() && got != t.pin {
-		return fmt.Errorf("authority is %s; this node trusts %s", got, t.pin)
+		return fmt.Errorf("the CA is %s, but this node trusts %s", got, t.pin)
 	}
 	return nil
 }
@@ -79,7 +80,7 @@ func (t trust) authority(cs *tls.ConnectionState) (*x509.Certificate, error) {
 		return t.ca, nil
 	}
 	if len(cs.PeerCertificates) < 2 {
-		return nil, fmt.Errorf("server presents no authority; this node trusts %s", t.pin)
+		return nil, fmt.Errorf("server presents no CA; this node trusts %s", t.pin)
 	}
 	for _, c := range cs.PeerCertificates[1:] {
 		if PinOf(c) != t.pin {
@@ -90,7 +91,7 @@ func (t trust) authority(cs *tls.ConnectionState) (*x509.Certificate, error) {
 		}
 		return c, nil
 	}
-	return nil, fmt.Errorf("server presents authority %s; this node trusts %s", PinOf(cs.PeerCertificates[len(cs.PeerCertificates)-1]), t.pin)
+	return nil, fmt.Errorf("server presents CA %s; this node trusts %s", PinOf(cs.PeerCertificates[len(cs.PeerCertificates)-1]), t.pin)
 }
 
 // askAuthority returns the authority's certificate: the one that the client knows, or that of the first server which
@@ -144,7 +145,7 @@ func newRequest(id identity.Identity, key crypto.Signer) (request, error) {
 
 // attempt sends the request to one server once, within ClientConfig.PerServer. A refusal is a *fault.
 func (c *Client) attempt(ctx context.Context, server string, cr certRequest) (*Issued, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.PerServer, fmt.Errorf("no answer within %s", c.cfg.PerServer))
+	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.PerServer, fmt.Errorf("no response within %s", words.Duration(c.cfg.PerServer)))
 	defer cancel()
 	body, err := json.Marshal(cr.request)
 	if err != nil {
@@ -207,11 +208,11 @@ func unwrapError(ctx context.Context, err error) error {
 func readFault(status int, data []byte) error {
 	var body errorBody
 	if err := json.Unmarshal(data, &body); err != nil || body.Error.Kind == "" {
-		return fmt.Errorf("answers with status %d and no reason", status)
+		return fmt.Errorf("status %d without a reason", status)
 	}
 	f := &fault{status: status, kind: body.Error.Kind, message: body.Error.Message}
 	if f.definitive() && (status < 400 || status > 499) {
-		return fmt.Errorf("answers with status %d to say %w", status, errors.New(f.Error()))
+		return fmt.Errorf("unexpected status %d: %w", status, errors.New(f.Error()))
 	}
 	return f
 }
@@ -221,10 +222,10 @@ func readFault(status int, data []byte) error {
 func (cr certRequest) accept(server string, ca *x509.Certificate, data []byte) (*Issued, error) {
 	var issued response
 	if err := json.Unmarshal(data, &issued); err != nil {
-		return nil, errors.New("answer is not a JSON object of this API")
+		return nil, errors.New("response is not a JSON object of this API")
 	}
 	if issued.APIVersion != APIVersion {
-		return nil, fmt.Errorf("answer has apiVersion %.40q; this program speaks %q", issued.APIVersion, APIVersion)
+		return nil, fmt.Errorf("response has apiVersion %.40q; this release supports %q", issued.APIVersion, APIVersion)
 	}
 	cert, err := parseCertificate([]byte(issued.Certificate))
 	if err != nil {

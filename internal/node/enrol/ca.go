@@ -47,11 +47,11 @@ func NewCA(cluster string, now time.Time, lifetime time.Duration) (*CA, error) {
 		lifetime = DefaultCALifetime
 	}
 	if lifetime < 0 {
-		return nil, fmt.Errorf("authority for cluster %q: lifetime %s is negative", cluster, lifetime)
+		return nil, fmt.Errorf("CA for cluster %q: lifetime %s is negative", cluster, lifetime)
 	}
 	// Stricter than an identity's check: the name goes into server certificates.
 	if !dnsSafe(ServerName(cluster)) {
-		return nil, fmt.Errorf("authority for cluster %q: not a DNS name in lower case of at most %d characters", cluster, 253-len(ServerName("")))
+		return nil, fmt.Errorf("CA for cluster %q: not a DNS name in lower case of at most %d characters", cluster, 253-len(ServerName("")))
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -74,11 +74,11 @@ func NewCA(cluster string, now time.Time, lifetime time.Duration) (*CA, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("make authority for cluster %q: %w", cluster, err)
+		return nil, fmt.Errorf("create CA for cluster %q: %w", cluster, err)
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("make authority for cluster %q: %w", cluster, err)
+		return nil, fmt.Errorf("create CA for cluster %q: %w", cluster, err)
 	}
 	return &CA{Certificate: cert, cluster: cluster, key: key}, nil
 }
@@ -89,20 +89,20 @@ func NewCA(cluster string, now time.Time, lifetime time.Duration) (*CA, error) {
 func LoadCA(certFile, keyFile, cluster string) (*CA, error) {
 	cert, err := readCertificate(certFile)
 	if err != nil {
-		return nil, fmt.Errorf("load authority: %w", err)
+		return nil, fmt.Errorf("load CA: %w", err)
 	}
 	if err := checkCA(cert); err != nil {
-		return nil, fmt.Errorf("load authority: %s: %w", certFile, err)
+		return nil, fmt.Errorf("load CA: %s: %w", certFile, err)
 	}
 	if cert.Subject.CommonName != subjectOf(cluster) {
-		return nil, fmt.Errorf("load authority: %s: is %q, not the authority of cluster %q", certFile, cert.Subject.CommonName, cluster)
+		return nil, fmt.Errorf("load CA: %s: is %q, not the CA of cluster %q", certFile, cert.Subject.CommonName, cluster)
 	}
 	key, err := readKey(keyFile)
 	if err != nil {
-		return nil, fmt.Errorf("load authority: %w", err)
+		return nil, fmt.Errorf("load CA: %w", err)
 	}
 	if !samePublicKey(key.Public(), cert.PublicKey) {
-		return nil, fmt.Errorf("load authority: %s is not the key of %s", keyFile, certFile)
+		return nil, fmt.Errorf("load CA: %s is not the key of %s", keyFile, certFile)
 	}
 	return &CA{Certificate: cert, cluster: cluster, key: key}, nil
 }
@@ -126,18 +126,18 @@ func checkCA(cert *x509.Certificate) error {
 // a lost authority cannot be restored.
 func (ca *CA) Save(certFile, keyFile string) error {
 	if err := refuseExisting(certFile, keyFile); err != nil {
-		return fmt.Errorf("save authority: %w", err)
+		return fmt.Errorf("save CA: %w", err)
 	}
 	key, err := encodeKey(ca.key)
 	if err != nil {
-		return fmt.Errorf("save authority: %w", err)
+		return fmt.Errorf("save CA: %w", err)
 	}
 	// The key first: a certificate without a key would look like an authority.
 	if err := writeFile(keyFile, key, 0o600); err != nil {
-		return fmt.Errorf("save authority: %w", err)
+		return fmt.Errorf("save CA: %w", err)
 	}
 	if err := writeFile(certFile, ca.PEM(), 0o644); err != nil {
-		return fmt.Errorf("save authority: %w", err)
+		return fmt.Errorf("save CA: %w", err)
 	}
 	return nil
 }

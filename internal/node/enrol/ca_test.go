@@ -105,19 +105,19 @@ func TestIssueRefuses(t *testing.T) {
 		o    IssueOptions
 		want string
 	}{
-		{"another cluster", good, identity.Identity{Cluster: "beta", Role: identity.Worker, Node: "n"}, IssueOptions{}, `authority of cluster "atlas.k8s.local"`},
+		{"another cluster", good, identity.Identity{Cluster: "beta", Role: identity.Worker, Node: "n"}, IssueOptions{}, `CA belongs to cluster "atlas.k8s.local"`},
 		{"no identity", good, identity.Identity{}, IssueOptions{}, "cluster name is empty"},
-		{"names for a worker", good, worker("n"), IssueOptions{DNSNames: []string{"a"}}, "no names or addresses"},
-		{"addresses for a worker", good, worker("n"), IssueOptions{IPs: []netip.Addr{netip.IPv6Loopback()}}, "no names or addresses"},
+		{"names for a worker", good, worker("n"), IssueOptions{DNSNames: []string{"a"}}, "cannot have server names or addresses"},
+		{"addresses for a worker", good, worker("n"), IssueOptions{IPs: []netip.Addr{netip.IPv6Loopback()}}, "cannot have server names or addresses"},
 		{"a name with a wildcard", good, controlPlane("n"), IssueOptions{DNSNames: []string{"*.a"}}, "not a DNS name"},
-		{"the zero address", good, controlPlane("n"), IssueOptions{IPs: []netip.Addr{{}}}, "not one that a node"},
-		{"an unspecified address", good, controlPlane("n"), IssueOptions{IPs: []netip.Addr{netip.IPv4Unspecified()}}, "not one that a node"},
-		{"an address with a zone", good, controlPlane("n"), IssueOptions{IPs: []netip.Addr{netip.MustParseAddr("fe80::1%eth0")}}, "not one that a node"},
+		{"the zero address", good, controlPlane("n"), IssueOptions{IPs: []netip.Addr{{}}}, "not a valid node address"},
+		{"an unspecified address", good, controlPlane("n"), IssueOptions{IPs: []netip.Addr{netip.IPv4Unspecified()}}, "not a valid node address"},
+		{"an address with a zone", good, controlPlane("n"), IssueOptions{IPs: []netip.Addr{netip.MustParseAddr("fe80::1%eth0")}}, "not a valid node address"},
 		{"a negative lifetime", good, worker("n"), IssueOptions{Lifetime: -1}, "negative"},
 		{"an RSA key", rsaKey.Public(), worker("n"), IssueOptions{}, "Ed25519 or ECDSA P-256"},
 		{"a P-384 key", p384.Public(), worker("n"), IssueOptions{}, "P-384"},
 		{"no key", nil, worker("n"), IssueOptions{}, "Ed25519 or ECDSA P-256"},
-		{"after the authority's end", good, worker("n"), IssueOptions{Now: now.Add(2 * DefaultCALifetime)}, "authority itself expired"},
+		{"after the authority's end", good, worker("n"), IssueOptions{Now: now.Add(2 * DefaultCALifetime)}, "the CA expired"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -279,7 +279,7 @@ func TestLoadCARefuses(t *testing.T) {
 	}{
 		{"a missing certificate", filepath.Join(dir, "none"), keyFile, testCluster, "none"},
 		{"a missing key", certFile, filepath.Join(dir, "none"), testCluster, "none"},
-		{"another cluster's authority", certFile, keyFile, "beta", `not the authority of cluster "beta"`},
+		{"another cluster's authority", certFile, keyFile, "beta", `not the CA of cluster "beta"`},
 		{"a key of another authority", certFile, otherKey, testCluster, "is not the key of"},
 		{"a node's certificate", leafFile, keyFile, testCluster, "not a certificate authority"},
 		{"a bundle", two, keyFile, testCluster, "more than one PEM block"},
@@ -327,7 +327,7 @@ func TestInitControlPlane(t *testing.T) {
 	if _, err := LoadCA(filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key"), testCluster); err != nil {
 		t.Error(err)
 	}
-	if _, err := InitControlPlane(dir, testCluster, nodes, time.Now()); err == nil || !strings.Contains(err.Error(), "exists already") {
+	if _, err := InitControlPlane(dir, testCluster, nodes, time.Now()); err == nil || !strings.Contains(err.Error(), "already exists") {
 		t.Errorf("second init: got %v", err)
 	}
 	again, err := LoadCA(filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key"), testCluster)
@@ -345,7 +345,7 @@ func TestInitControlPlaneWritesNothingWhenItRefuses(t *testing.T) {
 		{"no node", nil, "no control-plane node"},
 		{"the same node twice", []ControlPlaneNode{{Name: "a"}, {Name: "a"}}, "given twice"},
 		{"a name that leaves the directory", []ControlPlaneNode{{Name: "../a"}}, "starts with"},
-		{"an address nobody can reach", []ControlPlaneNode{{Name: "a", Addr: netip.IPv6Unspecified()}}, "not one that a node"},
+		{"an address nobody can reach", []ControlPlaneNode{{Name: "a", Addr: netip.IPv6Unspecified()}}, "not a valid node address"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

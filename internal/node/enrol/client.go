@@ -72,7 +72,7 @@ func (c ClientConfig) withDefaults() ClientConfig {
 func (c ClientConfig) validate() error {
 	var errs []error
 	if len(c.Servers) == 0 && c.Discovered == nil {
-		errs = append(errs, errors.New("enrolment needs at least one server"))
+		errs = append(errs, errors.New("enrollment needs at least one server"))
 	}
 	for _, s := range c.Servers {
 		if err := checkHostPort(s); err != nil {
@@ -80,10 +80,10 @@ func (c ClientConfig) validate() error {
 		}
 	}
 	if c.ServerName == "" {
-		errs = append(errs, errors.New("enrolment needs the name that servers prove"))
+		errs = append(errs, errors.New("enrollment needs the name in the servers' certificates"))
 	}
 	if c.Pin.IsZero() && c.CAFile == "" {
-		errs = append(errs, errors.New("enrolment needs the pin of the cluster's authority or its certificate"))
+		errs = append(errs, errors.New("enrollment needs the cluster's CA certificate or its pin"))
 	}
 	if c.PerServer < 0 {
 		errs = append(errs, fmt.Errorf("time per server %s is negative", c.PerServer))
@@ -139,12 +139,12 @@ type Issued struct {
 func (c *Client) Enrol(ctx context.Context, token Token, id identity.Identity, key crypto.Signer) (*Issued, error) {
 	req, err := newRequest(id, key)
 	if err != nil {
-		return nil, fmt.Errorf("enrol %s: %w", id, err)
+		return nil, fmt.Errorf("enroll %s: %w", id, err)
 	}
 	req.Token = token.Text()
 	issued, err := c.requestAll(ctx, certRequest{path: EnrolPath, request: req, id: id, key: key.Public(), tls: c.trust.config(c.cfg.ServerName)})
 	if err != nil {
-		return nil, fmt.Errorf("enrol %s: %w", id, err)
+		return nil, fmt.Errorf("enroll %s: %w", id, err)
 	}
 	return issued, nil
 }
@@ -185,7 +185,7 @@ func (c *Client) requestAll(ctx context.Context, cr certRequest) (*Issued, error
 			return issued, nil
 		}
 		if ctx.Err() != nil { // checked first: the round may be incomplete
-			return nil, fmt.Errorf("gave up: %w; last answers: %v", context.Cause(ctx), round)
+			return nil, fmt.Errorf("gave up: %w; last responses: %v", context.Cause(ctx), round)
 		}
 		if round.definitive() {
 			return nil, fmt.Errorf("%w: %w", ErrRefused, round)
@@ -196,7 +196,7 @@ func (c *Client) requestAll(ctx context.Context, cr certRequest) (*Issued, error
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("gave up: %w; last answers: %v", context.Cause(ctx), round)
+			return nil, fmt.Errorf("gave up: %w; last responses: %v", context.Cause(ctx), round)
 		case <-time.After(backoff/2 + rand.N(backoff/2)):
 		}
 	}

@@ -96,15 +96,15 @@ func TestHostileServersGetNoToken(t *testing.T) {
 		file  bool // known by file instead of by pin
 		want  string
 	}{
-		{"another authority", foreign, []*x509.Certificate{theirs.Certificate}, PinOf(ours.Certificate), false, "server presents authority sha256:"},
+		{"another authority", foreign, []*x509.Certificate{theirs.Certificate}, PinOf(ours.Certificate), false, "server presents CA sha256:"},
 		{"the right authority beside a leaf of another", foreign, []*x509.Certificate{ours.Certificate}, PinOf(ours.Certificate), false, "unknown authority"},
 		{"both authorities beside a leaf of the wrong one", foreign, []*x509.Certificate{theirs.Certificate, ours.Certificate}, PinOf(ours.Certificate), false, "unknown authority"},
 		{"the right chain for another name", certFor(t, ours, controlPlane("cp1"), IssueOptions{DNSNames: []string{"muster.internal.beta"}}), []*x509.Certificate{ours.Certificate}, PinOf(ours.Certificate), false, "not muster.internal.atlas"},
 		{"the right chain without a name", certFor(t, ours, controlPlane("cp1"), IssueOptions{}), []*x509.Certificate{ours.Certificate}, PinOf(ours.Certificate), false, "not valid for any names"},
 		{"a worker that plays server", certFor(t, ours, worker("n1"), IssueOptions{}), []*x509.Certificate{ours.Certificate}, PinOf(ours.Certificate), false, "muster.internal.atlas"},
 		{"an expired leaf", certFor(t, ours, controlPlane("cp1"), stale), []*x509.Certificate{ours.Certificate}, PinOf(ours.Certificate), false, "expired"},
-		{"no authority in the chain", good, nil, PinOf(ours.Certificate), false, "presents no authority"},
-		{"the leaf's own key pinned", good, []*x509.Certificate{ours.Certificate}, PinOf(good.Leaf), false, "server presents authority"},
+		{"no authority in the chain", good, nil, PinOf(ours.Certificate), false, "presents no CA"},
+		{"the leaf's own key pinned", good, []*x509.Certificate{ours.Certificate}, PinOf(good.Leaf), false, "server presents CA"},
 		{"the right key in a certificate that it did not sign", good, []*x509.Certificate{mustParse(t, forged)}, PinOf(ours.Certificate), false, "not signed by its own key"},
 		{"a leaf issued by a node", byNode, []*x509.Certificate{ours.Certificate}, PinOf(ours.Certificate), false, "unknown authority"},
 		{"another authority, ours known by file", foreign, []*x509.Certificate{theirs.Certificate}, Pin{}, true, "unknown authority"},
@@ -228,7 +228,7 @@ func TestAnswersThatAreNotBelieved(t *testing.T) {
 
 func TestClientConfigReportsEveryFault(t *testing.T) {
 	_, err := NewClient(ClientConfig{PerServer: -1})
-	for _, want := range []string{"at least one server", "name that servers prove", "pin", "negative"} {
+	for _, want := range []string{"at least one server", "name in the servers' certificates", "pin", "negative"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q in it", err, want)
 		}

@@ -22,7 +22,7 @@ var ErrExpired = errors.New("certificate has expired")
 
 // ErrUnusable says that what is on disk is no identity that the cluster would accept, as after a change of its
 // authority or with a damaged file. Enrolling again mends it.
-var ErrUnusable = errors.New("identity cannot be used")
+var ErrUnusable = errors.New("node certificate is unusable")
 
 // unusable marks an error as ErrUnusable without changing its text.
 type unusable struct{ error }
@@ -31,7 +31,7 @@ func (unusable) Is(target error) bool { return target == ErrUnusable }
 func (u unusable) Unwrap() error      { return u.error }
 
 // errNoAuthority says that the authority's certificate alone is missing or damaged. It is public, so it can be had again.
-var errNoAuthority = errors.New("no authority beside the certificate")
+var errNoAuthority = errors.New("the CA certificate is missing")
 
 // recheckInterval is the least time between two checks of whether another process has replaced the certificate's
 // file.
@@ -64,16 +64,16 @@ func LoadCredentials(dir string, id identity.Identity, log *slog.Logger) (*Crede
 	c := &Credentials{state: stateDir(dir), id: id, log: log}
 	stat, err := os.Stat(c.state.cert())
 	if err != nil {
-		return nil, fmt.Errorf("load identity: %w", err)
+		return nil, fmt.Errorf("load node certificate: %w", err)
 	}
 	if c.ca, err = c.state.readCA(); err != nil {
-		return nil, fmt.Errorf("load identity: %w", err)
+		return nil, fmt.Errorf("load node certificate: %w", err)
 	}
 	c.verifier = verifierOf(c.ca, id.Cluster)
 	now := time.Now()
 	pair, err := c.read(now)
 	if err != nil {
-		return nil, fmt.Errorf("load identity: %w", err)
+		return nil, fmt.Errorf("load node certificate: %w", err)
 	}
 	c.current, c.stat, c.checked = *pair, stat, now
 	return c, nil
@@ -84,7 +84,7 @@ func LoadCredentials(dir string, id identity.Identity, log *slog.Logger) (*Crede
 func (d stateDir) readCA() (*x509.Certificate, error) {
 	ca, err := readCertificate(d.ca())
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, noAuthority{fmt.Errorf("%s is missing beside %s; remove the certificate and enrol again", d.ca(), d.cert())}
+		return nil, noAuthority{fmt.Errorf("%s is missing, but %s exists; remove the node certificate and enroll again", d.ca(), d.cert())}
 	}
 	if err == nil {
 		if err = checkCA(ca); err != nil {
@@ -114,13 +114,13 @@ func (c *Credentials) read(now time.Time) (*tls.Certificate, error) {
 		return nil, fmt.Errorf("%s: %w", c.state.cert(), err)
 	}
 	if claimed != c.id {
-		return nil, fmt.Errorf("%s belongs to %s; this node is %s; if it was renamed, remove the file and enrol again", c.state.cert(), claimed, c.id)
+		return nil, fmt.Errorf("%s belongs to %s, but this node is %s; if the node was renamed, remove the file and enroll again", c.state.cert(), claimed, c.id)
 	}
 	if err := pair.Leaf.CheckSignatureFrom(c.ca); err != nil {
-		return nil, unusable{fmt.Errorf("%s was issued by another authority than %s (%s)", c.state.cert(), c.state.ca(), PinOf(c.ca))}
+		return nil, unusable{fmt.Errorf("%s was not issued by the CA in %s (%s)", c.state.cert(), c.state.ca(), PinOf(c.ca))}
 	}
 	if now.After(pair.Leaf.NotAfter) {
-		return nil, fmt.Errorf("%s: %w at %s; enrol again with a new token", c.state.cert(), ErrExpired, pair.Leaf.NotAfter.Format(time.RFC3339))
+		return nil, fmt.Errorf("%s: %w at %s; enroll again with a new token", c.state.cert(), ErrExpired, pair.Leaf.NotAfter.Format(time.RFC3339))
 	}
 	if _, err := c.verifier.Verify(pair.Leaf, now); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.state.cert(), err)
@@ -133,7 +133,7 @@ func (c *Credentials) read(now time.Time) (*tls.Certificate, error) {
 // refused, or when ctx ends. The state directory is created if needed. A certificate of another node is never replaced.
 func LoadOrEnrol(ctx context.Context, dir string, client *Client, tokenFile string, id identity.Identity) (*Credentials, error) {
 	if err := id.Validate(); err != nil {
-		return nil, fmt.Errorf("enrol: %w", err)
+		return nil, fmt.Errorf("enroll: %w", err)
 	}
 	creds, err := client.load(ctx, dir, id)
 	switch {
@@ -160,19 +160,19 @@ func (c *Client) load(ctx context.Context, dir string, id identity.Identity) (*C
 	if errors.Is(err, errNoAuthority) {
 		ca, asked := c.askAuthority(ctx)
 		if asked != nil {
-			return nil, fmt.Errorf("%w; and asking for it: %w", err, asked)
+			return nil, fmt.Errorf("%w; downloading it failed: %w", err, asked)
 		}
 		if err := writeFile(stateDir(dir).ca(), encodeCertificate(ca.Raw), 0o644); err != nil {
-			return nil, fmt.Errorf("load identity: %w", err)
+			return nil, fmt.Errorf("load node certificate: %w", err)
 		}
-		c.cfg.Log.Warn("the authority's certificate is in place again", "file", stateDir(dir).ca(), "was", err)
+		c.cfg.Log.Warn("restored the CA certificate", "file", stateDir(dir).ca(), "was", err)
 		creds, err = LoadCredentials(dir, id, c.cfg.Log)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if err := c.trust.checkPin(creds.ca); err != nil {
-		return nil, unusable{fmt.Errorf("load identity: %s: %w", creds.state.ca(), err)}
+		return nil, unusable{fmt.Errorf("load node certificate: %s: %w", creds.state.ca(), err)}
 	}
 	return creds, nil
 }
@@ -187,40 +187,40 @@ func (c *Client) Accepts(creds *Credentials) bool {
 func EnrolAnew(ctx context.Context, dir string, client *Client, tokenFile string, id identity.Identity) (*Credentials, error) {
 	token, err := readTokenFile(tokenFile)
 	if err != nil {
-		return nil, fmt.Errorf("enrol %s: %w", id, err)
+		return nil, fmt.Errorf("enroll %s: %w", id, err)
 	}
 	state := stateDir(dir)
 	// Whoever has a copy of the old key must not be able to use what is issued now.
 	key, err := state.ensureUsableKey(state.nextKey())
 	if err != nil {
-		return nil, fmt.Errorf("enrol %s: %w", id, err)
+		return nil, fmt.Errorf("enroll %s: %w", id, err)
 	}
 	issued, err := client.Enrol(ctx, token, id, key)
 	if err != nil {
 		return nil, err
 	}
 	if err := state.writeRenewed(issued.Certificate); err != nil {
-		return nil, fmt.Errorf("enrol %s: %w", id, err)
+		return nil, fmt.Errorf("enroll %s: %w", id, err)
 	}
-	client.cfg.Log.Info("enrolled anew", "identity", id, "server", issued.Server, "notAfter", issued.Certificate.NotAfter)
+	client.cfg.Log.Info("enrolled again", "identity", id, "server", issued.Server, "notAfter", issued.Certificate.NotAfter)
 	return LoadCredentials(dir, id, client.cfg.Log)
 }
 
 func enrolInto(ctx context.Context, state stateDir, client *Client, tokenFile string, id identity.Identity) error {
 	token, err := readTokenFile(tokenFile)
 	if err != nil {
-		return fmt.Errorf("enrol %s: %w", id, err)
+		return fmt.Errorf("enroll %s: %w", id, err)
 	}
 	key, err := state.ensureUsableKey(state.key())
 	if err != nil {
-		return fmt.Errorf("enrol %s: %w", id, err)
+		return fmt.Errorf("enroll %s: %w", id, err)
 	}
 	issued, err := client.Enrol(ctx, token, id, key)
 	if err != nil {
 		return err
 	}
 	if err := state.writeIssued(issued.Certificate, issued.CA); err != nil {
-		return fmt.Errorf("enrol %s: %w", id, err)
+		return fmt.Errorf("enroll %s: %w", id, err)
 	}
 	client.cfg.Log.Info("enrolled", "identity", id, "server", issued.Server, "authority", PinOf(issued.CA), "notAfter", issued.Certificate.NotAfter)
 	return nil
@@ -229,7 +229,7 @@ func enrolInto(ctx context.Context, state stateDir, client *Client, tokenFile st
 func readTokenFile(path string) (Token, error) {
 	data, err := secretfile.Read(path, maxSecretFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Token{}, fmt.Errorf("no enrolment token at %s; make one on a control-plane node", path)
+		return Token{}, fmt.Errorf("no enrollment token at %s; run muster token create on a control-plane node", path)
 	}
 	if err != nil {
 		return Token{}, err
@@ -276,7 +276,7 @@ func (c *Credentials) reload(now time.Time) {
 	if err != nil {
 		if text := err.Error(); text != c.fault {
 			c.fault = text
-			c.log.Error("certificate on disk unusable; keeping the one in use", "err", err, "notAfter", c.current.Leaf.NotAfter)
+			c.log.Error("certificate on disk is unusable; keeping the current one", "err", err, "notAfter", c.current.Leaf.NotAfter)
 		}
 		return
 	}

@@ -44,10 +44,10 @@ func TestLoadOrEnrol(t *testing.T) {
 		{"a new node in a directory with an authority that is gone enrols", func(t *testing.T, dir string) {
 			writeTestFile(t, stateDir(dir).ca(), string(foreign.PEM()), 0o644)
 		}, fresh, 0o600, nil, false},
-		{"an expired one without a token", expired, none, 0o600, []string{"no enrolment token at "}, true},
+		{"an expired one without a token", expired, none, 0o600, []string{"no enrollment token at "}, true},
 		{"a token file that others may read", func(*testing.T, string) {}, fresh, 0o644, []string{"chmod 600 "}, false},
 		{"a token file with something else", func(*testing.T, string) {}, func(*testing.T) string { return "hello" }, 0o600, []string{"token: token has 5 characters"}, false},
-		{"a token that is not known", func(*testing.T, string) {}, func(*testing.T) string { return "aaaaaa." + strings.Repeat("a", 32) }, 0o600, []string{addr, "token is not known here"}, false},
+		{"a token that is not known", func(*testing.T, string) {}, func(*testing.T) string { return "aaaaaa." + strings.Repeat("a", 32) }, 0o600, []string{addr, "token is unknown to this control-plane node"}, false},
 		{"the certificate of another node", func(t *testing.T, dir string) {
 			writeState(t, dir, n.ca, certFor(t, n.ca, worker("n2"), IssueOptions{}))
 		}, fresh, 0o600, []string{"node.crt belongs to muster://atlas.k8s.local/worker/n2; this node is muster://atlas.k8s.local/worker/n1"}, true},
@@ -56,10 +56,10 @@ func TestLoadOrEnrol(t *testing.T) {
 		}, fresh, 0o600, nil, false},
 		{"a whole state of another authority without a token", func(t *testing.T, dir string) {
 			writeState(t, dir, foreign, certFor(t, foreign, worker("n1"), IssueOptions{}))
-		}, none, 0o600, []string{"ca.crt: authority is " + PinOf(foreign.Certificate).String(), "this node trusts " + PinOf(n.ca.Certificate).String(), "no enrolment token at "}, true},
+		}, none, 0o600, []string{"ca.crt: the CA is " + PinOf(foreign.Certificate).String(), "this node trusts " + PinOf(n.ca.Certificate).String(), "no enrollment token at "}, true},
 		{"a certificate of another authority than the one beside it", func(t *testing.T, dir string) {
 			writeState(t, dir, n.ca, certFor(t, foreign, worker("n1"), IssueOptions{}))
-		}, none, 0o600, []string{"node.crt was issued by another authority than", "no enrolment token at "}, true},
+		}, none, 0o600, []string{"node.crt was not issued by the CA in", "no enrollment token at "}, true},
 		{"a key that others may read", func(t *testing.T, dir string) {
 			good(t, dir)
 			if err := os.Chmod(stateDir(dir).key(), 0o640); err != nil {
@@ -79,7 +79,7 @@ func TestLoadOrEnrol(t *testing.T) {
 		{"a certificate that a power failure emptied, without a token", func(t *testing.T, dir string) {
 			good(t, dir)
 			writeTestFile(t, stateDir(dir).cert(), "", 0o644)
-		}, none, 0o600, []string{"node.crt: no PEM block", "no enrolment token at "}, true},
+		}, none, 0o600, []string{"node.crt: no PEM block", "no enrollment token at "}, true},
 		{"a certificate without its authority, which is public", func(t *testing.T, dir string) {
 			good(t, dir)
 			if err := os.Remove(stateDir(dir).ca()); err != nil {

@@ -35,7 +35,7 @@ func refuseExisting(paths ...string) error {
 	for _, path := range paths {
 		_, err := os.Lstat(path)
 		if err == nil {
-			return fmt.Errorf("%s exists already; move it away if the cluster no longer needs it", path)
+			return fmt.Errorf("%s already exists; remove it if the cluster no longer needs it", path)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
 			return err

@@ -53,7 +53,7 @@ func initControlPlane(dir, cluster string, nodes []ControlPlaneNode, now time.Ti
 	// Creating the directory is also the lock: of two concurrent calls, one fails here.
 	nodesDir := filepath.Join(dir, "nodes")
 	if err := os.Mkdir(nodesDir, 0o700); err != nil {
-		return nil, fmt.Errorf("%w; if an earlier init was cut short, remove it", err)
+		return nil, fmt.Errorf("%w; if an earlier init was interrupted, remove the directory", err)
 	}
 	if err := ca.Save(certFile, keyFile); err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ type IssueOptions struct {
 func (o IssueOptions) validate(id identity.Identity) error {
 	var errs []error
 	if id.Role != identity.ControlPlane && len(o.DNSNames)+len(o.IPs) > 0 {
-		errs = append(errs, fmt.Errorf("a %s serves nobody and gets no names or addresses", id.Role))
+		errs = append(errs, fmt.Errorf("a %s certificate cannot have server names or addresses", id.Role))
 	}
 	for _, n := range o.DNSNames {
 		if !dnsSafe(n) {
@@ -46,7 +46,7 @@ func (o IssueOptions) validate(id identity.Identity) error {
 	}
 	for _, a := range o.IPs {
 		if !a.IsValid() || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() {
-			errs = append(errs, fmt.Errorf("server address %q is not one that a node can be reached at", a))
+			errs = append(errs, fmt.Errorf("server address %q is not a valid node address", a))
 		}
 	}
 	if o.Lifetime < 0 {
@@ -67,14 +67,14 @@ func (ca *CA) Issue(pub crypto.PublicKey, id identity.Identity, o IssueOptions) 
 		return nil, fmt.Errorf("issue certificate for %s: %w", id, err)
 	}
 	if id.Cluster != ca.cluster {
-		return nil, fmt.Errorf("issue certificate for %s: this is the authority of cluster %q", id, ca.cluster)
+		return nil, fmt.Errorf("issue certificate for %s: this CA belongs to cluster %q", id, ca.cluster)
 	}
 	now := o.Now
 	if now.IsZero() {
 		now = time.Now()
 	}
 	if !now.Before(ca.Certificate.NotAfter) {
-		return nil, fmt.Errorf("issue certificate for %s: the authority itself expired at %s", id, ca.Certificate.NotAfter.Format(time.RFC3339))
+		return nil, fmt.Errorf("issue certificate for %s: the CA expired at %s", id, ca.Certificate.NotAfter.Format(time.RFC3339))
 	}
 	template, err := ca.template(id, o, now)
 	if err != nil {

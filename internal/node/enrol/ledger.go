@@ -107,7 +107,7 @@ func (l *Ledger) Check(id identity.Identity, cert *x509.Certificate) error {
 func (f *ledgerFile) check(id identity.Identity, cert *x509.Certificate) error {
 	for _, r := range f.Refused {
 		if r.Node == id.Node && id.Role == identity.Worker && !enrolledAt(cert).After(r.Until) {
-			return fmt.Errorf("%w: %s; enrol %s with a new token", ErrRevoked, r.Reason, id.Node)
+			return fmt.Errorf("%w: %s; enroll %s with a new token", ErrRevoked, r.Reason, id.Node)
 		}
 	}
 	return nil
@@ -115,7 +115,7 @@ func (f *ledgerFile) check(id identity.Identity, cert *x509.Certificate) error {
 
 // errEarly refuses a renewal long before it is due. Nodes ask at two thirds of a certificate's life; who asks at once is
 // somebody who wants to have a certificate of a year before the theft is noticed, and then the next.
-var errEarly = errors.New("certificate is renewed from half of its life on")
+var errEarly = errors.New("a certificate cannot be renewed before half of its lifetime has passed")
 
 // renew notes that a certificate is being renewed for a key. A certificate has one successor: if another key asks,
 // two parties have the certificate, nobody can tell which is the node, and both are refused from then on. The same key
@@ -138,7 +138,7 @@ func (l *Ledger) renew(id identity.Identity, cert *x509.Certificate, key crypto.
 		}
 		serial, asks := cert.SerialNumber.Text(16), hex.EncodeToString(hash[:])
 		if was, ok := f.Renewed[serial]; ok && was.KeyHash != asks {
-			f.refuse(Refusal{Node: id.Node, Until: now.UTC(), Reason: "two parties have renewed one certificate of " + id.Node + ", so that one of them has stolen it"})
+			f.refuse(Refusal{Node: id.Node, Until: now.UTC(), Reason: "the certificate of " + id.Node + " was renewed with two different keys, so it was stolen or cloned"})
 			refused = f.check(id, cert)
 			return
 		}
@@ -185,10 +185,10 @@ func readLedger(path string) (*ledgerFile, error) {
 	}
 	var f ledgerFile
 	if err := json.Unmarshal(data, &f); err != nil {
-		return nil, fmt.Errorf("%s: %w; move it away to start anew, and revoke again what was revoked", path, err)
+		return nil, fmt.Errorf("%s: %w; remove the file, and revoke the revoked workers again", path, err)
 	}
 	if f.Version != 1 {
-		return nil, fmt.Errorf("%s: version %d; this program knows 1", path, f.Version)
+		return nil, fmt.Errorf("%s: version %d; this release supports only 1", path, f.Version)
 	}
 	return &f, nil
 }

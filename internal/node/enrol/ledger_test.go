@@ -73,7 +73,7 @@ func TestAStolenCertificateDoesNotOutliveItsOwnersNextRenewal(t *testing.T) {
 			t.Errorf("the thief renews again and again: %v", err)
 		}
 		time.Sleep(DefaultLifetime / 10)
-		if err := renew(owner); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "one of them has stolen it") {
+		if err := renew(owner); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "it was stolen or cloned") {
 			t.Fatalf("the owner's renewal: %v, want the theft noticed", err)
 		}
 		if err := renew(thief); !errors.Is(err, ErrRefused) {

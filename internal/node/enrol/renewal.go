@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -58,7 +60,7 @@ func (c *Credentials) RunRenewal(ctx context.Context, by Renewer) error {
 		case now.After(cert.NotAfter) && !own:
 			if expired != cert {
 				expired = cert
-				c.log.Error("certificate has expired and cannot be renewed; enrol this node again with a new token",
+				c.log.Error("certificate has expired and cannot be renewed; enroll this node again with a new token",
 					"identity", c.id, "notAfter", cert.NotAfter, "file", c.state.cert())
 			}
 			wait = jitter(expiredPoll)
@@ -88,7 +90,7 @@ func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 // the key that this one created.
 func (c *Credentials) renew(ctx context.Context, by Renewer) error {
 	if end := c.ca.NotAfter; !c.Current().Leaf.NotAfter.Before(end) {
-		return fmt.Errorf("renew %s: the cluster's authority expires at %s and so does every certificate; the cluster needs a new one", c.id, end.Format(time.RFC3339))
+		return fmt.Errorf("renew %s: the cluster's CA expires at %s, and no certificate can outlast it; rotate the CA", c.id, end.Format(time.RFC3339))
 	}
 	if err := c.state.promote(); err != nil {
 		return fmt.Errorf("renew %s: %w", c.id, err)
@@ -97,7 +99,7 @@ func (c *Credentials) renew(ctx context.Context, by Renewer) error {
 	if err != nil {
 		return fmt.Errorf("renew %s: %w", c.id, err)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, renewTimeout, fmt.Errorf("no certificate within %s", renewTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, renewTimeout, fmt.Errorf("no certificate within %s", words.Duration(renewTimeout)))
 	defer cancel()
 	issued, err := by.Renew(ctx, c, key)
 	if err != nil {

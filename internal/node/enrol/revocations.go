@@ -53,7 +53,7 @@ func (r *Revocations) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	ours, err := r.Ledger.Refusals()
 	if err != nil {
-		writeFault(w, &fault{http.StatusInternalServerError, kindInternal, "the ledger cannot be read"})
+		writeFault(w, &fault{http.StatusInternalServerError, kindInternal, "cannot read the list of revocations"})
 		return
 	}
 	r.learn(theirs, peer.Node)

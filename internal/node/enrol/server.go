@@ -62,13 +62,13 @@ func (c ServerConfig) withDefaults() ServerConfig {
 func (c ServerConfig) validate() error {
 	var errs []error
 	if c.CA == nil {
-		errs = append(errs, errors.New("enrolment server needs a certificate authority"))
+		errs = append(errs, errors.New("enrollment server needs a certificate authority"))
 	}
 	if c.Tokens == nil || c.Tokens.Path == "" {
-		errs = append(errs, errors.New("enrolment server needs a token store"))
+		errs = append(errs, errors.New("enrollment server needs a token store"))
 	}
 	if c.Lifetime < minLifetime {
-		errs = append(errs, fmt.Errorf("certificate lifetime %s is too short to renew in; at least %s", c.Lifetime, minLifetime))
+		errs = append(errs, fmt.Errorf("certificate lifetime %s is too short for renewal; want at least %s", c.Lifetime, minLifetime))
 	}
 	if c.Rate < 0 || c.Burst < 0 {
 		errs = append(errs, fmt.Errorf("rate %g and burst %d; neither may be negative", c.Rate, c.Burst))
@@ -201,7 +201,7 @@ func (s *Server) checkEnrolment(id identity.Identity) *fault {
 	case id.Cluster != s.cfg.CA.cluster:
 		return refuse("%s belongs to another cluster; this one is %q", id, s.cfg.CA.cluster)
 	case id.Role != identity.Worker:
-		return refuse("only workers enrol; %s is issued where the authority's key is", id)
+		return refuse("only workers can enroll; %s gets its certificate from muster init", id)
 	case !dnsSafe(id.Node):
 		return refuse("node %q is not a DNS name in lower case", id.Node)
 	}
@@ -272,8 +272,8 @@ func (s *Server) issue(g decision) (response, *fault) {
 
 // internal logs err; the client only learns that something went wrong here.
 func (s *Server) internal(err error) *fault {
-	s.cfg.Log.Error("enrolment server fault", "err", err)
-	return &fault{http.StatusInternalServerError, kindInternal, "fault of the server; its log says more"}
+	s.cfg.Log.Error("enrollment server error", "err", err)
+	return &fault{http.StatusInternalServerError, kindInternal, "internal server error; see the server's log"}
 }
 
 // readRequest reads the body, limited in size and time.
@@ -310,7 +310,7 @@ func writeFault(w http.ResponseWriter, f *fault) {
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	data, err := json.Marshal(v)
 	if err != nil {
-		http.Error(w, "fault of the server", http.StatusInternalServerError)
+		http.Error(w, "internal server error", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")

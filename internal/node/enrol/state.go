@@ -58,7 +58,7 @@ func (d stateDir) tryReadPair() (*tls.Certificate, error) {
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}
-	return nil, unusable{fmt.Errorf("%s: its key is not in %s; remove the certificate and enrol again", d.cert(), d.key())}
+	return nil, unusable{fmt.Errorf("%s: its key is not in %s; remove the certificate and enroll again", d.cert(), d.key())}
 }
 
 // promote completes a renewal that was interrupted after the certificate was replaced. Only writers may call it.

@@ -12,7 +12,7 @@ import (
 // Reasons for refusing a token. A wrong secret is ErrTokenUnknown too, so that guessing does not reveal which tokens
 // exist.
 var (
-	ErrTokenUnknown = errors.New("token is not known here")
+	ErrTokenUnknown = errors.New("token is unknown to this control-plane node")
 	ErrTokenExpired = errors.New("token has expired")
 	ErrTokenUsed    = errors.New("token has been used by another node or key")
 	ErrTokenNode    = errors.New("token is for another node")
@@ -61,11 +61,11 @@ func ParseToken(text string) (Token, error) {
 		return Token{}, errors.New("token is not of the form ID.SECRET")
 	}
 	if strings.Trim(id, tokenAlphabet) != "" {
-		return Token{}, errors.New("token's ID holds a character that no token has")
+		return Token{}, errors.New("token's ID contains an invalid character")
 	}
 	// The decoder ignores line ends, which would allow several spellings of a token.
 	if strings.Trim(secret, tokenAlphabet) != "" {
-		return Token{}, errors.New("token's secret holds a character that no token has")
+		return Token{}, errors.New("token's secret contains an invalid character")
 	}
 	t := Token{ID: id}
 	if _, err := tokenEncoding().Decode(t.secret[:], []byte(secret)); err != nil {

@@ -17,9 +17,9 @@ func TestParseToken(t *testing.T) {
 		{"nothing", "", "0 characters"},
 		{"no dot", "abc234x" + secret, "ID.SECRET"},
 		{"a short secret", "abc234." + secret[1:], "38 characters"},
-		{"an upper-case ID", "ABC234." + secret, "ID holds"},
-		{"a digit that base32 lacks", "abc234." + "1" + secret[1:], "secret holds"},
-		{"a line end inside the secret", "abc234." + secret[:8] + "\n" + secret[9:], "secret holds"},
+		{"an upper-case ID", "ABC234." + secret, "ID contains"},
+		{"a digit that base32 lacks", "abc234." + "1" + secret[1:], "secret contains"},
+		{"a line end inside the secret", "abc234." + secret[:8] + "\n" + secret[9:], "secret contains"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

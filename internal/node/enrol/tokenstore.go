@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/disk/flock"
 	"github.com/muster-dev/muster/internal/disk/secretfile"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -294,10 +295,10 @@ func (s *TokenStore) read() (*storeFile, error) {
 	}
 	var f storeFile
 	if err := json.Unmarshal(data, &f); err != nil {
-		return nil, fmt.Errorf("%s: %w; move it away to start with no tokens", s.Path, err)
+		return nil, fmt.Errorf("%s: %w; remove the file to start without tokens", s.Path, err)
 	}
 	if f.Version != 1 {
-		return nil, fmt.Errorf("%s: version %d; this program knows 1", s.Path, f.Version)
+		return nil, fmt.Errorf("%s: version %d; this release supports only 1", s.Path, f.Version)
 	}
 	return &f, nil
 }
@@ -342,7 +343,7 @@ func lockFile(path string) (unlock func(), err error) {
 			return func() { f.Close() }, nil
 		}
 		if err == nil && time.Now().After(deadline) {
-			err = fmt.Errorf("%s: held by another process for %s", f.Name(), lockTimeout)
+			err = fmt.Errorf("%s: locked by another process for %s", f.Name(), words.Duration(lockTimeout))
 		}
 		if err != nil {
 			return nil, errors.Join(err, f.Close())

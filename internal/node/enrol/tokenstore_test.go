@@ -339,7 +339,7 @@ func TestALockThatIsNeverReleasedIsReported(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		start := time.Now()
 		_, err := (&TokenStore{Path: path}).Create(time.Hour, "", start)
-		if err == nil || !strings.Contains(err.Error(), path+".lock: held by another process") {
+		if err == nil || !strings.Contains(err.Error(), path+".lock: locked by another process") {
 			t.Errorf("got %v", err)
 		}
 		if waited := time.Since(start); waited < lockTimeout || waited > lockTimeout+time.Second {

@@ -141,10 +141,10 @@ func decodeRequest(body []byte) (request, *fault) {
 		return request{}, &fault{http.StatusBadRequest, kindBadRequest, "body is not a JSON object of this API"}
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return request{}, &fault{http.StatusBadRequest, kindBadRequest, "something follows the JSON object"}
+		return request{}, &fault{http.StatusBadRequest, kindBadRequest, "unexpected data after the JSON object"}
 	}
 	if req.APIVersion != APIVersion {
-		return request{}, &fault{http.StatusBadRequest, kindBadRequest, fmt.Sprintf("apiVersion is %.40q; this server speaks %q", req.APIVersion, APIVersion)}
+		return request{}, &fault{http.StatusBadRequest, kindBadRequest, fmt.Sprintf("apiVersion is %.40q; this server supports %q", req.APIVersion, APIVersion)}
 	}
 	return req, nil
 }

@@ -87,7 +87,7 @@ func (s *summary) Write(line []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if now := time.Now(); now.Sub(s.last) >= summaryEvery {
-		s.log.Info("connections came to nothing", "last", string(line[:max(0, len(line)-1)]), "unsaid", s.unsaid)
+		s.log.Info("connections failed before sending a request", "last", string(line[:max(0, len(line)-1)]), "unsaid", s.unsaid)
 		s.last, s.unsaid = now, 0
 		return len(line), nil
 	}

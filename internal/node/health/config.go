@@ -91,8 +91,8 @@ func (c Config) validate() error {
 			errs = append(errs, fmt.Errorf("health check: "+format, args...))
 		}
 	}
-	fault(c.ServerName == "", "no server name; give the name in the API servers' certificates")
-	fault(c.Roots == nil, "no certificate authority; give the cluster's CA certificate")
+	fault(c.ServerName == "", "no server name; set the name in the API servers' certificates")
+	fault(c.Roots == nil, "no certificate authority; set the cluster's CA certificate")
 	fault(!strings.HasPrefix(c.Path, "/"), "path %q does not start with \"/\"", c.Path)
 	fault(c.Interval < 0, "interval %s is negative", c.Interval)
 	fault(c.Timeout < 0, "timeout %s is negative", c.Timeout)

@@ -134,17 +134,17 @@ func TestVerdicts(t *testing.T) {
 		health endpoint.Health
 		reason string // what the reason must contain
 	}{
-		{"200 is up", serving(ca.good(), 200), endpoint.Up, "/readyz says 200"},
-		{"401 is up and says that there is no more to learn", serving(ca.good(), 401), endpoint.Up, "/readyz says 401: answers, will not say more"},
-		{"403 is up and says that there is no more to learn", serving(ca.good(), 403), endpoint.Up, "/readyz says 403: answers, will not say more"},
-		{"503 is draining", serving(ca.good(), 503), endpoint.Draining, "/readyz says 503"},
-		{"404 is down: something else answers there", serving(ca.good(), 404), endpoint.Down, "/readyz says 404"},
+		{"200 is up", serving(ca.good(), 200), endpoint.Up, "/readyz returns 200"},
+		{"401 is up and says that there is no more to learn", serving(ca.good(), 401), endpoint.Up, "/readyz returns 401: responding, but readiness is unknown"},
+		{"403 is up and says that there is no more to learn", serving(ca.good(), 403), endpoint.Up, "/readyz returns 403: responding, but readiness is unknown"},
+		{"503 is draining", serving(ca.good(), 503), endpoint.Draining, "/readyz returns 503"},
+		{"404 is down: something else answers there", serving(ca.good(), 404), endpoint.Down, "/readyz returns 404"},
 		{"a certificate of another authority is down", serving(other.good(), 200), endpoint.Down,
 			"certificate: certificate signed by unknown authority"},
 		{"a certificate of another name is down", serving(ca.server("db.internal", time.Now().Add(time.Hour)), 200), endpoint.Down,
 			"certificate: certificate is valid for db.internal, not " + serverName},
 		{"a certificate that has ended is down", serving(ca.server(serverName, time.Now().Add(-time.Hour)), 200), endpoint.Down,
-			"only; now it is not, by this node's clock"},
+			"and this node's clock is outside that period"},
 		{"a refused connection is down", func(t *testing.T) netip.AddrPort {
 			return porttest.Loopback(t)
 		}, endpoint.Down, "connect: connection refused"},

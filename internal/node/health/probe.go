@@ -126,17 +126,17 @@ func (p *prober) classifyStatus(status int) (kind, string) {
 		// kops-controller has /healthz from kOps 1.36 on (v1.35.2:cmd/kops-controller/pkg/server/server.go:123). Its
 		// certificate has shown what it is.
 		if path == "/healthz" && strings.HasPrefix(p.tls.ServerName, "kops-controller.internal.") {
-			return answered, "/healthz says 404, as it does before kOps 1.36"
+			return answered, "/healthz returns 404, which is normal before kOps 1.36"
 		}
 	case http.StatusOK:
-		return answered, path + " says 200"
+		return answered, path + " returns 200"
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return answered, fmt.Sprintf("%s says %d: answers, will not say more", path, status)
+		return answered, fmt.Sprintf("%s returns %d: responding, but readiness is unknown", path, status)
 	}
 	if status >= 500 {
-		return declined, fmt.Sprintf("%s says %d", path, status)
+		return declined, fmt.Sprintf("%s returns %d", path, status)
 	}
-	return impostor, fmt.Sprintf("%s says %d", path, status)
+	return impostor, fmt.Sprintf("%s returns %d", path, status)
 }
 
 // The stages of opening a connection.
@@ -173,7 +173,7 @@ func (o outcome) classifyError(f *fault, limit time.Duration) outcome {
 	}
 	var timeout net.Error
 	if errors.As(f.err, &timeout) && timeout.Timeout() {
-		o.reason = fmt.Sprintf("%s: no answer in %s", f.stage, limit)
+		o.reason = fmt.Sprintf("%s: no response in %s", f.stage, words.Duration(limit))
 	}
 	return o
 }
@@ -200,7 +200,7 @@ func cause(err error) string {
 func certificateFault(err *tls.CertificateVerificationError) string {
 	var invalid x509.CertificateInvalidError
 	if errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert != nil {
-		return fmt.Sprintf("valid from %s to %s only; now it is not, by this node's clock",
+		return fmt.Sprintf("valid only from %s to %s, and this node's clock is outside that period",
 			invalid.Cert.NotBefore.UTC().Format(time.RFC3339), invalid.Cert.NotAfter.UTC().Format(time.RFC3339))
 	}
 	return strings.TrimPrefix(err.Err.Error(), "x509: ")

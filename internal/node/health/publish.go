@@ -67,7 +67,7 @@ func (c *Checker) allDown() bool {
 func (c *Checker) forgetSilence(heard *target) (news bool) {
 	for _, t := range c.targets {
 		if t != heard && t.lost {
-			news = c.setResult(t, verdict{health: endpoint.Unknown, reason: "not checked since this node was cut off"}) || news
+			news = c.setResult(t, verdict{health: endpoint.Unknown, reason: "not checked since this node lost its network"}) || news
 			signal(t.due)
 		}
 	}

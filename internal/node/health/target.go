@@ -79,7 +79,7 @@ func (t *target) run(ctx context.Context, c *Checker) {
 			if v.health == endpoint.Up {
 				t.closeOlder()
 			} else if o.timedOut && !o.lost && t.servesOlder(ctx, c) {
-				v = verdict{health: endpoint.Draining, reason: "answers on connections that it has; " + v.reason}
+				v = verdict{health: endpoint.Draining, reason: "responds only on existing connections; " + v.reason}
 			}
 			c.publishVerdict(t, v)
 			if t.waitDue(ctx) {

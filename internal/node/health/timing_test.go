@@ -95,15 +95,15 @@ func TestVerdictComesInTime(t *testing.T) {
 		health endpoint.Health
 	}{
 		{"a server that vanishes is down within 2 s", func(s *server) { s.vanished = true },
-			2 * time.Second, "connect: no answer in 400ms", endpoint.Down},
+			2 * time.Second, "connect: no response in 400 ms", endpoint.Down},
 		{"a server that accepts and says nothing is down within 2.5 s", func(s *server) { s.silentSince = true },
-			2500 * time.Millisecond, "tls handshake: no answer in 1s", endpoint.Down},
+			2500 * time.Millisecond, "tls handshake: no response in 1 s", endpoint.Down},
 		{"a server that shakes hands and never answers is down within 2.5 s", func(s *server) { s.swallow, s.closes = 1<<30, false },
-			2500 * time.Millisecond, "/readyz: no answer in 1s", endpoint.Down},
+			2500 * time.Millisecond, "/readyz: no response in 1 s", endpoint.Down},
 		{"a server that refuses connections is down within 1.5 s", func(s *server) { s.refuses = true },
 			1500 * time.Millisecond, "connect: connection refused", endpoint.Down},
 		{"a server that is not ready is draining at the next check", func(s *server) { s.status = http.StatusServiceUnavailable },
-			time.Second, "/readyz says 503", endpoint.Draining},
+			time.Second, "/readyz returns 503", endpoint.Draining},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -454,7 +454,7 @@ func TestLastingFaultIsLoggedOnce(t *testing.T) {
 		if got := strings.Count(log.String(), "\n"); got != 1 {
 			t.Errorf("logged %d lines about one change:\n%s", got, log.String())
 		}
-		for _, want := range []string{"level=WARN", "server=" + first.String(), "from=unknown", "to=down", `reason="certificate: valid from`} {
+		for _, want := range []string{"level=WARN", "server=" + first.String(), "from=unknown", "to=down", `reason="certificate: valid only from`} {
 			if !strings.Contains(log.String(), want) {
 				t.Errorf("the log lacks %q:\n%s", want, log.String())
 			}

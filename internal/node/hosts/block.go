@@ -106,12 +106,12 @@ func parseLayout(content []byte, owned map[string]bool) layout {
 			for to+1 < len(lines) && isOurLine(lines[to+1], owned) {
 				to++
 			}
-			lay.faults = append(lay.faults, fmt.Sprintf("line %d: begin guard without an end guard; it goes, with %d entries of ours below it", at+1, to-at))
+			lay.faults = append(lay.faults, fmt.Sprintf("line %d: removed a begin marker that has no end marker, and %d managed entries below it", at+1, to-at))
 		} else {
 			for from > 0 && isOurLine(lines[from-1], owned) {
 				from--
 			}
-			lay.faults = append(lay.faults, fmt.Sprintf("line %d: end guard without a begin guard; it goes, with %d entries of ours above it", at+1, at-from))
+			lay.faults = append(lay.faults, fmt.Sprintf("line %d: removed an end marker that has no begin marker, and %d managed entries above it", at+1, at-from))
 		}
 		addOurs(from, to)
 	}

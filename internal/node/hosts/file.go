@@ -137,7 +137,7 @@ func Open(ctx context.Context, cfg Config) (*File, error) {
 // open is Open on a given file system. acquire takes the lock; its Config has defaults and is valid.
 func open(cfg Config, fsys fileSystem, acquire func(Config) (io.Closer, error)) (*File, error) {
 	if runtime.GOOS == "windows" { // whose renames and modes are not those that writes rely on
-		return nil, fmt.Errorf("own the hosts block: %w on this platform", errors.ErrUnsupported)
+		return nil, fmt.Errorf("manage the hosts block: %w on this platform", errors.ErrUnsupported)
 	}
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -150,12 +150,12 @@ func open(cfg Config, fsys fileSystem, acquire func(Config) (io.Closer, error)) 
 	f := &File{cfg: cfg, fsys: fsys, lock: l}
 	if err := f.resume(); errors.As(err, new(stateFault)) {
 		f.journalPending = true // the first Write tries again, and reports what is wrong
-		cfg.Logger.Warn("journal of the hosts block cannot be dealt with", "reason", err)
+		cfg.Logger.Warn("cannot process the journal of the hosts block", "reason", err)
 	} else if err != nil {
 		return nil, errors.Join(fmt.Errorf("finish the interrupted write of %s: %w", cfg.Path, err), l.Close())
 	}
 	if err := f.loadRecord(); err != nil {
-		cfg.Logger.Warn("record of the hosts block cannot be read", "reason", err)
+		cfg.Logger.Warn("cannot read the saved copy of the hosts block", "reason", err)
 	}
 	return f, nil
 }
@@ -215,7 +215,7 @@ func (f *File) Foreign() (bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
-		return false, fmt.Errorf("look for another's hosts block: %w", os.ErrClosed)
+		return false, fmt.Errorf("check who wrote the hosts block: %w", os.ErrClosed)
 	}
 	if f.last != nil || f.journalPending {
 		return false, nil
@@ -225,7 +225,7 @@ func (f *File) Foreign() (bool, error) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("look for another's hosts block: %w", err)
+		return false, fmt.Errorf("check who wrote the hosts block: %w", err)
 	}
 	return len(parseLayout(content, nil).ours) > 0, nil
 }
@@ -290,14 +290,14 @@ func (f *File) logChange(res Result, last *written, lines []string) {
 		log.Warn("hosts block was broken and has been repaired", "reason", res.Repaired)
 	}
 	if res.Foreign.Any() {
-		log.Warn("hosts block was edited by somebody else; the edit has been undone",
+		log.Warn("hosts block was edited by another process; the edit was undone",
 			"added", res.Foreign.Added, "removed", res.Foreign.Removed, "reordered", res.Foreign.Reordered)
 	}
 	if len(res.Adopted) > 0 {
-		log.Info("hosts block taken over from another program", "lines", res.Adopted)
+		log.Info("hosts block taken over from other software", "lines", res.Adopted)
 	}
 	if len(res.Shadowed) > 0 {
-		log.Warn("lines outside the hosts block give its names other addresses; remove them if they are stale",
+		log.Warn("lines outside the hosts block map its names to other addresses; remove them if they are stale",
 			"lines", res.Shadowed)
 	}
 	log.Info("hosts block changed", "from", strings.Join(from, ", "), "to", strings.Join(lines, ", "))

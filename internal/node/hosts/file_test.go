@@ -101,7 +101,7 @@ func TestWriteReportsForeignEditsAlsoAfterARestart(t *testing.T) {
 		{"the whole block gone", func(string) string { return foreign },
 			Result{Changed: true, Foreign: ForeignEdit{Removed: []string{"10.0.0.2\tapi.x", "10.0.0.1\tapi.x"}}}},
 		{"the end guard gone", func(c string) string { return strings.Replace(c, end, "", 1) },
-			Result{Changed: true, Repaired: "line 4: begin guard without an end guard; it goes, with 2 entries of ours below it"}},
+			Result{Changed: true, Repaired: "line 4: removed a begin marker that has no end marker, and 2 managed entries below it"}},
 		{"nothing", func(c string) string { return c }, Result{}},
 	}
 	for _, tt := range tests {

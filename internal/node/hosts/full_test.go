@@ -32,7 +32,7 @@ func TestTheBlockIsWrittenThoughTheStateDirectoryIsFull(t *testing.T) {
 	fsys := &fullFS{w.base, w.cfg.StateDir, true}
 	f := w.mustOpen(fsys)
 	for range 3 { // it says so each time, and does nothing else
-		if _, err := growing.act(t, f); !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "the block is in place") {
+		if _, err := growing.act(t, f); !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "the hosts block was written") {
 			t.Errorf("got error %v, want one that says what is and what is not done", err)
 		}
 		if w.content() != next {
@@ -49,7 +49,7 @@ func TestTheBlockIsWrittenThoughTheStateDirectoryIsFull(t *testing.T) {
 	f = w.mustOpen(w.base)
 	w.set(old)
 	if res := mustWrite(t, f, growing.entries); !res.Foreign.Any() {
-		t.Errorf("after a restart nothing is known of the block that was written: %+v", res)
+		t.Errorf("after a restart unknown of the block that was written: %+v", res)
 	}
 }
 

@@ -47,7 +47,7 @@ func (c change) encode() ([]byte, error) {
 	return append([]byte(checksumLabel+hex.EncodeToString(sum[:])+"\n"), body...), nil
 }
 
-var errDamaged = errors.New("not a journal of this program, or damaged")
+var errDamaged = errors.New("journal is damaged, or is not Muster's")
 
 // decodeChange is the reverse of encode. Anything but the exact output of encode is errDamaged.
 func decodeChange(data []byte) (change, error) {
@@ -68,7 +68,7 @@ func decodeChange(data []byte) (change, error) {
 		return change{}, fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	if h.Version != changeVersion {
-		return change{}, fmt.Errorf("%w: version %d; this program knows %d", errDamaged, h.Version, changeVersion)
+		return change{}, fmt.Errorf("%w: version %d; this release supports only %d", errDamaged, h.Version, changeVersion)
 	}
 	if h.Old < 0 || h.Next < 0 || h.Old > len(contents) || h.Next != len(contents)-h.Old {
 		return change{}, fmt.Errorf("%w: %d bytes of content, %d and %d announced", errDamaged, len(contents), h.Old, h.Next)

@@ -50,7 +50,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		file, err := Open(ctx, k.cfg)
 		if err == nil {
-			k.cfg.Logger.Info("hosts block owned", "file", k.cfg.Path)
+			k.cfg.Logger.Info("managing the hosts block", "file", k.cfg.Path)
 			if err := k.keep(ctx, file); err != nil {
 				return err
 			}
@@ -93,7 +93,7 @@ func (k *Keeper) keep(ctx context.Context, file *File) (err error) {
 	if k.cfg.Watch {
 		w, watchErr := watch(k.cfg.Path)
 		if watchErr != nil {
-			k.cfg.Logger.Warn("changes of the hosts file are noticed every few seconds only", "every", checkEvery.String(), "reason", watchErr)
+			k.cfg.Logger.Warn("cannot watch the hosts file; polling it instead", "every", checkEvery.String(), "reason", watchErr)
 		} else {
 			defer func() { err = errors.Join(err, w.Close()) }()
 			touched = w.touched

@@ -49,7 +49,7 @@ func tryLock(path string) (*lock, error) {
 		_ = errors.Join(file.Truncate(0), writeAt(file, strconv.Itoa(os.Getpid())+"\n"))
 	}
 	if errors.Is(err, ErrLocked) {
-		err = fmt.Errorf("%w: %s is held by %s", ErrLocked, path, holder(file))
+		err = fmt.Errorf("%w: %s is locked by %s", ErrLocked, path, holder(file))
 	}
 	if err != nil {
 		return nil, errors.Join(err, file.Close())

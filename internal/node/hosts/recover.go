@@ -54,7 +54,7 @@ func (f *File) resume() error {
 			// write would take our own block for a foreign edit.
 			return f.finish(c, nil, "the write was finished; other lines were changed since")
 		}
-		return f.abandon(c, "the file was changed by another program since; its lines are kept")
+		return f.abandon(c, "another process has changed the file since; its lines are kept")
 	}
 }
 
@@ -62,7 +62,7 @@ func (f *File) resume() error {
 func (f *File) recoverJournal() error {
 	err := f.resume()
 	if errors.As(err, new(stateFault)) {
-		return fmt.Errorf("the journal cannot be dealt with: %w", err)
+		return fmt.Errorf("process the journal: %w", err)
 	}
 	if err != nil {
 		return fmt.Errorf("finish the interrupted write: %w", err)
@@ -101,7 +101,7 @@ func (f *File) finish(c change, content []byte, reason string) error {
 
 // abandon drops the journal and leaves the file as it is; the next Write starts from there.
 func (f *File) abandon(c change, reason string) error {
-	f.cfg.Logger.Info("interrupted write of the hosts block given up", "path", c.path, "reason", reason)
+	f.cfg.Logger.Info("interrupted write of the hosts block discarded", "path", c.path, "reason", reason)
 	return ofState(f.dropJournal())
 }
 
@@ -109,7 +109,7 @@ func (f *File) abandon(c change, reason string) error {
 // repairs the block.
 func (f *File) quarantine(reason error) error {
 	kept := f.cfg.journalPath() + ".bad"
-	f.cfg.Logger.Warn("journal of the hosts block cannot be used and is set aside", "kept", kept, "reason", reason)
+	f.cfg.Logger.Warn("journal of the hosts block is unusable and was renamed", "kept", kept, "reason", reason)
 	if err := f.fsys.Rename(f.cfg.journalPath(), kept); err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (f *File) saveRecord(content []byte) error {
 	}
 	f.last, f.unrecorded = blockOf(content), true
 	if err := f.writeState(f.cfg.recordPath(), change{path: f.cfg.Path, old: content, next: content}); err != nil {
-		return fmt.Errorf("the block is in place, but its record cannot be written: %w", err)
+		return fmt.Errorf("the hosts block was written, but its saved copy was not: %w", err)
 	}
 	f.unrecorded = false
 	return nil
@@ -186,7 +186,7 @@ func (f *File) loadRecord() error {
 		return nil
 	}
 	if errors.Is(err, errDamaged) {
-		f.cfg.Logger.Warn("record of the hosts block cannot be used", "path", f.cfg.recordPath(), "reason", err)
+		f.cfg.Logger.Warn("saved copy of the hosts block is unusable", "path", f.cfg.recordPath(), "reason", err)
 		return nil
 	}
 	if err != nil {
@@ -204,7 +204,7 @@ func (f *File) commitWithout(c change, reason error) error {
 	if err := f.dropJournal(); err != nil {
 		reason = errors.Join(reason, err)
 	}
-	return fmt.Errorf("the block is in place, but its journal cannot be written: %w", reason)
+	return fmt.Errorf("the hosts block was written, but its journal was not: %w", reason)
 }
 
 func (f *File) writeState(name string, c change) error {
@@ -229,7 +229,7 @@ func (f *File) readState(name string) (change, error) {
 		return change{}, err
 	}
 	if c.path != f.cfg.Path {
-		return change{}, fmt.Errorf("%w: it is about %s, not %s", errDamaged, c.path, f.cfg.Path)
+		return change{}, fmt.Errorf("%w: it is for %s, not %s", errDamaged, c.path, f.cfg.Path)
 	}
 	return c, nil
 }

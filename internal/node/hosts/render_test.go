@@ -68,7 +68,7 @@ func TestRender(t *testing.T) {
 			name:     "a begin without an end does not eat the rest of the file",
 			content:  "a\n" + begin + "10.0.0.7\tapi.x\n10.0.0.8\tAPI.x\n10.0.0.9\tother\n10.0.0.7\tapi.x\n",
 			want:     "a\n" + block + "10.0.0.9\tother\n10.0.0.7\tapi.x\n",
-			repaired: "line 2: begin guard without an end guard; it goes, with 2 entries of ours below it",
+			repaired: "line 2: removed a begin marker that has no end marker, and 2 managed entries below it",
 		},
 		{
 			name:     "below a lone begin a line not in our exact format is foreign",
@@ -92,7 +92,7 @@ func TestRender(t *testing.T) {
 			name:     "an end without a begin goes, with our entries above it",
 			content:  "10.0.0.7\tother\n10.0.0.7\tapi.x\n" + end + "b\n",
 			want:     "10.0.0.7\tother\n" + block + "b\n",
-			repaired: "line 3: end guard without a begin guard; it goes, with 1 entries of ours above it",
+			repaired: "line 3: removed an end marker that has no begin marker, and 1 managed entries above it",
 		},
 		{
 			name:     "an end before a begin leaves the lines in between",
@@ -191,7 +191,7 @@ func TestParse(t *testing.T) {
 		{
 			"a begin without an end",
 			begin + "10.0.0.2\tapi.x\n",
-			Block{Fault: "line 1: begin guard without an end guard; it goes, with 0 entries of ours below it"},
+			Block{Fault: "line 1: removed a begin marker that has no end marker, and 0 managed entries below it"},
 		},
 	}
 	for _, tt := range tests {

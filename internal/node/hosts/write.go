@@ -14,9 +14,9 @@ import (
 var (
 	errTooLarge = fmt.Errorf("larger than %d bytes", MaxSize)
 	// errConcurrentChange says that the hosts file changed while a change to it was being prepared.
-	errConcurrentChange = errors.New("another program keeps changing it")
+	errConcurrentChange = errors.New("another process keeps changing it")
 	// errRolledBack says that overwriting the hosts file failed and its old content was restored.
-	errRolledBack = errors.New("the old content was put back")
+	errRolledBack = errors.New("the old content was restored")
 )
 
 // missingError says that there is no hosts file. To callers it is fs.ErrNotExist; the type tells it from a missing
@@ -24,7 +24,7 @@ var (
 type missingError struct{ path string }
 
 func (e missingError) Error() string {
-	return fmt.Sprintf("%s does not exist; create it (one line, \"127.0.0.1 localhost\", will do) or allow it to be created", e.path)
+	return fmt.Sprintf("%s does not exist; create it, for example with the line \"127.0.0.1 localhost\", or allow it to be created", e.path)
 }
 
 func (e missingError) Is(target error) bool { return target == fs.ErrNotExist }
@@ -119,7 +119,7 @@ func (f *File) read() ([]byte, error) {
 	}
 	content, err := readFile(f.fsys, f.cfg.Path, MaxSize)
 	if errors.Is(err, errTooLarge) {
-		return nil, fmt.Errorf("%w; a hosts file of that size slows down every look-up: find out what fills it", err)
+		return nil, fmt.Errorf("%w; a hosts file of that size slows down every lookup, so find out what writes to it", err)
 	}
 	return content, err
 }
@@ -208,7 +208,7 @@ func (f *File) apply(h handle, c change, now []byte) error {
 		return errors.Join(err, statErr)
 	}
 	if backErr := overwrite(h, c.old, info.Size()); backErr != nil {
-		return fmt.Errorf("%w; and %s could not be put back as it was, it may be damaged: %w", err, f.cfg.Path, backErr)
+		return fmt.Errorf("%w; %s could not be restored and may be damaged: %w", err, f.cfg.Path, backErr)
 	}
 	if dropErr := f.dropJournal(); dropErr != nil {
 		return errors.Join(err, dropErr)

@@ -76,13 +76,13 @@ func checkName(what, s string, limit int) error {
 	// A certificate with an empty label could be issued but not read: crypto/x509 does not parse a URI whose host has
 	// one.
 	if strings.HasSuffix(s, ".") || strings.Contains(s, "..") {
-		return fmt.Errorf("%s name %q holds an empty label", what, s)
+		return fmt.Errorf("%s name %q has an empty label", what, s)
 	}
 	for _, r := range s {
 		switch {
 		case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9', r == '-', r == '.', r == '_':
 		default:
-			return fmt.Errorf("%s name %q holds %q; letters, digits, '-', '.' and '_' only", what, s, r)
+			return fmt.Errorf("%s name %q contains %q; use only letters, digits, '-', '.' and '_'", what, s, r)
 		}
 	}
 	return nil

@@ -137,10 +137,10 @@ func Decode(b []byte) (Signed, error) {
 		return Signed{}, fmt.Errorf("decode record: %w", err)
 	}
 	if w.Version != wireVersion {
-		return Signed{}, fmt.Errorf("record version %d; this program speaks %d", w.Version, wireVersion)
+		return Signed{}, fmt.Errorf("record version %d; this release supports only %d", w.Version, wireVersion)
 	}
 	if len(w.Addrs) > MaxAddrs {
-		return Signed{}, fmt.Errorf("record %q holds %d addresses; at most %d", w.Name, len(w.Addrs), MaxAddrs)
+		return Signed{}, fmt.Errorf("record %q has %d addresses; at most %d", w.Name, len(w.Addrs), MaxAddrs)
 	}
 	r := Record{Name: w.Name, Publisher: w.Publisher, Clock: Clock(w.Clock), Expires: time.UnixMilli(w.Expires)}
 	for _, raw := range w.Addrs {
@@ -184,7 +184,7 @@ func (r Record) validate() error {
 		return fmt.Errorf("record %q from %q: names that are not UTF-8", r.Name, r.Publisher)
 	}
 	if len(r.Addrs) > MaxAddrs {
-		return fmt.Errorf("record %q holds %d addresses; at most %d", r.Name, len(r.Addrs), MaxAddrs)
+		return fmt.Errorf("record %q has %d addresses; at most %d", r.Name, len(r.Addrs), MaxAddrs)
 	}
 	for _, a := range r.Addrs {
 		if !usable(a) {
@@ -195,7 +195,7 @@ func (r Record) validate() error {
 		return fmt.Errorf("record %q: clock before 1970", r.Name)
 	}
 	if r.Expires.Sub(r.Clock.Time()) > MaxLifetime {
-		return fmt.Errorf("record %q lives %v; at most %v", r.Name, r.Expires.Sub(r.Clock.Time()), MaxLifetime)
+		return fmt.Errorf("record %q has a lifetime of %v; at most %v", r.Name, r.Expires.Sub(r.Clock.Time()), MaxLifetime)
 	}
 	return nil
 }

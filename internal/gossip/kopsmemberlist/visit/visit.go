@@ -45,7 +45,7 @@ func Push(ctx context.Context, dial Dialer, addr netip.AddrPort, entries ...lega
 	payload := wire.AppendFullState(nil, wire.Part{Key: legacy.Channel, Data: legacy.Append(nil, entries...)})
 	r, err := visit(ctx, dial, addr, payload)
 	if err != nil {
-		return Reading{}, fmt.Errorf("tell memberlist peer %s: %w", addr, err)
+		return Reading{}, fmt.Errorf("write to memberlist peer %s: %w", addr, err)
 	}
 	return r, nil
 }
@@ -65,7 +65,7 @@ func visit(ctx context.Context, dial Dialer, addr netip.AddrPort, payload []byte
 	x, err := exchange(conn, payload)
 	if err != nil {
 		if ctx.Err() != nil {
-			err = fmt.Errorf("it told less than everything: %w", ctx.Err())
+			err = fmt.Errorf("the peer's state is incomplete: %w", ctx.Err())
 		}
 		return Reading{}, err
 	}

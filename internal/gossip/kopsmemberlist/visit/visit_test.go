@@ -69,7 +69,7 @@ func TestAVisitSaysWhereItFailed(t *testing.T) {
 	if _, err := Read(t.Context(), refuse, at); err == nil || !strings.Contains(err.Error(), "read memberlist peer 10.0.0.1:4000: no way") {
 		t.Errorf("read: %v", err)
 	}
-	if _, err := Push(t.Context(), refuse, at); err == nil || !strings.Contains(err.Error(), "tell memberlist peer 10.0.0.1:4000: no way") {
+	if _, err := Push(t.Context(), refuse, at); err == nil || !strings.Contains(err.Error(), "write to memberlist peer 10.0.0.1:4000: no way") {
 		t.Errorf("tell: %v", err)
 	}
 }

@@ -35,7 +35,7 @@ const (
 
 // ErrEncrypted is returned for a peer with encryption or a label. kOps's programs use neither, so it belongs to
 // another overlay, if any.
-var ErrEncrypted = errors.New("peer speaks an encrypted or labelled overlay, which kOps's never is")
+var ErrEncrypted = errors.New("the peer uses encryption or a label, which kOps's memberlist mesh never does")
 
 // Status is a member's status as seen by a peer.
 type Status uint8

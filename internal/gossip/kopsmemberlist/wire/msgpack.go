@@ -56,7 +56,7 @@ func (d decoder) fields(visit func(key string) error) error {
 	case tag == 0xdf:
 		n, err = d.number(4)
 	default:
-		err = fmt.Errorf("%#02x where a map begins", tag)
+		err = fmt.Errorf("want a map, got tag %#02x", tag)
 	}
 	for ; err == nil && n > 0; n-- {
 		var key []byte
@@ -78,7 +78,7 @@ func (d decoder) raw(limit int) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case !ok:
-		return nil, fmt.Errorf("%#02x where text or bytes begin", tag)
+		return nil, fmt.Errorf("want a string or bytes, got tag %#02x", tag)
 	case size > uint64(limit):
 		return nil, fmt.Errorf("%d bytes, at most %d", size, limit)
 	}
@@ -130,7 +130,7 @@ func (d decoder) uint(most uint64) (uint64, error) {
 			v = math.MaxUint64
 		}
 	default:
-		err = fmt.Errorf("%#02x where a number of 0 or more begins", tag)
+		err = fmt.Errorf("want an unsigned integer, got tag %#02x", tag)
 	}
 	if err == nil && v > most {
 		err = fmt.Errorf("number out of range, at most %d", most)
@@ -141,7 +141,7 @@ func (d decoder) uint(most uint64) (uint64, error) {
 func (d decoder) bool() (bool, error) {
 	tag, err := d.byte()
 	if err == nil && tag != 0xc2 && tag != 0xc3 {
-		err = fmt.Errorf("%#02x where a truth value stands", tag)
+		err = fmt.Errorf("want a boolean, got tag %#02x", tag)
 	}
 	return tag == 0xc3, err
 }
@@ -177,7 +177,7 @@ func (d decoder) skip(depth int) error {
 	case tag == 0xdd, tag == 0xdf:
 		values, err = d.number(4)
 	default:
-		return fmt.Errorf("%#02x begins no value", tag)
+		return fmt.Errorf("invalid tag %#02x", tag)
 	}
 	if tag == 0xde || tag == 0xdf {
 		values *= 2

@@ -37,7 +37,7 @@ func Scan(message []byte, visit func(Field) error) error {
 			f.Data, n = protowire.ConsumeBytes(message)
 			f.Data = slices.Clip(f.Data)
 		case protowire.StartGroupType, protowire.EndGroupType:
-			return errors.New("a group")
+			return errors.New("protobuf groups are not supported")
 		default:
 			n = protowire.ConsumeFieldValue(num, typ, message)
 		}

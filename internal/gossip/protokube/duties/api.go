@@ -42,7 +42,7 @@ func connect(ctx context.Context, path string) (*api, error) {
 	a := &api{server, &http.Client{Transport: &http.Transport{TLSClientConfig: config}, Timeout: requestTimeout}}
 	if err := a.request(ctx, http.MethodGet, "namespaces/kube-system", nil, new(struct{})); err != nil {
 		a.close()
-		return nil, fmt.Errorf("ask the API server at %s: %w", server.Host, err)
+		return nil, fmt.Errorf("call the API server at %s: %w", server.Host, err)
 	}
 	return a, nil
 }

@@ -49,7 +49,7 @@ func (c Config) apply(ctx context.Context, channel string, write bool) (updated 
 	switch reason := stderr.lastParagraph(); {
 	case err == nil:
 	case ctx.Err() != nil:
-		err = fmt.Errorf("%s did not end in time", c.Program)
+		err = fmt.Errorf("%s timed out", c.Program)
 	case reason != "":
 		err = errors.New(words.Line(withoutSecrets(reason, channel)))
 	case errors.As(err, new(*exec.ExitError)):
@@ -62,7 +62,7 @@ func (c Config) apply(ctx context.Context, channel string, write bool) (updated 
 func withoutSecrets(text, channel string) string {
 	u, err := url.Parse(channel)
 	if err != nil {
-		return strings.ReplaceAll(text, channel, "(no URL)")
+		return strings.ReplaceAll(text, channel, "(invalid URL)")
 	}
 	if u.User != nil {
 		written, _, _ := strings.Cut(strings.TrimPrefix(channel, u.Scheme+"://"), "@"+u.Host)

@@ -159,9 +159,9 @@ func (k *Keeper) note(name string, err error) {
 	switch {
 	case ended && was == fault:
 	case err != nil:
-		k.log.Warn(name, "state", "not kept; trying again", "reason", fault)
+		k.log.Warn(name, "state", "failed; retrying", "reason", fault)
 	default:
-		k.log.Info(name, "state", "kept")
+		k.log.Info(name, "state", "up to date")
 	}
 }
 

@@ -138,7 +138,7 @@ func TestWhatACheckFinds(t *testing.T) {
 		early bool
 	}{
 		{"no kubeconfig", func(p *plane) { os.Remove(p.Kubeconfig) }, "kubeconfig: no such file", true},
-		{"no API server", func(p *plane) { p.server.Close() }, "ask the API server at 127.0.0.1:", true},
+		{"no API server", func(p *plane) { p.server.Close() }, "call the API server at 127.0.0.1:", true},
 		{"a server of another cluster", func(p *plane) { os.WriteFile(p.Kubeconfig, []byte(testca.New(t).Kubeconfig(t, p.server.URL)), 0o600) }, "unknown authority", true},
 		{"no node", func(p *plane) { p.labels = nil }, "node labels: the kubelet has not registered node i-0a1b", true},
 		{"no program", func(p *plane) { os.Remove(p.Program) }, "channels: no such file", false},

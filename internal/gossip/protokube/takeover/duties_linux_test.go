@@ -153,7 +153,7 @@ func (m *machine) awaitDuties(t *testing.T, when, want string) {
 	var said string
 	m.await(t, when+" the duties are "+want, func() bool {
 		status, _ := m.Run("muster-peer", "status") // fails with a problem
-		_, said, _ = strings.Cut(status, "\nduties ")
+		_, said, _ = strings.Cut(status, "\ntasks ")
 		said, _, _ = strings.Cut(strings.TrimSpace(said), "\n")
 		return strings.HasSuffix(said, want)
 	})

@@ -22,21 +22,23 @@ const (
 	Release = "release"
 )
 
-const usage = `%[1]s takeover [--yes] [--wait DURATION]
-    puts %[1]s into the place of kOps's protokube on this node, once it is
-    clear that the node resolves the same afterwards; without --yes it only says
-    what would change
+const usage = `%[1]s takeover [--yes] [--timeout DURATION] [--wait DURATION]
+    Replace kOps's protokube with %[1]s on this node, after checking that
+    the entries in the hosts file would stay the same.
 %[1]s release [--yes]
-    gives protokube its place back
+    Restore protokube.
 
-Both leave the hosts block in the file, and survive boots. Flags of your own,
-such as --networks, go into MUSTER_ARGS in /etc/default/muster-protokube.
-  --timeout DURATION   how long the node may take to resolve the same, and then
-                       the program to prove itself (default 1m)
-  --wait DURATION      wait that long for protokube.service to run, as on a
+Without --yes, both commands only show what would change. Both keep the hosts
+file's entries, and their effect survives reboots. Put your own flags, such as
+--networks, in MUSTER_ARGS in /etc/default/muster-protokube.
+
+  --timeout DURATION   how long to wait for each check, before and after the
+                       change (default 1m)
+  --wait DURATION      how long to wait for protokube.service to start, as on a
                        node's first boot
-exit codes: 0 done, 1 failed (and nothing has changed, or it was taken back),
-  2 usage or bad input, 4 refused as unsafe
+
+exit codes: 0 done, 1 failed, 2 usage or bad input, 4 refused as unsafe
+If muster-peer does not become healthy, takeover restores protokube.
 `
 
 // Reader returns the records that the node's own protokube holds.

@@ -51,14 +51,14 @@ func (p Place) preview(ctx context.Context, unit Unit) (protokube.Preview, error
 		return preview, previewError{err}
 	}
 	if preview.Config.DutiesOnly {
-		return preview, usageError{errors.New("protokube does not gossip on this node, so that muster-peer would make nothing safer: leave it in its place")}
+		return preview, usageError{errors.New("protokube does not gossip on this node, so replacing it with muster-peer has no benefit")}
 	}
 	seeds, err := preview.Seeds(ctx)
 	if err == nil && len(seeds) == 0 {
-		err = errors.New("there are none")
+		err = errors.New("no seeds found")
 	}
 	if err != nil {
-		return preview, unsafeError{fmt.Errorf("without other peers' addresses this node would hear of no change: %w; name some with --seeds in MUSTER_ARGS, in %s", err, p.path(defaultsPath))}
+		return preview, unsafeError{fmt.Errorf("muster-peer could not find any peer: %w; add --seeds to MUSTER_ARGS in %s", err, p.path(defaultsPath))}
 	}
 	return preview, nil
 }
@@ -67,7 +67,7 @@ func (p Place) preview(ctx context.Context, unit Unit) (protokube.Preview, error
 func readStrings(path string) ([]string, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("look at the process of protokube.service: %w", err)
+		return nil, fmt.Errorf("inspect the process of protokube.service: %w", err)
 	}
 	return strings.Split(string(bytes.TrimSuffix(data, []byte{0})), "\x00"), nil
 }
@@ -89,13 +89,13 @@ func (p Place) ownFlags() (flags []string, err error) {
 // awaitSameBlock waits until the new program would write the hosts block that is there. Right after a change protokube takes some seconds
 // to write it.
 func (p Place) awaitSameBlock(ctx context.Context, preview protokube.Preview) error {
-	err := p.await(ctx, "this node would resolve other addresses than now", func(ctx context.Context) error {
+	err := p.await(ctx, "cannot confirm that muster-peer would keep this node's hosts entries", func(ctx context.Context) error {
 		records, err := p.Read(ctx, preview.Config)
 		if err != nil {
-			return fmt.Errorf("ask this node's protokube: %w", err)
+			return fmt.Errorf("read the records of this node's protokube: %w", err)
 		}
 		if err := preview.Deaf(records, time.Now()); err != nil {
-			return fmt.Errorf("%w; name the cluster's with --networks in MUSTER_ARGS, in %s", err, p.path(defaultsPath))
+			return fmt.Errorf("%w; add the cluster's networks as --networks to MUSTER_ARGS in %s", err, p.path(defaultsPath))
 		}
 		content, err := os.ReadFile(preview.Config.HostsFile)
 		if err != nil {
@@ -110,12 +110,12 @@ func (p Place) awaitSameBlock(ctx context.Context, preview protokube.Preview) er
 		then := preview.Block(records, time.Now())
 		api := preview.Config.Names[0]
 		if len(then[api]) == 0 {
-			return fmt.Errorf("no address is known for %s, neither in %s nor in gossip", api, preview.Config.HostsFile)
+			return fmt.Errorf("neither %s nor gossip has an address for %s", preview.Config.HostsFile, api)
 		}
 		if err := differences(now, then); err != nil {
 			return err
 		}
-		p.say("the hosts block stays as it is: %s, %s is %s", words.Count(len(then), "name"), api, legacy.FormatAddrs(then[api]))
+		p.say("the hosts block would not change: %s, %s is %s", words.Count(len(then), "name"), api, legacy.FormatAddrs(then[api]))
 		return nil
 	})
 	if err != nil {
@@ -130,10 +130,10 @@ func (p Place) awaitDuties(ctx context.Context, d *duties.Config) error {
 	if d == nil {
 		return nil
 	}
-	if err := p.await(ctx, "protokube's duties on this control-plane node could not be done", d.Check); err != nil {
+	if err := p.await(ctx, "the dry run of protokube's control-plane tasks failed", d.Check); err != nil {
 		return unsafeError{err}
 	}
-	p.say("muster-peer can keep what else protokube keeps here: %s", d)
+	p.say("muster-peer can take over protokube's control-plane tasks: %s", d)
 	return nil
 }
 

@@ -62,7 +62,7 @@ func (p Place) diagnose(ctx context.Context, ask func() error) error {
 		return fmt.Errorf("protokube runs instead of muster-peer, which could not start; journalctl -u protokube has the reason. "+
 			"Check MUSTER_ARGS in %s, then run systemctl restart protokube", p.path(defaultsPath))
 	}
-	return fmt.Errorf("protokube.service does not answer: %w; muster-peer may still be starting, or MUSTER_ARGS in %s may set --status",
+	return fmt.Errorf("protokube.service does not respond: %w; muster-peer may still be starting, or MUSTER_ARGS in %s may set --status",
 		askErr, p.path(defaultsPath))
 }
 

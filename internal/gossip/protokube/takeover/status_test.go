@@ -28,7 +28,7 @@ func TestStatusSaysWhatRunsInProtokubesUnit(t *testing.T) {
 			name: "fallback to protokube", unit: running, taken: true, files: map[string]string{"proc/7/cmdline": fallbackPath + "\x00--cloud=aws\x00"},
 			want: "protokube runs instead of muster-peer, which could not start; journalctl -u protokube",
 		},
-		{name: "muster-peer is silent", unit: running, taken: true, want: "does not answer: connection refused"},
+		{name: "muster-peer is silent", unit: running, taken: true, want: "does not respond: connection refused"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p, systemd, _ := newPlace(t)

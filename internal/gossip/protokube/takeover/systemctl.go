@@ -50,12 +50,12 @@ func (s Systemctl) check(ctx context.Context) error {
 	}
 	fields := strings.Fields(text)
 	if len(fields) < 2 {
-		return fmt.Errorf("systemctl --version says %q", text)
+		return fmt.Errorf("unexpected output of systemctl --version: %q", text)
 	}
 	// Some distributions write 255.4-1.
 	number, _, _ := strings.Cut(fields[1], ".")
 	if version, err := strconv.Atoi(number); err != nil || version < minSystemd {
-		return usageError{fmt.Errorf("systemd %s is too old to start muster-peer in protokube's unit; that takes %d: protokube stays", fields[1], minSystemd)}
+		return usageError{fmt.Errorf("systemd %s is too old to run muster-peer in protokube's unit, which needs version %d; protokube keeps running", fields[1], minSystemd)}
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func TestTakingOverOnSystemd(t *testing.T) {
 	m.expect(t, "installed", "protokube")
 	never := m.watch(t)
 
-	if out := m.Must(t, "muster-peer", "takeover"); !strings.Contains(out, "stays as it is: 2 names") || m.who() != "protokube" {
+	if out := m.Must(t, "muster-peer", "takeover"); !strings.Contains(out, "would not change: 2 names") || m.who() != "protokube" {
 		t.Errorf("without --yes %s runs, and it said %s", m.who(), out)
 	}
 	m.Must(t, "muster-peer", "takeover", "--yes")
@@ -34,7 +34,7 @@ func TestTakingOverOnSystemd(t *testing.T) {
 	}
 
 	m.await(t, "the journal has its warnings as such", func() bool {
-		return strings.Contains(m.Must(t, "journalctl", "-u", "protokube", "-p", "warning"), "the overlay has no secret")
+		return strings.Contains(m.Must(t, "journalctl", "-u", "protokube", "-p", "warning"), "the gossip mesh has no secret")
 	})
 
 	// nodeup writes its unit again, with other flags.
@@ -67,7 +67,7 @@ func TestTakingOverOnSystemd(t *testing.T) {
 	m.expect(t, "after a boot", "muster-peer")
 	m.await(t, "it gives up its right to write in /etc, or says that it cannot", func() bool {
 		_, err := m.Run("pgrep", "-f", "open-hosts /etc/hosts")
-		return err == nil || strings.Contains(m.Must(t, "journalctl", "-u", "protokube", "--no-pager"), "may write in all of /etc")
+		return err == nil || strings.Contains(m.Must(t, "journalctl", "-u", "protokube", "--no-pager"), "cannot restrict this process's writes to /etc")
 	})
 	m.Write(t, "/etc/hosts", "127.0.0.1 localhost\n")
 	m.await(t, "the block after another program wrote the file", func() bool { return m.resolves(apiName) == 2 })
@@ -77,7 +77,7 @@ func TestTakingOverOnSystemd(t *testing.T) {
 
 	// It starts and cannot gossip: the port belongs to another.
 	m.Write(t, "/etc/default/muster-protokube", "MUSTER_ARGS=--gossip-listen=127.0.0.2:3999\n")
-	if out, err := m.Run("muster-peer", "takeover", "--yes", "--timeout", "15s"); err == nil || !strings.Contains(out, "protokube is back in its place") {
+	if out, err := m.Run("muster-peer", "takeover", "--yes", "--timeout", "15s"); err == nil || !strings.Contains(out, "protokube was restored") {
 		t.Errorf("a program that cannot gossip: %v: %s", err, out)
 	}
 	m.expect(t, "after it did not prove itself", "protokube")

@@ -105,13 +105,13 @@ func (p Place) Take(ctx context.Context, yes bool) error {
 	case err != nil:
 		return err
 	case !unit.Loaded:
-		return usageError{errors.New("protokube.service is not on this machine; kOps has it on nodes that gossip")}
+		return usageError{errors.New("this machine has no protokube.service; kOps installs it only on nodes that gossip")}
 	case !unit.Active || unit.MainPID == 0:
-		return usageError{errors.New("protokube.service does not run, so that nobody can tell what this node resolves: systemctl start protokube")}
+		return usageError{errors.New("protokube.service is not running, so its records cannot be compared with the hosts file; run systemctl start protokube")}
 	}
 	if runs, err := p.runsHere(unit); err != nil || runs {
 		if err == nil {
-			p.say("muster-peer is in protokube's place already")
+			p.say("muster-peer has already replaced protokube")
 		}
 		return err
 	}
@@ -139,16 +139,16 @@ func (p Place) Take(ctx context.Context, yes bool) error {
 		err = p.awaitProof(ctx, preview.Config)
 	}
 	if err == nil {
-		p.say("muster-peer is in protokube's place; muster-peer release gives it back")
+		p.say("muster-peer has replaced protokube; to undo that, run muster-peer release --yes")
 		return nil
 	}
 	// The way back is owed even if somebody has interrupted us.
 	back, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.timeout())
 	defer cancel()
 	if backErr := p.giveBack(back); backErr != nil {
-		return fmt.Errorf("%w; and giving the place back: %w", err, backErr)
+		return fmt.Errorf("%w; restoring protokube also failed: %w", err, backErr)
 	}
-	return fmt.Errorf("%w; protokube is back in its place, and the hosts block was there all the time", err)
+	return fmt.Errorf("%w; protokube was restored, and the hosts file kept its entries throughout", err)
 }
 
 // runsHere reports whether the unit's process is this program.
@@ -159,7 +159,7 @@ func (p Place) runsHere(unit Unit) (bool, error) {
 	}
 	running, err := os.Stat(p.path(fmt.Sprintf("proc/%d/exe", unit.MainPID)))
 	if err != nil {
-		return false, fmt.Errorf("look at the process of protokube.service: %w", err)
+		return false, fmt.Errorf("inspect the process of protokube.service: %w", err)
 	}
 	return os.SameFile(ours, running), nil
 }
@@ -189,16 +189,16 @@ func (p Place) write(name, text string) error {
 
 // awaitProof waits until the new program runs, keeps the hosts block, hears another node if there is one, and has done the node's duties once.
 func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
-	return p.await(ctx, "muster-peer did not prove itself", func(ctx context.Context) error {
+	return p.await(ctx, "muster-peer did not become healthy", func(ctx context.Context) error {
 		unit, err := p.Systemd.Unit(ctx)
 		if err != nil {
 			return err
 		}
 		if !unit.Active || unit.MainPID == 0 {
-			return errors.New("protokube.service does not run")
+			return errors.New("protokube.service is not running")
 		}
 		if runs, err := p.runsHere(unit); err != nil || !runs {
-			return errors.Join(err, errors.New("it gave way to protokube; journalctl -u protokube says why"))
+			return errors.Join(err, errors.New("protokube started instead; see journalctl -u protokube"))
 		}
 		if cfg.Status == (node.Status{}) {
 			return nil // nobody to ask
@@ -210,7 +210,7 @@ func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
 		case report.Hosts != "ok":
 			return fmt.Errorf("hosts block: %s", report.Hosts)
 		case report.Overlay == nil || slices.Contains(report.Problems, protokube.CutOff):
-			return fmt.Errorf("it hears no peer on another node: %s", strings.Join(report.Problems, "; "))
+			return fmt.Errorf("it is not connected to a peer on another node: %s", strings.Join(report.Problems, "; "))
 		case cfg.Duties != nil && report.Duties != duties.Done:
 			return errors.New(report.Duties)
 		}
@@ -251,22 +251,22 @@ func (p Place) Release(ctx context.Context, yes bool) error {
 	case err != nil:
 		return err
 	case !taken:
-		p.say("protokube is in its own place: there is no %s", p.path(dropInPath))
+		p.say("nothing to do: protokube has not been replaced (%s does not exist)", p.path(dropInPath))
 		return nil
 	case !yes:
-		p.say("would remove %s and restart protokube.service, which then runs protokube itself; the hosts block stays", p.path(dropInPath))
+		p.say("would remove %s and restart protokube.service, which then runs the original protokube; the hosts block would not change", p.path(dropInPath))
 		p.say("nothing was changed; add --yes")
 		return nil
 	}
 	if _, err := os.Stat(p.path(realPath)); err != nil {
-		return unsafeError{fmt.Errorf("there is no protokube to give the place to: %w", err)}
+		return unsafeError{fmt.Errorf("cannot restore protokube, because its binary is missing: %w", err)}
 	}
 	if err := p.giveBack(ctx); err != nil {
 		return err
 	}
-	p.say("protokube is back in its place")
+	p.say("protokube was restored")
 	if err := p.write(releasedPath, ""); err != nil {
-		p.say("note: muster-protokube.service, if it is enabled, takes over again at the next boot: %v", err)
+		p.say("note: if muster-protokube.service is enabled, it replaces protokube again at the next boot: %v", err)
 	}
 	return nil
 }
@@ -278,13 +278,13 @@ func (p Place) giveBack(ctx context.Context) error {
 	if err := p.Systemd.Restart(ctx); err != nil {
 		return err
 	}
-	return p.await(ctx, "protokube does not run again", func(ctx context.Context) error {
+	return p.await(ctx, "protokube did not start", func(ctx context.Context) error {
 		unit, err := p.Systemd.Unit(ctx)
 		if err != nil {
 			return err
 		}
 		if !unit.Active || unit.MainPID == 0 {
-			return errors.New("protokube.service does not run; journalctl -u protokube says why")
+			return errors.New("protokube.service is not running; see journalctl -u protokube")
 		}
 		return nil
 	})

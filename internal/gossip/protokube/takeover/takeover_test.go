@@ -61,7 +61,7 @@ func TestWhatIsNotTakenOver(t *testing.T) {
 		want   string
 	}{
 		{"a control-plane node whose duties cannot be done", []string{"--master=true", "--bootstrap-master-node-labels"}, func(*Place, *fakeSystemd) {}, 4, "node labels: open /no/kubeconfig"},
-		{"a control-plane node that does not gossip", []string{"--master=true", "--gossip=false"}, func(*Place, *fakeSystemd) {}, 2, "leave it in its place"},
+		{"a control-plane node that does not gossip", []string{"--master=true", "--gossip=false"}, func(*Place, *fakeSystemd) {}, 2, "has no benefit"},
 		{"a node that would resolve other addresses", nil, func(p *Place, _ *fakeSystemd) {
 			p.Read = func(context.Context, protokube.Config) ([]legacy.Entry, error) {
 				return []legacy.Entry{{Key: "dns/local/A/" + apiName, Record: legacy.Record{Value: "10.0.0.2", Version: 1}}}, nil
@@ -71,11 +71,11 @@ func TestWhatIsNotTakenOver(t *testing.T) {
 			p.Read = func(context.Context, protokube.Config) ([]legacy.Entry, error) {
 				return []legacy.Entry{{Key: "dns/local/A/" + apiName, Record: legacy.Record{Value: "192.0.2.1", Version: 1}}}, nil
 			}
-		}, 4, "with --networks in MUSTER_ARGS"},
+		}, 4, "as --networks to MUSTER_ARGS"},
 		{"a protokube that does not answer", nil, func(p *Place, _ *fakeSystemd) {
 			p.Read = func(context.Context, protokube.Config) ([]legacy.Entry, error) { return nil, errors.New("refused") }
-		}, 4, "ask this node's protokube: refused"},
-		{"a node without protokube", nil, func(_ *Place, f *fakeSystemd) { f.unit = Unit{} }, 2, "not on this machine"},
+		}, 4, "read the records of this node's protokube: refused"},
+		{"a node without protokube", nil, func(_ *Place, f *fakeSystemd) { f.unit = Unit{} }, 2, "has no protokube.service"},
 		{"a protokube that is stopped", nil, func(_ *Place, f *fakeSystemd) { f.unit.Active = false }, 2, "systemctl start protokube"},
 		{"flags that are wrong", []string{"--gossip-protocol=serf"}, func(*Place, *fakeSystemd) {}, 2, "want mesh or memberlist"},
 	} {
@@ -110,7 +110,7 @@ func TestNothingChangesWithoutYes(t *testing.T) {
 func TestAProgramThatGivesWayIsTakenBack(t *testing.T) {
 	p, f, _ := newPlace(t)
 	err := p.Take(t.Context(), true)
-	if err == nil || exitCode(err) != 1 || !strings.Contains(err.Error(), "it gave way to protokube") {
+	if err == nil || exitCode(err) != 1 || !strings.Contains(err.Error(), "protokube started instead") {
 		t.Errorf("error %v", err)
 	}
 	if taken, _ := p.isTaken(); taken || f.restarts != 2 {

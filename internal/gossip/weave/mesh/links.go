@@ -36,7 +36,7 @@ func (m *Mesh) register(now time.Time, h Hello) (*link, error) {
 		if h.Remote.UID == self.uid {
 			return nil, ErrSelf
 		}
-		m.notice("another live peer (%q at %s) uses our node name; one of them has to stop", h.Remote.NickName, h.Addr)
+		m.notice("another peer (%q at %s) uses this node's name; stop one of the two", h.Remote.NickName, h.Addr)
 		return nil, ErrCollision
 	}
 	p := m.table.peers[h.Remote.Name]

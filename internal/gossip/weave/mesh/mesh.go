@@ -36,9 +36,9 @@ const fullTopologyRounds = 4
 // Reasons for refusing a connection that is otherwise in order.
 var (
 	// ErrSelf: the other end is this peer.
-	ErrSelf = errors.New("connected to ourselves")
+	ErrSelf = errors.New("connected to this node itself")
 	// ErrCollision: another live peer uses our name.
-	ErrCollision = errors.New("another peer uses our node name")
+	ErrCollision = errors.New("another peer uses this node's name")
 	// ErrDuplicate: there is a connection to that peer already, which stays.
 	ErrDuplicate = errors.New("already connected to that peer")
 	// ErrReplaced: a new connection to the same peer replaces this one.
@@ -48,9 +48,9 @@ var (
 	// ErrStranger: an address learned from the mesh belongs to a peer that the mesh does not know.
 	ErrStranger = errors.New("address belongs to a peer that the mesh does not know")
 	// ErrRefresh: closed by us to be opened again, which brings the whole state.
-	ErrRefresh = errors.New("made again to hear the whole state")
+	ErrRefresh = errors.New("reconnecting to receive the full state")
 	// ErrSurplus: closed by us because enough others remain.
-	ErrSurplus = errors.New("not needed any more")
+	ErrSurplus = errors.New("connection no longer needed")
 )
 
 // Config configures one peer.

@@ -82,7 +82,7 @@ func (m *Mesh) rewriteEarly(now time.Time) {
 			continue
 		}
 		if err := m.write(now, key, want); err != nil {
-			m.notice("a record written before the mesh was heard is lost: %v", err)
+			m.notice("lost a record that was written before joining the mesh: %v", err)
 		}
 	}
 }

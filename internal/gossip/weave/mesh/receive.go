@@ -52,7 +52,7 @@ func (m *Mesh) Receive(now time.Time, id LinkID, p Packet) error {
 			return m.receiveState(now, l, msg)
 		}
 		if msg.Tag == wire.Unicast {
-			return errors.New("unicast on the topology channel")
+			return errors.New("unicast on the channel for peer updates")
 		}
 		return m.receiveTopology(now, l, p)
 	default:

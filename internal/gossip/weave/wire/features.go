@@ -79,7 +79,7 @@ func ParseFeatures(frame []byte) (Features, error) {
 		return f, err
 	}
 	if f.UID == 0 {
-		return f, errors.New("features: UID 0 stands for a peer never heard of")
+		return f, errors.New("features: UID 0 is reserved for unknown peers")
 	}
 	if len(f.NickName) > maxNick {
 		return f, fmt.Errorf("features: nickname of %d bytes; at most %d", len(f.NickName), maxNick)

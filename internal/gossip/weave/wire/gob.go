@@ -164,12 +164,12 @@ func (r *gobReader) next() (int64, gobCursor, error) {
 // define reads the definition of type id: a struct with one field for each kind of type, exactly one of which is set.
 func (r *gobReader) define(id int64, c gobCursor) error {
 	if id < gobUser || r.types[id] != nil || len(r.types) >= maxGobTypes {
-		return fmt.Errorf("gob: unwelcome definition of type %d", id)
+		return fmt.Errorf("gob: unexpected definition of type %d", id)
 	}
 	t := &gobType{}
 	fields(&c, func(kind uint64) {
 		if kind >= uint64(len(gobKinds)) || t.kind != 0 {
-			c.fail(errors.New("gob: type of no or of two kinds"))
+			c.fail(errors.New("gob: type must have exactly one kind"))
 			return
 		}
 		t.kind = gobKinds[kind]

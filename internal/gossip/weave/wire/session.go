@@ -29,7 +29,7 @@ const (
 // Errors of a handshake that callers may want to tell apart.
 var (
 	// ErrVersion is returned if the other end does not speak version 2.
-	ErrVersion = errors.New("peer does not speak version 2 of the protocol")
+	ErrVersion = errors.New("peer does not support version 2 of the protocol")
 	// ErrPlaintext is returned if the other end does not encrypt. All of kOps's programs do: without a secret, they
 	// use an empty one.
 	ErrPlaintext = errors.New("peer does not encrypt")
@@ -81,7 +81,7 @@ func Handshake(conn io.ReadWriter, dialer bool, secret []byte, own *ecdh.Private
 
 func checkPreamble(b []byte) error {
 	if string(b[:5]) != preamble[:5] {
-		return fmt.Errorf("%q is not the greeting of a mesh peer", b[:5])
+		return fmt.Errorf("%q is not the handshake of a mesh peer", b[:5])
 	}
 	if lo, hi := b[5], b[6]; lo > 2 || hi < 2 {
 		return fmt.Errorf("%w, only %d to %d", ErrVersion, lo, hi)
@@ -186,7 +186,7 @@ func (s *Session) read(limit int) ([]byte, error) {
 		if s.received == 0 {
 			return nil, ErrSecret
 		}
-		return nil, errors.New("frame does not open: damaged or forged")
+		return nil, errors.New("cannot decrypt frame: damaged or forged")
 	}
 	s.plain, s.sealed = plain, shrink(s.sealed)
 	s.received++

@@ -31,7 +31,7 @@ func TestHandshakeFaultsAreToldApart(t *testing.T) { // A3, and the list of what
 		want  error // nil: some error
 		text  string
 	}{
-		{"another protocol", []byte("SSH-2.0-OpenSSH"), nil, "not the greeting"},
+		{"another protocol", []byte("SSH-2.0-OpenSSH"), nil, "not the handshake"},
 		{"version 1 only", []byte("weave\x01\x01"), ErrVersion, ""},
 		{"version 3 and up", []byte("weave\x03\x03"), ErrVersion, ""},
 		{"no encryption", with([]byte("weave\x01\x02\x00")), ErrPlaintext, ""},

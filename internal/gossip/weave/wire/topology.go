@@ -198,7 +198,7 @@ func (u *Update) plan(id int64, known map[string]fieldSpec) ([]recordField, erro
 	}
 	t := u.types.types[id]
 	if t == nil || t.kind != gobStruct {
-		return nil, fmt.Errorf("topology: type %d is not a struct", id)
+		return nil, fmt.Errorf("peer update: type %d is not a struct", id)
 	}
 	p := make([]recordField, len(t.fields))
 	for i, f := range t.fields {
@@ -207,7 +207,7 @@ func (u *Update) plan(id int64, known map[string]fieldSpec) ([]recordField, erro
 			continue
 		}
 		if spec.id != f.id {
-			return nil, fmt.Errorf("topology: field %s is of type %d; want %d", f.name, f.id, spec.id)
+			return nil, fmt.Errorf("peer update: field %s is of type %d; want %d", f.name, f.id, spec.id)
 		}
 		p[i] = spec.field
 	}
@@ -227,7 +227,7 @@ func ParseUpdate(data []byte) (*Update, error) {
 			return u, nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("topology: %w", err)
+			return nil, fmt.Errorf("peer update: %w", err)
 		}
 		h, err := u.head(id, c)
 		if err != nil {
@@ -235,11 +235,11 @@ func ParseUpdate(data []byte) (*Update, error) {
 		}
 		var links gobCursor
 		if h.linksType, links, err = u.types.next(); err != nil {
-			return nil, fmt.Errorf("topology: connections of %s: %w", h.Name, err)
+			return nil, fmt.Errorf("peer update: connections of %s: %w", h.Name, err)
 		}
 		h.links = links.b
 		if len(u.Heads) == maxUpdateRecords || len(h.links)+len(h.nick) > maxRecordBytes || len(h.nick) > maxNick {
-			return nil, fmt.Errorf("topology: record of %s, number %d, is over the bounds", h.Name, len(u.Heads)+1)
+			return nil, fmt.Errorf("peer update: record of %s, number %d, exceeds the size limits", h.Name, len(u.Heads)+1)
 		}
 		u.Heads = append(u.Heads, h)
 	}
@@ -275,11 +275,11 @@ func (u *Update) head(id int64, c gobCursor) (h Head, err error) {
 	})
 	switch {
 	case c.err != nil:
-		return h, fmt.Errorf("topology: %w", c.err)
+		return h, fmt.Errorf("peer update: %w", c.err)
 	case !named:
-		return h, errors.New("topology: record without a name")
+		return h, errors.New("peer update: record without a name")
 	case len(c.b) > 0:
-		return h, errors.New("topology: bytes after a record")
+		return h, errors.New("peer update: bytes after a record")
 	}
 	return h, nil
 }
@@ -309,7 +309,7 @@ func (u *Update) Record(i int) (Record, error) {
 	r := Record{Name: h.Name, NickName: string(h.nick), UID: h.UID, Version: h.Version, ShortID: h.ShortID, HasShortID: h.HasShortID}
 	t := u.types.types[h.linksType]
 	if t == nil || t.kind != gobSlice {
-		return r, fmt.Errorf("topology: connections of %s are not a slice", h.Name)
+		return r, fmt.Errorf("peer update: connections of %s are not a slice", h.Name)
 	}
 	plan, err := u.plan(t.elem, linkFields)
 	if err != nil {
@@ -328,7 +328,7 @@ func (u *Update) Record(i int) (Record, error) {
 		c.err = errors.New("gob: bytes after the value")
 	}
 	if c.err != nil {
-		return r, fmt.Errorf("topology: connections of %s: %w", h.Name, c.err)
+		return r, fmt.Errorf("peer update: connections of %s: %w", h.Name, c.err)
 	}
 	// All addresses share one string, because a mesh has very many of them.
 	text, start := string(addrs), 0

@@ -109,7 +109,7 @@ func (l *Loop) accept(events int, now time.Time) {
 // backOff stops accepting for a while: lack of descriptors or memory passes.
 func (l *Loop) backOff(now time.Time, err error) {
 	if l.backoff == 0 {
-		l.Logger.Warn("cannot accept, trying again", "listener", l.listener.addr, "error", err)
+		l.Logger.Warn("cannot accept a connection; retrying", "listener", l.listener.addr, "error", err)
 	}
 	l.backoff = socket.AcceptBackoff(l.backoff)
 	l.acceptAt = now.Add(l.backoff)

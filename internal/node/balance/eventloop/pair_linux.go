@@ -141,7 +141,7 @@ func (p *pair) onTimeout(now time.Time) {
 	case joined:
 		p.setStage(tuned, now)
 		if err := socket.TuneFD(p.serverFD); err != nil {
-			p.loop.Logger.Debug("socket options", "server", p.server.Addr(), "error", err)
+			p.loop.Logger.Debug("cannot set socket options", "server", p.server.Addr(), "error", err)
 		}
 	}
 }
@@ -216,7 +216,7 @@ func (p *pair) sendHello() {
 	case err != nil:
 		p.fail(os.NewSyscallError("connect", err))
 	case n < len(p.opening.Hello):
-		p.fail(errors.New("has no room for a TLS hello"))
+		p.fail(errors.New("socket buffer is too small for the TLS ClientHello"))
 	default:
 		p.helloSent = true
 	}
@@ -260,7 +260,7 @@ func (p *pair) join(answer []byte, now time.Time) {
 	p.setStage(joined, now)
 	p.opening.Recycle()
 	if p.loop.Logger.Enabled(context.Background(), slog.LevelDebug) {
-		p.loop.Logger.Debug("client joined", "client", remote(p.peer), "server", p.server.Addr())
+		p.loop.Logger.Debug("client connected", "client", remote(p.peer), "server", p.server.Addr())
 	}
 	if p.loop.handler.Closing() {
 		p.close(none)

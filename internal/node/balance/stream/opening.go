@@ -95,9 +95,9 @@ func helloSize(b []byte) int {
 // AnswerError is the error of a server that closed instead of answering a hello.
 func AnswerError(err error) error {
 	if err == nil {
-		err = errors.New("an empty answer")
+		err = errors.New("empty response")
 	}
-	return fmt.Errorf("after the client's TLS hello: %w", err)
+	return fmt.Errorf("after the TLS ClientHello: %w", err)
 }
 
 // ClassifyAnswer reports whether the answer is a TLS alert; one that is no TLS at all is
@@ -109,6 +109,6 @@ func ClassifyAnswer(answer []byte) (alert bool, err error) {
 	case recordAlert:
 		return true, nil
 	default:
-		return false, errors.New("answers a TLS hello with something else")
+		return false, errors.New("response to the TLS ClientHello is not TLS")
 	}
 }

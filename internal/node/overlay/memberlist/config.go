@@ -120,11 +120,11 @@ func (c Config) validate() error {
 	fault(c.Cluster == "", "gossip: no cluster name")
 	fault(len(c.Cluster) > maxCluster, "gossip: cluster name has %d bytes; at most %d leave room for a record in a packet", len(c.Cluster), maxCluster)
 	fault(c.Node == "", "gossip: no node name")
-	fault(c.Keyring == "", "gossip: no keyring; the overlay is always encrypted")
+	fault(c.Keyring == "", "gossip: no keyring; gossip is always encrypted")
 	fault(c.Advertise.Addr().IsUnspecified(), "gossip: other nodes cannot reach %s; set the address to advertise", c.Advertise.Addr())
 	fault(c.Verifier.Identity.Roots == nil, "gossip: no certificate authority to verify records with")
-	fault(c.Verifier.Identity.Cluster != c.Cluster, "gossip: records are verified for cluster %q, the overlay is %q", c.Verifier.Identity.Cluster, c.Cluster)
-	fault(len(c.Verifier.Names) == 0, "gossip: no names that records may be about")
+	fault(c.Verifier.Identity.Cluster != c.Cluster, "gossip: records are verified for cluster %q, but the mesh belongs to %q", c.Verifier.Identity.Cluster, c.Cluster)
+	fault(len(c.Verifier.Names) == 0, "gossip: no record names are allowed")
 	return errors.Join(errs...)
 }
 

@@ -33,7 +33,7 @@ func TestNewRefusesWithEveryFault(t *testing.T) {
 		change func(*Config)
 		want   []string
 	}{
-		{"no cluster", func(c *Config) { c.Cluster = "" }, []string{"no cluster name", `verified for cluster "atlas.k8s.local", the overlay is ""`}},
+		{"no cluster", func(c *Config) { c.Cluster = "" }, []string{"no cluster name", `verified for cluster "atlas.k8s.local", but the mesh belongs to ""`}},
 		{"a cluster name that leaves no room for records", func(c *Config) {
 			c.Cluster = strings.Repeat("c", maxCluster+1)
 			c.Verifier.Identity.Cluster = c.Cluster
@@ -45,7 +45,7 @@ func TestNewRefusesWithEveryFault(t *testing.T) {
 		{"the same in IPv6", func(c *Config) { c.Bind = netip.MustParseAddrPort("[::]:7946") }, []string{"other nodes cannot reach ::"}},
 		{"an unspecified address to advertise", func(c *Config) { c.Advertise = netip.MustParseAddrPort("0.0.0.0:1") }, []string{"other nodes cannot reach 0.0.0.0"}},
 		{"another cluster's verifier", func(c *Config) { c.Verifier.Identity.Cluster = "other.k8s.local" }, []string{`cluster "other.k8s.local"`}},
-		{"nothing at all", func(c *Config) { *c = Config{} }, []string{"no cluster name", "no node name", "no keyring", "no certificate authority", "no names"}},
+		{"nothing at all", func(c *Config) { *c = Config{} }, []string{"no cluster name", "no node name", "no keyring", "no certificate authority", "no record names"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cfg := loopback(t, ca, "127.0.0.1", "cp-0")

@@ -76,7 +76,7 @@ func (l *dropCounter) counts() map[string]uint64 {
 // drop counts a refusal, and logs each reason at most once per upstream.RepeatInterval.
 func (o *Overlay) drop(reason, detail string) {
 	if sum, shouldLog := o.drops.add(reason, time.Now()); shouldLog {
-		o.log.Warn("gossip refused", "reason", reason, "detail", detail, "so far", sum)
+		o.log.Warn("gossip message rejected", "reason", reason, "detail", detail, "so far", sum)
 	}
 }
 

@@ -67,9 +67,9 @@ func parseKeys(path string, content []byte) ([][]byte, error) {
 	case len(errs) > 0:
 		return nil, errors.Join(errs...)
 	case len(keys) == 0:
-		return nil, fmt.Errorf("keyring %q holds no key; write base64 of 32 random bytes on a line of its own", path)
+		return nil, fmt.Errorf("keyring %q has no key; add a line with 32 random bytes in base64", path)
 	case len(keys) > maxKeys:
-		return nil, fmt.Errorf("keyring %q holds %d keys; at most %d", path, len(keys), maxKeys)
+		return nil, fmt.Errorf("keyring %q has %d keys; at most %d", path, len(keys), maxKeys)
 	}
 	return keys, nil
 }
@@ -87,7 +87,7 @@ func (k *keyring) reload(log *slog.Logger) {
 	}
 	if err != nil {
 		if err.Error() != k.fault {
-			log.Error("keyring not usable; the keys in use stay", "error", err)
+			log.Error("keyring is unusable; keeping the current keys", "error", err)
 		}
 		k.fault = err.Error()
 		return
@@ -98,7 +98,7 @@ func (k *keyring) reload(log *slog.Logger) {
 	if changed {
 		before := k.ring.GetPrimaryKey()
 		if err := k.use(keys); err != nil {
-			log.Error("keyring not usable; the keys in use stay", "error", err)
+			log.Error("keyring is unusable; keeping the current keys", "error", err)
 			k.fault = err.Error()
 			return
 		}

@@ -146,14 +146,14 @@ func TestAKeyFileThatGoesBadLeavesTheKeysInUse(t *testing.T) {
 		wantKeys []string
 	}{
 		{"nothing happened", func() error { return nil }, "", old},
-		{"it was emptied", write("", 0o600), "not usable", old},
-		{"it holds noise now", write("noise", 0o600), "not usable", old},
-		{"it is gone", func() error { return os.Remove(path) }, "not usable", old},
-		{"it is back but open to all", write(key2+"\n", 0o644), "not usable", old},
+		{"it was emptied", write("", 0o600), "is unusable", old},
+		{"it holds noise now", write("noise", 0o600), "is unusable", old},
+		{"it is gone", func() error { return os.Remove(path) }, "is unusable", old},
+		{"it is back but open to all", write(key2+"\n", 0o644), "is unusable", old},
 		{"it is back as it was", write(key1+"\n"+key2+"\n", 0o600), "usable again", old},
 		{"the keys trade places", write(key2+"\n"+key1+"\n", 0o600), "keyring changed", []string{key(2, 32), key(1, 32)}},
 		{"another comment", write("#\n"+key2+"\n"+key1+"\n", 0o600), "keyring changed", []string{key(2, 32), key(1, 32)}},
-		{"it goes bad once more", write("noise", 0o600), "not usable", []string{key(2, 32), key(1, 32)}},
+		{"it goes bad once more", write("noise", 0o600), "is unusable", []string{key(2, 32), key(1, 32)}},
 		{"and recovers with another key", write(key3+"\n", 0o600), "keyring changed", []string{key(3, 16)}},
 	} {
 		if err := step.do(); err != nil {

@@ -40,7 +40,7 @@ func TestRefusalsAreToldOnceAMinuteAndCountedAlways(t *testing.T) {
 			}
 			time.Sleep(upstream.RepeatInterval)
 		}
-		if got := strings.Count(out.String(), "gossip refused"); got != 3 {
+		if got := strings.Count(out.String(), "gossip message rejected"); got != 3 {
 			t.Errorf("told %d times in three minutes, want 3", got)
 		}
 		if !strings.Contains(out.String(), `"so far"=101`) {

@@ -24,7 +24,7 @@ const (
 
 // ErrStale is returned for a record that is not newer than the one held: sign it again with a clock from
 // [record.Clock.Next] of that one.
-var ErrStale = errors.New("a later statement of this node is already out")
+var ErrStale = errors.New("this node has already published a newer record")
 
 // An Overlay is one node of the overlay. Its methods are safe for concurrent use.
 type Overlay struct {
@@ -76,7 +76,7 @@ func New(cfg Config) (*Overlay, error) {
 // Upstream does not wait for its last probe, which may outlive Run by up to 1.4 s without any effect.
 func (o *Overlay) Run(ctx context.Context) error {
 	if o.ran.Swap(true) {
-		return errors.New("gossip: an overlay runs once; make a new one")
+		return errors.New("gossip: already started")
 	}
 	if o.cfg.Transport == nil {
 		if err := upstream.TryBind(ctx, o.cfg.Bind); err != nil {
@@ -139,7 +139,7 @@ func (o *Overlay) leave(ml *hashicorp.Memberlist) {
 	alone := len(o.others()) == 0
 	if err := ml.Leave(time.Until(deadline)); err != nil {
 		// Some members know, and the rest learn it from them or by their own probes.
-		o.log.Debug("leave cut short", "error", err)
+		o.log.Debug("leaving the mesh was interrupted", "error", err)
 	}
 	for !alone && o.queue.NumQueued() > 0 && time.Now().Before(deadline) {
 		time.Sleep(gossipInterval)

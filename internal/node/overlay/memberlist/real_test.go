@@ -123,7 +123,7 @@ func TestRunFailsAtOnce(t *testing.T) {
 	})
 	untilReal(t, "the first node listens", func() bool { return len(holder.Members()) > 0 })
 
-	if err := holder.Run(ctx); err == nil || !strings.Contains(err.Error(), "runs once") {
+	if err := holder.Run(ctx); err == nil || !strings.Contains(err.Error(), "already started") {
 		t.Errorf("a second Run: got error %v", err)
 	}
 	cfg := loopback(t, ca, "127.0.0.1", "cp-1")

@@ -68,7 +68,7 @@ func (o *Overlay) querySeeds(ctx context.Context) ([]netip.AddrPort, error) {
 		return seeds, fmt.Errorf("find seeds: %w", err)
 	}
 	if len(seeds) == 0 {
-		return nil, errors.New("find seeds: none named")
+		return nil, errors.New("find seeds: none configured")
 	}
 	return seeds, nil
 }
@@ -115,9 +115,9 @@ func (o *Overlay) logJoin(before string, err error) string {
 	log := o.log.With("from", before, "to", now, "alive", o.alive.Load())
 	switch now {
 	case "alone":
-		log.Warn("no seed joined; trying on", "error", err)
+		log.Warn("no seed joined; retrying", "error", err)
 	case "incomplete":
-		log.Info("some seeds not joined; trying on", "error", err)
+		log.Info("some seeds not joined; retrying", "error", err)
 	default:
 		log.Info("all seeds joined")
 	}

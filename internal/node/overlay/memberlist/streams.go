@@ -23,7 +23,7 @@ const (
 	streamsAtAll       = 64
 )
 
-var errStreamTooLong = errors.New("stream is longer than any state")
+var errStreamTooLong = errors.New("stream exceeds the size limit")
 
 // boundedTransport is the network with bounded streams.
 type boundedTransport struct {

@@ -1,0 +1,7 @@
+//go:build !unix
+
+package daemon
+
+import "io"
+
+func terminalWidth(io.Writer) int { return 0 }
