@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/manifest"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 type createOptions struct {
@@ -33,18 +34,18 @@ type createOptions struct {
 func NewCreate(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create cluster",
-		Short: "Make the spec of a new cluster without DNS and gossip",
+		Short: "Create the spec of a new cluster in DNS mode None",
 	}
 	var o createOptions
 	sub := &cobra.Command{
 		Use:   "cluster NAME --cloud CLOUD --zones ZONES --kubernetes-version VERSION",
-		Short: "Make the spec of a new cluster",
-		Long: `Create writes a Cluster and its InstanceGroups to the state store: DNS type None,
-which takes any name, also one in .k8s.local. Without --yes it prints the manifest
-and writes nothing. kOps builds the cluster (kops update cluster --yes). What a
-cloud wants beside the flags here is given with --set.
+		Short: "Create the spec of a new cluster",
+		Long: `Create writes a Cluster and its InstanceGroups to the state store. The cluster
+has DNS mode None, which allows any name, including one in .k8s.local. Gossip is
+refused, because kOps 1.37 does not support it.
 
-A cluster that gossips is refused: kOps 1.37 has none.
+Without --yes, the command only prints the manifest. Use --set for fields that
+have no flag. To build the cluster afterwards, run kops update cluster --yes.
 
 ` + console.ExitCodes,
 		Example: "  muster create cluster atlas.k8s.local --cloud aws --zones us-east-1a,us-east-1b --kubernetes-version 1.34.2",
@@ -58,20 +59,20 @@ A cluster that gossips is refused: kOps 1.37 has none.
 	o.AddTo(sub)
 	f := sub.Flags()
 	f.StringVar(&o.cloud, "cloud", "", "`cloud`: aws, azure, digitalocean, gce, hetzner, linode, metal, openstack or scaleway")
-	f.StringSliceVar(&o.Zones, "zones", nil, "`zones` of one region, each with a subnet")
-	f.StringVar(&o.KubernetesVersion, "kubernetes-version", "", "`version` of kubernetes")
-	f.IntVar(&o.ControlPlaneCount, "control-plane-count", 1, "control-plane `nodes`: 1, 3, 5 or 7")
-	f.IntVar(&o.NodeCount, "node-count", 2, "`workers`")
+	f.StringSliceVar(&o.Zones, "zones", nil, "`zones` in one region; each gets a subnet")
+	f.StringVar(&o.KubernetesVersion, "kubernetes-version", "", "Kubernetes `version`")
+	f.IntVar(&o.ControlPlaneCount, "control-plane-count", 1, "number of control-plane `nodes`: 1, 3, 5 or 7")
+	f.IntVar(&o.NodeCount, "node-count", 2, "number of `workers`")
 	f.StringVar(&o.ControlPlaneSize, "control-plane-size", "", "machine `type` of the control plane (default: kOps's choice)")
 	f.StringVar(&o.NodeSize, "node-size", "", "machine `type` of the workers (default: kOps's choice)")
 	f.StringVar(&o.Image, "image", "", "`image` of all nodes (default: kOps's choice)")
-	f.StringVar(&o.network, "network-cidr", "", "the cluster's own `network` (default 172.20.0.0/16, where the cloud has one)")
-	f.StringSliceVar(&o.access, "admin-access", nil, "`networks` that may reach the API and SSH (default: all)")
-	f.StringVar(&o.loadBalancer, "api-loadbalancer-type", "public", "`public` or internal")
-	f.StringVar(&o.Project, "project", "", "`project` on gce")
-	f.StringVar(&o.dns, "dns", "none", "`none`; the other values of kOps are refused")
-	f.StringArrayVar(&o.set, "set", nil, "`PATH=VALUE`: set this field of the Cluster; once for each")
-	f.BoolVar(&o.yes, "yes", false, "write it")
+	f.StringVar(&o.network, "network-cidr", "", "the cluster's `network` (default 172.20.0.0/16, on clouds that need one)")
+	f.StringSliceVar(&o.access, "admin-access", nil, "`networks` that are allowed to reach the API and SSH (default: all)")
+	f.StringVar(&o.loadBalancer, "api-loadbalancer-type", "public", "`type` of the API load balancer: public or internal")
+	f.StringVar(&o.Project, "project", "", "GCE `project`")
+	f.StringVar(&o.dns, "dns", "none", "DNS `mode`; only none is supported")
+	f.StringArrayVar(&o.set, "set", nil, "set a field of the Cluster, as `PATH=VALUE`; repeatable")
+	f.BoolVar(&o.yes, "yes", false, "write the spec to the state store")
 	cmd.AddCommand(sub)
 	return cmd
 }
@@ -83,9 +84,9 @@ func (o createOptions) config(base string) (manifest.Config, error) {
 	switch dns := strings.ToLower(o.dns); {
 	case dns == "none" || dns == "":
 	case dns == "gossip" || (dns == "public" || dns == "private") && cluster.IsGossipName(o.Flags.Name):
-		return c, console.Refusef("--dns %s makes %q a gossip cluster, which kOps %s refuses; leave --dns out: a cluster without DNS may have any name, .k8s.local too", o.dns, o.Flags.Name, cluster.Deadline().Refused)
+		return c, console.Refusef("--dns %s would make %q a gossip cluster, which kOps %s does not support; omit --dns: in DNS mode None a cluster can have any name, including one in .k8s.local", o.dns, o.Flags.Name, cluster.Deadline().Refused)
 	case dns == "public" || dns == "private":
-		return c, console.Usagef("--dns %s: muster makes clusters without DNS only; leave --dns out, or make this one with kops create cluster", o.dns)
+		return c, console.Usagef("--dns %s: muster creates clusters only in DNS mode None; omit --dns, or use kops create cluster", o.dns)
 	default:
 		return c, console.Usagef("--dns %q; want none", o.dns)
 	}
@@ -100,14 +101,14 @@ func (o createOptions) config(base string) (manifest.Config, error) {
 	if o.network != "" {
 		network, err := netip.ParsePrefix(o.network)
 		if err != nil {
-			return c, console.Usagef("--network-cidr %q is no CIDR; write it as 172.20.0.0/16", o.network)
+			return c, console.Usagef("--network-cidr %q is not a CIDR such as 172.20.0.0/16", o.network)
 		}
 		c.Network = network
 	}
 	for _, text := range o.access {
 		p, err := netip.ParsePrefix(text)
 		if err != nil || p != p.Masked() {
-			return c, console.Usagef("--admin-access %q is no CIDR; write it as 192.0.2.0/24", text)
+			return c, console.Usagef("--admin-access %q is not a CIDR such as 192.0.2.0/24", text)
 		}
 		c.Access = append(c.Access, p)
 	}
@@ -143,7 +144,7 @@ func runCreate(ctx context.Context, s console.Streams, o createOptions) error {
 	}
 	switch _, err := store.Read(ctx, st, o.Flags.Name); {
 	case err == nil:
-		return console.Usagef("%s: there is a cluster %q already; change it with muster edit", st.URL(), o.Flags.Name)
+		return console.Usagef("%s: cluster %q already exists; to change it, use muster edit", st.URL(), o.Flags.Name)
 	case !errors.Is(err, store.ErrNotFound):
 		return err
 	}
@@ -160,13 +161,13 @@ func runCreate(ctx context.Context, s console.Streams, o createOptions) error {
 	}
 	if !o.yes {
 		_, err := s.Out.Write(p.Now.Manifest())
-		fmt.Fprintln(s.Err, "nothing written; repeat with --yes to write it")
+		fmt.Fprintln(s.Err, "nothing was written; to write this spec, add --yes")
 		return err
 	}
 	if err := store.WriteAll(ctx, st, p.Writes); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Out, "wrote %s: 1 cluster, %d instance groups\n", store.Where(st, o.Flags.Name), len(m.Groups))
+	fmt.Fprintf(s.Out, "wrote %s: 1 cluster, %s\n", store.Where(st, o.Flags.Name), words.Count(len(m.Groups), "instance group"))
 	fmt.Fprintf(s.Out, "next: kops update cluster --name %s --state %s --yes\n", o.Flags.Name, console.Quote(st.URL()))
 	return nil
 }
@@ -192,7 +193,7 @@ func proposeNew(ctx context.Context, st store.Store, name string, spec []byte, g
 		p.Writes = append(p.Writes, store.Write{Old: old, Data: g.Data})
 	}
 	if len(left) > 0 {
-		return p, console.Usagef("%s: is left from a cluster without a spec; remove it, or take another name", store.Where(st, left[0].Key))
+		return p, console.Usagef("%s: this instance group is left over from a cluster that has no spec; remove it, or choose another cluster name", store.Where(st, left[0].Key))
 	}
 	p.Writes = append(p.Writes, store.Write{Old: store.Object{Key: config.Key}, Data: spec})
 	return p, nil

@@ -19,15 +19,15 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
-const editLong = `The text opens in $KUBE_EDITOR or $EDITOR. What you save is checked, shown as a
-diff, and written after --yes or a y on the terminal, over the version that was
-read: if somebody else was faster nothing is written. A text that is not written
-stays in a file, and the error says where.
+const editLong = `The object opens in $KUBE_EDITOR or $EDITOR. Muster validates what you save,
+shows a diff, and writes it if you confirm or pass --yes. If the object has
+changed in the state store meanwhile, nothing is written. Edits that were not
+written are saved in a file, whose path is printed.
 
---set changes single fields without an editor and no other byte:
-  --set spec.topology.dns.type=None       a value
-  --set spec.api.loadBalancer.class-      gone
-  --set 'spec.subnets[+]={name: c}'       one more
+--set changes single fields without an editor, and leaves the rest unchanged:
+  --set spec.topology.dns.type=None       set a value
+  --set spec.api.loadBalancer.class-      remove a field
+  --set 'spec.subnets[+]={name: c}'       append to a list
 
 `
 
@@ -36,7 +36,7 @@ func NewEdit(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "edit cluster|instancegroup",
 		Short: "Edit a cluster's spec or an instance group in its state store",
-		Long:  "Edit changes an object of kOps's state store.\n\n" + editLong + console.ExitCodes,
+		Long:  "Edit changes an object in kOps's state store.\n\n" + editLong + console.ExitCodes,
 	}
 	cmd.AddCommand(newEditCluster(s), newEditGroup(s))
 	return cmd
@@ -50,8 +50,8 @@ type editOptions struct {
 
 func (o *editOptions) addTo(cmd *cobra.Command) {
 	o.Flags.AddTo(cmd)
-	cmd.Flags().StringArrayVar(&o.set, "set", nil, "`PATH=VALUE` or PATH-: change this field, in place of an editor; once for each")
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "write it without asking")
+	cmd.Flags().StringArrayVar(&o.set, "set", nil, "set a field with `PATH=VALUE`, or remove it with PATH-, instead of opening an editor; repeatable")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "write the change without asking")
 }
 
 func newEditCluster(s console.Streams) *cobra.Command {
@@ -82,7 +82,7 @@ func newEditGroup(s console.Streams) *cobra.Command {
 		Example: "  muster edit ig nodes-us-east-1a --name atlas.k8s.local --set spec.maxSize=6",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return console.CommandLinef(cmd, "%s takes the name of one group", cmd.CommandPath())
+				return console.CommandLinef(cmd, "%s takes the name of one instance group", cmd.CommandPath())
 			}
 			if err := o.RequireName(); err != nil {
 				return err
@@ -152,7 +152,7 @@ func parseChanges(set []string) ([]spec.Change, error) {
 			return nil, console.Usagef("--set: %w", err)
 		}
 		if secretField.MatchString(text) && !c.Removes() {
-			return nil, console.Usagef("--set %s: a password on a command line is read by others; set it in an editor", c.Path())
+			return nil, console.Usagef("--set %s: other users can read a secret on the command line; set it in an editor instead", c.Path())
 		}
 		changes = append(changes, c)
 	}
@@ -168,12 +168,12 @@ func keepDraft(ctx context.Context, s console.Streams, file string, do func() (s
 	case file == "":
 		return err
 	case ctx.Err() != nil:
-		fmt.Fprintf(s.Err, "your text is in %s\n", file)
+		fmt.Fprintf(s.Err, "your edits are saved in %s\n", file)
 		return err
 	case err != nil:
-		return fmt.Errorf("%w; your text is in %s", err, file)
+		return fmt.Errorf("%w; your edits are saved in %s", err, file)
 	case !settled:
-		fmt.Fprintf(s.Err, "your text is in %s\n", file)
+		fmt.Fprintf(s.Err, "your edits are saved in %s\n", file)
 		return nil
 	}
 	return os.Remove(file)
@@ -217,7 +217,7 @@ func editText(ctx context.Context, s console.Streams, o store.Object) (data []by
 		return nil, f.Name(), err
 	}
 	if data, err = plaintext.Decode(data); err != nil {
-		return nil, "", keepDraft(ctx, s, f.Name(), func() (bool, error) { return false, console.Usagef("what the editor saved: %w", err) })
+		return nil, "", keepDraft(ctx, s, f.Name(), func() (bool, error) { return false, console.Usagef("read the edited file: %w", err) })
 	}
 	return data, f.Name(), nil
 }

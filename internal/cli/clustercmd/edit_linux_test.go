@@ -62,7 +62,7 @@ func TestAnInterruptLosesNoTextOfAnEditor(t *testing.T) {
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("the edit ended with %v; want that it was interrupted", err)
 	}
-	_, file, _ := strings.Cut(strings.TrimSpace(errs.String()), "your text is in ")
+	_, file, _ := strings.Cut(strings.TrimSpace(errs.String()), "your edits are saved in ")
 	text, err := os.ReadFile(file)
 	if err != nil || string(text) != spec+"# typed later\n" {
 		t.Errorf("it says %q; the file holds %q, %v; want the text to its last line", errs.String(), text, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // NewExport returns muster export.
@@ -18,7 +19,7 @@ func NewExport(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export cluster",
 		Short: "Write a cluster's manifest to a file",
-		Long:  "Export writes what the state store holds of a cluster as one manifest.\n\n" + console.ExitCodes,
+		Long:  "Export writes a cluster's objects in the state store as one manifest.\n\n" + console.ExitCodes,
 	}
 	var f statestore.Flags
 	var out string
@@ -37,7 +38,7 @@ func NewExport(s console.Streams) *cobra.Command {
 		},
 	}
 	f.AddTo(sub)
-	sub.Flags().StringVar(&out, "out", "", "`file` to write; one that exists is left alone (default, and -: standard output)")
+	sub.Flags().StringVar(&out, "out", "", "`file` to create, or - for standard output; an existing file is not overwritten (default: standard output)")
 	cmd.AddCommand(sub)
 	return cmd
 }
@@ -59,7 +60,7 @@ func exportCluster(ctx context.Context, s console.Streams, f statestore.Flags, o
 	// A spec may hold an overlay's password.
 	file, err := os.OpenFile(out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return console.Usagef("%s exists; give another --out", out)
+		return console.Usagef("%s already exists; pass another --out", out)
 	}
 	if err != nil {
 		return console.Usagef("cannot write the manifest: %w", err)
@@ -68,6 +69,6 @@ func exportCluster(ctx context.Context, s console.Streams, f statestore.Flags, o
 	if err = errors.Join(err, file.Close()); err != nil {
 		return errors.Join(fmt.Errorf("write %s: %w", out, err), os.Remove(out))
 	}
-	fmt.Fprintf(s.Err, "wrote %s: 1 cluster, %d instance groups\n", out, len(c.Groups))
+	fmt.Fprintf(s.Err, "wrote %s: 1 cluster, %s\n", out, words.Count(len(c.Groups), "instance group"))
 	return nil
 }

@@ -25,7 +25,7 @@ func NewGet(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get clusters|instancegroups",
 		Short: "Show clusters and instance groups of a state store",
-		Long:  "Get reads kOps's state store and shows what is there. It changes nothing.\n\n" + console.ExitCodes,
+		Long:  "Get shows the objects in kOps's state store. It changes nothing.\n\n" + console.ExitCodes,
 	}
 	cmd.AddCommand(newGetClusters(s), newGetGroups(s))
 	return cmd
@@ -62,7 +62,7 @@ func newGetClusters(s console.Streams) *cobra.Command {
 var getOutputs = []string{"table", "wide", "yaml", "json"}
 
 func addOutput(cmd *cobra.Command, output *string) {
-	cmd.Flags().StringVarP(output, "output", "o", "table", "`form`: table, wide, yaml (as it stands in the store) or json")
+	cmd.Flags().StringVarP(output, "output", "o", "table", "output `format`: table, wide, yaml (exactly as stored) or json")
 }
 
 func getClusters(ctx context.Context, s console.Streams, f statestore.Flags, output string) error {
@@ -92,9 +92,9 @@ func getClusters(ctx context.Context, s console.Streams, f statestore.Flags, out
 	case "json":
 		return errors.Join(writeJSONObjects(s.Out, st, objects, f.Name != ""), bad)
 	}
-	header := []string{"NAME", "CLOUD", "ZONES", "KOPS", "TOPOLOGY"}
+	header := []string{"NAME", "CLOUD", "ZONES", "KOPS", "DNS MODE"}
 	if output == "wide" {
-		header = append(header, "KUBERNETES", "LOAD BALANCER", "CONTROL PLANE", "NODES", "READY FOR "+cluster.Deadline().Refused.String(), "REPLACES", "MINUTES", "IN THE WAY")
+		header = append(header, "KUBERNETES", "LOAD BALANCER", "CONTROL PLANE", "NODES", "READY FOR "+cluster.Deadline().Refused.String(), "REPLACES", "TIME", "BLOCKER")
 		outlooks, err := outlooksOf(ctx, st, f.Name)
 		if err != nil {
 			return err
@@ -119,7 +119,7 @@ func outlooksOf(ctx context.Context, st store.Store, name string) (map[string]in
 
 func outlookCells(r inventory.Row) []string {
 	if r.Standing == inventory.Unknown {
-		r.InTheWay = "nothing in the spec"
+		r.InTheWay = "none in the spec"
 	}
 	replaced, minutes := r.Cost.Figures()
 	return []string{r.ReadyWord(), replaced, minutes, console.Cell(r.InTheWay)}
@@ -168,7 +168,7 @@ func clusterRow(c *store.Cluster, parsed *cluster.Cluster) []string {
 		balancer = strings.TrimSpace(string(lb.Class) + " " + string(lb.Type))
 	}
 	return []string{
-		c.Name, string(parsed.Cloud), strings.Join(zones, ","), console.OrNotSet(c.KopsVersion), topologyOf(c, parsed),
+		c.Name, string(parsed.Cloud), strings.Join(zones, ","), console.OrNotSet(c.KopsVersion), dnsModeName(topologyOf(c, parsed)),
 		parsed.KubernetesVersion, balancer, minSize(parsed, cluster.RoleControlPlane), minSize(parsed, cluster.RoleNode),
 	}
 }
@@ -195,6 +195,11 @@ func topologyOf(c *store.Cluster, parsed *cluster.Cluster) string {
 	return fmt.Sprintf("%s or %s", was, is)
 }
 
+// dnsModeName spells a DNS mode, or the alternatives that topologyOf returns, as kOps does.
+func dnsModeName[T ~string](mode T) string {
+	return strings.ReplaceAll(string(mode), string(cluster.None), "None")
+}
+
 func newGetGroups(s console.Streams) *cobra.Command {
 	var f statestore.Flags
 	var output string
@@ -205,7 +210,7 @@ func newGetGroups(s console.Streams) *cobra.Command {
 		Example: "  muster get ig --name atlas.k8s.local --state s3://kops-state",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return console.CommandLinef(cmd, "%s takes one group, not %d", cmd.CommandPath(), len(args))
+				return console.CommandLinef(cmd, "%s takes one instance group, not %d", cmd.CommandPath(), len(args))
 			}
 			if err := errors.Join(console.CheckOutput(output, getOutputs...), f.RequireName()); err != nil {
 				return console.FirstError(err)

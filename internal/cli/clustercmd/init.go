@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 type initOptions struct {
@@ -35,24 +36,28 @@ type initOptions struct {
 func NewInit(s console.Streams) *cobra.Command {
 	var o initOptions
 	cmd := &cobra.Command{
-		Use:   "init --name CLUSTER --control-plane NODE=ADDRESS... | --add NODE=ADDRESS",
-		Short: "Make a cluster's CA, keyring and control-plane configurations",
-		Long: `Init prepares discovery for a cluster that kOps did not make: kubeadm, metal,
-anything. It writes a directory:
+		Use:   "init --name CLUSTER --control-plane NODE=ADDRESS...",
+		Short: "Set up Muster for a cluster that kOps did not create",
+		Long: `Init lets nodes find the API without DNS in a cluster that kOps did not create,
+such as one on kubeadm or bare metal. It writes these files to --out:
 
-  ca.crt ca.key        the cluster's Muster CA; keep ca.key safe
-  nodes/NODE/          one for each control-plane node: node.yaml, the node's identity,
-                       the CA, and the overlay's keyring. Copy it to the node as it
-                       is, as /etc/muster; paths in it are relative
+  ca.crt, ca.key   the cluster's Muster CA; keep ca.key secret
+  nodes/NODE/      each control-plane node's node.yaml, certificate, CA and
+                   gossip keyring; copy it to the node as /etc/muster
 
-Then, on each control-plane node:   muster-peer --config /etc/muster/node.yaml
-And for each worker, on any of them: muster token create --dir /etc/muster --node WORKER
+Then start the daemon on each control-plane node, and create each worker's
+configuration on any of them:
 
-With --add it makes the directory of one more control-plane node, or of one that takes
-an old one's place, by the CA's key in --out. That may be /etc/muster on any of them.
+  muster-peer --config /etc/muster/node.yaml
+  muster token create --dir /etc/muster --node WORKER
+
+To add or replace a control-plane node, use --add. It needs the CA's key, so set
+--out to the directory that init wrote, or to /etc/muster on a control-plane
+node.
 
 ` + console.ExitCodes,
-		Example: "  muster init --name home.example --control-plane cp-1=10.0.0.1 --control-plane cp-2=10.0.0.2 --out muster\n" +
+		Example: "  muster init --name home.example --out muster \\\n" +
+			"    --control-plane cp-1=10.0.0.1 --control-plane cp-2=10.0.0.2\n" +
 			"  muster init --add cp-3=10.0.0.3 --out muster",
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -60,7 +65,7 @@ an old one's place, by the CA's key in --out. That may be /etc/muster on any of 
 				return runInit(s, o)
 			}
 			if len(o.controlPlane) > 0 {
-				return console.Usagef("--control-plane makes a cluster and --add extends one; give one of them")
+				return console.Usagef("--control-plane creates a cluster, and --add extends one; pass only one of them")
 			}
 			if !cmd.Flags().Changed("name") {
 				o.name = "" // the directory has it
@@ -69,13 +74,13 @@ an old one's place, by the CA's key in --out. That may be /etc/muster on any of 
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.name, "name", os.Getenv("KOPS_CLUSTER_NAME"), "`cluster` name; the API is found as api.internal.CLUSTER")
-	f.StringSliceVar(&o.controlPlane, "control-plane", nil, "`NODE=ADDRESS` of a control-plane node; once for each")
+	f.StringVar(&o.name, "name", os.Getenv("KOPS_CLUSTER_NAME"), "`cluster` name; nodes resolve the API as api.internal.CLUSTER")
+	f.StringSliceVar(&o.controlPlane, "control-plane", nil, "`NODE=ADDRESS` of a control-plane node; repeatable")
 	f.StringSliceVar(&o.add, "add", nil, "`NODE=ADDRESS` of a control-plane node to add to the cluster whose CA is in --out")
-	f.StringVar(&o.out, "out", "muster", "`directory` to make, or with --add the one that has the CA's key")
+	f.StringVar(&o.out, "out", "muster", "`directory` to create; with --add, the directory that has ca.key")
 	f.Uint16Var(&o.apiPort, "api-port", 6443, "port of the API servers")
 	f.StringVar(&o.apiCA, "api-ca", "", "`file` on the nodes with the CA of the API servers' certificates, such as /etc/kubernetes/pki/ca.crt (default: the Muster CA)")
-	f.StringVar(&o.apiName, "api-server-name", "", "`name` that the API servers' certificates carry; kubeadm's carry kubernetes (default: api.internal.CLUSTER)")
+	f.StringVar(&o.apiName, "api-server-name", "", "a `name` in the API servers' certificates, such as kubernetes with kubeadm (default: api.internal.CLUSTER)")
 	f.StringVar(&o.hosts, "hosts", "/etc/hosts", "hosts `file` on the nodes")
 	return cmd
 }
@@ -105,14 +110,14 @@ func (c clusterFile) addrs(port uint16) (addrs []netip.AddrPort) {
 func (o initOptions) cluster() (clusterFile, error) {
 	c := clusterFile{Cluster: o.name, APIPort: o.apiPort, APICA: o.apiCA, APIName: o.apiName, Hosts: o.hosts}
 	if o.name == "" {
-		return c, console.Usagef("no cluster name; give --name")
+		return c, console.Usagef("no cluster name; pass --name")
 	}
 	// A cluster's name is a name in DNS, as a node's is.
 	if enrol.CheckNodeName(o.name) != nil {
 		return c, console.Usagef("--name %q is not a DNS name in lower case", o.name)
 	}
 	if len(o.controlPlane) == 0 {
-		return c, console.Usagef("no control-plane node; give --control-plane NODE=ADDRESS at least once")
+		return c, console.Usagef("no control-plane node; pass --control-plane NODE=ADDRESS at least once")
 	}
 	var err error
 	c.ControlPlane, err = parseNodes("--control-plane", o.controlPlane)
@@ -128,7 +133,7 @@ func parseNodes(flag string, values []string) (nodes []controlPlaneRow, err erro
 		}
 		addr, err := netip.ParseAddr(text)
 		if err != nil || addr.IsUnspecified() || addr.IsMulticast() || addr.Zone() != "" {
-			return nil, console.Usagef("%s %q: %q is not an address that a node can have", flag, row, text)
+			return nil, console.Usagef("%s %q: %q is not a valid node address", flag, row, text)
 		}
 		if err := enrol.CheckNodeName(name); err != nil {
 			return nil, console.Usagef("%s %q: %w", flag, row, err)
@@ -151,7 +156,7 @@ func runInit(s console.Streams, o initOptions) error {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(out, "ca.key")); err == nil {
-		return console.Usagef("%s holds a cluster's CA already; another --out, or remove it if no node uses it", out)
+		return console.Usagef("%s already has a cluster's CA; pass another --out, or remove the directory if no node uses that CA", out)
 	}
 	var nodes []enrol.ControlPlaneNode
 	for _, n := range c.ControlPlane {
@@ -164,13 +169,13 @@ func runInit(s console.Streams, o initOptions) error {
 	if _, err := rand.Read(key); err != nil {
 		return err
 	}
-	keyring := []byte("# muster overlay keys; the first is used to send\n" + base64.StdEncoding.EncodeToString(key) + "\n")
+	keyring := []byte("# Muster's gossip keys. The first key encrypts outgoing messages.\n" + base64.StdEncoding.EncodeToString(key) + "\n")
 	for _, n := range c.ControlPlane {
 		if err := c.writeNode(out, n, keyring); err != nil {
 			return err
 		}
 	}
-	fmt.Fprintf(s.Out, "%s: CA, overlay keyring and %s in %s\n", c.Cluster, console.Count(len(nodes), "control-plane configuration", "control-plane configurations"), out)
+	fmt.Fprintf(s.Out, "%s: wrote the CA, the gossip keyring and %s to %s\n", c.Cluster, words.Count(len(nodes), "control-plane configuration"), out)
 	first := filepath.Join("nodes", c.ControlPlane[0].Node)
 	fmt.Fprint(s.Out, console.Next("muster-peer --config "+console.Quote(filepath.Join(out, first, "node.yaml")), "muster token create --dir "+console.Quote(filepath.Join(o.out, first))+" --node WORKER"))
 	return nil

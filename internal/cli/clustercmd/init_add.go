@@ -29,7 +29,7 @@ func runAdd(s console.Streams, o initOptions) error {
 		return err
 	}
 	if o.name != "" && o.name != c.Cluster {
-		return console.Usagef("--name %s: the CA in %s is that of %s", o.name, out, c.Cluster)
+		return console.Usagef("--name %s: the CA in %s belongs to %s", o.name, out, c.Cluster)
 	}
 	added, err := parseNodes("--add", o.add)
 	if err != nil {
@@ -37,11 +37,11 @@ func runAdd(s console.Streams, o initOptions) error {
 	}
 	for _, n := range added {
 		if _, err := os.Lstat(filepath.Join(out, "nodes", n.Node)); err == nil {
-			return console.Usagef("%s exists; move it away if %s is to get a new identity", filepath.Join(out, "nodes", n.Node), n.Node)
+			return console.Usagef("%s already exists; to issue a new certificate for %s, remove it first", filepath.Join(out, "nodes", n.Node), n.Node)
 		}
 		taken := func(r controlPlaneRow) bool { return r.Addr == n.Addr && r.Node != n.Node }
 		if i := slices.IndexFunc(c.ControlPlane, taken); i >= 0 {
-			return console.Usagef("--add %s=%s: that address is %s's", n.Node, n.Addr, c.ControlPlane[i].Node)
+			return console.Usagef("--add %s=%s: that address belongs to %s", n.Node, n.Addr, c.ControlPlane[i].Node)
 		}
 	}
 	ca, err := enrol.LoadCA(filepath.Join(out, "ca.crt"), filepath.Join(out, "ca.key"), c.Cluster)
@@ -72,7 +72,7 @@ func runAdd(s console.Streams, o initOptions) error {
 				return err
 			}
 		}
-		fmt.Fprintf(s.Out, "%s: %s in %s; copy it to the node as /etc/muster\n", c.Cluster, n.Node, dir)
+		fmt.Fprintf(s.Out, "%s: wrote the configuration of %s to %s; copy it to the node as /etc/muster\n", c.Cluster, n.Node, dir)
 	}
 	// Where tokens are made, workers are to hear of the node, too.
 	for _, dir := range append(memberDirs(out), out) {
@@ -83,7 +83,7 @@ func runAdd(s console.Streams, o initOptions) error {
 			}
 		}
 	}
-	_, err = fmt.Fprintf(s.Out, "next: copy %s to the other control-plane nodes, which make tokens by it\n", filepath.Join(out, "nodes", added[0].Node, "cluster.yaml"))
+	_, err = fmt.Fprintf(s.Out, "next: copy %s to the other control-plane nodes, so that new workers' configurations include the new node\n", filepath.Join(out, "nodes", added[0].Node, "cluster.yaml"))
 	return err
 }
 
@@ -103,14 +103,14 @@ func revocationsIn(dirs []string) (all []enrol.Refusal, err error) {
 // memberDir returns a control-plane node's directory in or at out.
 func memberDir(out string) (string, error) {
 	if _, err := os.Stat(filepath.Join(out, "ca.key")); err != nil {
-		return "", console.Usagef("no CA's key in %s; give --out the directory that muster init made, or /etc/muster on a control-plane node", out)
+		return "", console.Usagef("no ca.key in %s; set --out to the directory that muster init created, or to /etc/muster on a control-plane node", out)
 	}
 	for _, dir := range append([]string{out}, memberDirs(out)...) {
 		if _, err := os.Stat(filepath.Join(dir, "cluster.yaml")); err == nil {
 			return dir, nil
 		}
 	}
-	return "", console.Usagef("no cluster.yaml in %s or in a directory below its nodes; muster init writes one for each node", out)
+	return "", console.Usagef("no cluster.yaml in %s or its nodes/ subdirectories; muster init writes one for each node", out)
 }
 
 // memberDirs returns the directories that init made below out, by name.

@@ -39,9 +39,9 @@ type installOptions struct {
 func (o *installOptions) addTo(cmd *cobra.Command) {
 	o.Flags.AddTo(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.via, "via", "", "`kops`: by fileAssets and hooks in the spec, which nodeup carries out on each node")
-	f.StringSliceVar(&o.groups, "instance-group", nil, "this instance `group` alone, such as a canary; once for each (default: the cluster's spec, for all workers)")
-	f.BoolVar(&o.yes, "yes", false, "write it without asking")
+	f.StringVar(&o.via, "via", "", "must be `kops`: use the spec's fileAssets and hooks, which nodeup applies on each node")
+	f.StringSliceVar(&o.groups, "instance-group", nil, "change only this instance `group`; repeatable")
+	f.BoolVar(&o.yes, "yes", false, "write the change without asking")
 }
 
 // NewInstall returns muster install.
@@ -49,48 +49,49 @@ func NewInstall(s console.Streams) *cobra.Command {
 	var o installOptions
 	cmd := &cobra.Command{
 		Use:   "install --via kops --program NAME [--name CLUSTER]",
-		Short: "Put muster-agent or muster-peer on the nodes of a kOps cluster",
-		Long: `Install writes two fileAssets and a hook into the cluster's spec, or into single
-instance groups with --instance-group. Every worker that is made from then on
-fetches the program, runs it only if it has the expected SHA-256, and starts it
-before the kubelet. Shown as a diff first; nothing is written without --yes or a y
-on the terminal, and only if uninstall is proven to give back the spec byte for byte.
+		Short: "Add muster-agent or muster-peer to a kOps cluster's spec",
+		Long: `Install adds two file assets and a hook to the spec, so that new nodes download
+muster-agent or muster-peer, verify its SHA-256, and run it. A migration with a
+load balancer does not need this command. It shows a diff, and writes it only if
+you confirm or pass --yes. muster uninstall restores the spec byte for byte.
 
-A released muster has the checksums of its release's binaries, and each node
-downloads the one for its CPU architecture: from the release, or from --mirror.
-For any other binary, and with a muster built from source, pass --url and --sha256.
-That binary is for one architecture; install groups that differ one by one.
+A released muster has the checksums of its release's binaries. Each node
+downloads the one for its CPU architecture, from the release or from --mirror.
+For any other binary, and with a muster built from source, pass --url and
+--sha256. That binary is for one architecture, so with mixed architectures,
+install one instance group at a time.
 
-No secret is written and no node enrols: the agent takes over the addresses that
-kOps put into the node's hosts file, and any --server, and checks each by the
-cluster's own CA. From then on the hosts file lists those that answer first, and the
-kubelet's connections to one that is down are reset, so that it dials another.
-127.0.0.1:7443 balances over them for programs that you point there. The agent changes
-nothing until it has found kOps's addresses, and a node where it cannot be fetched
-or started works as it did before.
+--program muster-agent is for workers in DNS mode None or hybrid. It goes into
+the cluster spec, for all workers, unless you pass --instance-group. The agent
+starts before the kubelet, with the API addresses that kOps wrote to the hosts
+file and any --server, and verifies them against the cluster's CA. When an
+address fails, the agent lists it last in the hosts file and resets connections
+to it, so that the kubelet reconnects to another. It also runs a load balancer
+on 127.0.0.1:7443, for clients that you point there. No secret is written. If
+the agent cannot be downloaded or started, the node works as it did before.
 
-This is for clusters whose workers get addresses from kOps: topology none or hybrid.
-With none and no spec.api.loadBalancer kOps has none to give. There each --server
-is an address that the control plane keeps, and every group gets a boothook as well
-(spec.additionalUserData), which writes them into the hosts file before nodeup asks
-for kops-controller; a group with an entry of yours that does that keeps it. Groups
-with Flatcar's images are refused: their nodes do not come up with one.
+In DNS mode None without spec.api.loadBalancer, kOps has no API addresses for
+workers, so pass fixed control-plane addresses with --server. Each worker
+instance group then also gets a boothook (spec.additionalUserData), which writes
+them to the hosts file before nodeup needs them. If one of your own entries
+already does that, it is kept instead. Flatcar images are refused, because their
+nodes do not come up with a boothook.
 
-In kOps a group's entries take precedence over the cluster's. An install for the
-cluster therefore updates them too, unless you pass --url and the group's image
-suggests another architecture. Your own hook or file asset with one of Muster's
-names is refused.
+In kOps, an instance group's entries override the cluster's. A cluster-wide
+install therefore updates them too, unless you pass --url and the instance
+group's image suggests another architecture. If one of your hooks or file assets
+has the same name as one of Muster's, the command changes nothing.
 
-All that is muster-agent. --program muster-peer is for clusters that still gossip:
-each new node runs muster-peer takeover, and keeps protokube if that fails. One run
-writes one instance group: the one named, or else the next that lacks it. Workers
-come first, the control plane last.
+--program muster-peer is for clusters that still use gossip. Each new node runs
+muster-peer takeover, and keeps protokube if that fails. The command changes one
+instance group at a time: the one that you pass, or else the next one without
+muster-peer. Workers come first, and the control plane last.
 
 ` + console.ExitCodes,
 		Example: "  muster install --via kops --name atlas.k8s.local --program muster-agent \\\n" +
 			"    --instance-group nodes-us-east-1a\n" +
 			"  muster install --via kops --name atlas.k8s.local --program muster-peer \\\n" +
-			"    --url https://downloads.example.com/muster-peer-linux-amd64 --sha256 HASH",
+			"    --url https://example.com/muster-peer-linux-amd64 --sha256 HASH",
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			config, err := o.config(release.Current())
@@ -105,12 +106,12 @@ come first, the control plane last.
 	}
 	o.addTo(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.program, "program", "", "the program's `name`, muster-agent or muster-peer; a URL here is short for muster-agent with that --url")
-	f.StringVar(&o.url, "url", "", "`URL` of the binary for the nodes' architecture, without user or query (default: this release's)")
+	f.StringVar(&o.program, "program", "", "`name` of the binary to install, muster-agent or muster-peer; a URL here is short for --program muster-agent --url URL")
+	f.StringVar(&o.url, "url", "", "`URL` of the binary for the nodes' architecture, without credentials or a query (default: this release's)")
 	f.StringVar(&o.sha256, "sha256", "", "`hash` of the binary at --url, as sha256sum prints it")
 	f.StringVar(&o.mirror, "mirror", "", "`URL` of a directory with a copy of this release's node binaries")
-	f.StringSliceVar(&o.servers, "server", nil, "`address` of a control-plane node that workers reach on ports 443 and 3988, as a way beside kOps's; once for each")
-	f.BoolVar(&o.cloudInit, "cloud-init", false, "cloud-init sets up the groups' images, where their names do not tell: none is Flatcar")
+	f.StringSliceVar(&o.servers, "server", nil, "additional `address` at which workers reach the control plane on ports 443 and 3988; repeatable")
+	f.BoolVar(&o.cloudInit, "cloud-init", false, "confirm that images which Muster cannot identify use cloud-init, and are not Flatcar")
 	return cmd
 }
 
@@ -119,12 +120,13 @@ func NewUninstall(s console.Streams) *cobra.Command {
 	var o installOptions
 	cmd := &cobra.Command{
 		Use:   "uninstall --via kops [--name CLUSTER]",
-		Short: "Take muster-agent and muster-peer out of a kOps cluster's spec",
-		Long: `Uninstall takes out of the spec what install put there, and no other byte: of the
-cluster's spec and every instance group, or of single groups with
---instance-group. Workers keep muster-agent until they are replaced; one that
-loses it keeps the hosts file as it is, and kOps writes its own again at the next
-boot. Nodes keep muster-peer until they are replaced or run muster-peer release.
+		Short: "Remove muster-agent and muster-peer from a kOps cluster's spec",
+		Long: `Uninstall removes what muster install added, and changes nothing else. It covers
+the cluster spec and all instance groups, or only those in --instance-group.
+
+Workers keep muster-agent until they are replaced. If the agent stops, the hosts
+file keeps its entries, and kOps rewrites them at the next boot. Nodes keep
+muster-peer until they are replaced, or until you run muster-peer release.
 
 ` + console.ExitCodes,
 		Example: "  muster uninstall --via kops --name atlas.k8s.local",
@@ -140,7 +142,7 @@ func (o *installOptions) config(r release.Release) (c kopshook.Config, err error
 	named, ownBinary := o.program == release.Agent || o.program == release.Peer, o.url != "" || o.sha256 != ""
 	switch {
 	case o.program == "":
-		return c, console.Usagef("no program; pass --program %s or --program %s", release.Agent, release.Peer)
+		return c, console.Usagef("no binary chosen; pass --program %s or --program %s", release.Agent, release.Peer)
 	case !named && o.url != "":
 		return c, console.Usagef("--url needs --program %s or --program %s", release.Agent, release.Peer)
 	case o.mirror != "" && (ownBinary || !named):
@@ -158,7 +160,7 @@ func (o *installOptions) config(r release.Release) (c kopshook.Config, err error
 	for _, text := range o.servers {
 		addr, err := netip.ParseAddr(text)
 		if err != nil {
-			return c, console.Usagef("--server %q is no address; give one without a port, such as 172.20.0.10", text)
+			return c, console.Usagef("--server %q is not an IP address; pass one without a port, such as 172.20.0.10", text)
 		}
 		c.Servers = append(c.Servers, addr)
 	}
@@ -183,7 +185,7 @@ func releasedBinaries(r release.Release, binary, mirror string) ([]kopshook.Bina
 // read returns the cluster, and a proposal that changes nothing of it yet.
 func (o *installOptions) read(ctx context.Context, s console.Streams) (p statestore.Proposal, parsed *cluster.Cluster, err error) {
 	if o.via != "kops" {
-		return p, nil, console.Usagef("--via %q; want kops, the one way there is", o.via)
+		return p, nil, console.Usagef("--via %q; want kops", o.via)
 	}
 	if err := o.RequireName(); err != nil {
 		return p, nil, err
@@ -215,12 +217,12 @@ func runUninstall(ctx context.Context, s console.Streams, o installOptions) erro
 	}
 	next := o.nextRollingUpdate()
 	if needsBoothook(parsed) {
-		next = fmt.Sprintf("before kops update cluster --name %s, change the topology or add spec.api.loadBalancer: without either kOps has no address of the API for new workers, and none would join", o.Name)
+		next = fmt.Sprintf("change the DNS mode or add spec.api.loadBalancer, or new workers get no API address and cannot join; only then run kops update cluster --name %s", o.Name)
 	}
 	return o.write(ctx, s, p, objects, func(object store.Object) ([]byte, error) {
 		entries := slices.Concat(kopshook.AgentEntries(), kopshook.PeerEntries())
 		if own, ok := errors.AsType[*kopshook.ConflictError](entries.Conflict(object.Data)); ok {
-			fmt.Fprintf(s.Err, "note: %s: entry %q of spec.%s stays, because muster did not write it\n", store.Where(p.Store, object.Key), own.Name, own.List)
+			fmt.Fprintf(s.Err, "note: %s: entry %q of spec.%s was kept, because muster did not write it\n", store.Where(p.Store, object.Key), own.Name, own.List)
 		}
 		without, err := kopshook.UninstallPeer(object.Data)
 		if err != nil {
@@ -253,7 +255,7 @@ func (o *installOptions) write(ctx context.Context, s console.Streams, p statest
 }
 
 func (o *installOptions) nextRollingUpdate() string {
-	return fmt.Sprintf("kops update cluster --name %s --yes, then replace the workers one group after the other (kops rolling-update cluster)", o.Name)
+	return fmt.Sprintf("kops update cluster --name %s --yes, then replace the workers one instance group at a time (kops rolling-update cluster)", o.Name)
 }
 
 // namedGroups returns the objects of --instance-group.

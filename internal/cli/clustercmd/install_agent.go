@@ -44,7 +44,7 @@ func runInstallAgent(ctx context.Context, s console.Streams, o installOptions, c
 		}
 		data, kept, err := kopshook.Boothook(data, config)
 		if kept != "" {
-			fmt.Fprintf(s.Err, "note: the entry %q of spec.additionalUserData has kops-controller's name and stays as it is; see that it sets each --server\n", kept)
+			fmt.Fprintf(s.Err, "note: entry %q of spec.additionalUserData already has kops-controller's name, so no boothook is added; make sure that it lists each --server\n", kept)
 		}
 		return data, err
 	}, o.nextRollingUpdate())
@@ -64,17 +64,17 @@ func (o *installOptions) checkAgentFits(stored *store.Cluster, c *cluster.Cluste
 	}
 	for _, g := range c.Groups {
 		if slices.Contains(o.groups, g.Name) && g.Role != cluster.RoleNode {
-			return console.Usagef("instance group %q has role %s; muster-agent goes to workers this way, and nodes with an API server find it at home", g.Name, g.Role)
+			return console.Usagef("instance group %q has role %s; muster install adds muster-agent only to workers (role Node)", g.Name, g.Role)
 		}
 	}
 	if !needsBoothook(c) {
 		return nil
 	}
 	if len(o.servers) == 0 {
-		return console.Usagef("kOps gives workers of %s no address of the API: its topology is none, and it has no spec.api.loadBalancer; give each address that the control plane keeps with --server", o.Name)
+		return console.Usagef("kOps gives the workers of %s no API address, because the DNS mode is None and there is no spec.api.loadBalancer; pass each fixed control-plane address with --server", o.Name)
 	}
 	if startup, err := kopshook.UsesStartupScript(stored.Spec.Data); err != nil || startup {
-		return console.Usagef("nodes of %s boot by a startup script (spec.cloudConfig.gceUseStartupScript), which a boothook would break; take that field out first, or add spec.api.loadBalancer, so that kOps has an address for them", o.Name)
+		return console.Usagef("nodes of %s boot with a startup script (spec.cloudConfig.gceUseStartupScript), which a boothook would break; remove that field, or add spec.api.loadBalancer so that no boothook is needed", o.Name)
 	}
 	return nil
 }
@@ -85,9 +85,9 @@ func workersGetAddresses(c *cluster.Cluster, r cluster.Release) error {
 	case cluster.None, cluster.Hybrid:
 		return nil
 	case cluster.Gossip:
-		return console.Refusef("%s gossips: protokube writes its workers' hosts files every five seconds, and two owners would take each other's lines away; move it to hybrid or none first (muster plan), or replace protokube with --program muster-peer", c.Name)
+		return console.Refusef("%s uses gossip, so protokube and muster-agent would overwrite each other's entries in the workers' hosts files; migrate to hybrid or None first (muster plan), or replace protokube with --program muster-peer", c.Name)
 	default:
-		return console.Usagef("%s finds its API by DNS (%s), and kOps gives its workers no addresses; install the muster-agent package with a node.yaml of your own instead", c.Name, t)
+		return console.Usagef("%s uses %s DNS, so kOps writes no API addresses to its workers' hosts files; install the muster-agent package with your own node.yaml instead", c.Name, t)
 	}
 }
 

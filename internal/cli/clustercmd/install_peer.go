@@ -17,9 +17,9 @@ import (
 func runInstallPeer(ctx context.Context, s console.Streams, o installOptions, config kopshook.Config) error {
 	switch {
 	case len(o.servers) > 0 || o.cloudInit:
-		return console.Usagef("--server and --cloud-init are for muster-agent; leave them out: muster-peer hears of servers by gossip")
+		return console.Usagef("--server and --cloud-init apply only to muster-agent; muster-peer learns of servers by gossip")
 	case len(o.groups) > 1:
-		return console.Usagef("--instance-group names %d groups; muster-peer goes to one at a time, so that a fault stays within it", len(o.groups))
+		return console.Usagef("--instance-group lists %d instance groups; install muster-peer in one at a time, so that a failure affects only that one", len(o.groups))
 	}
 	p, parsed, err := o.read(ctx, s)
 	if err != nil {
@@ -31,7 +31,7 @@ func runInstallPeer(ctx context.Context, s console.Streams, o installOptions, co
 	}
 	candidates := slices.Concat(o.groups, r.waiting())
 	if len(candidates) == 0 {
-		fmt.Fprintln(s.Err, "nothing to change: every group that can have muster-peer has it; to give one another build, name it with --instance-group")
+		fmt.Fprintln(s.Err, "nothing to change: every eligible instance group has muster-peer; to change the binary in one, pass --instance-group")
 		return nil
 	}
 	name := candidates[0]
@@ -60,7 +60,7 @@ func newPeerRollout(stored *store.Cluster, c *cluster.Cluster) (peerRollout, err
 		return peerRollout{}, err
 	}
 	if t := c.Topology(release); t != cluster.Gossip && t != cluster.Hybrid {
-		return peerRollout{}, console.Usagef("%s does not gossip (topology %s), so muster-peer has no place to take; for workers there is --program muster-agent", c.Name, t)
+		return peerRollout{}, console.Usagef("%s does not use gossip (DNS mode %s), so there is no protokube to replace; for workers, use --program muster-agent", c.Name, dnsModeName(t))
 	}
 	return peerRollout{stored, c, release}, nil
 }
@@ -73,7 +73,7 @@ func protokubeRelease(c *store.Cluster) (cluster.Release, error) {
 	var r cluster.Release
 	if _, err := fmt.Sscanf(strings.TrimPrefix(c.KopsVersion, "v"), "1.%d", &r); err == nil && r < cluster.Release134 {
 		if r < oldestProtokube {
-			return 0, console.Usagef("kOps %s last updated %s; update it with %s or later first, whose protokube muster-peer knows", r, c.Name, oldestProtokube)
+			return 0, console.Usagef("kOps %s last updated %s; muster-peer supports the protokube of kOps %s and later, so upgrade the cluster first", r, c.Name, oldestProtokube)
 		}
 		return r, nil
 	}
@@ -85,9 +85,9 @@ func protokubeRelease(c *store.Cluster) (cluster.Release, error) {
 func (r peerRollout) unfit(g cluster.Group) error {
 	switch {
 	case g.Role == cluster.RoleBastion:
-		return console.Usagef("instance group %q is of bastions, which run no protokube; name a group of workers", g.Name)
+		return console.Usagef("instance group %q has bastions, which do not run protokube; choose a worker instance group", g.Name)
 	case g.Role != cluster.RoleControlPlane && r.cluster.Topology(r.release) == cluster.Hybrid:
-		return console.Usagef("new nodes of instance group %q run no protokube, since %s is hybrid; for workers there is --program muster-agent", g.Name, r.cluster.Name)
+		return console.Usagef("new nodes of instance group %q do not run protokube, because %s is hybrid; for workers, use --program muster-agent", g.Name, r.cluster.Name)
 	}
 	return nil
 }
@@ -124,17 +124,17 @@ func (r peerRollout) admit(name string) error {
 		return err
 	}
 	if workers := r.lacking(cluster.RoleNode); g.Role != cluster.RoleNode && len(workers) > 0 && !kopshook.PeerEntries().In(object.Data) {
-		return console.Refusef("workers come before instance group %q, on which they all depend; go on with --instance-group %s", name, workers[0])
+		return console.Refusef("install muster-peer on all workers before instance group %q, which they depend on; continue with --instance-group %s", name, workers[0])
 	}
 	return nil
 }
 
 // after says what to do once a group's spec is written. A newer kOps would change the cluster's topology along the way.
 func (r peerRollout) after(name string) string {
-	next := fmt.Sprintf("with the kOps that last updated the cluster, kops update cluster --name %s --yes, then kops rolling-update cluster --name %[1]s --instance-group %s --yes",
+	next := fmt.Sprintf("with the kOps that last updated the cluster, run kops update cluster --name %s --yes, then kops rolling-update cluster --name %[1]s --instance-group %s --yes",
 		r.cluster.Name, name)
 	if rest := slices.DeleteFunc(r.waiting(), func(other string) bool { return other == name }); len(rest) > 0 {
-		next += "\nthen, once its new nodes are ready, the same for: " + strings.Join(rest, ", ")
+		next += "\nwhen its new nodes are Ready, repeat for: " + strings.Join(rest, ", ")
 	}
 	return next
 }

@@ -28,13 +28,15 @@ func NewReplace(s console.Streams) *cobra.Command {
 	var o replaceOptions
 	cmd := &cobra.Command{
 		Use:   "replace -f MANIFEST [MANIFEST...]",
-		Short: "Replace a cluster's spec and groups by those of a manifest",
-		Long: `Replace writes the documents of a manifest over those of the state store, byte for
-byte as they stand in the file; JSON becomes YAML. SSH keys and add-on objects, which
-kops get all prints as well, are left out. The cluster that comes of it is checked as a
-whole first and shown as a diff; nothing is written without --yes or a y on the
-terminal, and nothing if somebody else was faster. Groups that the manifest does
-not name stay.
+		Short: "Replace a cluster's spec and instance groups from a manifest",
+		Long: `Replace overwrites a cluster's spec and instance groups in the state store with
+the documents of a manifest, byte for byte. JSON is converted to YAML. SSH keys
+and add-on objects, which kops get all also prints, are skipped. Instance groups
+that are not in the manifest are kept.
+
+Muster validates the resulting cluster, shows a diff, and writes it if you
+confirm or pass --yes. It does not overwrite an object that has changed in the
+state store meanwhile.
 
 ` + console.ExitCodes,
 		Example: "  muster replace -f atlas.yaml --state s3://kops-state --yes",
@@ -45,8 +47,8 @@ not name stay.
 	}
 	o.AddTo(cmd)
 	cmd.Flags().StringSliceVarP(&o.files, "filename", "f", nil, "kOps `manifest`, or - for standard input; further files may follow as arguments")
-	cmd.Flags().BoolVar(&o.force, "force", false, "make what is not there yet")
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "write it without asking")
+	cmd.Flags().BoolVar(&o.force, "force", false, "create objects that do not exist yet")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "write the change without asking")
 	return cmd
 }
 
@@ -131,7 +133,7 @@ func inFile(err error, st store.Store, docs []manifestDoc) error {
 
 func readDocuments(ctx context.Context, s console.Streams, files []string) ([]manifestDoc, error) {
 	if len(files) == 0 {
-		return nil, console.Usagef("no manifest; give one with -f")
+		return nil, console.Usagef("no manifest; pass one with -f")
 	}
 	var docs []manifestDoc
 	for _, name := range files {
@@ -153,14 +155,14 @@ func readDocuments(ctx context.Context, s console.Streams, files []string) ([]ma
 				return nil, err
 			}
 			if doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup {
-				fmt.Fprintf(s.Err, "%s: %s %q is left out; what the store has of it stays\n", doc.where(), doc.Kind, doc.Meta.Name)
+				fmt.Fprintf(s.Err, "%s: skipping %s %q; the state store's copy is not changed\n", doc.where(), doc.Kind, doc.Meta.Name)
 				continue
 			}
 			docs = append(docs, doc)
 		}
 	}
 	if len(docs) == 0 {
-		return nil, console.Usagef("%s: no Cluster and no InstanceGroup; put those there that you want to replace", console.InputName(files[0]))
+		return nil, console.Usagef("%s: no Cluster or InstanceGroup document to replace", console.InputName(files[0]))
 	}
 	return docs, nil
 }
@@ -171,7 +173,7 @@ func decodeDocument(doc *manifestDoc) error {
 		if _, parseErr := cluster.Parse(doc.file, doc.data); errors.As(parseErr, &fault) && (strings.HasPrefix(fault.Msg, "not YAML") || strings.HasPrefix(fault.Msg, "another document")) {
 			return &cluster.SpecError{File: doc.file, Line: doc.line + fault.Line - 1, Msg: fault.Msg}
 		}
-		return console.Usagef("%s: not YAML: %w; look at indentation and quotes near this place", doc.where(), err)
+		return console.Usagef("%s: not YAML: %w; check the indentation and quotes near this line", doc.where(), err)
 	}
 	switch {
 	case doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup && doc.Kind != "" && cluster.IsBystander(doc.APIVersion, doc.Kind):
@@ -179,9 +181,9 @@ func decodeDocument(doc *manifestDoc) error {
 	case doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup:
 		return console.Usagef("%s: kind is %q; keep only Cluster and InstanceGroup documents, with --- between them", doc.where(), doc.Kind)
 	case doc.Meta.Name == "":
-		return console.Usagef("%s: %s has no metadata.name; give it its name", doc.where(), doc.Kind)
+		return console.Usagef("%s: %s has no metadata.name; add one", doc.where(), doc.Kind)
 	case store.CheckKey(doc.Meta.Name) != nil || path.Base(doc.Meta.Name) != doc.Meta.Name:
-		return console.Usagef("%s: metadata.name %q cannot be used; a name has lower-case letters, digits, hyphens and dots", doc.where(), doc.Meta.Name)
+		return console.Usagef("%s: metadata.name %q is invalid; use lower-case letters, digits, hyphens and dots", doc.where(), doc.Meta.Name)
 	}
 	return nil
 }
@@ -203,7 +205,7 @@ func clusterOf(docs []manifestDoc, flag string) (string, error) {
 		name = flag
 	}
 	if name == "" {
-		return "", console.Usagef("%s: no document says which cluster it belongs to; give --name, or the label kops.k8s.io/cluster", docs[0].where())
+		return "", console.Usagef("%s: no document names its cluster; pass --name, or add the label kops.k8s.io/cluster", docs[0].where())
 	}
 	return name, nil
 }
@@ -220,7 +222,7 @@ func proposeDocuments(st store.Store, name string, was *store.Cluster, left []st
 	for _, d := range docs {
 		old := store.Object{Key: d.key}
 		if first, ok := seen[old.Key]; ok {
-			return p, console.Usagef("%s: %s %q stands twice, first at %s; keep one", d.where(), d.Kind, d.Meta.Name, first)
+			return p, console.Usagef("%s: %s %q is defined twice, first at %s; keep one", d.where(), d.Kind, d.Meta.Name, first)
 		}
 		seen[old.Key] = d.where()
 		if d.Kind == "Cluster" {
@@ -229,7 +231,7 @@ func proposeDocuments(st store.Store, name string, was *store.Cluster, left []st
 			old = g
 		}
 		if old.Version == store.Absent && !force {
-			return p, console.Usagef("%s: %s %q is not in the store; --force makes it", d.where(), d.Kind, d.Meta.Name)
+			return p, console.Usagef("%s: %s %q is not in the state store; to create it, add --force", d.where(), d.Kind, d.Meta.Name)
 		}
 		p.Now = p.Now.With(store.Object{Key: old.Key, Data: d.data})
 		if d.Kind == "Cluster" {

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,13 +24,12 @@ func NewToken(s console.Streams) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "token",
-		Short: "One-time enrolment tokens: create, list, revoke",
-		Long: `A token lets one worker enrol once: it is stored hashed, expires, and is worth
-nothing after use. The store is tokens.json in --dir, a control-plane node's
-directory as muster init made it, and only that node knows its tokens: workers try
-every control-plane node until one does.`,
+		Short: "Create, list and revoke one-time enrollment tokens",
+		Long: `A token lets one worker enroll once, to get its certificate. Tokens expire, and
+are stored as hashes in tokens.json in --dir. Each control-plane node knows only
+its own tokens, so a worker tries every control-plane node until one accepts it.`,
 	}
-	cmd.PersistentFlags().StringVar(&dir, "dir", "/etc/muster", "a control-plane node's `directory`, as muster init made it")
+	cmd.PersistentFlags().StringVar(&dir, "dir", "/etc/muster", "a control-plane node's `directory`, as created by muster init")
 	cmd.AddCommand(newTokenCreate(s, &dir), newTokenList(s, &dir), newTokenRevoke(s, &dir))
 	return cmd
 }
@@ -47,17 +45,17 @@ func newTokenCreate(s console.Streams, dir *string) *cobra.Command {
 	var o tokenOptions
 	cmd := &cobra.Command{
 		Use:   "create [--node WORKER] [--out DIR]",
-		Short: "Make a token, and with --node the worker's configuration",
-		Long: `Create makes a one-time token. With --node it is good for that worker only, and a
-directory is written with everything the worker needs: node.yaml and the token.
-Without --node the token is printed, once.`,
+		Short: "Create a token and, with --node, the worker's configuration",
+		Long: `Create generates a one-time enrollment token. With --node, the token is valid
+only for that worker, and is written to a directory together with the worker's
+node.yaml. Without --node, the token is printed, and cannot be shown again.`,
 		Example: "  muster token create --node worker-1 --out worker-1\n  muster token create --ttl 1h",
 		Args:    console.NoArgs,
 		RunE:    func(_ *cobra.Command, _ []string) error { return tokenCreate(s, *dir, o) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.node, "node", "", "bind the token to this `worker`, and write its configuration")
-	f.DurationVar(&o.ttl, "ttl", time.Hour, "how long the token is good for")
+	f.DurationVar(&o.ttl, "ttl", time.Hour, "how long the token is valid")
 	f.StringVar(&o.out, "out", "", "`directory` for the worker's configuration (default: the worker's name)")
 	f.StringVar(&o.balance, "balance", "127.0.0.1:6443", "loopback `address` of the worker's local balancer; \"\" for none")
 	return cmd
@@ -69,7 +67,7 @@ func loadCluster(dir string) (clusterFile, error) {
 	path := filepath.Join(dir, "cluster.yaml")
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return c, console.Usagef("no %s; make a cluster with muster init, or point --dir at one", path)
+		return c, console.Usagef("%s does not exist; run muster init, or set --dir to a control-plane node's directory", path)
 	}
 	if err != nil {
 		return c, err
@@ -129,7 +127,7 @@ func (c clusterFile) writeWorker(s console.Streams, dir string, o tokenOptions, 
 	}
 	config := filepath.Join(out, "node.yaml")
 	if _, err := os.Stat(config); err == nil {
-		return console.Usagef("%s exists; another --out, or remove it", config)
+		return console.Usagef("%s already exists; remove it, or pass another --out", config)
 	}
 	ca, err := enrol.LoadCA(filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key"), c.Cluster)
 	if err != nil {
@@ -148,7 +146,7 @@ func (c clusterFile) writeWorker(s console.Streams, dir string, o tokenOptions, 
 	if err := writeYAML(config, "# Worker "+o.node+"; run muster-agent --config with this file.\n", c.workerConfig(o.node, enrol.PinOf(ca.Certificate).String(), balance)); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Out, "token %s for %s, good for %s, and its configuration in %s\n", token.ID, o.node, console.Duration(o.ttl), out)
+	fmt.Fprintf(s.Out, "created token %s for %s, valid for %s; the worker's configuration is in %s\n", token.ID, o.node, words.Duration(o.ttl), out)
 	fmt.Fprintf(s.Out, "next: muster-agent --config %s\n", console.Quote(config))
 	return nil
 }
@@ -157,7 +155,7 @@ func newTokenList(s console.Streams, dir *string) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List tokens; their secrets are not kept and cannot be shown",
+		Short: "List tokens, without their secrets",
 		Args:  console.NoArgs,
 		RunE: func(_ *cobra.Command, _ []string) error {
 			if _, err := loadCluster(*dir); err != nil {
@@ -173,15 +171,15 @@ func newTokenList(s console.Streams, dir *string) *cobra.Command {
 			if output != "" {
 				return console.Usagef("-o %q; want json", output)
 			}
-			tab := tabwriter.NewWriter(s.Out, 0, 8, 2, ' ', 0)
-			fmt.Fprintln(tab, "token\tfor\tstate\texpires")
+			var rows [][]string
 			for _, t := range tokens {
-				fmt.Fprintf(tab, "%s\t%s\t%s\t%s\n", t.ID, orAny(t.Node), tokenState(t, time.Now()), t.Expires.Local().Format(time.DateTime+" MST"))
+				rows = append(rows, []string{t.ID, orAny(t.Node), tokenState(t, time.Now()), t.Expires.Local().Format(time.DateTime + " MST")})
 			}
-			return tab.Flush()
+			s.Table([]string{"TOKEN", "WORKER", "STATE", "EXPIRES"}, rows)
+			return nil
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "", "json")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "output `format`: json")
 	return cmd
 }
 
@@ -213,21 +211,24 @@ func newTokenRevoke(s console.Streams, dir *string) *cobra.Command {
 	var o revokeOptions
 	cmd := &cobra.Command{
 		Use:   "revoke TOKEN-ID | --worker NAME",
-		Short: "Make a token worth nothing, or end a worker's certificates",
-		Long: `Revoke TOKEN-ID makes a token worth nothing; a worker that has used it stays in the
-cluster. Revoke --worker ends what a worker has: its certificate, however often it was
-renewed, its open streams within ten seconds, and its tokens. It keeps the addresses
-that it knows, and comes back with a new token.
+		Short: "Revoke a token, or a worker's certificates",
+		Long: `With a token ID, revoke invalidates that token. A worker that has already used
+it keeps its certificate.
 
-Run it on a control-plane node. The others, and those added later, learn of it within
-ten seconds. Nodes that run an earlier release do not: run the printed command there.`,
+With --worker, revoke invalidates the worker's tokens and its certificate,
+including all renewals. The worker keeps the addresses that it knows, but stops
+receiving updates within ten seconds. To readmit it, give it a new token.
+
+Run the command on a control-plane node. The other control-plane nodes,
+including any that you add later, learn of the revocation within ten seconds.
+Nodes with an earlier Muster release do not: run the printed command on them.`,
 		Example: "  muster token revoke 7qg4oy\n  muster token revoke --worker worker-1",
 		Args: func(_ *cobra.Command, args []string) error {
 			if o.worker != "" && len(args) > 0 {
-				return console.Usagef("give a token's id or --worker, not both")
+				return console.Usagef("pass a token ID or --worker, not both")
 			}
 			if o.worker == "" && len(args) != 1 {
-				return console.Usagef("want one token's id; muster token list shows them")
+				return console.Usagef("pass one token ID; to see the IDs, run muster token list")
 			}
 			return nil
 		},
@@ -240,17 +241,17 @@ ten seconds. Nodes that run an earlier release do not: run the printed command t
 			}
 			if err := tokensIn(*dir).Revoke(args[0]); err != nil {
 				if errors.Is(err, enrol.ErrTokenUnknown) {
-					return console.Usagef("no token %q; muster token list shows them", args[0])
+					return console.Usagef("no token %q; to see the IDs, run muster token list", args[0])
 				}
 				return err
 			}
-			_, err := fmt.Fprintf(s.Out, "token %s revoked; certificates that were issued for it stay good (--worker ends a worker's)\n", args[0])
+			_, err := fmt.Fprintf(s.Out, "token %s revoked; a certificate that was issued with it stays valid (to revoke that, use --worker)\n", args[0])
 			return err
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.worker, "worker", "", "end the certificates of this `worker`")
-	f.StringVar(&o.until, "until", "", "with --worker: the `time` up to which its enrolments are refused, as another control-plane node printed it (default: now)")
+	f.StringVar(&o.worker, "worker", "", "revoke the certificates and tokens of this `worker`")
+	f.StringVar(&o.until, "until", "", "with --worker: revoke enrollments up to this `time`, as printed on another control-plane node (default: now)")
 	return cmd
 }
 
@@ -262,7 +263,7 @@ func revokeWorker(s console.Streams, dir string, o revokeOptions) error {
 	if o.until != "" {
 		given, err := time.Parse(time.RFC3339, o.until)
 		if err != nil || given.After(until.Add(time.Minute)) {
-			return console.Usagef("--until %q; want a time that has passed, such as %s", o.until, until.Format(time.RFC3339))
+			return console.Usagef("--until %q; want a time in the past, such as %s", o.until, until.Format(time.RFC3339))
 		}
 		until = given.UTC()
 	}
@@ -280,7 +281,7 @@ func revokeWorker(s console.Streams, dir string, o revokeOptions) error {
 	}
 	// Times are kept in seconds: a token that is made next must not fall into this one.
 	time.Sleep(time.Until(until.Add(time.Second)))
-	fmt.Fprintf(s.Out, "certificates of %s that go back to an enrolment until %s are refused here, and %s gone\n", o.worker, until.Format(time.RFC3339), console.Count(tokens, "token is", "tokens are"))
+	fmt.Fprintf(s.Out, "revoked the certificates of %s from enrollments up to %s, and deleted %s\n", o.worker, until.Format(time.RFC3339), words.Count(tokens, "token"))
 	_, err := fmt.Fprintf(s.Out, "the daemon that uses this directory sends the revocation to the other control-plane nodes\nnext: on each control-plane node that runs an earlier release, muster token revoke --worker %s --until %s\n", o.worker, until.Format(time.RFC3339))
 	return err
 }

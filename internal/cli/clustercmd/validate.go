@@ -20,17 +20,19 @@ import (
 func NewValidate(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "validate cluster",
-		Short: "Look for faults in what the state store holds of a cluster",
+		Short: "Check a cluster's spec in the state store for errors",
 	}
 	var f statestore.Flags
 	var output string
 	sub := &cobra.Command{
 		Use:   "cluster [NAME]",
-		Short: "Look for faults in a cluster's spec",
-		Long: `Validate reads a cluster's spec and says what kOps refuses in it, what kOps accepts
-but leaves nodes without a way to the API, and what in the store does not fit
-together. It asks neither cloud nor nodes, unlike kops validate cluster; whether
-nodes join is what muster audit cluster says. It exits 3 when it finds something.
+		Short: "Check a cluster's spec for errors",
+		Long: `Validate checks a cluster's spec for settings that kOps rejects, settings that
+kOps accepts but that leave nodes unable to reach the API, and inconsistencies
+in the state store. It exits with code 3 if it finds any.
+
+Unlike kops validate cluster, it reads only the state store. To check that new
+nodes can join, run muster audit cluster.
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,7 +48,7 @@ nodes join is what muster audit cluster says. It exits 3 when it finds something
 		},
 	}
 	f.AddTo(sub)
-	sub.Flags().StringVarP(&output, "output", "o", "", "json: one JSON object on standard output")
+	sub.Flags().StringVarP(&output, "output", "o", "", "output `format`: json")
 	cmd.AddCommand(sub)
 	return cmd
 }
@@ -104,7 +106,7 @@ func validateCluster(ctx context.Context, s console.Streams, f statestore.Flags,
 func (v *validation) add(f ...finding) { v.Findings = append(v.Findings, f...) }
 
 func (v *validation) print(s console.Streams) {
-	fmt.Fprintf(s.Out, "%s   %s   kOps %s\n", v.Cluster, v.Topology, console.OrNotSet(v.KopsVersion))
+	fmt.Fprintf(s.Out, "%s   %s   kOps %s\n", v.Cluster, dnsModeName(v.Topology), console.OrNotSet(v.KopsVersion))
 	for _, f := range v.Findings {
 		mark := "accepted by kOps"
 		if f.Refused {
@@ -113,7 +115,7 @@ func (v *validation) print(s console.Streams) {
 		fmt.Fprintf(s.Out, "  %s  %s: %s\n%20snext: %s\n", mark, f.Where, f.Why, "", f.Next)
 	}
 	if len(v.Findings) == 0 {
-		fmt.Fprintln(s.Out, "no problems in the spec; whether nodes join is another question: muster audit cluster")
+		fmt.Fprintln(s.Out, "no problems in the spec; to check that new nodes can join, run muster audit cluster")
 	}
 }
 
@@ -124,7 +126,7 @@ func specFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
 	if errors.As(err, &unknown) {
 		all = append(all, finding{
 			Code: "kops-version", Where: path.Base(store.Layout(c.Name).KopsVersion()), Why: unknown.Msg,
-			Next: "look with the kOps that wrote it, and use a muster that knows it",
+			Next: "inspect the cluster with the kOps that wrote it, and use a muster release that supports that kOps",
 		})
 	}
 	if !ok {
@@ -139,9 +141,9 @@ func specFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
 // unknownFindings are fields that kOps does not have, or cannot read.
 func unknownFindings(parsed *cluster.Cluster) (all []finding) {
 	for _, u := range parsed.Unknown {
-		next := "take it out"
+		next := "remove the field"
 		if u.Nearest != "" {
-			next = "write " + u.Nearest + " if that was meant, or take it out"
+			next = "write " + u.Nearest + " if you meant that, or remove the field"
 		}
 		where := u.Path
 		if u.Group != "" {
@@ -169,7 +171,7 @@ func etcdFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
 		} `yaml:"spec"`
 	}
 	if err := spec.Decode(c.Spec.Data, &doc); err != nil {
-		return []finding{{Code: "etcd", Where: "spec.etcdClusters", Why: "cannot be read: " + err.Error(), Next: "write it as kOps does"}}
+		return []finding{{Code: "etcd", Where: "spec.etcdClusters", Why: "cannot be read: " + err.Error(), Next: "correct it to kOps's format"}}
 	}
 	for _, e := range doc.Spec.EtcdClusters {
 		for _, m := range e.Members {
@@ -177,8 +179,8 @@ func etcdFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
 			if !has {
 				all = append(all, finding{
 					Code: "etcd-member", Refused: true, Where: "spec.etcdClusters[" + e.Name + "]",
-					Why:  fmt.Sprintf("a member lives in %q, which is no control-plane group", m.Group),
-					Next: "put the group back, or the member elsewhere",
+					Why:  fmt.Sprintf("an etcd member is in %q, which is not a control-plane instance group", m.Group),
+					Next: "restore the instance group, or assign the member to a control-plane instance group",
 				})
 			}
 		}
@@ -194,7 +196,7 @@ func completedFindings(st store.Store, c *store.Cluster, parsed *cluster.Cluster
 	where := path.Base(completed.Key)
 	built, err := store.Draft(st, c.Name, completed, c.Groups...).Parse()
 	if err != nil {
-		return []finding{{Code: "completed-spec", Where: where, Why: "cannot be read: " + console.FirstError(err).Error(), Next: "let kOps update the cluster, which writes it anew"}}
+		return []finding{{Code: "completed-spec", Where: where, Why: "cannot be read: " + console.FirstError(err).Error(), Next: "run kops update cluster --yes, which rewrites the file"}}
 	}
 	r, ok, _ := c.Release()
 	if !ok {
@@ -202,8 +204,9 @@ func completedFindings(st store.Store, c *store.Cluster, parsed *cluster.Cluster
 	}
 	if is, was := parsed.Topology(r), built.Topology(r); is != was {
 		return []finding{{
-			Code: "pending", Where: "spec.topology", Why: fmt.Sprintf("the spec says %s, but kOps last built %s", is, was),
-			Next: "see first what the change does to the nodes: muster rehearse; then let kOps update the cluster",
+			Code: "pending", Where: "spec.topology",
+			Why:  fmt.Sprintf("the spec has DNS mode %s, but kOps last applied %s", dnsModeName(is), dnsModeName(was)),
+			Next: "before you run kops update cluster, check the effect on the nodes with muster rehearse",
 		}}
 	}
 	return nil

@@ -40,17 +40,13 @@ type gossipFlags struct {
 func NewGossip(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gossip",
-		Short: "Look into a cluster's gossip, and set single names in it",
-		Long: `Gossip speaks the two overlays of kOps's protokube as they are: weave (port 3999) and
-kops-memberlist (port 4000). It looks in from outside and becomes no member: no peer
-routes through it, and its coming and going changes nothing for the others.
+		Short: "Inspect and change the records in a cluster's gossip",
+		Long: `These commands read and write the two gossip meshes of kOps's protokube: weave
+(port 3999) and kops-memberlist (port 4000). Muster does not become a full
+member of either mesh, so no node depends on it. A migration does not require
+you to run these commands.
 
-  inspect    what is in the overlays, what of it can be believed, what is odd
-  watch      what changes, one line each
-  publish    set a name, such as api.internal to a load balancer for workers that still gossip
-  withdraw   take a name out
-
-Gossip is deprecated: kOps ` + cluster.Deadline().Refused.String() + ` refuses it. These commands are for the way out of it.
+Gossip is deprecated: kOps ` + cluster.Deadline().Refused.String() + ` does not support it.
 
 ` + console.ExitCodes,
 	}
@@ -60,15 +56,15 @@ Gossip is deprecated: kOps ` + cluster.Deadline().Refused.String() + ` refuses i
 
 func (o *gossipFlags) register(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.overlay, "overlay", "", "weave, kops-memberlist or both (default: by port, 3998 and 3999 are weave, 3993 and 4000 kops-memberlist; without a port as the spec says, else weave); OVERLAY=HOST:PORT says it for one address")
-	f.StringVar(&o.cluster, "cluster", "", "`name` of the cluster; other names in the overlay are shown as not accepted (default: from the spec, else $KOPS_CLUSTER_NAME)")
-	f.StringSliceVar(&o.networks, "network", nil, "`CIDR` that the cluster's addresses lie in; may be repeated (default: from the spec, else private networks)")
-	console.AddFile(cmd, &o.file, "kOps `manifest` to take the cluster, its networks and its gossipConfig from, or - for standard input")
-	f.StringVar(&o.secretFile, "secret-file", "", "`file` with the secret of the weave overlay, mode 0600 (default: from the spec, else empty, as with kOps)")
-	f.StringSliceVar(&o.at, "at", nil, "`HOST[:PORT]` of a peer to connect through; may be repeated")
-	f.DurationVar(&o.timeout, "timeout", 20*time.Second, "how long a peer may take to tell everything, and a write to arrive")
-	f.StringVarP(&o.output, "output", "o", "", "json")
-	f.StringVar(&o.via, "via", "", "kubernetes: go through the API server, by port-forwards to pods with their node's network; without an address all control-plane nodes are asked")
+	f.StringVar(&o.overlay, "overlay", "", "gossip `protocol`: weave, kops-memberlist or both; for one address, write PROTOCOL=HOST:PORT (default: weave on ports 3998 and 3999, kops-memberlist on 3993 and 4000; without a port, from the spec, else weave)")
+	f.StringVar(&o.cluster, "cluster", "", "`name` of the cluster; records with other names are shown as not accepted (default: from the spec, else $KOPS_CLUSTER_NAME)")
+	f.StringSliceVar(&o.networks, "network", nil, "`CIDR` that contains the cluster's addresses; repeatable (default: from the spec, else all private networks)")
+	console.AddFile(cmd, &o.file, "kOps `manifest` with the cluster's name, networks and gossipConfig, or - for standard input")
+	f.StringVar(&o.secretFile, "secret-file", "", "`file` with the gossip secret of the weave mesh, mode 0600 (default: from the spec, else no secret)")
+	f.StringSliceVar(&o.at, "at", nil, "`HOST[:PORT]` of a peer to connect to; repeatable")
+	f.DurationVar(&o.timeout, "timeout", 20*time.Second, "timeout for reading a peer, and for confirming a write")
+	f.StringVarP(&o.output, "output", "o", "", "output `format`: json")
+	f.StringVar(&o.via, "via", "", "`kubernetes`: connect through the API server, by port-forwarding to hostNetwork pods; without an address, query all control-plane nodes")
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "`file` for --via kubernetes (default: $KUBECONFIG, else ~/.kube/config)")
 	f.StringVar(&o.context, "context", "", "`name` of the kubeconfig's context (default: its current one)")
 }
@@ -125,7 +121,7 @@ func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []str
 		return nil, nil, err
 	}
 	if len(at) == 0 {
-		return nil, nil, console.Usagef("no peer to ask; give HOST[:PORT] of a node that gossips")
+		return nil, nil, console.Usagef("no peer to query; pass the HOST[:PORT] of a node that gossips")
 	}
 	found := make(map[gossip.Overlay][]netip.AddrPort)
 	for _, text := range at {
@@ -159,7 +155,7 @@ const anyOverlay gossip.Overlay = ""
 func (o *gossipFlags) lastingSession(ctx context.Context, s console.Streams, at []string) (session, error) {
 	sc, err := o.session(ctx, s, at)
 	if err == nil && len(sc.unknown) > 0 {
-		err = console.Usagef("%s: port %d is no port of kOps's; say which overlay it is: weave=%s, or --overlay", sc.unknown[0].Addr, sc.unknown[0].Addr.Port(), sc.unknown[0].Addr)
+		err = console.Usagef("%s: port %d is not one of kOps's gossip ports; choose the protocol, as in weave=%s, or with --overlay", sc.unknown[0].Addr, sc.unknown[0].Addr.Port(), sc.unknown[0].Addr)
 	}
 	return sc, err
 }
@@ -177,23 +173,23 @@ func (o *gossipFlags) expect(spec *cluster.Cluster) (gossip.Expect, error) {
 	name := strings.TrimSuffix(o.cluster, ".")
 	switch {
 	case spec != nil && name != "" && name != spec.Name:
-		return e, console.Usagef("--cluster %q, but %s is the spec of %q; drop one of the two", name, o.file, spec.Name)
+		return e, console.Usagef("--cluster is %q, but %s is the spec of %q; pass only one of them", name, o.file, spec.Name)
 	case spec != nil:
 		name = spec.Name
 	case name == "":
 		name = os.Getenv("KOPS_CLUSTER_NAME")
 	}
 	if name == "" {
-		return e, console.Usagef("no cluster; give --cluster NAME, or its spec with -f")
+		return e, console.Usagef("no cluster; pass --cluster NAME, or its spec with -f")
 	}
 	if name != strings.ToLower(name) || strings.ContainsAny(name, " /:,_*") {
-		return e, console.Usagef("--cluster %q is no cluster's name; want one such as atlas.k8s.local", name)
+		return e, console.Usagef("--cluster %q is not a cluster name such as atlas.k8s.local", name)
 	}
 	e.Cluster = name
 	for _, text := range o.networks {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {
-			return e, console.Usagef("--network %q is no CIDR; want one such as 10.0.0.0/16", text)
+			return e, console.Usagef("--network %q is not a CIDR such as 10.0.0.0/16", text)
 		}
 		e.Networks = append(e.Networks, p.Masked())
 	}
@@ -232,7 +228,7 @@ func (o *gossipFlags) secret(spec *cluster.Cluster) ([]byte, error) {
 // printSilent names the peers that did not answer while others did.
 func printSilent(s console.Streams, failed []gossip.Failure) {
 	for _, f := range failed {
-		fmt.Fprintf(s.Err, "going on without %s: %v\n", f.Addr, f.Err)
+		fmt.Fprintf(s.Err, "continuing without %s: %v\n", f.Addr, f.Err)
 	}
 }
 
@@ -243,7 +239,7 @@ func printDeprecation(s console.Streams, o gossipFlags) {
 		file = "cluster.yaml"
 	}
 	d := cluster.Deadline()
-	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s refuses it, %s is the only bridge   next: muster rehearse -f %s --to none\n", d.Refused, d.Bridge, console.Quote(file))
+	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s does not support it, so migrate with kOps %s\nnext: muster rehearse -f %s --to none\n", d.Refused, d.Bridge, console.Quote(file))
 }
 
 // unsafeToRefusal gives refusals of package gossip their exit code.

@@ -5,14 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/gossip"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 type inspectOptions struct {
@@ -25,15 +26,16 @@ func newGossipInspect(s console.Streams) *cobra.Command {
 	var o inspectOptions
 	cmd := &cobra.Command{
 		Use:   "inspect HOST[:PORT]... --cluster NAME",
-		Short: "What is in a cluster's gossip, what of it can be believed, what is odd",
-		Long: `Inspect visits each peer once and shows what it tells: the verdict first, then records
-with what Muster would believe of them, peers and who is connected with whom, and
-findings. Several addresses are compared with each other, and --overlay both compares
-the two overlays.
+		Short: "Show a cluster's gossip records, peers and findings",
+		Long: `Inspect reads each peer once, and changes nothing. It shows the addresses of
+api.internal, the records and whether Muster would accept them, the peers and
+their connections, and findings. If you pass several addresses, their records
+are compared. --overlay both compares the two gossip meshes.
 
-It changes nothing. It exits 0 whatever it finds, because an overlay without a password
-is kOps's default; --fail-on-findings turns findings of severity high or medium into
-exit 3. If an address cannot be read, the others are shown and it exits 1.
+Findings do not affect the exit code, because even kOps's default, a mesh
+without a secret, is a finding. With --fail-on-findings, a high or medium
+finding gives exit code 3. If an address cannot be read, the command shows the
+other results and exits with code 1.
 
 ` + console.ExitCodes,
 		Example: `  muster gossip inspect 172.20.0.4 --cluster atlas.k8s.local
@@ -44,7 +46,7 @@ exit 3. If an address cannot be read, the others are shown and it exits 1.
 	}
 	o.register(cmd)
 	cmd.Flags().BoolVar(&o.fail, "fail-on-findings", false, "exit 3 if there is a finding of severity high or medium")
-	cmd.Flags().StringSliceVar(&o.ignore, "ignore", nil, "`code` of findings that --fail-on-findings leaves out; may be repeated")
+	cmd.Flags().StringSliceVar(&o.ignore, "ignore", nil, "finding `code` that --fail-on-findings ignores; repeatable")
 	return cmd
 }
 
@@ -71,17 +73,14 @@ func runInspect(ctx context.Context, s console.Streams, o inspectOptions, args [
 		return errors.New(strings.Join(lines, "; "))
 	}
 	r := gossip.Inspect(sc.expect, views, failed, time.Now())
-	if sc.json {
-		err = console.WriteJSON(s.Out, r)
-	} else {
-		err = printInspection(s, r)
-	}
-	if err != nil {
+	if !sc.json {
+		printInspection(s, r)
+	} else if err := console.WriteJSON(s.Out, r); err != nil {
 		return err
 	}
 	printDeprecation(s, o.gossipFlags)
 	if len(failed) > 0 {
-		return fmt.Errorf("%d of %d addresses told nothing: %w", len(failed), len(targets), failed[0].Err)
+		return fmt.Errorf("could not read %d of %d addresses: %w", len(failed), len(targets), failed[0].Err)
 	}
 	return o.failOnFindings(r)
 }
@@ -105,41 +104,42 @@ func (o inspectOptions) failOnFindings(r gossip.Report) error {
 	return console.Findings{Err: fmt.Errorf("findings: %s", strings.Join(codes, ", "))}
 }
 
-func printInspection(s console.Streams, r gossip.Report) error {
+func printInspection(s console.Streams, r gossip.Report) {
 	overlays := make([]string, len(r.Overlays))
 	for i, o := range r.Overlays {
 		overlays[i] = string(o)
 	}
-	fmt.Fprintf(s.Out, "%s\n%s   %s   %d records, %d peers   %s\n", r.Verdict, r.Cluster, strings.Join(overlays, " and "), len(r.Records), len(r.Peers), countFindings(r))
+	fmt.Fprintf(s.Out, "%s\n%s   %s   %s, %s   %s\n", r.Verdict, r.Cluster, strings.Join(overlays, " and "),
+		words.Count(len(r.Records), "record"), words.Count(len(r.Peers), "peer"), countFindings(r))
 	if r.NetworksAssumed {
-		fmt.Fprintln(s.Out, "networks: none given, so private ones (RFC 1918, 100.64.0.0/10, fc00::/7) are taken for the cluster's; --network says better")
+		fmt.Fprintln(s.Out, "Assuming that the cluster uses private networks (RFC 1918, 100.64.0.0/10, fc00::/7). To override that, pass --network.")
 	}
+	var records, peers, findings [][]string
 	now := time.Now()
-	tab := tabwriter.NewWriter(s.Out, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(tab, "\nRECORDS\ttype\tvalue\twritten\tversion\taccepted\t")
 	for _, rec := range r.Records {
-		fmt.Fprintf(tab, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", recordName(rec, r), rec.Type, recordValue(rec), age(rec.Written, now), rec.Version, yesNo(rec.Accepted), rec.Why)
+		records = append(records, []string{recordName(rec, r), rec.Type, recordValue(rec), age(rec.Written, now), strconv.FormatUint(rec.Version, 10), acceptance(rec)})
 	}
-	fmt.Fprintln(tab, "\nPEERS\taddress\tstate\tconnected to\t")
 	for _, p := range r.Peers {
-		fmt.Fprintf(tab, "%s\t%s\t%s\t%s\n", p.Label(), p.Address, p.State, strings.Join(p.ConnectedTo, " "))
+		peers = append(peers, []string{p.Label(), p.Address, string(p.State), strings.Join(p.ConnectedTo, " ")})
 	}
-	if err := tab.Flush(); err != nil {
-		return err
-	}
-	if len(r.Findings) == 0 {
-		return nil
-	}
-	tab = tabwriter.NewWriter(s.Out, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(tab, "\nFINDINGS")
 	for _, f := range r.Findings {
-		where := string(f.Overlay)
-		if where != "" {
-			where += ": "
+		text := f.Text
+		if f.Overlay != "" {
+			text = string(f.Overlay) + ": " + text
 		}
-		fmt.Fprintf(tab, "%s\t%s\t%s%s\n", f.Severity, f.Code, where, f.Text)
+		findings = append(findings, []string{string(f.Severity), f.Code, text})
 	}
-	return tab.Flush()
+	printTable(s, records, "RECORD", "TYPE", "VALUE", "WRITTEN", "VERSION", "ACCEPTED")
+	printTable(s, peers, "PEER", "ADDRESS", "STATE", "CONNECTED TO")
+	printTable(s, findings, "SEVERITY", "CODE", "FINDING")
+}
+
+// printTable prints a table after an empty line, unless it has no rows.
+func printTable(s console.Streams, rows [][]string, header ...string) {
+	if len(rows) > 0 {
+		fmt.Fprintln(s.Out)
+		s.Table(header, rows)
+	}
 }
 
 func recordName(rec gossip.Record, r gossip.Report) string {
@@ -165,32 +165,30 @@ func recordValue(rec gossip.Record) string {
 	return "empty"
 }
 
-func yesNo(b bool) string {
-	if b {
-		return "yes"
+// acceptance says whether Muster would write a record to a hosts file, with the reason if there is one.
+func acceptance(rec gossip.Record) string {
+	answer := "no"
+	if rec.Accepted {
+		answer = "yes"
 	}
-	return "no"
+	if rec.Why != "" {
+		answer += " (" + rec.Why + ")"
+	}
+	return answer
 }
 
-// age returns how long ago something was written, in the largest unit that fits.
+// age returns how long ago a record was written. Versions count whole seconds.
 func age(at *time.Time, now time.Time) string {
 	if at == nil {
 		return "?"
 	}
-	d := now.Sub(*at)
-	suffix := "ago"
-	if d < 0 {
-		d, suffix = -d, "ahead"
+	switch d := now.Sub(*at).Truncate(time.Second); {
+	case d > 0:
+		return words.Duration(d) + " ago"
+	case d < 0:
+		return words.Duration(d.Abs()) + " ahead"
 	}
-	switch {
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%d s %s", int(d.Seconds()), suffix)
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%d min %s", int(d.Minutes()), suffix)
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h %s", int(d.Hours()), suffix)
-	}
-	return fmt.Sprintf("%d days %s", int(d.Hours()/24), suffix)
+	return "just now"
 }
 
 func countFindings(r gossip.Report) string {
@@ -199,7 +197,7 @@ func countFindings(r gossip.Report) string {
 		count[f.Severity]++
 	}
 	if len(r.Findings) == 0 {
-		return "nothing odd"
+		return "no findings"
 	}
 	return fmt.Sprintf("%d high, %d medium, %d info", count[gossip.High], count[gossip.Medium], count[gossip.Info])
 }

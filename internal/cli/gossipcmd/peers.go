@@ -61,12 +61,12 @@ func overlaysAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossi
 		case port == 0:
 			return both, nil
 		case byPort == "":
-			return nil, console.Usagef("%s: port %d is no port of kOps's, so nobody knows which of both overlays it is; give the address without a port, or say weave=%s", text, port, text)
+			return nil, console.Usagef("%s: port %d is not one of kOps's gossip ports, so its protocol is unknown; omit the port, or choose the protocol, as in weave=%s", text, port, text)
 		}
 		return []gossip.Overlay{byPort}, nil
 	case "":
 	default:
-		return nil, console.Usagef("overlay %q; want weave, kops-memberlist or both", which)
+		return nil, console.Usagef("gossip protocol %q; want weave, kops-memberlist or both", which)
 	}
 	switch {
 	case byPort != "":
@@ -95,17 +95,17 @@ func splitPeer(text string) (host string, port uint16, err error) {
 	}
 	if !strings.Contains(text, ":") {
 		if text == "" || strings.ContainsAny(text, " /,") {
-			return "", 0, console.Usagef("%q is no HOST[:PORT]", text)
+			return "", 0, console.Usagef("%q is not HOST[:PORT]", text)
 		}
 		return text, 0, nil
 	}
 	host, number, err := net.SplitHostPort(text)
 	if err != nil || host == "" {
-		return "", 0, console.Usagef("%q is no HOST[:PORT]", text)
+		return "", 0, console.Usagef("%q is not HOST[:PORT]", text)
 	}
 	p, err := net.LookupPort("tcp", number)
 	if err != nil || p == 0 {
-		return "", 0, console.Usagef("%q: %q is no port", text, number)
+		return "", 0, console.Usagef("%q: %q is not a port", text, number)
 	}
 	return host, uint16(p), nil
 }
@@ -119,7 +119,7 @@ func lookUp(ctx context.Context, text, host string) (netip.Addr, error) {
 	defer cancel()
 	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil || len(addrs) == 0 {
-		return netip.Addr{}, console.Usagef("%s: no address for %q; give the node's address", text, host)
+		return netip.Addr{}, console.Usagef("%s: cannot resolve %q; pass the node's IP address", text, host)
 	}
 	slices.SortStableFunc(addrs, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() })
 	return addrs[0].Unmap(), nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/gossip"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 type publishOptions struct {
@@ -28,25 +29,27 @@ func newGossipPublish(s console.Streams) *cobra.Command {
 	var o publishOptions
 	cmd := &cobra.Command{
 		Use:   "publish NAME ADDRESS... --at HOST[:PORT] --cluster NAME [--yes]",
-		Short: "Set a name in a cluster's gossip",
-		Long: `Publish sets the addresses of one of the cluster's names in its gossip, as a leaf that no
-peer relies on. Its use: point api.internal at the load balancer, so that workers that
-still gossip survive every change of the control plane.
+		Short: "Publish a record to a cluster's gossip",
+		Long: `Publish sets the addresses of one of the cluster's names in gossip. For example,
+point api.internal at the load balancer, so that workers that still use gossip
+are not affected when control-plane nodes change. Without --yes, the command
+only shows what would change. After a write, it confirms that other peers have
+the record.
 
-Without --yes it shows what would change and changes nothing. It refuses (exit 4) names
-that are not the cluster's, addresses outside its networks, an empty list, and addresses
-that do not answer from here: each has to finish a TLS handshake on its port (443;
-3988 for kops-controller) with a certificate for the name. If nodes reach what this
-machine cannot, give --no-check with the reason.
+It refuses (exit 4) a name that is not the cluster's, an empty list, an address
+outside the cluster's networks, and an address that does not complete a TLS
+handshake with a certificate for the name (on port 443, or 3988 for
+kops-controller). If only the nodes can reach the address, pass --no-check.
 
-After writing it asks other peers, over connections of their own, whether it has arrived.
-Any writer may replace the value: dns-controller does when its pods change or it
-restarts. --hold stays, writes it again whenever that happens, and says who did; it
-backs off from a writer that insists, and gives way while the addresses do not answer.
+dns-controller overwrites the record when its pods change or it restarts. With
+--hold, the command keeps running, reports each such change, and restores the
+record. It backs off if the other writer persists, and pauses while your
+addresses do not respond.
 
-To go back: end the hold, then
+To undo a published record, stop any publish --hold and restart dns-controller.
+The name keeps an address throughout:
+
   kubectl -n kube-system rollout restart deployment dns-controller
-whose write replaces this one without a gap.
 
 ` + console.ExitCodes,
 		Example: `  muster gossip publish api.internal.atlas.k8s.local 172.20.9.9 --at 172.20.0.4,172.20.0.5 -f cluster.yaml
@@ -55,11 +58,11 @@ whose write replaces this one without a gap.
 	}
 	o.register(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&o.yes, "yes", false, "write")
-	f.Uint16Var(&o.checkPort, "check-port", 0, "`port` on which the addresses have to answer (default: 443, or 3988 for kops-controller)")
-	f.StringVar(&o.noCheck, "no-check", "", "do not try the addresses; the `reason` is printed with the result")
-	f.BoolVar(&o.hold, "hold", false, "stay, and write it again whenever another writer has replaced it")
-	f.DurationVar(&o.duration, "for", 0, "how long to hold (default: until interrupted)")
+	f.BoolVar(&o.yes, "yes", false, "write the change")
+	f.Uint16Var(&o.checkPort, "check-port", 0, "`port` on which to check the addresses (default: 443, or 3988 for kops-controller)")
+	f.StringVar(&o.noCheck, "no-check", "", "do not check the addresses; the `reason` is printed with the result")
+	f.BoolVar(&o.hold, "hold", false, "keep running, and publish the record again whenever another writer replaces it")
+	f.DurationVar(&o.duration, "for", 0, "how long --hold keeps running (default: until interrupted)")
 	return cmd
 }
 
@@ -67,27 +70,28 @@ func newGossipWithdraw(s console.Streams) *cobra.Command {
 	var o publishOptions
 	cmd := &cobra.Command{
 		Use:   "withdraw NAME --at HOST[:PORT] --cluster NAME [--yes]",
-		Short: "Take a name out of a cluster's gossip",
-		Long: `Withdraw puts a tombstone at one of the cluster's names. Gossip keeps one value a name:
-what stood there before a publication does not come back by itself. Until the next
-write, nodes keep the addresses they have in their hosts file, and a node that boots
-finds none. dns-controller writes again when its pods change or it restarts, and its
-write replaces a tombstone like any other value.
+		Short: "Delete a record from a cluster's gossip",
+		Long: `Withdraw deletes the record of one of the cluster's names. Without --yes, it
+only shows what would change.
 
-So this is refused (exit 4) for a name that holds addresses, unless --force is given. To
-undo a publication without a gap, do not withdraw; let dns-controller overwrite it:
+Gossip stores one value per name, so withdrawing does not bring back an earlier
+value. Running nodes keep the addresses in their hosts files, but a node that
+boots finds none. That lasts until dns-controller publishes the name again,
+which it does when its pods change or it restarts.
+
+For a name that has addresses, the command therefore refuses (exit 4). Pass
+--force only when no node uses the name any more. To undo a published record,
+restart dns-controller instead:
+
   kubectl -n kube-system rollout restart deployment dns-controller
-Withdrawing is right once no node gossips any more.
-
-Without --yes it shows what would change and changes nothing.
 
 ` + console.ExitCodes,
 		Example: `  muster gossip withdraw api.internal.atlas.k8s.local --at 172.20.0.4 -f cluster.yaml --force --yes`,
 		RunE:    func(cmd *cobra.Command, args []string) error { return runWithdraw(cmd.Context(), s, o, args) },
 	}
 	o.register(cmd)
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "write")
-	cmd.Flags().BoolVar(&o.force, "force", false, "withdraw even though a node that boots then finds nothing")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "write the change")
+	cmd.Flags().BoolVar(&o.force, "force", false, "withdraw even though a node that boots then finds no address for the name")
 	return cmd
 }
 
@@ -109,7 +113,7 @@ func (o publishOptions) publication(cmd string, args []string) (gossip.Publicati
 	for _, text := range args[1:] {
 		a, err := netip.ParseAddr(text)
 		if err != nil {
-			return p, console.Usagef("%q is no address; kOps's gossip holds addresses, so give what the load balancer's name resolves to", text)
+			return p, console.Usagef("%q is not an IP address; for a load balancer, pass the addresses that its DNS name resolves to", text)
 		}
 		p.Addrs = append(p.Addrs, a.Unmap())
 	}
@@ -153,7 +157,7 @@ func runPublish(ctx context.Context, s console.Streams, o publishOptions, args [
 	if err := sc.write(ctx, s, o, result); err != nil || !o.hold {
 		return err
 	}
-	fmt.Fprintln(s.Err, "holding; Ctrl-C ends it and leaves the value in place")
+	fmt.Fprintln(s.Err, "maintaining the record; Ctrl-C stops the command and leaves the record in place")
 	return streamEvents(ctx, s, o.duration, sc.json, func(ctx context.Context, emit func(gossip.Event)) error {
 		return gossip.Hold(ctx, sc.sides, gossip.Holding{Changes: result.Changes, Check: check, Within: sc.timeout, ListPeers: sc.listPeers}, emit)
 	})
@@ -165,7 +169,7 @@ func runWithdraw(ctx context.Context, s console.Streams, o publishOptions, args 
 		return err
 	}
 	if len(p.Addrs) > 0 {
-		return console.Usagef("withdraw takes no addresses; to set others use muster gossip publish")
+		return console.Usagef("withdraw takes no addresses; to change them, use muster gossip publish")
 	}
 	sc, err := o.lastingSession(ctx, s, nil)
 	if err != nil {
@@ -223,7 +227,7 @@ func (sc session) preview(s console.Streams, o publishOptions, r publishResult, 
 				peers[p.ID] = peers[p.ID] || !p.State.Gone() && p.State != gossip.Left
 			}
 		}
-		fmt.Fprintf(s.Out, "to %d peers\nnothing was changed; add --yes\n", countTrue(peers))
+		fmt.Fprintf(s.Out, "to %s\nnothing was changed; add --yes\n", words.Count(countTrue(peers), "peer"))
 	}
 	printDeprecation(s, o.gossipFlags)
 	return nil
@@ -241,7 +245,7 @@ func countTrue(m map[string]bool) (n int) {
 func (sc session) write(ctx context.Context, s console.Streams, o publishOptions, r publishResult) error {
 	var err error
 	if len(r.Changes) > 0 {
-		fmt.Fprintf(s.Err, "writing, then asking peers whether it has arrived, for at most %v\n", sc.timeout)
+		fmt.Fprintf(s.Err, "writing the record, and waiting up to %s for peers to confirm it\n", words.Duration(sc.timeout))
 		r.Arrivals, err = gossip.Write(ctx, sc.sides, r.Changes, sc.timeout)
 		r.Written = err == nil
 	}
@@ -255,7 +259,7 @@ func (sc session) write(ctx context.Context, s console.Streams, o publishOptions
 	} else {
 		printChanges(s.Out, "wrote", r)
 		for _, a := range r.Arrivals {
-			fmt.Fprintf(s.Out, "%s: %d peers asked have it (%s), of %d known%s\n", a.Overlay, len(a.Have), strings.Join(a.Have, " "), a.Known, silent(a))
+			fmt.Fprintf(s.Out, "%s: confirmed by %s (%s), of %s known%s\n", a.Overlay, words.Count(len(a.Have), "peer"), strings.Join(a.Have, " "), words.Thousands(a.Known), silent(a))
 		}
 	}
 	printDeprecation(s, o.gossipFlags)
@@ -266,12 +270,12 @@ func silent(a gossip.Arrival) string {
 	if len(a.Silent) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; %d could not be asked from here (%s)", len(a.Silent), strings.Join(a.Silent, " "))
+	return fmt.Sprintf("; %d could not be queried from this machine (%s)", len(a.Silent), strings.Join(a.Silent, " "))
 }
 
 func printChanges(w io.Writer, verb string, r publishResult) {
 	if len(r.Changes) == 0 {
-		fmt.Fprintln(w, "nothing to do: no address stands under that name")
+		fmt.Fprintln(w, "nothing to do: the name has no addresses")
 	}
 	for _, c := range r.Changes {
 		if c.Same {
@@ -281,9 +285,9 @@ func printChanges(w io.Writer, verb string, r publishResult) {
 		fmt.Fprintf(w, "%s %s: %s   %s -> %s   version %d -> %d\n", verb, c.Overlay, c.Key, c.From, c.To, c.FromVersion, c.Version)
 	}
 	for _, k := range r.Kept {
-		fmt.Fprintf(w, "stays as it is, and nodes use it too: %s\n", k)
+		fmt.Fprintf(w, "unchanged, and also used by nodes: %s\n", k)
 	}
 	if r.NoCheck != "" {
-		fmt.Fprintf(w, "the addresses were not tried: %s\n", r.NoCheck)
+		fmt.Fprintf(w, "the addresses were not checked: %s\n", r.NoCheck)
 	}
 }

@@ -29,7 +29,7 @@ func (o *gossipFlags) viaKubernetes(ctx context.Context, s console.Streams, at [
 			}
 		}
 		if len(at) == 0 {
-			return nil, nil, errors.New("--via kubernetes: no kube-apiserver, kops-controller or dns-controller pod runs with its node's network; give a node's address")
+			return nil, nil, errors.New("--via kubernetes: found no kube-apiserver, kops-controller or dns-controller pod with hostNetwork; pass a node's address")
 		}
 	}
 	return g.Dial, at, nil

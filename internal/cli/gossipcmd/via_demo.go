@@ -10,5 +10,5 @@ import (
 )
 
 func (*gossipFlags) viaKubernetes(context.Context, console.Streams, []string) (visit.Dialer, []string, error) {
-	return nil, nil, console.Usagef("the demo is built without --via kubernetes; make build makes the whole muster")
+	return nil, nil, console.Usagef("the demo build does not support --via kubernetes; for the full muster, run make build")
 }

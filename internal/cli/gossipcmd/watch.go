@@ -22,16 +22,16 @@ func newGossipWatch(s console.Streams) *cobra.Command {
 	var o watchOptions
 	cmd := &cobra.Command{
 		Use:   "watch HOST[:PORT]... --cluster NAME",
-		Short: "What changes in a cluster's gossip, one line each",
-		Long: `Watch shows the records as they are and then every change: when, which name, from what
-to what, which version, and who wrote it or told it first, as far as the overlay shows;
-the overlays do not sign, so whoever writes may use any name. It tells which peers come
-and go, and when it is cut off itself.
+		Short: "Print each change in a cluster's gossip",
+		Long: `Watch prints the current records, and then each change: the time, the name, the
+old and new value, the version, and the peer that wrote or first reported it.
+Gossip records are not signed, so treat that peer's name only as a hint. It also
+prints when peers join or leave, and when it loses its own connection.
 
-In weave a listener hears reliably only what its neighbours pass on: give several
-addresses. It connects anew once a minute, so nothing is missed for longer.
+In weave, the command can miss a change, so pass several addresses. It
+reconnects once a minute, and then shows the current values.
 
-It ends with Ctrl-C (exit 130), or after --for (exit 0).
+Stop it with Ctrl-C (exit 130), or set a duration with --for (exit 0).
 
 ` + console.ExitCodes,
 		Example: `  muster gossip watch 172.20.0.4 172.20.0.5 --cluster atlas.k8s.local
@@ -83,7 +83,7 @@ func streamEvents(ctx context.Context, s console.Streams, d time.Duration, asJSO
 			_, err = fmt.Fprintln(s.Out, e)
 		}
 		if err != nil {
-			stop(fmt.Errorf("print what happens: %w", err))
+			stop(fmt.Errorf("print an event: %w", err))
 		}
 	})
 	if err != nil {
@@ -96,4 +96,4 @@ func streamEvents(ctx context.Context, s console.Streams, d time.Duration, asJSO
 }
 
 // errTimeOver is the cause with which a limited duration ends.
-var errTimeOver = errors.New("the time is over")
+var errTimeOver = errors.New("--for has elapsed")
