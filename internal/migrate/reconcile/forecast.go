@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -25,6 +26,10 @@ func (f *forecast) next(pl plan.Plan, s plan.Planned, running []report.Machine, 
 	switch s.ID {
 	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld:
 		f.updated[cluster.RoleNode] = true
+		// On some clouds kOps can only update all instance groups at once.
+		if !slices.ContainsFunc(pl.Steps, func(s plan.Planned) bool { return s.ID == plan.StepUpdateControlPlane }) {
+			f.updated[cluster.RoleControlPlane] = true
+		}
 	case plan.StepUpdateControlPlane:
 		f.updated[cluster.RoleControlPlane] = true
 	}
@@ -43,6 +48,8 @@ func (f *forecast) next(pl plan.Plan, s plan.Planned, running []report.Machine, 
 		instances = slices.DeleteFunc(slices.Clone(running), func(m report.Machine) bool { return !hasRole(pl.Problem, m.Group, role) })
 		known = !f.rolled[role] // a second replacement is of instances that the first one launches
 	}
+	// The roll takes a group's canary by the lowest ID.
+	slices.SortFunc(instances, func(a, b report.Machine) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Name, b.Name)) })
 	instances = f.claim(instances, s.ID == plan.StepCanary)
 	f.rolled[role] = f.rolled[role] || s.ID != plan.StepCanary
 	if known {

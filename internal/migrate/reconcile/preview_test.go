@@ -51,7 +51,7 @@ func TestAForecastNamesEachInstanceOnceAndOnlyWhereItCan(t *testing.T) {
 	var pl plan.Plan
 	pl.Problem, pl.Replaced.Workers = newFakeCluster().problem(), 8
 	a1, a2, b1 := report.Machine{Group: "nodes-a", Name: "a1"}, report.Machine{Group: "nodes-a", Name: "a2"}, report.Machine{Group: "nodes-b", Name: "b1"}
-	running := []report.Machine{{Group: "control-plane", Name: "c1"}, a1, a2, b1}
+	running := []report.Machine{{Group: "control-plane", Name: "c1"}, b1, a2, a1}
 	outdatedNow := []Action{{Group: "nodes-a", Node: "a2"}}
 	var f forecast
 	for i, want := range []struct {

@@ -2,7 +2,10 @@ package bykops_test
 
 import (
 	"context"
+	"os"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
@@ -120,6 +124,32 @@ func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 		inAnyOrder := cmpopts.SortSlices(func(a, b report.Machine) bool { return a.Name < b.Name })
 		if diff := cmp.Diff(replaced, named, inAnyOrder); diff != "" {
 			t.Errorf("instances by step (-replaced +named):\n%s", diff)
+		}
+	})
+}
+
+func TestTheTutorialShowsARealApprovalPrompt(t *testing.T) {
+	tutorial, err := os.ReadFile("../../../../docs/tutorial.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := slowScene(t, 6)
+		f := s.plan(cluster.None)
+		r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: s.executor(f, func(c *bykops.Config) {
+			c.JoinWithin, c.DrainWithin = 0, 0
+		})})
+		if err != nil || r.Prompt == nil {
+			t.Fatalf("%+v, %v; want it to wait for approval", r, err)
+		}
+		anyTime := regexp.MustCompile(`\d\d:\d\d UTC`)
+		prompt := strings.ReplaceAll(strings.Join(r.Prompt.Lines(s.name, ""), "\n"), s.name, "atlas.k8s.local")
+		_, excerpt, _ := strings.Cut(string(tutorial), "\n  Verified")
+		excerpt, _, found := strings.Cut("  Verified"+excerpt, "\n```")
+		for line := range strings.Lines(anyTime.ReplaceAllString(excerpt, "")) {
+			if line = strings.TrimSpace(line); !found || line != "..." && !strings.Contains(anyTime.ReplaceAllString(prompt, ""), line) {
+				t.Fatalf("the tutorial has %q, and the prompt is\n%s", line, prompt)
+			}
 		}
 	})
 }
