@@ -43,7 +43,7 @@ var (
 	descMembers   = prometheus.NewDesc("muster_overlay_members", "Members of the gossip mesh that are considered alive.", nil, nil)
 	descRecords   = prometheus.NewDesc("muster_overlay_records", "Gossip records that the node stores, including withdrawn ones.", nil, nil)
 	descDropped   = prometheus.NewDesc("muster_overlay_dropped_total", "Gossip records that were rejected, by reason.", []string{"reason"}, nil)
-	descDialFails = prometheus.NewDesc("Failed connection attempts of the local balancer.", "Failed dials of the local balancer.", []string{"service", "server"}, nil)
+	descDialFails = prometheus.NewDesc("muster_balancer_dial_failures_total", "Failed connection attempts of the local balancer.", []string{"service", "server"}, nil)
 	descConns     = prometheus.NewDesc("muster_balancer_connections_total", "Connections through the local balancer.", []string{"service", "server"}, nil)
 	descReset     = prometheus.NewDesc("muster_balancer_clients_reset_total", "Client connections that were reset because no server was reachable before the timeout.", []string{"service"}, nil)
 	descBytes     = prometheus.NewDesc("muster_balancer_bytes_total", "Bytes through the local balancer. Direction in is from clients to servers.", []string{"service", "server", "direction"}, nil)
