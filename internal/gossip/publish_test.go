@@ -111,7 +111,7 @@ func TestAWithdrawalIsRefusedWhileNodesGossip(t *testing.T) {
 	}
 	err = gossip.CheckWithdrawal(api, changes, []gossip.View{v, v})
 	var unsafe *gossip.UnsafeError
-	if !errors.As(err, &unsafe) || !strings.Contains(err.Error(), "2 nodes gossip") || !strings.Contains(err.Error(), "dns-controller.a publishes it again only when") {
+	if !errors.As(err, &unsafe) || !strings.Contains(err.Error(), "the mesh has 2 nodes") || !strings.Contains(err.Error(), "dns-controller.a publishes it again only when") {
 		t.Errorf("error %v, want two nodes and the controller", err)
 	}
 	if err := gossip.CheckWithdrawal(api, nil, []gossip.View{v}); err != nil {

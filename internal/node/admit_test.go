@@ -74,7 +74,7 @@ func TestOneWrongAddressCostsNoOther(t *testing.T) {
 				if !slices.Equal(got, tt.want) {
 					t.Errorf("knows %q, want %q", got, tt.want)
 				}
-				if left := v.refusals("api.internal"); len(left) != 1 || !strings.Contains(left[0], src.String()+" names "+tt.said[0]) {
+				if left := v.refusals("api.internal"); len(left) != 1 || !strings.Contains(left[0], src.String()+" lists "+tt.said[0]) {
 					t.Errorf("says %q of what it left out", left)
 				}
 				v.learn("api.internal", src, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.2:6443")})

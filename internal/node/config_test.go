@@ -113,7 +113,7 @@ func TestParseConfigRefuses(t *testing.T) {
 		{"a balancer before itself", edit("10.0.0.1:6443", "127.0.0.1:6443"), `services[0] "api.internal": 127.0.0.1:6443 is this node's own local balancer`},
 		{"a balancer before itself, as IPv6 has it", edit("10.0.0.1:6443", "[::ffff:127.0.0.1]:6443"), "is this node's own local balancer"},
 		{"two balancers at one address", edit("discovery:", "- name: kops-controller.internal\n  addresses: [\"10.0.0.1:3988\"]\n  balance: 127.0.0.1:6443\ndiscovery:"),
-			`services[1] "kops-controller.internal": balance 127.0.0.1:6443: taken by services[0] "api.internal": balance; choose another port`},
+			`services[1] "kops-controller.internal": balance 127.0.0.1:6443: already used by services[0] "api.internal": balance; choose another port`},
 		{"a balancer where the status is", edit("127.0.0.1:6443", "127.0.0.1:7948"), `balance 127.0.0.1:7948: already used by status.listen`},
 		{"a balancer where the status is, at any address", edit("127.0.0.1:6443", "127.0.0.1:7948") + "status: {listen: \"0.0.0.0:7948\"}\n", `already used by status.listen`},
 		{"neither balancer nor hosts file", edit("  balance: 127.0.0.1:6443\n", "") + "hosts: {disabled: true}\n", "the daemon would do nothing"},

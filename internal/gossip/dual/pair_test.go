@@ -55,7 +55,7 @@ func TestOneOverlayThatRefusesDoesNotKeepTheOtherFromTaking(t *testing.T) {
 	p, primary, secondary := newPair(t)
 	primary.last().refuse = legacy.ErrOutbid
 	err := p.Put(apiKey, "10.0.0.1")
-	if !errors.Is(err, legacy.ErrOutbid) || !strings.Contains(err.Error(), "one overlay") {
+	if !errors.Is(err, legacy.ErrOutbid) || !strings.Contains(err.Error(), "one mesh") {
 		t.Errorf("error %v, want one that names the overlay", err)
 	}
 	if got, _ := get(secondary.last().State(), apiKey); got.Value != "10.0.0.1" {
@@ -239,7 +239,7 @@ func TestAChangeInEitherIsTold(t *testing.T) {
 func TestFaultsOfTheConfigurationAreToldTogether(t *testing.T) {
 	one, two := fakes{errs: []error{errors.New("fault A")}}, fakes{errs: []error{errors.New("fault B")}}
 	_, err := New(Config{Primary: one.side("one"), Secondary: two.side("two")})
-	if err == nil || !strings.Contains(err.Error(), "one overlay: fault A") || !strings.Contains(err.Error(), "two overlay: fault B") {
+	if err == nil || !strings.Contains(err.Error(), "one mesh: fault A") || !strings.Contains(err.Error(), "two mesh: fault B") {
 		t.Errorf("error %v", err)
 	}
 	if _, err := New(Config{}); err == nil {

@@ -59,7 +59,7 @@ func TestEveryRecordGetsAReason(t *testing.T) {
 		{"nothing", entry(apiKey, "", good), false, nil, "empty"},
 		{"a tombstone", legacy.Entry{Key: apiKey, Record: legacy.Record{Tombstone: true, Version: good}}, false, nil, "withdrawn"},
 		{"a version a little ahead", entry(apiKey, "10.0.0.1", good+300), true, addrs("10.0.0.1"), ""},
-		{"a version further ahead", entry(apiKey, "10.0.0.1", good+301), false, nil, "5m1s in the future"},
+		{"a version further ahead", entry(apiKey, "10.0.0.1", good+301), false, nil, "5 min 1 s in the future"},
 		{"the version that can never be exceeded", entry(apiKey, "10.0.0.1", math.MaxUint64), false, nil, "no writer could replace it"},
 		{"another type", entry("dns/local/TXT/"+api, "10.0.0.1", good), false, nil, `type "TXT" is not an address record`},
 		{"another zone", entry("dns/elsewhere/A/"+api, "10.0.0.1", good), false, nil, `zone "elsewhere"`},

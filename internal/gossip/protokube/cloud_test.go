@@ -89,7 +89,7 @@ func TestACloudThatDoesNotAnswer(t *testing.T) {
 		{fmt.Errorf("no such region: %w", cloud.ErrUsage), exitUsage},
 	} {
 		_, err := parseArgs(t.Context(), []string{"--cloud=hetzner"}, (&fakeCloud{err: tt.err}).all())
-		if !errors.Is(err, tt.err) || !strings.Contains(err.Error(), "or give --cluster and --node-name and --seeds") {
+		if !errors.Is(err, tt.err) || !strings.Contains(err.Error(), "or pass --cluster and --node-name and --seeds") {
 			t.Errorf("error %v; want what to give instead", err)
 		}
 		if got := exitCode(err); got != tt.want {

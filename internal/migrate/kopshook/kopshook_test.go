@@ -111,7 +111,7 @@ func TestInstallRefuses(t *testing.T) {
 	}{
 		{"no cluster", func(c *Config) { c.Cluster = "" }, plain, "no cluster name"},
 		{"no program", func(c *Config) { c.URL = "" }, plain, "no binary"},
-		{"a URL with a password", func(c *Config) { c.URL = "https://me:pass@h/agent" }, plain, "has a user name or a query"},
+		{"a URL with a password", func(c *Config) { c.URL = "https://me:hunter2@h/agent" }, plain, "has a user name or a query"},
 		{"a signed URL", func(c *Config) { c.URL = "https://h/agent?signature=s3cret" }, plain, "has a user name or a query"},
 		{"a URL that a shell would read", func(c *Config) { c.URL = "https://h/agent'$(reboot)" }, plain, "not a plain URL"},
 		{"a URL of another kind", func(c *Config) { c.URL = "file:///agent" }, plain, "not a plain URL"},
@@ -128,7 +128,7 @@ func TestInstallRefuses(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Fatalf("got %v; want %q", err, tt.want)
 			}
-			if strings.Contains(err.Error(), "pass") || strings.Contains(err.Error(), "s3cret") {
+			if strings.Contains(err.Error(), "hunter2") || strings.Contains(err.Error(), "s3cret") {
 				t.Errorf("the fault repeats a secret: %v", err)
 			}
 			if out != nil {

@@ -33,17 +33,17 @@ func addrs(text string) (all []netip.Addr) {
 
 func TestWhatCannotBeHeldIsRefused(t *testing.T) {
 	for want, change := range map[string]func(*Config){
-		"no floating IP given":       func(c *Config) { c.Addresses = nil },
-		"not a valid server address": func(c *Config) { c.Addresses = addrs("127.0.0.1") },
-		"must be IPv4":               func(c *Config) { c.On, c.Addresses = AWS, addrs("fd00::1") },
-		"want aws or link":           func(c *Config) { c.On = "" },
-		"apply only to --on link":    func(c *Config) { c.On = AWS },
-		"no witness":                 func(c *Config) { c.Witnesses = nil },
-		"listed twice":               func(c *Config) { c.Witnesses = addrs("10.0.0.1 10.0.0.1") },
-		"want whole seconds":         func(c *Config) { c.Lease = 2500 * time.Millisecond },
-		"own address on eth0":        func(c *Config) { c.Addresses = addrs("10.0.0.2") },
-		"pass only one of them":      func(c *Config) { c.Addresses = addrs("10.0.0.8 10.0.0.9") },
-		"none of [10.0.1.9] lies":    func(c *Config) { c.Addresses = addrs("10.0.1.9") },
+		"no floating IP given":              func(c *Config) { c.Addresses = nil },
+		"not a valid server address":        func(c *Config) { c.Addresses = addrs("127.0.0.1") },
+		"must be IPv4":                      func(c *Config) { c.On, c.Addresses = AWS, addrs("fd00::1") },
+		"want aws or link":                  func(c *Config) { c.On = "" },
+		"apply only to --on link":           func(c *Config) { c.On = AWS },
+		"no witness":                        func(c *Config) { c.Witnesses = nil },
+		"listed twice":                      func(c *Config) { c.Witnesses = addrs("10.0.0.1 10.0.0.1") },
+		"want whole seconds":                func(c *Config) { c.Lease = 2500 * time.Millisecond },
+		"own address on eth0":               func(c *Config) { c.Addresses = addrs("10.0.0.2") },
+		"pass only one of them":             func(c *Config) { c.Addresses = addrs("10.0.0.8 10.0.0.9") },
+		"none of [10.0.1.9] is in a subnet": func(c *Config) { c.Addresses = addrs("10.0.1.9") },
 	} {
 		c := Config{Addresses: []netip.Addr{held}, On: Link, Port: 443, Witnesses: []netip.Addr{router}}
 		change(&c)

@@ -242,7 +242,7 @@ func TestSavedAuthorityLoadsAgain(t *testing.T) {
 		t.Errorf("the loaded authority's certificate: %v", err)
 	}
 	before, _ := os.ReadFile(keyFile)
-	if err := ca.Save(filepath.Join(t.TempDir(), "ca.crt"), keyFile); err == nil || !strings.Contains(err.Error(), keyFile+" exists") {
+	if err := ca.Save(filepath.Join(t.TempDir(), "ca.crt"), keyFile); err == nil || !strings.Contains(err.Error(), keyFile+" already exists") {
 		t.Errorf("second save: got %v", err)
 	}
 	if after, _ := os.ReadFile(keyFile); !slices.Equal(before, after) {

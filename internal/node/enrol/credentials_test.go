@@ -50,7 +50,7 @@ func TestLoadOrEnrol(t *testing.T) {
 		{"a token that is not known", func(*testing.T, string) {}, func(*testing.T) string { return "aaaaaa." + strings.Repeat("a", 32) }, 0o600, []string{addr, "token is unknown to this control-plane node"}, false},
 		{"the certificate of another node", func(t *testing.T, dir string) {
 			writeState(t, dir, n.ca, certFor(t, n.ca, worker("n2"), IssueOptions{}))
-		}, fresh, 0o600, []string{"node.crt belongs to muster://atlas.k8s.local/worker/n2; this node is muster://atlas.k8s.local/worker/n1"}, true},
+		}, fresh, 0o600, []string{"node.crt belongs to muster://atlas.k8s.local/worker/n2, but this node is muster://atlas.k8s.local/worker/n1"}, true},
 		{"a whole state of another authority, after a change of it, enrols again", func(t *testing.T, dir string) {
 			writeState(t, dir, foreign, certFor(t, foreign, worker("n1"), IssueOptions{}))
 		}, fresh, 0o600, nil, false},

@@ -162,7 +162,7 @@ func TestASilentServerIsGivenUpAtItsDeadline(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), DefaultPerServer+time.Millisecond)
 		defer cancel()
 		_, err := client.Enrol(ctx, n.token(t, ""), worker("n1"), mustKey(t))
-		if err == nil || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "silent:1: no answer within 5s") {
+		if err == nil || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "silent:1: no response within 5 s") {
 			t.Errorf("got %v", err)
 		}
 		l.Close()
@@ -217,7 +217,7 @@ func TestEnrolEndsWithItsContext(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrRefused) {
 			t.Fatalf("got %v, want the deadline", err)
 		}
-		want := "enrol muster://atlas.k8s.local/worker/n1: gave up: context deadline exceeded; last answers: cp1:1: connection refused; cp2:1: connection refused"
+		want := "enroll muster://atlas.k8s.local/worker/n1: gave up: context deadline exceeded; last responses: cp1:1: connection refused; cp2:1: connection refused"
 		if err.Error() != want {
 			t.Errorf("got  %s\nwant %s", err, want)
 		}

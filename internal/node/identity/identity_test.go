@@ -27,14 +27,14 @@ func TestValidate(t *testing.T) {
 		{"an unknown role", Identity{"c", "admin", "n"}, `role "admin"`},
 		{"no node", Identity{"c", Worker, ""}, "node name is empty"},
 		{"a node that would climb out of a directory", Identity{"c", Worker, ".."}, "starts with"},
-		{"a node that is a path", Identity{"c", Worker, "a/b"}, "holds '/'"},
+		{"a node that is a path", Identity{"c", Worker, "a/b"}, "contains '/'"},
 		{"a node that looks like a flag", Identity{"c", Worker, "-rf"}, "starts with"},
-		{"a cluster with a port", Identity{"c:443", Worker, "n"}, "holds ':'"},
+		{"a cluster with a port", Identity{"c:443", Worker, "n"}, "contains ':'"},
 		{"a cluster with an empty label", Identity{"c..d", Worker, "n"}, "empty label"},
 		{"a cluster with a trailing dot", Identity{"c.", Worker, "n"}, "empty label"},
 		{"a name over the limit", Identity{long, Worker, "n"}, "254 characters"},
-		{"a name that is not ASCII", Identity{"c", Worker, "nöde"}, "holds 'ö'"},
-		{"a name with a line break", Identity{"c", Worker, "n\n"}, "holds '\\n'"},
+		{"a name that is not ASCII", Identity{"c", Worker, "nöde"}, "contains 'ö'"},
+		{"a name with a line break", Identity{"c", Worker, "n\n"}, "contains '\\n'"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -129,8 +129,8 @@ func TestSignRefuses(t *testing.T) {
 		{"an address with a zone", func(r *record.Record) { r.Addrs = addrs("[fe80::1%eth0]:443") }, "cannot be an API address"},
 		{"IPv4 dressed up as IPv6", func(r *record.Record) { r.Addrs = addrs("[::ffff:10.0.0.1]:443") }, "cannot be an API address"},
 		{"a clock before 1970", func(r *record.Record) { r.Clock = -1 }, "before 1970"},
-		{"a life beyond the limit", func(r *record.Record) { r.Expires = r.Clock.Time().Add(record.MaxLifetime + time.Millisecond) }, "lives 10m0.001s"},
-		{"a life beyond what a duration holds", func(r *record.Record) { r.Expires = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC) }, "lives"},
+		{"a life beyond the limit", func(r *record.Record) { r.Expires = r.Clock.Time().Add(record.MaxLifetime + time.Millisecond) }, "has a lifetime of 10m0.001s"},
+		{"a life beyond what a duration holds", func(r *record.Record) { r.Expires = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC) }, "has a lifetime of"},
 		{"what no longer fits a datagram", func(r *record.Record) {
 			r.Name, r.Publisher, r.Addrs = strings.Repeat("a", 253), strings.Repeat("b", 253), nil
 			for i := range record.MaxAddrs {
@@ -221,7 +221,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"a later version", rec(func(r *looseRecord) { r.Version = 2 }), "version 2"},
 		{"no name", rec(func(r *looseRecord) { r.Name = "" }), "without a name"},
 		{"a clock before 1970", rec(func(r *looseRecord) { r.Clock = -1 }), "before 1970"},
-		{"an endless life", rec(func(r *looseRecord) { r.Expires = 1<<63 - 1 }), "lives"},
+		{"an endless life", rec(func(r *looseRecord) { r.Expires = 1<<63 - 1 }), "has a lifetime of"},
 		{"more addresses than fit", rec(func(r *looseRecord) { r.Addrs = make([][]byte, record.MaxAddrs+1) }), "17 addresses"},
 		{"an address without bytes", rec(func(r *looseRecord) { r.Addrs = [][]byte{{}} }), "address"},
 		{"an address of a port alone", rec(func(r *looseRecord) { r.Addrs = [][]byte{{1, 187}} }), "cannot be an API address"},

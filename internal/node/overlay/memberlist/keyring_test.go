@@ -81,7 +81,7 @@ func TestAKeyFileIsRefused(t *testing.T) {
 		{"with a line that is not base64", "# keys\n!!\n", 0o600, ":2: want base64"},
 		{"with a key of the wrong length", key1 + "\n" + "AAAA\n", 0o600, ":2: want base64"},
 		{"with two bad lines, naming both", "AAAA\n" + key1 + "\nAAAA\n", 0o600, ":3: want base64"},
-		{"with more keys than one tries", strings.Repeat(key1+"\n", maxKeys+1), 0o600, "holds 9 keys; at most 8"},
+		{"with more keys than one tries", strings.Repeat(key1+"\n", maxKeys+1), 0o600, "has 9 keys; at most 8"},
 		{"that is far too large", strings.Repeat("#", maxKeyFile+1), 0o600, "larger than 4096 bytes"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
