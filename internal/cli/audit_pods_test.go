@@ -56,7 +56,7 @@ func TestAuditLooksAtPodsThroughTheAPI(t *testing.T) {
 		t.Errorf("without a kubeconfig the pods are not listed as not seen:\n%s", out)
 	}
 	denied = true
-	if code, out, errs := audit("--kubeconfig", kubeconfig); code != cli.ExitFailed || !strings.Contains(errs, "pods is forbidden") || !strings.Contains(out, "pods: list pods: the API server answers 403") {
+	if code, out, errs := audit("--kubeconfig", kubeconfig); code != cli.ExitFailed || !strings.Contains(errs, "pods is forbidden") || !strings.Contains(out, "pods: list pods: the API server returned HTTP 403") {
 		t.Errorf("pods that may not be listed: exit %d, %s\n%s", code, errs, out)
 	}
 	if code, _, errs := audit("--kubeconfig", kubeconfig, "--context", "other"); code != cli.ExitUsage || strings.Count(errs, "\n") != 1 {

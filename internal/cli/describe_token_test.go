@@ -29,7 +29,7 @@ func TestDescribeWithAnExpiredToken(t *testing.T) {
 	})
 	var out, errs bytes.Buffer
 	code := cli.Main([]string{"describe", "cluster", "lyra.k8s.local", "--state", "file://" + dir}, strings.NewReader(""), &out, &errs)
-	if code != cli.ExitOK || !strings.Contains(out.String(), "lyra.k8s.local   none   (") || !strings.Contains(out.String(), "the session has expired; log in again: denied") {
+	if code != cli.ExitOK || !strings.Contains(out.String(), "lyra.k8s.local   None   kOps") || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), "the session has expired; log in again: denied") {
 		t.Errorf("exit %d, output\n%s\n%s", code, out.String(), errs.String())
 	}
 	if strings.Contains(out.String()+errs.String(), "hush") {
