@@ -43,7 +43,7 @@ func TestElsewhereAStoppedWorkerThatARollLeftOutIsNotForgotten(t *testing.T) {
 		s.edit("config", "dns:\n      type: Private", "dns:\n      type: None")
 		s.byHand(cluster.RoleNode, 1)
 		s.byHand(cluster.RoleControlPlane, 1)
-		s.checkRefused("is stopped, and would start as what it was")
+		s.checkRefused("is stopped, and would start with its old configuration")
 		if len(s.inTheWayOf137()) == 0 {
 			t.Error("the audit calls it ready for kOps 1.37")
 		}
@@ -57,7 +57,7 @@ func TestElsewhereMachinesOfAGroupThatTheSpecLacksAreAGap(t *testing.T) {
 		if err := s.store.Delete(t.Context(), s.name+"/instancegroup/batch", store.Any); err != nil {
 			t.Fatal(err)
 		}
-		const says = "the spec has no such group"
+		const says = "the spec has no such instance group"
 		if _, _, err := s.see().Problem(plan.Options{}); err == nil || !strings.Contains(err.Error(), "of batch: "+says) {
 			t.Errorf("plan: %v", err)
 		}

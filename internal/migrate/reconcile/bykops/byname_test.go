@@ -91,7 +91,7 @@ func TestElsewhereARollThatAPersonBeganIsFinished(t *testing.T) {
 				s := hybridOn(t, c)
 				s.edit("config", "dns:\n      type: Private", "dns:\n      type: None")
 				s.byHand(tt.role, tt.n)
-				if !slices.ContainsFunc(s.inTheWayOf137(), func(why string) bool { return strings.Contains(why, "older generation") }) {
+				if !slices.ContainsFunc(s.inTheWayOf137(), func(why string) bool { return strings.Contains(why, "still has outdated nodes") }) {
 					t.Error("the audit misses the workers of before")
 				}
 				s.carry(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)

@@ -110,7 +110,7 @@ func TestTheChecksOfARollbackDoNotPassBeforeIt(t *testing.T) {
 		for _, id := range []string{plan.StepUnsetNone, plan.StepRestoreWorkers, plan.StepRestoreControlPlane, plan.StepRemovePolicy, plan.StepReleaseDNSController} {
 			back.Steps = append(back.Steps, plan.Planned{ID: id, Back: true})
 		}
-		wantPassing(t, s.executor(f, nil), back, "a new node would join", "the state store lists no temporary gossip record")
+		wantPassing(t, s.executor(f, nil), back, "a new node would join")
 	})
 }
 

@@ -28,7 +28,7 @@ func TestADrainRetriesRequestsThatTheAPIServerDoesNotAnswer(t *testing.T) {
 	api.Break(true)
 	tried := false
 	err = (&rollCluster{Executor: e}).Drain(t.Context(), "i-1", func(line string) {
-		if strings.HasPrefix(line, "trying again") {
+		if strings.HasPrefix(line, "retrying the drain") {
 			tried = true
 			api.Break(false)
 		}

@@ -204,7 +204,7 @@ func TestAnAbortTakesBridgesDown(t *testing.T) {
 			if after == 6 { // the role was narrowed, and workers of before need the bridge
 				_, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: report.Abort, Executor: s.executor(f, nil)})
 				var refused *reconcile.RefusedError
-				if !errors.As(err, &refused) || !strings.Contains(refused.Next, "roll back") {
+				if !errors.As(err, &refused) || !strings.Contains(refused.Next, "muster reconcile rollback") {
 					t.Errorf("after step %d: %v", after, err)
 				}
 				return
