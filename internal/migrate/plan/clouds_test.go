@@ -78,7 +78,7 @@ func TestTerraformOnDigitalOceanNamesTheDropletsOfEachStep(t *testing.T) {
 		plan.StepRollControlPlane: "digitalocean_droplet.masters-masters-vega-k8s-local",
 	}
 	for _, s := range find(t, vegaOn(t, cluster.DigitalOcean), plan.Options{Via: plan.Terraform}).Steps {
-		if strings.Contains(strings.Join(s.How, "\n"), "-replace=DROPLET -target=DROPLET   (DROPLET: of "+want[s.ID]+",") {
+		if strings.Contains(strings.Join(s.How, "\n"), "-replace=DROPLET -target=DROPLET   (DROPLET: one of "+want[s.ID]+",") {
 			delete(want, s.ID)
 		}
 	}

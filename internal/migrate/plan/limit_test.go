@@ -45,7 +45,7 @@ func TestPlanSaysTheLimitThatApplies(t *testing.T) {
 			if p := f.Problem; p.Limit() != test.options.MaxAway || p.Options().MaxAway != p.Limit() || p.MostAway() != test.most {
 				t.Errorf("limit %v, %d away at most; want %v, %d", p.Limit(), p.MostAway(), test.options.MaxAway, test.most)
 			}
-			if !strings.Contains(f.Text(), "\nlimit: "+test.says) {
+			if !strings.Contains(f.Text(), " "+test.says) {
 				t.Errorf("no limit %q in:\n%s", test.says, f.Text())
 			}
 			minutes := 0

@@ -113,7 +113,7 @@ func TestAnUnknownImageIsAStatedRiskThatNodesSettle(t *testing.T) {
 		t.Errorf("with a stock image: %q", risks)
 	}
 	pl := planForImage(t, "ami-0123", cluster.Release135, Options{To: cluster.Hybrid})
-	if text := Seal(pl, nil).Text(); !strings.Contains(text, "\nrisk: cloud-init is assumed not to rewrite /etc/hosts in blue;") {
+	if text := Seal(pl, nil).Text(); !strings.Contains(text, "\nRISKS\n- cloud-init is assumed not to rewrite /etc/hosts in blue;") {
 		t.Errorf("no risk in:\n%s", text)
 	}
 	for _, tt := range []struct {

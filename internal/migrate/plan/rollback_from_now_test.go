@@ -117,7 +117,7 @@ func TestANeedHoldsFailsOrIsUnknown(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			i := slices.IndexFunc(needs, func(n Need) bool { return strings.Contains(n.Says, "every new endpoint") })
+			i := slices.IndexFunc(needs, func(n Need) bool { return strings.Contains(n.Says, "every new API address") })
 			if i < 0 || needs[i].Holds != tt.want {
 				t.Errorf("needs %+v; want %q", needs, tt.want)
 			}
