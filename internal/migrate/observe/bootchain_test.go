@@ -187,7 +187,7 @@ func TestChannelAheadOfItsManifestsIsABlocker(t *testing.T) {
 	v, why := c.NewNodesJoin(t.Context())
 	_, findings := auditBootChain(t, c, nil)
 	for _, want := range []string{
-		controllerKey + " does not match", limitRangeKey + " is missing", "never applies",
+		controllerKey + " does not match", limitRangeKey + " is missing", "would record the add-on as up to date",
 		"terraform apply -target=aws_s3_object.lyra-k8s-local-addons-kops-controller-addons-k8s-io-k8s-1-16 " +
 			"-target=aws_s3_object.lyra-k8s-local-addons-limit-range-addons-k8s-io -target=aws_s3_object.lyra-k8s-local-addons-bootstrap.",
 		"kubectl annotate namespace kube-system addons.k8s.io/kops-controller.addons.k8s.io-",

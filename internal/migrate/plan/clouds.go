@@ -53,7 +53,7 @@ func (p *Problem) healthzBlockers() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("on azure, kOps 1.36 makes the load balancer check kops-controller's /healthz, which older versions lack, so no new worker could join; "+
-		"with kOps 1.36 and the DNS mode unchanged, run kops update cluster --name %s --yes and kops rolling-update cluster --name %[1]s --instance-group-roles=control-plane --force --yes, then plan again", p.Cluster)}
+		"with kOps 1.36 and the DNS mode unchanged, run: kops update cluster --name %s --yes && kops rolling-update cluster --name %[1]s --instance-group-roles=control-plane --force --yes; then plan again", p.Cluster)}
 }
 
 // balancerField is what a spec says to have a load balancer that workers can use.

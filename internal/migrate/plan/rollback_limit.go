@@ -50,6 +50,8 @@ func (p *Problem) whyNoRollback(stepID string) string {
 		return "the workers' previous launch templates have no API address, so workers launched from them would never join"
 	case p.origin().Live&^p.origin().Templates != 0 && slices.Contains([]string{StepCanary, StepRollWorkers}, stepID):
 		return "some workers were already outdated when the plan was made, and a rollback cannot launch such workers again"
+	case p.wholeUpdates() && p.origin().Templates.Has(Gossip) && slices.Contains([]string{StepUpdateWorkers, StepUpdateControlPlane}, stepID):
+		return "kOps would restore all instance groups at once, so new workers would need gossip while the control plane may no longer run it"
 	}
 	return errNoWayBack.Error()
 }
