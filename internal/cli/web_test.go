@@ -43,8 +43,10 @@ func TestWebServesAStateStoreUntilItIsInterrupted(t *testing.T) {
 		page, _ = io.ReadAll(answer.Body)
 		answer.Body.Close()
 	}
-	if code := muster(io.Discard, "web --no-cloud --listen "+strings.Split(url, "/")[2]); code != cli.ExitUsage {
-		t.Errorf("on a port that is taken: exit %d", code)
+	var refusal strings.Builder
+	code := cli.Run(ctx, console.Streams{Out: io.Discard, Err: &refusal}, []string{"web", "--no-cloud", "--listen", strings.Split(url, "/")[2]})
+	if code != cli.ExitUsage || !strings.Contains(refusal.String(), "is already in use") || !strings.Contains(refusal.String(), "--listen 127.0.0.1:0") {
+		t.Errorf("on a port that is taken: exit %d, %s", code, &refusal)
 	}
 	interrupt()
 	if code := <-ended; code != cli.ExitInterrupted {

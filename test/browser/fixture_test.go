@@ -9,30 +9,35 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-const role = "nodes.atlas.k8s.local"
+const (
+	role  = "nodes.atlas.k8s.local"
+	owner = "ada@bastion.example process 4711"
+)
 
 // planned is a plan with all that a report sets apart: a bridge, holds, a canary,
 // a step that nothing takes back.
 func planned() plan.File {
 	steps := []plan.Planned{
-		{ID: "expose", Title: "expose port 3988 on the load balancer", Why: "workers born from the next templates ask there for their configuration"},
-		{ID: "publish", Title: "publish the load balancer into the overlay", Why: "workers that still gossip then survive every change of the control plane", Bridge: true, Undo: "withdraw"},
-		{ID: "canary", Title: "replace one worker of each group, a canary", Why: "if the new way does not work, one node shows it and the old way is still there"},
+		{ID: "expose", Title: "expose port 3988 on the load balancer", Why: "new workers get their configuration there"},
+		{ID: "publish", Title: "publish the load balancer's addresses to gossip", Why: "workers that still gossip then survive every change of the control plane", Bridge: true, Undo: "withdraw"},
+		{ID: "canary", Title: "replace one worker of each group, a canary", Why: "if new workers cannot join, only the canary is affected"},
 		{ID: "roll-workers", Title: "replace the other workers, 1 at a time", Why: "the canaries joined and work"},
-		{ID: "withdraw", Title: "take the bridge down", Why: "nobody reads the overlay any more"},
-		{ID: "narrow", Title: "narrow " + role, Why: "only workers that gossip need these permissions, and none is left", Hold: true},
-		{ID: "scrub", Title: "delete old template versions, renew their credentials", Why: "what they hold would outlive the migration; no way back from here", Hold: true, Irreversible: true},
+		{ID: "withdraw", Title: "remove the temporary gossip record", Why: "no worker uses gossip any more"},
+		{ID: "narrow", Title: "remove IAM permissions from " + role, Why: "only workers that gossip need these permissions, and none is left", Hold: true},
+		{ID: "scrub", Title: "delete old launch template versions", Why: "they could launch nodes that use gossip", Hold: true, Irreversible: true},
 	}
 	var back []plan.WayBack
 	for i := range steps {
 		steps[i].Number = i + 1
 		back = append(back, plan.WayBack{After: i + 1, Steps: []string{"unset-none", "restore-workers", "canary", "roll-workers"}[:min(max(i-1, 0), 4)]})
 	}
-	back[6] = plan.WayBack{After: 7, None: "what it needs was deleted in scrub"}
+	back[6] = plan.WayBack{After: 7, None: "the old launch template versions are deleted"}
 	return plan.Seal(plan.Plan{
 		Problem: plan.Problem{Cluster: "atlas.k8s.local", From: cluster.Gossip, To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer, Groups: []plan.Group{
 			{Name: "control-plane-eu-central-1a", Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}},
@@ -63,7 +68,7 @@ func (d *diary) write(kind journal.Kind, step, action, result string, detail any
 		d.t.Fatal(err)
 	}
 	d.now = d.now.Add(7 * time.Second)
-	d.entries = append(d.entries, journal.Entry{Seq: uint64(len(d.entries) + 1), Time: d.now, Kind: kind, Step: step, Action: action, Result: result, Detail: data, By: "ada@bastion.example process 4711", Token: 1})
+	d.entries = append(d.entries, journal.Entry{Seq: uint64(len(d.entries) + 1), Time: d.now, Kind: kind, Step: step, Action: action, Result: result, Detail: data, By: owner, Token: 1})
 }
 
 // act is an action with its gates, and what was measured meanwhile.
@@ -78,9 +83,9 @@ func (d *diary) act(step, id, what, result string, failed int) {
 	verdict, reason := "pass", "load-balancer: 161 sent, 0 failed, longest gap 0s of at most 1s"
 	if result != "done" {
 		verdict, reason = "unknown", "no answer from https://api.atlas.k8s.local/readyz: context deadline exceeded (after 3m0s)"
-		outcome.Error, outcome.Evidence = "gate: unknown", "console of i-0b5d1f:\n[   12.1] nodeup: waiting for api.internal.atlas.k8s.local\n[  192.4] nodeup: giving up"
+		outcome.Error, outcome.Evidence = "check: unknown", "console of i-0b5d1f:\n[   12.1] nodeup: waiting for api.internal.atlas.k8s.local\n[  192.4] nodeup: giving up"
 	}
-	d.write(journal.Gate, step, id, verdict, report.Asked{Name: "the API was reached all the time from everywhere that measures", Reason: reason, Took: 180 * time.Second})
+	d.write(journal.Gate, step, id, verdict, report.Asked{Name: "the API stayed reachable", Reason: reason, Took: 180 * time.Second})
 	for _, from := range []string{"operator", "ip-172-20-45-103.eu-central-1.compute.internal (nodes-general, oldest)"} {
 		for _, path := range []probe.Path{probe.ByName, probe.LoadBalancer} {
 			a := report.Availability{Path: path, Vantage: from, Sent: 140, Course: []report.Cell{{At: d.now.Truncate(report.CellTime).Unix(), Sent: 140}}}
@@ -126,7 +131,7 @@ func written(t *testing.T, stop bool) report.Migration {
 			if stop {
 				d.act(key, "i-0a13", "replace i-0a13", "failed", 0)
 				d.write(journal.Outcome, key, "", "stopped", report.Outcome{})
-				d.write(journal.Ended, "", "", "stopped", report.Ended{Why: "gate of i-0a13: the API was reached all the time from everywhere that measures: unknown"})
+				d.write(journal.Ended, "", "", "stopped", report.Ended{Why: "check \"the API stayed reachable\" could not be evaluated: no response"})
 				return folded(t, f, d)
 			}
 			d.act(key, "i-0a13", "replace i-0a13", "done", 0)
@@ -144,7 +149,7 @@ func written(t *testing.T, stop bool) report.Migration {
 
 func folded(t *testing.T, f plan.File, d *diary) report.Migration {
 	t.Helper()
-	m, err := report.Migrate(f, d.entries)
+	m, err := reconcile.Record{Plan: f, Entries: d.entries}.Report(lock.State{}, d.now.Add(13*time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -113,7 +113,7 @@ func TestALongReasonBreaksNoNameBesideIt(t *testing.T) {
 	s := open(t, start(t), stopped(t).HTML())
 	s.look(900, "light", "screen")
 	s.do(chromedp.Navigate(s.url))
-	eval[any](s, `document.querySelector('td[data-label=ended]').append(' and so on'.repeat(200))`)
+	eval[any](s, `document.querySelector('main > table td[data-label=result]').append(' and so on'.repeat(200))`)
 	if got := eval[[]string](s, brokenWords); len(got) > 0 {
 		t.Errorf("broken: %q", got)
 	}

@@ -47,16 +47,16 @@ func newEstate(t testing.TB, clusters int) *estate {
 			Name: fmt.Sprintf("%s-%03d.k8s.local", team, i), Store: e.store.URL(), Labels: map[string]string{"team": team},
 			Cloud: cluster.AWS, Topology: cluster.Gossip, KopsVersion: "1.35.2", Standing: inventory.CanGo,
 			Cost:      &inventory.Cost{Replaced: 4 + i%23, Minutes: 60 + i%23*6},
-			Readiness: &audit.Readiness{Release: cluster.Release137, InTheWay: []string{"the topology is gossip, which kOps 1.37 refuses"}},
+			Readiness: &audit.Readiness{Release: cluster.Release137, InTheWay: []string{"the DNS mode is gossip, which kOps 1.37 refuses"}},
 			Findings:  []audit.Finding{finding("MU201", "ec2:DescribeInstances on *", audit.Nothing), finding("MU101", "the name ends in .k8s.local", audit.ToKops137)},
 			NotSeen:   []string{"the nodes' hosts blocks"},
 		}
 		switch at := i % 10; {
 		case at == 5 || at == 6:
-			f := finding([]string{"MU501", "MU602", "MU326", "MU602"}[i%4], "its template has no address of the API", audit.ToNone)
+			f := finding([]string{"MU501", "MU602", "MU326", "MU602"}[i%4], "its launch template has no address of the API", audit.ToNone)
 			r.Standing, r.InTheWay, r.Cost, r.Findings[0] = inventory.Stuck, f.ID+" "+f.Title, nil, f
 		case i%20 == 7:
-			r.Standing, r.InTheWay, r.Cost.FromSpec = inventory.Unknown, "could not look: no credentials", true
+			r.Standing, r.InTheWay, r.Cost.FromSpec = inventory.Unknown, "cannot read the cloud: no credentials", true
 		case at >= 7:
 			r.Standing, r.Topology, r.KopsVersion, r.Cost, r.Findings = inventory.Ready, cluster.None, "1.36.2", nil, nil
 			r.Readiness = &audit.Readiness{Release: cluster.Release137, Ready: true}
@@ -110,7 +110,7 @@ func (e *estate) begin(row int) *mover {
 	p.Problem.Groups = append(p.Problem.Groups, plan.Group{Name: "nodes-memory", Role: cluster.RoleNode, Live: map[string]int{"gossip": 12}})
 	f := plan.Seal(p, nil)
 	m := &mover{diary: diary{t: e.t, now: time.Now().Add(-time.Hour).UTC()}, estate: e, dir: store.Layout(name).Muster("runs", reconcile.RunID(f)), ahead: f.Steps}
-	e.put(reconcile.LockKey(name), lock.State{Owner: "ci@bastion.example process 4711", Expires: time.Now().Add(time.Hour), Token: 1})
+	e.put(reconcile.LockKey(name), lock.State{Owner: owner, Since: m.now, Expires: time.Now().Add(time.Hour), Token: 1})
 	e.put(m.dir+"/plan.json", f)
 	m.write(journal.Begun, "", "", "", report.Begun{Plan: f.ID, Leg: 1, Direction: report.Forward})
 	return m.save()
@@ -152,7 +152,7 @@ func (m *mover) replace(node string) *mover {
 
 func (m *mover) stop(node string) {
 	m.act(report.StepKey(m.ahead[0]), node, "replace "+node, "failed", 35)
-	m.write(journal.Ended, "", "", "stopped", report.Ended{Why: "gate of " + node + ": the API was not reached all the time"})
+	m.write(journal.Ended, "", "", "stopped", report.Ended{Why: "check of " + node + " failed: the API did not respond for 1.2 s"})
 	m.save()
 }
 

@@ -23,23 +23,23 @@ const shownRows = `[...document.querySelectorAll('#clusters tbody tr')].filter(r
 func TestWebFollowsARunAndKeepsTheReadersPlace(t *testing.T) {
 	e := newEstate(t, 10)
 	s, stop := e.serve(start(t))
-	s.visit(e.page(0), "can go")
+	s.visit(e.page(0), "ready to migrate")
 	run := e.begin(0).steps(2)
 	s.says("2 of 7 steps", "0 of 3 replaced")
 	eval[any](s, `document.querySelector('summary').focus()`)
 	s.do(chromedp.KeyEvent(kb.Enter))
 	run.steps(1).replace("i-0b77")
-	s.says("1 of 3 replaced", "replace i-0b77, since", "new old (gossip)", "Node i-0a13 ready", "420", "step 5, take the bridge down")
+	s.says("1 of 3 replaced", "replace i-0b77, since", "new old (gossip)", "Node i-0a13 ready", "420", "step 5, remove the temporary gossip record")
 	s.until(`document.activeElement === document.querySelector('summary') && document.activeElement.parentNode.open`)
 
 	s.do(chromedp.Click("#freeze"))
 	run.stop("i-0b77")
 	s.until(`(fetch(location).then(r => r.text()).then(t => window.served = t), !!window.served?.includes('>stopped<'))`)
-	s.until(`document.title.includes('moving')`)
+	s.until(`document.title.includes('running')`)
 	s.do(chromedp.Click("#freeze"))
-	s.until(`document.querySelector('#news[role=status]').textContent.startsWith('stopped gate of i-0b77')`)
+	s.until(`document.querySelector('#news[role=status]').textContent.match(/^stopped step 4 .*: check of i-0b77/) !== null`)
 	stop()
-	s.says("no answer since")
+	s.says("no connection since")
 }
 
 func TestWebIsWorkedByKeyboardAndScreenReader(t *testing.T) {
@@ -111,11 +111,11 @@ func TestWebFitsAndIsReadable(t *testing.T) {
 	e.begin(4).steps(1)
 	e.waves(nil, 1, 4, 12)
 	s, _ := e.serve(start(t))
-	s.visit("", "2 waiting for you", "crossed", "step 2", "step 4", "1 of 3 passed")
+	s.visit("", "2 need attention", "migrated", "step 2", "step 4", "1 of 3 done")
 	s.looksGood("fleet")
-	for word, row := range map[string]int{"moving": 1, "stopped": 3} {
+	for word, row := range map[string]int{"running": 1, "waiting for approval": 2, "stopped": 3} {
 		s.visit(e.page(row), word)
-		s.looksGood(word)
+		s.looksGood(strings.ReplaceAll(word, " ", "-"))
 	}
 }
 
@@ -133,7 +133,7 @@ func TestWebShowsHostileNamesAsTextAndFetchesNothingElse(t *testing.T) {
 	requests, complaints := s.overheard(func() {
 		s.visit("", hostile, "Paused by "+closing)
 		run.replace(closing).stop(closing)
-		s.says("gate of " + closing)
+		s.says("check of " + closing)
 		s.until(clean)
 		s.looksGood("hostile")
 		s.visit(eval[string](s, `document.querySelector('#clusters a').search`), "replace "+closing)

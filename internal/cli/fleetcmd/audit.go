@@ -22,21 +22,21 @@ func newAudit(s console.Streams) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "audit [PATTERN...] --state URL",
-		Short: "Which clusters are stuck, which can go now, and what would it cost?",
-		Long: `Audit does for every cluster what muster audit cluster --ready-for 1.37 and
-muster plan cluster do for one, and prints a line for each. It only reads.
+		Short: "Show which clusters are ready to migrate, and what blocks the others",
+		Long: `audit does the work of muster audit cluster --ready-for 1.37 and muster plan cluster
+for every cluster, and prints a line for each. It changes nothing.
 
-  stuck     somebody has to mend or decide something first
-  can go    there is a plan, and no finding is in its way
-  ready     kOps 1.37 may update it now
-  unknown   something that decides was not seen
-  unread    not even its spec could be read
+  blocked               the cluster has a blocker, or there is no safe plan
+  ready to migrate      there is a plan, and no blocker
+  ready for kOps 1.37   you can upgrade the cluster to kOps 1.37 now
+  unknown               something that decides the result was not observed
+  unreadable            the spec or the state store could not be read
 
-NODES and MINUTES are what its plan replaces and takes; with a ~ they rest on the
-spec alone.
+NODES is how many nodes the migration replaces, and TIME how long it takes. A ~
+marks an estimate that is based on the spec alone.
 
-exit codes: 0 all are ready, 3 not all are, 1 a store, a spec or a cloud could not be
-read, 2 usage or bad input, or no cluster is selected`,
+Exit codes: 0 all clusters are ready for kOps 1.37, 1 a state store, a spec or a
+cloud could not be read, 2 bad input or no cluster matches, 3 not all are ready`,
 		Example: "  muster fleet audit --state s3://kops-state --state gs://kops-dev\n  muster fleet audit 'ci-*' -l team=search --topology gossip,hybrid -o csv",
 		RunE: func(cmd *cobra.Command, patterns []string) error {
 			if err := console.CheckOutput(output, auditOutputs...); err != nil {
@@ -51,7 +51,7 @@ read, 2 usage or bad input, or no cluster is selected`,
 	}
 	sel.addTo(cmd)
 	sel.addNoCloud(cmd)
-	cmd.Flags().StringVarP(&output, "output", "o", "table", "`form`: "+console.OrNone(auditOutputs))
+	cmd.Flags().StringVarP(&output, "output", "o", "table", "`format`: "+console.OrNone(auditOutputs))
 	console.Choices(cmd, "output", auditOutputs...)
 	return cmd
 }
@@ -62,7 +62,7 @@ func auditFleet(ctx context.Context, s console.Streams, cfg inventory.Config, ou
 		return err
 	}
 	if len(rows) == 0 { // a mistyped selector must not pass for a fleet that is ready
-		return console.Usagef("no cluster is selected; see what is there with muster get clusters --state %s", console.Quote(cfg.Stores[0].URL()))
+		return console.Usagef("no cluster matches; list the clusters with: muster get clusters --state %s", console.Quote(cfg.Stores[0].URL()))
 	}
 	switch output {
 	case "json":
@@ -78,7 +78,7 @@ func auditFleet(ctx context.Context, s console.Streams, cfg inventory.Config, ou
 		return err
 	}
 	if failed := slices.DeleteFunc(slices.Clone(rows), func(r inventory.Row) bool { return r.Error == "" }); len(failed) > 0 {
-		return fmt.Errorf("%d of %d could not be read in full", len(failed), len(rows))
+		return fmt.Errorf("%d of %s could not be read completely", len(failed), console.Count(len(rows), "cluster", "clusters"))
 	}
 	if slices.ContainsFunc(rows, func(r inventory.Row) bool { return r.Standing != inventory.Ready }) {
 		return console.ErrFound

@@ -12,8 +12,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 // auditTable prints the clusters of each store by standing; then the sums and what to type next, which stay on the screen.
@@ -32,7 +32,7 @@ func auditTable(s console.Streams, rows []inventory.Row) {
 			counts = append(counts, fmt.Sprintf("%d %s", n, standing))
 		}
 	}
-	head := []string{"NAME", "TOPOLOGY", "KOPS", "FOR " + cluster.Deadline().Refused.String(), "NODES", "MINUTES", "BLOCKER OR DOWNTIME"}
+	head := []string{"NAME", "DNS", "KOPS", "STATUS", "NODES", "TIME", "BLOCKER OR DOWNTIME"}
 	for _, url := range slices.Sorted(maps.Keys(byStore)) {
 		fmt.Fprintln(s.Out, url)
 		console.FoldRowsTo(s.Out, append([][]string{head}, byStore[url]...), s.Width())
@@ -60,8 +60,8 @@ func auditCells(r inventory.Row) []string {
 	if r.Error != "" && r.Error != why {
 		why += "; " + r.Error
 	}
-	replaced, minutes := r.Cost.Figures()
-	cells := []string{r.Name, string(r.Topology), r.KopsVersion, r.Standing.String(), replaced, minutes, why}
+	replaced, duration := r.Cost.Figures()
+	cells := []string{r.Name, plan.DNSMode(r.Topology), r.KopsVersion, r.Standing.String(), replaced, duration, why}
 	for i, cell := range cells {
 		cells[i] = console.Cell(cmp.Or(cell, "-"))
 	}

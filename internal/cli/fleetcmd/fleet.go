@@ -10,8 +10,8 @@ import (
 func NewFleet(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fleet",
-		Short: "Work on all clusters of one or several state stores",
-		Long:  "Fleet does for many clusters what the commands of the same names do for one.\n\n" + console.ExitCodes,
+		Short: "Audit, plan and migrate many clusters",
+		Long:  "fleet audits, plans and migrates the clusters of one or several state stores. It migrates them in batches, called waves.\n\n" + console.ExitCodes,
 	}
 	cmd.AddCommand(newAudit(s), newPlan(s), newReconcile(s), newStatus(s), newPause(s), newResume(s), newApprove(s))
 	return cmd

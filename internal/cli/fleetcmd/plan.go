@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/google/renameio/v2/maybe"
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 type planOptions struct {
@@ -29,10 +29,13 @@ func newPlan(s console.Streams) *cobra.Command {
 	o := planOptions{ask: plan.Options{To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer}}
 	cmd := &cobra.Command{
 		Use:   "plan [PATTERN...] [-o FILE]",
-		Short: "Put the clusters that can leave gossip into waves",
-		Long: `plan makes each cluster's plan to none, and puts the clusters into waves: a canary,
-then growing waves from cheap to costly, the hard cases last. It only reads. Clusters
-that cannot go are left out, each with the reason (exit 3; 4 if none can go).
+		Short: "Plan the migration of many clusters, in waves",
+		Long: `plan plans the migration of each cluster to None, and arranges the clusters in
+waves: first a canary, then growing waves from small to large clusters, and
+clusters with a higher risk last. It changes nothing in the clusters.
+
+It leaves out clusters that are not ready to migrate, prints the reason, and
+exits with code 3. If it leaves out all clusters, it exits with code 4.
 
   muster fleet plan 'ci-*' --max-clusters 5 --hours 'Mon-Fri 09:00-17:00' -o waves.yaml
 
@@ -40,23 +43,23 @@ that cannot go are left out, each with the reason (exit 3; 4 if none can go).
 		RunE: func(cmd *cobra.Command, args []string) error {
 			selects := len(args) > 0 || slices.ContainsFunc([]string{"state", "selector", "cloud", "topology"}, cmd.Flags().Changed)
 			if len(o.labs) > 0 && selects {
-				return console.Usagef("--lab names the clusters already; leave state stores and selectors out")
+				return console.Usagef("--lab cannot be combined with --state, name patterns or selectors")
 			}
 			return o.run(cmd.Context(), s, args)
 		},
 	}
 	o.selection.addTo(cmd)
 	f := cmd.Flags()
-	f.StringArrayVar(&o.labs, "lab", nil, "plan for the lab in this `directory` instead; once for each")
-	f.StringSliceVar(&o.waves.Canaries, "canary", nil, "`clusters` of the first wave (default: the cheapest one)")
-	f.StringSliceVar(&o.waves.Last, "last", nil, "`clusters` that go with the hard cases")
-	f.IntVar(&o.waves.Budget.Clusters, "max-clusters", 3, "clusters that are under way at once")
-	f.IntVar(&o.waves.Budget.NodesAway, "max-nodes-away", 0, "nodes that may be away at once in all clusters together (default: no limit)")
-	f.StringVar((*string)(&o.waves.Budget.Hours), "hours", "", "`times` in which to work, such as 'Mon-Fri 09:00-17:00 Europe/Berlin' (default: always)")
-	f.IntVar(&o.waves.Tolerate, "tolerate", 0, "clusters of a wave that may fail without halting the fleet; never a canary")
+	f.StringArrayVar(&o.labs, "lab", nil, "plan for the lab in this `directory` instead; may be repeated")
+	f.StringSliceVar(&o.waves.Canaries, "canary", nil, "`clusters` of the first wave (default: the smallest one)")
+	f.StringSliceVar(&o.waves.Last, "last", nil, "`clusters` to migrate last, with the higher-risk ones")
+	f.IntVar(&o.waves.Budget.Clusters, "max-clusters", 3, "how many clusters may be in progress at once")
+	f.IntVar(&o.waves.Budget.NodesAway, "max-nodes-away", 0, "how many nodes may be replaced at once in all clusters together (default: no limit)")
+	f.StringVar((*string)(&o.waves.Budget.Hours), "hours", "", "maintenance `window`, such as 'Mon-Fri 09:00-17:00 Europe/Berlin' (default: always)")
+	f.IntVar(&o.waves.Tolerate, "tolerate", 0, "how many clusters of a wave may fail without halting the fleet; none of the first wave may")
 	planflags.AddMaxAway(cmd, &o.ask.MaxAway)
-	f.BoolVar(&o.ask.NoBridge, "no-bridge", false, "as for muster plan")
-	f.BoolVar(&o.ask.CreateBalancer, "create-balancer", false, "a load balancer may be made where a spec asks for none")
+	f.BoolVar(&o.ask.NoBridge, "no-bridge", false, "plan without temporary changes, as for muster plan cluster")
+	f.BoolVar(&o.ask.CreateBalancer, "create-balancer", false, "let a plan create a load balancer for a cluster that has none")
 	f.StringVarP(&o.output, "output", "o", "text", "text or yaml on standard output, or a `file` to write: NAME.yaml")
 	return cmd
 }
@@ -98,9 +101,9 @@ func (o *planOptions) run(ctx context.Context, s console.Streams, patterns []str
 	}
 	switch {
 	case len(found.members) == 0 && len(found.leftOut) > 0:
-		return console.Refusef("no cluster can go; muster fleet audit says what is in the way")
+		return console.Refusef("no cluster is ready to migrate; to see the blockers: muster fleet audit")
 	case len(found.members) == 0:
-		return console.Usagef("none of the selected clusters has to leave gossip; muster fleet audit lists them")
+		return console.Usagef("none of the selected clusters needs a migration; to list them: muster fleet audit")
 	}
 	file, err := wave.Arrange(found.members, o.waves)
 	if err != nil {
@@ -121,7 +124,7 @@ func (o *planOptions) write(s console.Streams, f wave.File) error {
 		_, err = s.Out.Write(data)
 		return err
 	}
-	next := "nothing was written; add -o waves.yaml\n"
+	next := "Nothing was written. To save the plan, add -o waves.yaml.\n"
 	if o.output != "text" {
 		if err := maybe.WriteFile(o.output, data, 0o644); err != nil {
 			return console.Usagef("write the waves to %s: %w", o.output, err)
@@ -134,30 +137,29 @@ func (o *planOptions) write(s console.Streams, f wave.File) error {
 }
 
 func printWaves(s console.Streams, f wave.File) {
-	about := func(minutes int) string { return console.Duration(time.Duration(minutes) * time.Minute) }
-	rows, minutes := [][]string{{"WAVE", "CLUSTER", "STEPS", "REPLACED", "TAKES"}}, 0
+	rows, minutes := [][]string{{"WAVE", "CLUSTER", "STEPS", "NODES", "TIME"}}, 0
 	for i, w := range f.Waves {
 		minutes += w.Minutes(f.Budget)
 		for _, m := range w.Members {
-			takes := about(m.Plan.Cost.Minutes)
+			takes := words.Minutes(m.Plan.Cost.Minutes)
 			if m.Hard != "" {
 				takes += "; " + m.Hard
 			}
-			rows = append(rows, []string{fmt.Sprint(i + 1), console.Cell(m.Name), fmt.Sprint(len(m.Plan.Steps)), fmt.Sprint(m.Plan.Replaced.Total), takes})
+			rows = append(rows, []string{fmt.Sprint(i + 1), console.Cell(m.Name), fmt.Sprint(len(m.Plan.Steps)), words.Thousands(m.Plan.Replaced.Total), takes})
 		}
 	}
-	fmt.Fprintf(s.Out, "fleet %s   %s in %s   about %s of work\n%s\n\n", f.Short(),
-		console.Count(len(rows)-1, "cluster", "clusters"), console.Count(len(f.Waves), "wave", "waves"), about(minutes), budgetLine(f.Budget))
+	fmt.Fprintf(s.Out, "fleet %s   %s in %s   about %s without waits\n%s\n\n", f.Short(),
+		console.Count(len(rows)-1, "cluster", "clusters"), console.Count(len(f.Waves), "wave", "waves"), words.Minutes(minutes), budgetLine(f.Budget))
 	console.FoldRowsTo(s.Out, rows, s.Width())
 }
 
 func budgetLine(b wave.Budget) string {
-	line := "budget: " + console.Count(b.Clusters, "cluster", "clusters") + " at once"
+	line := "limits: " + console.Count(b.Clusters, "cluster", "clusters") + " at once"
 	if b.NodesAway > 0 {
-		line += ", " + console.Count(b.NodesAway, "node", "nodes") + " away"
+		line += ", " + console.Count(b.NodesAway, "node", "nodes") + " replaced at once"
 	}
 	if b.Hours != "" {
-		line += ", " + string(b.Hours)
+		line += ", only " + string(b.Hours)
 	}
 	return line
 }

@@ -105,7 +105,7 @@ func checkIdle(ctx context.Context, st store.Store, name string) error {
 	if at, err := r.Status(lock.State{}); err != nil || at.Over != "" {
 		return err
 	}
-	return fmt.Errorf("run %s is under way; see: muster reconcile status %s", r.ID, (&statestore.Flags{Name: name, State: st.URL()}).Args())
+	return fmt.Errorf("run %s is not finished; see: muster reconcile status %s", r.ID, (&statestore.Flags{Name: name, State: st.URL()}).Args())
 }
 
 // planLab plans for a lab that is up, by its manifest.

@@ -36,14 +36,16 @@ func newReconcile(s console.Streams) *cobra.Command {
 	var o reconcileOptions
 	cmd := &cobra.Command{
 		Use:   "reconcile --plan FILE [--yes]",
-		Short: "Carry a wave file out, here or as a Job on Kubernetes",
-		Long: `reconcile runs muster reconcile for each cluster of a wave file when its turn has come,
-with the kubeconfig's context of the cluster's name. The same command goes on after a
-crash. Without --yes it shows where the fleet stands and what is missing.
+		Short: "Migrate the clusters of a wave file, from here or in a Kubernetes Job",
+		Long: `reconcile runs muster reconcile for each cluster of a wave file, wave by wave. It
+uses the kubeconfig context that has the cluster's name. After a crash or an
+interruption, run the same command to resume. Without --yes it only shows the
+state of the fleet, and what is missing for a real run.
 
-A cluster that fails stays where it is. With more failures than a wave tolerates, those
-under way finish and no other begins (exit 1). A run that does not wait ends when all
-that is left waits for you or for the hours (exit 3).
+A cluster that fails is not rolled back. If more clusters fail than their wave
+tolerates, those in progress finish and no others start (exit code 1). Without
+--wait or a terminal, the command exits with code 3 when all remaining clusters
+wait for approval, for the end of a pause, or for the maintenance window.
 
 ` + console.ExitCodes,
 		Args: console.NoArgs,
@@ -73,13 +75,13 @@ that is left waits for you or for the hours (exit 3).
 	o.each.addTo(cmd)
 	o.job.addTo(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&o.yes, "yes", false, "do it; without, change nothing")
-	f.BoolVar(&o.retry, "retry", false, "give the clusters that have failed another turn")
+	f.BoolVar(&o.yes, "yes", false, "migrate the clusters; without --yes, nothing is changed")
+	f.BoolVar(&o.retry, "retry", false, "retry the clusters that have failed")
 	f.StringSliceVar(&o.skip, "skip", nil, "leave these `clusters` as they are from now on; they do not count as failed")
 	f.StringVar(&o.via, "via", "local", "where it runs: local or kubernetes")
-	f.IntVar(&o.index, "index", 0, "move only the cluster at this `place` of the file, from 0, as a pod of the Job does")
-	f.DurationVar(&o.poll, "poll", 5*time.Second, "pause between two looks at the journals")
-	f.StringVarP(&o.output, "output", "o", "text", "text or json; with --via kubernetes, yaml prints the manifest and does nothing")
+	f.IntVar(&o.index, "index", 0, "migrate only the cluster at this `index` of the wave file, from 0; for the pods of the Job")
+	f.DurationVar(&o.poll, "poll", 5*time.Second, "how often to read the journals")
+	f.StringVarP(&o.output, "output", "o", "text", "text or json; with --via kubernetes, yaml only prints the manifest")
 	console.Choices(cmd, "via", "local", viaKubernetes)
 	return cmd
 }
@@ -96,9 +98,9 @@ func (o *reconcileOptions) check(cmd *cobra.Command) error {
 	case o.via != viaKubernetes && (o.output == "yaml" || o.job.given()):
 		return console.Usagef("-o yaml, --image and the other flags of a Job need --via kubernetes")
 	case o.output == "yaml" && (o.yes || amends):
-		return console.Usagef("-o yaml only prints; leave --yes, --retry and --skip out")
+		return console.Usagef("-o yaml only prints the manifest; leave out --yes, --retry and --skip")
 	case cmd.Flags().Changed("index") && (!o.yes || amends || o.via == viaKubernetes):
-		return console.Usagef("--index goes with --yes, and without --retry, --skip and --via")
+		return console.Usagef("--index needs --yes, and cannot be combined with --retry, --skip or --via")
 	}
 	return cmp.Or(console.CheckOutput(o.output, "text", "json", "yaml"), o.each.check())
 }
@@ -138,7 +140,7 @@ func (o *reconcileOptions) runHere(ctx context.Context, s console.Streams, f fle
 func (o *reconcileOptions) runIndex(ctx context.Context, s console.Streams, f fleet.Fleet) error {
 	members := f.Members()
 	if o.index < 0 || o.index >= len(members) {
-		return console.Usagef("--index %d; the fleet has 0 to %d", o.index, len(members)-1)
+		return console.Usagef("--index %d; want 0 to %d", o.index, len(members)-1)
 	}
 	if o.index == 0 { // all pods have the same image and secrets, so one looks for all
 		at, err := f.Status(ctx)
@@ -178,7 +180,7 @@ func (o *reconcileOptions) preview(s console.Streams, f fleet.Fleet, at fleet.St
 	for _, what := range missing {
 		fmt.Fprintf(out, "missing   %v\n", what)
 	}
-	_, err := fmt.Fprintln(out, "nothing was changed; add --yes")
+	_, err := fmt.Fprintln(out, "Nothing was changed. To start, add --yes.")
 	return err
 }
 
@@ -214,7 +216,7 @@ func (t ticker) Note(text string) { t.log.Print(console.Cell(text)) }
 func (t ticker) Changed(c fleet.Standing) {
 	line := c.Name + " " + c.String()
 	if c.Phase == wave.Holding {
-		line += "; approve with muster fleet approve"
+		line += "; approve with: muster fleet approve"
 	}
 	t.Note(line)
 }

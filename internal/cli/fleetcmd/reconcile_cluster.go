@@ -41,7 +41,7 @@ type clusterFlags struct {
 func (o *clusterFlags) addTo(cmd *cobra.Command) {
 	const same = "as for muster reconcile cluster"
 	o.gates.AddTo(cmd)
-	o.passed.StringVar(&o.kops, "kops", "", "the kops `binary` that applies the clusters (default: $KOPS, then PATH)")
+	o.passed.StringVar(&o.kops, "kops", "", "kops `binary` that applies the changes (default: $KOPS, then PATH)")
 	o.passed.String("probe-image", "", same)
 	o.passed.StringSlice("ignore-pod", nil, same)
 	for _, name := range []string{"interval", "probe-interval", "join-timeout", "drain-timeout", "min-ready", "post-drain-delay"} {
@@ -50,15 +50,15 @@ func (o *clusterFlags) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.AddFlagSet(&o.passed)
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "`file` with a context for each cluster (default: $KUBECONFIG, else ~/.kube/config)")
-	f.StringToStringVar(&o.contexts, "context", nil, "`CLUSTER=CONTEXT`, where a context does not have its cluster's name; may be repeated")
-	f.BoolVar(&o.wait, "wait", false, "wait for approvals, pauses, locks and the hours; follow a Job to its end (default: on a terminal)")
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "show all that each cluster's run says")
+	f.StringToStringVar(&o.contexts, "context", nil, "`CLUSTER=CONTEXT`, for a context that is not named after its cluster; may be repeated")
+	f.BoolVar(&o.wait, "wait", false, "wait for approvals, pauses, locks and the maintenance window; follow a Job to its end (default: on a terminal)")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "show the full output of each cluster's run")
 }
 
 func (o *clusterFlags) check() (err error) {
 	o.passed.VisitAll(func(f *pflag.Flag) {
 		if d, noDuration := o.passed.GetDuration(f.Name); f.Changed && noDuration == nil && d <= 0 {
-			err = console.Usagef("--%s %v; want a time such as 90s or 15m", f.Name, d)
+			err = console.Usagef("--%s %v; want a duration such as 90s or 15m", f.Name, d)
 		}
 	})
 	patterns, _ := o.passed.GetStringSlice("ignore-pod") // addTo has defined it
@@ -111,9 +111,9 @@ func (o *clusterFlags) missing(ctx context.Context, stores map[string]store.Stor
 	for _, m := range members {
 		server := contexts.Servers[o.context(m.Name)]
 		if server == "" {
-			all = append(all, fmt.Errorf("the kubeconfig has no context %q; run kops export kubeconfig --name %[2]s, or give --context %[2]s=CONTEXT", o.context(m.Name), m.Name))
+			all = append(all, fmt.Errorf("the kubeconfig has no context %q; run kops export kubeconfig --name %[2]s, or pass --context %[2]s=CONTEXT", o.context(m.Name), m.Name))
 		} else if other := reached[server]; other != "" {
-			all = append(all, fmt.Errorf("the contexts of %s and %s lead to the same API server; give each its own", other, m.Name))
+			all = append(all, fmt.Errorf("the contexts of %s and %s point to the same API server; each cluster needs its own context", other, m.Name))
 		}
 		reached[server] = m.Name
 	}

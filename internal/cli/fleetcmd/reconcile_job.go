@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/fleet"
 	"github.com/muster-dev/muster/internal/migrate/fleet/job"
 	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // jobFlags are those of --via kubernetes.
@@ -28,10 +29,10 @@ type jobFlags struct {
 }
 
 func (o *jobFlags) addTo(cmd *cobra.Command) {
-	o.set.StringVar(&o.Image, "image", "", "`image` of the Job, with muster as its entry point and kops")
-	o.set.StringVar(&o.context, "job-context", "", "`context` of the cluster that runs the Job, which is none of the fleet")
+	o.set.StringVar(&o.Image, "image", "", "`image` of the Job, which has kops, and muster as its entry point")
+	o.set.StringVar(&o.context, "job-context", "", "`context` of the cluster that runs the Job, which must not be part of the fleet")
 	o.set.StringVar(&o.Namespace, "namespace", "muster", "`namespace` of the Job")
-	o.set.StringVar(&o.ServiceAccount, "service-account", "muster", "`account` of the Job, which the cloud gives credentials to")
+	o.set.StringVar(&o.ServiceAccount, "service-account", "muster", "service `account` of the Job, bound to your cloud role")
 	o.set.StringVar(&o.KubeconfigSecret, "kubeconfig-secret", "muster-kubeconfig", "`secret` whose key config has a context for each cluster")
 	o.set.StringVar(&o.EnvSecret, "env-secret", "", "`secret` with environment variables for the Job, such as S3_ENDPOINT")
 	cmd.Flags().AddFlagSet(&o.set)
@@ -44,11 +45,11 @@ func (o *jobFlags) given() (given bool) {
 
 func (o *jobFlags) check() error {
 	if o.Image == "" {
-		return console.Usagef("no image for the Job; give --image, built by make fleet-image")
+		return console.Usagef("--via kubernetes needs --image; build one with make fleet-image")
 	}
 	for _, name := range []string{"namespace", "service-account", "kubeconfig-secret", "env-secret"} {
 		if f := o.set.Lookup(name); f.Changed && len(validation.IsDNS1123Subdomain(f.Value.String())) > 0 {
-			return console.Usagef("--%s %q; want a name of small letters, digits and dashes", name, f.Value)
+			return console.Usagef("--%s %q; want a name of lower-case letters, digits and dashes", name, f.Value)
 		}
 	}
 	return nil
@@ -64,10 +65,10 @@ func (o *reconcileOptions) manifest(s console.Streams, f wave.File) (job.Manifes
 		cfg.Args = append(cfg.Args, "--context="+name+"="+o.each.contexts[name])
 	}
 	if name, ok := o.each.gates.WithSecret(); ok {
-		return job.Manifest{}, console.Usagef("gate %q contains a secret, which anybody who can read the Job would see; put it into --env-secret, and have a --gate-exec command read it from the environment", name)
+		return job.Manifest{}, console.Usagef("check %q contains a secret, which anybody who can read the Job would see; put it into --env-secret, and have a --gate-exec command read it from the environment", name)
 	}
 	if slices.ContainsFunc(f.Members(), func(m wave.Member) bool { return strings.HasPrefix(m.State, "file://") }) {
-		fmt.Fprintln(s.Err, "muster: the fleet has state in directories, which pods see only if you mount them at the same paths")
+		fmt.Fprintln(s.Err, "muster: the fleet has file:// state stores, which the pods can read only if you mount them at the same paths")
 	}
 	m, err := job.New(f, cfg)
 	if err != nil {
@@ -99,7 +100,7 @@ func (o *reconcileOptions) jobClient(s console.Streams, f wave.File) (*job.Clien
 		return nil, err
 	}
 	if o.job.context == "" {
-		return nil, console.Usagef("no cluster to run the Job; give --job-context, or print the manifest with -o yaml")
+		return nil, console.Usagef("pass --job-context for the cluster that runs the Job, or print the manifest with -o yaml")
 	}
 	api, err := kube.Open(kube.Config{Kubeconfig: o.each.kubeconfig, Context: o.job.context})
 	if err != nil {
@@ -135,7 +136,7 @@ func (o *reconcileOptions) runJob(ctx context.Context, s console.Streams, f flee
 		return err
 	}
 	if is.Active && o.retry { // the indexes of those that failed are complete, and would not run again
-		return console.Refusef("%s has not ended; wait for that or delete it, then --retry", client)
+		return console.Refusef("%s is still running; wait until it ends or delete it, then retry", client)
 	}
 	if err := f.Amend(ctx, at, o.skip, o.retry); err != nil {
 		return err
@@ -143,14 +144,14 @@ func (o *reconcileOptions) runJob(ctx context.Context, s console.Streams, f flee
 	news := newTicker(s)
 	switch {
 	case is.Active:
-		news.Note(client.String() + " runs already, with the flags that it was made with")
+		news.Note(client.String() + " is already running, with the flags that it was created with")
 	case len(o.left(f, at)) == 0:
 		return o.reportEnd(ctx, s, f, nil)
 	default:
 		if err := client.Submit(ctx); err != nil {
 			return err
 		}
-		news.Note("made " + client.String() + "; it goes on without this command")
+		news.Note("created " + client.String() + "; it keeps running after this command exits")
 	}
 	if !o.each.wait {
 		news.Note("next: " + o.file.command("status"))
@@ -171,7 +172,7 @@ func (o *reconcileOptions) followJob(ctx context.Context, client *job.Client, jo
 		is, err := client.State(ctx)
 		switch err = cmp.Or(err, journals.Look(ctx)); {
 		case err != nil && ctx.Err() == nil:
-			news.Note("trying again: " + err.Error())
+			news.Note("retrying: " + err.Error())
 		case !is.Active:
 			return is, err
 		case is.Ready > 0:
@@ -183,5 +184,5 @@ func (o *reconcileOptions) followJob(ctx context.Context, client *job.Client, jo
 			return is, ctx.Err()
 		}
 	}
-	return job.State{}, fmt.Errorf("no pod of %s was seen running for %s; kubectl describe says why", client, console.Duration(jobPatience))
+	return job.State{}, fmt.Errorf("no pod of %s has been running for %s; inspect the Job with kubectl describe", client, words.Duration(jobPatience))
 }

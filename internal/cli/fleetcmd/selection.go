@@ -34,17 +34,17 @@ type selection struct {
 
 func (o *selection) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArrayVar(&o.states, "state", nil, "`URL` of a state store; once for each of several (KOPS_STATE_STORE)")
+	f.StringArrayVar(&o.states, "state", nil, "`URL` of a state store; may be repeated (default: $KOPS_STATE_STORE)")
 	f.StringSliceVarP(&o.labels, "selector", "l", nil, "only clusters with all these `labels` or cloud labels: KEY=VALUE, KEY!=VALUE, KEY, !KEY")
 	f.StringSliceVar(&o.clouds, "cloud", nil, "only clusters on one of these `clouds`")
-	f.StringSliceVar(&o.topologies, "topology", nil, "only clusters with one of these `topologies`: gossip, hybrid, none, public, private")
-	f.IntVar(&o.parallel, "parallel", inventory.DefaultParallel, "clusters that are read at a time")
-	f.BoolVar(&o.noProbes, "no-probes", false, "resolve no name and connect to no server of a cluster from here")
+	f.StringSliceVar(&o.topologies, "topology", nil, "only clusters in one of these DNS `modes`: gossip, hybrid, none, public, private")
+	f.IntVar(&o.parallel, "parallel", inventory.DefaultParallel, "how many clusters to read at a time")
+	f.BoolVar(&o.noProbes, "no-probes", false, "do not resolve the clusters' DNS names or connect to their servers")
 	f.StringVar(&o.accept, "accept", "", "`file` of accepted findings, as for muster audit cluster")
 }
 
 func (o *selection) addNoCloud(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&o.noCloud, "no-cloud", false, "read the state stores alone, for a first look without the clouds' credentials")
+	cmd.Flags().BoolVar(&o.noCloud, "no-cloud", false, "read only the state stores; needs no other cloud permissions")
 }
 
 // open checks the flags and opens the stores. patterns select by name.

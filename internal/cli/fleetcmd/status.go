@@ -16,7 +16,7 @@ func newStatus(s console.Streams) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "status --plan FILE",
-		Short: "Show where each cluster of a fleet stands, and what lets the fleet go on",
+		Short: "Show the state of each cluster of a fleet, and the command to run next",
 		Args:  console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := console.CheckOutput(output, "text", "json"); err != nil {
@@ -48,8 +48,8 @@ func printStatus(s console.Streams, output string, f fleet.Fleet, at fleet.Statu
 	if output == "json" {
 		return console.WriteJSON(s.Out, at)
 	}
-	fmt.Fprintf(s.Out, "fleet %s   %s   %d of %d waves passed   %d of %d clusters done\n%s\n\n",
-		at.Fleet, at.State, at.Passed, at.Waves, len(at.In(wave.Done)), len(at.Clusters), budgetLine(f.Budget))
+	fmt.Fprintf(s.Out, "fleet %s   %s   %d of %d waves done   %d of %d clusters done\n%s\n\n",
+		at.Fleet, at.State.Label(), at.Passed, at.Waves, len(at.In(wave.Done)), len(at.Clusters), budgetLine(f.Budget))
 	rows := [][]string{{"WAVE", "CLUSTER", "STEPS", "STATE"}}
 	for _, c := range at.Clusters {
 		state := c.String()
@@ -72,23 +72,23 @@ func stepList(numbers []int) string {
 
 // advice says what a fleet waits for and what to type; empty if it needs nobody.
 func (w waveFile) advice(at fleet.Status) string {
-	goOn := w.command("reconcile") + w.reconcileArgs + " --yes"
+	resume := w.command("reconcile") + w.reconcileArgs + " --yes"
 	switch at.State {
 	case fleet.Halted, fleet.Incomplete:
-		return fmt.Sprintf("%s failed; mend the cause, then: %s --retry (or --skip NAME)", console.Count(len(at.In(wave.Failed)), "cluster has", "clusters have"), goOn)
+		return fmt.Sprintf("%s failed; fix the cause, or leave a cluster out with --skip NAME; then: %s --retry", console.Count(len(at.In(wave.Failed)), "cluster has", "clusters have"), resume)
 	case fleet.Blind:
-		return "no wave passes with a cluster that cannot be read; mend that, or: " + goOn + " --skip NAME"
+		return "the next wave cannot start while a cluster's journal is unreadable; fix that, or leave the cluster out: " + resume + " --skip NAME"
 	case fleet.Paused:
-		return "paused " + console.Cell(at.Paused.String()) + "; take that back with: " + w.command("resume")
+		return "the fleet was paused " + console.Cell(at.Paused.String()) + "; to end the pause: " + w.command("resume")
 	case fleet.OutOfHours:
-		return "it is not the time to work; wait for it with: " + goOn + " --wait"
+		return "the maintenance window is closed; to wait until it opens: " + resume + " --wait"
 	case fleet.Holding:
 		return console.Count(len(at.In(wave.Holding)), "cluster waits", "clusters wait") + " for approval; approve with: " + w.command("approve")
 	case fleet.Idle:
 		if len(at.In(wave.Paused)) > 0 {
-			goOn = "muster reconcile resume for each cluster that is paused, then " + goOn
+			return "no cluster is being migrated; run muster reconcile resume for each paused cluster; then: " + resume
 		}
-		return "no cluster moves; go on with: " + goOn
+		return "no cluster is being migrated; to continue: " + resume
 	}
 	return ""
 }

@@ -43,20 +43,20 @@ func steerCommand(s console.Streams, use, short string, steer func(context.Conte
 	return cmd
 }
 
-const goesOn = "a muster fleet reconcile that waits goes on by itself; else start it again"
+const goesOn = "if muster fleet reconcile is still running, it continues; otherwise run it again"
 
 func newPause(s console.Streams) *cobra.Command {
 	var why string
-	cmd := steerCommand(s, "pause --plan FILE", "Let no cluster begin, and those under way stop before their next action",
+	cmd := steerCommand(s, "pause --plan FILE", "Pause a fleet: clusters finish their current action, and no others start",
 		func(ctx context.Context, f fleet.Fleet, _ []string) (string, error) {
-			return "paused: clusters hear of it within seconds, and finish the action under way", f.Pause(ctx, requestNow(why))
+			return "paused: clusters in progress finish their current action, and no others start", f.Pause(ctx, requestNow(why))
 		})
 	cmd.Flags().StringVar(&why, "why", "", "the `reason`, for the journals")
 	return cmd
 }
 
 func newResume(s console.Streams) *cobra.Command {
-	return steerCommand(s, "resume --plan FILE", "Take the pause of a fleet back",
+	return steerCommand(s, "resume --plan FILE", "End the pause of a fleet",
 		func(ctx context.Context, f fleet.Fleet, _ []string) (string, error) {
 			return "resumed; " + goesOn, f.Resume(ctx)
 		})
@@ -64,7 +64,7 @@ func newResume(s console.Streams) *cobra.Command {
 
 func newApprove(s console.Streams) *cobra.Command {
 	var o approveOptions
-	cmd := steerCommand(s, "approve --plan FILE [NAME...]", "Approve the steps that clusters wait at, or all those of a wave",
+	cmd := steerCommand(s, "approve --plan FILE [NAME...]", "Approve the steps that clusters are waiting for, or all steps of a wave",
 		func(ctx context.Context, f fleet.Fleet, names []string) (string, error) {
 			return o.run(ctx, s, f, names)
 		})

@@ -34,7 +34,7 @@ func (w waveFile) command(verb string) string {
 // read reads the file, which may be packed, as it is for a Job.
 func (w waveFile) read(ctx context.Context, s console.Streams) (wave.File, error) {
 	if w.path == "" {
-		return wave.File{}, console.Usagef("no wave file; give --plan FILE, which muster fleet plan -o FILE writes")
+		return wave.File{}, console.Usagef("--plan FILE is required; write a wave file with: muster fleet plan -o FILE")
 	}
 	data, err := s.ReadFile(ctx, w.path)
 	if err != nil {
@@ -58,7 +58,7 @@ func (w waveFile) open(ctx context.Context, s console.Streams, named ...string) 
 	}
 	for _, name := range named {
 		if f.WaveOf(name) < 0 {
-			return f, console.Usagef("%s has no cluster %q; %s lists them", w.path, name, w.command("status"))
+			return f, console.Usagef("%s has no cluster %q; list its clusters with: %s", w.path, name, w.command("status"))
 		}
 	}
 	f.Stores = make(map[string]store.Store)
@@ -87,9 +87,9 @@ func (w waveFile) checkOverwrite(ctx context.Context, s console.Streams) error {
 	}
 	switch {
 	case err != nil:
-		return console.Usagef("-o %s: cannot tell whether its fleet is in progress: %w; give another name", w.path, err)
+		return console.Usagef("-o %s: cannot tell whether its fleet is in progress: %w; use another file name", w.path, err)
 	case inProgress:
-		return console.Usagef("-o %s is the wave file of fleet %s, which has started and not finished; give another name, and first stop that fleet with: %s", w.path, f.Short(), w.command("pause"))
+		return console.Usagef("-o %s is the wave file of fleet %s, which has started and not finished; use another file name, and first stop that fleet with: %s", w.path, f.Short(), w.command("pause"))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -28,13 +29,13 @@ func NewWeb(s console.Streams) *cobra.Command {
 	var o webOptions
 	cmd := &cobra.Command{
 		Use:   "web [PATTERN...] --state URL",
-		Short: "Show the clusters in a browser, live as they move",
-		Long: `Web serves what muster fleet audit says as a page, and a click deeper each cluster as
-it moves: groups, gates, probes, what comes next, where it waits. That comes from the
-journals in the state stores, wherever muster reconcile runs. It only reads.
+		Short: "Show clusters and their migrations in a browser",
+		Long: `web serves the result of muster fleet audit as a page, and for each cluster the
+live progress of its migration. It reads the journals in the state stores, so
+muster reconcile can run on another machine. It changes nothing.
 
-It prints the page's address and serves until it is interrupted. There is no login:
-it listens on loopback alone, where every user of this machine can read it.
+It prints the address of the page, and runs until you interrupt it. There is no
+login. It listens only on loopback, where every user of this machine can read it.
 
 ` + console.ExitCodes,
 		Example: "  muster web --state s3://kops-state\n  muster web --dir /tmp/muster-lab",
@@ -42,22 +43,25 @@ it listens on loopback alone, where every user of this machine can read it.
 	}
 	o.addTo(cmd)
 	o.addNoCloud(cmd)
-	cmd.Flags().StringVar(&o.listen, "listen", "127.0.0.1:7949", "loopback `address` to serve on; port 0 takes a free one")
-	cmd.Flags().StringArrayVar(&o.labs, "dir", nil, "show the lab in this `directory`; once for each of several")
+	cmd.Flags().StringVar(&o.listen, "listen", "127.0.0.1:7949", "loopback `address` to serve on; port 0 picks a free port")
+	cmd.Flags().StringArrayVar(&o.labs, "dir", nil, "show the lab in this `directory`; may be repeated")
 	return cmd
 }
 
 func (o *webOptions) serve(ctx context.Context, s console.Streams, patterns []string) error {
 	if host, _, err := net.SplitHostPort(o.listen); err != nil || !web.IsLoopback(host) {
-		return console.Usagef("--listen %q; want a loopback address such as 127.0.0.1:7949, since the page has no login; ssh -L brings it to another machine", o.listen)
+		return console.Usagef("--listen %q; want a loopback address such as 127.0.0.1:7949, since the page has no login; to connect from another machine, use ssh -L", o.listen)
 	}
 	cfg, err := o.config(ctx, s, patterns)
 	if err != nil {
 		return err
 	}
 	l, err := net.Listen("tcp", o.listen)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return console.Usagef("%s is already in use, perhaps by another muster web, or by muster-agent hold, whose default port is also 7949; to use a free port, pass --listen 127.0.0.1:0", o.listen)
+	}
 	if err != nil {
-		return console.Usagef("%w; give another port with --listen", err)
+		return console.Usagef("%w; pass another address with --listen", err)
 	}
 	defer l.Close()
 	if _, err := fmt.Fprintf(s.Out, "http://%s/\n", l.Addr()); err != nil {
@@ -79,7 +83,7 @@ func (o *webOptions) config(ctx context.Context, s console.Streams, patterns []s
 			return cfg, err
 		}
 		if _, err := (labctl.Client{Dir: dir}).Outline(ctx); errors.Is(err, labctl.ErrNoLab) && labctl.StoredCluster(dir) == "" {
-			return cfg, console.Usagef("no lab answers: %w --dir %s", err, console.Quote(dir))
+			return cfg, console.Usagef("%w --dir %s", err, console.Quote(dir))
 		}
 		if err := os.MkdirAll(labctl.StoreDir(dir), 0o755); err != nil { // a lab has none before its first run
 			return cfg, err
@@ -94,7 +98,7 @@ func (o *webOptions) config(ctx context.Context, s console.Streams, patterns []s
 	case len(o.labs) == 0 || len(o.states) > 0:
 		cfg.Inventory, err = o.open(ctx, s, patterns)
 	case len(patterns)+len(o.labels)+len(o.clouds)+len(o.topologies) > 0:
-		err = console.Usagef("labs are not selected among; give --dir once for each, or --state as well")
+		err = console.Usagef("name patterns and selectors do not apply to labs; pass --dir for each lab, or add --state")
 	}
 	return cfg, err
 }

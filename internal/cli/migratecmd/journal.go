@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
@@ -27,10 +29,12 @@ func NewJournal(s console.Streams) *cobra.Command {
 	var run, output string
 	cmd := &cobra.Command{
 		Use:   "journal NAME",
-		Short: "Show what was done on a cluster, and that nothing is missing",
-		Long: `journal shows the journal of the run under way, or of the last one: an intent before
-each action, gates and an outcome after it. Entries are chained by their hashes; a
-journal whose chain does not hold is not shown but reported.
+		Short: "Show every action, check and approval of a run",
+		Long: `journal shows the journal of the current run, or of the last one. Each action has
+an entry before it starts (intent), one for each check, and one for its outcome.
+
+Each entry contains the hash of the previous one. If the hashes do not match,
+for example because an entry was edited, journal fails and shows nothing.
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -56,7 +60,7 @@ journal whose chain does not hold is not shown but reported.
 		},
 	}
 	f.AddTo(cmd)
-	cmd.Flags().StringVar(&run, "run", "", "`run` to show (default: the one under way, or the last)")
+	cmd.Flags().StringVar(&run, "run", "", "`run` to show (default: the current one, or the last)")
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
 	return cmd
 }
@@ -71,15 +75,18 @@ func (f *runFlags) entries(ctx context.Context, st store.Store, run string) (rec
 	r, err := reconcile.Read(ctx, st, f.Name, run)
 	if errors.Is(err, store.ErrNotFound) {
 		names, _ := reconcile.Runs(ctx, st, f.Name)
-		return r, console.Usagef("--run %q: %s has the runs %s", run, f.Name, strings.Join(names, ", "))
+		return r, console.Usagef("--run %q: %s has no such run; its runs: %s", run, f.Name, console.OrNone(names))
 	}
 	return r, err
 }
 
+// kindLabels are the kinds of entries that the text names differently from the JSON.
+var kindLabels = map[journal.Kind]string{journal.Begun: "started", journal.Gate: "check"}
+
 // printJournal prints a line for each entry, below its step, and that below its day and
 // person.
 func printJournal(w io.Writer, r reconcile.Record) {
-	fmt.Fprintf(w, "run %s   %s   %s -> %s   %s, chain intact\n", r.ID, r.Plan.Problem.Cluster, r.Plan.Problem.From, r.Plan.Problem.To, console.Count(len(r.Entries), "entry", "entries"))
+	fmt.Fprintf(w, "run %s   %s   %s -> %s   %s, hashes verified\n", r.ID, r.Plan.Problem.Cluster, plan.DNSMode(r.Plan.Problem.From), plan.DNSMode(r.Plan.Problem.To), console.Count(len(r.Entries), "entry", "entries"))
 	under, step := "", ""
 	for _, e := range r.Entries {
 		if now := e.Time.UTC().Format(time.DateOnly) + " (times in UTC)   by " + e.By; now != under {
@@ -90,7 +97,7 @@ func printJournal(w io.Writer, r reconcile.Record) {
 			step = e.Step
 			fmt.Fprintf(w, "step %s\n", step)
 		}
-		line := fmt.Sprintf("%5d  %s  %-8s%s", e.Seq, e.Time.UTC().Format(time.TimeOnly), e.Kind, entryText(e))
+		line := fmt.Sprintf("%5d  %s  %-8s%s", e.Seq, e.Time.UTC().Format(time.TimeOnly), cmp.Or(kindLabels[e.Kind], string(e.Kind)), entryText(e))
 		fmt.Fprintln(w, strings.TrimRight(strings.Join(strings.FieldsFunc(line, unicode.IsControl), " "), " "))
 	}
 }
@@ -109,35 +116,35 @@ func entryText(e journal.Entry) string {
 		Evidence  string           `json:"evidence"`
 	}
 	if len(e.Detail) > 0 && json.Unmarshal(e.Detail, &d) != nil {
-		return "its detail cannot be read"
+		return "(unreadable details)"
 	}
 	switch e.Kind {
 	case journal.Begun:
 		switch {
 		case d.Direction == report.Back && d.After == 0:
-			return "back to where the plan began"
+			return "rollback of all steps"
 		case d.Direction == report.Back:
-			return fmt.Sprintf("back to behind step %d", d.After)
+			return fmt.Sprintf("rollback of the steps after step %d", d.After)
 		case d.After > 0:
-			return fmt.Sprintf("%s, from behind step %d", d.Direction, d.After)
+			return fmt.Sprintf("%s, from step %d", d.Direction.Label(), d.After+1)
 		default:
-			return string(d.Direction)
+			return d.Direction.Label()
 		}
 	case journal.Intent:
 		return joinNonEmpty(e.Action, d.What)
 	case journal.Gate:
 		return fmt.Sprintf("%-8s", e.Result) + joinNonEmpty(d.Name, d.Reason)
 	case journal.Outcome:
-		said := joinNonEmpty(strings.TrimSpace(e.Action+" "+e.Result), d.Error)
+		said := joinNonEmpty(strings.TrimSpace(e.Action+" "+report.DescribeResult(e.Result)), d.Error)
 		if d.Evidence != "" {
-			said += fmt.Sprintf("; evidence: %s, in muster report", console.Count(strings.Count(strings.TrimSpace(d.Evidence), "\n")+1, "line", "lines"))
+			said += fmt.Sprintf("; muster report cluster has %s of evidence", console.Count(strings.Count(strings.TrimSpace(d.Evidence), "\n")+1, "line", "lines"))
 		}
 		return said
 	case journal.Ended:
 		if d.Why == e.Result {
 			d.Why = ""
 		}
-		return joinNonEmpty(e.Result, d.Why)
+		return joinNonEmpty(report.DescribeResult(e.Result), d.Why)
 	default:
 		return joinNonEmpty(d.What)
 	}

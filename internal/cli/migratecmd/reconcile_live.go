@@ -36,7 +36,7 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg r
 		}
 	}
 	if ctx.Err() != nil && err != nil {
-		fmt.Fprintf(s.Err, "what was under way is tidied up or journalled; go on with: %s\n", o.resumeCommand(cfg.Direction))
+		fmt.Fprintf(s.Err, "Interrupted. The journal records the progress so far. To resume: %s\n", o.resumeCommand(cfg.Direction))
 	}
 	return result, err
 }
@@ -80,14 +80,14 @@ func runKeys(cfg reconcile.Config) []live.Key {
 		return reconcile.Request{By: cfg.Owner, At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
 	}
 	return []live.Key{
-		{Rune: 'p', Does: "pause / go on", Do: func(ctx context.Context) (said string, err error) {
+		{Rune: 'p', Does: "pause or resume", Do: func(ctx context.Context) (said string, err error) {
 			w := request()
 			err = reconcile.UpdateControl(ctx, cfg.Store, name, id, func(c *reconcile.Control) {
 				if c.Paused != nil {
-					c.Paused, said = nil, "goes on"
+					c.Paused, said = nil, "resumed"
 					return
 				}
-				c.Paused, said = &w, "paused: nothing is changed after the action under way"
+				c.Paused, said = &w, "pausing after the current action"
 			})
 			return said, err
 		}},
@@ -114,7 +114,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			if err != nil {
 				return "", err
 			}
-			return "interrupted: tidying up", self.Signal(os.Interrupt)
+			return "interrupted: cleaning up", self.Signal(os.Interrupt)
 		}},
 	}
 }

@@ -8,139 +8,269 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
-// printStatus prints where a run stands, and what to type next.
-func printStatus(w io.Writer, at runState, f runFlags) {
-	st, p := at.status, at.record.Plan.Problem
-	live := st.Lock.Held(time.Now())
-	verdict := "stopped"
-	switch {
-	case st.Over != "":
-		verdict = st.Over
-	case live && st.Lock.OwnerGone():
-		verdict = "killed"
-	case live:
-		verdict = "under way"
-	case st.Ended != "":
-		verdict = st.Ended
+func newReconcileStatus(s console.Streams) *cobra.Command {
+	var f runFlags
+	var output string
+	cmd := &cobra.Command{
+		Use:   "status NAME",
+		Short: "Show the state of a run, and the command to run next",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := console.CheckOutput(output, "text", "json"); err != nil {
+				return err
+			}
+			if err := f.resolve(cmd, args); err != nil {
+				return err
+			}
+			at, err := f.runState(cmd.Context(), s)
+			if err != nil {
+				return err
+			}
+			state, err := at.record.State(at.status.Lock, time.Now())
+			if err != nil {
+				return err
+			}
+			view := statusView{RunState: state, at: at, flags: &f}
+			if output == "json" {
+				return console.WriteJSON(s.Out, view.json())
+			}
+			view.print(s.Out)
+			return nil
+		},
 	}
-	progress := fmt.Sprintf("%d of %d steps %s", st.Leg.Done, len(st.Leg.Steps), st.Leg.Direction)
-	if st.Over == reconcile.EndedAborted {
-		progress = fmt.Sprintf("%d of %d steps stand", st.Reached, len(at.record.Plan.Steps))
-	}
-	fmt.Fprintf(w, "%s   run %s   %s -> %s   %s   %s\n", st.Cluster, st.Run, p.From, p.To, progress, verdict)
-	row := func(head, text string) {
-		if text != "" {
-			fmt.Fprintf(w, "%-9s  %s\n", head, text)
-		}
-	}
-	if next, ok := st.Next(); ok {
-		begun := ""
-		if st.Begun {
-			begun = "   (begun)"
-		}
-		row("next", fmt.Sprintf("step %d, %s%s", next.Number, next.Title, begun))
-		row("progress", rollProgress(at))
-		row("downtime", p.Downtime(next.ID).Description)
-	}
-	if !live {
-		row("why", st.Why)
-	}
-	row("bridges", strings.Join(st.Up, ", "))
-	if live {
-		row("lock", st.Lock.String())
-	}
-	if c := st.Control.Paused; c != nil {
-		row("paused", c.String()+"; muster reconcile resume "+f.Args()+" lets it go on")
-	}
-	if c := st.Control.Abort; c != nil {
-		row("abort", "asked for "+c.String())
-	}
-	row("way back", f.wayBack(at))
-	if next, _ := st.Next(); st.Holding() {
-		row("approval", fmt.Sprintf("step %d (%s%s) waits for approval", next.Number, next.ID, irreversibleNotice(next.Irreversible)))
-	}
-	for _, a := range st.Approvals() {
-		row("approved", fmt.Sprintf("step %d (%s%s), %s UTC %s; withdraw with: muster reconcile approve %s --step %[1]d --withdraw",
-			a.Step, a.ID, irreversibleNotice(a.Irreversible), a.At.UTC().Format(time.DateTime), console.Cell(a.String()), f.Args()))
-	}
-	if c := st.Control.MaxAway; c != nil {
-		row("limit", console.Cell(fmt.Sprintf("--max-away %s, set %s", c.Value, c.Request)))
-	}
-	row("go on", f.nextCommand(at))
+	f.AddTo(cmd)
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
+	return cmd
 }
 
-// rollProgress returns the nodes done and the time left, as the roll of the step in progress last journaled them.
-func rollProgress(at runState) string {
-	for _, e := range slices.Backward(at.record.Entries) {
-		var gate report.Asked
-		switch {
-		case !at.status.Begun, e.Kind == journal.Intent && e.Action == "": // the start of the step
-			return ""
-		case e.Kind == journal.Gate && json.Unmarshal(e.Detail, &gate) == nil && gate.Name == reconcile.ValidationGate:
-			return fmt.Sprintf("%s (at %s UTC)", console.Cell(gate.Reason), e.Time.UTC().Format(time.DateTime))
+// statusView shows the state of a run.
+type statusView struct {
+	report.RunState
+	at    runState
+	flags *runFlags
+}
+
+// statusOutput is what status prints as JSON.
+type statusOutput struct {
+	reconcile.Status
+	report.RunState
+	Direction string        `json:"direction"`
+	Steps     int           `json:"steps"`
+	Done      int           `json:"done"`
+	Next      *plan.Planned `json:"next,omitempty"`
+	// WaitsForApproval is true if Next cannot start until it is approved. The run may be paused or stopped as well.
+	WaitsForApproval bool                      `json:"waitsForApproval"`
+	ApprovalPrompt   *reconcile.ApprovalPrompt `json:"approvalPrompt,omitempty"`
+	// Approvals are those of steps that have not started.
+	Approvals []reconcile.Approval `json:"approvals"`
+}
+
+func (v statusView) json() statusOutput {
+	st := v.at.status
+	out := statusOutput{Status: st, RunState: v.RunState, Direction: string(st.Leg.Direction), Steps: len(st.Leg.Steps), Done: st.Leg.Done}
+	out.WaitsForApproval, out.Approvals = st.Holding(), st.Approvals()
+	if next, ok := st.Next(); ok {
+		out.Next = &next
+	}
+	if prompt, ok := v.at.record.ApprovalPrompt(); ok {
+		out.ApprovalPrompt = &prompt
+	}
+	return out
+}
+
+// print prints the state first, and the commands last.
+func (v statusView) print(w io.Writer) {
+	fmt.Fprintf(w, "%s\n\n", v.Summary())
+	var rows reconcile.Rows
+	v.addRun(&rows)
+	if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == report.StateAwaitingApproval {
+		v.addRequests(&rows)
+		resume := ""
+		if !v.alive() {
+			resume = v.resumeCommand()
+		}
+		if v.lockLeftBehind() {
+			resume = v.flags.unlockCommand() + " && " + resume
+		}
+		rows = append(rows, prompt.Lines(v.at.args, resume)...)
+	} else {
+		v.addStep(&rows)
+		v.addRequests(&rows)
+		rows = append(rows, "")
+		v.addCommands(&rows)
+	}
+	fmt.Fprintln(w, strings.TrimRight(rows.String(), "\n"))
+}
+
+// alive reports whether a process has the cluster's lock.
+func (v statusView) alive() bool { return v.at.status.Lock.Alive(v.AsOf) }
+
+// lockLeftBehind reports whether a process has died with a lock that has not expired yet.
+func (v statusView) lockLeftBehind() bool { return v.at.status.Lock.Held(v.AsOf) && !v.alive() }
+
+func (v statusView) resumeCommand() string { return v.flags.resumeCommand(v.at.status.Leg.Direction) }
+
+func (v statusView) addRun(rows *reconcile.Rows) {
+	st, p := v.at.status, v.at.record.Plan.Problem
+	rows.Add("Run", fmt.Sprintf("%s of %s, %s -> %s", st.Run, st.Cluster, plan.DNSMode(p.From), plan.DNSMode(p.To)))
+	switch owner := console.Cell(st.Lock.Owner); {
+	case v.alive():
+		rows.Add("Process", fmt.Sprintf("%s, which took the lock at %s", owner, v.Ago(st.Lock.Since)))
+	case v.lockLeftBehind():
+		rows.Add("Process", fmt.Sprintf("none: %s has died, and its lock expires in %s", owner, words.Duration(st.Lock.Expires.Sub(v.AsOf).Round(time.Second))))
+	case !v.State.Final():
+		rows.Add("Process", "none")
+	}
+	var temporary []string
+	for _, s := range v.at.record.Plan.Steps {
+		if s.Bridge && slices.Contains(st.Up, s.ID) {
+			temporary = append(temporary, fmt.Sprintf("step %d (%s): %s", s.Number, s.ID, s.Title))
+		}
+	}
+	for _, id := range st.Up { // those of a rollback
+		if !slices.ContainsFunc(v.at.record.Plan.Steps, func(s plan.Planned) bool { return s.ID == id }) {
+			temporary = append(temporary, id)
+		}
+	}
+	rows.Add("Temporary", temporary...)
+}
+
+func (v statusView) addStep(rows *reconcile.Rows) {
+	add := func(label, text string) {
+		if text != "" {
+			rows.Add(label, console.Cell(text))
+		}
+	}
+	st := v.at.status
+	next, _ := st.Next()
+	if st.Begun {
+		add("Current", v.Step)
+	} else {
+		add("Next", v.Step)
+	}
+	add("Reason", v.Reason)
+	add("Nodes", v.rollProgress())
+	add("Downtime", v.at.record.Plan.Problem.Downtime(next.ID).Description)
+	add("Last passed", v.lastVerified())
+	switch way, ok := v.rollback(); {
+	case !ok:
+	case way.None != "":
+		add("Rollback", "not possible: "+way.None)
+	case len(way.Steps) == 0:
+		add("Rollback", "nothing to undo")
+	default:
+		add("Rollback", v.at.record.Plan.Headline().DescribeRollback())
+	}
+}
+
+// addRequests adds what operators have asked of the run, unless the state says so already.
+func (v statusView) addRequests(rows *reconcile.Rows) {
+	st := v.at.status
+	if v.State.Final() {
+		return
+	}
+	if c := st.Control.Paused; c != nil && v.State != report.StatePaused && v.State != report.StatePausing {
+		rows.Add("Pause", "requested "+console.Cell(c.String()))
+	}
+	if c := st.Control.Abort; c != nil && v.State != report.StateAborting {
+		rows.Add("Abort", "requested "+console.Cell(c.String()), "it takes effect when the run is resumed; to cancel it: muster reconcile resume "+v.at.args)
+	}
+	for _, a := range st.Approvals() {
+		rows.Add("Approved",
+			fmt.Sprintf("step %d (%s%s), at %s %s", a.Step, a.ID, irreversibleNotice(a.Irreversible), v.Ago(a.At), console.Cell(a.String())),
+			fmt.Sprintf("withdraw with: muster reconcile approve %s --step %d --withdraw", v.at.args, a.Step))
+	}
+	if c := st.Control.MaxAway; c != nil {
+		rows.Add("Limit", console.Cell(fmt.Sprintf("--max-away %s, set %s", c.Value, c.Request)))
+	}
+}
+
+func (v statusView) addCommands(rows *reconcile.Rows) {
+	st, args := v.at.status, v.at.args
+	if v.State == report.StateStopped {
+		rows.Add("inspect", "muster journal "+args)
+	}
+	if st.Control.Paused != nil && !v.State.Final() {
+		rows.Add("end pause", "muster reconcile resume "+args)
+	}
+	switch {
+	case v.State == report.StateDone:
+		rows.Add("report", "muster report cluster "+args)
+	case v.State.Final():
+		rows.Add("plan again", v.at.record.Plan.Problem.Again(args))
+	case v.State == report.StatePartlyRolledBack:
+		rows.Add("resume", v.flags.resumeCommand(report.Forward))
+	case v.State == report.StateRunning, v.State == report.StateRollingBack:
+		rows.Add("pause", "muster reconcile pause "+args)
+	case v.lockLeftBehind():
+		rows.Add("unlock", v.flags.unlockCommand())
+		rows.Add("then resume", v.resumeCommand())
+	case !v.alive():
+		rows.Add("resume", v.resumeCommand())
+	}
+	if way, ok := v.rollback(); ok && len(way.Steps) > 0 {
+		rows.Add("roll back", reconcile.RollbackCommand(args+v.kopsBeforeArg(way)))
+	}
+}
+
+// lastVerified returns the last check that passed, and when; empty if none has.
+func (v statusView) lastVerified() string {
+	for _, e := range slices.Backward(v.at.record.Entries) {
+		var check report.Asked
+		if e.Kind == journal.Gate && e.Result == string(report.Pass) && json.Unmarshal(e.Detail, &check) == nil {
+			return fmt.Sprintf("%s, at %s", check.Name, v.Ago(e.Time))
 		}
 	}
 	return ""
 }
 
-// wayBack returns what the plan has proven about a way back from where a run stands.
-func (f *runFlags) wayBack(at runState) string {
-	st := at.status
-	i := slices.IndexFunc(at.record.Plan.Back, func(w plan.WayBack) bool { return w.After == st.Reached })
-	if i < 0 || st.Leg.Direction == report.Back || st.Over != "" && st.Over != reconcile.EndedAborted {
-		return ""
+// rollProgress returns the nodes done and the time left, as the roll of the step in progress last journaled them.
+func (v statusView) rollProgress() string {
+	for _, e := range slices.Backward(v.at.record.Entries) {
+		var check report.Asked
+		switch {
+		case !v.at.status.Begun, e.Kind == journal.Intent && e.Action == "": // the start of the step
+			return ""
+		case e.Kind == journal.Gate && json.Unmarshal(e.Detail, &check) == nil && check.Name == reconcile.ValidationGate:
+			return fmt.Sprintf("%s, as of %s", check.Reason, v.Ago(e.Time))
+		}
 	}
-	way := at.record.Plan.Back[i]
-	switch {
-	case way.None != "":
-		return "none: " + way.None
-	case len(way.Steps) == 0:
-		return "nothing to undo"
-	}
-	see := "muster reconcile rollback " + f.Args()
-	runsKops := at.record.Plan.Problem.Via == plan.Kops || strings.Contains(f.resumeArgs, " --"+terraformFlag+" ")
-	if runsKops && !strings.Contains(f.resumeArgs, " --kops-before ") &&
-		slices.ContainsFunc(way.Steps, func(id string) bool { return strings.HasPrefix(id, "restore-") }) {
-		see += " --kops-before KOPS"
-	}
-	return fmt.Sprintf("%s; shown, as it is from now on, by: %s", strings.Join(way.Steps, ", "), see)
+	return ""
 }
 
-// nextCommand returns what to type so that a run continues; empty while a process runs
-// it and needs nothing.
-func (f *runFlags) nextCommand(at runState) string {
-	st := at.status
-	onwards := f.resumeCommand(st.Leg.Direction)
-	next, _ := st.Next()
-	switch {
-	case st.Over == reconcile.EndedAborted:
-		return "by a new plan: " + at.record.Plan.Problem.Again(f.Args())
-	case st.Over != "":
-		return ""
-	case st.Lock.Held(time.Now()) && st.Lock.OwnerGone():
-		return f.unlockAdvice() + "; then " + onwards
-	case st.Lock.Held(time.Now()) && st.Holding():
-		return reconcile.ApproveCommand(f.Args(), next)
-	case st.Lock.Held(time.Now()):
-		return ""
-	case st.Control.Abort != nil:
-		return onwards + " ends it there; muster reconcile resume " + f.Args() + " takes the abort back"
-	case st.Control.Paused != nil:
-		return "muster reconcile resume " + f.Args() + ", then " + onwards
-	case st.Holding():
-		return reconcile.ApproveCommand(f.Args(), next) + ", then " + onwards
+// rollback returns the plan's rollback from the step that the run has reached; false if none applies.
+func (v statusView) rollback() (plan.WayBack, bool) {
+	st, all := v.at.status, v.at.record.Plan.Back
+	_, unfinished := st.Next()
+	i := slices.IndexFunc(all, func(w plan.WayBack) bool { return w.After == st.Reached })
+	if i < 0 || st.Leg.Direction == report.Back && unfinished || v.State == report.StateDone {
+		return plan.WayBack{}, false
 	}
-	return onwards
+	return all[i], true
 }
+
+// kopsBeforeArg returns the flag that a rollback needs and the run does not remember; usually empty.
+func (v statusView) kopsBeforeArg(way plan.WayBack) string {
+	remembered := func(flag string) bool { return strings.Contains(v.flags.resumeArgs, " --"+flag+" ") }
+	runsKops := v.at.record.Plan.Problem.Via == plan.Kops || remembered(terraformFlag)
+	if runsKops && !remembered("kops-before") && slices.ContainsFunc(way.Steps, func(id string) bool { return strings.HasPrefix(id, "restore-") }) {
+		return " --kops-before KOPS"
+	}
+	return ""
+}
+
+func (f *runFlags) unlockCommand() string { return "muster reconcile unlock " + f.Args() + " --force" }
 
 // unlockAdvice says what to do about a lock that a process has left behind.
 func (f *runFlags) unlockAdvice() string {
-	return "that process is gone from this machine, so: muster reconcile unlock " + f.Args() + " --force"
+	return "the process that has the lock no longer runs on this machine; unlock with: " + f.unlockCommand()
 }

@@ -24,12 +24,12 @@ func TestStatusShowsTheProgressOfTheCurrentStepsRoll(t *testing.T) {
 		e := journal.Entry{Kind: journal.Gate, Step: report.StepKey(r.file.Steps[0]), Action: "replace/i-1", Result: string(report.Pass)}
 		r.write(e, report.Asked{Name: reconcile.ValidationGate, Reason: progress})
 	}
-	if got, want := r.status(), "\nprogress   2 of 40 nodes are up to date, about 55 min left (at "; !strings.Contains(got, want) {
+	if got, want := r.status(), "  2 of 40 nodes are up to date, about 55 min left, as of "; !strings.Contains(got, want) {
 		t.Errorf("status lacks %q:\n%s", want, got)
 	}
 	r.must(r.play("finish"))
 	r.must(r.play("start"))
-	if got := r.status(); strings.Contains(got, "progress") {
+	if got := r.status(); strings.Contains(got, "2 of 40") {
 		t.Errorf("status shows the progress of the step before:\n%s", got)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -34,13 +33,14 @@ func (f *runFlags) runState(ctx context.Context, s console.Streams) (runState, e
 	if out.store, err = f.Open(ctx, s); err != nil {
 		return out, err
 	}
-	if out.record, err = f.current(ctx, out.store); err != nil {
+	// The lock comes first: once it is seen free, the journal has how its owner ended.
+	inspecting, cancel := context.WithTimeout(ctx, statestore.Timeout)
+	defer cancel()
+	l, err := lock.Inspect(inspecting, out.store, reconcile.LockKey(f.Name))
+	if err != nil {
 		return out, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
-	defer cancel()
-	l, err := lock.Inspect(ctx, out.store, reconcile.LockKey(f.Name))
-	if err != nil {
+	if out.record, err = f.current(ctx, out.store); err != nil {
 		return out, err
 	}
 	out.args = f.Args()
@@ -50,58 +50,6 @@ func (f *runFlags) runState(ctx context.Context, s console.Streams) (runState, e
 	starts, err := out.record.Starts()
 	f.resumeArgs = rememberedArgs(history{out.status, starts})
 	return out, err
-}
-
-func newReconcileStatus(s console.Streams) *cobra.Command {
-	var f runFlags
-	var output string
-	cmd := &cobra.Command{
-		Use:   "status NAME",
-		Short: "Show where a run stands, who is at it, and what lets it go on",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := console.CheckOutput(output, "text", "json"); err != nil {
-				return err
-			}
-			if err := f.resolve(cmd, args); err != nil {
-				return err
-			}
-			at, err := f.runState(cmd.Context(), s)
-			if err != nil {
-				return err
-			}
-			if output == "json" {
-				return console.WriteJSON(s.Out, statusJSON(at))
-			}
-			printStatus(s.Out, at, f)
-			return nil
-		},
-	}
-	f.AddTo(cmd)
-	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
-	return cmd
-}
-
-// statusOutput is what status prints as JSON.
-type statusOutput struct {
-	reconcile.Status
-	Direction string        `json:"direction"`
-	Steps     int           `json:"steps"`
-	Done      int           `json:"done"`
-	Next      *plan.Planned `json:"next,omitempty"`
-	// WaitsForApproval is true if Next cannot start until it is approved.
-	WaitsForApproval bool `json:"waitsForApproval"`
-	// Approvals are those of steps that have not started.
-	Approvals []reconcile.Approval `json:"approvals"`
-}
-
-func statusJSON(at runState) statusOutput {
-	st := at.status
-	out := statusOutput{Status: st, Direction: string(st.Leg.Direction), Steps: len(st.Leg.Steps), Done: st.Leg.Done}
-	out.WaitsForApproval, out.Approvals = st.Holding(), st.Approvals()
-	if next, ok := st.Next(); ok {
-		out.Next = &next
-	}
-	return out
 }
 
 // steerCommand returns a command that changes the control object of a run.

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/sshsig"
@@ -30,7 +31,7 @@ const signedFor = "muster-report"
 func NewReport(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report",
-		Short: "What a migration did, as evidence; whether a report is as signed",
+		Short: "Write the report of a migration, or verify a signed one",
 	}
 	cmd.AddCommand(newReportCluster(s), newReportVerify(s))
 	return cmd
@@ -47,20 +48,18 @@ func newReportCluster(s console.Streams) *cobra.Command {
 	var o reportOptions
 	cmd := &cobra.Command{
 		Use:   "cluster NAME",
-		Short: "Report what was planned and done on a cluster, when, by whom, and how available it was",
-		Long: `cluster reads the plan and the journal of a cluster's migration from the state
-store, checks the journal's chain, and makes one report of them: every step and
-action, every gate with its evidence, how available the API was on each path from
-each vantage point, what each role might do and may do now, nodes replaced, when
-bridges were up, ways back. It only reads, and can be asked while the migration is
-under way.
+		Short: "Report what a migration did, when, and how available the API was",
+		Long: `cluster makes a report from the plan and the journal of a migration. It lists
+every step, action and check, the results of the API probes, the replaced nodes,
+changed IAM permissions, temporary changes, and the possible rollbacks. It only
+reads the state store, and also works while the migration is running.
 
   muster report cluster atlas.k8s.local --state s3://kops-state
   muster report cluster atlas.k8s.local -o atlas.html --sign-key ~/.ssh/id_ed25519
-  muster report cluster --dir /tmp/muster-lab                       a lab's
+  muster report cluster --dir /tmp/muster-lab
 
-The HTML page is one file that fetches nothing. --sign-key writes FILE.sig beside
-it, in OpenSSH's format: "muster report verify" checks it, and so does
+The HTML report is a single file that loads nothing else. --sign-key writes an
+OpenSSH signature to FILE.sig. Verify it with "muster report verify", or with
 ssh-keygen -Y verify -n ` + signedFor + `.
 
 ` + console.ExitCodes,
@@ -73,9 +72,9 @@ ssh-keygen -Y verify -n ` + signedFor + `.
 	}
 	o.AddTo(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.run, "run", "", "`run` to report (default: the one under way, or the last)")
+	f.StringVar(&o.run, "run", "", "`run` to report (default: the current one, or the last)")
 	f.StringVarP(&o.output, "output", "o", "text", "text, json, html, or a `file` that ends in .json or .html")
-	f.StringVar(&o.signKey, "sign-key", "", "sign the file with the private key in `file`: Ed25519, ECDSA or RSA, OpenSSH's format or PEM")
+	f.StringVar(&o.signKey, "sign-key", "", "sign the file with the private key in `file`: Ed25519, ECDSA or RSA, in OpenSSH or PEM format")
 	return cmd
 }
 
@@ -133,7 +132,7 @@ func (o *reportOptions) report(ctx context.Context, s console.Streams) error {
 	if err := maybe.WriteFile(path+".sig", sig, 0o644); err != nil {
 		return console.Usagef("write the signature to %s.sig: %w", path, err)
 	}
-	fmt.Fprintf(s.Err, "muster: wrote %s.sig, by %s\n", path, ssh.FingerprintSHA256(key.PublicKey()))
+	fmt.Fprintf(s.Err, "muster: wrote %s.sig, signed with key %s\n", path, ssh.FingerprintSHA256(key.PublicKey()))
 	return nil
 }
 
@@ -157,6 +156,10 @@ func (o *reportOptions) migration(ctx context.Context, s console.Streams) (repor
 	}
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
+	l, err := lock.Inspect(ctx, st, reconcile.LockKey(o.Name))
+	if err != nil {
+		return report.Migration{}, err
+	}
 	var r reconcile.Record
 	if o.run != "" {
 		r, err = reconcile.Read(ctx, st, o.Name, o.run)
@@ -164,12 +167,14 @@ func (o *reportOptions) migration(ctx context.Context, s console.Streams) (repor
 		r, err = reconcile.Current(ctx, st, o.Name)
 	}
 	switch {
-	case errors.Is(err, reconcile.ErrNoRun), o.run != "" && errors.Is(err, store.ErrNotFound):
-		return report.Migration{}, console.Usagef("%s has no such run to report in %s; muster reconcile cluster %s --plan FILE begins one", o.Name, o.State, o.Args())
+	case errors.Is(err, reconcile.ErrNoRun):
+		return report.Migration{}, console.Usagef("%s has no run in %s; start one with: muster reconcile cluster %s --plan FILE", o.Name, o.State, o.Args())
+	case o.run != "" && errors.Is(err, store.ErrNotFound):
+		return report.Migration{}, console.Usagef("--run %q: %s has no such run in %s; without --run, the report is of the latest run", o.run, o.Name, o.State)
 	case err != nil:
 		return report.Migration{}, err
 	}
-	return report.Migrate(r.Plan, r.Entries)
+	return r.Report(l, time.Now())
 }
 
 func renderReport(m report.Migration, format string) ([]byte, error) {
@@ -204,15 +209,15 @@ func newReportVerify(s console.Streams) *cobra.Command {
 	var key, signers, signature string
 	cmd := &cobra.Command{
 		Use:   "verify FILE",
-		Short: "Check that a report is, byte for byte, what somebody signed whom you trust",
-		Long: `verify checks FILE against its signature, FILE.sig, and says whose it is. The keys
-that you trust are one public key (--key: a line as ssh-keygen writes it, or PEM)
-or an allowed-signers file as ssh-keygen and git use it (--allowed-signers).
+		Short: "Verify that a report is unchanged, and signed with a key that you trust",
+		Long: `verify checks FILE against its signature, FILE.sig, and prints the signer. Pass
+the trusted public key with --key, in OpenSSH or PEM format. To trust several
+keys, pass --allowed-signers with a file as ssh-keygen and git use it.
 
   muster report verify atlas.html --key id_ed25519.pub
 
-It exits 0 if the signature is good, 1 if it is not or its key is not trusted,
-and 2 if file, signature or keys cannot be read.`,
+Exit codes: 0 the signature is valid, 1 it is invalid or its key is not trusted,
+2 the file, the signature or the keys cannot be read.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return console.CommandLinef(cmd, "%s wants one file", cmd.CommandPath())
@@ -221,14 +226,14 @@ and 2 if file, signature or keys cannot be read.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (key == "") == (signers == "") {
-				return console.Usagef("whom to trust? give --key FILE or --allowed-signers FILE")
+				return console.Usagef("pass the trusted keys with either --key FILE or --allowed-signers FILE")
 			}
 			return verifyReport(cmd.Context(), s, args[0], signature, key, signers)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&key, "key", "", "`file` with the public key that is trusted")
-	f.StringVar(&signers, "allowed-signers", "", "`file` with all that are, as in ssh-keygen(1)")
+	f.StringVar(&key, "key", "", "`file` with the trusted public key")
+	f.StringVar(&signers, "allowed-signers", "", "`file` with several trusted keys, as in ssh-keygen(1)")
 	f.StringVar(&signature, "signature", "", "`file` with the signature (default: FILE.sig)")
 	return cmd
 }
@@ -258,7 +263,7 @@ func verifyReport(ctx context.Context, s console.Streams, file, signature, key, 
 	}
 	who, ok := trusted(by)
 	if !ok {
-		return fmt.Errorf("%s: the signature is sound, but its key %s is not one that you trust for %s", file, ssh.FingerprintSHA256(by), signedFor)
+		return fmt.Errorf("%s: the signature is valid, but its key %s is not trusted for the namespace %s", file, ssh.FingerprintSHA256(by), signedFor)
 	}
 	fmt.Fprintf(s.Out, "good   %s   signed by %s   %s %s\n", file, who, by.Type(), ssh.FingerprintSHA256(by))
 	return nil

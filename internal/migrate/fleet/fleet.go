@@ -86,7 +86,7 @@ func readControl(ctx context.Context, s store.Store, key string) (Control, error
 func parseControl(where string, data []byte) (Control, error) {
 	c := Control{Failed: map[string]string{}, Retried: map[string]int{}}
 	if len(data) > 0 && (json.Unmarshal(data, &c) != nil || c.Passed < 0 || c.Failed == nil || c.Retried == nil) {
-		return c, &store.Fault{Where: where, What: "not what muster writes there", Next: "look at it and remove it"}
+		return c, &store.Fault{Where: where, What: "not a valid record of a fleet's progress", Next: "inspect the object, and delete it"}
 	}
 	return c, nil
 }
@@ -114,7 +114,7 @@ func (f Fleet) update(ctx context.Context, change func(*Control)) error {
 		return append(data, '\n'), err
 	})
 	if err != nil {
-		return fmt.Errorf("steer fleet %s: %w", f.Short(), err)
+		return fmt.Errorf("update fleet %s: %w", f.Short(), err)
 	}
 	return nil
 }

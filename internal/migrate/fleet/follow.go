@@ -50,7 +50,7 @@ func (f *Follower) look(ctx context.Context, c Control, index int) ([]Standing, 
 	}
 	all, turn := f.current.read(ctx, c)
 	for _, s := range all {
-		if now := string(s.Phase) + s.Why; f.shown[s.Name] != now && (s.Begun || s.Phase != wave.Waiting) && ctx.Err() == nil {
+		if now := string(s.Phase) + string(s.State) + s.Why; f.shown[s.Name] != now && (s.Begun || s.Phase != wave.Waiting) && ctx.Err() == nil {
 			f.shown[s.Name] = now
 			f.progress.Changed(s)
 		}

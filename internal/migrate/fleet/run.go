@@ -31,8 +31,8 @@ type Config struct {
 
 // What [Config.Cross] returns where nothing has failed.
 var (
-	ErrWaits  = errors.New("it waits for a person")
-	ErrLocked = errors.New("another process was first")
+	ErrWaits  = errors.New("the run waits for the operator")
+	ErrLocked = errors.New("another process has the lock")
 	ErrKilled = errors.New("its process was killed or lost its lock")
 )
 
@@ -61,7 +61,7 @@ func (f Fleet) Run(ctx context.Context, cfg Config) error {
 	defer func() {
 		cancel()
 		if r.running > 0 {
-			r.Progress.Note("the clusters under way tidy up; the same command goes on with them")
+			r.Progress.Note("waiting for the clusters in progress to clean up; run the same command to resume them")
 		}
 		for range r.running {
 			<-r.ends
@@ -79,7 +79,7 @@ func (f Fleet) Run(ctx context.Context, cfg Config) error {
 		case time.Since(worked) > patience:
 			return err
 		default:
-			r.Progress.Note(fmt.Sprintf("trying again: %v", err))
+			r.Progress.Note(fmt.Sprintf("retrying: %v", err))
 		}
 		select {
 		case e := <-r.ends:
@@ -105,7 +105,7 @@ type runner struct {
 // try is what a run remembers of a cluster. A crash may lose it: the cluster's process is then started once more.
 type try struct {
 	running bool
-	parked  bool // it waits for a person, and another process would only say so again
+	parked  bool // the run waits for the operator, and another process would only say so again
 	kills   int
 	failure string // not yet in the control
 }
@@ -180,13 +180,13 @@ func (r *runner) recordFailures(ctx context.Context) error {
 func (r *runner) rest(c Control) (why string) {
 	switch {
 	case c.Paused != nil:
-		why = "the fleet is paused " + c.Paused.String()
+		why = "the fleet was paused " + c.Paused.String()
 	case !r.Budget.Hours.Open(time.Now()):
-		why = "the fleet works only " + string(r.Budget.Hours)
+		why = "outside the maintenance window " + string(r.Budget.Hours)
 	}
 	if why != r.resting {
 		r.resting = why
-		r.Progress.Note(cmp.Or(why, "the fleet goes on"))
+		r.Progress.Note(cmp.Or(why, "the fleet continues"))
 	}
 	return why
 }

@@ -21,6 +21,8 @@ type Standing struct {
 	Name string `json:"name"`
 	Wave int    `json:"wave"` // from 1
 	wave.Position
+	// RunState is zero if the journal cannot be read. Position.Phase is what the fleet makes of it.
+	report.RunState
 	Steps int `json:"steps"`
 	Done  int `json:"done"`
 	// Why is the step that it is at, or what stopped it, in one line.
@@ -33,15 +35,23 @@ type Standing struct {
 	entries int // in its journal
 }
 
-// String returns the phase and its reason.
+// String returns the state of the cluster's run and its reason, and whether the fleet has given up on the cluster.
 func (s Standing) String() string {
+	label := s.State.String()
 	switch {
-	case s.Why == "":
-		return string(s.Phase)
-	case s.Phase == wave.Holding:
-		return s.Why
+	case s.Phase == wave.Unknown:
+		label = "unreadable"
+	case s.Phase.Ended() && !s.Begun:
+		label = string(s.Phase)
+	case s.Phase == wave.Failed, s.Phase == wave.Skipped:
+		label = fmt.Sprintf("%s (%s)", s.Phase, s.State)
+	case s.Phase != wave.Done && !s.State.Active():
+		label = strings.TrimSpace(label + " " + s.When())
 	}
-	return string(s.Phase) + ": " + s.Why
+	if s.Why == "" {
+		return label
+	}
+	return label + ": " + s.Why
 }
 
 // Locked returns a [*lock.HeldError] that names who moves the cluster.
@@ -64,6 +74,23 @@ const (
 	Moving     State = "moving"
 	Idle       State = "idle"
 )
+
+// Label returns the state in words.
+func (s State) Label() string {
+	switch s {
+	case Blind:
+		return "unknown"
+	case Holding:
+		return report.StateAwaitingApproval.String()
+	case OutOfHours:
+		return "outside the maintenance window"
+	case Moving:
+		return report.StateRunning.String()
+	case Idle:
+		return report.StateNotRunning.String()
+	}
+	return string(s)
+}
 
 // Status is where a fleet stands.
 type Status struct {
@@ -189,6 +216,9 @@ func (s *Standing) read(ctx context.Context, w *reconcile.Watcher) error {
 		return err
 	}
 	s.entries, s.Begun = len(r.Entries), len(r.Entries) > 0
+	if s.RunState, err = r.State(l, time.Now()); err != nil {
+		return err
+	}
 	s.run, err = r.Status(l)
 	if s.Done = s.run.Reached; s.run.Leg.Direction == report.Forward {
 		s.Done = s.run.Leg.After + s.run.Leg.Done
@@ -196,41 +226,36 @@ func (s *Standing) read(ctx context.Context, w *reconcile.Watcher) error {
 	return err
 }
 
-// judge returns the cluster's phase and the reason. unread is why its run could not be read, if so.
+// judge returns the cluster's phase and the reason. unread is why its run could not be read, if so. Unlike the state of a
+// run, the phase depends on the fleet: a failure lasts until a retry, and a pause of the whole fleet does not count.
 func (s *Standing) judge(c Control, unread error) (wave.Phase, string) {
-	step := ""
-	if next, ok := s.run.Next(); ok {
-		step = fmt.Sprintf("step %d, %s", next.Number, next.Title)
-	}
 	news := s.entries > c.Retried[s.Name]
 	switch pause := s.run.Control.Paused; {
-	case s.run.Over == reconcile.EndedDone:
+	case s.State == report.StateDone:
 		return wave.Done, ""
 	case slices.Contains(c.Skipped, s.Name):
 		return wave.Skipped, ""
 	case news && s.run.Leg.Direction == report.Back:
-		return wave.Failed, "taken back by muster reconcile rollback"
+		return wave.Failed, "muster reconcile rollback was run"
 	case news && s.run.Leg.Direction == report.Abort:
-		return wave.Failed, "given up by muster reconcile abort"
+		return wave.Failed, "muster reconcile abort was run"
 	case news && s.run.Ended == reconcile.EndedStopped:
-		return wave.Failed, step + ": " + s.run.Why
+		return wave.Failed, s.Step + ": " + s.run.Why
 	case c.Failed[s.Name] != "":
 		return wave.Failed, c.Failed[s.Name]
 	case unread != nil:
 		return wave.Unknown, unread.Error()
 	case s.Wave <= c.Passed && !s.Begun:
-		return wave.Skipped, "its wave has passed and its journal is gone, as after kops delete cluster"
+		return wave.Skipped, "its wave has ended and its journal no longer exists, as after kops delete cluster"
 	case pause != nil && pause.By != pauser:
-		return wave.Paused, pause.String()
+		return wave.Paused, s.Detail()
 	case s.run.Holding():
 		next, _ := s.run.Next()
-		return wave.Holding, "waits for approval of " + step + s.DowntimeNotice(next)
+		return wave.Holding, s.Detail() + s.DowntimeNotice(next)
 	case s.InUse:
-		return wave.Moving, cmp.Or(step, "locked by "+s.run.Lock.Owner)
-	case s.run.Ended == reconcile.EndedHolding && s.run.Begun:
-		return wave.Waiting, s.run.Why // what only a person can do
+		return wave.Moving, cmp.Or(s.Detail(), "locked by "+s.run.Lock.Owner)
 	}
-	return wave.Waiting, step
+	return wave.Waiting, s.Detail()
 }
 
 // oneLine cuts a reason down to what fits a table, and keeps the control small. The journal has all of it.

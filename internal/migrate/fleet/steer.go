@@ -94,7 +94,7 @@ func (s Standing) stepsToApprove() []plan.Planned {
 	if s.Phase == wave.Skipped || s.Begun && s.run.Leg.Direction != report.Forward {
 		return nil
 	}
-	steps := s.member.Plan.Steps
+	steps := s.member.Plan.StepsToRun()
 	if s.Begun {
 		steps = s.run.NotStarted()
 	}
@@ -121,7 +121,7 @@ func (f Fleet) Amend(ctx context.Context, now Status, skip []string, retry bool)
 	}
 	for _, s := range now.Clusters {
 		if s.InUse && !s.Phase.Ended() && (retry || slices.Contains(skip, s.Name)) {
-			return fmt.Errorf("let the clusters under way end first: %w", s.Locked())
+			return fmt.Errorf("wait until the clusters in progress have finished: %w", s.Locked())
 		}
 	}
 	return f.update(ctx, func(c *Control) {

@@ -65,9 +65,9 @@ type Entry struct {
 
 var (
 	// ErrFenced: another process has written since, with its own token. The writer must stop at once.
-	ErrFenced = errors.New("another process writes this journal")
+	ErrFenced = errors.New("another process is writing to this journal")
 	// ErrBroken: hashes, sequence numbers or tokens do not form a chain.
-	ErrBroken = errors.New("the journal's chain is broken")
+	ErrBroken = errors.New("the journal's hash chain is broken")
 )
 
 // Writer identifies who appends.
@@ -134,11 +134,11 @@ func (j *Journal) follow(key string, data []byte) (Entry, error) {
 	seq := uint64(len(j.entries)) + 1
 	switch {
 	case e.Seq != seq || key != j.key(seq):
-		return broken("it is number %d where %d is expected", e.Seq, seq)
+		return broken("the entry has number %d; want %d", e.Seq, seq)
 	case e.Prev != j.last:
-		return broken("it follows %.12q, and the entry before is %.12q", e.Prev, j.last)
+		return broken("the entry records %.12q as the hash of the previous entry, but that hash is %.12q", e.Prev, j.last)
 	case seq > 1 && e.Token < j.entries[seq-2].Token:
-		return broken("its token %d is lower than %d before it", e.Token, j.entries[seq-2].Token)
+		return broken("the entry's lock token %d is lower than the previous entry's %d", e.Token, j.entries[seq-2].Token)
 	}
 	return e, nil
 }
@@ -228,7 +228,7 @@ func (j *Journal) put(ctx context.Context, seq uint64, data []byte) error {
 	case readErr != nil:
 		return errors.Join(err, readErr)
 	case !bytes.Equal(there.Data, data):
-		return fmt.Errorf("entry %d is there already: %w", seq, ErrFenced)
+		return fmt.Errorf("entry %d already exists: %w", seq, ErrFenced)
 	}
 	return nil
 }

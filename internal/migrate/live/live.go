@@ -8,6 +8,7 @@
 //
 //   - What is drawn is a pure function of the events, the width and the time.
 //   - No line is wider than the terminal, and no text shown can send it control sequences.
+//   - From 40 columns on, no figure is cut: counts and times are wrapped, and other text is shortened between words.
 //   - The terminal is in its previous state when Run returns.
 package live
 
@@ -23,6 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Config says what to show and where, and what keys do.
@@ -181,12 +183,11 @@ func (v *View) line(format string, args ...any) {
 // Started implements [reconcile.Progress].
 func (v *View) Started(l reconcile.Leg) {
 	v.update(func(m *model) { m.startLeg(l, time.Now()) })
-	what := map[report.Direction]string{report.Forward: "", report.Back: "way back: ", report.Abort: "abort: "}[l.Direction]
-	steps := "steps"
-	if len(l.Steps) == 1 {
-		steps = "step"
+	what := ""
+	if l.Direction != report.Forward {
+		what = l.Direction.Label() + " of "
 	}
-	v.line("%s%s   %s -> %s   %d %s, %d done", what, v.cfg.Plan.Problem.Cluster, v.cfg.Plan.Problem.From, v.cfg.Plan.Problem.To, len(l.Steps), steps, l.Done)
+	v.line("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, route(v.cfg.Plan.Problem), words.Count(len(l.Steps), "step"), l.Done)
 }
 
 // Looked implements [reconcile.Progress].
@@ -223,7 +224,7 @@ func (v *View) Said(text string) {
 func (v *View) Gate(node string, g report.Gate) {
 	v.update(func(m *model) { m.gate(g) })
 	if v.cfg.Verbose || g.Verdict != report.Pass {
-		v.line("            gate %-8s %s: %s (%.1f s)", g.Verdict, strings.TrimSpace(node+" "+g.Name), g.Reason, g.Took.Seconds())
+		v.line("            check %-8s %s: %s (%s)", g.Verdict, strings.TrimSpace(node+" "+g.Name), g.Reason, words.Duration(g.Took))
 	}
 }
 
@@ -241,8 +242,10 @@ func (v *View) Outcome(a reconcile.Action, problem string) {
 // Waiting implements [reconcile.Progress].
 func (v *View) Waiting(what, how string) {
 	v.update(func(m *model) { m.waiting = what })
-	v.line("            waits: %s", what)
-	v.line("            %s", how)
+	v.line("%s", what)
+	for line := range strings.SplitSeq(how, "\n") {
+		v.line("%s", line)
+	}
 }
 
 // Note implements [reconcile.Progress].
@@ -265,7 +268,7 @@ func (v *View) Measured(all []report.Availability) {
 	v.mu.Unlock()
 	if due {
 		sent, failed, longest := sumPaths(all)
-		v.line("            %d probes, %d failed, longest gap %s", sent, failed, formatMillis(longest))
+		v.line("            %s, %s failed, longest gap %s", words.Count(sent, "probe"), words.Thousands(failed), report.FormatGap(longest))
 	}
 }
 

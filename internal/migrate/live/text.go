@@ -1,7 +1,7 @@
 package live
 
 import (
-	"fmt"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -17,14 +17,25 @@ func Sparkline(numbers []int) string {
 	return b.String()
 }
 
-func formatMillis(ms float64) string {
-	switch {
-	case ms == 0:
-		return "none"
-	case ms >= 10_000:
-		return fmt.Sprintf("%.0f s", ms/1000)
+// pack joins parts into lines of at most width characters, and never breaks one. Empty parts are left out.
+func pack(width int, gap string, parts ...string) (lines []string) {
+	for _, part := range parts {
+		switch part, last := strings.TrimSpace(part), len(lines)-1; {
+		case part == "":
+		case last >= 0 && utf8.RuneCountInString(lines[last]+gap+part) <= width:
+			lines[last] += gap + part
+		default:
+			lines = append(lines, part)
+		}
 	}
-	return fmt.Sprintf("%.0f ms", ms)
+	return lines
+}
+
+func indent(lines []string) []string {
+	for i := range lines {
+		lines[i] = "  " + lines[i]
+	}
+	return lines
 }
 
 func widest(texts []string) (width int) {
@@ -49,16 +60,28 @@ func wrap(text string, width, n int) (lines []string) {
 	return lines
 }
 
-// truncate returns text as one line of at most width characters.
+// unit matches what must not be cut: a figure such as "3 of 40", "22.4 s" or "1 h 14 min", or else a word.
+var unit = regexp.MustCompile(`\S*\d(?: of [\d,]+|(?: (?:h|min) \d+)? (?:ms|s|min|h)\b)\S*|\S+`)
+
+// truncate returns text as one line of at most width characters. It cuts between words and figures, unless the first one is
+// too long.
 func truncate(text string, width int) string {
-	r := []rune(sanitize(text))
-	if len(r) <= width {
-		return strings.TrimRight(string(r), " ")
-	}
-	if width < 1 {
+	text = strings.TrimRight(sanitize(text), " ")
+	r := []rune(text)
+	switch {
+	case len(r) <= width:
+		return text
+	case width < 1:
 		return ""
 	}
-	return string(r[:width-1]) + "…"
+	kept := string(r[:width-1])
+	end := len(kept)
+	for _, at := range unit.FindAllStringIndex(text, -1) {
+		if at[0] < len(kept) && at[1] > len(kept) && strings.TrimSpace(text[:at[0]]) != "" {
+			end = at[0]
+		}
+	}
+	return text[:end] + "…"
 }
 
 // sanitize removes characters that control a terminal.

@@ -57,7 +57,7 @@ type HeldError struct {
 
 func (e *HeldError) Error() string {
 	if e.Skewed {
-		return "locked by " + e.State.String() + "; it is renewed although it has expired by this machine's clock: see which of the two clocks is wrong"
+		return "locked by " + e.State.String() + "; the lock has expired by this machine's clock, but its owner still renews it: check the clocks of both machines"
 	}
 	return "locked by " + e.State.String()
 }
@@ -179,10 +179,10 @@ func read(ctx context.Context, s store.Store, key string) (State, store.Version,
 	}
 	var state State
 	if len(object.Data) > maxObject {
-		return State{}, "", fmt.Errorf("read lock %s: %d bytes are no lock; look at it and remove it if nobody uses it", key, len(object.Data))
+		return State{}, "", fmt.Errorf("read lock %s: the object has %d bytes, too many for a lock; if no migration is running, delete it", key, len(object.Data))
 	}
 	if err := json.Unmarshal(object.Data, &state); err != nil {
-		return State{}, "", fmt.Errorf("read lock %s: %w; look at it and remove it if nobody uses it", key, err)
+		return State{}, "", fmt.Errorf("read lock %s: %w; if no migration is running, delete that object", key, err)
 	}
 	return state, object.Version, nil
 }
@@ -200,7 +200,7 @@ func (l *Lock) Check(ctx context.Context) error {
 	case err != nil:
 		return err
 	case !l.holder.sameHolder(state):
-		return fmt.Errorf("check lock %s: %w: it was broken or taken", l.key, ErrLost)
+		return fmt.Errorf("check lock %s: %w: it was unlocked, or another process took it", l.key, ErrLost)
 	case !state.Held(time.Now()):
 		return fmt.Errorf("check lock %s: %w: it expired at %s", l.key, ErrLost, state.Expires.Format(time.RFC3339))
 	}
@@ -224,7 +224,7 @@ func (l *Lock) Keep(ctx context.Context) error {
 		case errors.Is(err, store.ErrConflict):
 			return fmt.Errorf("renew lock %s: %w: %w", l.key, ErrLost, err)
 		case !time.Now().Before(l.state.Expires):
-			return fmt.Errorf("renew lock %s: %w: no answer from the state store before it expired: %w", l.key, ErrLost, err)
+			return fmt.Errorf("renew lock %s: %w: the state store did not respond before the lock expired: %w", l.key, ErrLost, err)
 		}
 	}
 }
@@ -245,7 +245,7 @@ func (l *Lock) renew(ctx context.Context) error {
 func (l *Lock) Release(ctx context.Context) error {
 	l.state.Released = true
 	if err := l.write(ctx); err != nil && !errors.Is(err, store.ErrConflict) {
-		return fmt.Errorf("release lock %s: %w; it expires by itself at %s", l.key, err, l.state.Expires.Format(time.RFC3339))
+		return fmt.Errorf("release lock %s: %w; the lock expires at %s", l.key, err, l.state.Expires.Format(time.RFC3339))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
@@ -49,6 +50,12 @@ func (s State) OwnerGone() bool {
 // Orphaned reports whether the owner is certain to have died with the lock. Only Linux can tell.
 func (s State) Orphaned() bool {
 	return !s.Released && s.PIDSpace != "" && s.PIDSpace == pidSpace() && s.OwnerGone()
+}
+
+// Alive reports whether the lock is held by a process that is not known to have died. Where the lock records no PID namespace,
+// as outside Linux, it goes by the host's name.
+func (s State) Alive(now time.Time) bool {
+	return s.Held(now) && !s.Orphaned() && (s.PIDSpace != "" || !s.OwnerGone())
 }
 
 // pidSpace identifies this boot of the kernel and this PID namespace; empty if unknown. Containers may share a host's

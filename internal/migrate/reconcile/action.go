@@ -39,7 +39,7 @@ func (d *driver) announce(ctx context.Context, s plan.Planned, a Action) error {
 
 func (d *driver) writeIntent(s plan.Planned, a Action) error {
 	e := journal.Entry{Kind: journal.Intent, Step: report.StepKey(s), Action: a.ID}
-	if err := d.write(e, report.Intent{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces}); err != nil {
+	if err := d.write(e, report.Intent{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces, Manual: a.Person}); err != nil {
 		return err
 	}
 	d.Progress.Acting(a)

@@ -113,17 +113,17 @@ func (p *position) begin(f plan.File, e journal.Entry) error {
 	}
 	switch {
 	case d.Plan != f.ID:
-		return fmt.Errorf("entry %d is of plan %.12s and not of %.12s", e.Seq, d.Plan, f.ID)
+		return fmt.Errorf("entry %d belongs to plan %.12s, not to plan %.12s", e.Seq, d.Plan, f.ID)
 	case d.Leg == p.leg.Number && d.Leg > 0:
 		return nil // the leg is resumed
 	case d.Leg != p.leg.Number+1:
-		return fmt.Errorf("entry %d begins leg %d after leg %d", e.Seq, d.Leg, p.leg.Number)
+		return fmt.Errorf("entry %d has leg %d, which cannot follow leg %d", e.Seq, d.Leg, p.leg.Number)
 	case d.After < 0 || d.After > len(f.Steps):
-		return fmt.Errorf("entry %d names step %d of %d", e.Seq, d.After, len(f.Steps))
+		return fmt.Errorf("entry %d names step %d, but the plan has %d steps", e.Seq, d.After, len(f.Steps))
 	}
 	p.leg = Leg{Number: d.Leg, Direction: d.Direction, After: d.After, Steps: d.Steps}
 	if d.Direction == report.Forward {
-		p.leg.Steps = f.Steps[d.After:]
+		p.leg.Steps = f.StepsToRun()[d.After:]
 	}
 	p.begun, p.open = false, nil
 	if d.Facts != nil {
@@ -147,10 +147,10 @@ func (p *position) begin(f plan.File, e journal.Entry) error {
 // expect checks that an entry is about the next step.
 func (p *position) expect(e journal.Entry) error {
 	if p.leg.Done >= len(p.leg.Steps) {
-		return fmt.Errorf("entry %d is about step %q behind the last one", e.Seq, e.Step)
+		return fmt.Errorf("entry %d is about step %q, but all steps were done by then", e.Seq, e.Step)
 	}
 	if want := report.StepKey(p.leg.Steps[p.leg.Done]); e.Step != want {
-		return fmt.Errorf("entry %d is about step %q where %q is next", e.Seq, e.Step, want)
+		return fmt.Errorf("entry %d is about step %q, but the next step was %q", e.Seq, e.Step, want)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/page"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Size of a row of a chart, in pixels; the page scales its width.
@@ -21,9 +22,12 @@ const (
 // probes succeeded, red blocks as tall as the share that failed, and gaps where nothing was measured. Above them are
 // the steps.
 func (m Migration) availabilityCharts(p *page.Page) {
-	p.Put("<h2>Availability, as measured</h2>\n")
+	p.Put("<h2>API availability</h2>\n")
+	if age := m.probeAge(); age != "" {
+		p.Put("<p class=\"soft\">%s</p>\n", age)
+	}
 	if len(m.Availability) == 0 {
-		p.Put("<p class=\"warn\">Nothing was measured.</p>\n")
+		p.Put("<p class=\"warn\">No probes are recorded.</p>\n")
 	} else {
 		p.Put("<figure>\n")
 		m.stepBand(p)
@@ -35,10 +39,10 @@ func (m Migration) availabilityCharts(p *page.Page) {
 			}
 		}
 		m.axis(p)
-		p.Put("<figcaption><span class=\"key ok\"></span>answered<span class=\"key no\"></span>failed, the taller the larger the share<span class=\"key off\"></span>nothing measured</figcaption>\n</figure>\n")
+		p.Put("<figcaption><span class=\"key ok\"></span>succeeded<span class=\"key no\"></span>failed (height shows the share)<span class=\"key off\"></span>not measured</figcaption>\n</figure>\n")
 		var rows [][]any
 		for _, a := range m.Availability {
-			rows = append(rows, []any{string(a.Path), a.Vantage, thousands(a.Sent), thousands(a.Failed), formatMillis(a.Longest), a.LastErr})
+			rows = append(rows, []any{string(a.Path), a.Vantage, words.Thousands(a.Sent), words.Thousands(a.Failed), FormatGap(a.Longest), a.LastErr})
 		}
 		p.Table([]string{"=path", "from", ">sent", ">failed", ">longest gap", "last error"}, rows)
 	}
@@ -69,7 +73,7 @@ func (m Migration) stepBand(p *page.Page) {
 // pathRow draws one path from one vantage point.
 func (m Migration) pathRow(p *page.Page, name string, a Availability) {
 	span := m.span()
-	label := fmt.Sprintf("%s from %s: %s sent, %s failed, longest gap %s", name, a.Vantage, thousands(a.Sent), thousands(a.Failed), formatMillis(a.Longest))
+	label := fmt.Sprintf("%s from %s: %s sent, %s failed, longest gap %s", name, a.Vantage, words.Thousands(a.Sent), words.Thousands(a.Failed), FormatGap(a.Longest))
 	p.Put("<div class=\"lane\"><span>%s</span><div class=\"track\"><svg role=\"img\" aria-label=\"%s\" viewBox=\"0 0 %d %d\" preserveAspectRatio=\"none\">\n", a.Vantage, label, rowWidth, rowHeight)
 	for _, r := range a.barRuns() {
 		r.draw(p, span)
@@ -133,7 +137,7 @@ func (r barRun) draw(p *page.Page, s span) {
 		height, fill = okHeight+float64(r.failed)/float64(r.sent)*(rowHeight-okHeight-baseline), "var(--no)"
 	}
 	p.Put("<rect x=\"%s\" y=\"%s\" width=\"%s\" height=\"%s\" fill=\"%s\"><title>%s: %s sent, %s failed</title></rect>\n",
-		coord(x), coord(rowHeight-height-baseline), coord(width), coord(height), fill, formatClock(r.from), thousands(r.sent), thousands(r.failed))
+		coord(x), coord(rowHeight-height-baseline), coord(width), coord(height), fill, formatClock(r.from), words.Thousands(r.sent), words.Thousands(r.failed))
 }
 
 func coord(f float64) string { return fmt.Sprintf("%.2f", f) }

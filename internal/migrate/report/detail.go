@@ -94,6 +94,8 @@ type Intent struct {
 	Node     string `json:"node,omitempty"`
 	Canary   bool   `json:"canary,omitempty"`
 	Replaces int    `json:"replaces,omitempty"`
+	// Manual says that the operator does it, and the run only checks. Earlier releases did not record it.
+	Manual bool `json:"manual,omitempty"`
 }
 
 // Outcome is the detail of an outcome: of an action, or, in an entry without action, of a whole step.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/words"
@@ -33,9 +34,9 @@ func (m Migration) byPath() (split [][]Availability) {
 }
 
 var pathNames = map[probe.Path]string{
-	probe.ByName:        "by the API's name",
+	probe.ByName:        "by the API's DNS name",
 	probe.LoadBalancer:  "through the load balancer",
-	probe.LocalBalancer: "through the node's own balancer",
+	probe.LocalBalancer: "through muster-agent on the node",
 }
 
 // describePath returns the name of a path and its totals over all vantage points.
@@ -49,63 +50,102 @@ func describePath(paths []Availability) (name, figures string) {
 	if !ok {
 		name = "path " + string(paths[0].Path)
 	}
-	return name, fmt.Sprintf("from %s, %s sent, %s failed, longest gap %s", words.Count(len(paths), "place"), thousands(sum.Sent), thousands(sum.Failed), formatMillis(sum.Longest))
+	return name, fmt.Sprintf("from %s, %s sent, %s failed, longest gap %s", words.Count(len(paths), "probe source"), words.Thousands(sum.Sent), words.Thousands(sum.Failed), FormatGap(sum.Longest))
 }
 
-// statusText returns the verdict, or the status of a migration that is not over or that a person ended.
+// lastProbe returns when the newest recorded probe was sent, to within [CellTime]; zero if that is not recorded.
+func (m Migration) lastProbe() (last time.Time) {
+	for _, a := range m.Availability {
+		if n := len(a.Course); n > 0 && a.Course[n-1].At > last.Unix() {
+			last = time.Unix(a.Course[n-1].At, 0)
+		}
+	}
+	return last
+}
+
+// DescribeProbes returns the totals of all probes, and how old they are. They reach the journal only when an action ends.
+func (m Migration) DescribeProbes() string {
+	sent, failed, longest := m.probes()
+	if sent == 0 {
+		return "no probes recorded"
+	}
+	text := fmt.Sprintf("%s, %s failed, longest gap %s", words.Count(sent, "probe"), words.Thousands(failed), FormatGap(longest))
+	if last := m.lastProbe(); !last.IsZero() && !m.State.Final() {
+		text += "; the newest is from " + m.Ago(last)
+	}
+	return text
+}
+
+// probeAge warns that an unfinished run may have newer probes than its journal; empty if it cannot.
+func (m Migration) probeAge() string {
+	last := m.lastProbe()
+	if last.IsZero() || m.State.Final() {
+		return ""
+	}
+	return "The newest probe is from " + m.Ago(last) + ". " + probeDelay
+}
+
+const probeDelay = "Probes are recorded only when an action or the process ends. The terminal of muster reconcile shows them live."
+
+// Route returns the DNS modes before and after the migration, joined by an arrow.
+func (m Migration) Route(arrow string) string {
+	return plan.DNSMode(cluster.Topology(m.From)) + " " + arrow + " " + plan.DNSMode(cluster.Topology(m.To))
+}
+
+// statusText returns the verdict if there is one, and otherwise the state. A rollback or an abort is not shown as a failure.
 func (m Migration) statusText() string {
 	switch {
-	case m.Status == "returned":
-		return StepTakenBack
-	case m.Status == "aborted", m.Verdict == Unknown && slices.Contains([]string{StepAhead, StepUnderWay, "holding", "paused", "interrupted"}, m.Status):
-		return m.Status
-	default:
-		return string(m.Verdict)
+	case m.State == StateDone && m.Verdict == Pass:
+		return string(Pass)
+	case m.State == StateStopped:
+		return string(Fail)
 	}
+	return m.State.String()
 }
 
-// statusColour returns the class of the verdict's tag. That a person ended it is not shown as a failure.
+// statusColour returns the class of the tag that has the statusText.
 func (m Migration) statusColour() string {
-	if m.Status == "returned" || m.Status == "aborted" {
-		return string(Unknown)
+	if text := m.statusText(); text == string(Pass) || text == string(Fail) {
+		return text
 	}
-	return string(m.Verdict)
+	return string(Unknown)
 }
 
-// verdictText returns what the verdict means and why, as a sentence.
-func (m Migration) verdictText() string {
-	why := ""
-	if m.Why != "" && m.Why != m.Status {
-		why = ": " + m.Why
+// verdictLines returns the state and what it means, a sentence or two a line.
+func (m Migration) verdictLines() []string {
+	lines := []string{m.Summary()}
+	if detail := m.Detail(); detail != "" {
+		lines = append(lines, "At "+strings.TrimSuffix(detail, ".")+".")
 	}
+	if m.Status == StepDone && m.Verdict != Pass {
+		lines = append(lines, "The result is unknown: "+m.Why+".")
+	}
+	if m.State.Final() && slices.ContainsFunc(m.Bridges, func(b Bridge) bool { return b.Down.IsZero() }) {
+		lines = append(lines, "A temporary change MAY STILL BE IN PLACE.")
+	}
+	return lines
+}
+
+// stepStatus returns the status of a step in words.
+func (m Migration) stepStatus(s MigrationStep) string {
 	switch {
-	case m.Verdict == Pass:
-		return "Every step is done, behind gates that passed."
-	case m.Status == "returned":
-		return "A person asked for the way back, and it is done" + why + "."
-	case m.Status == "aborted":
-		up := "no bridge is up"
-		if slices.ContainsFunc(m.Bridges, func(b Bridge) bool { return b.Down.IsZero() }) {
-			up = "a bridge MAY STILL BE UP"
-		}
-		return "A person ended it" + why + "; " + up + "."
-	case m.Verdict == Fail:
-		where := ""
-		if i := slices.IndexFunc(m.Steps, func(s MigrationStep) bool { return s.Status == StepStopped }); i >= 0 {
-			where = fmt.Sprintf(" at step %s, %s", m.Steps[i].label(), m.Steps[i].Title)
-		}
-		return fmt.Sprintf("It was %s%s%s.", m.Status, where, why)
-	case m.Status == StepDone:
-		return "It cannot be said" + why + "."
-	case m.Status == StepAhead:
-		return "No step has been begun."
-	default:
-		next := "nothing is left"
-		if i := slices.IndexFunc(m.Steps, func(s MigrationStep) bool { return s.Status != StepDone && s.Status != StepTakenBack }); i >= 0 {
-			next = fmt.Sprintf("step %s is next, %s", m.Steps[i].label(), m.Steps[i].Title)
-		}
-		return fmt.Sprintf("It is not over: %s%s.", next, why)
+	case s.Status == StepAhead:
+		return "not started"
+	case s.Status == StepTakenBack:
+		return "rolled back"
+	case s.Status == StepDone:
+		return s.Status
+	case m.State.Active() && s.Ended.Equal(m.lastStepEntry()):
+		return "in progress"
+	case s.Status == StepStopped && m.State == StateStopped:
+		return s.Status
 	}
+	return "unfinished"
+}
+
+// lastStepEntry returns the time of the last entry that belongs to a step.
+func (m Migration) lastStepEntry() time.Time {
+	return slices.MaxFunc(m.Steps, func(a, b MigrationStep) int { return a.Ended.Compare(b.Ended) }).Ended
 }
 
 // gates counts the results of all gates, and those that passed.
@@ -138,17 +178,17 @@ func (m Migration) done() (n int) {
 func (m Migration) perWorker() string {
 	switch n := m.Replacements.MaxPerWorker; n {
 	case 0:
-		return "no worker"
+		return "no workers"
 	case 1:
-		return "no worker more than once"
+		return "each worker at most once"
 	default:
-		return fmt.Sprintf("a worker up to %d times", n)
+		return fmt.Sprintf("each worker up to %d times", n)
 	}
 }
 
 func (m Migration) replaced() string {
 	if m.Replacements.Total == 0 {
-		return "no node replaced"
+		return "no nodes replaced"
 	}
 	return words.Count(m.Replacements.Total, "node") + " replaced, " + m.perWorker()
 }
@@ -158,7 +198,7 @@ func (s MigrationStep) label() string {
 	if s.Direction == Forward {
 		return fmt.Sprint(s.Number)
 	}
-	return fmt.Sprintf("%s %d", s.Direction, s.Number)
+	return fmt.Sprintf("%s %d", s.Direction.Label(), s.Number)
 }
 
 // key identifies the step in a journal's entries.
@@ -181,13 +221,13 @@ func (s MigrationStep) gates() (passed, all int) {
 func (s MigrationStep) summary() string {
 	parts := []string{}
 	if s.Took > 0 {
-		parts = append(parts, formatDuration(s.Took))
+		parts = append(parts, words.Duration(s.Took))
 	}
 	switch passed, all := s.gates(); {
 	case all > 0 && passed == all:
-		parts = append(parts, words.Count(all, "gate")+" passed")
+		parts = append(parts, words.Count(all, "check")+" passed")
 	case all > 0:
-		parts = append(parts, fmt.Sprintf("%d of %s passed", passed, words.Count(all, "gate")))
+		parts = append(parts, fmt.Sprintf("%d of %s passed", passed, words.Count(all, "check")))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -200,11 +240,11 @@ func (a MigrationAction) nodeNote() string {
 }
 
 func (a MigrationAction) summary() string {
-	parts := []string{"what came of it is not known"}
+	parts := []string{"no result recorded"}
 	if a.Result != "" {
-		parts[0] = a.Result
+		parts[0] = DescribeResult(a.Result)
 	}
-	parts = append(parts, formatDuration(a.Took))
+	parts = append(parts, words.Duration(a.Took))
 	if a.Canary {
 		parts = append(parts, "canary")
 	}
@@ -217,11 +257,11 @@ func (a MigrationAction) summary() string {
 func (r Run) endText() string {
 	switch {
 	case r.Result == "":
-		return "nothing says how: it runs, or was killed"
+		return "not recorded: it is still running, or was killed"
 	case r.Why == "" || r.Why == r.Result:
-		return r.Result
+		return DescribeResult(r.Result)
 	default:
-		return r.Result + ": " + r.Why
+		return DescribeResult(r.Result) + ": " + r.Why
 	}
 }
 
@@ -229,7 +269,7 @@ func (r Run) endText() string {
 func (r Rollback) describe() string {
 	switch {
 	case r.None != "":
-		return "none: " + r.None
+		return "not possible: " + r.None
 	case len(r.Steps) == 0:
 		return "nothing to undo"
 	default:
@@ -241,11 +281,11 @@ func (r Rollback) describe() string {
 func (p Permission) statusText() string {
 	switch {
 	case !p.Changed():
-		return "as before"
+		return "unchanged"
 	case p.After == "none":
-		return "gone"
+		return "deleted"
 	case len(p.Dropped) > 0 && len(p.Gained) == 0:
-		return "narrowed"
+		return "reduced"
 	default:
 		return "changed"
 	}
@@ -254,16 +294,35 @@ func (p Permission) statusText() string {
 func (p Permission) summary() string {
 	switch {
 	case p.AllowedBefore == nil && p.AllowedAfter == nil:
-		return fmt.Sprintf("what it may do was not recorded (digest %s before, %s now)", p.Before, p.After)
+		return fmt.Sprintf("its permissions were not recorded (digest %s before, %s now)", p.Before, p.After)
 	case !p.Changed():
 		return words.Count(len(p.AllowedAfter), "permission")
 	default:
-		return fmt.Sprintf("%s before, %d now; %d dropped, %d gained", words.Count(len(p.AllowedBefore), "permission"), len(p.AllowedAfter), len(p.Dropped), len(p.Gained))
+		return fmt.Sprintf("%s before, %d now; %d removed, %d added", words.Count(len(p.AllowedBefore), "permission"), len(p.AllowedAfter), len(p.Dropped), len(p.Gained))
 	}
 }
 
-// thousands formats n with thin spaces between groups of three digits.
-func thousands(n int) string { return strings.ReplaceAll(words.Thousands(n), " ", "\u2009") }
+// Label returns the direction in words.
+func (d Direction) Label() string {
+	switch d {
+	case Forward:
+		return "migration"
+	case Back:
+		return "rollback"
+	}
+	return string(d)
+}
+
+// DescribeResult returns the result of a journal entry in words.
+func DescribeResult(result string) string {
+	switch result {
+	case "holding": // for approval or for a manual step
+		return "waiting"
+	case "returned":
+		return StateRolledBack.String()
+	}
+	return result
+}
 
 func formatTime(t time.Time) string {
 	if t.IsZero() {
@@ -272,30 +331,17 @@ func formatTime(t time.Time) string {
 	return t.UTC().Format("2006-01-02 15:04:05")
 }
 
-// formatDuration formats a duration with about three significant digits.
-func formatDuration(d time.Duration) string {
-	switch {
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", d.Milliseconds())
-	case d < time.Minute:
-		return fmt.Sprintf("%.1f s", d.Seconds())
-	case d < time.Hour:
-		return fmt.Sprintf("%d min %d s", int(d.Minutes()), int(d.Seconds())%60)
-	default:
-		return fmt.Sprintf("%d h %d min", int(d.Hours()), int(d.Minutes())%60)
-	}
-}
-
-func formatMillis(ms float64) string {
+// FormatGap formats a time without a response, which is given in milliseconds.
+func FormatGap(ms float64) string {
 	if ms == 0 {
 		return "none"
 	}
-	return formatDuration(time.Duration(ms * float64(time.Millisecond)))
+	return words.Duration(time.Duration(ms * float64(time.Millisecond)))
 }
 
 func formatLongest(sent int, ms float64) string {
 	if sent == 0 {
 		return "not measured"
 	}
-	return formatMillis(ms)
+	return FormatGap(ms)
 }

@@ -22,7 +22,7 @@ func Migrate(f plan.File, entries []journal.Entry) (Migration, error) {
 		Journal: JournalRef{Entries: len(entries)},
 	}
 	b.m.Replacements.Nodes = []Node{}
-	b.appendSteps(Forward, f.Steps)
+	b.appendSteps(Forward, f.StepsToRun())
 	for _, e := range entries {
 		if err := b.add(e); err != nil {
 			return Migration{}, fmt.Errorf("journal entry %d (%s): %w", e.Seq, e.Kind, err)
@@ -73,7 +73,7 @@ func (b *builder) add(e journal.Entry) error {
 	case journal.Ended:
 		return decodeDetail(e, b.ended)
 	default:
-		return fmt.Errorf("kind %q is not known; it was written by another muster", e.Kind)
+		return fmt.Errorf("unknown kind %q; read this journal with the version of muster that wrote it", e.Kind)
 	}
 }
 
@@ -90,7 +90,7 @@ func decodeDetail[D any](e journal.Entry, take func(journal.Entry, D) error) err
 
 func (b *builder) begun(e journal.Entry, d Begun) error {
 	if d.Plan != b.file.ID {
-		return fmt.Errorf("it is of plan %.12s and not of %.12s", d.Plan, b.file.ID)
+		return fmt.Errorf("it belongs to plan %.12s, not to plan %.12s", d.Plan, b.file.ID)
 	}
 	b.m.Runs = append(b.m.Runs, Run{Direction: d.Direction, By: e.By, Token: e.Token, Program: d.Program, Began: e.Time, Ended: e.Time})
 	b.m.Unmeasured = d.Unmeasured
@@ -121,7 +121,7 @@ func (b *builder) stepIndex(e journal.Entry) int {
 func (b *builder) step(e journal.Entry) (*MigrationStep, error) {
 	i := b.stepIndex(e)
 	if i < 0 {
-		return nil, fmt.Errorf("step %q is none of those that were begun", e.Step)
+		return nil, fmt.Errorf("step %q is not a step of the run", e.Step)
 	}
 	s := &b.m.Steps[i]
 	if s.Began.IsZero() {
@@ -347,7 +347,7 @@ func (b *builder) finish(entries []journal.Entry) {
 	}
 	for _, s := range m.Steps {
 		if m.Verdict == Pass && s.Direction == Forward && s.Status != StepDone {
-			m.Verdict, m.Why = Unknown, fmt.Sprintf("the run ended well, and nothing says that step %d (%s) was done", s.Number, s.ID)
+			m.Verdict, m.Why = Unknown, fmt.Sprintf("the run ended without an error, but the journal does not record step %d (%s) as done", s.Number, s.ID)
 		}
 	}
 	for _, w := range b.file.Back {

@@ -21,7 +21,9 @@ type Migration struct {
 	// Verdict is pass if every step was done and all its gates passed; fail if the run was stopped, aborted or taken
 	// back; unknown while there is more to come.
 	Verdict Verdict `json:"verdict"`
-	// Status is how the last process ended, or "under way".
+	// RunState is zero in the result of [Migrate], since the journal alone does not decide it. Package reconcile sets it.
+	RunState
+	// Status is how the last process ended, or "under way". It is kept for readers of the JSON; views show the state.
 	Status string `json:"status"`
 	Why    string `json:"why,omitempty"`
 

@@ -203,8 +203,9 @@ func TestMigrateSumsUp(t *testing.T) {
 			t.Errorf("availability (-want +got):\n%s", diff)
 		}
 	}
+	m.RunState = RunState{State: StateDone, Progress: "2 of 2 steps done"}
 	text := m.Text()
-	for _, want := range []string{"PASS  atlas.k8s.local   gossip -> none", "2 of 2 steps", "3 nodes replaced, a worker up to 2 times", "45 probes, 3 failed, longest gap 40 ms", "not measured from workers: no --probe-image", "nodes.atlas  changed: 2 permissions before, 2 now; 1 dropped, 1 gained\n    - ec2:DescribeInstances on *\n    + ecr:GetAuthorizationToken on *\n", "WAY BACK from behind step 2\n  none: deleted\n"} {
+	for _, want := range []string{"PASS  atlas.k8s.local   gossip -> None", "2 of 2 steps", "3 nodes replaced, each worker up to 2 times", "45 probes, 3 failed, longest gap 40 ms", "not measured from workers: no --probe-image", "nodes.atlas  changed: 2 permissions before, 2 now; 1 removed, 1 added\n    - ec2:DescribeInstances on *\n    + ecr:GetAuthorizationToken on *\n", "ROLLBACK after step 2\n  not possible: deleted\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("text lacks %q:\n%s", want, text)
 		}
@@ -232,13 +233,16 @@ func TestMigrateSumsUp(t *testing.T) {
 
 // What a person asked for is not shown as a failure, and what is not over not as unknown.
 func TestTheVerdictInWords(t *testing.T) {
-	for status, want := range map[string]string{
-		"done":        "PASS  atlas.k8s.local",
-		"stopped":     "FAIL  atlas.k8s.local",
-		"returned":    "TAKEN BACK  atlas.k8s.local",
-		"aborted":     "ABORTED  atlas.k8s.local",
-		"holding":     "HOLDING  atlas.k8s.local",
-		"interrupted": "INTERRUPTED  atlas.k8s.local",
+	for status, tt := range map[string]struct {
+		state State
+		want  string
+	}{
+		"done":        {StateDone, "PASS  atlas.k8s.local"},
+		"stopped":     {StateStopped, "FAIL  atlas.k8s.local"},
+		"returned":    {StateRolledBack, "ROLLED BACK  atlas.k8s.local"},
+		"aborted":     {StateAborted, "ABORTED  atlas.k8s.local"},
+		"holding":     {StateAwaitingApproval, "WAITING FOR APPROVAL  atlas.k8s.local"},
+		"interrupted": {StateInterrupted, "INTERRUPTED  atlas.k8s.local"},
 	} {
 		d := &journalWriter{t: t, by: "ada@host"}
 		d.begun().action(roll, "i-1", Pass).done(roll)
@@ -249,8 +253,9 @@ func TestTheVerdictInWords(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := m.Text(); !strings.HasPrefix(got, want) {
-			t.Errorf("%s: it begins %.40q; want %q", status, got, want)
+		m.State = tt.state
+		if got := m.Text(); !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%s: it begins %.40q; want %q", status, got, tt.want)
 		}
 	}
 }

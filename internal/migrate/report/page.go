@@ -2,14 +2,16 @@ package report
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/migrate/page"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // HTML renders the report as one self-contained page.
 func (m Migration) HTML() string {
 	var p page.Page
-	p.Begin(fmt.Sprintf("%s: %s to %s", m.Cluster, m.From, m.To))
+	p.Begin(m.Cluster + ": " + m.Route("to"))
 	m.head(&p)
 	p.Put("<main>\n")
 	m.availabilityCharts(&p)
@@ -20,29 +22,29 @@ func (m Migration) HTML() string {
 	m.bridges(&p)
 	m.waysBack(&p)
 	m.runsTable(&p)
-	entries := thousands(m.Journal.Entries) + " entries"
-	if m.Journal.Entries == 1 {
-		entries = "one entry"
-	}
-	p.Put("</main>\n<footer>Made from a journal of %s, of which the last has the SHA-256 <code>%s</code>, and from plan <code>%s</code>. "+
-		"Times are UTC. A signature, if there is one, is beside this file; <code>muster report verify FILE --key PUBLIC-KEY</code> checks it.</footer>\n",
-		entries, m.Journal.Head, m.Plan)
+	p.Put("</main>\n<footer>Made from plan <code>%s</code> and a journal of %s. The SHA-256 of the last entry is <code>%s</code>. Times are UTC. "+
+		"If this report was signed, verify it with <code>muster report verify FILE --key PUBLIC-KEY</code>.</footer>\n",
+		m.Plan, m.Journal.describeSize(), m.Journal.Head)
 	p.End()
 	return p.String()
 }
 
 // head renders the verdict, its reason and the key figures.
 func (m Migration) head(p *page.Page) {
-	p.Put("<header>\n<p class=\"soft\">Migration report</p>\n<h1>%s</h1>\n<p>%s &#8594; %s, carried out by %s. %s.</p>\n<p class=\"verdict\">%s %s</p>\n<dl class=\"figures\">\n",
-		m.Cluster, m.From, m.To, m.Via, m.dateRange(), page.Tag(m.statusColour(), m.statusText()), m.verdictText())
+	p.Put("<header>\n<p class=\"soft\">Migration report</p>\n<h1>%s</h1>\n<p>%s, via %s. %s.</p>\n<p class=\"verdict\">%s %s</p>\n<dl class=\"figures\">\n",
+		m.Cluster, m.Route("→"), m.Via, m.dateRange(), page.Tag(m.statusColour(), m.statusText()), strings.Join(m.verdictLines(), " "))
 	sent, failed, longest := m.probes()
 	passed, gates := m.gates()
+	until := ""
+	if last := m.lastProbe(); !last.IsZero() && !m.State.Final() {
+		until = ", until " + m.Ago(last)
+	}
 	p.Figure("", fmt.Sprintf("%d of %d", m.done(), m.planned()), "steps done")
-	p.Figure(badIf(passed < gates), fmt.Sprintf("%s of %s", thousands(passed), thousands(gates)), "answers of gates passed")
-	p.Figure("", thousands(m.Replacements.Total), "nodes replaced, "+m.perWorker())
-	p.Figure(badIf(failed > 0), thousands(failed), fmt.Sprintf("of %s probes failed", thousands(sent)))
-	p.Figure("", formatLongest(sent, longest), "longest gap")
-	p.Figure("", formatDuration(m.Took), "from the first entry to the last")
+	p.Figure(badIf(passed < gates), fmt.Sprintf("%s of %s", words.Thousands(passed), words.Thousands(gates)), "checks passed")
+	p.Figure("", words.Thousands(m.Replacements.Total), "nodes replaced, "+m.perWorker())
+	p.Figure(badIf(failed > 0), words.Thousands(failed), fmt.Sprintf("of %s probes failed%s", words.Thousands(sent), until))
+	p.Figure("", formatLongest(sent, longest), "longest gap in API responses")
+	p.Figure("", words.Duration(m.Took), "in total, including waits")
 	p.Put("</dl>\n</header>\n")
 }
 

@@ -13,12 +13,12 @@ import (
 func (m Migration) steps(p *page.Page) {
 	p.Put("<h2>Steps</h2>\n<ol class=\"steps\">\n")
 	for _, s := range m.Steps {
-		open := page.Markup("")
+		open, status := page.Markup(""), m.stepStatus(s)
 		if s.Status == StepStopped || s.Status == StepUnderWay {
 			open = " open=\"open\""
 		}
 		p.Put("<li><details%s><summary><span class=\"num\">%s</span><span>%s%s</span>%s<span class=\"soft\">%s</span></summary>\n<div class=\"body\">\n",
-			open, s.label(), s.Title, s.tags(), page.Tag(statusClass(s.Status), s.Status), s.summary())
+			open, s.label(), s.Title, s.tags(), page.Tag(statusClass(status), status), s.summary())
 		if s.Why != "" {
 			p.Put("<p>%s</p>\n", s.Why)
 		}
@@ -26,7 +26,7 @@ func (m Migration) steps(p *page.Page) {
 			p.Put("<p class=\"soft\">%s to %s, by %s.</p>\n", formatTime(s.Began), formatClock(s.Ended), strings.Join(s.By, ", "))
 		}
 		m.commands(p, s)
-		gateTable(p, "before it", s.Needs)
+		gateTable(p, "precondition", s.Needs)
 		for _, a := range s.Actions {
 			a.render(p)
 		}
@@ -42,7 +42,7 @@ func (s MigrationStep) tags() page.Markup {
 		all += " " + page.Tag("", "needs approval")
 	}
 	if s.Irreversible {
-		all += " " + page.Tag("wait", "no way back")
+		all += " " + page.Tag("wait", "no rollback afterwards")
 	}
 	return all
 }
@@ -61,12 +61,12 @@ func (a MigrationAction) render(p *page.Page) {
 	if a.Error != "" {
 		p.Put("<p class=\"bad\">%s</p>\n", a.Error)
 	}
-	gateTable(p, "gate", a.Gates)
+	gateTable(p, "check", a.Gates)
 	if a.Evidence != "" {
 		p.Put("<pre>%s</pre>\n", a.Evidence)
 	}
 	if len(a.Said) > 0 {
-		p.Put("<details><summary class=\"soft\"> what it said, %s</summary><pre>%s</pre></details>\n", words.Count(len(a.Said), "line"), strings.Join(a.Said, "\n"))
+		p.Put("<details><summary class=\"soft\"> output, %s</summary><pre>%s</pre></details>\n", words.Count(len(a.Said), "line"), strings.Join(a.Said, "\n"))
 	}
 	p.Put("</div>\n")
 }
@@ -75,9 +75,9 @@ func (a MigrationAction) render(p *page.Page) {
 func gateTable(p *page.Page, head string, all []GateAnswer) {
 	var rows [][]any
 	for _, g := range all {
-		rows = append(rows, []any{page.Tag(string(g.Verdict), string(g.Verdict)), g.Name, g.Reason, formatDuration(g.Took), formatClock(g.At)})
+		rows = append(rows, []any{page.Tag(string(g.Verdict), string(g.Verdict)), g.Name, g.Reason, words.Duration(g.Took), formatClock(g.At)})
 	}
-	p.Table([]string{"answer", head, "evidence", ">took", ">at"}, rows)
+	p.Table([]string{"result", head, "evidence", ">took", ">at"}, rows)
 }
 
 func statusClass(status string) string {
@@ -86,7 +86,7 @@ func statusClass(status string) string {
 		return "done"
 	case StepStopped:
 		return "stopped"
-	case StepAhead:
+	case "not started":
 		return ""
 	default:
 		return "wait"
@@ -99,7 +99,7 @@ func formatClock(t time.Time) string { return t.UTC().Format(time.TimeOnly) }
 func (m Migration) dateRange() string {
 	switch {
 	case m.Began.IsZero():
-		return "Nothing has been begun"
+		return "The run has not started"
 	case m.Began.UTC().Format(time.DateOnly) == m.Ended.UTC().Format(time.DateOnly):
 		return fmt.Sprintf("%s, %s to %s UTC", m.Began.UTC().Format("2 January 2006"), m.Began.UTC().Format("15:04"), m.Ended.UTC().Format("15:04"))
 	default:

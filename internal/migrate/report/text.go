@@ -5,22 +5,26 @@ import (
 	"strings"
 	"text/tabwriter"
 	"unicode"
+
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Text renders the report for a terminal, with the verdict first. Control characters are removed, because evidence
 // contains consoles of machines.
 func (m Migration) Text() string {
 	var b strings.Builder
-	sent, failed, longest := m.probes()
-	fmt.Fprintf(&b, "%s  %s   %s -> %s   via %s   %d of %d steps   %s\n", strings.ToUpper(m.statusText()), m.Cluster, m.From, m.To, m.Via, m.done(), m.planned(), formatDuration(m.Took))
-	fmt.Fprintf(&b, "%s\n%s   %d probes, %d failed, longest gap %s\n\nSTEPS\n", m.verdictText(), m.replaced(), sent, failed, formatLongest(sent, longest))
+	fmt.Fprintf(&b, "%s  %s   %s   via %s   %s\n", strings.ToUpper(m.statusText()), m.Cluster, m.Route("->"), m.Via, words.Duration(m.Took))
+	fmt.Fprintf(&b, "%s\n%s   %s\n\nSTEPS\n", strings.Join(m.verdictLines(), "\n"), m.replaced(), m.DescribeProbes())
 	tab := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	for _, s := range m.Steps {
 		short := s.summary()
 		if s.Status == StepAhead && s.Hold {
-			short = "waits for approval"
+			short = "needs approval"
 		}
-		fmt.Fprintf(tab, "  %s\t%s\t%s\t%s\n", s.label(), s.Status, s.Title, short)
+		if short != "" {
+			short = " (" + short + ")"
+		}
+		fmt.Fprintf(tab, "  %s\t%s\t%s%s\n", s.label(), m.stepStatus(s), s.Title, short)
 	}
 	tab.Flush()
 	m.problems(&b)
@@ -29,18 +33,21 @@ func (m Migration) Text() string {
 		b.WriteString("  not measured\n")
 	}
 	for _, a := range m.Availability {
-		fmt.Fprintf(tab, "  %s\t%s\t%d sent\t%d failed\tlongest gap %s\n", a.Path, a.Vantage, a.Sent, a.Failed, formatMillis(a.Longest))
+		fmt.Fprintf(tab, "  %s\t%s\t%s sent\t%s failed\tlongest gap %s\n", a.Path, a.Vantage, words.Thousands(a.Sent), words.Thousands(a.Failed), FormatGap(a.Longest))
 	}
 	tab.Flush()
+	if age := m.probeAge(); age != "" {
+		fmt.Fprintf(&b, "  %s\n", age)
+	}
 	for _, u := range m.Unmeasured {
 		fmt.Fprintf(&b, "  not measured from %s: %s\n", u.Vantage, u.Why)
 	}
 	m.downtimeText(&b)
 	m.permissionChanges(&b)
 	if n := len(m.Rollback); n > 0 {
-		fmt.Fprintf(&b, "\nWAY BACK from behind step %d\n  %s\n\n", m.Rollback[n-1].After, strings.ReplaceAll(m.Rollback[n-1].describe(), "; ", "\n  "))
+		fmt.Fprintf(&b, "\nROLLBACK after step %d\n  %s\n", m.Rollback[n-1].After, strings.ReplaceAll(m.Rollback[n-1].describe(), "; ", "\n  "))
 	}
-	fmt.Fprintf(&b, "journal: %d entries, the last %.12s; plan %.12s\n", m.Journal.Entries, m.Journal.Head, m.Plan)
+	fmt.Fprintf(&b, "\njournal: %s, last hash %.12s; plan %.12s\n", m.Journal.describeSize(), m.Journal.Head, m.Plan)
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\n' {
 			return -1
@@ -64,14 +71,14 @@ func (m Migration) permissionChanges(b *strings.Builder) {
 		}
 	}
 	if len(m.Bridges) > 0 {
-		b.WriteString("\nBRIDGES\n")
+		b.WriteString("\nTEMPORARY CHANGES\n")
 	}
 	for _, u := range m.Bridges {
-		down := "down " + formatTime(u.Down)
+		down := "removed " + formatTime(u.Down)
 		if u.Down.IsZero() {
-			down = "MAY STILL BE UP"
+			down = "MAY STILL BE IN PLACE"
 		}
-		fmt.Fprintf(b, "  %s: up %s, %s\n", u.Title, formatTime(u.Up), down)
+		fmt.Fprintf(b, "  %s: made %s, %s\n", u.Title, formatTime(u.Up), down)
 	}
 }
 
@@ -83,11 +90,18 @@ func (m Migration) problems(b *strings.Builder) {
 				fmt.Fprintf(b, "\n  step %s, %s: %s\n", s.label(), a.What, a.Error)
 			}
 			if n := len(a.Gates); n > 0 && a.Gates[n-1].Verdict != Pass {
-				fmt.Fprintf(b, "\n  step %s, %s: gate %q: %s: %s\n", s.label(), a.What, a.Gates[n-1].Name, a.Gates[n-1].Verdict, a.Gates[n-1].Reason)
+				fmt.Fprintf(b, "\n  step %s, %s: check %q: %s: %s\n", s.label(), a.What, a.Gates[n-1].Name, a.Gates[n-1].Verdict, a.Gates[n-1].Reason)
 			}
 			if a.Evidence != "" {
 				fmt.Fprintf(b, "    %s\n", strings.ReplaceAll(strings.TrimSpace(a.Evidence), "\n", "\n    "))
 			}
 		}
 	}
+}
+
+func (j JournalRef) describeSize() string {
+	if j.Entries == 1 {
+		return "1 entry"
+	}
+	return words.Thousands(j.Entries) + " entries"
 }

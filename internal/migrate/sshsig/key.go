@@ -23,7 +23,7 @@ func ReadKey(data []byte) (ssh.Signer, error) {
 		return nil, ErrEncrypted
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: no private key that this muster reads (OpenSSH or PEM; Ed25519, ECDSA or RSA)", ErrUnreadable)
+		return nil, fmt.Errorf("%w: not a private key; want Ed25519, ECDSA or RSA, in OpenSSH or PEM format", ErrUnreadable)
 	}
 	if _, err := algorithmFor(signer.PublicKey()); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreadable, err)
@@ -39,14 +39,14 @@ func ReadPublicKey(data []byte) (ssh.PublicKey, error) {
 				return key, nil
 			}
 		}
-		return nil, fmt.Errorf("%w: %s is no public key", ErrUnreadable, block.Type)
+		return nil, fmt.Errorf("%w: %s is not a public key", ErrUnreadable, block.Type)
 	}
 	key, _, _, rest, err := ssh.ParseAuthorizedKey(data)
 	if err != nil {
-		return nil, fmt.Errorf("%w: no public key, as ssh-keygen or PEM has it", ErrUnreadable)
+		return nil, fmt.Errorf("%w: not a public key in OpenSSH or PEM format", ErrUnreadable)
 	}
 	if len(bytes.TrimSpace(rest)) > 0 {
-		return nil, fmt.Errorf("%w: more than one key; a file of several is for --allowed-signers", ErrUnreadable)
+		return nil, fmt.Errorf("%w: more than one key; to trust several keys, use --allowed-signers", ErrUnreadable)
 	}
 	return key, nil
 }

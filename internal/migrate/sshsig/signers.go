@@ -38,7 +38,7 @@ func ReadSigners(data []byte) (Signers, error) {
 		}
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("%w: it names no signer", ErrUnreadable)
+		return nil, fmt.Errorf("%w: the file lists no signers", ErrUnreadable)
 	}
 	return all, nil
 }
@@ -63,7 +63,7 @@ func readSigner(line string) (s signer, skip bool, err error) {
 		case "valid-before":
 			s.before, err = parseTime(value)
 		default:
-			err = fmt.Errorf("%w: option %q is not known", ErrUnreadable, words.Short(name))
+			err = fmt.Errorf("%w: unknown option %q", ErrUnreadable, words.Short(name))
 		}
 		if err != nil {
 			return s, false, err
@@ -97,7 +97,7 @@ func parseTime(s string) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%w: %q is no time; want YYYYMMDD[HHMM[SS]][Z]", ErrUnreadable, words.Short(s))
+	return time.Time{}, fmt.Errorf("%w: %q is not a time; want YYYYMMDD[HHMM[SS]][Z]", ErrUnreadable, words.Short(s))
 }
 
 // Who returns the principals of a key if it may sign in a namespace at the given time.

@@ -73,7 +73,7 @@ func Sign(key ssh.Signer, namespace string, message []byte) ([]byte, error) {
 	}
 	signer, ok := key.(ssh.AlgorithmSigner)
 	if !ok {
-		return nil, fmt.Errorf("sign with %s: the key cannot be asked for %s", ssh.FingerprintSHA256(key.PublicKey()), algorithm)
+		return nil, fmt.Errorf("sign with %s: the key does not support %s", ssh.FingerprintSHA256(key.PublicKey()), algorithm)
 	}
 	e := envelope{Version: version, PublicKey: key.PublicKey().Marshal(), Namespace: namespace, Hash: "sha512"}
 	digest := sha512.Sum512(message)
@@ -112,9 +112,9 @@ func algorithmFor(key ssh.PublicKey) (string, error) {
 		if public, ok := key.(ssh.CryptoPublicKey).CryptoPublicKey().(*rsa.PublicKey); ok && public.N.BitLen() >= minRSA {
 			return ssh.KeyAlgoRSASHA512, nil
 		}
-		return "", fmt.Errorf("an RSA key of fewer than %d bits proves nothing; use Ed25519, ECDSA or a longer one", minRSA)
+		return "", fmt.Errorf("an RSA key of fewer than %d bits is too weak; use Ed25519, ECDSA or a longer RSA key", minRSA)
 	default:
-		return "", fmt.Errorf("a key of type %s is not used; want Ed25519, ECDSA or RSA", t)
+		return "", fmt.Errorf("keys of type %s are not supported; want Ed25519, ECDSA or RSA", t)
 	}
 }
 
@@ -126,7 +126,7 @@ func Verify(namespace string, message, armoured []byte) (ssh.PublicKey, error) {
 		return nil, err
 	}
 	if e.Namespace != namespace {
-		return nil, fmt.Errorf("%w: made for %q, not for %q", ErrBad, words.Short(e.Namespace), namespace)
+		return nil, fmt.Errorf("%w: its namespace is %q, not %q", ErrBad, words.Short(e.Namespace), namespace)
 	}
 	var digest []byte
 	switch e.Hash {
@@ -137,17 +137,17 @@ func Verify(namespace string, message, armoured []byte) (ssh.PublicKey, error) {
 		sum := sha256.Sum256(message)
 		digest = sum[:]
 	default:
-		return nil, fmt.Errorf("%w: hash %q is not used", ErrBad, words.Short(e.Hash))
+		return nil, fmt.Errorf("%w: hash %q is not supported", ErrBad, words.Short(e.Hash))
 	}
 	want, err := algorithmFor(key)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBad, err)
 	}
 	if sig.Format != want && (key.Type() != ssh.KeyAlgoRSA || sig.Format != ssh.KeyAlgoRSASHA256) {
-		return nil, fmt.Errorf("%w: %s by a key of type %s", ErrBad, words.Short(sig.Format), key.Type())
+		return nil, fmt.Errorf("%w: algorithm %s does not match the key type %s", ErrBad, words.Short(sig.Format), key.Type())
 	}
 	if err := key.Verify(e.message(digest), sig); err != nil {
-		return nil, fmt.Errorf("%w: it is not of these bytes", ErrBad)
+		return nil, fmt.Errorf("%w: the file has changed, or the signature is of another file", ErrBad)
 	}
 	return key, nil
 }
@@ -159,21 +159,21 @@ func parse(armoured []byte) (e envelope, key ssh.PublicKey, sig *ssh.Signature, 
 		return e, nil, nil, fmt.Errorf("%w: %s", ErrUnreadable, fmt.Sprintf(format, args...))
 	}
 	if !bytes.HasPrefix(armoured, []byte("-----BEGIN "+blockType)) {
-		return unreadable("it does not begin like a signature of OpenSSH's")
+		return unreadable("not an OpenSSH signature")
 	}
 	block, _ := pem.Decode(armoured)
 	if block == nil || !slices.ContainsFunc([]int{pemWidth, keygenWidth}, func(width int) bool { return bytes.Equal(armoured, armour(block.Bytes, width)) }) {
-		return unreadable("the armour is broken")
+		return unreadable("its PEM encoding is damaged")
 	}
 	blob, ok := bytes.CutPrefix(block.Bytes, []byte(magic))
 	if !ok {
-		return unreadable("no %s in it", magic)
+		return unreadable("it lacks the %s header", magic)
 	}
 	if err := ssh.Unmarshal(blob, &e); err != nil {
 		return unreadable("%v", err)
 	}
 	if e.Version != version || e.Reserved != "" {
-		return unreadable("version %d, and this muster reads %d", e.Version, version)
+		return unreadable("it has version %d; want %d", e.Version, version)
 	}
 	if key, err = ssh.ParsePublicKey(e.PublicKey); err != nil {
 		return unreadable("its key: %v", err)

@@ -159,7 +159,7 @@ func (b *Board) auditOutdated(ctx context.Context) {
 			one, began := b.cfg.Inventory, time.Now()
 			one.Stores, one.Select = []store.Store{st}, inventory.Named(m.Name)
 			rows, _ := b.cfg.Take(ctx, one) // a store that fails is told by its reader
-			row := inventory.Row{Name: m.Name, Store: m.Store, Standing: inventory.Unread, InTheWay: "it could not be read after its run"}
+			row := inventory.Row{Name: m.Name, Store: m.Store, Standing: inventory.Unread, InTheWay: "the cluster could not be read after its run"}
 			if i := slices.IndexFunc(rows, func(r inventory.Row) bool { return r.Name == m.Name }); i >= 0 {
 				row = rows[i]
 			}

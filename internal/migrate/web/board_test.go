@@ -138,7 +138,7 @@ func (s *scene) begin(steps ...plan.Planned) process {
 func (p process) write(kind journal.Kind, step, action, result string, detail any) {
 	data, err := json.Marshal(detail)
 	p.must(err)
-	_, err = p.journal.Append(p.t.Context(), journal.Writer{Token: p.lock.Token()}, journal.Entry{Kind: kind, Step: step, Action: action, Result: result, Detail: data})
+	_, err = p.journal.Append(p.t.Context(), journal.Writer{By: p.lock.Owner(), Token: p.lock.Token()}, journal.Entry{Kind: kind, Step: step, Action: action, Result: result, Detail: data})
 	p.must(err)
 }
 
@@ -154,15 +154,15 @@ var (
 
 func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 	play(t, 1, func(s *scene) {
-		s.shows(">can go<", "muster plan cluster c0")
+		s.shows(">ready to migrate<", "muster plan cluster c0")
 		p := s.begin(roll, narrow)
 		p.write(journal.Intent, "1 roll", "", "", nil)
 		p.write(journal.Intent, "1 roll", "a", "", report.Intent{What: "replace i-a", Group: "nodes", Replaces: 1})
-		s.shows(">moving<", "replace i-a, since", "0 of 2 replaced", "<dd>step 2, narrow the role")
+		s.shows(">running<", "replace i-a, since", "0 of 2 replaced", "<dd>step 2, narrow the role")
 
 		p.write(journal.Outcome, "1 roll", "a", "done", nil)
 		p.write(journal.Outcome, "1 roll", "", "done", report.Outcome{Facts: []plan.Fact{{Subject: "nodes", What: "generations", Value: "new old"}}})
-		s.shows(">waits for approval<", "muster reconcile approve --step 2 c0", "1 of 2 replaced", "new old")
+		s.shows(">waiting for approval<", "Waiting for approval since 00:00 UTC", "Check first", "muster reconcile approve --step 2 c0", "1 of 2 replaced", "new old")
 
 		s.must(reconcile.UpdateControl(s.t.Context(), &s.real, "c0", p.id, func(c *reconcile.Control) { c.Paused = &reconcile.Request{By: "ops", Why: "lunch"} }))
 		s.shows(">paused<", "by ops: lunch")
@@ -170,10 +170,20 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 		s.ready.Store(true)
 		p.write(journal.Outcome, "2 narrow", "", "done", nil)
 		p.end("done", "")
-		s.shows(">ready<")
+		s.shows(">ready for kOps 1.37<")
 
 		s.begin(roll).end("stopped", "a gate failed")
 		s.shows(">stopped<", "a gate failed")
+	})
+}
+
+func TestAPageSaysHowOldItsProbesAre(t *testing.T) {
+	play(t, 1, func(s *scene) {
+		p := s.begin(roll, narrow)
+		probes := report.Availability{Path: "name", Vantage: "operator", Sent: 5400, Course: []report.Cell{{At: time.Now().Unix(), Sent: 5400}}}
+		p.write(journal.Outcome, "1 roll", "", "done", report.Outcome{Availability: []report.Availability{probes}})
+		time.Sleep(13 * time.Minute)
+		s.shows("5,400 probes, 0 failed", "the newest is from 00:00 UTC (13 min ago)")
 	})
 }
 
@@ -181,9 +191,9 @@ func TestWhatIsNoLongerKnownIsNotShownAsMoving(t *testing.T) {
 	play(t, 0, func(s *scene) {
 		s.shows("No such cluster")
 		s.begin(roll)
-		s.shows(">moving<")
+		s.shows(">running<")
 		s.denied.Store(true)
-		s.shows(">unread<", "s3://state may be out of date: denied")
+		s.shows(">unreadable<", "s3://state may be out of date: denied")
 		s.denied.Store(false)
 		time.Sleep(lock.Term)
 		s.shows(">not running<", `role="alert"></div>`)
@@ -196,7 +206,7 @@ func TestReadsGrowNeitherWithTheFleetNorWithAJournalAndStopWithoutReaders(t *tes
 		for range 100 {
 			p.write(journal.Gate, "1 roll", "", "pass", nil)
 		}
-		s.shows(">moving<")
+		s.shows(">running<")
 		const polls = 20
 		s.reads.Store(0)
 		time.Sleep(polls * poll)

@@ -80,7 +80,7 @@ async function refresh() {
 		heard = new Date();
 		say('ready', 'live');
 	} catch {
-		say('stuck', `no answer since ${since()}`);
+		say('stuck', `no connection since ${since()}`);
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/page"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/words"
@@ -48,9 +49,9 @@ func (v view) clusterPage(it item, args string) string {
 
 func (it item) route() string {
 	if it.underWay() {
-		return it.run.story.From + " → " + it.run.story.To
+		return it.run.story.Route("→")
 	}
-	return prefixed("topology ", string(it.Topology))
+	return prefixed("DNS mode ", plan.DNSMode(it.Topology))
 }
 
 func prefixed(prefix, text string) string {
@@ -62,17 +63,14 @@ func prefixed(prefix, text string) string {
 
 // putNow says where the cluster is, what comes next, and what to type.
 func (it item) putNow(p *page.Page, args string) {
-	fine := "there is a plan, and no blocker"
-	if it.kind == ready {
-		fine = fmt.Sprintf("kOps %s may update it now", cluster.Deadline().Refused)
-	}
+	fine := map[kind]string{canGo: "There is a plan, and no blocker.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", cluster.Deadline().Refused)}[it.kind]
 	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.badge(), cmp.Or(it.detail, fine))
-	lines := [][2]string{{"Crossing", costText(it.Cost)}}
+	lines := [][2]string{{"Migration", costText(it.Cost)}}
 	if r := it.run; it.underWay() {
 		r.putSteps(p)
 		lines = r.outlook()
 	} else if r != nil {
-		lines = [][2]string{{"Last run", r.Over + ", " + moment(r.story.Ended)}}
+		lines = [][2]string{{"Last run", r.story.Summary()}}
 	}
 	p.Put(`<dl>`)
 	for _, l := range lines {
@@ -95,28 +93,42 @@ func (it item) putNow(p *page.Page, args string) {
 func (r *run) outlook() [][2]string {
 	var action, next, approval string
 	if a, ok := r.action(); ok {
-		action = fmt.Sprintf("%s, since %s%s", a.What, a.Began.UTC().Format(time.TimeOnly), prefixed(": ", a.Result))
+		action = fmt.Sprintf("%s, since %s%s", a.What, a.Began.UTC().Format(time.TimeOnly), prefixed(": ", report.DescribeResult(a.Result)))
 	}
-	if ahead := r.NotStarted(); len(ahead) > 0 {
+	if ahead := r.NotStarted(); r.Begun && len(ahead) > 0 { // otherwise the heading names it
 		next = fmt.Sprintf("step %d, %s", ahead[0].Number, ahead[0].Title)
 	}
-	if s, ok := r.NextUnapproved(); ok {
-		approval = fmt.Sprintf("before step %d: %s%s", s.Number, s.Why, reconcile.DowntimeNotice(r.problem, s.ID))
+	if s, ok := r.NextUnapproved(); ok && !r.Holding() {
+		approval = fmt.Sprintf("step %d, %s%s", s.Number, s.Title, reconcile.DowntimeNotice(r.problem, s.ID))
 	}
 	var approved []string
 	for _, a := range r.Approvals() {
 		approved = append(approved, fmt.Sprintf("step %d %s", a.Step, a.Request))
 	}
-	var probes report.Availability
-	for _, a := range r.story.Availability {
-		probes.Sent, probes.Failed = probes.Sent+a.Sent, probes.Failed+a.Failed
+	return slices.Concat(
+		[][2]string{{"State", r.story.Summary()}, {"Action", action}, {"Next", next}},
+		r.approvalRows(),
+		[][2]string{
+			{"Replaced", words.Count(r.story.Replacements.Total, "node")}, {"API", r.story.DescribeProbes()},
+			{"Next approval", approval}, {"Approved", strings.Join(approved, "; ")},
+			{"Last entry", moment(r.story.Ended) + prefixed(", by ", r.Lock.Owner)},
+		})
+}
+
+// approvalRows returns what an operator needs to know to approve the next step; nothing unless the run waits for that.
+func (r *run) approvalRows() [][2]string {
+	if r.story.State != report.StateAwaitingApproval {
+		return nil
 	}
-	return [][2]string{
-		{"Done", fmt.Sprintf("%d of %d steps, %s replaced", r.Leg.Done, len(r.Leg.Steps), words.Count(r.story.Replacements.Total, "node"))},
-		{"Probes", fmt.Sprintf("%d sent, %d failed", probes.Sent, probes.Failed)},
-		{"Action", action}, {"Next", next}, {"Needs approval", approval}, {"Approved", strings.Join(approved, "; ")},
-		{"Last entry", moment(r.story.Ended) + prefixed(", by ", r.Lock.Owner)},
+	var verified []string
+	for _, c := range r.prompt.Verified {
+		verified = append(verified, c.Name)
 	}
+	step := "about " + words.Minutes(max(r.prompt.Minutes, 1)) + cmp.Or(reconcile.DowntimeNotice(r.problem, r.prompt.ID), ", no API downtime")
+	if r.prompt.NoRollback {
+		step += "; no rollback afterwards"
+	}
+	return [][2]string{{"This step", step}, {"Verified", strings.Join(verified, "\n")}, {"Check first", strings.Join(r.prompt.CheckFirst, "\n")}}
 }
 
 // putGroups draws each group's nodes: those that were replaced, the one that is, and those that are as they were.
@@ -129,13 +141,13 @@ func (r *run) putGroups(p *page.Page) {
 		}
 	}
 	action, acting := r.action()
-	p.Put(`<section class="card"><h2>Groups</h2><ul class="rows">`)
+	p.Put(`<section class="card"><h2>Instance groups</h2><ul class="rows">`)
 	for _, g := range r.problem.Groups {
 		size, done, again := g.Size(), replaced[g.Name], ""
 		if size > 0 && done > size {
 			done, again = (done-1)%size+1, " again"
 		}
-		p.Put(`<li><b>%s</b><span class="soft">%d of %d replaced%s</span><span class="nodes" aria-hidden="true">`, g.Name, done, size, again)
+		p.Put(`<li><b>%s</b><span class="soft">%s of %s replaced%s</span><span class="nodes" aria-hidden="true">`, g.Name, words.Thousands(done), words.Thousands(size), again)
 		squares := min(size, maxSquares)
 		for i := range squares {
 			class := stage(i, done*squares/size)
@@ -144,20 +156,20 @@ func (r *run) putGroups(p *page.Page) {
 			}
 			p.Put(`<i class="%s"></i>`, class)
 		}
-		facts := prefixed(" · boots by ", r.fact(g.Name, "boot path")) + prefixed(" · generations after the last step: ", r.fact(g.Name, "generations"))
+		facts := prefixed(" · new nodes use: ", r.fact(g.Name, "boot path")) + prefixed(" · instances after the last step: ", r.fact(g.Name, "generations"))
 		p.Put(`</span><small>%s</small></li>`, strings.TrimPrefix(facts, " · "))
 	}
-	p.Put(`</ul><p class="nodes keys" aria-hidden="true"><i class="behind"></i>replaced<i class="now"></i>under way<i class="ahead"></i>as before</p></section>`)
+	p.Put(`</ul><p class="nodes keys" aria-hidden="true"><i class="behind"></i>replaced<i class="now"></i>being replaced<i class="ahead"></i>not replaced</p></section>`)
 }
 
 func (r *run) putGates(p *page.Page) {
-	p.Put(`<section class="card"><h2>Latest gates</h2><ul class="rows">`)
+	p.Put(`<section class="card"><h2>Latest checks</h2><ul class="rows">`)
 	gates := r.gates(maxGates)
 	for _, g := range gates {
 		p.Put(`<li><span>%s</span>%s<small>%s%s</small></li>`, g.Name, page.Tag(string(g.Verdict), string(g.Verdict)), g.At.UTC().Format(time.TimeOnly), prefixed(" · ", g.Reason))
 	}
 	if len(gates) == 0 {
-		p.Put(`<li class="soft">None has answered yet.</li>`)
+		p.Put(`<li class="soft">No checks yet.</li>`)
 	}
 	p.Put(`</ul></section>`)
 }
@@ -178,7 +190,7 @@ func (it item) putAudit(p *page.Page) {
 	}
 	p.Put(`</ul>`)
 	if len(it.NotSeen) > 0 {
-		p.Put(`<h3>Not seen</h3>`)
+		p.Put(`<h3>Not observed</h3>`)
 		putList(p, it.NotSeen)
 	}
 	p.Put(`</section>`)

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/fleet"
 	"github.com/muster-dev/muster/internal/migrate/page"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/words"
 )
 
@@ -32,15 +33,15 @@ func (v view) fleetPage() string {
 	}
 	verdict := fmt.Sprintf("%d of %s ready for kOps %s", counts[ready], words.Count(len(v.items), "cluster"), cluster.Deadline().Refused)
 	if !slices.ContainsFunc(v.items, func(it item) bool { return !it.lab }) {
-		verdict = fmt.Sprintf("%d of %s crossed", counts[crossed], words.Count(len(v.items), "lab"))
+		verdict = fmt.Sprintf("%d of %s migrated", counts[crossed], words.Count(len(v.items), "lab"))
 	}
 	title := verdict
 	if n := counts[needsYou]; n > 0 {
-		title = fmt.Sprintf("%d waiting for you; %s", n, verdict)
+		title = fmt.Sprintf("%d %s; %s", n, needsYou.counted(n), verdict)
 	}
 	if len(v.items) == 0 {
 		return v.frame("No clusters", "No clusters", func(p *page.Page) {
-			p.Put(`<h1>No clusters</h1><p>None of the state stores has one that is selected. A lab appears when its run begins.</p>`)
+			p.Put(`<h1>No clusters</h1><p>No cluster in the state stores matches the selection. A lab appears when its run starts.</p>`)
 		})
 	}
 	return v.frame(title, title, func(p *page.Page) {
@@ -65,11 +66,7 @@ func (v view) putMap(p *page.Page, counts [kinds]int) {
 		if n == 0 {
 			continue
 		}
-		word := kind(k).String()
-		if kind(k) == needsYou && n > 1 {
-			word = "need you"
-		}
-		p.Put(`<div class="%s" style="--count:%d"><p><b>%[2]d</b> %s</p><div class="map">`, kind(k).class(), n, word)
+		p.Put(`<div class="%s" style="--count:%d"><p><b>%[2]d</b> %s</p><div class="map">`, kind(k).class(), n, kind(k).counted(n))
 		for _, it := range rest[:n] {
 			v.putSquare(p, it)
 		}
@@ -77,6 +74,14 @@ func (v view) putMap(p *page.Page, counts [kinds]int) {
 		p.Put(`</div></div>`)
 	}
 	p.Put(`</div>`)
+}
+
+// counted returns the status as it follows the number n.
+func (k kind) counted(n int) string {
+	if k == needsYou && n > 1 {
+		return "need attention"
+	}
+	return k.String()
 }
 
 // putSquare draws a cluster for eyes and pointers; keyboards and screen readers have the table.
@@ -93,7 +98,7 @@ func (v view) putWaves(p *page.Page, c fleet.Control) {
 	for _, it := range v.items {
 		byName[it.Name] = it
 	}
-	p.Put(`<section class="card"><h2>Waves <span>%d of %d passed · fleet %s</span></h2>`, c.Passed, len(c.Waves), c.Fleet)
+	p.Put(`<section class="card"><h2>Waves <span>%d of %d done · fleet %s</span></h2>`, c.Passed, len(c.Waves), c.Fleet)
 	if c.Paused != nil {
 		p.Put(`<p class="warn">Paused %s</p>`, c.Paused)
 	}
@@ -151,7 +156,7 @@ func (v view) putFilters(p *page.Page, counts [kinds]int) {
 // putTable names its roles, since some browsers forget them for a table that is laid out as a grid.
 func (v view) putTable(p *page.Page, severalStores bool) {
 	p.Put(`<table id="clusters" role="table" aria-label="Clusters"><thead><tr role="row">`)
-	for _, head := range []string{"Cluster", "State", "Topology, kOps", "Now, blocker or downtime", "Crossing"} {
+	for _, head := range []string{"Cluster", "Status", "DNS mode, kOps", "Step, blocker or downtime", "Migration"} {
 		p.Put(`<th role="columnheader">%s</th>`, head)
 	}
 	p.Put(`</tr></thead><tbody>`)
@@ -166,7 +171,7 @@ func (v view) putTable(p *page.Page, severalStores bool) {
 			p.Put(` <small>%s</small>`, it.Store)
 		}
 		p.Put(`</th> <td role="cell">%s</td> <td role="cell">%s <span class="soft">%s</span></td> <td role="cell">%s</td> <td role="cell">`,
-			it.badge(), it.Topology, it.KopsVersion, it.detail)
+			it.badge(), plan.DNSMode(it.Topology), it.KopsVersion, it.detail)
 		if it.underWay() {
 			it.run.putSteps(p)
 		} else if it.kind < crossed {
@@ -175,7 +180,7 @@ func (v view) putTable(p *page.Page, severalStores bool) {
 		p.Put("</td></tr>")
 	}
 	p.Put(`</tbody></table><p id="nothing" hidden>No cluster matches.</p>`)
-	p.Put(`<p id="legend" class="soft">Crossing: the nodes that the plan replaces, and its minutes. With a ~ they rest on the spec alone.</p>`)
+	p.Put(`<p id="legend" class="soft">Migration: how many nodes the plan replaces, and how long it takes. A ~ marks an estimate that is based on the spec alone.</p>`)
 }
 
 // labels returns KEY=VALUE for each label, sorted.

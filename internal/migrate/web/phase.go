@@ -1,13 +1,10 @@
 package web
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
@@ -25,12 +22,15 @@ const (
 	kinds
 )
 
+// String returns the status of a cluster, as docs/web.md names it.
 func (k kind) String() string {
-	return [kinds]string{"needs you", "moving", "stuck", "can go", "unknown", "crossed", "ready"}[k]
+	return [kinds]string{"needs attention", "migrating", inventory.Stuck.String(), inventory.CanGo.String(), "unknown", "migrated", inventory.Ready.String()}[k]
 }
 
 // class is the kind's name in the style sheet.
-func (k kind) class() string { return strings.ReplaceAll(k.String(), " ", "-") }
+func (k kind) class() string {
+	return [kinds]string{"needs-you", "moving", "stuck", "can-go", "unknown", "crossed", "ready"}[k]
+}
 
 // phase is where a cluster is, by its audit and its journal together.
 type phase struct {
@@ -42,22 +42,22 @@ type phase struct {
 
 // phase returns where a cluster is. failed is why its wave gave up on it, if it did.
 func (m member) phase(failed string) phase {
-	done := m.run != nil && m.run.Over == reconcile.EndedDone
+	done := m.run != nil && m.run.story.State == report.StateDone
 	switch {
 	case m.unread != "":
-		return phase{unknown, "unread", m.unread, "reconcile status"}
+		return phase{unknown, inventory.Unread.String(), m.unread, "reconcile status"}
 	case m.underWay():
 		return m.run.phase()
 	case done && (m.outdated() || m.Standing == inventory.Unknown):
-		return phase{crossed, "crossed", "every step to " + m.run.story.To + " is done", "reconcile status"}
+		return phase{crossed, crossed.String(), m.run.story.Route("→") + ", " + m.run.story.Progress, "reconcile status"}
 	case m.Standing == inventory.Ready:
-		return phase{kind: ready, word: "ready"}
+		return phase{kind: ready, word: ready.String()}
 	case failed != "" && !done:
 		return phase{kind: needsYou, word: "failed", detail: failed}
 	case m.Standing == inventory.CanGo:
-		return phase{canGo, "can go", m.Remark(), "plan cluster"}
+		return phase{canGo, canGo.String(), m.Remark(), "plan cluster"}
 	case m.Standing == inventory.Stuck:
-		return phase{stuck, "stuck", m.InTheWay, "audit cluster"}
+		return phase{stuck, stuck.String(), m.InTheWay, "audit cluster"}
 	case m.lab || m.Name == "":
 		return phase{kind: unknown, word: m.Standing.String(), detail: m.InTheWay}
 	}
@@ -65,29 +65,21 @@ func (m member) phase(failed string) phase {
 }
 
 // underWay reports whether the cluster has a run with something left to do.
-func (m member) underWay() bool { return m.run != nil && m.run.Over == "" }
+func (m member) underWay() bool { return m.run != nil && !m.run.story.State.Final() }
 
+// phase shows the state of an unfinished run.
 func (r *run) phase() phase {
-	step := "every step of this leg is done"
-	if next, ok := r.Next(); ok {
-		step = fmt.Sprintf("step %d, %s", next.Number, next.Title)
+	state := r.story.State
+	p := phase{needsYou, state.String(), r.story.Detail(), "reconcile status"}
+	switch next, _ := r.Next(); {
+	case state.Active():
+		p.kind, p.next = moving, ""
+	case state == report.StatePaused:
+		p.next = "reconcile resume"
+	case state == report.StateAwaitingApproval:
+		p.next = fmt.Sprintf("reconcile approve --step %d", next.Number)
 	}
-	switch {
-	case r.Ended == reconcile.EndedStopped:
-		return phase{needsYou, "stopped", cmp.Or(r.Why, step), "reconcile status"}
-	case r.Control.Paused != nil:
-		return phase{needsYou, "paused", r.Control.Paused.String(), "reconcile resume"}
-	case r.Holding():
-		next, _ := r.Next()
-		return phase{needsYou, "waits for approval", step, fmt.Sprintf("reconcile approve --step %d", next.Number)}
-	case r.alive && r.Leg.Direction != report.Forward:
-		return phase{kind: moving, word: "going back", detail: step}
-	case r.alive:
-		return phase{kind: moving, word: "moving", detail: step}
-	case r.Ended == reconcile.EndedHolding && r.Begun:
-		return phase{needsYou, "your turn", r.Why, "reconcile status"}
-	}
-	return phase{needsYou, "not running", "no process is at work: " + step, "reconcile status"}
+	return p
 }
 
 // action returns the last one that was begun and is not done.

@@ -39,7 +39,7 @@ type reader struct {
 func (r *reader) read(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	r.board.note("What is shown of "+r.store.URL()+" may be out of date", r.readTop(ctx))
+	r.board.note("The data from "+r.store.URL()+" may be out of date", r.readTop(ctx))
 	members := r.board.membersOf(r.store)
 	rest := time.Duration(len(members)/quietPerPoll) * poll
 	followers := make(map[string]*follower, len(members))
@@ -84,7 +84,7 @@ func (r *reader) readTop(ctx context.Context) error {
 		b.waves[url] = controls[0]
 	}
 	for _, name := range labs {
-		lab := &member{Row: inventory.Row{Name: name, Store: url, Standing: inventory.Unknown, InTheWay: "a lab is not audited"}, lab: true}
+		lab := &member{Row: inventory.Row{Name: name, Store: url, Standing: inventory.Unknown, InTheWay: "labs are not audited"}, lab: true}
 		b.members[lab.id()] = cmp.Or(b.members[lab.id()], lab)
 	}
 	return nil
@@ -110,6 +110,7 @@ type run struct {
 	reconcile.Status
 	alive   bool // a process held the lock
 	story   report.Migration
+	prompt  reconcile.ApprovalPrompt // zero unless the next step needs approval
 	problem plan.Problem
 	facts   []plan.Fact
 	noticed time.Time // when the journal was last seen to grow, by this machine's clock
@@ -166,16 +167,17 @@ func (f *follower) follow(ctx context.Context) error {
 
 // take makes a record the current run.
 func (f *follower) take(record reconcile.Record, l lock.State, ids []string) (err error) {
-	now := &run{alive: l.Held(time.Now()) && !l.Orphaned(), problem: record.Plan.Problem, noticed: time.Now()}
+	now := &run{alive: l.Alive(time.Now()), problem: record.Plan.Problem, noticed: time.Now()}
 	if now.Status, err = record.Status(l); err != nil {
 		return err
 	}
 	if now.facts, err = record.Facts(); err != nil {
 		return err
 	}
-	if now.story, err = report.Migrate(record.Plan, record.Entries); err != nil {
+	if now.story, err = record.Report(l, time.Now()); err != nil {
 		return err
 	}
+	now.prompt, _ = record.ApprovalPrompt()
 	switch {
 	case f.run != nil && f.run.story.Journal == now.story.Journal:
 		now.noticed = f.run.noticed

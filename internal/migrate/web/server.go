@@ -41,10 +41,10 @@ func (b *Board) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-store")
 	switch {
 	case !IsLoopback((&url.URL{Host: r.Host}).Hostname()): // any site can make its own name resolve to loopback
-		http.Error(w, "muster web answers only as localhost or a loopback address", http.StatusForbidden)
+		http.Error(w, "muster web accepts requests only for localhost or a loopback address", http.StatusForbidden)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		h.Set("Allow", "GET, HEAD")
-		http.Error(w, "muster web only shows; muster reconcile steers", http.StatusMethodNotAllowed)
+		http.Error(w, "muster web is read-only; use muster reconcile to control a run", http.StatusMethodNotAllowed)
 	case r.URL.Path != "/":
 		http.NotFound(w, r)
 	default:

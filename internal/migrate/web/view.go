@@ -21,7 +21,7 @@ var (
 	script string
 )
 
-// view is a fleet at one time. Pages are functions of it and have no clock: while nothing happens they stay the same.
+// view is a fleet at one time. Pages are functions of it: while nothing happens, only the ages on them change, once a minute.
 type view struct {
 	live     bool // served, and not a file
 	items    []item
@@ -81,7 +81,7 @@ func (v view) frame(title, news string, content func(*page.Page)) string {
 	}
 	p.Put(`</div>`)
 	content(&p)
-	p.Put(`</main><footer>This page only shows; it changes nothing. Times are UTC.</footer>`)
+	p.Put(`</main><footer>This page is read-only. Times are UTC.</footer>`)
 	if v.live {
 		p.Put(`<script type="module">%s</script>`, page.Markup(script))
 	}
@@ -101,13 +101,13 @@ const backLink page.Markup = `<nav id="back"><a href="./">All clusters</a></nav>
 func (v view) missingPage(wanted id) string {
 	const title = "No such cluster"
 	return v.frame(title, title, func(p *page.Page) {
-		p.Put(`%s<h1>%s</h1><p><bdi>%s</bdi> of <bdi>%s</bdi> is not among the selected ones.</p>`, backLink, title, wanted.name, wanted.store)
+		p.Put(`%s<h1>%s</h1><p><bdi>%s</bdi> in <bdi>%s</bdi> is not among the selected clusters.</p>`, backLink, title, wanted.name, wanted.store)
 	})
 }
 
 // putSteps draws a run's steps as a bar, with words for those who do not see it.
 func (r *run) putSteps(p *page.Page) {
-	p.Put(`<span class="bar" role="img" aria-label="%d of %d steps done">`, r.Leg.Done, len(r.Leg.Steps))
+	p.Put(`<span class="bar" role="img" aria-label="%s">`, r.story.Progress)
 	for i, s := range r.Leg.Steps {
 		p.Put(`<i class="%s" data-hold="%v" title="%d %s"></i>`, stage(i, r.Leg.Done), s.Hold, s.Number, s.Title)
 	}
@@ -125,7 +125,7 @@ func costText(c *inventory.Cost) string {
 	if c.FromSpec {
 		about = "~"
 	}
-	return fmt.Sprintf("%s%s, %d min", about, words.Count(c.Replaced, "node"), c.Minutes)
+	return fmt.Sprintf("%s%s, %s", about, words.Count(c.Replaced, "node"), words.Minutes(c.Minutes))
 }
 
 func moment(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04:05") }

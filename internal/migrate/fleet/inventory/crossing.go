@@ -33,7 +33,7 @@ func (t *taker) cross(ctx context.Context, seen *observe.Cluster, in audit.Input
 	}
 	observe.CheckUpgrade(in, &problem)
 	if seen.Cloud == nil {
-		way.doubt = "its cloud was not looked at"
+		way.doubt = "the cloud was not read"
 	}
 	find := t.shapes.find
 	if t.Planned != nil && facts != nil {

@@ -170,7 +170,7 @@ func (t *taker) read(ctx context.Context, f folder) *result {
 	row := Row{Name: f.name, Store: f.store.URL(), Labels: labels}
 	if t.Look != nil {
 		if err := t.Look(ctx, seen); err != nil {
-			row.Error = "could not look: " + firstLine(err)
+			row.Error = "cannot read the cloud: " + firstLine(err)
 		}
 	}
 	if err := seen.Inspect(ctx, nil); err != nil {

@@ -2,7 +2,6 @@ package inventory
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -27,7 +26,19 @@ const (
 func Standings() []Standing { return []Standing{Stuck, CanGo, Ready, Unknown, Unread} }
 
 // String returns the standing for people.
-func (s Standing) String() string { return strings.ReplaceAll(string(s), "-", " ") }
+func (s Standing) String() string {
+	switch s {
+	case Stuck:
+		return "blocked"
+	case CanGo:
+		return "ready to migrate"
+	case Ready:
+		return "ready for kOps " + cluster.Deadline().Refused.String()
+	case Unread:
+		return "unreadable"
+	}
+	return string(s)
+}
 
 // Row is what is known of one cluster.
 type Row struct {
@@ -66,8 +77,8 @@ type Cost struct {
 	FromSpec bool `json:"fromSpec,omitempty"`
 }
 
-// Figures returns nodes and minutes for a table: with a tilde if they rest on the spec alone, and dashes for a nil cost.
-func (c *Cost) Figures() (replaced, minutes string) {
+// Figures returns nodes and time for a table: with a tilde if they rest on the spec alone, and dashes for a nil cost.
+func (c *Cost) Figures() (replaced, duration string) {
 	if c == nil {
 		return "-", "-"
 	}
@@ -75,13 +86,13 @@ func (c *Cost) Figures() (replaced, minutes string) {
 	if c.FromSpec {
 		about = "~"
 	}
-	return fmt.Sprint(about, c.Replaced), fmt.Sprint(about, c.Minutes)
+	return about + words.Thousands(c.Replaced), about + words.Minutes(c.Minutes)
 }
 
 // Remark returns the first blocker, or else the API downtime of the migration; empty if there is neither.
 func (r Row) Remark() string {
 	if r.InTheWay == "" && r.Cost != nil && r.Cost.DowntimeMinutes > 0 {
-		return fmt.Sprintf("API downtime of about %d min", r.Cost.DowntimeMinutes)
+		return "API downtime of about " + words.Minutes(r.Cost.DowntimeMinutes)
 	}
 	return r.InTheWay
 }

@@ -30,7 +30,7 @@ type requirement struct {
 func ParseSelector(patterns, labels, clouds, topologies []string) (s Selector, err error) {
 	for _, p := range patterns {
 		if _, err := path.Match(p, ""); err != nil || p == "" || strings.Contains(p, "/") {
-			return s, fmt.Errorf("%q is no pattern of names; write it such as 'ci-*.k8s.local'", p)
+			return s, fmt.Errorf("%q is not a valid name pattern; an example is 'ci-*.k8s.local'", p)
 		}
 	}
 	s.patterns = patterns
@@ -41,11 +41,11 @@ func ParseSelector(patterns, labels, clouds, topologies []string) (s Selector, e
 		}
 		s.labels = append(s.labels, r)
 	}
-	s.clouds, err = parseNames("cloud", clouds, cluster.Clouds())
+	s.clouds, err = parseNames("--cloud", clouds, cluster.Clouds())
 	if err != nil {
 		return s, err
 	}
-	s.topologies, err = parseNames("topology", topologies, []cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private})
+	s.topologies, err = parseNames("--topology", topologies, []cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private})
 	return s, err
 }
 

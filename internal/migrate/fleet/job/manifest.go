@@ -102,7 +102,7 @@ func pack(f wave.File) ([]byte, error) {
 	}
 	if b.Len() > corev1.MaxSecretSize { // the limit of ConfigMaps, too
 		clusters := len(f.Members())
-		return nil, fmt.Errorf("the wave file of %d clusters has %d KiB when compressed, and the Job's ConfigMap holds %d KiB; "+
+		return nil, fmt.Errorf("the wave file of %d clusters has %d KiB when compressed, but the Job's ConfigMap is limited to %d KiB; "+
 			"plan fleets of fewer than %d such clusters, or leave out --via kubernetes",
 			clusters, b.Len()>>10, corev1.MaxSecretSize>>10, clusters*corev1.MaxSecretSize/b.Len())
 	}

@@ -61,7 +61,7 @@ func (c *Client) State(ctx context.Context) (State, error) {
 		return State{}, nil
 	}
 	if err != nil {
-		return State{}, fmt.Errorf("look at %s: %w", c, err)
+		return State{}, fmt.Errorf("get %s: %w", c, err)
 	}
 	for _, is := range j.Status.Conditions {
 		switch {
@@ -84,18 +84,18 @@ func (c *Client) Submit(ctx context.Context) error {
 	// Kubernetes accepts a Job whose account is missing, and never starts it.
 	account := c.manifest.Job.Spec.Template.Spec.ServiceAccountName
 	if err := c.core(http.MethodGet, "serviceaccounts").Name(account).Do(ctx).Error(); apierrors.IsNotFound(err) {
-		return fmt.Errorf("make %s: %w; create it there, with the cloud's role", c, err)
+		return fmt.Errorf("create %s: %w; create the service account, and bind it to your cloud role", c, err)
 	}
 	// The name has the digest of the content, so one that is there is the same.
 	if err := create(ctx, c.core(http.MethodPost, "configmaps"), c.manifest.Waves); err != nil && !apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("store the waves of %s: %w", c, err)
+		return fmt.Errorf("create the ConfigMap of %s: %w", c, err)
 	}
 	err := c.jobs(http.MethodDelete).Name(c.manifest.Job.Name).Param("propagationPolicy", string(metav1.DeletePropagationBackground)).Do(ctx).Error()
 	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("remove the earlier %s: %w", c, err)
+		return fmt.Errorf("delete the earlier %s: %w", c, err)
 	}
 	if err := create(ctx, c.jobs(http.MethodPost), c.manifest.Job); err != nil {
-		return fmt.Errorf("make %s: %w", c, err)
+		return fmt.Errorf("create %s: %w", c, err)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Format is the format of wave files that this package writes and reads.
@@ -60,19 +61,19 @@ func (f File) digest() string {
 func (f File) validate() error {
 	members := f.Members()
 	if len(members) == 0 || len(members) > MaxMembers {
-		return fmt.Errorf("%d clusters; a fleet has 1 to %d", len(members), MaxMembers)
+		return fmt.Errorf("the fleet has %s; want 1 to %s", words.Count(len(members), "cluster"), words.Thousands(MaxMembers))
 	}
 	if f.Budget.Clusters < 1 {
-		return errors.New("the budget lets no cluster move")
+		return errors.New("budget.clusters must be 1 or more")
 	}
 	stores := make(map[string]string)
 	for _, m := range members {
 		if other, twice := stores[m.Name]; twice {
-			return fmt.Errorf("%s is in %s and in %s; a fleet tells clusters apart by name, so make two", m.Name, other, m.State)
+			return fmt.Errorf("%s is in %s and in %s; the clusters of a fleet need different names, so plan a fleet for each state store", m.Name, other, m.State)
 		}
 		stores[m.Name] = m.State
 		if most := f.Budget.NodesAway; most != 0 && m.away() > most {
-			return fmt.Errorf("the plan of %s lets %d nodes be away, and the budget %d; raise --max-nodes-away, or plan with a lower --max-away", m.Name, m.away(), most)
+			return fmt.Errorf("the plan of %s replaces up to %d nodes at once, but the fleet allows %d; raise --max-nodes-away, or plan with a lower --max-away", m.Name, m.away(), most)
 		}
 	}
 	return f.Budget.Hours.Check()
@@ -115,15 +116,15 @@ func Read(ctx context.Context, where string, data []byte) (File, error) {
 	dec.KnownFields(true)
 	switch err := dec.Decode(&f); {
 	case f.Format == plan.Format:
-		return fault("the plan of one cluster, which muster reconcile takes, and no wave file")
+		return fault("this is the plan of one cluster (for muster reconcile), not a wave file")
+	case err != nil && (f.Format == Format || f.Format == "" && strings.Contains(docs[0], Format)):
+		return fault("%s", describeYAMLError(err, docs[0]))
 	case f.Format != Format:
 		return fault("not a wave file of format %s", Format)
-	case err != nil:
-		return fault("%.200s", err.Error())
 	case f.ID != f.digest():
-		return fault("its waves or its budget were edited since it was written")
+		return fault("the waves or the limits were edited, so the checksum no longer matches")
 	case len(docs)-1 != len(f.Members()):
-		return fault("it has %d plans for %d clusters", len(docs)-1, len(f.Members()))
+		return fault("the file has %d plans for %d clusters", len(docs)-1, len(f.Members()))
 	}
 	for _, w := range f.Waves {
 		for i, m := range w.Members {
@@ -136,7 +137,7 @@ func Read(ctx context.Context, where string, data []byte) (File, error) {
 				return File{}, err
 			}
 			if p.ID != m.PlanID {
-				return fault("the plan of %s is not the one that was sealed", m.Name)
+				return fault("the plan of %s does not match the checksum in its wave", m.Name)
 			}
 			w.Members[i].Plan = p
 		}

@@ -57,12 +57,12 @@ func (h Hours) parse() (w window, err error) {
 	}
 	from, to, _ := strings.Cut(words[0], "-")
 	if w.from, w.to = minuteOf(from), minuteOf(to); w.from < 0 || w.from == midnight || w.to < 0 || w.from == w.to {
-		return w, fmt.Errorf("%.20q is no span of time", words[0])
+		return w, fmt.Errorf("%.20q is not a time range", words[0])
 	}
 	// Local would be another zone on each machine.
 	zone := strings.Join(words[1:], " ")
 	if w.zone, err = time.LoadLocation(zone); err != nil || zone == "Local" {
-		return w, fmt.Errorf("%.40q is no time zone", zone)
+		return w, fmt.Errorf("%.40q is not a time zone", zone)
 	}
 	return w, nil
 }
@@ -88,7 +88,7 @@ func parseDays(text string) (days [7]bool, err error) {
 		}
 		from, to := slices.Index(names, first), slices.Index(names, last)
 		if from < 0 || to < 0 {
-			return days, fmt.Errorf("%.20q names no days", span)
+			return days, fmt.Errorf("%.20q is not a day or a range of days", span)
 		}
 		for n := range (to-from+7)%7 + 1 {
 			days[(from+n)%7] = true

@@ -67,17 +67,17 @@ const (
 func Arrange(members []Member, o Options) (File, error) {
 	for _, name := range slices.Concat(o.Canaries, o.Last) {
 		if !slices.ContainsFunc(members, func(m Member) bool { return m.Name == name }) {
-			return File{}, fmt.Errorf("%q is to go first or last, and is not among the clusters that have a plan", name)
+			return File{}, fmt.Errorf("--canary or --last names %q, which is not among the planned clusters", name)
 		}
 		if slices.Contains(o.Canaries, name) && slices.Contains(o.Last, name) {
-			return File{}, fmt.Errorf("%q is to go both first and last; choose one", name)
+			return File{}, fmt.Errorf("both --canary and --last name %q; choose one", name)
 		}
 	}
 	var canaries, plain, hard []Member
 	for _, m := range slices.SortedFunc(slices.Values(members), byCost) {
 		m.PlanID, m.Hard = m.Plan.ID, hardship(m.Plan)
 		if slices.Contains(o.Last, m.Name) {
-			m.Hard = cmp.Or(m.Hard, "asked to go last")
+			m.Hard = cmp.Or(m.Hard, "named by --last")
 		}
 		switch {
 		case slices.Contains(o.Canaries, m.Name):
@@ -118,13 +118,13 @@ func byCost(a, b Member) int {
 func hardship(p plan.File) string {
 	switch c := p.Certificate; {
 	case c != nil && len(c.Excused) > 0:
-		return "something is broken before it begins"
+		return "it has a problem before the migration"
 	case c != nil && len(c.Outages) > 0:
 		return "its migration causes API downtime"
 	case p.Replaced.MaxPerWorker > 1:
 		return "workers are replaced more than once"
 	case len(p.Problem.Starts) > 1:
-		return "not all of it could be observed"
+		return "parts of it could not be observed"
 	}
 	return ""
 }

@@ -31,12 +31,12 @@ func TestArrange(t *testing.T) {
 	all[1].Plan.Problem.MaxAway = 2
 	slices.Reverse(all)
 	for want, o := range map[string]Options{ // each wave, and what it tolerates
-		"b0 cde2 fghij3 a0 ":           {Tolerate: 3},
-		"aj0 bcdefg1 hi1 ":             {Canaries: []string{"j", "a"}, Tolerate: 1},
-		"d0 efg0 hij0 a0 bc0 ":         {Last: []string{"b", "c"}},
-		`"z" is to go first or last`:   {Last: []string{"z"}},
-		`"b" is to go both`:            {Canaries: []string{"b"}, Last: []string{"b"}},
-		"the plan of b lets 2 nodes b": {Budget: Budget{NodesAway: 1}},
+		"b0 cde2 fghij3 a0 ":                   {Tolerate: 3},
+		"aj0 bcdefg1 hi1 ":                     {Canaries: []string{"j", "a"}, Tolerate: 1},
+		"d0 efg0 hij0 a0 bc0 ":                 {Last: []string{"b", "c"}},
+		`--canary or --last names "z"`:         {Last: []string{"z"}},
+		`both --canary and --last name "b"`:    {Canaries: []string{"b"}, Last: []string{"b"}},
+		"the plan of b replaces up to 2 nodes": {Budget: Budget{NodesAway: 1}},
 	} {
 		o.Budget.Clusters = 2
 		f, err := Arrange(all, o)
@@ -143,14 +143,34 @@ func TestAFileIsReadAsItWasSealedOrNotAtAll(t *testing.T) {
 	for want, text := range map[string]string{
 		"not a wave file":             "",
 		"the plan of one cluster":     string(other),
-		"budget were edited":          strings.Replace(text, "clusters: 2", "clusters: 3", 1),
+		"limits were edited":          strings.Replace(text, "clusters: 2", "clusters: 3", 1),
 		"the plan of a: edited":       strings.Replace(text, "minutes: 10", "minutes: 1", 1),
 		"2 plans for 3 clusters":      cut,
-		"not the one that was sealed": cut + "---\n" + string(other),
+		"does not match the checksum": cut + "---\n" + string(other),
 	} {
 		_, err := Read(t.Context(), "waves.yaml", []byte(text))
 		if bad := new(plan.FileError); !errors.As(err, &bad) || !strings.Contains(bad.What, want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestAMistakeInAWaveFileIsNamedWithItsLine(t *testing.T) {
+	f, err := Arrange(members(1), Options{Budget: Budget{Clusters: 3}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, _ := f.YAML()
+	for line, want := range map[string]string{
+		`  clusters: "3"`:  "line 4: `clusters: \"3\"`: want a whole number, without quotes",
+		"  clusters: [3]":  "line 4: `clusters: [3]`: want a whole number, without quotes",
+		"\tclusters: 3":    "line 4 is indented with a tab, but YAML allows only spaces",
+		"  clustres: 3":    `line 4: unknown field "clustres"`,
+		"  clusters: 3: 4": "line 4: invalid YAML: mapping values are not allowed in this context",
+	} {
+		_, err := Read(t.Context(), "waves.yaml", []byte(strings.Replace(string(data), "  clusters: 3", line, 1)))
+		if bad := new(plan.FileError); !errors.As(err, &bad) || bad.What != want {
+			t.Errorf("%q: got %v; want %q", line, err, want)
 		}
 	}
 }

@@ -1,0 +1,231 @@
+package live
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// headWidth is the width of a line's heading.
+const headWidth = 9
+
+// rows returns lines with a heading beside the first.
+func rows(head string, lines ...string) []string {
+	all := make([]string, len(lines))
+	for i, line := range lines {
+		all[i], head = fmt.Sprintf(" %-*s%s", headWidth-1, head, line), ""
+	}
+	return all
+}
+
+func route(p plan.Problem) string { return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To) }
+
+// lines returns at most height lines of at most width characters. Without room for all groups, those where nothing
+// happens are summarized.
+func (m *model) lines(width, height int, now time.Time) []string {
+	if len(m.leg.Steps) == 0 {
+		return nil
+	}
+	room, p := width-headWidth, m.plan.Problem
+	step, elapsed := fmt.Sprintf("step %d/%d", m.step.Number, len(m.leg.Steps)), words.Duration(max(now.Sub(m.began).Truncate(time.Second), time.Second))
+	top := append([]string{strings.Repeat("─", max(width, 0))}, rows("run", pack(room, "   ", p.Cluster, route(p), step, elapsed)...)...)
+	rest := m.lowerLines(room, maxGates)
+	for gates := maxGates - 1; gates >= 0 && len(top)+1+len(rest) > height; gates-- {
+		rest = m.lowerLines(room, gates)
+	}
+	all := slices.Concat(top, rows("groups", m.groupLines(room, height-len(top)-len(rest))...), rest)
+	for i, l := range all {
+		all[i] = truncate(l, width)
+	}
+	return all[:min(len(all), max(height, 0))]
+}
+
+// lowerLines returns the lines below the groups, with at most the given number of checks.
+func (m *model) lowerLines(width, gates int) []string {
+	var checks []string
+	for _, g := range m.gates[max(len(m.gates)-gates, 0):] {
+		checks = append(checks, fmt.Sprintf("%-7s %s: %s", g.Verdict, g.Name, g.Reason))
+	}
+	return slices.Concat(
+		rows("nodes", pack(width, " ", strings.SplitAfter(m.progress, ",")...)...),
+		rows("cluster", m.stateLines(width)...),
+		rows("now", m.nowLines(width)...),
+		rows("checks", checks...),
+		m.probeRows(width),
+		rows("next", m.nextText()),
+		rows("keys", m.keyLines(width)...))
+}
+
+// groupLines shows as many groups as fit into height lines, and sums up the others.
+func (m *model) groupLines(width, height int) []string {
+	if lines := m.someGroups(m.groups, nil, width); len(lines) <= max(height, 1) {
+		return lines
+	}
+	ranked := slices.Clone(m.groups)
+	slices.SortStableFunc(ranked, func(a, b group) int { return cmp.Compare(m.groupRank(a), m.groupRank(b)) })
+	for n := min(len(ranked), height) - 1; n > 0; n-- {
+		if lines := m.someGroups(ranked[:n], ranked[n:], width); len(lines) <= height {
+			return lines
+		}
+	}
+	return m.someGroups(nil, ranked, width)
+}
+
+func (m *model) someGroups(shown, others []group, width int) (lines []string) {
+	nameWidth := 0
+	for _, g := range shown {
+		nameWidth = max(nameWidth, len(g.name))
+	}
+	for _, g := range shown {
+		lines = append(lines, g.lines(nameWidth, width, m.inProgress(g))...)
+	}
+	if len(others) == 0 {
+		return lines
+	}
+	replaced, size := 0, 0
+	for _, g := range others {
+		replaced, size = replaced+g.replaced, size+g.size
+	}
+	which := fmt.Sprintf("%d more:", len(others))
+	if len(shown) == 0 {
+		which = fmt.Sprintf("all %d:", len(others))
+	}
+	return append(lines, pack(width, " ", which, words.Thousands(replaced)+" of "+words.Count(size, "node")+" replaced")...)
+}
+
+// groupRank sorts groups: those where something happens first, those that are done last.
+func (m *model) groupRank(g group) int {
+	switch {
+	case g.name == m.activeGroup || m.inProgress(g) > 0 || g.replaced > 0 && g.replaced < g.size:
+		return 0
+	case g.replaced == 0:
+		return 1
+	default:
+		return 2
+	}
+}
+
+// lines shows a group, with its name padded to nameWidth characters. It wraps the counts, and leaves out the details that do
+// not fit beside them.
+func (g group) lines(nameWidth, width, inProgress int) []string {
+	parts := []string{fmt.Sprintf("%-*s", nameWidth, g.name), words.Thousands(g.replaced) + " of " + words.Thousands(g.size) + " replaced"}
+	if inProgress > 0 {
+		parts = append(parts, words.Thousands(inProgress)+" in progress")
+	}
+	line := strings.Join(parts, "   ")
+	if len(line) > width {
+		return append([]string{g.name}, indent(pack(width-2, "   ", parts[1:]...))...)
+	}
+	for _, detail := range [][2]string{{"new nodes use: ", g.facts[bootFact]}, {"instances: ", g.facts[generationsFact]}} {
+		if longer := line + "   " + detail[0] + detail[1]; detail[1] != "" && len(longer) <= width {
+			line = longer
+		}
+	}
+	return []string{line}
+}
+
+// stateLines returns the observed state of the cluster, in at most two lines.
+func (m *model) stateLines(width int) []string {
+	if len(m.states) == 0 {
+		return nil
+	}
+	text := m.states[0]
+	if len(m.states) > 1 {
+		text = fmt.Sprintf("one of %d possible states: %s", len(m.states), text)
+	}
+	// A state is a list: break the line after an item.
+	if cut := strings.LastIndex(text[:min(len(text), max(width, 0))], "; "); len(text) > width && cut > 0 {
+		return []string{text[:cut+1], text[cut+2:]}
+	}
+	return []string{text}
+}
+
+// keyLines returns the keys, and the result of the last one pressed.
+func (m *model) keyLines(width int) []string {
+	var parts []string
+	for _, k := range m.keys {
+		if !k.Holding || m.holding() {
+			parts = append(parts, fmt.Sprintf("%c %s", k.Rune, k.Does))
+		}
+	}
+	return append(pack(width, "   ", parts...), wrap(m.keyResult, width, 2)...)
+}
+
+// nowLines returns the current action and its last output.
+func (m *model) nowLines(width int) []string {
+	now := cmp.Or(m.action, m.step.Title, "observing the cluster")
+	switch {
+	case m.waiting != "":
+		now = m.waiting
+	case len(m.replacing) > 1:
+		now = describeReplacements(m.replacing, width)
+	case len(m.replacing) == 1:
+		now = describe(m.replacing[0])
+	}
+	return append(wrap(now, width, 2), indent(wrap(m.said, width-2, maxSaidLines))...)
+}
+
+// describeReplacements counts replacements, and names as many of their nodes as fit.
+func describeReplacements(all []reconcile.Action, width int) string {
+	count := "replacing " + words.Count(len(all), "node")
+	text, names := count, []string(nil)
+	for _, a := range all {
+		names = append(names, a.Node)
+		longer := count + ": " + strings.Join(names, ", ")
+		if more := len(all) - len(names); more > 0 {
+			longer += fmt.Sprintf(" and %d more", more)
+		}
+		if len(longer) > width {
+			break
+		}
+		text = longer
+	}
+	return text
+}
+
+// probeRows returns the totals of each path to the API, and the failures of the last seconds. Where a path's name leaves its
+// figures no room, they are below it.
+func (m *model) probeRows(width int) []string {
+	if len(m.paths) == 0 {
+		return nil
+	}
+	byPath := map[probe.Path][]report.Availability{}
+	nameWidth := 0
+	for _, a := range m.paths {
+		byPath[a.Path], nameWidth = append(byPath[a.Path], a), max(nameWidth, len(a.Path))
+	}
+	var wide, narrow []string
+	for _, path := range slices.Sorted(maps.Keys(byPath)) {
+		sent, failed, longest := sumPaths(byPath[path])
+		figures := []string{words.Thousands(sent) + " sent", words.Thousands(failed) + " failed", "longest gap " + report.FormatGap(longest)}
+		wide = append(wide, fmt.Sprintf("%-*s  %s", nameWidth, path, strings.Join(figures, "  ")))
+		narrow = append(append(narrow, string(path)), indent(pack(width-2, "  ", figures...))...)
+	}
+	if widest(wide) > width {
+		wide = narrow
+	}
+	recent := m.failures[max(len(m.failures)-max(width, 0), 0):]
+	return append(rows("probes", wide...), rows("failed", Sparkline(recent))...)
+}
+
+// nextText describes the next step.
+func (m *model) nextText() string {
+	s, ok := m.nextStep()
+	switch {
+	case !ok:
+		return "nothing: this is the last step"
+	case s.Hold:
+		return fmt.Sprintf("%d  (needs approval) %s", s.Number, s.Title)
+	default:
+		return fmt.Sprintf("%d  %s", s.Number, s.Title)
+	}
+}
