@@ -45,7 +45,7 @@ func stopped(ts *testscript.TestScript, neg bool, args []string) {
 		write(journal.Entry{Kind: journal.Intent, Step: report.StepKey(s)}, report.Intent{What: s.Title})
 		write(journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Result: "done"}, report.Outcome{})
 	}
-	write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedStopped}, report.Ended{Why: `gate "both ports answer": fail: 3988 refused`})
+	write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedStopped}, report.Ended{Why: `check "both ports answer" failed: 3988 refused`})
 }
 
 // begun finds the plan of a manifest, puts it into a state store as that of a run,
