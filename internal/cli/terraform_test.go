@@ -108,7 +108,7 @@ func TestTerraformCommandsRefuseBadInputInOneLine(t *testing.T) {
 		"check - --plan plan.yaml --target-dir .":                                                   "--plan needs --step",
 		"check - --plan plan.yaml --target-dir . --step expose":                                     "standard input: empty",
 		"check kubernetes.tf --plan plan.yaml --target-dir . --step expose":                         "kubernetes.tf: not a Terraform plan in JSON",
-		"check - --name a.k8s.local --target-dir . --state file://" + filepath.ToSlash(t.TempDir()): "no plan of a.k8s.local has been begun",
+		"check - --name a.k8s.local --target-dir . --state file://" + filepath.ToSlash(t.TempDir()): "a.k8s.local has no run yet",
 	} {
 		if _, errs := muster(cli.ExitUsage, "", "terraform "+line); !strings.Contains(errs, want) || strings.Count(errs, "\n") != 1 {
 			t.Errorf("%s: %q, want one line with %q", line, errs, want)

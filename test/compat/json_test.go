@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -56,14 +57,22 @@ func typeOf(value any) string {
 // lostFields returns the fields of a released document that today's lacks, as path and type: ".steps[].id string".
 func lostFields(t testing.TB, released, today string) []string {
 	t.Helper()
-	return lost(t, released, today, false, typeOf)
+	return lost(t, released, today, false, func(_ string, value any) string { return typeOf(value) })
 }
 
-// lostValues is lostFields for documents that must also have the same values, and arrays of the same length.
+// rewordable matches the paths of free text that a command composes itself, and does not read from a stored file.
+var rewordable = regexp.MustCompile(`^\.rollback\[\d+\]\.titles\[\d+\]$`)
+
+// lostValues is lostFields for documents that must also have the same values, and arrays of the same length. Text at a [rewordable]
+// path only has to be there.
 func lostValues(t testing.TB, released, today string) []string {
 	t.Helper()
-	return lost(t, released, today, true, func(value any) string {
+	return lost(t, released, today, true, func(path string, value any) string {
 		switch value := value.(type) {
+		case string:
+			if value != "" && rewordable.MatchString(path) {
+				return "text"
+			}
 		case map[string]any:
 			return "object"
 		case []any:
@@ -73,15 +82,15 @@ func lostValues(t testing.TB, released, today string) []string {
 	})
 }
 
-func lost(t testing.TB, released, today string, indexed bool, describe func(any) string) []string {
+func lost(t testing.TB, released, today string, indexed bool, describe func(path string, value any) string) []string {
 	t.Helper()
 	missing := map[string]bool{}
 	walk("", decode[any](t, released), indexed, func(path string, value any) {
 		if value != nil { // null promises no type
-			missing[path+" "+describe(value)] = true
+			missing[path+" "+describe(path, value)] = true
 		}
 	})
-	walk("", decode[any](t, today), indexed, func(path string, value any) { delete(missing, path+" "+describe(value)) })
+	walk("", decode[any](t, today), indexed, func(path string, value any) { delete(missing, path+" "+describe(path, value)) })
 	return slices.Sorted(maps.Keys(missing))
 }
 

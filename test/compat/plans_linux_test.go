@@ -58,7 +58,7 @@ func checkResume(w *workdir) {
 	const file = "plan-none.yaml"
 	f, err := plan.Read(w.Context(), file, []byte(w.read(file)), "atlas.k8s.local")
 	w.must(err)
-	for done, want := range map[int]string{0: "make a new one", 7: "muster reconcile rollback"} {
+	for done, want := range map[int]string{0: "make a new plan with muster plan", 7: "muster reconcile rollback"} {
 		refusal, ok := errors.AsType[*plan.FileError](f.Resumable(w.Context(), file, f.Problem.Cluster, done))
 		if !ok {
 			w.Fatalf("a run resumes after %d steps", done)

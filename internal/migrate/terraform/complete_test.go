@@ -231,7 +231,7 @@ func TestWhatKopsDidNotWriteSoIsRefused(t *testing.T) {
 	}{
 		"another release":                {"aws_s3_object_kops-version.txt_content", "1.36.2", "1.35.2", inside, "was written by kOps 1.35.2; Muster patches only files that kOps 1.36 generated"},
 		"no release":                     {"aws_s3_object_kops-version.txt_content", "1.36.2", "latest", inside, `kOps version "latest" is not of the form`},
-		"an edited configuration":        {config, "kube-proxy:v1", "kube-proxy:v2", inside, "no node would accept it; generate both again"},
+		"an edited configuration":        {config, "kube-proxy:v1", "kube-proxy:v2", inside, "no node would accept that file; generate both again"},
 		"a boot configuration cut short": {script, "\n__EOF_KUBE_ENV\n", "\n", inside, "breaks off"},
 		"two hashes":                     {script, "NodeupConfigHash:", "NodeupConfigHash: x\nNodeupConfigHash:", inside, "is not the YAML of kOps"},
 		"workers that gossip":            {script, "  servers:\n  - https://kops-controller.internal.minimal.example.com:3988/\n", "", inside, "workers do not get their configuration from kops-controller"},
