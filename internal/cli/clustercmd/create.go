@@ -161,7 +161,7 @@ func runCreate(ctx context.Context, s console.Streams, o createOptions) error {
 	}
 	if !o.yes {
 		_, err := s.Out.Write(p.Now.Manifest())
-		fmt.Fprintln(s.Err, "nothing was written; to write this spec, add --yes")
+		fmt.Fprintln(s.Err, "nothing written; repeat with --yes to write it")
 		return err
 	}
 	if err := store.WriteAll(ctx, st, p.Writes); err != nil {
