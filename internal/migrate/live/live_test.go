@@ -60,25 +60,28 @@ func TestDrawnLines(t *testing.T) {
 		v := New(Config{Out: &bytes.Buffer{}, Plan: planned(), Keys: []Key{{Rune: 'p', Does: "pause"}, {Rune: 'h', Does: "release", Holding: true}, {Rune: 'q', Does: "quit"}}})
 		tell(v, "draining i-2")
 		want := `────────────────────────────────────────────────────────────────────────────────────────────────
- run    atlas.k8s.local   gossip -> none   step 1/2   1m30s
- groups nodes-a   1 of 3 replaced   1 in progress   boots by addresses   alive: new old (gossip)
- world  workers gossip+none, templates none
- now    replace i-2
-          draining i-2
- gates  unknown joined: no answer
- paths  load-balancer     120 sent from 1 place   3 failed   longest gap 41 ms
-        name               50 sent from 1 place   0 failed   longest gap none
- failed ▁▄
- next   2  narrow the role (waits for approval)
- keys   p pause   q quit`
+ run     atlas.k8s.local   gossip -> None   step 1/2   1 min 30 s
+ groups  nodes-a   1 of 3 replaced   1 in progress   new nodes use: addresses
+ cluster workers with gossip or DNS mode None; worker launch templates with DNS mode None
+ now     replace i-2
+           draining i-2
+ checks  unknown joined: no answer
+ probes  load-balancer  120 sent  3 failed  longest gap 41 ms
+         name           50 sent  0 failed  longest gap none
+ failed  ▁▄
+ next    2  (needs approval) narrow the role
+ keys    p pause   q quit`
 		got := strings.Join(v.model.lines(96, 40, time.Now().Add(90*time.Second)), "\n")
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
+		if got := v.model.lines(120, 40, time.Now())[2]; !strings.HasSuffix(got, "   instances: new old (gossip)") {
+			t.Errorf("with more room: %q", got)
+		}
 		// The key of a hold is shown only at a hold.
 		v.Waiting("hold before step 2", "release it")
 		lines := v.model.lines(96, 40, time.Now())
-		if got, want := lines[len(lines)-1], " keys   p pause   h release   q quit"; got != want {
+		if got, want := lines[len(lines)-1], " keys    p pause   h release   q quit"; got != want {
 			t.Errorf("at a hold: %q; want %q", got, want)
 		}
 	})
@@ -91,19 +94,21 @@ func TestPlainLinesWhereNothingCanBeRedrawn(t *testing.T) {
 		tell(v, "draining i-2")
 		time.Sleep(plainInterval)
 		v.Measured([]report.Availability{{Path: probe.LoadBalancer, Sent: 900, Failed: 3, Longest: 41}})
-		v.Waiting("hold before step 2", "release it with: muster reconcile release atlas.k8s.local")
+		v.Waiting("step 2 waits for approval", "  Next     step 2\n\n  approve  muster reconcile approve atlas.k8s.local")
 		v.Outcome(reconcile.Action{What: "replace i-2"}, "drain: refused")
-		want := `atlas.k8s.local   gossip -> none   2 steps, 0 done
+		want := `atlas.k8s.local   gossip -> None   2 steps, 0 done
 step  1/2  replace the workers
             replace i-1
             done: replace i-1
             replace i-2
               draining i-2
-            gate unknown  i-2 joined: no answer (0.0 s)
+            check unknown  i-2 joined: no answer (0 ms)
             100 probes, 0 failed, longest gap none
             900 probes, 3 failed, longest gap 41 ms
-            waits: hold before step 2
-            release it with: muster reconcile release atlas.k8s.local
+step 2 waits for approval
+  Next     step 2
+
+  approve  muster reconcile approve atlas.k8s.local
             not done: replace i-2: drain: refused
 `
 		if diff := cmp.Diff(want, out.String()); diff != "" {
@@ -120,7 +125,7 @@ func TestPlainLinesAreNotRepeated(t *testing.T) {
 	v.Step(f.Steps[1])
 	v.Acting(reconcile.Action{ID: "update", What: f.Steps[1].Title})
 	v.Said("kops update cluster")
-	want := `way back: atlas.k8s.local   gossip -> none   1 step, 0 done
+	want := `rollback of atlas.k8s.local   gossip -> None   1 step, 0 done
 step  2/1  narrow the role
               kops update cluster
 `
@@ -143,7 +148,7 @@ func TestIdleGroupsAreSummarisedWithoutRoom(t *testing.T) {
 	if len(got) != 23 {
 		t.Fatalf("%d lines; want all 23:\n%s", len(got), strings.Join(got, "\n"))
 	}
-	for i, want := range map[int]string{2: " groups nodes-20   1 of 2 replaced", 3: "        nodes-29   0 of 2 replaced", 4: "        nodes-01   0 of 2 replaced", 13: "        19 more: 2 of 38 nodes replaced", 22: " keys   q quit"} {
+	for i, want := range map[int]string{2: " groups  nodes-20   1 of 2 replaced", 3: "         nodes-29   0 of 2 replaced", 4: "         nodes-01   0 of 2 replaced", 13: "         19 more: 2 of 38 nodes replaced", 22: " keys    q quit"} {
 		if got[i] != want {
 			t.Errorf("line %d: %q; want %q", i, got[i], want)
 		}
@@ -331,22 +336,24 @@ func TestSeveralReplacementsAtOnceFitEightyColumns(t *testing.T) {
 		v := New(Config{Out: terminal, Plan: f, Replaced: map[string]int{"nodes-us-east-1a": 1, "nodes-us-east-1b": 1}})
 		v.interactive, v.screen.size = true, func() (int, int) { return 80, 24 }
 		rollAtOnce(v, f)
-		want := `atlas.k8s.local   gossip -> none   2 steps, 0 done
+		want := `atlas.k8s.local   gossip -> None   2 steps, 0 done
 step  1/2  replace the workers
             done: replace i-0123456789abcdef0 of nodes-us-east-1a
 ───────────────────────────────────────────────────────────────────────────────
- run    atlas.k8s.local   gossip -> none   step 1/2   0s
- groups nodes-us-east-1a   2 of 150 replaced   4 in progress
-        nodes-us-east-1b   1 of 150 replaced   5 in progress
- nodes  3 of 300 nodes are up to date, about 58 min left
- now    replacing 9 nodes: i-0123456789abcdef1, i-0123456789abcdef2 and 7 more
-          waiting: node i-0fedcba9876543210 has a system-node-critical pod
-          kube-system/cilium-x7k2p that is not ready (cilium-agent:
-          CrashLoopBackOff)
- paths  load-balancer 172.20.100.250 149000 sent  440 failed  longest gap 22 s
-        name                             50 sent  0 failed  longest gap none
- failed █
- next   2  narrow the role (waits for approval)`
+ run     atlas.k8s.local   gossip -> None   step 1/2   1 s
+ groups  nodes-us-east-1a   2 of 150 replaced   4 in progress
+         nodes-us-east-1b   1 of 150 replaced   5 in progress
+ nodes   3 of 300 nodes are up to date, about 58 min left
+ now     replacing 9 nodes: i-0123456789abcdef1, i-0123456789abcdef2 and 7 more
+           waiting: node i-0fedcba9876543210 has a system-node-critical pod
+           kube-system/cilium-x7k2p that is not ready (cilium-agent:
+           CrashLoopBackOff)
+ probes  load-balancer 172.20.100.250
+           149,000 sent  440 failed  longest gap 22 s
+         name
+           50 sent  0 failed  longest gap none
+ failed  █
+ next    2  (needs approval) narrow the role`
 		if got := strings.Join(terminal.text(), "\n"); got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
@@ -359,7 +366,7 @@ func TestARunThatIsResumedWhereItNeedsApprovalShowsThatStepAndItsKey(t *testing.
 	v.Started(reconcile.Leg{Number: 1, Direction: report.Forward, Steps: f.Steps, Done: 1})
 	v.Waiting("step 2 waits for approval", "approve it")
 	got := strings.Join(v.model.lines(79, 23, time.Now()), "\n")
-	for _, want := range []string{"step 1/2", "next   2  narrow the role", "h approve"} {
+	for _, want := range []string{"step 1/2", "next    2  (needs approval) narrow the role", "h approve"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing:\n%s", want, got)
 		}

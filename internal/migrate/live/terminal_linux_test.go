@@ -73,7 +73,7 @@ func TestKeysAreHandledAndTheTerminalIsRestored(t *testing.T) {
 				t.Errorf("the terminal is not as it was (-before +after):\n%s", diff)
 			}
 			// The reader may not have received everything yet.
-			for _, want := range []string{"step  1/2  replace the workers", "keys   p pause   h release"} {
+			for _, want := range []string{"step  1/2  replace the workers", "keys    p pause   h release"} {
 				showed := func() bool {
 					mu.Lock()
 					defer mu.Unlock()
