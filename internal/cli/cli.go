@@ -176,16 +176,20 @@ func is[E error](err error) bool { return errors.As(err, new(E)) }
 func newRoot(s console.Streams) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "muster",
-		Short: "Find a Kubernetes control plane without DNS, and take clusters off gossip",
-		Long: `muster finds a Kubernetes control plane without DNS, and takes clusters off
-gossip without losing a node.
+		Short: "Migrate kOps clusters off gossip DNS",
+		Long: `Muster migrates kOps clusters from gossip DNS to the DNS mode None, which kOps
+1.37 requires. With a load balancer, it installs no daemon on your nodes.
 
-The way off gossip is audit, plan, rehearse, reconcile. Of these only reconcile
-changes a cluster, and only with --yes. A rehearsal simulates your cluster on
-this machine, migrates it off gossip step by step, and shows whether any
-node lost the API:
+A migration takes these commands. Only the last one changes the cluster.
 
-  muster rehearse -f cluster.yaml --to none
+  muster audit cluster NAME                       # list blockers and fixes
+  muster plan cluster NAME -o plan.yaml           # steps, time and API downtime
+  muster rehearse cluster NAME --plan plan.yaml   # optional: simulate it
+  muster reconcile cluster NAME --plan plan.yaml  # dry run
+  muster reconcile cluster NAME --plan plan.yaml --yes
+
+Set KOPS_STATE_STORE or pass --state, as you do for kOps. The reconcile command
+needs the kOps 1.36 binary: see its flag --kops.
 
 ` + console.ExitCodes,
 		Version:       daemon.Version(),

@@ -20,22 +20,22 @@ import (
 // groups returns the commands as --help lists them, the most wanted first.
 func groups(s console.Streams) []group {
 	return []group{
-		{"Take a cluster off gossip", []*cobra.Command{
+		{"Migrate a cluster", []*cobra.Command{
 			auditcmd.NewAudit(s), migratecmd.NewPlan(s), labcmd.NewRehearse(s), migratecmd.NewReconcile(s),
 			migratecmd.NewReport(s), migratecmd.NewJournal(s), migratecmd.NewTerraform(s), migratecmd.NewPatch(s),
 		}},
-		{"See and move many clusters", []*cobra.Command{fleetcmd.NewFleet(s), fleetcmd.NewWeb(s)}},
-		{"Look into a cluster", []*cobra.Command{
+		{"Migrate and monitor many clusters", []*cobra.Command{fleetcmd.NewFleet(s), fleetcmd.NewWeb(s)}},
+		{"Inspect a cluster", []*cobra.Command{
 			auditcmd.NewDescribe(s), auditcmd.NewExplain(s), gossipcmd.NewGossip(s), auditcmd.NewIAM(s), migratecmd.NewProbe(s),
 		}},
-		{"Work on kOps's state store", []*cobra.Command{
+		{"Read and edit the kOps state store", []*cobra.Command{
 			clustercmd.NewGet(s), clustercmd.NewCreate(s), clustercmd.NewEdit(s), clustercmd.NewReplace(s),
 			clustercmd.NewExport(s), clustercmd.NewValidate(s),
 		}},
-		{"Give nodes a way to the API without DNS", []*cobra.Command{
+		{"Set up Muster's optional node daemons", []*cobra.Command{
 			clustercmd.NewInit(s), clustercmd.NewToken(s), clustercmd.NewInstall(s), clustercmd.NewUninstall(s),
 		}},
-		{"Try things out on this machine", []*cobra.Command{labcmd.NewLab(s)}},
+		{"Practice on a simulated cluster", []*cobra.Command{labcmd.NewLab(s)}},
 	}
 }
 

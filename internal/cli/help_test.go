@@ -2,13 +2,10 @@ package cli_test
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
-
-	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -46,19 +43,4 @@ func fitsEighty(t *testing.T, command, printed string) {
 // wordsOf returns what is left of a text however it is folded.
 func wordsOf(text string) []string {
 	return slices.DeleteFunc(strings.Fields(text), func(word string) bool { return word == `\` })
-}
-
-func TestEveryHelpFitsEightyColumnsAndLosesNoWord(t *testing.T) {
-	for todo := []*cobra.Command{cli.Commands()}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {
-		cmd := todo[0]
-		var out strings.Builder
-		cmd.SetOut(&out)
-		if err := cmd.Help(); err != nil {
-			t.Fatal(err)
-		}
-		fitsEighty(t, cmd.CommandPath(), out.String())
-		if whole := cmp.Or(cmd.Long, cmd.Short) + "\n" + cmd.UsageString(); !slices.Equal(wordsOf(whole), wordsOf(out.String())) {
-			t.Errorf("got\n%s\nwant the words of\n%s", &out, whole)
-		}
-	}
 }

@@ -19,18 +19,26 @@ import (
 // shown returns what muster prints into a pipe, and on a terminal of 80 columns.
 func shown(t *testing.T, line string) (piped, seen string) {
 	t.Helper()
-	run := func(w io.Writer) {
-		cli.Run(t.Context(), console.Streams{In: strings.NewReader(""), Out: w, Err: w}, strings.Fields(line))
-	}
-	var pipe, screen strings.Builder
-	run(&pipe)
-	person, program := ptytest.Open(t, 80)
+	var pipe strings.Builder
+	runInto(t, &pipe, line)
+	return pipe.String(), onTerminal(t, 80, line)
+}
+
+func runInto(t *testing.T, w io.Writer, line string) {
+	cli.Run(t.Context(), console.Streams{In: strings.NewReader(""), Out: w, Err: w}, strings.Fields(line))
+}
+
+// onTerminal returns what muster prints on a terminal of the given width.
+func onTerminal(t *testing.T, columns int, line string) string {
+	t.Helper()
+	var screen strings.Builder
+	person, program := ptytest.Open(t, uint16(columns))
 	var reading sync.WaitGroup
 	reading.Go(func() { io.Copy(&screen, person) })
-	run(program)
+	runInto(t, program, line)
 	program.Close()
 	reading.Wait()
-	return pipe.String(), strings.ReplaceAll(screen.String(), "\r\n", "\n")
+	return strings.ReplaceAll(screen.String(), "\r\n", "\n")
 }
 
 func foldedBetweenWords(t *testing.T, lines ...string) {

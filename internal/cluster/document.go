@@ -18,7 +18,7 @@ import (
 func decode(dec *yaml.Decoder) (node *yaml.Node, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			node, err = nil, fmt.Errorf("yaml: reader gave up (%q)", fmt.Sprint(p))
+			node, err = nil, fmt.Errorf("yaml: parser failed (%q)", fmt.Sprint(p))
 		}
 	}()
 	var doc yaml.Node
@@ -56,7 +56,7 @@ func describeYAML(err error, data []byte) (line int, msg string) {
 	if line == 0 || fromParser(msg) {
 		line++
 	}
-	return line, words.Short(msg) + "; look at indentation and quotes near this place"
+	return line, words.Short(msg) + "; check the indentation and quotes near this line"
 }
 
 // fromParser tells the library's parser errors from its scanner errors: only the latter count lines from 1.

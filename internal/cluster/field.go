@@ -80,7 +80,7 @@ func (r *reader) index(f field) map[string]*yaml.Node {
 	fields := map[string]*yaml.Node{}
 	r.indexed[f.node] = fields
 	if !isMapping(f.node) {
-		r.fault(f.node.Line, "%s%s is %s; a mapping belongs here", f.owner, nameOf(f.path), kindOf(f.node))
+		r.fault(f.node.Line, "%s%s is %s; expected a mapping", f.owner, nameOf(f.path), kindOf(f.node))
 		return fields
 	}
 	var merges []field
@@ -159,7 +159,7 @@ func (f field) list() []field {
 		return nil
 	}
 	if f.node.Kind != yaml.SequenceNode {
-		f.fault("is %s; a list belongs here", kindOf(f.node))
+		f.fault("is %s; expected a list", kindOf(f.node))
 		return nil
 	}
 	elements := make([]field, len(f.node.Content))
@@ -175,7 +175,7 @@ func (f field) text() string {
 		return ""
 	}
 	if f.node.Kind != yaml.ScalarNode {
-		f.fault("is %s; a single value belongs here", kindOf(f.node))
+		f.fault("is %s; expected a single value", kindOf(f.node))
 		return ""
 	}
 	return f.node.Value
@@ -228,11 +228,11 @@ func (f field) prefix() netip.Prefix {
 		if a, err := netip.ParseAddr(s); err == nil && a.Zone() == "" {
 			hint = "did you mean " + netip.PrefixFrom(a, a.BitLen()).String() + "?"
 		}
-		f.fault("%q is no CIDR; %s", words.Short(s), hint)
+		f.fault("%q is not a CIDR; %s", words.Short(s), hint)
 		return netip.Prefix{}
 	}
 	if p != p.Masked() {
-		f.fault("%q has bits beyond its length, which kOps refuses; did you mean %s?", words.Short(s), p.Masked())
+		f.fault("%q has host bits set, which kOps refuses; did you mean %s?", words.Short(s), p.Masked())
 		return netip.Prefix{}
 	}
 	return p
@@ -254,7 +254,7 @@ func (f field) addrPort(portOptional bool) netip.AddrPort {
 	}
 	ap, err := netip.ParseAddrPort(s)
 	if err != nil || ap.Port() == 0 {
-		f.fault("%q is no address and port; write it as 0.0.0.0:3999 or [::]:3999", words.Short(f.node.Value))
+		f.fault("%q is not an address and port; write it as 0.0.0.0:3999 or [::]:3999", words.Short(f.node.Value))
 		return netip.AddrPort{}
 	}
 	return ap
@@ -284,7 +284,7 @@ func either(f, g field) field {
 		return f
 	}
 	if f.present() {
-		g.fault("says the same as %s %s; keep one of them", f.path, f.r.other(f.line(), g.line()))
+		g.fault("duplicates %s %s; keep one of them", f.path, f.r.other(f.line(), g.line()))
 		return f
 	}
 	return g

@@ -161,7 +161,7 @@ func (r *reader) documents() []*yaml.Node {
 	for _, root := range roots {
 		size, bad := w.size(root)
 		if bad != nil {
-			r.fault(bad.Line, "alias %q stands inside what it stands for; write the values out", words.Short("*"+bad.Value))
+			r.fault(bad.Line, "alias %q refers to itself; write the values out", words.Short("*"+bad.Value))
 			return nil
 		}
 		if total += size; total > maxNodes {
@@ -190,7 +190,7 @@ type fault struct {
 func (r *reader) err() error {
 	slices.SortStableFunc(r.faults, func(a, b fault) int { return cmp.Compare(a.line, b.line) })
 	if r.dropped > 0 {
-		r.faults = append(r.faults, fault{0, fmt.Sprintf("%d more faults; mend the ones above first", r.dropped)})
+		r.faults = append(r.faults, fault{0, fmt.Sprintf("%d more errors; fix the ones above first", r.dropped)})
 	}
 	var errs []error
 	for _, f := range r.faults {

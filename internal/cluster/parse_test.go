@@ -123,7 +123,7 @@ func TestFilesThatAreNoManifestAreRefused(t *testing.T) {
 		{name: "a document with a field twice", old: "kind: Cluster\n", replacement: "kind: Cluster\nkind: InstanceGroup\n",
 			want: `atlas.yaml:3: document has "kind" twice, first with the value on line 2; keep one`},
 		{name: "a merge key that names no mapping", old: "  cloudProvider: aws\n", replacement: "  cloudProvider: aws\n  <<: [defaults]\n",
-			want: `atlas.yaml:7: spec is a single value; a mapping belongs here`},
+			want: `atlas.yaml:7: spec is a single value; expected a mapping`},
 		{name: "a List inside a List", whole: "kind: List\nitems:\n- kind: List\n  items: []\n",
 			want: "atlas.yaml:3: kind is a List inside a List; write the documents one after another, with --- between them"},
 		{name: "the internal version of kOps", old: "v1alpha2\nkind: Cluster", replacement: "v1alpha3\nkind: Cluster",
@@ -150,35 +150,35 @@ func TestManifestsThatAreNotOneWholeClusterAreRefused(t *testing.T) {
 		{name: "no Cluster document", whole: docs(controlPlaneDoc, nodesDoc),
 			want: `atlas.yaml: no Cluster document among 2; add the one that "kops get cluster --name NAME -o yaml" prints`},
 		{name: "two Cluster documents", whole: docs(clusterDoc, second, controlPlaneDoc, nodesDoc),
-			want: "atlas.yaml:12: second Cluster document, the first is on line 1; keep one cluster a file"},
+			want: "atlas.yaml:12: second Cluster document, the first is on line 1; keep one cluster per file"},
 		{name: "no instance groups", whole: clusterDoc,
 			want: `atlas.yaml:4: cluster "atlas.k8s.local" has no instance groups; add what "kops get instancegroups --name atlas.k8s.local -o yaml" prints`},
 		{name: "no control-plane group", whole: docs(clusterDoc, nodesDoc),
-			want: `atlas.yaml:4: cluster "atlas.k8s.local" has no instance group with role ControlPlane; add its control-plane groups`},
+			want: `atlas.yaml:4: cluster "atlas.k8s.local" has no instance group with role ControlPlane; add its control-plane instance groups`},
 		{name: "no worker group", whole: docs(clusterDoc, controlPlaneDoc),
-			want: `atlas.yaml:4: cluster "atlas.k8s.local" has no instance group with role Node; add its worker groups`},
+			want: `atlas.yaml:4: cluster "atlas.k8s.local" has no instance group with role Node; add its worker instance groups`},
 		{name: "a group twice", whole: docs(soundManifest, nodesDoc),
-			want: `atlas.yaml:35: instance group "nodes" stands twice, first on line 25; rename or drop one`},
+			want: `atlas.yaml:35: instance group "nodes" is defined twice, first on line 25; rename or remove one`},
 		{name: "a subnet twice", old: "    cidr: 10.80.0.0/19", replacement: "  - name: eu-central-1a",
-			want: `atlas.yaml:10: subnet "eu-central-1a" stands twice, first on line 9; rename or drop one`},
+			want: `atlas.yaml:10: subnet "eu-central-1a" is defined twice, first on line 9; rename or remove one`},
 		{name: "a group in a subnet that does not exist", old: "3\n  subnets: [eu-central-1a]", replacement: "3\n  subnets: [eu-central-1a, eu-central-1d]",
 			want: `atlas.yaml:25: instance group "nodes" is in subnet "eu-central-1d", which spec.subnets does not have; it has eu-central-1a`},
 		{name: "a group in a subnet of a cluster that has none", old: "  subnets:\n  - name: eu-central-1a\n    cidr: 10.80.0.0/19\n", replacement: "",
 			want: `atlas.yaml:12: instance group "control-plane" is in subnet "eu-central-1a", which spec.subnets does not have; it has none` + "\n" +
 				`atlas.yaml:22: instance group "nodes" is in subnet "eu-central-1a", which spec.subnets does not have; it has none`},
 		{name: "a group of another cluster", old: "  name: nodes\n", replacement: "  name: nodes\n  labels: {kops.k8s.io/cluster: boreas.k8s.local}\n",
-			want: `atlas.yaml:26: instance group "nodes": metadata.labels.kops.k8s.io/cluster is "boreas.k8s.local", but the Cluster document is "atlas.k8s.local"; keep only one cluster's groups in the file`},
+			want: `atlas.yaml:26: instance group "nodes": metadata.labels.kops.k8s.io/cluster is "boreas.k8s.local", but the Cluster document is "atlas.k8s.local"; keep only one cluster's instance groups in the file`},
 		{name: "a prefix list outside AWS", old: "cloudProvider: aws", replacement: "cloudProvider: gce\n  kubernetesApiAccess: [pl-1234]",
-			want: `atlas.yaml:4: spec.kubernetesApiAccess names the prefix list "pl-1234", which only AWS has; write networks instead`},
+			want: `atlas.yaml:4: spec.kubernetesApiAccess names the prefix list "pl-1234", which only AWS has; use CIDRs instead`},
 	})
 }
 
 func TestInstanceGroupFaultsNameLineAndCure(t *testing.T) {
 	runFaults(t, []faultCase{
 		{name: "no name", old: "  name: nodes\n", replacement: "  labels: {}\n",
-			want: "atlas.yaml:22: InstanceGroup has no metadata.name; give it its name"},
+			want: "atlas.yaml:22: InstanceGroup has no metadata.name; add one"},
 		{name: "no metadata", old: "metadata:\n  name: nodes\n", replacement: "",
-			want: "atlas.yaml:22: InstanceGroup has no metadata.name; give it its name"},
+			want: "atlas.yaml:22: InstanceGroup has no metadata.name; add one"},
 		{name: "a name that is no name", old: "name: nodes", replacement: "name: ../nodes",
 			want: `atlas.yaml:25: metadata.name is "../nodes"; a name has lower-case letters, digits, hyphens and dots, such as atlas.k8s.local`},
 		{name: "an unknown role", old: "role: Node", replacement: "role: Worker",
@@ -196,11 +196,11 @@ func TestInstanceGroupFaultsNameLineAndCure(t *testing.T) {
 		{name: "a field twice", old: "  minSize: 2\n", replacement: "  minSize: 2\n  minSize: 3\n",
 			want: `atlas.yaml:29: instance group "nodes": spec has "minSize" twice, first with the value on line 28; keep one`},
 		{name: "subnets that are no list", old: "3\n  subnets: [eu-central-1a]", replacement: "3\n  subnets: eu-central-1a",
-			want: `atlas.yaml:30: instance group "nodes": spec.subnets is a single value; a list belongs here`},
+			want: `atlas.yaml:30: instance group "nodes": spec.subnets is a single value; expected a list`},
 		{name: "a spec that is no mapping", whole: docs(clusterDoc, controlPlaneDoc, nodesDoc,
 			"apiVersion: kops.k8s.io/v1alpha2\nkind: InstanceGroup\nmetadata: {name: more}\nspec: []\n"),
 			want: "atlas.yaml:32: instance group \"more\" has no spec.role; kOps knows ControlPlane (or Master), Node, APIServer, Bastion\n" +
-				`atlas.yaml:35: instance group "more": spec is a list; a mapping belongs here`},
+				`atlas.yaml:35: instance group "more": spec is a list; expected a mapping`},
 	})
 }
 
@@ -208,7 +208,7 @@ func TestClusterFaultsNameLineAndCure(t *testing.T) {
 	const cloudLine = "  cloudProvider: aws\n"
 	runFaults(t, []faultCase{
 		{name: "no name", old: "  name: atlas.k8s.local\n", replacement: "",
-			want: "atlas.yaml:1: Cluster has no metadata.name; give it its name"},
+			want: "atlas.yaml:1: Cluster has no metadata.name; add one"},
 		{name: "a name with a trailing dot", old: "atlas.k8s.local", replacement: "atlas.k8s.local.",
 			want: `atlas.yaml:4: metadata.name is "atlas.k8s.local."; a name has lower-case letters, digits, hyphens and dots, such as atlas.k8s.local`},
 		{name: "no cloud", old: cloudLine, replacement: "",
@@ -222,7 +222,7 @@ func TestClusterFaultsNameLineAndCure(t *testing.T) {
 		{name: "an unknown DNS type", old: cloudLine, replacement: cloudLine + "  topology: {dns: {type: private}}\n",
 			want: `atlas.yaml:7: spec.topology.dns.type is "private"; kOps knows Public, Private, None`},
 		{name: "a DNS type in both spellings", old: cloudLine, replacement: cloudLine + "  topology: {dns: {type: None}}\n  networking: {topology: {dns: None}}\n",
-			want: `atlas.yaml:8: spec.networking.topology.dns says the same as spec.topology.dns on line 7; keep one of them`},
+			want: `atlas.yaml:8: spec.networking.topology.dns duplicates spec.topology.dns on line 7; keep one of them`},
 		{name: "an unknown load balancer class", old: cloudLine, replacement: cloudLine + "  api: {loadBalancer: {class: Gateway}}\n",
 			want: `atlas.yaml:7: spec.api.loadBalancer.class is "Gateway"; kOps knows Classic, Network`},
 		{name: "an unknown load balancer type", old: cloudLine, replacement: cloudLine + "  api: {loadBalancer: {type: Private}}\n",
@@ -234,7 +234,7 @@ func TestClusterFaultsNameLineAndCure(t *testing.T) {
 		{name: "a subnet without a name", old: "  - name: eu-central-1a\n    cidr", replacement: "  - name: eu-central-1a\n  - cidr",
 			want: `atlas.yaml:10: spec.subnets[1] has no name; give each subnet one`},
 		{name: "an API without its mapping", old: cloudLine, replacement: cloudLine + "  api: public\n",
-			want: `atlas.yaml:7: spec.api is a single value; a mapping belongs here`},
+			want: `atlas.yaml:7: spec.api is a single value; expected a mapping`},
 	})
 }
 
@@ -242,23 +242,23 @@ func TestInvalidNetworksAndAddressesAreRefused(t *testing.T) {
 	const cloudLine = "  cloudProvider: aws\n"
 	runFaults(t, []faultCase{
 		{name: "a network with too long a prefix", old: "10.80.0.0/16", replacement: "10.80.0.0/33",
-			want: `atlas.yaml:7: spec.networkCIDR "10.80.0.0/33" is no CIDR; write it as address/length, such as 10.80.0.0/16`},
+			want: `atlas.yaml:7: spec.networkCIDR "10.80.0.0/33" is not a CIDR; write it as address/length, such as 10.80.0.0/16`},
 		{name: "a network with bits beyond its length", old: "10.80.0.0/16", replacement: "10.80.1.0/16",
-			want: `atlas.yaml:7: spec.networkCIDR "10.80.1.0/16" has bits beyond its length, which kOps refuses; did you mean 10.80.0.0/16?`},
+			want: `atlas.yaml:7: spec.networkCIDR "10.80.1.0/16" has host bits set, which kOps refuses; did you mean 10.80.0.0/16?`},
 		{name: "an additional network that is an address", old: cloudLine, replacement: cloudLine + "  additionalNetworkCIDRs: [10.81.0.1]\n",
-			want: `atlas.yaml:7: spec.additionalNetworkCIDRs[0] "10.81.0.1" is no CIDR; did you mean 10.81.0.1/32?`},
+			want: `atlas.yaml:7: spec.additionalNetworkCIDRs[0] "10.81.0.1" is not a CIDR; did you mean 10.81.0.1/32?`},
 		{name: "a subnet's network", old: "10.80.0.0/19", replacement: "10.80.0/19",
-			want: `atlas.yaml:10: spec.subnets[0].cidr "10.80.0/19" is no CIDR; write it as address/length, such as 10.80.0.0/16`},
+			want: `atlas.yaml:10: spec.subnets[0].cidr "10.80.0/19" is not a CIDR; write it as address/length, such as 10.80.0.0/16`},
 		{name: "the pods' network", old: cloudLine, replacement: cloudLine + "  nonMasqueradeCIDR: all\n",
-			want: `atlas.yaml:7: spec.nonMasqueradeCIDR "all" is no CIDR; write it as address/length, such as 10.80.0.0/16`},
+			want: `atlas.yaml:7: spec.nonMasqueradeCIDR "all" is not a CIDR; write it as address/length, such as 10.80.0.0/16`},
 		{name: "an IPv6 address as API access", old: cloudLine, replacement: cloudLine + "  kubernetesApiAccess:\n  - \"2001:db8::1\"\n",
-			want: `atlas.yaml:8: spec.kubernetesApiAccess[0] "2001:db8::1" is no CIDR; did you mean 2001:db8::1/128?`},
+			want: `atlas.yaml:8: spec.kubernetesApiAccess[0] "2001:db8::1" is not a CIDR; did you mean 2001:db8::1/128?`},
 		{name: "a listening address without a port", old: cloudLine, replacement: cloudLine + "  gossipConfig: {listen: 0.0.0.0}\n",
-			want: `atlas.yaml:7: spec.gossipConfig.listen "0.0.0.0" is no address and port; write it as 0.0.0.0:3999 or [::]:3999`},
+			want: `atlas.yaml:7: spec.gossipConfig.listen "0.0.0.0" is not an address and port; write it as 0.0.0.0:3999 or [::]:3999`},
 		{name: "a listening address on port 0", old: cloudLine, replacement: cloudLine + "  gossipConfig: {listen: \":0\"}\n",
-			want: `atlas.yaml:7: spec.gossipConfig.listen ":0" is no address and port; write it as 0.0.0.0:3999 or [::]:3999`},
+			want: `atlas.yaml:7: spec.gossipConfig.listen ":0" is not an address and port; write it as 0.0.0.0:3999 or [::]:3999`},
 		{name: "a seed that is a name", old: cloudLine, replacement: cloudLine + "  dnsControllerGossipConfig: {secondary: {seed: \"localhost:4000\"}}\n",
-			want: `atlas.yaml:7: spec.dnsControllerGossipConfig.secondary.seed "localhost:4000" is no address and port; write it as 0.0.0.0:3999 or [::]:3999`},
+			want: `atlas.yaml:7: spec.dnsControllerGossipConfig.secondary.seed "localhost:4000" is not an address and port; write it as 0.0.0.0:3999 or [::]:3999`},
 		{name: "an unknown gossip protocol", old: cloudLine, replacement: cloudLine + "  gossipConfig: {protocol: serf}\n",
 			want: `atlas.yaml:7: spec.gossipConfig.protocol is "serf"; kOps knows mesh, memberlist`},
 	})
@@ -307,7 +307,7 @@ func TestAnErrorListsOnlySoManyFaults(t *testing.T) {
 	if got, want := len(lines), maxFaults+1; got != want {
 		t.Fatalf("got %d lines, want %d", got, want)
 	}
-	if got, want := lines[maxFaults], "atlas.yaml: 10 more faults; mend the ones above first"; got != want {
+	if got, want := lines[maxFaults], "atlas.yaml: 10 more errors; fix the ones above first"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -331,6 +331,6 @@ func TestAliasesThatExpandTooFarAreRefused(t *testing.T) {
 		{name: "exponential aliases", whole: bomb.String(),
 			want: fmt.Sprintf("atlas.yaml:1: aliases expand to more than %d values; write the values out", maxNodes)},
 		{name: "a cycle", whole: cycle,
-			want: `atlas.yaml:4: alias "*g" stands inside what it stands for; write the values out`},
+			want: `atlas.yaml:4: alias "*g" refers to itself; write the values out`},
 	})
 }

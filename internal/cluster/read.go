@@ -112,7 +112,7 @@ func (r *reader) manifest(m *manifest) *Cluster {
 	}
 	first := m.clusters[0]
 	for _, other := range m.clusters[1:] {
-		r.fault(other.line(), "second Cluster document, the first is %s; keep one cluster a file", r.other(first.line(), other.line()))
+		r.fault(other.line(), "second Cluster document, the first is %s; keep one cluster per file", r.other(first.line(), other.line()))
 	}
 	c := r.cluster(first)
 	byDefault := rollingUpdate(first.at("spec"), RollingUpdate{})
@@ -137,7 +137,7 @@ func (r *reader) name(root field, kind string) (name string, line int) {
 	f := root.at("metadata").at("name")
 	switch name = f.text(); {
 	case name == "":
-		r.fault(root.line(), "%s has no metadata.name; give it its name", kind)
+		r.fault(root.line(), "%s has no metadata.name; add one", kind)
 		return "", root.line()
 	case !isDNSName(name):
 		f.fault("is %q; a name has lower-case letters, digits, hyphens and dots, such as atlas.k8s.local", words.Short(name))
@@ -315,7 +315,7 @@ func (r *reader) group(root field, cluster string, byDefault RollingUpdate) Grou
 		stored = p.Stored
 	}
 	if s := label.text(); s != "" && cluster != "" && s != cluster && !stored {
-		label.fault("is %q, but the Cluster document is %q; keep only one cluster's groups in the file", words.Short(s), words.Short(cluster))
+		label.fault("is %q, but the Cluster document is %q; keep only one cluster's instance groups in the file", words.Short(s), words.Short(cluster))
 	}
 	spec := root.at("spec")
 	g.Role = r.role(root, spec.at("role"), g.Name)

@@ -16,7 +16,7 @@ const (
 	CodeCloudTopology Code = "cloud-topology"
 	// CodeReleaseWithoutGossip: the release refuses gossip clusters.
 	CodeReleaseWithoutGossip Code = "release-without-gossip"
-	// CodeReleaseWithoutHybrid: the release does not know hybrid.
+	// CodeReleaseWithoutHybrid: the release does not support hybrid.
 	CodeReleaseWithoutHybrid Code = "release-without-hybrid"
 	// CodeBecomesHybrid: the release makes workers stop gossiping by itself.
 	CodeBecomesHybrid Code = "becomes-hybrid"
@@ -95,28 +95,28 @@ func (c *Cluster) refusedTopology(target Topology, r Release) []Refusal {
 	switch {
 	case !slices.Contains(Topologies(), target):
 		f.Code = CodeCloudTopology
-		f.Why = fmt.Sprintf("topology %q is unknown", string(target))
+		f.Why = fmt.Sprintf("DNS mode %q is unknown", string(target))
 		f.Next = "choose one of " + join(Topologies())
 	case gossips && !known.gossip:
 		f.Code = CodeReleaseWithoutGossip
 		f.Why = fmt.Sprintf("kOps %s refuses gossip clusters", r)
-		f.Next = fmt.Sprintf("move the cluster to None with kOps %s before this release touches it", Release136)
+		f.Next = fmt.Sprintf("migrate the cluster to None with kOps %s before you use this release", Release136)
 	case target == Hybrid && !known.hybrid:
 		f.Code = CodeReleaseWithoutHybrid
-		f.Why = fmt.Sprintf("kOps %s does not know hybrid", r)
+		f.Why = fmt.Sprintf("kOps %s does not support hybrid", r)
 		f.Next = fmt.Sprintf("use kOps %s, the only release that does", Release136)
 	case !Supports(c.Cloud, target, r):
 		f.Code = CodeCloudTopology
-		f.Why = fmt.Sprintf("kOps has no %s clusters on %q", target, string(c.Cloud))
+		f.Why = fmt.Sprintf("kOps does not support the DNS mode %s on %q", target.Display(), string(c.Cloud))
 		f.Next = "choose one of " + join(c.supported(r))
 	case target == Gossip && known.hybrid && c.hasBalancerForNodes():
 		f.Code, f.KopsAccepts, f.Path = CodeBecomesHybrid, true, "spec.api.loadBalancer"
-		f.Why = fmt.Sprintf("kOps %s makes a gossip cluster with this load balancer hybrid", r)
-		f.Next = "take hybrid as the target"
+		f.Why = fmt.Sprintf("kOps %s switches a gossip cluster with this load balancer to hybrid", r)
+		f.Next = "migrate to hybrid"
 	case target == Gossip && slices.Contains(known.stripped, c.Cloud):
 		f.Code, f.KopsAccepts, f.Path = CodeWorkersStripped, true, "spec.api.loadBalancer"
-		f.Why = fmt.Sprintf("kOps %s takes the workers' cloud credentials on %s, and without a load balancer they still need them to find the API", r, c.Cloud)
-		f.Next = "add spec.api.loadBalancer and take hybrid as the target"
+		f.Why = fmt.Sprintf("kOps %s removes the workers' cloud credentials on %s, and without a load balancer they still need them to find the API", r, c.Cloud)
+		f.Next = "add spec.api.loadBalancer and migrate to hybrid"
 	default:
 		return nil
 	}
@@ -136,16 +136,16 @@ func (c *Cluster) refusedName(target Topology) []Refusal {
 		return nil
 	case (target == Gossip || target == Hybrid) && !isGossip:
 		f.Code = CodeNameNotGossip
-		f.Why = fmt.Sprintf("only names that end in %s gossip, and %q does not", gossipSuffix, c.Name)
-		f.Next = "take none as the target, since a cluster cannot be renamed"
+		f.Why = fmt.Sprintf("gossip needs a cluster name that ends in %s, and %q does not", gossipSuffix, c.Name)
+		f.Next = "migrate to None, since a cluster cannot be renamed"
 	case (target == Public || target == Private) && isGossip:
 		f.Code = CodeNameIsGossip
 		f.Why = fmt.Sprintf("kOps never publishes names that end in %s to hosted DNS", gossipSuffix)
-		f.Next = "take none as the target, since a cluster cannot be renamed"
+		f.Next = "migrate to None, since a cluster cannot be renamed"
 	case !strings.Contains(c.Name, "."):
 		f.Code = CodeNameWithoutDot
 		f.Why = fmt.Sprintf("name %q has no dot, which kOps allows with DNS type None only", c.Name)
-		f.Next = "take none as the target, since a cluster cannot be renamed"
+		f.Next = "migrate to None, since a cluster cannot be renamed"
 	default:
 		return nil
 	}
@@ -170,8 +170,8 @@ func (c *Cluster) refusedGossipFields(r Release) []Refusal {
 			all = append(all, Refusal{
 				Code: CodeGossipFields,
 				Path: field.path,
-				Why:  fmt.Sprintf("kOps %s refuses this field, even empty", r),
-				Next: "delete it once no node gossips any more",
+				Why:  fmt.Sprintf("kOps %s refuses this field, even if it is empty", r),
+				Next: "delete it once no node uses gossip",
 			})
 		}
 	}
@@ -195,7 +195,7 @@ func (c *Cluster) refusedBalancer(target Topology, r Release) []Refusal {
 			KopsAccepts: true,
 			Path:        "spec.api.loadBalancer",
 			Why:         "without a load balancer kOps gives workers no address of the API",
-			Next:        "add spec.api.loadBalancer, on AWS with class Network, and see that workers reach the API through it",
+			Next:        "add spec.api.loadBalancer, on AWS with class Network, and verify that workers can reach the API through it",
 		}}
 	}
 	if c.Cloud != AWS {
@@ -208,8 +208,8 @@ func (c *Cluster) refusedBalancer(target Topology, r Release) []Refusal {
 			Code:        CodeLoadBalancerClass,
 			KopsAccepts: target == Hybrid,
 			Path:        "spec.api.loadBalancer.class",
-			Why:         "a classic load balancer does not carry the nodes' traffic",
-			Next:        "set class Network first, which replaces the load balancer, then export the kubeconfig again and delete the classic one by hand",
+			Why:         "workers cannot join through a Classic Load Balancer",
+			Next:        "set the class to Network first, which replaces the load balancer; then export the kubeconfig again and delete the Classic Load Balancer",
 		}
 		if lb.Class == "" {
 			f.Why = "a missing class means Classic, and " + f.Why
@@ -221,8 +221,8 @@ func (c *Cluster) refusedBalancer(target Topology, r Release) []Refusal {
 			Code:        CodeEndsTLS,
 			KopsAccepts: true,
 			Path:        "spec.api.loadBalancer.sslCertificate",
-			Why:         "with it port 443 of the load balancer ends TLS with a certificate that kubelets reject, so that no worker joins through it",
-			Next:        "remove sslCertificate and let kOps update the cluster, then export the kubeconfig again: people reach the API by the cluster's own certificate",
+			Why:         "the load balancer terminates TLS on port 443 with a certificate that kubelets reject, so workers cannot join through it",
+			Next:        "remove sslCertificate, update the cluster with kOps, and export the kubeconfig again, since kubectl and CI then get the cluster's own certificate",
 		})
 	}
 	if (network || lb.Class == LoadBalancerNetwork) && lb.Type == LoadBalancerInternal && lb.UseForInternalAPI {
@@ -255,12 +255,12 @@ func (c *Cluster) refusedGroups(target Topology) []Refusal {
 		switch {
 		case c.Cloud != AWS && c.Cloud != GCE:
 			f.Code = CodeAPIServerCloud
-			f.Why = fmt.Sprintf("kOps has role APIServer on aws and gce only, not on %q", string(c.Cloud))
-			f.Next = "delete the group"
+			f.Why = fmt.Sprintf("kOps supports the role APIServer only on aws and gce, not on %q", string(c.Cloud))
+			f.Next = "delete the instance group"
 		case target == None:
 			f.Code = CodeAPIServerRole
 			f.Why = "kOps refuses role APIServer with DNS type None"
-			f.Next = "add control-plane capacity and delete the group before the change"
+			f.Next = "add control-plane capacity and delete the instance group before the change"
 		default:
 			continue
 		}

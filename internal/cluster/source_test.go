@@ -57,9 +57,9 @@ func TestAFaultNamesTheFileThatItIsIn(t *testing.T) {
 		{"not YAML", clusterDoc, "kind: InstanceGroup\nspec: a: b\n",
 			"ig.yaml:2: not YAML: mapping values are not allowed in this context; look at indentation and quotes near this place"},
 		{"a group in both", docs(clusterDoc, controlPlaneDoc, nodesDoc), nodesDoc,
-			`ig.yaml:4: instance group "nodes" stands twice, first at a.yaml:25; rename or drop one`},
+			`ig.yaml:4: instance group "nodes" is defined twice, first at a.yaml:25; rename or remove one`},
 		{"a cluster in both", soundManifest, strings.Replace(clusterDoc, "atlas", "boreas", 1),
-			"ig.yaml:1: second Cluster document, the first is at a.yaml:1; keep one cluster a file"},
+			"ig.yaml:1: second Cluster document, the first is at a.yaml:1; keep one cluster per file"},
 		{"no cluster in either", controlPlaneDoc, nodesDoc,
 			`a.yaml, ig.yaml: no Cluster document among 2; add the one that "kops get cluster --name NAME -o yaml" prints`},
 	} {

@@ -28,7 +28,15 @@ func ParseTopology(s string) (Topology, error) {
 	if t := Topology(s); slices.Contains(Topologies(), t) {
 		return t, nil
 	}
-	return "", fmt.Errorf("topology %q is unknown; write one of %s", words.Short(s), join(Topologies()))
+	return "", fmt.Errorf("unknown DNS mode %q; use one of %s", words.Short(s), join(Topologies()))
+}
+
+// Display returns the DNS mode as messages write it. [None] is capitalized, as in a kOps spec.
+func (t Topology) Display() string {
+	if t == None {
+		return string(DNSNone)
+	}
+	return string(t)
 }
 
 // Topology returns how the cluster's nodes find the API if the given kOps release last configured them. A DNS type of

@@ -24,7 +24,7 @@ func (c *Cluster) CutOffByUpdate(from Topology) string {
 	if c.Cloud != GCE || from != Gossip || c.Gossip != nil && c.Gossip.Protocol == ProtocolMemberlist {
 		return ""
 	}
-	return "a control plane of kOps 1.36 no longer dials workers that gossip, and kOps's firewall on gce does not let them dial it: they never learn its new addresses"
+	return "a kOps 1.36 control plane no longer opens gossip connections to workers, and kOps's firewall on GCE blocks the other direction, so workers never learn its new addresses"
 }
 
 // KubernetesMinor returns the minor version of spec.kubernetesVersion, which is a version or the URL of a build with one in

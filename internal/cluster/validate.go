@@ -25,20 +25,20 @@ func (c *Cluster) validate(where func(line, from int) string) []problem {
 		add(c.Line, `cluster %q has no instance groups; add what "kops get instancegroups --name %s -o yaml" prints`, words.Short(c.Name), words.Short(c.Name))
 		return problems
 	case len(c.GroupsOf(RoleControlPlane)) == 0:
-		add(c.Line, "cluster %q has no instance group with role ControlPlane; add its control-plane groups", words.Short(c.Name))
+		add(c.Line, "cluster %q has no instance group with role ControlPlane; add its control-plane instance groups", words.Short(c.Name))
 	}
 	if len(c.GroupsOf(RoleNode)) == 0 {
-		add(c.Line, "cluster %q has no instance group with role Node; add its worker groups", words.Short(c.Name))
+		add(c.Line, "cluster %q has no instance group with role Node; add its worker instance groups", words.Short(c.Name))
 	}
 	if c.Cloud != AWS {
 		for _, list := range c.API.AccessLists {
-			add(c.Line, "spec.kubernetesApiAccess names the prefix list %q, which only AWS has; write networks instead", words.Short(list))
+			add(c.Line, "spec.kubernetesApiAccess names the prefix list %q, which only AWS has; use CIDRs instead", words.Short(list))
 		}
 	}
 	subnets := map[string]int{}
 	for _, s := range c.Subnets {
 		if first, ok := subnets[s.Name]; ok {
-			add(s.Line, "subnet %q stands twice, first %s; rename or drop one", words.Short(s.Name), where(first, s.Line))
+			add(s.Line, "subnet %q is defined twice, first %s; rename or remove one", words.Short(s.Name), where(first, s.Line))
 			continue
 		}
 		subnets[s.Name] = s.Line
@@ -47,7 +47,7 @@ func (c *Cluster) validate(where func(line, from int) string) []problem {
 	groups := map[string]int{}
 	for _, g := range c.Groups {
 		if first, ok := groups[g.Name]; ok {
-			add(g.Line, "instance group %q stands twice, first %s; rename or drop one", words.Short(g.Name), where(first, g.Line))
+			add(g.Line, "instance group %q is defined twice, first %s; rename or remove one", words.Short(g.Name), where(first, g.Line))
 			continue
 		}
 		groups[g.Name] = g.Line

@@ -39,7 +39,7 @@ func (l *Lab) WithdrawBalancer(ctx context.Context) error {
 // publish runs muster gossip publish for each name of the cluster.
 func (l *Lab) publish(ctx context.Context, members, balancer []netip.AddrPort) error {
 	if !l.legacy() {
-		return fmt.Errorf("publish the load balancer: the lab's overlay is %s, which takes records from control-plane nodes only", l.cfg.Overlay)
+		return fmt.Errorf("publish the load balancer: the lab's gossip protocol is %s, which accepts records only from control-plane nodes", l.cfg.Overlay)
 	}
 	var at, addrs []string
 	for _, n := range l.Layout().ControlPlane() {

@@ -109,7 +109,7 @@ func (m *machine) removeConfigs(programs ...Program) error {
 // spec writes a program's configuration, unless it exists, and returns how to start it.
 func (m *machine) spec(l *Lab, p Program) (proc.Spec, error) {
 	name := strings.Fields(string(p))[0]
-	spec := proc.Spec{Name: m.Name + " " + string(p), Path: l.cfg.Programs.Muster, LogFile: m.path(name + ".log")}
+	spec := proc.Spec{Name: m.Name + " " + p.Display(), Path: l.cfg.Programs.Muster, LogFile: m.path(name + ".log")}
 	config := m.configFile(p)
 	var content any
 	var err error

@@ -105,7 +105,7 @@ func (l *Lab) Declare(ctx context.Context, d Declared) error {
 	known := l.Layout().Groups(identity.Worker)
 	for g := range d.Templates {
 		if !slices.Contains(known, g) {
-			return fmt.Errorf("the lab has no group of workers %q", g)
+			return fmt.Errorf("the lab has no worker instance group %q", g)
 		}
 	}
 	l.mu.Lock()

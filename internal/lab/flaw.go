@@ -13,10 +13,10 @@ type Flaw string
 // The flaws.
 const (
 	Sound            Flaw = ""
-	DeadServer       Flaw = "nobody has the address at which it asks for its configuration"
-	ClosedPort       Flaw = "nothing serves the port at which it asks for its configuration"
-	WrongCertificate Flaw = "the certificate that it is shown is not the one that it wants"
-	DeadAPI          Flaw = "api.internal leads to no API server"
+	DeadServer       Flaw = "its address of kops-controller is not in use"
+	ClosedPort       Flaw = "the port of kops-controller is closed"
+	WrongCertificate Flaw = "it rejects the certificate of kops-controller"
+	DeadAPI          Flaw = "api.internal resolves to an address without an API server"
 )
 
 // userData is what such a worker boots with.

@@ -34,7 +34,7 @@ func (l *Lab) AddWorker(ctx context.Context, group, name string) error {
 		}
 	}
 	if m.Group != group || !m.isWorker() {
-		return fmt.Errorf("add worker %s: there is a node of that name in group %s", name, m.Group)
+		return fmt.Errorf("add worker %s: instance group %s already has a node of that name", name, m.Group)
 	}
 	if err := m.boot(ctx, l); err != nil {
 		return fmt.Errorf("add worker %s: %w", name, err)
@@ -50,7 +50,7 @@ func (l *Lab) install(ctx context.Context, group, name string) (*machine, error)
 	l.layout.nextFree = node.Addr.Next()
 	l.mu.Unlock()
 	if !known {
-		return nil, fmt.Errorf("the lab has no group of workers %q", group)
+		return nil, fmt.Errorf("the lab has no worker instance group %q", group)
 	}
 	m := newMachine(node, filepath.Join(l.cfg.Dir, name), l.legacy())
 	m.template = template
@@ -100,7 +100,7 @@ func (l *Lab) RemoveWorker(ctx context.Context, name string) error {
 		return nil
 	}
 	if !m.isWorker() {
-		return fmt.Errorf("remove %s: it is no worker", name)
+		return fmt.Errorf("remove %s: it is not a worker", name)
 	}
 	if err := m.shutDown(ctx); err != nil {
 		return fmt.Errorf("remove worker %s: %w", name, err)
@@ -166,7 +166,7 @@ func (l *Lab) JoinGossip(ctx context.Context, name string) error {
 		return err
 	}
 	if m.isWorker() {
-		return fmt.Errorf("%s is no control-plane node", name)
+		return fmt.Errorf("%s is not a control-plane node", name)
 	}
 	if !m.legacy {
 		if err := m.stop(ctx, Agent); err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // Holder keeps a control-plane node's held address on its interface.
-const Holder Program = "holder of an address"
+const Holder Program = "floating-ip daemon"
 
 // hold gives each control-plane node an address to hold.
 func (l *Layout) hold() {

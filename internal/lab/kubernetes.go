@@ -110,7 +110,7 @@ func (l *Lab) startEtcd(ctx context.Context) error {
 		return resp.StatusCode == http.StatusOK, nil
 	})
 	if err != nil {
-		return fmt.Errorf("etcd does not answer: %w: %s", err, strings.TrimSpace(process.Tail(3)))
+		return fmt.Errorf("etcd does not respond: %w: %s", err, strings.TrimSpace(process.Tail(3)))
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ type Programs struct{ Muster, Peer, Agent string }
 func FindPrograms() (Programs, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return Programs{}, fmt.Errorf("find own program: %w", err)
+		return Programs{}, fmt.Errorf("find the muster binary: %w", err)
 	}
 	return ProgramsIn(filepath.Dir(self))
 }
@@ -54,7 +54,7 @@ func ProgramsIn(dir string) (Programs, error) {
 	}
 	for _, path := range []string{p.Muster, p.Peer, p.Agent} {
 		if _, err := os.Stat(path); err != nil {
-			return Programs{}, fmt.Errorf("a lab runs muster, muster-peer and muster-agent from one directory: %w; install the packages of all three, or run make build", err)
+			return Programs{}, fmt.Errorf("a simulation needs muster, muster-peer and muster-agent in one directory: %w; install all three, or run make build", err)
 		}
 	}
 	return p, nil
@@ -176,7 +176,7 @@ func newLab(cfg Config) (*Lab, error) {
 		machines: make(map[string]*machine), removed: make(map[string]*machine),
 	}
 	if cfg.Kubernetes.Real() && !cfg.Netns {
-		return nil, &UsageError{errors.New("real API servers need a network of their own: Kubernetes refuses those that advertise a loopback address; add --netns (Linux, root)")}
+		return nil, &UsageError{errors.New("real API servers need network namespaces, because Kubernetes refuses to advertise a loopback address; add --netns (Linux, root)")}
 	}
 	network := netip.MustParsePrefix("10.213.0.0/16")
 	err := os.MkdirAll(cfg.Dir, 0o755)
@@ -231,7 +231,7 @@ func claimLoopback() (netip.Prefix, net.Listener, error) {
 		}
 		last = err
 	}
-	return netip.Prefix{}, nil, &UsageError{fmt.Errorf("no free loopback network for a lab: %w; end other labs (muster lab down), or use Linux", last)}
+	return netip.Prefix{}, nil, &UsageError{fmt.Errorf("no free loopback network for a lab: %w; stop other labs (muster lab down), or use Linux", last)}
 }
 
 // Layout returns the nodes with their current addresses.

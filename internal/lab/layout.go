@@ -74,13 +74,13 @@ func NewLayout(c *cluster.Cluster, network netip.Prefix) (Layout, error) {
 					name = fmt.Sprintf("%s-%d", g.Name, i+1)
 				}
 				if slices.ContainsFunc(l.Nodes, func(n Node) bool { return n.Name == name }) {
-					return Layout{}, &UsageError{fmt.Errorf("cluster %s: two nodes of the lab would be called %q; rename group %q", c.Name, name, g.Name)}
+					return Layout{}, &UsageError{fmt.Errorf("cluster %s: two nodes of the lab would be named %q; rename instance group %q", c.Name, name, g.Name)}
 				}
 				l.Nodes = append(l.Nodes, Node{Name: name, Group: g.Name, Role: roles[role], Addr: host(third+1, count)})
 			}
 		}
 		if count == 0 {
-			return Layout{}, &UsageError{fmt.Errorf("cluster %s: no group of role %s may have a node; a lab needs one with maxSize 1 or more", c.Name, role)}
+			return Layout{}, &UsageError{fmt.Errorf("cluster %s: no instance group with role %s can have a node; a lab needs one with maxSize 1 or more", c.Name, role)}
 		}
 	}
 	if c.API.LoadBalancer != nil {
@@ -134,8 +134,8 @@ func (l Layout) balancer(port uint16) []netip.AddrPort {
 // Program is a program on a node.
 type Program string
 
-// The programs of a lab. Kubelet represents everything on a worker that calls the API; APIServer is the small
-// built-in one, and KubeAPIServer the real one.
+// The programs of a lab. Their names are keys in the JSON of muster lab status; [Program.Display] is for messages. Kubelet
+// represents everything on a worker that calls the API; APIServer is the small built-in one, and KubeAPIServer the real one.
 const (
 	Peer         Program = "muster-peer"
 	Agent        Program = "muster-agent"
@@ -146,6 +146,19 @@ const (
 
 	KubeAPIServer Program = "kube-apiserver"
 )
+
+// Display returns the name of the process as messages write it.
+func (p Program) Display() string {
+	switch p {
+	case Kubelet:
+		return "fake kubelet"
+	case APIServer:
+		return "fake API server"
+	case Stranger:
+		return "unknown process"
+	}
+	return string(p)
+}
 
 // services returns the services section of a node's configuration.
 func (l Layout) services(n Node, p Program, discovery bool) []node.Service {

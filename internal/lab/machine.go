@@ -132,7 +132,7 @@ func (m *machine) boot(ctx context.Context, l *Lab) error {
 	kops := l.cfg.Kops && m.isWorker()
 	if kops {
 		clear(m.wanted)
-		m.waitingFor = "it has just been switched on"
+		m.waitingFor = "it has just started to boot"
 		m.bootID++
 	}
 	m.mu.Unlock()
@@ -187,7 +187,7 @@ func (m *machine) awaitDaemons(ctx context.Context) error {
 			return err == nil && len(report.Services[0].Serving) > 0 && m.hostsReady(report), err
 		})
 		if err != nil {
-			return fmt.Errorf("%s on %s is not ready: %w", p, m.Name, err)
+			return fmt.Errorf("%s on %s is not ready: %w", p.Display(), m.Name, err)
 		}
 	}
 	return nil
@@ -209,7 +209,7 @@ func (m *machine) program(p Program) (process *proc.Process, wanted bool, err er
 func (m *machine) endedProgram() error {
 	for _, p := range []Program{Peer, Agent, Kubelet} {
 		if _, _, err := m.program(p); err != nil {
-			return fmt.Errorf("%s: %w", p, err)
+			return fmt.Errorf("%s: %w", p.Display(), err)
 		}
 	}
 	return nil
@@ -224,7 +224,7 @@ func (m *machine) hostsReady(r node.Report) bool {
 func (m *machine) start(ctx context.Context, l *Lab, p Program) error {
 	spec, err := m.spec(l, p)
 	if err != nil {
-		return fmt.Errorf("configure %s on %s: %w", p, m.Name, err)
+		return fmt.Errorf("configure %s on %s: %w", p.Display(), m.Name, err)
 	}
 	if m.space != nil {
 		spec.Wrap = m.space.Wrap
@@ -304,7 +304,7 @@ func (m *machine) tail() string {
 	var b strings.Builder
 	for _, p := range slices.Sorted(maps.Keys(m.running)) {
 		if end := m.running[p].Tail(3); end != "" {
-			fmt.Fprintf(&b, "\n  %s: %s", p, strings.ReplaceAll(strings.TrimSpace(end), "\n", "\n    "))
+			fmt.Fprintf(&b, "\n  %s: %s", p.Display(), strings.ReplaceAll(strings.TrimSpace(end), "\n", "\n    "))
 		}
 	}
 	return b.String()

@@ -50,7 +50,7 @@ func (l *Lab) nodeup(ctx context.Context, m *machine, bootID int) error {
 	case BornGossip:
 		return l.nodeupGossip(ctx, m, bootID)
 	case BornUnresolved:
-		return fmt.Errorf("it asks for its configuration under a name that nothing resolves, kops-controller.internal.%s", l.cfg.Cluster.Name)
+		return fmt.Errorf("nodeup cannot resolve kops-controller.internal.%s to get its configuration", l.cfg.Cluster.Name)
 	}
 	return l.nodeupAddresses(ctx, m, bootID, l.userData(flaw))
 }
@@ -58,14 +58,14 @@ func (l *Lab) nodeup(ctx context.Context, m *machine, bootID int) error {
 // nodeupGossip reads the state store and leaves the names to protokube.
 func (l *Lab) nodeupGossip(ctx context.Context, m *machine, bootID int) error {
 	if !l.mayBoot() {
-		return errors.New("its role may no longer list instances and read the state store, so it finds no seed")
+		return errors.New("its IAM role is no longer allowed to list instances and read the state store, so it finds no gossip seed")
 	}
 	if err := m.startDuring(ctx, l, bootID, Peer); err != nil {
 		return err
 	}
 	report, err := node.Ask(ctx, node.Status{Socket: m.socket(Peer)})
 	if err != nil || len(report.Services) == 0 || len(report.Services[0].Serving) == 0 || !m.hostsReady(report) {
-		return errors.New("its peer knows no address of the API yet")
+		return errors.New("it has not received an API address through gossip yet")
 	}
 	return m.startDuring(ctx, l, bootID, Kubelet)
 }
@@ -74,10 +74,10 @@ func (l *Lab) nodeupGossip(ctx context.Context, m *machine, bootID int) error {
 // block, once: nothing changes them later. The worker-facing service answers in place of kops-controller.
 func (l *Lab) nodeupAddresses(ctx context.Context, m *machine, bootID int, u userData) error {
 	if !u.server.IsValid() {
-		return errors.New("it was born with addresses of a load balancer that is not there")
+		return errors.New("it was launched with the addresses of a load balancer that does not exist")
 	}
 	if err := l.Call(ctx, m.Name, u.server, u.serverName, "/healthz"); err != nil {
-		return fmt.Errorf("it asks %s for its configuration: %w", u.server, err)
+		return fmt.Errorf("nodeup cannot get its configuration from %s: %w", u.server, err)
 	}
 	names := []string{"api.internal." + l.cfg.Cluster.Name, "kops-controller.internal." + l.cfg.Cluster.Name}
 	entry := hosts.Entry{Addr: u.api, Names: names}
@@ -163,7 +163,7 @@ func (l *Lab) Replace(ctx context.Context, name string, flaw Flaw) error {
 		return err
 	}
 	if !l.cfg.Kops || !m.isWorker() {
-		return fmt.Errorf("replace %s: it is no worker of kOps's", name)
+		return fmt.Errorf("replace %s: it is not a simulated kOps worker", name)
 	}
 	if err := m.powerOff(ctx); err != nil {
 		return err

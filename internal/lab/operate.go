@@ -192,7 +192,7 @@ func (l *Lab) LeaveGossip(ctx context.Context, name string) error {
 		return err
 	}
 	if m.Role != identity.ControlPlane {
-		return fmt.Errorf("%s is no control-plane node", name)
+		return fmt.Errorf("%s is not a control-plane node", name)
 	}
 	if err := m.stop(ctx, Peer); err != nil {
 		return err

@@ -29,7 +29,7 @@ const ProcessVerb = "lab-process"
 // ProcessMain runs one of the lab's own programs until ctx ends. args are its name and the path of its configuration.
 func ProcessMain(ctx context.Context, args []string, log *slog.Logger) error {
 	if len(args) != 2 {
-		return fmt.Errorf("want PROGRAM CONFIG, got %d arguments", len(args))
+		return fmt.Errorf("want COMPONENT CONFIG, got %d arguments", len(args))
 	}
 	data, err := os.ReadFile(args[1])
 	if err != nil {
@@ -46,7 +46,7 @@ func ProcessMain(ctx context.Context, args []string, log *slog.Logger) error {
 	case "kubelet":
 		return runFrom(data, func(cfg kubeletConfig) error { return runKubelet(ctx, cfg) })
 	default:
-		return fmt.Errorf("no program %q", args[0])
+		return fmt.Errorf("unknown lab component %q", args[0])
 	}
 }
 

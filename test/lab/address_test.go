@@ -23,7 +23,7 @@ func TestAddressesOutliveTheirNodesInARehearsal(t *testing.T) {
 	booted := 0
 	for _, s := range r.Rehearsals[0].Steps {
 		for _, a := range s.Actions {
-			booted += strings.Count(a.What, "nothing but its list")
+			booted += strings.Count(a.What, "only its original list")
 		}
 	}
 	if code != 0 || r.Lost != 0 || booted != 2 {

@@ -30,7 +30,7 @@ func TestLabATemplateThatCannotJoinStopsAtItsCanary(t *testing.T) {
 	if len(r.Steps) != 3 || !strings.Contains(last.Title, "canary") || len(gates) == 0 {
 		t.Fatalf("stopped in step %d, %s; want 3, the canary", len(r.Steps), last.Title)
 	}
-	if g := gates[len(gates)-1]; g.Verdict != report.Fail || !strings.Contains(g.Reason, "asks for its configuration under a name that nothing resolves") {
+	if g := gates[len(gates)-1]; g.Verdict != report.Fail || !strings.Contains(g.Reason, "nodeup cannot resolve kops-controller.internal.") {
 		t.Errorf("gate %s: %s: %s; want the name that nothing resolves", g.Name, g.Verdict, g.Reason)
 	}
 	if r.Lost != 0 || len(r.PerNode) != 2 {
@@ -64,7 +64,7 @@ func TestLabAGossipingWorkerNeedsItsPermissionsToBoot(t *testing.T) {
 				return err == nil && (got == want || want != "" && strings.Contains(got, want)), fmt.Errorf("%s waits for %q, want %q: %w", worker, got, want, err)
 			}
 		}
-		if _, err := pollUntil(ctx, 10*time.Second, waits("it finds no seed")); err != nil {
+		if _, err := pollUntil(ctx, 10*time.Second, waits("it finds no gossip seed")); err != nil {
 			return err
 		}
 		if err := declare(ctx, l, func(d *lab.Declared) { d.Lookup = true }); err != nil {

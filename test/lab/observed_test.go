@@ -45,7 +45,7 @@ func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
 			if !strings.HasPrefix(one.Refused, want.refused) || (want.refused == "") != (one.Refused == "") {
 				t.Errorf("refused %q, want %q", one.Refused, want.refused)
 			}
-			if want.exit == 1 && (r.Lost != 3 || !slices.Equal(failedRules(r), []string{"steady", "joins"}) || !strings.Contains(details(r), "had no path until step ")) {
+			if want.exit == 1 && (r.Lost != 3 || !slices.Equal(failedRules(r), []string{"steady", "joins"}) || !strings.Contains(details(r), "could not reach the API until step ")) {
 				t.Errorf("%d lost; want 3 until they are replaced, the audit's word, and nothing else\n%s", r.Lost, details(r))
 			}
 			compareVerdicts(t, one, "cluster", name, "--state", "s3://kops-state")
@@ -68,7 +68,7 @@ func TestLabAPlanOfAnotherMomentIsNotRehearsed(t *testing.T) {
 	}
 	awstest.LoadSample(t, url, "hybrid-1.36-empty-endpoints") // the same cluster at another moment
 	code, _, stderr := muster(t, "rehearse", "cluster", name, "--state", "s3://kops-state", "--no-probes", "--plan", file)
-	if code != 2 || !strings.Contains(stderr, "no longer what the plan was made from") || !strings.Contains(stderr, "boot path") {
+	if code != 2 || !strings.Contains(stderr, "has changed since the plan was created") || !strings.Contains(stderr, "boot path") {
 		t.Errorf("exit %d, want 2 and what differs\n%s", code, stderr)
 	}
 }

@@ -33,13 +33,13 @@ func TestLabThePlanOfALargeClusterIsRehearsedSmallAndWithoutMustersDaemons(t *te
 	if scale := r.Rehearsals[0].Scale; r.Workers != 3 || scale == nil || scale.Workers != 1000 {
 		t.Errorf("%d workers, scaled down from %+v; want 3 of 1000", r.Workers, scale)
 	}
-	for _, want := range []string{"scaled down to 3 of 1000 workers", "nodes: 3 of 1000 workers", "This was a simulation"} {
+	for _, want := range []string{"scaled down to 3 of 1,000 workers", "nodes: 3 of 1,000 workers", "This was a simulation"} {
 		if !strings.Contains(stderr, want) {
 			t.Errorf("no %q in:\n%s", want, stderr)
 		}
 	}
 	for line := range strings.Lines(stdout + stderr) {
-		for _, unwanted := range []string{"muster-agent", "muster-peer", "PROGRAMS", "local balancer", "the spec was changed"} {
+		for _, unwanted := range []string{"muster-agent", "muster-peer", "BINARY", "local-balancer", "local load balancer", "the spec was changed"} {
 			if strings.Contains(line, unwanted) {
 				t.Errorf("this does not apply to the rehearsal: %s", line)
 			}

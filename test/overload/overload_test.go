@@ -34,7 +34,7 @@ const (
 var moments = []struct{ name, line string }{
 	{"the workers' replacement", "step  8/"}, // the outage begins here, too
 	{"the first step", "step  1/"},
-	{"the start of the lab", "rehearsing"},
+	{"the start of the lab", "Simulating the migration"},
 	{"the canaries", "step  7/"},
 	{"the control plane's replacement", "step 12/"},
 }
@@ -83,16 +83,19 @@ func (d demo) verdict() string {
 	return regexp.MustCompile(`(?m)^(PASS|FAIL|INCONCLUSIVE) .*`).FindString(d.output)
 }
 
+// failedRule matches a rule that failed. A table of the report has FAILED as a heading, too.
+var failedRule = regexp.MustCompile(`(?m)^ +FAILED +\w+:`)
+
 // violation returns what was expected of the demo, or "" if it did that.
 func (d demo) violation() string {
 	word, _, _ := strings.Cut(d.verdict(), " ")
 	if d.outage {
-		if d.code != 1 || word != "FAIL" || !regexp.MustCompile(`BROKEN +steady`).MatchString(d.output) {
+		if d.code != 1 || word != "FAIL" || !regexp.MustCompile(`FAILED +steady`).MatchString(d.output) {
 			return "FAIL by the rule steady, with exit code 1"
 		}
 		return ""
 	}
-	if ok := d.code == 0 && word == "PASS" || d.code == 3 && word == "INCONCLUSIVE"; !ok || strings.Contains(d.output, "BROKEN") {
+	if ok := d.code == 0 && word == "PASS" || d.code == 3 && word == "INCONCLUSIVE"; !ok || failedRule.MatchString(d.output) {
 		return "PASS with exit code 0 or INCONCLUSIVE with 3, and no broken rule"
 	}
 	return ""

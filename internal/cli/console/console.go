@@ -16,8 +16,9 @@ import (
 )
 
 // ExitCodes explains the exit codes in the help of commands that use several.
-const ExitCodes = "exit codes: 0 done, 1 failed, 2 usage or bad input, 3 findings or drift\n" +
-	"  or your turn, 4 refused as unsafe, 5 lock held by another, 130 interrupted"
+const ExitCodes = "Exit codes:\n" +
+	"  0 done, 1 failed, 2 invalid usage or input, 3 needs your attention,\n" +
+	"  4 refused as unsafe, 5 another process has the lock, 130 interrupted"
 
 // Streams are where a command reads and writes. The zero value serves a command that
 // reads files alone and prints nothing.

@@ -24,7 +24,7 @@ func (f oneFile) String() string {
 
 func (f oneFile) Set(name string) error {
 	if *f.name != "" {
-		return errors.New("one file is read here; put the documents of both into it, with --- between them")
+		return errors.New("this command reads only one file; put all documents into one file, separated by ---")
 	}
 	*f.name = name
 	return nil

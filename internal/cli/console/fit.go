@@ -19,16 +19,23 @@ func (s Streams) Fit(text string) string {
 var (
 	// spacedCell is what stands in one column, with the blanks before it: several blanks part columns.
 	spacedCell = regexp.MustCompile(` *[^ ]+( [^ ]+)*`)
-	// shellWord is a word, or what quotes make one of.
-	shellWord = regexp.MustCompile(`(?:-\S+=)?(?:'[^']*'(?:\\')?)+\S*|\S+`)
+	// proseWord is a word, or a figure with its unit.
+	proseWord = regexp.MustCompile(figure + `|\S+`)
+	// shellWord is a proseWord, or what quotes make one word of.
+	shellWord = regexp.MustCompile(`(?:-\S+=)?(?:'[^']*'(?:\\')?)+\S*|"[^"\s]*\$[^"]*"\S*|` + figure + `|\S+`)
 )
+
+// figure matches a number with its unit, such as "22.4 s" or "1 h 14 min". It is never split over two lines.
+const figure = `\S*\d (?:(?:h|min) \d+ )?(?:ms|s|min|h|days|[KMG]iB)\b\S*`
 
 // goesOn ends a line whose command goes on in the next one. Half a command may do more than
 // the whole, so what is copied from a screen has to stay one.
 const goesOn = ` \`
 
 // programs are those whose command lines are printed for people to type.
-var programs = []string{"muster", "muster-agent", "muster-peer", "kops", "kubectl", "terraform", "aws", "az", "gcloud", "ssh", "ssh-keygen", "systemctl"}
+var programs = []string{"muster", "muster-agent", "muster-peer", "kops", "kubectl", "terraform", "aws", "az", "gcloud", "ssh", "ssh-keygen", "systemctl", "tofu", "docker", "sudo"}
+
+func startsCommand(word string) bool { return slices.Contains(programs, word) }
 
 // fit folds lines between columns, and between words where one column is too long. The rest
 // of a line hangs below the last column that begins in its first third.
@@ -67,6 +74,15 @@ func fold(text string, width int) []string {
 	return strings.Split(f.String(), "\n")
 }
 
+// fill is [fold] for prose. It fills every line, also in the middle of a command that the text mentions.
+func fill(text string, width int) []string {
+	f := folder{width: width}
+	for i, word := range proseWord.FindAllString(strings.Join(strings.Fields(text), " "), -1) {
+		f.put(min(i, 1), word, width, "")
+	}
+	return strings.Split(f.String(), "\n")
+}
+
 // folder makes several lines of one.
 type folder struct {
 	strings.Builder
@@ -80,15 +96,28 @@ func (f *folder) text(gap int, text string) {
 	for words := shellWord.FindAllString(text, -1); len(words) > 0; gap = 1 {
 		n := max(1, commandLength(words))
 		whole := strings.Join(words[:n], " ")
-		length := utf8.RuneCountInString(whole)
-		if n == 1 || min(f.hang, f.at+gap)+length <= f.width {
+		if n == 1 || min(f.hang, f.at+gap)+utf8.RuneCountInString(whole) <= f.width {
 			f.put(gap, whole, f.width, "")
 		} else {
-			f.put(gap, words[0], f.width-len(goesOn), "")
-			for _, word := range words[1:n] {
-				f.put(1, word, f.width-len(goesOn), goesOn)
-			}
+			f.command(gap, words[:n])
 		}
+		words = words[n:]
+	}
+}
+
+// command adds a command after a gap, and ends each of its lines but the last with a backslash. A flag stays with its value.
+func (f *folder) command(gap int, words []string) {
+	limit := f.width - len(goesOn)
+	f.put(gap, words[0], limit, "")
+	for words = words[1:]; len(words) > 0; {
+		n := 1
+		if len(words) > 1 && words[0][0] == '-' && words[1][0] != '-' && f.hang+len(words[0])+1+len(words[1]) <= limit {
+			n = 2
+		}
+		if n == len(words) {
+			limit = f.width
+		}
+		f.put(1, strings.Join(words[:n], " "), limit, goesOn)
 		words = words[n:]
 	}
 }
@@ -107,12 +136,13 @@ func (f *folder) put(gap int, word string, limit int, end string) {
 // commandLength returns how many of the first words are a command; 0 if they are prose. A command
 // lasts from a program's name to the end of the clause, and has a flag or few words.
 func commandLength(words []string) int {
-	if !slices.Contains(programs, strings.TrimLeft(words[0], "(`\"")) {
+	if !startsCommand(strings.TrimLeft(words[0], "(`\"")) {
 		return 0
 	}
 	const few = 5
 	ends := func(word string) bool {
-		return strings.ContainsAny(word[len(word)-1:], ",;:.)`") && !strings.HasSuffix(word, "...")
+		closesQuote := words[0][0] == '"' && strings.HasSuffix(word, `"`)
+		return closesQuote || strings.ContainsAny(word[len(word)-1:], ",;:.)`") && !strings.HasSuffix(word, "...")
 	}
 	if last := slices.IndexFunc(words, ends); last >= 0 {
 		words = words[:last+1]

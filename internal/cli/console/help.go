@@ -4,50 +4,87 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 )
 
 const (
-	HelpWidth  = 80 // wherever help goes: it is read through pagers, and pasted into tickets
-	flagColumn = 26 // at which what a flag does begins
+	// HelpWidth is the width of help on every terminal, since help is read through pagers and pasted into tickets.
+	HelpWidth = 80
+	// flagColumn is where the description of a flag begins.
+	flagColumn = 26
 )
 
 var (
 	flagLine = regexp.MustCompile(`(?m)^((?:  -\w, | {6})--\S+(?: \S+)*) {3,}(.*)$`)
-	// paragraph is lines that begin as prose does: not indented, and no heading, list or table.
+	// paragraph matches lines that begin as prose does: not indented, and no heading, list or table.
 	paragraph = regexp.MustCompile("(?m)(?:^(?:[\\w\"'($/.]|--?\\w|`[^`]).*\n)+")
+	// indentedLine matches an indented line, with the lines that continue it after a backslash.
+	indentedLine = regexp.MustCompile(`(?m)^( +)((?:.*\\\n)*.*)$`)
+	// trailingComment matches a shell comment after a command.
+	trailingComment = regexp.MustCompile(` +# .*$`)
+	// continuation matches the break between two lines of one command.
+	continuation = regexp.MustCompile(` *\\\n *`)
 )
 
-// Help prints a command's help, folded.
+// Help prints a command's help, wrapped to [HelpWidth]. Paragraphs are filled, and examples stay valid shell commands.
 func Help(cmd *cobra.Command, _ []string) {
-	usage := flagLine.ReplaceAllStringFunc(cmd.UsageString(), func(line string) string {
-		m := flagLine.FindStringSubmatch(line)
-		below := "\n" + strings.Repeat(" ", flagColumn)
-		head := fmt.Sprintf("%-*s", flagColumn, m[1])
-		if len(m[1]) > flagColumn-2 {
-			head = m[1] + below
-		}
-		return head + strings.Join(fold(m[2], HelpWidth-flagColumn), below)
+	about := paragraph.ReplaceAllStringFunc(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short))+"\n", func(text string) string {
+		return strings.Join(fill(text, HelpWidth), "\n") + "\n"
 	})
-	about := reflow(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short))+"\n", HelpWidth)
-	fmt.Fprint(cmd.OutOrStdout(), fit(about+"\n"+usage, HelpWidth))
+	usage := flagLine.ReplaceAllStringFunc(cmd.UsageString(), wrapFlag)
+	fmt.Fprint(cmd.OutOrStdout(), fit(indentedLine.ReplaceAllStringFunc(about, wrapExample)+"\n"+wrapExamples(usage, cmd.Example), HelpWidth))
 }
 
-// Reflow fills the paragraphs of a page anew that are too wide for the terminal.
+func wrapFlag(line string) string {
+	m := flagLine.FindStringSubmatch(line)
+	below := "\n" + strings.Repeat(" ", flagColumn)
+	head := fmt.Sprintf("%-*s", flagColumn, m[1])
+	if len(m[1]) > flagColumn-columnGap {
+		head = m[1] + below
+	}
+	return head + strings.Join(fill(m[2], HelpWidth-flagColumn), below)
+}
+
+// wrapExamples wraps the section of a usage text that has the examples.
+func wrapExamples(usage, examples string) string {
+	return strings.Replace(usage, examples, indentedLine.ReplaceAllStringFunc(examples, wrapExample), 1)
+}
+
+// wrapExample wraps an indented command with backslashes, and moves its comment above it. It returns other lines, and
+// commands that fit, unchanged.
+func wrapExample(lines string) string {
+	if !slices.ContainsFunc(strings.Split(lines, "\n"), func(line string) bool { return len(line) > HelpWidth }) {
+		return lines
+	}
+	m := indentedLine.FindStringSubmatch(lines)
+	indent, command := m[1], continuation.ReplaceAllString(m[2], " ")
+	comment := trailingComment.FindString(command)
+	command = strings.TrimSuffix(command, comment)
+	words := shellWord.FindAllString(command, -1)
+	if strings.Contains(command, "  ") || !slices.ContainsFunc(words, startsCommand) || !startsCommand(words[0]) && !strings.Contains(words[0], "=") {
+		return lines
+	}
+	f := folder{width: HelpWidth, hang: len(indent) + 2}
+	f.command(len(indent), words)
+	if comment == "" {
+		return f.String()
+	}
+	prefix := indent + "# "
+	return prefix + strings.Join(fill(strings.TrimLeft(comment, " #"), HelpWidth-len(prefix)), "\n"+prefix) + "\n" + f.String()
+}
+
+// Reflow refills the paragraphs of a page that are too wide for the terminal.
 func (s Streams) Reflow(page string) string {
 	if columnsOfStream(s.Out) == 0 {
 		return page
 	}
-	return reflow(page, s.Width())
-}
-
-func reflow(page string, width int) string {
 	return paragraph.ReplaceAllStringFunc(page, func(lines string) string {
-		if fit(lines, width) == lines {
+		if fit(lines, s.Width()) == lines {
 			return lines
 		}
-		return strings.Join(fold(lines, width), "\n") + "\n"
+		return strings.Join(fold(lines, s.Width()), "\n") + "\n"
 	})
 }

@@ -75,7 +75,7 @@ func TestManifestsInSeveralFilesAreOneForEachCluster(t *testing.T) {
 	if err != nil || len(all) != 2 || all[0].Spec.Name != "a.k8s.local" || len(all[0].Spec.Groups) != 2 || all[1].Name != b {
 		t.Errorf("got %+v, %v; want two clusters, the first with the groups of ig.yaml", all, err)
 	}
-	if _, err := (Streams{}).ReadManifests(t.Context(), a, b, nobodys); err == nil || !strings.Contains(err.Error(), "ig2.yaml does not say which of 2 clusters it belongs to") {
+	if _, err := (Streams{}).ReadManifests(t.Context(), a, b, nobodys); err == nil || !strings.Contains(err.Error(), "which of the 2 clusters "+nobodys+" belongs to") {
 		t.Errorf("groups that may be of either: %v", err)
 	}
 }

@@ -30,7 +30,7 @@ func (s Streams) ReadManifests(ctx context.Context, files ...string) ([]Manifest
 			return nil, Usagef("cannot read the cluster's manifest: %w", err)
 		}
 		if isPlan(data) {
-			return nil, Usagef("%s is a plan and no manifest; try: muster rehearse -f MANIFEST --plan %s", InputName(name), Quote(name))
+			return nil, Usagef("%s is a plan, not a manifest; try: muster rehearse -f MANIFEST --plan %s", InputName(name), Quote(name))
 		}
 		sources = append(sources, cluster.Source{Name: InputName(name), Data: data})
 	}
@@ -63,7 +63,7 @@ func (s Streams) ReadManifest(ctx context.Context, files ...string) (Manifest, e
 		return Manifest{}, err
 	}
 	if len(all) > 1 {
-		return Manifest{}, Usagef("%s and %s describe a cluster each; give the files of one", all[0].Name, all[1].Name)
+		return Manifest{}, Usagef("%s and %s describe different clusters; pass the files of one cluster only", all[0].Name, all[1].Name)
 	}
 	return all[0], nil
 }
@@ -90,7 +90,7 @@ func byCluster(sources []cluster.Source) (sets [][]cluster.Source, err error) {
 			i = slices.Index(names, joined[0])
 		}
 		if i < 0 {
-			return nil, Usagef("%s does not say which of %d clusters it belongs to; give its groups the label kops.k8s.io/cluster, or one cluster at a time", source.Name, len(sets))
+			return nil, Usagef("cannot tell which of the %[2]d clusters %[1]s belongs to; add the label kops.k8s.io/cluster to its instance groups, or pass one cluster at a time", source.Name, len(sets))
 		}
 		sets[i] = append(sets[i], source)
 	}

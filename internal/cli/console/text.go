@@ -1,8 +1,6 @@
 package console
 
 import (
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,7 +19,7 @@ func Count(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}
-	return fmt.Sprintf("%d %s", n, many)
+	return words.Thousands(n) + " " + many
 }
 
 // OrNone lists names in one line, or says that there are none.
@@ -40,7 +38,7 @@ func OrNotSet(value string) string {
 	return value
 }
 
-// Duration is d as text without units that are zero, such as 1h and not 1h0m0s.
+// Duration formats d as the value of a flag, without units that are zero, such as 1h and not 1h0m0s.
 func Duration(d time.Duration) string {
 	text := d.String()
 	for _, part := range []string{"m0s", "h0m"} {
@@ -104,43 +102,6 @@ func columnsOfStream(stream any) int {
 		return columnsOf(s)
 	}
 	return 0
-}
-
-// FoldRowsTo writes rows whose columns line up, indented, the last column of each folded
-// between words so that a line fits the width. Where the others leave it no room, it
-// stands below them.
-func FoldRowsTo(out io.Writer, rows [][]string, width int) {
-	rows = cells(rows, foldedCell)
-	var widths []int
-	for _, row := range rows {
-		for i, cell := range row[:len(row)-1] {
-			if i == len(widths) {
-				widths = append(widths, 0)
-			}
-			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
-		}
-	}
-	const room = 30 // in which sentences can still be read
-	for _, row := range rows {
-		line := "  "
-		for i, cell := range row[:len(row)-1] {
-			line += fmt.Sprintf("%-*s  ", widths[i], cell)
-		}
-		indent := utf8.RuneCountInString(line)
-		if last := row[len(row)-1]; width-indent < room && utf8.RuneCountInString(last) > width-indent {
-			if head := strings.TrimRight(line, " "); head != "" {
-				fmt.Fprintln(out, head)
-			}
-			indent = 6
-			line = strings.Repeat(" ", indent)
-		}
-		for i, text := range fold(row[len(row)-1], width-indent) {
-			if i > 0 {
-				line = strings.Repeat(" ", indent)
-			}
-			fmt.Fprintln(out, line+text)
-		}
-	}
 }
 
 // FoldText folds the sentences of a text. Lines in which words are set apart by several

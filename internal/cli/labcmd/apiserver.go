@@ -13,7 +13,7 @@ type apiServerOptions struct {
 }
 
 func (o *apiServerOptions) addTo(f *pflag.FlagSet) {
-	f.StringVar(&o.kind, "apiserver", "built-in", "what serves the API: built-in, or real (kube-apiserver and etcd; implies --netns)")
+	f.StringVar(&o.kind, "apiserver", "built-in", "API server of the simulation: built-in (a fake), or real (kube-apiserver and etcd; implies --netns)")
 	f.StringVar(&o.program, "kube-apiserver", "", "`path` of kube-apiserver (default: $KUBE_APISERVER, then PATH)")
 	f.StringVar(&o.etcd, "etcd", "", "`path` of etcd (default: $ETCD, then PATH)")
 }
@@ -23,7 +23,7 @@ func (o apiServerOptions) find() (lab.Kubernetes, error) {
 	switch o.kind {
 	case "built-in":
 		if o.program != "" || o.etcd != "" {
-			return lab.Kubernetes{}, console.Usagef("--kube-apiserver and --etcd are for --apiserver real")
+			return lab.Kubernetes{}, console.Usagef("--kube-apiserver and --etcd need --apiserver real")
 		}
 		return lab.Kubernetes{}, nil
 	case "real":

@@ -3,29 +3,34 @@ package labcmd
 import (
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
-	"text/tabwriter"
-	"time"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lab/fault"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
-// printEvidence prints the figures, then the rules and the verdict, which so stay on the
-// screen, and what to type next.
+// printEvidence prints the report of a rehearsal. The rules, the verdict and the next command come last, so that they stay on
+// the screen.
 func printEvidence(s console.Streams, r report.Rehearsal, of subject) {
 	if r.Refused != "" {
-		fmt.Fprint(s.Out, s.Fit(fmt.Sprintf("REFUSED  %s   %s\n", r.Cluster, r.Refused)))
+		fmt.Fprint(s.Out, s.Fit(fmt.Sprintf("REFUSED  %s: %s\n", r.Cluster, r.Refused)))
 		return
 	}
 	if r.Inconclusive != "" && len(r.Rules) == 0 { // nothing was measured
 		fmt.Fprint(s.Out, s.Fit(inconclusive(r)))
 		return
 	}
+	printSteps(s, r.Steps)
+	printWorkers(s, r.PerNode)
+	printBinaries(s, r.Programs)
 	var page strings.Builder
 	writeScale(&page, r.Scale)
-	writeWorkers(&page, r)
-	writeCourse(&page, r)
+	writeRules(&page, r)
+	writeContext(&page, r)
 	writeVerdict(&page, r)
 	fmt.Fprint(s.Out, s.Fit(page.String()))
 	next := of.onFail
@@ -37,113 +42,124 @@ func printEvidence(s console.Streams, r report.Rehearsal, of subject) {
 	}
 }
 
-// writeVerdict writes the verdict below what it rests on.
-func writeVerdict(w io.Writer, r report.Rehearsal) {
-	if f := r.Fault; f != nil && f.During == "" {
-		fmt.Fprintf(w, "\nFAULT    %s was not injected\n", f.Kind)
-	} else if f != nil {
-		fmt.Fprintf(w, "\nFAULT    %s, during %s\n", strings.TrimSuffix(f.What+": "+f.Target, ": "), f.During)
+// printTable prints a table after a blank line, unless it has no rows.
+func printTable(s console.Streams, header []string, rows [][]string) {
+	if len(rows) > 0 {
+		fmt.Fprintln(s.Out)
+		s.Table(header, rows)
 	}
+}
+
+func printSteps(s console.Streams, steps []report.Step) {
+	var rows [][]string
+	for i, step := range steps {
+		checks := 0
+		for _, a := range step.Actions {
+			checks += len(a.Gates)
+		}
+		rows = append(rows, []string{strconv.Itoa(i + 1), words.Duration(step.Took), words.Thousands(checks), step.Title})
+	}
+	printTable(s, []string{"STEP", "TIME", "CHECKS", "TITLE"}, rows)
+}
+
+// printWorkers prints what was measured on each worker and path.
+func printWorkers(s console.Streams, workers []report.Worker) {
+	var rows [][]string
+	for _, w := range workers {
+		name, gossip := w.Name, gossipLeft(w)
+		for _, f := range w.Paths {
+			gap := "none"
+			if f.Longest > 0 {
+				gap = words.Duration(f.Longest)
+			}
+			rows = append(rows, []string{name, string(f.Path), words.Thousands(f.Sent), words.Thousands(f.Failed), gap, gossip})
+			name, gossip = "", ""
+		}
+	}
+	printTable(s, []string{"WORKER", "PATH TO API", "PROBES", "FAILED", "LONGEST GAP", "GOSSIP"}, rows)
+}
+
+// gossipLeft describes a worker's gossip at the end; -o json lists the processes and ports.
+func gossipLeft(w report.Worker) string {
+	switch {
+	case w.GossipAfter.Any():
+		return "running"
+	case w.GossipBefore.Any():
+		return "removed"
+	}
+	return "not used"
+}
+
+// printBinaries prints which of Muster's binaries the plan runs on nodes; -o json lists their modules.
+func printBinaries(s console.Streams, binaries []report.Program) {
+	var rows [][]string
+	for _, b := range binaries {
+		size := fmt.Sprintf("%.1f MiB", float64(b.Bytes)/(1<<20))
+		rows = append(rows, []string{b.Program, size, strconv.Itoa(len(b.Modules)), strconv.Itoa(len(b.Overlays)), strconv.Itoa(len(b.Clouds)), b.Role})
+	}
+	printTable(s, []string{"BINARY", "SIZE", "GO MODULES", "GOSSIP LIBRARIES", "CLOUD SDKS", "RUNS ON"}, rows)
+}
+
+func writeRules(w io.Writer, r report.Rehearsal) {
 	fmt.Fprintln(w, "\nRULES")
 	for _, rule := range r.Rules {
-		mark := "held"
+		result := "met"
 		if rule.Unknown {
-			mark = "unknown"
+			result = "unknown"
 		} else if !rule.Held {
-			mark = "BROKEN"
+			result = "FAILED"
 		}
-		fmt.Fprintf(w, "  %-7s %s (%s)\n", mark, rule.Name, rule.Detail)
+		fmt.Fprintf(w, "  %-7s  %s (%s)\n", result, rule.Name, rule.Detail)
 	}
+}
+
+// writeContext writes what a reader has to know to interpret the verdict.
+func writeContext(w io.Writer, r report.Rehearsal) {
 	if len(r.Assumed) > 0 {
-		fmt.Fprintf(w, "\ntaken for granted: %s\n", strings.Join(r.Assumed, "; "))
+		fmt.Fprintf(w, "\nASSUMPTIONS\n  %s\n", strings.Join(r.Assumed, "\n  "))
 	}
+	fmt.Fprintln(w, "\nThis was a simulation on this machine, without kOps or your workloads.")
+	if len(r.Programs) == 0 {
+		fmt.Fprintln(w, "The migration installs no Muster daemon on your nodes.")
+	}
+	if f := r.Fault; f != nil && f.During == "" {
+		fmt.Fprintf(w, "The fault %s was not injected.\n", f.Kind)
+	} else if f != nil {
+		fmt.Fprintf(w, "Injected fault: %s, during %s.\n", fault.Describe(f.What, f.Target), f.During)
+	}
+	if n := len(r.Discarded); n > 0 && r.Inconclusive == "" {
+		fmt.Fprintf(w, "This is the result of attempt %d. Before that, this machine was overloaded.\n", n+1)
+	}
+	if r.Dir != "" {
+		fmt.Fprintf(w, "Logs, configurations and probe samples: %s\n", r.Dir)
+	}
+}
+
+func writeVerdict(w io.Writer, r report.Rehearsal) {
 	if r.Inconclusive != "" {
 		fmt.Fprint(w, inconclusive(r))
 		return
 	}
-	if n := len(r.Discarded); n > 0 {
-		fmt.Fprintf(w, "\nThis is the result of attempt %d. Before that, this machine stalled.\n", n+1)
+	fmt.Fprintf(w, "\n%s  %s, simulated in %s.\n", strings.ToUpper(string(r.Verdict)), migration(r), words.Duration(r.Took))
+	fmt.Fprintf(w, "%d of %s lost the API. %s, %s failed.\n",
+		r.Lost, words.Count(r.Workers, "worker"), words.Count(r.Probes.Sent, "probe"), words.Thousands(r.Probes.Failed))
+	if r.Verdict != report.Pass || r.Probes.Failed == 0 {
+		return
 	}
-	fmt.Fprintf(w, "\n%s  %s   %s -> %s   %d probes, %d failed   %d of %d workers lost their last path   %.0f s\n",
-		strings.ToUpper(string(r.Verdict)), r.Cluster, r.From, r.To, r.Probes.Sent, r.Probes.Failed, r.Lost, r.Workers, r.Took.Seconds())
+	cause := "a node restarts or is replaced"
+	if r.Fault != nil {
+		cause = "the injected fault interrupts a connection"
+	}
+	fmt.Fprintf(w, "A probe can fail when %s. Each time, an immediate retry or another path reached the API.\n", cause)
 }
 
-// inconclusive returns the verdict of a rehearsal that could not be judged.
+// inconclusive returns the verdict of a rehearsal that could not be evaluated.
 func inconclusive(r report.Rehearsal) string {
-	return fmt.Sprintf("\nINCONCLUSIVE  %s   %s -> %s   %s\nIn the last attempt: %s.\nThis is neither a pass nor a failure of the cluster.\n",
-		r.Cluster, r.From, r.To, console.Count(len(r.Discarded)+1, "attempt", "attempts"), r.Inconclusive)
+	return fmt.Sprintf("\nINCONCLUSIVE  %s, %s.\nIn the last attempt, %s.\nThis is neither a pass nor a failure of the cluster.\n",
+		migration(r), words.Count(len(r.Discarded)+1, "attempt"), r.Inconclusive)
 }
 
-// writeCourse writes which of Muster's binaries the plan runs on nodes, and the steps.
-func writeCourse(w io.Writer, r report.Rehearsal) {
-	if len(r.Programs) == 0 {
-		fmt.Fprintln(w, "\nThis was a simulation on this machine. The migration installs no Muster daemon on your nodes.")
-	} else {
-		fmt.Fprintln(w, "\nPROGRAMS")
-	}
-	for _, prog := range r.Programs {
-		fmt.Fprintf(w, "  %-13s %5.1f MiB  %d modules, %s, %s  (%s)\n", prog.Program, float64(prog.Bytes)/(1<<20),
-			len(prog.Modules), countAndName(prog.Overlays, "of an overlay"), countAndName(prog.Clouds, "of cloud SDKs"), prog.Role)
-	}
-	fmt.Fprintln(w, "\nSTEPS")
-	for i, s := range r.Steps {
-		gates := 0
-		for _, a := range s.Actions {
-			gates += len(a.Gates)
-		}
-		fmt.Fprintf(w, "  %2d  %5.1f s  %8s  %s\n", i+1, s.Took.Seconds(), console.Count(gates, "gate", "gates"), s.Title)
-	}
-	if r.Dir != "" {
-		fmt.Fprintf(w, "\nlogs, configurations and every sample: %s\n", r.Dir)
-	}
-}
-
-// writeWorkers writes what was measured on each worker and path.
-func writeWorkers(out io.Writer, r report.Rehearsal) {
-	fmt.Fprintln(out, "\nWORKERS")
-	var table strings.Builder
-	tab := tabwriter.NewWriter(&table, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(tab, "  worker\tpath\tsent\tfailed\tlongest gap\tgossip")
-	for _, w := range r.PerNode {
-		name, gossip := w.Name, gossipLeft(w)
-		for _, f := range w.Paths {
-			fmt.Fprintf(tab, "  %s\t%s\t%d\t%d\t%s\t%s\n", name, f.Path, f.Sent, f.Failed, gap(f.Longest), gossip)
-			name, gossip = "", ""
-		}
-	}
-	tab.Flush()
-	// Trailing blanks would wrap onto a line of their own on a narrow terminal.
-	for line := range strings.Lines(table.String()) {
-		fmt.Fprintln(out, strings.TrimRight(line, " \n"))
-	}
-}
-
-func gap(d time.Duration) string {
-	if d == 0 {
-		return "none"
-	}
-	return milliseconds(d)
-}
-
-// gossipLeft says what still gossips on a worker; -o json has processes and ports.
-func gossipLeft(w report.Worker) string {
-	switch g := w.GossipAfter; {
-	case g.Any():
-		return console.Count(len(g.Processes), "process", "processes") + ", " + console.Count(len(g.Ports), "port", "ports")
-	case w.GossipBefore.Any():
-		return "gone"
-	}
-	return "none"
-}
-
-// countAndName counts modules, and names one that is alone; -o json names all.
-func countAndName(list []string, what string) string {
-	switch len(list) {
-	case 0:
-		return "none " + what
-	case 1:
-		return fmt.Sprintf("1 %s (%s)", what, list[0])
-	default:
-		return fmt.Sprintf("%d %s", len(list), what)
-	}
+// migration names what was rehearsed: "atlas.k8s.local: gossip -> None".
+func migration(r report.Rehearsal) string {
+	return fmt.Sprintf("%s: %s -> %s", r.Cluster, cluster.Topology(r.From).Display(), cluster.Topology(r.To).Display())
 }

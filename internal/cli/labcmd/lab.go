@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/lab/fault"
 	"github.com/muster-dev/muster/internal/lab/netns"
 	"github.com/muster-dev/muster/internal/migrate/labctl"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // NewLab returns muster lab.
@@ -27,7 +27,7 @@ func NewLab(s console.Streams) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "lab",
-		Short: "A local cluster of real processes: up, status, fault, down",
+		Short: "Run a simulated cluster on this machine, and migrate it by hand",
 	}
 	cmd.PersistentFlags().StringVar(&dir, "dir", labctl.DefaultDir(), "the lab's `directory`")
 	cmd.AddCommand(newLabUp(s, &dir), newLabStatus(s, &dir), newLabFault(s, &dir), newLabDown(s, &dir))
@@ -47,8 +47,8 @@ func newLabUp(s console.Streams, dir *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "up -f MANIFEST",
 		Short: "Start a lab and leave it running",
-		Long: `Up starts minSize nodes for each instance group, as processes on this machine, and
-leaves them running. Unlike a rehearsal, a lab is not scaled down. It has at most 250
+		Long: `Start a lab, which is a simulated cluster that keeps running on this machine. Each
+instance group gets minSize nodes. Unlike a rehearsal, a lab is not scaled down. It has at most 250
 workers.`,
 		Example: "  muster lab up -f examples/atlas.k8s.local.yaml\n  muster lab status\n  muster lab down",
 		Args:    console.NoArgs,
@@ -56,8 +56,8 @@ workers.`,
 	}
 	f := cmd.Flags()
 	console.AddFile(cmd, &o.file, "kOps `manifest`")
-	f.StringVar(&o.topology, "topology", "", "gossip or none (default: what the manifest says)")
-	f.StringVar(&o.overlay, "overlay", "", overlayUsage)
+	f.StringVar(&o.topology, "topology", "", "DNS `mode` to start in: gossip or none (default: the manifest's)")
+	f.StringVar(&o.overlay, "overlay", "", overlayUsage+" (default: the spec's gossipConfig, else native)")
 	console.Choices(cmd, "topology", string(cluster.Gossip), string(cluster.None))
 	console.Choices(cmd, "overlay", overlays...)
 	f.BoolVar(&o.netns, "netns", false, "give each node a network namespace and its own /etc/hosts (Linux, root)")
@@ -75,7 +75,7 @@ func (o labUpOptions) check() error {
 	case "":
 		return console.Usagef("no manifest; give one with -f (try examples/atlas.k8s.local.yaml)")
 	case console.Stdin:
-		return console.Usagef("-f -: the lab reads its manifest once more in the background; write it to a file")
+		return console.Usagef("-f -: a lab cannot read its manifest from standard input; write it to a file")
 	}
 	if o.topology != "" && o.topology != string(cluster.Gossip) && o.topology != string(cluster.None) {
 		return console.Usagef("--topology %q; want gossip or none", o.topology)
@@ -100,7 +100,7 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 		return err
 	}
 	if o.overlay != "" && startOf(m.Spec, o.topology) == cluster.None {
-		return console.Usagef("--overlay %s: a lab that starts in none does not gossip; add --topology gossip", o.overlay)
+		return console.Usagef("--overlay %s: a lab that starts in the DNS mode None does not use gossip; add --topology gossip", o.overlay)
 	}
 	kubernetes, err := o.api.find()
 	if err != nil {
@@ -113,7 +113,7 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 		}
 	}
 	if _, err := (labctl.Client{Dir: dir}).Outline(ctx); err == nil || errors.Is(err, labctl.ErrSlowLab) {
-		return console.Usagef("a lab is running in %s already; %s ends it", dir, labCommand(dir, "down"))
+		return console.Usagef("a lab is already running in %s; stop it with: %s", dir, labCommand(dir, "down"))
 	}
 	if ctx.Err() != nil {
 		return ctx.Err() // a lab may be running, and its directory must not be cleared
@@ -181,11 +181,11 @@ func newLabDir(dir string) (string, error) {
 	remains := []string{filepath.Base(labctl.SocketPath(base)), "lab", labLog, filepath.Base(labctl.StoreDir(base))}
 	for _, e := range entries {
 		if !slices.Contains(remains, e.Name()) {
-			return "", console.Usagef("--dir %s is not empty, and %s in it is nothing of a lab's; name a directory that is", base, e.Name())
+			return "", console.Usagef("--dir %s contains %s, which does not belong to a lab; use an empty or new directory", base, e.Name())
 		}
 	}
 	if name := labctl.StoredCluster(base); name != "" {
-		return "", console.Refusef("--dir %[1]s holds the journal of a migration of %[2]s on an earlier lab, which a new one would delete; take another --dir, or keep its report (muster report cluster --dir %[1]s -o FILE.html) and remove the directory: rm -r %[1]s", dir, name)
+		return "", console.Refusef("--dir %[1]s contains the journal of a migration of %[2]s in an earlier lab, which a new lab would delete; use another --dir, or save its report (muster report cluster --dir %[1]s -o FILE.html) and remove the directory: rm -r %[1]s", dir, name)
 	}
 	for _, e := range entries {
 		if err := os.RemoveAll(filepath.Join(base, e.Name())); err != nil {
@@ -202,7 +202,7 @@ const maxPath = 50
 // checkPath refuses directories whose path is too long for a lab.
 func checkPath(dir string) error {
 	if len(dir) > maxPath {
-		return console.Usagef("--dir %s: %d characters; a lab keeps Unix sockets in it, which need a path of at most %d", dir, len(dir), maxPath)
+		return console.Usagef("--dir %s has %d characters; use at most %d, because the paths of Unix sockets are limited", dir, len(dir), maxPath)
 	}
 	return nil
 }
@@ -229,64 +229,23 @@ func awaitLab(ctx context.Context, dir string, supervisor *exec.Cmd) error {
 		}
 		select {
 		case err := <-gone:
-			return fmt.Errorf("the lab did not come up: %w", err)
+			return fmt.Errorf("the lab did not start: %w", err)
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("no lab after %v", upTimeout), supervisor.Process.Kill())
+			return errors.Join(fmt.Errorf("the lab did not start within %s", words.Duration(upTimeout)), supervisor.Process.Kill())
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
-}
-
-func newLabStatus(s console.Streams, dir *string) *cobra.Command {
-	var output string
-	cmd := &cobra.Command{
-		Use:   "status",
-		Short: "Show what runs on each node of the lab, and which paths work",
-		Args:  console.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return labStatus(cmd.Context(), s, *dir, output) },
-	}
-	cmd.Flags().StringVarP(&output, "output", "o", "", "json")
-	return cmd
-}
-
-func labStatus(ctx context.Context, s console.Streams, dir, output string) error {
-	if output != "" && output != "json" {
-		return console.Usagef("-o %q; want json", output)
-	}
-	st, err := labctl.Client{Dir: dir}.Status(ctx)
-	if err != nil {
-		return err
-	}
-	if output == "json" {
-		return console.WriteJSON(s.Out, st)
-	}
-	fmt.Fprintf(s.Out, "%s   lab in %s   up %s\n\n", st.Cluster, st.Dir, time.Since(st.Since).Round(time.Second))
-	tab := tabwriter.NewWriter(s.Out, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(tab, "node\trole\taddress\tpaths that work\tprograms (pid)")
-	for _, n := range st.Nodes {
-		var programs []string
-		for p, process := range n.Programs {
-			programs = append(programs, fmt.Sprintf("%s (%d)", p, process.PID))
-		}
-		slices.Sort(programs)
-		var working []string
-		for _, p := range n.Working {
-			working = append(working, string(p))
-		}
-		fmt.Fprintf(tab, "%s\t%s\t%s\t%s\t%s\n", n.Name, n.Role, n.Addr, strings.Join(working, ", "), strings.Join(programs, ", "))
-	}
-	return tab.Flush()
 }
 
 func newLabFault(s console.Streams, dir *string) *cobra.Command {
 	var node string
 	cmd := &cobra.Command{
 		Use:   "fault KIND",
-		Short: "Disturb the lab",
-		Long:  "Fault does to the lab what the world may do to a cluster, and mends it after a while.\n" + faultHelp("KIND is one of:"),
+		Short: "Inject a failure into the lab",
+		Long:  "Inject a failure into the running lab. The lab recovers from it by itself.\n" + faultHelp("KIND is one of:"),
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return console.CommandLinef(cmd, "want one kind of fault")
+				return console.CommandLinef(cmd, "want exactly one fault")
 			}
 			_, err := fault.Find(args[0])
 			return err
@@ -297,24 +256,24 @@ func newLabFault(s console.Streams, dir *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(s.Out, "%s\nnext: %s\n", what, labCommand(*dir, "status"))
+			_, err = fmt.Fprintf(s.Out, "Injecting a fault: %s.\n%s", what, console.Next(labCommand(*dir, "status")))
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&node, "node", "", "`node` to hit (default: the first that fits)")
+	cmd.Flags().StringVar(&node, "node", "", "`node` to inject the failure into (default: the first suitable one)")
 	return cmd
 }
 
 func newLabDown(s console.Streams, dir *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "down",
-		Short: "Stop the lab; nothing of it keeps running",
+		Short: "Stop the lab and all of its processes",
 		Args:  console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := (labctl.Client{Dir: *dir}).Down(cmd.Context()); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(s.Out, "the lab is down; its logs are in %s\n", *dir)
+			_, err := fmt.Fprintf(s.Out, "The lab is stopped. Its logs are in %s\n", *dir)
 			return err
 		},
 	}

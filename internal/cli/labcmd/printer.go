@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/rehearse"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // A printer shows a rehearsal while it runs: on a terminal a few lines that are
@@ -32,7 +33,6 @@ type printer struct {
 	title  string
 	acting string
 	pulse  rehearse.Pulse
-	last   rehearse.Pulse
 	spark  []int
 }
 
@@ -57,45 +57,68 @@ func (p *printer) draw() {
 		return
 	}
 	now := p.pulse
-	ways := fmt.Sprintf("name %d/%d", now.Working[probe.ByName], now.Workers)
-	if n, ok := now.Working[probe.LoadBalancer]; ok {
-		ways += fmt.Sprintf("   load balancer %d/%d", n, now.Workers)
+	var paths []string
+	for _, path := range []probe.Path{probe.ByName, probe.LoadBalancer, probe.LocalBalancer} {
+		if n, probed := now.Working[path]; probed || path == probe.ByName {
+			paths = append(paths, fmt.Sprintf("%s %d/%d", path, n, now.Workers))
+		}
 	}
-	if n, ok := now.Working[probe.LocalBalancer]; ok { // kOps's own workers have none
-		ways += fmt.Sprintf("   local balancer %d/%d", n, now.Workers)
-	}
+	// Figures come before free text, which a narrow terminal shortens.
 	p.screen.Draw([]string{
-		fmt.Sprintf(" step    %d/%d  %s   %s", p.number, p.steps, p.title, time.Since(p.began).Round(time.Second)),
+		fmt.Sprintf(" step    %d/%d  %s  %s", p.number, p.steps, words.Duration(time.Since(p.began).Round(time.Second)), p.title),
 		" now     " + p.acting,
-		" paths   " + ways,
-		fmt.Sprintf(" probes  %d sent   %d failed   longest gap %s   %s", now.Sent, now.Failed, gap(now.Longest), live.Sparkline(p.spark)),
+		" paths   " + strings.Join(paths, "   "),
+		fmt.Sprintf(" probes  %s   %s", describeProbes(now), live.Sparkline(p.spark)),
 	})
 }
 
-// intro prints what a spec is and where the rehearsal leads, before anything starts.
+func describeProbes(p rehearse.Pulse) string {
+	text := fmt.Sprintf("%s sent, %s failed", words.Thousands(p.Sent), words.Thousands(p.Failed))
+	if p.Longest > 0 {
+		text += ", longest gap " + words.Duration(p.Longest)
+	}
+	return text
+}
+
+// intro prints what is about to be simulated.
 func (p *printer) intro(cfg rehearse.Config) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.api = cfg.API()
+	p.api = "fake API servers"
+	if cfg.Kubernetes.Real() {
+		p.api = cfg.API()
+	}
 	c, start := cfg.Cluster, cfg.Start()
-	why := fmt.Sprintf("dns.type %s", console.OrNotSet(string(c.DNSType)))
-	if cluster.IsGossipName(c.Name) {
-		why = "name ends in .k8s.local, " + why
-	}
-	balancer := "no load balancer"
-	if lb := c.API.LoadBalancer; lb != nil {
-		balancer = strings.TrimSpace("load balancer " + string(lb.Class))
-	}
-	p.line("%s   %s   (%s)   %s   %s", c.Name, start, why, c.Cloud, balancer)
-	from := ""
-	if start != cluster.None && cfg.Overlay != lab.Native {
-		from = fmt.Sprintf("from %s over %s ", start, cfg.Overlay)
-	}
-	p.line("  %s: %s, %s in %s; rehearsing %sto %s", cfg.File, console.Count(c.Size(cluster.RoleControlPlane), "control-plane node", "control-plane nodes"),
-		console.Count(c.Size(cluster.RoleNode), "worker", "workers"), console.Count(len(c.GroupsOf(cluster.RoleNode)), "group", "groups"), from, cfg.Plan.Problem.To)
+	p.line("Simulating the migration of %s on this machine: %s -> %s.", c.Name, start.Display(), cfg.Plan.Problem.To.Display())
+	p.line("No real cluster is changed.")
+	p.line("")
+	p.line("  Source      %s", cfg.File)
+	p.line("  Cloud       %s, %s", c.Cloud, describeLoadBalancer(c.API.LoadBalancer))
+	p.line("  Nodes       %s, %s in %s", words.Count(c.Size(cluster.RoleControlPlane), "control-plane node"),
+		words.Count(c.Size(cluster.RoleNode), "worker"), words.Count(len(c.GroupsOf(cluster.RoleNode)), "instance group"))
 	if _, scale := cfg.ScaleDown(); scale != nil {
-		p.line("  scaled down to %s", describeScale(scale))
+		p.line("              scaled down to %s", describeScale(scale))
 	}
+	if start != cluster.None {
+		p.line("  Gossip      %s", describeProtocol(cfg.Overlay))
+	}
+}
+
+func describeLoadBalancer(lb *cluster.LoadBalancer) string {
+	switch {
+	case lb == nil:
+		return "no load balancer"
+	case lb.Class == "":
+		return "with a load balancer"
+	}
+	return fmt.Sprintf("with a %s Load Balancer", lb.Class)
+}
+
+func describeProtocol(o lab.Overlay) string {
+	if o == lab.Both {
+		return fmt.Sprintf("%s and %s protocols", lab.Weave, lab.KopsMemberlist)
+	}
+	return string(o) + " protocol"
 }
 
 // Started implements rehearse.Progress.
@@ -103,7 +126,8 @@ func (p *printer) Started(layout lab.Layout, steps, processes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.steps = steps
-	p.line("  simulation: %d nodes, %d processes on %s, API server: %s (%.1f s)", len(layout.Nodes), processes, layout.Network, p.api, time.Since(p.began).Seconds())
+	p.line("  Simulation  %s, %d processes on %s, %s", words.Count(len(layout.Nodes), "node"), processes, layout.Network, p.api)
+	p.line("")
 }
 
 // Step implements rehearse.Progress.
@@ -118,9 +142,9 @@ func (p *printer) Step(number int, title string) {
 func (p *printer) Acting(node, what string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.acting = strings.TrimSpace(node + " " + what)
+	p.acting = strings.TrimPrefix(node+": "+what, ": ")
 	if p.verbose {
-		p.line("           %s", p.acting)
+		p.line("            %s", p.acting)
 	}
 }
 
@@ -129,7 +153,7 @@ func (p *printer) Gate(node string, g report.Gate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.verbose || g.Verdict != report.Pass {
-		p.line("           gate %-8s %s: %s (%.1f s)", g.Verdict, g.Name, g.Reason, g.Took.Seconds())
+		p.line("            check %-7s  %s: %s (%s)", g.Verdict, g.Name, g.Reason, words.Duration(g.Took))
 	}
 }
 
@@ -137,7 +161,7 @@ func (p *printer) Gate(node string, g report.Gate) {
 func (p *printer) Note(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.line("           %s", text)
+	p.line("            %s", text)
 }
 
 // Repeating implements rehearse.Progress.
@@ -145,7 +169,7 @@ func (p *printer) Repeating(attempt int, why string) {
 	p.finish()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.began, p.pulse, p.last, p.spark = time.Now(), rehearse.Pulse{}, rehearse.Pulse{}, nil
+	p.began, p.pulse, p.spark = time.Now(), rehearse.Pulse{}, nil
 	p.line("attempt %d was inconclusive: %s", attempt-1, why)
 	p.line("repeating the rehearsal, attempt %d of %d", attempt, rehearse.MaxAttempts)
 }
@@ -162,8 +186,7 @@ func (p *printer) Watch(now rehearse.Pulse) {
 	p.pulse = now
 	if len(p.spark) >= plainEvery {
 		if !p.terminal {
-			p.line("           %d probes a second, %d failed so far, longest gap %s", (now.Sent-p.last.Sent)*2/plainEvery, now.Failed, milliseconds(now.Longest))
-			p.last = now
+			p.line("            probes so far: %s", describeProbes(now))
 			p.spark = p.spark[:0]
 		} else {
 			p.spark = p.spark[1:]
@@ -171,8 +194,6 @@ func (p *printer) Watch(now rehearse.Pulse) {
 	}
 	p.draw()
 }
-
-func milliseconds(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
 
 // finish ends the live line.
 func (p *printer) finish() {

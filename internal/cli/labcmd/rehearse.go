@@ -22,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/rehearse"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 type rehearseOptions struct {
@@ -45,26 +46,23 @@ type rehearseOptions struct {
 func NewRehearse(s console.Streams) *cobra.Command {
 	var o rehearseOptions
 	cmd := &cobra.Command{
-		Use:   "rehearse -f MANIFEST [MANIFEST...] [--to hybrid|none] | rehearse cluster NAME",
+		Use:   "rehearse -f MANIFEST [MANIFEST...] [--to hybrid|none]",
 		Short: "Simulate a cluster's migration off gossip on this machine",
-		Long: `Rehearse reads a kOps manifest, simulates the cluster with processes on this machine,
-and carries out the plan that "muster plan -f" finds with the same flags, step by
-step, while every worker calls the API all the time. It touches no cluster and needs
-no credentials. Workers boot as kOps's do; with --via lab or --endpoints list they
-run muster-agent.
+		Long: `Simulate a cluster's migration with processes on this machine. A rehearsal reads
+a kOps manifest, creates the same plan as "muster plan -f", and runs each step
+while a probe on every simulated worker calls the API. It changes no cluster,
+needs no credentials, and runs neither kOps nor your workloads.
 
-A cluster of more than 12 workers is scaled down to two or three workers a group, and
-instance groups that migrate alike are sampled. The report says what was left out.
+With --plan, it rehearses a saved plan. To start from the current state of a real
+cluster instead of a manifest, use "muster rehearse cluster NAME".
 
-With --plan it rehearses the steps of a plan that muster plan wrote. Steps that
-concern the cloud alone change nothing in the lab: every node is looked at instead.
-"muster rehearse cluster NAME" reads the spec from the state store, looks at the
-cluster itself, and rehearses the plan for what it sees.
+A cluster of more than 12 workers is scaled down to two or three workers per
+instance group, and similar instance groups are left out. The report lists them.
 
-It ends with a verdict and evidence, and exits 0 only if every rule held. If this
-machine stalls, the rehearsal is repeated. After three such attempts it ends as
-INCONCLUSIVE, with exit code 3.
-` + faultHelp("--fault KIND disturbs the cluster while the first worker is on its way:") + "\n" + console.ExitCodes,
+The verdict is PASS (exit code 0) if every rule is met, for example that no worker
+loses the API. If this machine is overloaded, the rehearsal is repeated. After
+three such attempts, the verdict is INCONCLUSIVE (exit code 3).
+` + faultHelp("--fault KIND injects a failure while the first worker is being migrated:") + "\n" + console.ExitCodes,
 		Example: `  muster rehearse -f cluster.yaml --to none
   muster rehearse -f cluster.yaml --plan plan.yaml
   muster rehearse -f cluster.yaml --via lab
@@ -92,22 +90,22 @@ INCONCLUSIVE, with exit code 3.
 // addTo gives a command the flags of both forms of muster rehearse.
 func (o *rehearseOptions) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.to, "to", "none", "topology to reach: hybrid or none")
-	f.StringVar(&o.plan, "plan", "", "rehearse the plan in `file`, and reach what it reaches")
-	f.StringVar(&o.overlay, "overlay", "", "what nodes gossip over: native, weave, kops-memberlist or both (default: what the cluster's do)")
-	f.StringVar(&o.fault, "fault", "", "`kind` of fault to inject half-way")
+	f.StringVar(&o.to, "to", "none", "DNS mode to migrate to: hybrid or none")
+	f.StringVar(&o.plan, "plan", "", "rehearse the plan in `file` instead of creating one; the plan sets the DNS mode")
+	f.StringVar(&o.overlay, "overlay", "", overlayUsage+" (default: the same as the cluster's nodes)")
+	f.StringVar(&o.fault, "fault", "", "`kind` of failure to inject, as listed above")
 	f.BoolVar(&o.netns, "netns", false, "give each node a network namespace and its own /etc/hosts (Linux, root)")
 	o.api.addTo(f)
 	console.Choices(cmd, "to", string(cluster.Hybrid), string(cluster.None))
 	o.means.AddTo(cmd)
 	console.Choices(cmd, "overlay", overlays...)
 	console.Choices(cmd, "fault", fault.Names()...)
-	f.StringVarP(&o.output, "output", "o", "", "json: end with one JSON object on standard output")
-	f.StringVar(&o.dir, "dir", "", "keep logs, configurations and samples in this `directory` (default: a temporary one, removed)")
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "every gate gets a line")
+	f.StringVarP(&o.output, "output", "o", "", "json prints the report as JSON on standard output")
+	f.StringVar(&o.dir, "dir", "", "keep the logs, configurations and probe samples in this `directory` (default: a temporary directory that is removed)")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "print every action and check")
 }
 
-const overlayUsage = "what nodes gossip over: native, weave, kops-memberlist or both (default: native, or what the spec's gossipConfig says)"
+const overlayUsage = "gossip `protocol` of the simulated nodes: weave, kops-memberlist, both, or Muster's native"
 
 // overlays are what --overlay takes.
 var overlays = []string{string(lab.Native), string(lab.Weave), string(lab.KopsMemberlist), string(lab.Both)}
@@ -211,7 +209,7 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 	case result.Inconclusive:
 		return console.Findings{Err: errors.New("the rehearsal was inconclusive because this machine is overloaded; run it again when the machine is less busy, or on one with more CPUs")}
 	case refused > 0:
-		return console.Refusef("%d of %d refused", refused, len(all))
+		return console.Refusef("%d of %s could not be rehearsed", refused, words.Count(len(all), "cluster"))
 	}
 	return nil
 }
@@ -227,7 +225,8 @@ func (o *rehearseOptions) readPlan(ctx context.Context, s console.Streams, name 
 		return file, err
 	}
 	if file.Refused != nil || file.Problem.To == cluster.Gossip {
-		return file, console.Usagef("--plan %s: it leads to %s by %d steps; want a plan to hybrid or none", o.plan, file.Problem.To, len(file.Steps))
+		return file, console.Usagef("--plan %s has %s and the target %s; a rehearsal needs a plan with steps to hybrid or None",
+			o.plan, words.Count(len(file.Steps), "step"), file.Problem.To.Display())
 	}
 	return file, nil
 }
@@ -236,8 +235,8 @@ func (o *rehearseOptions) readPlan(ctx context.Context, s console.Streams, name 
 func outdated(file, name string, changed []string) error {
 	return &plan.FileError{
 		Where: file,
-		What:  "the cluster is no longer what the plan was made from: " + strings.Join(changed, "; "),
-		Next:  "make a new one of " + name + " with muster plan",
+		What:  "the cluster has changed since the plan was created: " + strings.Join(changed, "; "),
+		Next:  "create a new plan for " + name + " with muster plan",
 	}
 }
 
@@ -251,7 +250,7 @@ func rehearseOne(ctx context.Context, o rehearseOptions, cfg rehearse.Config, pr
 		return none, console.Refusef("%s", why)
 	}
 	if len(cfg.Plan.Steps) == 0 && !cfg.Cluster.UsesNoneDNS() {
-		return none, console.Usagef("%s is %s already; there is nothing to rehearse", none.Cluster, none.To)
+		return none, console.Usagef("%s already uses the DNS mode %s; there is nothing to rehearse", none.Cluster, cfg.Plan.Problem.To.Display())
 	}
 	p.intro(cfg)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -283,7 +282,7 @@ func workDir(dir string) (base string, keep bool, err error) {
 		return "", true, err
 	}
 	if entries, err := os.ReadDir(base); err == nil && len(entries) > 0 {
-		return "", true, console.Usagef("--dir %s is not empty; name a directory that is, or is not there yet", base)
+		return "", true, console.Usagef("--dir %s is not empty; use an empty or new directory", base)
 	}
 	return base, true, os.MkdirAll(base, 0o755)
 }
@@ -294,7 +293,7 @@ func brokenRules(all []report.Rehearsal) string {
 	for _, r := range all {
 		for _, rule := range r.Rules {
 			if rule.Broken() {
-				names = append(names, r.Cluster+" "+rule.ShortName())
+				names = append(names, "rule "+rule.ShortName()+" of "+r.Cluster)
 			}
 		}
 	}

@@ -24,33 +24,27 @@ func newRehearseCluster(s console.Streams) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "cluster NAME",
-		Short: "Rehearse the plan for a cluster as its state store and its cloud show it",
-		Long: `cluster reads a cluster's spec from the state store, looks at its machines in the
-cloud, finds the plan that "muster plan cluster" finds, and carries it out in a
-simulation on this machine. With --plan it rehearses that plan, unless the cluster
-has changed since it was made. It changes neither store nor cloud.
+		Short: "Simulate the migration of a cluster, starting from its current state",
+		Long: `Simulate the migration of a real cluster with processes on this machine. The
+command reads the state store and the cloud, and changes neither. It rehearses the
+plan that "muster plan cluster" creates. With --plan, it rehearses a saved plan,
+unless the cluster has changed since the plan was created.
 
-The lab starts in the topology that was seen. Workers boot as kOps's do, from their
-group's template: they gossip, as protokube does, or get the load
-balancer's addresses once, or ask in vain for a name that nothing resolves. A new
-worker boots from the template of now. kOps's side effects happen here too: the
-workers' role is narrowed at once, and dns-controller goes a moment after the switch
-to None unless the plan keeps it. Such workers have nothing but the load balancer, so
---fault load-balancer-gone costs them the API. With --endpoints list workers run
-muster-agent.
+The simulation starts in the cluster's current state. Each simulated worker boots
+as its launch template specifies. Side effects of kOps updates are simulated too,
+such as the removal of dns-controller. Migrated workers reach the API only through
+the load balancer, so they lose it with --fault load-balancer-gone.
 
-What a lab does not have, such as network rules, targets and certificates, is judged
-as "muster audit cluster" judges it: where that finds a node that would not join, or
-cannot tell, the rehearsal fails. A dead address, a closed port or a wrong certificate
-is put in the way of one of the lab's workers, too.
+The simulation does not have your security groups, IAM roles, load balancer targets
+or certificates. To cover those, the command also audits the real cluster. The
+rehearsal fails if the audit finds that a node might not reach the API.
 
-Nodes gossip over the overlays that kOps's do, unless --overlay says otherwise. Each
-group has minSize nodes. A cluster of more than 12 workers is scaled down, and keeps a
-group of every kind that differs in how it launches or in what the audit finds.
-
-  muster rehearse cluster atlas.k8s.local --state s3://kops-state --to none
-  muster rehearse cluster atlas.k8s.local --state s3://kops-state --plan plan.yaml
-` + faultHelp("--fault KIND disturbs the cluster while the first worker is on its way:") + "\n" + console.ExitCodes,
+Each instance group gets minSize nodes. A cluster of more than 12 workers is scaled
+down. Instance groups that boot differently or have different audit results are
+all kept.
+` + faultHelp("--fault KIND injects a failure while the first worker is being migrated:") + "\n" + console.ExitCodes,
+		Example: `  muster rehearse cluster atlas.k8s.local --state s3://kops-state
+  muster rehearse cluster atlas.k8s.local --plan plan.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := flags.ParseName(cmd, args); err != nil {
 				return err

@@ -13,7 +13,7 @@ import (
 
 func rehearseManifests(ctx context.Context, s console.Streams, o rehearseOptions) error {
 	if len(o.files) == 0 {
-		return console.Usagef("no manifest; give one with -f (try examples/atlas.k8s.local.yaml), or muster rehearse cluster NAME")
+		return console.Usagef("no manifest; give one with -f (try examples/atlas.k8s.local.yaml), or run muster rehearse cluster NAME")
 	}
 	ask, err := o.ask()
 	if err != nil {
@@ -24,7 +24,7 @@ func rehearseManifests(ctx context.Context, s console.Streams, o rehearseOptions
 		return err
 	}
 	if o.plan != "" && len(manifests) != 1 {
-		return console.Usagef("--plan %s is for one cluster, and there are %d manifests", o.plan, len(manifests))
+		return console.Usagef("--plan %s is for one cluster, but the manifests describe %d", o.plan, len(manifests))
 	}
 	var subjects []subject
 	for _, m := range manifests {

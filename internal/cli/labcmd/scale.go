@@ -5,8 +5,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // maxNamed is how many of the instance groups that were left out are named; -o json names all.
@@ -14,8 +14,8 @@ const maxNamed = 5
 
 // describeScale says how much of a cluster is simulated.
 func describeScale(s *report.Scale) string {
-	return fmt.Sprintf("%d of %d workers, in %d of %s", s.Simulated(), s.Workers, len(s.Groups),
-		console.Count(len(s.Groups)+len(s.LeftOut), "instance group", "instance groups"))
+	return fmt.Sprintf("%d of %s, in %d of %s", s.Simulated(), words.Count(s.Workers, "worker"), len(s.Groups),
+		words.Count(len(s.Groups)+len(s.LeftOut), "instance group"))
 }
 
 // writeScale writes which instance groups were simulated and which were left out, if the cluster was scaled down.
@@ -25,7 +25,7 @@ func writeScale(w io.Writer, s *report.Scale) {
 	}
 	fmt.Fprintf(w, "\nSCALED DOWN to %s\n", describeScale(s))
 	for _, g := range s.Groups {
-		fmt.Fprintf(w, "  %s: %d of %s\n", g.Name, g.Simulated, console.Count(g.Workers, "worker", "workers"))
+		fmt.Fprintf(w, "  %s: %d of %s\n", g.Name, g.Simulated, words.Count(g.Workers, "worker"))
 	}
 	if len(s.LeftOut) == 0 {
 		return
@@ -34,5 +34,5 @@ func writeScale(w io.Writer, s *report.Scale) {
 	if more := len(s.LeftOut) - maxNamed; more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}
-	fmt.Fprintf(w, "  left out, since they migrate like these: %s\n", names)
+	fmt.Fprintf(w, "  not simulated, because they migrate like the ones above: %s\n", names)
 }

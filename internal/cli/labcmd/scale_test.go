@@ -15,8 +15,8 @@ func TestTheReportSaysWhatWasLeftOut(t *testing.T) {
 	for want, scale := range map[string]*report.Scale{
 		"": nil,
 		"\nSCALED DOWN to 4 of 901 workers, in 2 of 2 instance groups\n" + simulated: {Workers: 901, Groups: groups},
-		"\nSCALED DOWN to 4 of 1000 workers, in 2 of 9 instance groups\n" + simulated +
-			"  left out, since they migrate like these: c, d, e, f, g and 2 more\n": {Workers: 1000, Groups: groups, LeftOut: strings.Fields("c d e f g h i")},
+		"\nSCALED DOWN to 4 of 1,000 workers, in 2 of 9 instance groups\n" + simulated +
+			"  not simulated, because they migrate like the ones above: c, d, e, f, g and 2 more\n": {Workers: 1000, Groups: groups, LeftOut: strings.Fields("c d e f g h i")},
 	} {
 		var got strings.Builder
 		writeScale(&got, scale)

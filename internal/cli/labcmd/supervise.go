@@ -22,7 +22,7 @@ const SuperviseVerb = "lab-supervise"
 // plane, empty for the built-in one.
 func Supervise(args []string, log *slog.Logger) error {
 	if len(args) != 7 {
-		return fmt.Errorf("want DIR MANIFEST TOPOLOGY OVERLAY NETNS KUBE-APISERVER ETCD, got %d arguments", len(args))
+		return fmt.Errorf("want DIR MANIFEST DNS-MODE PROTOCOL NETNS KUBE-APISERVER ETCD, got %d arguments", len(args))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()

@@ -56,7 +56,7 @@ func (f *Flags) ParseName(cmd *cobra.Command, args []string) error {
 	case len(args) == 1 && cmd.Flags().Changed("name") && args[0] != f.Name:
 		return console.Usagef("two cluster names, %q and --name %q; give one", args[0], f.Name)
 	case len(args) == 1 && console.LooksLikeFile(args[0]):
-		return console.CommandLinef(cmd, "%q is a file and no cluster's name", args[0])
+		return console.CommandLinef(cmd, "%q is a file, not a cluster name", args[0])
 	case len(args) == 1:
 		f.Name = args[0]
 	}

@@ -50,7 +50,7 @@ func Look(ctx context.Context, s console.Streams, c *observe.Cluster, timeout ti
 		return nil
 	}
 	if console.IsTerminal(s.Err) {
-		fmt.Fprintf(s.Err, "muster: looking at %s on %s ...\n", c.Spec.Name, c.Spec.Cloud)
+		fmt.Fprintf(s.Err, "muster: reading %s from %s ...\n", c.Spec.Name, c.Spec.Cloud)
 	}
 	looking, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -87,7 +87,7 @@ func (p Proposal) refuseUnknown(now *cluster.Cluster) error {
 }
 
 func refusedGossip(name string) error {
-	return console.Refusef("%s would gossip, which kOps %s refuses; write spec.topology.dns.type: None, which takes any name, .k8s.local too", name, cluster.Deadline().Refused)
+	return console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", name, cluster.Deadline().Refused)
 }
 
 // show writes what would change as a diff.
@@ -122,7 +122,7 @@ func (p Proposal) Apply(ctx context.Context, s console.Streams, yes bool) (settl
 	defer cancel()
 	if err := store.WriteAll(ctx, p.Store, p.Writes); err != nil {
 		if errors.Is(err, store.ErrConflict) {
-			return false, fmt.Errorf("%w: nothing of yours is written; run the command again on what is there now", err)
+			return false, fmt.Errorf("%w: your change was not written; run the command again", err)
 		}
 		return false, err
 	}
@@ -141,7 +141,7 @@ func (p Proposal) warnIfLocked(ctx context.Context, w io.Writer) {
 	case err != nil:
 		fmt.Fprintf(w, console.WarningPrefix+"cannot tell whether a migration of %s is running: %v\n", p.Now.Name, err)
 	case l.Held(time.Now()):
-		fmt.Fprintf(w, console.WarningPrefix+"a migration of %s is running, locked by %s; it stops at a change of the spec that it did not ask for\n", p.Now.Name, console.Cell(l.String()))
+		fmt.Fprintf(w, console.WarningPrefix+"a migration of %s is running, locked by %s; it will stop if the spec changes unexpectedly\n", p.Now.Name, console.Cell(l.String()))
 	}
 }
 

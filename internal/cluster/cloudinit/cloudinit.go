@@ -81,7 +81,7 @@ func NamesDistribution(image string) bool {
 // FromImage judges an instance group's spec.image. Only images on AWS are recognized: on other clouds the provider's
 // vendor-data may set manage_etc_hosts for any image.
 func FromImage(image string, onAWS bool) Evidence {
-	name, source := strings.ToLower(image), "image "+cmp.Or(image, "of kOps's choice")
+	name, source := strings.ToLower(image), "image "+cmp.Or(image, "chosen by kOps")
 	switch {
 	case IsFlatcar(image):
 		return Evidence{Kept, source, false}

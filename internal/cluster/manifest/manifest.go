@@ -121,12 +121,12 @@ func (c Config) validate() error {
 		add("cloud %q is not one that kOps knows", c.Cloud)
 	}
 	if c.KubernetesVersion == "" {
-		add("no version of kubernetes; give one, such as 1.34.2")
+		add("no Kubernetes version; give one, such as 1.34.2")
 	} else if !kubernetesVersion.MatchString(c.KubernetesVersion) {
-		add("version of kubernetes %q; want one such as 1.34.2", c.KubernetesVersion)
+		add("Kubernetes version %q; want one such as 1.34.2", c.KubernetesVersion)
 	}
 	if c.ControlPlaneCount < 1 || c.ControlPlaneCount > 7 || c.ControlPlaneCount%2 == 0 {
-		add("%d control-plane nodes; etcd wants 1, 3, 5 or 7", c.ControlPlaneCount)
+		add("%d control-plane nodes; etcd needs 1, 3, 5 or 7", c.ControlPlaneCount)
 	}
 	if c.NodeCount < 1 || c.NodeCount > 5000 {
 		add("%d nodes; want 1 to 5000", c.NodeCount)
@@ -139,10 +139,10 @@ func (c Config) validate() error {
 	}
 	errs = append(errs, c.validateZones()...)
 	if n := c.Network; c.hasUtility() && n.IsValid() && n.Bits() > 22 {
-		add("network %s; an internal load balancer wants one of /22 or larger, since each zone has two subnets", n)
+		add("network %s; an internal load balancer needs a /22 or larger, since each zone has two subnets", n)
 	}
 	if n := c.Network; n.IsValid() && (!n.Addr().Is4() || n != n.Masked() || n.Bits() > 24 || n.Bits() < 8) {
-		add("network %s; want one of IPv4 from /8 to /24, such as 172.20.0.0/16", n)
+		add("network %s; want an IPv4 CIDR from /8 to /24, such as 172.20.0.0/16", n)
 	}
 	return errors.Join(errs...)
 }
@@ -169,9 +169,9 @@ func (c Config) validateZones() (errs []error) {
 		case c.Cloud == cluster.Azure && strings.Count(z, "-") != 1:
 			errs = append(errs, fmt.Errorf("zone %q; on azure a zone is a location and a number, such as eastus-1", z))
 		case seen[z]:
-			errs = append(errs, fmt.Errorf("zone %q twice", z))
+			errs = append(errs, fmt.Errorf("zone %q is listed twice", z))
 		case c.region(z) != c.region(c.Zones[0]):
-			errs = append(errs, fmt.Errorf("zones %q and %q are in two regions; a cluster has one", c.Zones[0], z))
+			errs = append(errs, fmt.Errorf("zones %q and %q are in different regions; use zones of one region", c.Zones[0], z))
 		}
 		seen[z] = true
 	}

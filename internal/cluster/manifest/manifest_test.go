@@ -144,13 +144,13 @@ func TestEachControlPlaneNodeIsAMemberOfEtcd(t *testing.T) {
 
 func TestEveryFaultIsReported(t *testing.T) {
 	_, err := manifest.New(manifest.Config{Name: "a", Cloud: "vax", ControlPlaneCount: 2, NodeCount: -1, LoadBalancer: "x", Network: netip.MustParsePrefix("fd00::/16")})
-	for _, want := range []string{`cloud "vax"`, "no version of kubernetes", "2 control-plane nodes", "-1 nodes", `load balancer type "x"`, "0 zones", "network fd00::/16"} {
+	for _, want := range []string{`cloud "vax"`, "no Kubernetes version", "2 control-plane nodes", "-1 nodes", `load balancer type "x"`, "0 zones", "network fd00::/16"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in %v", want, err)
 		}
 	}
 	_, err = manifest.New(manifest.Config{Name: "a", Cloud: cluster.AWS, KubernetesVersion: "1.34", Zones: []string{"us-east-1a", "us-east-1a", "eu-west-1a", "A"}})
-	for _, want := range []string{`version of kubernetes "1.34"`, "twice", "two regions", `zone "A"`} {
+	for _, want := range []string{`Kubernetes version "1.34"`, "twice", "different regions", `zone "A"`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in %v", want, err)
 		}

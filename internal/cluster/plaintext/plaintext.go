@@ -50,7 +50,7 @@ func Decode(data []byte) ([]byte, error) {
 
 func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
 	if len(data)%2 != 0 {
-		return nil, fmt.Errorf("breaks off in the middle of a UTF-16 character; copy it again, or save it as UTF-8")
+		return nil, fmt.Errorf("is truncated in the middle of a UTF-16 character; copy it again, or save it as UTF-8")
 	}
 	units := make([]uint16, len(data)/2)
 	for i := range units {

@@ -40,7 +40,7 @@ func TestTextIsTheSameInEachEncoding(t *testing.T) {
 func TestWhatIsNoTextIsAnErrorThatSaysWhere(t *testing.T) {
 	for data, want := range map[string]string{
 		"a: b\nname: Gr\xfc\xdfe\n":     "line 2 has characters that are not in UTF-8; save the file as UTF-8",
-		utf16Of(Mark+"ab", false) + "c": "breaks off in the middle of a UTF-16 character; copy it again, or save it as UTF-8",
+		utf16Of(Mark+"ab", false) + "c": "is truncated in the middle of a UTF-16 character; copy it again, or save it as UTF-8",
 		"\xff\xfe\x00\x00a\x00\x00\x00": "is in UTF-32; save it as UTF-8",
 	} {
 		if got, err := Decode([]byte(data)); err == nil || err.Error() != want {

@@ -70,7 +70,7 @@ func Objects(data []byte) ([]Document, error) {
 			continue
 		}
 		if err := recovered(func() error { return dec.Decode(&second) }); !errors.Is(err, io.EOF) {
-			return nil, &Error{Line: d.Line, Msg: "more follows the document that begins here; put --- on a line of its own between documents"}
+			return nil, &Error{Line: d.Line, Msg: "unexpected content after the document that begins here; put --- on a line of its own between documents"}
 		}
 		root := doc.Content[0]
 		items := itemsOf(root)

@@ -53,7 +53,7 @@ func ParseChange(s string) (Change, error) {
 		return Change{}, err
 	}
 	if strings.ContainsAny(text, "\r\n") {
-		return Change{}, fmt.Errorf("%s: a value has one line", p)
+		return Change{}, fmt.Errorf("%s: the value must be on one line", p)
 	}
 	var value any
 	if err := Decode([]byte(text), &value); err != nil {
@@ -133,7 +133,7 @@ func edit(data []byte, c Change) ([]byte, error) {
 	edited := bytes.Join([][]byte{data[:cut.from], []byte(cut.text), data[cut.to:]}, nil)
 	after, _, err := parse(edited)
 	if err != nil || !equal(after, want) {
-		return nil, &Error{Path: c.path.String(), Line: source.lineOf(cut.from), Msg: "muster cannot change this place without touching others; change it in an editor"}
+		return nil, &Error{Path: c.path.String(), Line: source.lineOf(cut.from), Msg: "muster cannot change this field without changing others; change it in an editor"}
 	}
 	return edited, nil
 }

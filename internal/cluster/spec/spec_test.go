@@ -175,23 +175,23 @@ func TestWhatCannotBeEditedIsRefusedWithAReason(t *testing.T) {
 		name, text, change, want string
 	}{
 		{"a path through a value", manifest, "metadata.name.first=x", "metadata.name: is a single value and has no fields"},
-		{"a key of a list", manifest, "spec.subnets.cidr=x", "spec.subnets: is a list; say which element"},
+		{"a key of a list", manifest, "spec.subnets.cidr=x", "spec.subnets: is a list; add an index"},
 		{"an element of a mapping", manifest, "spec.api[0]=x", "spec.api: is a mapping, not a list"},
 		{"an element far behind the end", manifest, "spec.subnets[7].cidr=x", "spec.subnets[7].cidr: there are 2 elements"},
 		{"a removal of what is not there", manifest, "spec.nothing.at.all-", "spec.nothing.at.all: is not there"},
-		{"a shared value", "a: &x {b: 1}\nc: *x\n", "a.b=2", "cannot change this place without touching others"},
-		{"a value behind an alias", "a: &x\n  b: 1\nc: *x\n", "c.d=2", "is written in a way that muster does not edit"},
+		{"a shared value", "a: &x {b: 1}\nc: *x\n", "a.b=2", "cannot change this field without changing others"},
+		{"a value behind an alias", "a: &x\n  b: 1\nc: *x\n", "c.d=2", "uses YAML syntax that muster cannot edit"},
 		{"a value with an anchor", "a: &x 1\nc: *x\n", "a=2", "has an anchor or a tag; change it in an editor"},
 		{"a value over several lines", "a: one\n  two\nb: 1\n", "a=2", "is spread over several lines; change it in an editor"},
-		{"a field in braces gone", "a: {b: 1, c: 2}\n", "a.b-", "does not edit"},
-		{"the last field of a document gone", "a: 1\n", "a-", "does not edit"},
-		{"a key twice", "a: 1\na: 2\n", "a=3", `line 2: "a" stands twice in one mapping`},
+		{"a field in braces gone", "a: {b: 1, c: 2}\n", "a.b-", "cannot edit"},
+		{"the last field of a document gone", "a: 1\n", "a-", "cannot edit"},
+		{"a key twice", "a: 1\na: 2\n", "a=3", `line 2: "a" appears twice in one mapping`},
 		{"no YAML", "a: [b\n", "a=1", "not YAML"},
 		{"nothing", "", "a=1", "document is empty"},
-		{"a list", "- a\n", "a=1", "document is no mapping"},
+		{"a list", "- a\n", "a=1", "document is not a mapping"},
 		{"two documents", "a: 1\n---\nb: 1\n", "a=2", "more than one document"},
 		{"a line break that few programs know", "a: \"\u2028\"\nb: 1\n", "b=2", "plain line breaks"},
-		{"a circle", "a: &x\n  b: *x\nc: 1\n", "c=2", "inside what it stands for"},
+		{"a circle", "a: &x\n  b: *x\nc: 1\n", "c=2", "refers to itself"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

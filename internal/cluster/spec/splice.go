@@ -369,7 +369,7 @@ func (s *source) emptied(root, parent *yaml.Node, path Path) (cut, error) {
 }
 
 func (s *source) unsupported(path Path, n *yaml.Node) error {
-	return &Error{Path: path.String(), Line: n.Line, Msg: "is written in a way that muster does not edit; change it in an editor"}
+	return &Error{Path: path.String(), Line: n.Line, Msg: "uses YAML syntax that muster cannot edit; change it in an editor"}
 }
 
 func (s *source) wrap(err error, path Path) error {

@@ -28,7 +28,7 @@ func parse(data []byte) (any, *yaml.Node, error) {
 		return nil, nil, &Error{Msg: fmt.Sprintf("document has %d bytes, over the limit of %d", len(data), MaxSize)}
 	}
 	if i := bytes.IndexFunc(data, ambiguousBreak); i >= 0 || bytes.Contains(bytes.ReplaceAll(data, []byte("\r\n"), nil), []byte("\r")) {
-		return nil, nil, &Error{Msg: "document has characters that end a line for some programs and not for others; save it with plain line breaks"}
+		return nil, nil, &Error{Msg: "document has unusual line separators, which YAML parsers treat differently; save it with plain line breaks"}
 	}
 	var doc, second yaml.Node
 	dec := yaml.NewDecoder(bytes.NewReader(data))
@@ -42,7 +42,7 @@ func parse(data []byte) (any, *yaml.Node, error) {
 		return nil, nil, &Error{Msg: "more than one document; edit them one at a time"}
 	}
 	if doc.Kind != yaml.DocumentNode || len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
-		return nil, nil, &Error{Msg: "document is no mapping"}
+		return nil, nil, &Error{Msg: "document is not a mapping"}
 	}
 	left := maxNodes
 	tree, err := build(doc.Content[0], &left, nil)
@@ -60,7 +60,7 @@ func ambiguousBreak(r rune) bool {
 func recovered(do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("yaml: reader gave up (%q)", fmt.Sprint(p))
+			err = fmt.Errorf("yaml: parser failed (%q)", fmt.Sprint(p))
 		}
 	}()
 	return do()
@@ -97,7 +97,7 @@ func build(n *yaml.Node, left *int, open []*yaml.Node) (any, error) {
 		return nil, &Error{Line: n.Line, Msg: "aliases expand to too many values; write the values out"}
 	}
 	if slices.Contains(open, n) {
-		return nil, &Error{Line: n.Line, Msg: "an alias stands inside what it stands for; write the values out"}
+		return nil, &Error{Line: n.Line, Msg: "an alias refers to itself; write the values out"}
 	}
 	switch n.Kind {
 	case yaml.MappingNode:
@@ -105,10 +105,10 @@ func build(n *yaml.Node, left *int, open []*yaml.Node) (any, error) {
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			key := n.Content[i]
 			if key.Kind != yaml.ScalarNode {
-				return nil, &Error{Line: key.Line, Msg: "a key is no single value"}
+				return nil, &Error{Line: key.Line, Msg: "a key is not a single value"}
 			}
 			if _, ok := m[key.Value]; ok {
-				return nil, &Error{Line: key.Line, Msg: fmt.Sprintf("%q stands twice in one mapping; keep one", words.Short(key.Value))}
+				return nil, &Error{Line: key.Line, Msg: fmt.Sprintf("%q appears twice in one mapping; keep one", words.Short(key.Value))}
 			}
 			v, err := build(n.Content[i+1], left, append(open, n))
 			if err != nil {
@@ -166,7 +166,7 @@ func applyAt(tree any, rest Path, c Change, value any) (any, error) {
 	step := rest[0]
 	if tree == nil || tree == (scalar{tag: "!!null"}) {
 		if c.remove {
-			return nil, &Error{Path: c.path.String(), Msg: "is not there"}
+			return nil, &Error{Path: c.path.String(), Msg: "does not exist"}
 		}
 		if step.List {
 			tree = []any{}
@@ -182,7 +182,7 @@ func applyAt(tree any, rest Path, c Change, value any) (any, error) {
 		return applyToMap(t, rest, c, value)
 	case []any:
 		if !step.List {
-			return nil, &Error{Path: here.String(), Msg: "is a list; say which element, such as [0]"}
+			return nil, &Error{Path: here.String(), Msg: "is a list; add an index, such as [0]"}
 		}
 		return applyToList(t, rest, c, value)
 	default:
@@ -195,7 +195,7 @@ func applyToMap(t map[string]any, rest Path, c Change, value any) (any, error) {
 	key := rest[0].Key
 	old, there := t[key]
 	if c.remove && !there {
-		return nil, &Error{Path: c.path.String(), Msg: "is not there"}
+		return nil, &Error{Path: c.path.String(), Msg: "does not exist"}
 	}
 	if c.remove && len(rest) == 1 {
 		delete(t, key)

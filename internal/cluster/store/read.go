@@ -68,14 +68,14 @@ func Clusters(ctx context.Context, s Store) ([]string, error) {
 // [ErrNotFound].
 func Read(ctx context.Context, s Store, name string) (*Cluster, error) {
 	if err := CheckKey(name); err != nil || strings.Contains(name, "/") {
-		return nil, &Fault{Where: s.URL(), What: fmt.Sprintf("%q is no name of a cluster", name), Next: "give the name that the spec has, such as atlas.k8s.local"}
+		return nil, &Fault{Where: s.URL(), What: fmt.Sprintf("%q is not a valid cluster name", name), Next: "give the name that the spec has, such as atlas.k8s.local"}
 	}
 	layout := Layout(name)
 	spec, err := s.Get(ctx, layout.Config())
 	if errors.Is(err, ErrNotFound) {
 		return nil, &Fault{
 			Where: s.URL(), What: fmt.Sprintf("no cluster %q", name),
-			Next: "see what is there with muster get clusters --state " + s.URL(), Err: ErrNotFound,
+			Next: "list the clusters with muster get clusters --state " + s.URL(), Err: ErrNotFound,
 		}
 	}
 	if err != nil {
@@ -201,7 +201,7 @@ func (c *Cluster) Parse() (*cluster.Cluster, error) {
 	if parsed.Name != c.Name {
 		return nil, &cluster.SpecError{
 			File: sources[0].Name, Line: parsed.Line,
-			Msg: fmt.Sprintf("is the spec of %q but stands under %q; write it back where it belongs with muster replace", parsed.Name, c.Name),
+			Msg: fmt.Sprintf("is the spec of %q but is stored under %q; restore the right spec with muster replace", parsed.Name, c.Name),
 		}
 	}
 	return parsed, nil

@@ -103,11 +103,11 @@ func CheckKey(key string) error {
 	case len(key) > 900:
 		return fmt.Errorf("key %.40q... has %d bytes, over the limit of 900", key, len(key))
 	case !utf8.ValidString(key) || strings.ContainsFunc(key, func(r rune) bool { return unicode.IsControl(r) || r == '\\' }):
-		return fmt.Errorf("key %q has characters that not every store can hold", key)
+		return fmt.Errorf("key %q has characters that some state stores do not allow", key)
 	}
 	for part := range strings.SplitSeq(key, "/") {
 		if part == "" || part[0] == '.' {
-			return fmt.Errorf("key %q has the part %q; parts are not empty and do not begin with a dot", key, part)
+			return fmt.Errorf("key %q has the part %q; parts must not be empty or begin with a dot", key, part)
 		}
 	}
 	return nil

@@ -143,7 +143,7 @@ func TestASpecUnderAnotherNameIsAFault(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = c.Parse()
-	if err == nil || !strings.Contains(err.Error(), `is the spec of "atlas.k8s.local" but stands under "boreas.k8s.local"`) {
+	if err == nil || !strings.Contains(err.Error(), `is the spec of "atlas.k8s.local" but is stored under "boreas.k8s.local"`) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -40,7 +40,7 @@ func (e *PartialWriteError) Error() string {
 		what string
 		of   []string
 	}{
-		{"written", e.Written}, {"perhaps written", e.Unknown}, {"changed by somebody else since and left alone", e.Changed},
+		{"written", e.Written}, {"possibly written", e.Unknown}, {"not rolled back, because another writer has changed it", e.Changed},
 		{"rolled back", e.RolledBack}, {"not written", e.NotWritten},
 	} {
 		if len(group.of) > 0 {
@@ -145,7 +145,7 @@ func rollBack(ctx context.Context, s Store, writes []Write, made []Version, next
 		return cause
 	}
 	cluster, _, _ := strings.Cut(writes[0].Old.Key, "/")
-	e.Next = fmt.Sprintf("see what is there (muster export cluster %s --state %s) and run the command again: it goes on from that", cluster, s.URL())
+	e.Next = fmt.Sprintf("review the current state (muster export cluster %s --state %s), then run the command again to finish the change", cluster, s.URL())
 	return e
 }
 

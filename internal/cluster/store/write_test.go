@@ -176,7 +176,7 @@ func (u *unreliable) Delete(ctx context.Context, key string, old store.Version) 
 }
 
 func TestWhatIsLeftOfSeveralWritesIsSaidOfEach(t *testing.T) {
-	const next = "; see what is there (muster export cluster a --state memory://x) and run the command again: it goes on from that"
+	const next = "; review the current state (muster export cluster a --state memory://x), then run the command again to finish the change"
 	for name, test := range map[string]struct {
 		faults map[string]string
 		err    string // empty: it succeeds
@@ -197,7 +197,7 @@ func TestWhatIsLeftOfSeveralWritesIsSaidOfEach(t *testing.T) {
 		},
 		"one whose fate nobody can say": {
 			faults: map[string]string{"put a/2": "silent", "get a/2": "silent"},
-			err:    "put a/2: no answer; perhaps written: memory://x/a/2; rolled back: memory://x/a/1; not written: memory://x/a/3" + next,
+			err:    "put a/2: no answer; possibly written: memory://x/a/2; rolled back: memory://x/a/1; not written: memory://x/a/3" + next,
 			left:   "map[a/1:old a/3:old]",
 		},
 		"one that cannot be rolled back": {
@@ -212,12 +212,12 @@ func TestWhatIsLeftOfSeveralWritesIsSaidOfEach(t *testing.T) {
 		},
 		"one that somebody else has changed since is left alone": {
 			faults: map[string]string{"put a/3": "refused", "undo a/2": "theirs"},
-			err:    "put a/3: denied; changed by somebody else since and left alone: memory://x/a/2; rolled back: memory://x/a/1; not written: memory://x/a/3" + next,
+			err:    "put a/3: denied; not rolled back, because another writer has changed it: memory://x/a/2; rolled back: memory://x/a/1; not written: memory://x/a/3" + next,
 			left:   "map[a/1:old a/2:theirs a/3:old]",
 		},
 		"nothing answers any more": {
 			faults: map[string]string{"put a/2": "silent!", "get a/2": "silent!", "undo a/1": "silent!", "get a/1": "silent!"},
-			err:    "put a/2: no answer; perhaps written: memory://x/a/1, memory://x/a/2; not written: memory://x/a/3" + next,
+			err:    "put a/2: no answer; possibly written: memory://x/a/1, memory://x/a/2; not written: memory://x/a/3" + next,
 			left:   "map[a/1:new a/3:old]",
 		},
 	} {

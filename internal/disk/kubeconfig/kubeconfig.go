@@ -123,7 +123,7 @@ func (c Context) Server() (*url.URL, *tls.Config, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(authority) {
-		return nil, nil, errors.New("its cluster's certificate authority is no PEM certificate")
+		return nil, nil, errors.New("its cluster's certificate authority is not a PEM certificate")
 	}
 	own, err := c.Certificate()
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 
 func checkMode(path string, mode fs.FileMode) error {
 	if mode.Perm()&0o077 != 0 {
-		return fmt.Errorf("%s: mode %#o lets others at this secret; run: chmod 600 %s", path, mode.Perm(), path)
+		return fmt.Errorf("%s: mode %#o gives other users access to this secret; run: chmod 600 %s", path, mode.Perm(), path)
 	}
 	return nil
 }

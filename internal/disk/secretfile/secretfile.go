@@ -32,7 +32,7 @@ func Read(path string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	if int64(len(data)) > limit {
-		return nil, fmt.Errorf("%s: larger than %d bytes; not a secret of ours", path, limit)
+		return nil, fmt.Errorf("%s: larger than %d bytes, too large for a secret", path, limit)
 	}
 	return data, nil
 }

@@ -45,7 +45,7 @@ func Decode[T any](data []byte, what string) (T, error) {
 		case err != nil:
 			return none, notYAML(err)
 		case next.Content[0].ShortTag() != nullTag:
-			return none, fmt.Errorf("line %d: a second document; %s is one: take out the --- and what does not belong", next.Content[0].Line, what)
+			return none, fmt.Errorf("line %d: a second document; %s must be a single document, so remove the --- and what follows it", next.Content[0].Line, what)
 		}
 	}
 }
@@ -59,7 +59,7 @@ func notYAML(err error) error {
 	if line, rest, ok := strings.Cut(text, ": "); ok && strings.HasPrefix(line, "line ") {
 		where, text = line+": ", rest
 	}
-	return fmt.Errorf("%snot YAML: %s; look at indentation and quotes", where, text)
+	return fmt.Errorf("%snot YAML: %s; check the indentation and quotes", where, text)
 }
 
 // explained says what is wrong with a document that does not become a t. The
@@ -127,7 +127,7 @@ func faultsOfFields(n *yaml.Node, t reflect.Type, at string) (faults []string) {
 			continue
 		}
 		if line, twice := first[key.Value]; twice {
-			faults = append(faults, fmt.Sprintf("line %d: %sfield %q stands twice, first on line %d; take one out", key.Line, in, key.Value, line))
+			faults = append(faults, fmt.Sprintf("line %d: %sfield %q appears twice, first on line %d; remove one", key.Line, in, key.Value, line))
 			continue
 		}
 		first[key.Value] = key.Line

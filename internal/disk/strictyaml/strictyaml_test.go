@@ -17,8 +17,8 @@ func TestDecode(t *testing.T) {
 
 		"# later":                        "empty",
 		"- a":                            "line 1: a list is not a rack; write lines of FIELD: VALUE, with name, machines",
-		"name: a\nname: b":               `line 2: field "name" stands twice, first on line 1; take one out`,
-		"name: a\n---\nname: b":          "line 3: a second document; a rack is one: take out the --- and what does not belong",
+		"name: a\nname: b":               `line 2: field "name" appears twice, first on line 1; remove one`,
+		"name: a\n---\nname: b":          "line 3: a second document; a rack must be a single document, so remove the --- and what follows it",
 		"Name: a\nmachines: [{port: x}]": "line 1: unknown field \"Name\"; write name\nline 2: machines[0].port: \"x\" is not a whole number",
 	} {
 		r, err := Decode[rack]([]byte(text), "a rack")

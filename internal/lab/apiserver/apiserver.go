@@ -115,7 +115,7 @@ func (c *Config) validate() error {
 		faults = append(faults, errors.New("no address to serve on"))
 	}
 	if c.Advertise.IsValid() && (c.Advertise.Port() == 0 || c.Advertise.Addr().IsUnspecified()) {
-		faults = append(faults, fmt.Errorf("advertised address %s is not one to connect to", c.Advertise))
+		faults = append(faults, fmt.Errorf("advertised address %s is not a valid destination", c.Advertise))
 	}
 	if c.CertFile == "" || c.KeyFile == "" {
 		faults = append(faults, errors.New("no certificate and key"))
@@ -213,7 +213,7 @@ func (s *server) serve(ctx context.Context, listener net.Listener, trust *tls.Co
 		<-working.Done()
 		return s.shutDown(ctx, server)
 	})
-	s.log.Info("API server (built in) serves", "address", listener.Addr().String(), "advertised", s.cfg.Advertise)
+	s.log.Info("fake API server started", "address", listener.Addr().String(), "advertised", s.cfg.Advertise)
 	return group.Wait()
 }
 

@@ -23,7 +23,7 @@ type lease struct {
 }
 
 // errDisagree is for servers that cannot be in one EndpointSlice.
-var errDisagree = errors.New("the API servers of a lab have to agree on the port and on IPv4 or IPv6")
+var errDisagree = errors.New("all API servers of a lab must use the same port and IP family")
 
 // snapshot is the EndpointSlice at a revision of the store. It is immutable; changed is closed when there is another.
 type snapshot struct {
@@ -59,7 +59,7 @@ func (s *server) register(ctx context.Context) error {
 			return s.withdraw(context.WithoutCancel(ctx))
 		case err != nil && err.Error() != lastError:
 			lastError = err.Error()
-			s.log.Error("API server cannot keep its lease", "reason", err)
+			s.log.Error("API server cannot renew its lease", "reason", err)
 		case err == nil:
 			lastError = ""
 			if renew {

@@ -235,7 +235,7 @@ func TestServersThatCannotShareASliceAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := apiserver.Run(t.Context(), l.config(t, "two", advertise))
-			want := "API server two: the API servers of a lab have to agree on the port and on IPv4 or IPv6: " +
+			want := "API server two: all API servers of a lab must use the same port and IP family: " +
 				"this one has " + advertise + ", and one has 10.213.1.1:6443"
 			if err == nil || err.Error() != want {
 				t.Errorf("got  %v\nwant %s", err, want)

@@ -230,7 +230,7 @@ func parseSelector(text string) (selector, error) {
 		key, value, found := strings.Cut(term, "=")
 		value = strings.TrimPrefix(value, "=") // key==value is equivalent
 		if !found || key == "" || strings.HasSuffix(key, "!") || strings.ContainsAny(value, "=()") {
-			return nil, badRequest("label selector term %q is not key=value, which is all there is here", term)
+			return nil, badRequest("label selector term %q is not key=value, the only supported form", term)
 		}
 		parsed[key] = value
 	}

@@ -117,7 +117,7 @@ func (tx *transaction) revision() (uint64, error) {
 	}
 	revision, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 63)
 	if err != nil {
-		return 0, fmt.Errorf("%s holds no revision: %w", filepath.Join(tx.dir, revisionFile), err)
+		return 0, fmt.Errorf("%s contains no revision: %w", filepath.Join(tx.dir, revisionFile), err)
 	}
 	return revision, nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Lab is what faults happen to.
@@ -60,7 +61,7 @@ func otherWorker(layout lab.Layout, moving string) string {
 var Kinds = []Kind{
 	{
 		Name:   "control-plane-killed",
-		What:   fmt.Sprintf("everything on a control-plane node killed without warning, back after %v", duration),
+		What:   fmt.Sprintf("a control-plane node is killed, and comes back after %s", words.Duration(duration)),
 		target: firstControlPlane,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
 			return func(ctx context.Context) error { return s.PowerOn(ctx, target) }, s.PowerOff(ctx, target)
@@ -68,7 +69,7 @@ var Kinds = []Kind{
 	},
 	{
 		Name:   "control-plane-address",
-		What:   "a control-plane node replaced by one with another address",
+		What:   "a control-plane node is replaced by one with a different IP address",
 		target: firstControlPlane,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
 			return nil, s.ChangeAddress(ctx, target)
@@ -76,7 +77,7 @@ var Kinds = []Kind{
 	},
 	{
 		Name:   "load-balancer-gone",
-		What:   fmt.Sprintf("the load balancer gone for %v", duration),
+		What:   fmt.Sprintf("the load balancer is unavailable for %s", words.Duration(duration)),
 		target: noTarget,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, _ string) (func(context.Context) error, error) {
 			return s.StartLoadBalancer, s.StopLoadBalancer(ctx)
@@ -84,7 +85,7 @@ var Kinds = []Kind{
 	},
 	{
 		Name:   "worker-rebooted",
-		What:   "a worker rebooted: in a rehearsal, the one that is being moved",
+		What:   "a worker reboots",
 		target: movingNode,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
 			return nil, s.Reboot(ctx, target, lab.RebootTime)
@@ -92,7 +93,7 @@ var Kinds = []Kind{
 	},
 	{
 		Name:     "worker-replaced",
-		What:     "another worker lost, and one of its group's template put in its place, as autoscaling does (kOps's workers only)",
+		What:     "a worker is lost, and autoscaling replaces it",
 		kopsOnly: true,
 		target:   otherWorker,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
@@ -101,7 +102,7 @@ var Kinds = []Kind{
 	},
 	{
 		Name:   "overlay-partition",
-		What:   fmt.Sprintf("one control-plane node and half of the workers cut off from the rest of the overlay for %v", duration),
+		What:   fmt.Sprintf("one control-plane node and half of the workers are cut off from the gossip mesh for %s", words.Duration(duration)),
 		target: firstControlPlane,
 		inject: func(ctx context.Context, s Lab, layout lab.Layout, target string) (func(context.Context) error, error) {
 			workers := layout.Workers()
@@ -127,7 +128,7 @@ func Find(name string) (Kind, error) {
 	if i := slices.Index(Names(), name); i >= 0 {
 		return Kinds[i], nil
 	}
-	return Kind{}, &lab.UsageError{Err: fmt.Errorf("no kind of fault %q; one of %s", name, strings.Join(Names(), ", "))}
+	return Kind{}, &lab.UsageError{Err: fmt.Errorf("unknown fault %q; use one of %s", name, strings.Join(Names(), ", "))}
 }
 
 // Fits returns why the fault cannot happen in a lab; nil if it can.
@@ -136,7 +137,7 @@ func (k Kind) Fits(cfg lab.Config) error {
 	case k.Name == "load-balancer-gone" && cfg.Cluster.API.LoadBalancer == nil:
 		return fmt.Errorf("cluster %s has no load balancer", cfg.Cluster.Name)
 	case k.kopsOnly && !cfg.Kops:
-		return fmt.Errorf("cluster %s: its workers run Muster's programs, which no template of a group makes; a rehearsal without --via lab and --endpoints list has kOps's", cfg.Cluster.Name)
+		return fmt.Errorf("this fault is not available if workers run Muster's daemons, as those of %s do here; use it in a rehearsal without --via lab or --endpoints list", cfg.Cluster.Name)
 	}
 	return nil
 }
@@ -157,9 +158,17 @@ func (k Kind) Aim(layout lab.Layout, moving string) *Strike {
 	return &Strike{Kind: k, Target: k.target(layout, cmp.Or(moving, layout.Workers()[0].Name)), layout: layout}
 }
 
+// Describe returns what a fault does, with the node that it hits if there is one.
+func Describe(what, target string) string {
+	if target == "" {
+		return what
+	}
+	return what + " (" + target + ")"
+}
+
 // Run causes the fault, and repairs it after a while or when ctx ends.
 func (s *Strike) Run(ctx context.Context, l Lab, say func(string)) error {
-	say("fault: " + strings.TrimSuffix(s.What+": "+s.Target, ": "))
+	say("injecting a fault: " + Describe(s.What, s.Target))
 	striking, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s.Began = time.Now()
@@ -177,6 +186,6 @@ func (s *Strike) Run(ctx context.Context, l Lab, say func(string)) error {
 	if err := repair(repairing); err != nil {
 		return err
 	}
-	say("fault mended")
+	say("the injected fault has ended")
 	return nil
 }

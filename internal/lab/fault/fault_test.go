@@ -54,7 +54,7 @@ func TestAFaultHasADeadline(t *testing.T) {
 				if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took != tt.want {
 					t.Errorf("got %v after %v; want %v after %v", err, took, context.DeadlineExceeded, tt.want)
 				}
-				if slices.Contains(lines, "fault mended") {
+				if slices.Contains(lines, "the injected fault has ended") {
 					t.Errorf("reported as mended: %q", lines)
 				}
 			})

@@ -143,7 +143,7 @@ func (b *balancer) setSettingsError(err error) {
 	b.settingsErr = err
 	b.mu.Unlock()
 	if err != nil && (was == nil || was.Error() != err.Error()) {
-		b.log.Warn("load balancer settings not applied; the former ones stay",
+		b.log.Warn("load balancer settings not applied; keeping the previous ones",
 			"file", b.cfg.SettingsFile, "reason", err)
 	}
 }

@@ -206,7 +206,7 @@ func TestTheStatusIsALivingBalancers(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := map[string]struct{ socket, want string }{
-		"one that answers":        {lb.socket(), "another load balancer answers there"},
+		"one that answers":        {lb.socket(), "another load balancer is listening on it"},
 		"a file":                  {plain, "there is a file that is not a socket; remove it"},
 		"a path that is too long": {filepath.Join(dir, strings.Repeat("x", 110)), "and 107 fit"},
 	}

@@ -99,7 +99,7 @@ func parseSettings(text []byte) (Settings, error) {
 		return Settings{}, err
 	}
 	if decoder.More() {
-		return Settings{}, errors.New("there is something after the settings")
+		return Settings{}, errors.New("unexpected data after the settings")
 	}
 	settings.setDefaults()
 	if err := settings.validate(); err != nil {
@@ -141,7 +141,7 @@ func (s *Settings) validate() error {
 	seen := make(map[string]bool)
 	for _, l := range s.Listeners {
 		if l.Name == "" || seen[l.Name] {
-			faults = append(faults, fmt.Errorf("listener %q has no name of its own", l.Name))
+			faults = append(faults, fmt.Errorf("listener %q has an empty or duplicate name", l.Name))
 		}
 		seen[l.Name] = true
 		if err := l.validate(); err != nil {

@@ -38,15 +38,15 @@ func TestSettingsThatAreWrongAreRefused(t *testing.T) {
 	}{
 		{"half a file", `{"listeners": [`, "unexpected EOF"},
 		{"a misspelt field", `{"listener": []}`, `json: unknown field "listener"`},
-		{"two files in one", `{} {}`, "there is something after the settings"},
+		{"two files in one", `{} {}`, "unexpected data after the settings"},
 		{"an interval without unit", `{"interval": "5"}`, `time: missing unit in duration "5"`},
 		{"negative numbers", `{"healthyThreshold": -1}`, "interval, timeout and thresholds must not be negative"},
 		{"two listeners of one name",
 			`{"listeners": [{"name": "a", "listen": "[::1]:1"}, {"name": "a", "listen": "[::1]:2"}]}`,
-			`listener "a" has no name of its own`},
+			`listener "a" has an empty or duplicate name`},
 		{"everything about a listener",
 			`{"listeners": [{"name": "", "targets": ["10.0.0.1:0", "[::1]:1", "[::1]:1"], "healthCheck": {"protocol": "udp"}}]}`,
-			"listener \"\" has no name of its own\nlistener \"\": no address to listen on\n" +
+			"listener \"\" has an empty or duplicate name\nlistener \"\": no address to listen on\n" +
 				"target 10.0.0.1:0 is listed twice or has no port\ntarget [::1]:1 is listed twice or has no port\n" +
 				`health check protocol "udp" is neither tcp nor https`},
 		{"https without trust",

@@ -158,7 +158,7 @@ func (l *listener) status() ListenerStatus {
 // one that answers is not.
 func listenStatus(ctx context.Context, path string) (net.Listener, error) {
 	if len(path) > maxSocketPath {
-		return nil, fmt.Errorf("status socket %s: the path has %d bytes, and %d fit", path, len(path), maxSocketPath)
+		return nil, fmt.Errorf("status socket %s: the path has %d bytes, over the limit of %d", path, len(path), maxSocketPath)
 	}
 	info, err := os.Lstat(path)
 	switch {
@@ -170,7 +170,7 @@ func listenStatus(ctx context.Context, path string) (net.Listener, error) {
 	default:
 		if conn, err := net.DialTimeout("unix", path, statusTimeout); err == nil {
 			conn.Close()
-			return nil, fmt.Errorf("status socket %s: another load balancer answers there", path)
+			return nil, fmt.Errorf("status socket %s: another load balancer is listening on it", path)
 		}
 		if err := os.Remove(path); err != nil {
 			return nil, err

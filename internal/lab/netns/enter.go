@@ -34,11 +34,11 @@ func EnterMain(args []string) error {
 // parseEnter parses the arguments that EnterArgv makes.
 func parseEnter(args []string) (pid int, hosts string, argv []string, err error) {
 	if len(args) < 4 || args[2] != "--" {
-		return 0, "", nil, errors.New("usage: PID HOSTS-FILE -- PROGRAM [ARGUMENT...]")
+		return 0, "", nil, errors.New("usage: PID HOSTS-FILE -- COMMAND [ARGUMENT...]")
 	}
 	pid, err = strconv.Atoi(args[0])
 	if err != nil || pid <= 0 {
-		return 0, "", nil, fmt.Errorf("%q is not a process number", args[0])
+		return 0, "", nil, fmt.Errorf("%q is not a process ID", args[0])
 	}
 	return pid, args[1], args[3:], nil
 }

@@ -68,7 +68,7 @@ func hold(stdin io.Reader, hostsFile string) error {
 			return err
 		}
 		if own == theirs {
-			return fmt.Errorf("refused: not in a %s namespace of its own; the lab starts this, not a person", kind)
+			return fmt.Errorf("refused: not in a separate %s namespace; this command is for the lab's internal use", kind)
 		}
 	}
 	if hostsFile != "" {
@@ -88,7 +88,7 @@ func hold(stdin io.Reader, hostsFile string) error {
 // in another way, that thread must last.
 func Enter(pid int, hostsFile string, argv []string) error {
 	if len(argv) == 0 {
-		return errors.New("no program to run")
+		return errors.New("no command to run")
 	}
 	// Namespaces belong to threads. Exec keeps those of the calling thread; the others end. On failure the thread
 	// stays locked: nothing else may run on a thread that may be in another network.
@@ -125,21 +125,21 @@ func Enter(pid int, hostsFile string, argv []string) error {
 func holderNamespace(pid int) (*os.File, error) {
 	dir, err := os.Open("/proc/" + strconv.Itoa(pid))
 	if err != nil {
-		return nil, fmt.Errorf("holder %d is gone: %w", pid, err)
+		return nil, fmt.Errorf("namespace process %d has exited: %w", pid, err)
 	}
 	defer dir.Close()
 	// From here on the number does not matter: dir refers to this process.
 	path := fmt.Sprintf("/proc/self/fd/%d/", dir.Fd())
 	commandLine, err := os.ReadFile(path + "cmdline")
 	if err != nil {
-		return nil, fmt.Errorf("holder %d is gone: %w", pid, err)
+		return nil, fmt.Errorf("namespace process %d has exited: %w", pid, err)
 	}
 	if words := strings.Split(string(commandLine), "\x00"); len(words) < 2 || words[1] != HoldVerb {
-		return nil, fmt.Errorf("refused: process %d is not a holder of a lab network", pid)
+		return nil, fmt.Errorf("refused: process %d does not own a namespace of a lab network", pid)
 	}
 	namespace, err := os.Open(path + "ns/net")
 	if err != nil {
-		return nil, fmt.Errorf("holder %d is gone: %w", pid, err)
+		return nil, fmt.Errorf("namespace process %d has exited: %w", pid, err)
 	}
 	return namespace, nil
 }

@@ -79,10 +79,10 @@ func (c *Config) setDefaults() {
 func (c *Config) validate() error {
 	var faults []error
 	if c.Supervisor == nil {
-		faults = append(faults, errors.New("no supervisor to start holders with"))
+		faults = append(faults, errors.New("no supervisor for the namespace processes"))
 	}
 	if !filepath.IsAbs(c.Self) {
-		faults = append(faults, fmt.Errorf("program %q is not an absolute path", c.Self))
+		faults = append(faults, fmt.Errorf("binary %q is not an absolute path", c.Self))
 	}
 	if !c.IPv4.Addr().Is4() || !c.IPv4.Addr().IsPrivate() {
 		faults = append(faults, fmt.Errorf("%q is not a private IPv4 network", c.IPv4))
@@ -255,14 +255,14 @@ func (h *holder) identify() error {
 	}
 	if h.process.State() != nil {
 		// It has ended, so the number may have been another process's.
-		return fmt.Errorf("it ended at once: %s", h.process.Tail(1))
+		return fmt.Errorf("its process exited immediately: %s", h.process.Tail(1))
 	}
 	own, err := os.Readlink("/proc/self/ns/net")
 	if err != nil {
 		return err
 	}
 	if h.id == own {
-		return errors.New("it is the machine's own")
+		return errors.New("it is the host's namespace")
 	}
 	return nil
 }
@@ -276,7 +276,7 @@ func (h *holder) path(name string) string {
 func (h *holder) open() (*os.File, error) {
 	f, err := os.Open(h.path("ns/net"))
 	if err != nil {
-		return nil, fmt.Errorf("%s is gone, and its network with it: %w", h.process, err)
+		return nil, fmt.Errorf("%s has exited, and its network namespace is lost: %w", h.process, err)
 	}
 	return f, nil
 }

@@ -186,14 +186,14 @@ func TestANodeThatCannotBeAddedLeavesNothing(t *testing.T) {
 		want string
 	}{
 		{"a name that is in use", netns.NodeSpec{Name: "alpha", HostsFile: hosts},
-			`add lab node "alpha": there is a node of this name`},
+			`add lab node "alpha": a node of this name already exists`},
 		{"a name that would be a command", netns.NodeSpec{Name: "a\nlink", HostsFile: "hosts"},
 			"add lab node \"a\\nlink\": name \"a\\nlink\" is not made of a-z, 0-9, dots and dashes\n" +
 				`hosts file "hosts" is not an absolute path`},
 		{"an address that is in use", netns.NodeSpec{Name: "beta", HostsFile: hosts, IPv4: alpha.IPv4},
 			`add lab node "beta": address 10.213.0.1 is taken`},
 		{"an address of elsewhere", netns.NodeSpec{Name: "beta", HostsFile: hosts, IPv6: netip.MustParseAddr("2001:db8::1")},
-			`add lab node "beta": address 2001:db8::1 is not one for a node in fd00:213::/64`},
+			`add lab node "beta": address 2001:db8::1 is not a valid node address in fd00:213::/64`},
 		{"a hosts file in no directory", netns.NodeSpec{Name: "beta", HostsFile: "/nonexistent/hosts"},
 			`add lab node "beta": open /nonexistent/hosts: no such file or directory`},
 	}
@@ -225,11 +225,11 @@ func TestHoldAndEnterRefuseTheMachinesOwnNetwork(t *testing.T) {
 		want string
 	}{
 		{"holding without a namespace", []string{netns.HoldVerb, "/etc/hosts"},
-			"netns-hold: refused: not in a net namespace of its own; the lab starts this, not a person"},
+			"netns-hold: refused: not in a separate net namespace; this command is for the lab's internal use"},
 		{"entering a process that holds nothing", []string{netns.EnterVerb, fmt.Sprint(os.Getpid()), "/etc/hosts", "--", "/bin/true"},
-			fmt.Sprintf("netns-enter: refused: process %d is not a holder of a lab network", os.Getpid())},
+			fmt.Sprintf("netns-enter: refused: process %d does not own a namespace of a lab network", os.Getpid())},
 		{"entering nothing", []string{netns.EnterVerb, "0", "/etc/hosts", "--", "/bin/true"},
-			`netns-enter: "0" is not a process number`},
+			`netns-enter: "0" is not a process ID`},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

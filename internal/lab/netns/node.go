@@ -20,7 +20,7 @@ const initialHosts = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loo
 
 var (
 	errNoNode   = errors.New("there is no such node")
-	errNameUsed = errors.New("there is a node of this name")
+	errNameUsed = errors.New("a node of this name already exists")
 )
 
 // NodeSpec specifies a node to add.

@@ -23,7 +23,7 @@ func (p *pool) allocate(wanted netip.Addr) (netip.Addr, error) {
 		return p.next()
 	}
 	if !p.usable(wanted) {
-		return netip.Addr{}, fmt.Errorf("address %s is not one for a node in %s", wanted, p.prefix)
+		return netip.Addr{}, fmt.Errorf("address %s is not a valid node address in %s", wanted, p.prefix)
 	}
 	if p.taken[wanted] {
 		return netip.Addr{}, fmt.Errorf("address %s is taken", wanted)

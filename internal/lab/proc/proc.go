@@ -66,7 +66,7 @@ func (s Spec) validate() error {
 		faults = append(faults, errors.New("the process has no name"))
 	}
 	if !filepath.IsAbs(s.Path) {
-		faults = append(faults, fmt.Errorf("program %q is not an absolute path", s.Path))
+		faults = append(faults, fmt.Errorf("binary %q is not an absolute path", s.Path))
 	}
 	return errors.Join(faults...)
 }
@@ -185,7 +185,7 @@ func (p *Process) Stop(ctx context.Context, grace time.Duration) error {
 	case <-p.exited:
 		return nil
 	case <-time.After(reapTimeout):
-		return fmt.Errorf("%s is still there %s after SIGKILL", p, reapTimeout)
+		return fmt.Errorf("%s is still running %s after SIGKILL", p, reapTimeout)
 	}
 }
 

@@ -185,7 +185,7 @@ func (s *Supervisor) killAll() error {
 		for _, p := range s.Processes() {
 			left = append(left, p.String())
 		}
-		faults = append(faults, fmt.Errorf("still there %s after SIGKILL: %s", reapTimeout, strings.Join(left, ", ")))
+		faults = append(faults, fmt.Errorf("still running %s after SIGKILL: %s", reapTimeout, strings.Join(left, ", ")))
 		return errors.Join(faults...)
 	}
 }

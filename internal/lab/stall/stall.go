@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Stall is a period in which at least one of a lab's processes was ready to run and mostly did not.
@@ -68,7 +69,7 @@ func (h History) affected(from, to time.Time) time.Duration {
 
 // Describe returns a clause that says how long the machine stalled between from and to.
 func (h History) Describe(from, to time.Time) string {
-	return fmt.Sprintf("this machine stalled for %.1f s of %.1f s", h.Between(from, to).Seconds(), to.Sub(from).Seconds())
+	return fmt.Sprintf("this machine stalled for %s of %s", words.Duration(h.Between(from, to)), words.Duration(to.Sub(from)))
 }
 
 // Unobserved returns the first stall after a time that held a process up for as long as a probe may take. An outage could

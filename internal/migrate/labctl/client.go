@@ -15,13 +15,14 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // ErrNoLab says that no lab runs in a directory.
 var ErrNoLab = errors.New("no lab is running")
 
-// ErrSlowLab says that a lab is running but did not answer in time.
-var ErrSlowLab = errors.New("is running but did not answer")
+// ErrSlowLab says that a lab is running but did not respond in time.
+var ErrSlowLab = errors.New("is running but did not respond")
 
 // Client talks to the supervisor of the lab in a directory.
 type Client struct{ Dir string }
@@ -39,7 +40,7 @@ func (c Client) call(ctx context.Context, timeout time.Duration, method, path st
 	err := c.request(bounded, method, path, payload, result)
 	// EAGAIN: the socket's queue of connections is full.
 	if ctx.Err() == nil && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.EAGAIN)) {
-		return fmt.Errorf("the lab in %s %w within %v; this machine may be overloaded, so try again when it is less busy", c.Dir, ErrSlowLab, timeout)
+		return fmt.Errorf("the lab in %s %w within %s; this machine may be overloaded, so try again when it is less busy", c.Dir, ErrSlowLab, words.Duration(timeout))
 	}
 	return err
 }
@@ -82,7 +83,7 @@ func (c Client) request(ctx context.Context, method, path string, payload, resul
 			}
 			return err
 		}
-		return fmt.Errorf("the lab answered %s", resp.Status)
+		return fmt.Errorf("the lab returned %s", resp.Status)
 	}
 	return json.Unmarshal(body, result)
 }

@@ -42,7 +42,7 @@ func TestAGateNamesTheStallThatKeptItFromPassing(t *testing.T) {
 	if passed.given(stalls, time.Minute) != passed || failed.given(nil, time.Minute) != failed {
 		t.Error("a pass, or a failure without a stall, was changed")
 	}
-	if got, want := failed.given(stalls, time.Minute), (gateResult{report.Unknown, "not ready; this machine stalled for 25.0 s of 60.0 s"}); got != want {
+	if got, want := failed.given(stalls, time.Minute), (gateResult{report.Unknown, "not ready; this machine stalled for 25 s of 1 min"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -183,7 +182,7 @@ func (s *supervisor) strike(ctx context.Context, name, node string) (string, err
 		}
 		strike.Target = node
 	}
-	what := strings.TrimSpace(kind.What + " " + strike.Target)
+	what := fault.Describe(kind.What, strike.Target)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.faults = append(s.faults, what)

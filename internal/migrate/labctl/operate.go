@@ -44,7 +44,7 @@ func (s *supervisor) operation(o Operation, group, node string) (func(context.Co
 	}
 	if do, ok := onNode[o]; ok {
 		if node == "" {
-			return nil, fmt.Errorf("%s is about a node, and none is named", o)
+			return nil, fmt.Errorf("operation %s needs a node", o)
 		}
 		return func(ctx context.Context) error { return do(ctx, node) }, nil
 	}
@@ -56,7 +56,7 @@ func (s *supervisor) operation(o Operation, group, node string) (func(context.Co
 	if do, ok := onCluster[o]; ok {
 		return do, nil
 	}
-	return nil, fmt.Errorf("a lab cannot %q", o)
+	return nil, fmt.Errorf("unknown lab operation %q", o)
 }
 
 // runOperation completes an operation even if the client disconnects, as a cloud does. Operations run one at a time, so

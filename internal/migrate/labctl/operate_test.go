@@ -28,9 +28,9 @@ func TestInvalidOperationsAreRefused(t *testing.T) {
 		want      string // in the error; empty for none
 	}{
 		{name: "a node that is named", operation: Reboot, node: "w"},
-		{name: "no node", operation: Reboot, want: "none is named"},
+		{name: "no node", operation: Reboot, want: "needs a node"},
 		{name: "the cluster", operation: ExposeDiscovery},
-		{name: "nothing that a lab knows", operation: "format-disks", want: `cannot "format-disks"`},
+		{name: "nothing that a lab knows", operation: "format-disks", want: `unknown lab operation "format-disks"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			do, err := s.operation(tt.operation, "", tt.node)

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // World is what gates observe. It is read-only.
@@ -82,7 +83,7 @@ func (g gates) nodeReport(ctx context.Context, name string) (node.Report, error)
 // serves: a control-plane node's worker-facing service answers and its daemon
 // reports no problem.
 func (g gates) serves(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "worker-facing service answers on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: n.Name + " accepts requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		at := netip.AddrPortFrom(g.current(n).Addr, node.DiscoveryPort)
 		if err := g.world.Call(ctx, n.Name, at, enrol.ServerName(g.cluster), "/healthz"); err != nil {
 			return fail("%v", err)
@@ -117,7 +118,7 @@ func (g gates) current(n lab.Node) lab.Node {
 // healthy: every API server is ready and every control-plane node knows every
 // other, so that none is away when the next is touched.
 func (g gates) healthy() reconcile.Gate {
-	return reconcile.Gate{Name: "control plane healthy and agreed", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "the control plane is healthy", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		nodes := g.world.Layout().ControlPlane()
 		for _, n := range nodes {
 			if err := g.world.Call(ctx, n.Name, netip.AddrPortFrom(n.Addr, lab.APIPort), g.apiName(), "/readyz"); err != nil {
@@ -135,7 +136,7 @@ func (g gates) healthy() reconcile.Gate {
 				}
 			}
 		}
-		return pass("%d of %d ready, each knows all", len(nodes), len(nodes))
+		return pass("%d of %d API servers are ready and known to every control-plane node", len(nodes), len(nodes))
 	}}
 }
 
@@ -156,7 +157,7 @@ func serving(r node.Report, addr netip.AddrPort) bool {
 // proven: the API and the worker-facing service answer a worker on every address
 // that it will be given, each individually.
 func (g gates) proven(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "every endpoint answers from " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: n.Name + " can reach the API and the bootstrap port at every address", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		layout := g.world.Layout()
 		hosts := []netip.Addr{}
 		if layout.LoadBalancer.IsValid() {
@@ -171,16 +172,16 @@ func (g gates) proven(n lab.Node) reconcile.Gate {
 				return fail("API at %s: %v", api, err)
 			}
 			if err := g.world.Call(ctx, n.Name, discovery, enrol.ServerName(g.cluster), "/healthz"); err != nil {
-				return fail("worker-facing service at %s: %v", discovery, err)
+				return fail("bootstrap port at %s: %v", discovery, err)
 			}
 		}
-		return pass("%d addresses, two services each", len(hosts))
+		return pass("both ports respond at %d of %[1]d addresses", len(hosts))
 	}}
 }
 
 // balanced: the worker-facing service answers a worker through the load balancer.
 func (g gates) balanced() reconcile.Gate {
-	return reconcile.Gate{Name: "worker-facing service answers on the load balancer", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "the load balancer forwards requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		layout := g.world.Layout()
 		from, at := layout.Workers()[0].Name, netip.AddrPortFrom(layout.LoadBalancer, node.DiscoveryPort)
 		if err := g.world.Call(ctx, from, at, enrol.ServerName(g.cluster), "/healthz"); err != nil {
@@ -193,9 +194,9 @@ func (g gates) balanced() reconcile.Gate {
 // bridged: every node that still gossips serves the load balancer among the API's
 // addresses; with want unset, none does.
 func (g gates) bridged(want bool) reconcile.Gate {
-	name := "the overlay leads to the load balancer"
+	name := "the gossip record of the API includes the load balancer"
 	if !want {
-		name = "the overlay no longer leads to the load balancer"
+		name = "the gossip record of the API no longer includes the load balancer"
 	}
 	return reconcile.Gate{Name: name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		layout, asked := g.world.Layout(), 0
@@ -213,13 +214,13 @@ func (g gates) bridged(want bool) reconcile.Gate {
 			}
 			asked++
 			if servesAddr(r, layout.LoadBalancer) != want {
-				return fail("%s serves the load balancer: %v", n.Name, !want)
+				return fail("%s has not received the change yet", n.Name)
 			}
 		}
 		if asked == 0 && want {
-			return fail("nobody gossips")
+			return fail("no node runs gossip")
 		}
-		return pass("%d nodes that gossip asked", asked)
+		return pass("checked on %s with gossip", words.Count(asked, "node"))
 	}}
 }
 
@@ -231,7 +232,7 @@ func servesAddr(r node.Report, addr netip.Addr) bool {
 
 // joined: a worker of kOps's has booted, and its kubelet runs.
 func (g gates) joined(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: n.Name + " joins", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: n.Name + " has booted", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) {
 		waits, err := g.world.Boot(n.Name)
 		switch {
 		case err != nil:
@@ -245,7 +246,7 @@ func (g gates) joined(n lab.Node) reconcile.Gate {
 
 // ownsHosts: the agent has taken over the hosts block.
 func (g gates) ownsHosts(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "hosts block handed over on " + n.Name, Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "/etc/hosts no longer depends on gossip on " + n.Name, Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		r, err := g.world.Report(ctx, n.Name, lab.Agent)
 		if err != nil {
 			return unknown(err)
@@ -266,23 +267,23 @@ func (g gates) noFailures(n lab.Node, paths []probe.Path) (report.Verdict, strin
 	}
 	for _, p := range paths {
 		if o.Streak[p] < provenProbes {
-			return fail("path %s: %d of %d probes in a row", p, o.Streak[p], provenProbes)
+			return fail("path %s: only %d consecutive probes succeeded, and %d are required", p, o.Streak[p], provenProbes)
 		}
 	}
-	return pass("%d probes in a row on each of %d", provenProbes, len(paths))
+	return pass("%d consecutive probes succeeded on %s", provenProbes, words.Count(len(paths), "path"))
 }
 
 // nodeReady: the API reports the worker's Node as ready.
 func (g gates) nodeReady(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "Node " + n.Name + " ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "Node " + n.Name + " is Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		ready, err := g.world.NodesReady(ctx)
 		if err != nil {
 			return unknown(err)
 		}
 		if !slices.Contains(ready, n.Name) {
-			return fail("the API does not list it as ready")
+			return fail("the API does not list it as Ready")
 		}
-		return pass("heart beat seen by the API")
+		return pass("the API has received its heartbeat")
 	}}
 }
 
@@ -302,7 +303,7 @@ func (g gates) gossipGone(nodes []lab.Node) reconcile.Gate {
 				return fail("%s: %s", n.Name, strings.Join(append(found.Processes, found.Ports...), ", "))
 			}
 		}
-		return pass("no process, no port")
+		return pass("no gossip process and no open gossip port")
 	}}
 }
 
@@ -315,7 +316,7 @@ func GossipOn(w World, name string) (report.Gossip, error) {
 	}
 	for _, r := range running {
 		if r.Gossips() {
-			g.Processes = append(g.Processes, fmt.Sprintf("%s (pid %d)", r.Program, r.PID))
+			g.Processes = append(g.Processes, fmt.Sprintf("%s (pid %d)", r.Program.Display(), r.PID))
 		}
 		for _, s := range r.GossipSockets() {
 			g.Ports = append(g.Ports, fmt.Sprintf("%s %s", s.Network, s.Local))
@@ -326,7 +327,7 @@ func GossipOn(w World, name string) (report.Gossip, error) {
 
 // held: an API server answers at each held address. A holder first waits for any predecessor's lease to end.
 func (g gates) held() reconcile.Gate {
-	return reconcile.Gate{Name: "every held address answers", Within: gateTimeout + time.Minute, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "the API responds at every floating IP", Within: gateTimeout + time.Minute, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		nodes := g.world.Layout().ControlPlane()
 		for _, n := range nodes {
 			if err := g.world.Call(ctx, nodes[0].Name, netip.AddrPortFrom(n.Held, lab.APIPort), g.apiName(), "/readyz"); err != nil {

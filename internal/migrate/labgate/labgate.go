@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // Kind names a gate of a lab. Most concern one node.
@@ -60,7 +61,7 @@ func Of(w World, cluster string, kind Kind, node string) (reconcile.Gate, error)
 		Gossips:     func() reconcile.Gate { return g.gossips(n) },
 	}[kind]
 	if ok && node == "" {
-		return reconcile.Gate{}, fmt.Errorf("gate %s is about a node, and none is named", kind)
+		return reconcile.Gate{}, fmt.Errorf("check %s needs a node", kind)
 	}
 	if !ok {
 		one, ok = map[Kind]func() reconcile.Gate{
@@ -75,7 +76,7 @@ func Of(w World, cluster string, kind Kind, node string) (reconcile.Gate, error)
 		}[kind]
 	}
 	if !ok {
-		return reconcile.Gate{}, fmt.Errorf("a lab has no gate %q", kind)
+		return reconcile.Gate{}, fmt.Errorf("unknown lab check %q", kind)
 	}
 	return one(), nil
 }
@@ -83,7 +84,7 @@ func Of(w World, cluster string, kind Kind, node string) (reconcile.Gate, error)
 // daemonReady: the worker's node program, agent or peer, reports no problem and
 // serves every control-plane node.
 func (g gates) daemonReady(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "node program ready on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "Muster's daemon is ready on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		r, err := g.nodeReport(ctx, n.Name)
 		if err != nil {
 			return unknown(err)
@@ -93,17 +94,17 @@ func (g gates) daemonReady(n lab.Node) reconcile.Gate {
 		}
 		for _, c := range g.world.Layout().ControlPlane() {
 			if !serving(r, netip.AddrPortFrom(c.Addr, lab.APIPort)) && !servesAddr(r, c.Addr) {
-				return fail("it does not serve %s yet", c.Name)
+				return fail("it does not know the address of %s yet", c.Name)
 			}
 		}
-		return pass("%s serves every control-plane node", r.Program)
+		return pass("%s knows the address of every control-plane node", r.Program)
 	}}
 }
 
 // allPathsWork: the worker's last provenProbes calls of the API succeeded, by name
 // and, where it has one, through its local balancer.
 func (g gates) allPathsWork(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "API on every way of " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: n.Name + " can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) {
 		running, err := g.world.Programs(n.Name)
 		if err != nil {
 			return unknown(err)
@@ -119,10 +120,10 @@ func (g gates) allPathsWork(n lab.Node) reconcile.Gate {
 // allWorkersWork: allPathsWork holds for every worker but those that were stranded before anything was done, which a
 // plan may be there to replace.
 func (g gates) allWorkersWork() reconcile.Gate {
-	return reconcile.Gate{Name: "every worker calls the API on every way", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "every worker can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		workers, working := g.world.Layout().Workers(), 0
 		if len(workers) == 0 {
-			return fail("there is none")
+			return fail("there are no workers")
 		}
 		for _, n := range workers {
 			if o, err := g.world.Observe(n.Name); err == nil && o.Stranded {
@@ -142,21 +143,21 @@ func (g gates) allWorkersWork() reconcile.Gate {
 
 // nodeGone: the API no longer lists the worker as ready.
 func (g gates) nodeGone(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "Node " + n.Name + " gone", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "Node " + n.Name + " is no longer Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		ready, err := g.world.NodesReady(ctx)
 		if err != nil {
 			return unknown(err)
 		}
 		if slices.Contains(ready, n.Name) {
-			return fail("the API still lists it as ready")
+			return fail("the API still lists it as Ready")
 		}
-		return pass("%d nodes are ready", len(ready))
+		return pass("Ready: %s", words.Count(len(ready), "other node"))
 	}}
 }
 
 // gossips: a gossip program runs on the node and reports no problem.
 func (g gates) gossips(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "gossip on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "gossip runs on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
 		r, err := g.world.Report(ctx, n.Name, lab.Peer)
 		if err != nil {
 			return unknown(err)

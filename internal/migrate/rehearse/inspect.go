@@ -45,7 +45,7 @@ func (c Config) inspectPrograms() ([]report.Program, error) {
 		agent, err := inspect("nodes of a cluster without a load balancer", p.Agent)
 		return []report.Program{agent}, err
 	}
-	agent, err := inspect("workers in hybrid, every node in none", p.Agent)
+	agent, err := inspect("workers in hybrid, every node in None", p.Agent)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func inspect(role, path string) (report.Program, error) {
 	p := report.Program{Role: role, Program: filepath.Base(path), Overlays: []string{}, Clouds: []string{}}
 	info, err := buildinfo.ReadFile(path)
 	if err != nil {
-		return p, fmt.Errorf("read what %s is linked from: %w", path, err)
+		return p, fmt.Errorf("read the build information of %s: %w", path, err)
 	}
 	stat, err := os.Stat(path)
 	if err != nil {

@@ -24,7 +24,7 @@ func (r *recorder) step() *report.Step { return &r.evidence.Steps[len(r.evidence
 func (r *recorder) action() *report.Action {
 	s := r.step()
 	if len(s.Actions) == 0 {
-		s.Actions = []report.Action{{What: "see that the step may begin", Gates: []report.Gate{}}}
+		s.Actions = []report.Action{{What: "check the step's preconditions", Gates: []report.Gate{}}}
 	}
 	return &s.Actions[len(s.Actions)-1]
 }

@@ -13,7 +13,7 @@ func (c Config) Refusal() string {
 	case pl.Refused != nil:
 		return strings.Join(append([]string{"no plan: " + pl.Refused.Why}, c.atRisk()...), "; ")
 	case pl.Problem.From == cluster.None && pl.Problem.To == cluster.Hybrid:
-		return "the cluster is none already, and hybrid lies behind it: ways back are not rehearsed"
+		return "the cluster already uses None, and a rollback to hybrid cannot be rehearsed"
 	}
 	return ""
 }

@@ -126,7 +126,7 @@ func (c Config) unattended() plan.File {
 		pl.Steps[i].Hold = false
 	}
 	if len(pl.Steps) == 0 {
-		pl.Steps = []plan.Planned{{Number: 1, ID: plan.StepCanary, Title: "see that the cluster works without gossip", Why: "it is none already"}}
+		pl.Steps = []plan.Planned{{Number: 1, ID: plan.StepCanary, Title: "check that the cluster works without gossip", Why: "the cluster already uses None"}}
 	}
 	return plan.Seal(pl, nil)
 }
@@ -147,7 +147,7 @@ func (r *rehearsal) disturb(ctx context.Context, a reconcile.Action) {
 	r.striking.Go(func() {
 		if err := r.strike.Run(ctx, r.lab, r.cfg.Progress.Note); err != nil {
 			f.Error, r.faultErr = err.Error(), &failure{began: r.strike.Began, ended: time.Now()}
-			r.cfg.Progress.Note("fault: " + f.Error)
+			r.cfg.Progress.Note("the fault could not be injected or undone: " + f.Error)
 		}
 	})
 }

@@ -90,5 +90,5 @@ func (r *rehearsal) decide() {
 		e.Verdict = report.Pass
 		return
 	}
-	e.Inconclusive = fmt.Sprintf("%s, so these rules could not be judged: %s", e.Stalls.Describe(r.began, r.ended), strings.Join(unknown, ", "))
+	e.Inconclusive = fmt.Sprintf("%s, so these rules could not be evaluated: %s", e.Stalls.Describe(r.began, r.ended), strings.Join(unknown, ", "))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
 )
 
 // judge evaluates the rules that apply. A rule for which nothing was measured is broken:
@@ -39,7 +40,7 @@ func unknown(name, format string, args ...any) report.Rule {
 func (r *rehearsal) stalled(f *failure) bool { return f != nil && f.explainedBy(r.evidence.Stalls) }
 
 func (r *rehearsal) everyGate() report.Rule {
-	const name = "gates: every step's gates passed"
+	const name = "gates: the checks of every step passed"
 	if !r.complete {
 		// A fault that was cut short may have left a node off for good.
 		if r.stalled(r.failure) || r.stalled(r.faultErr) {
@@ -53,13 +54,13 @@ func (r *rehearsal) everyGate() report.Rule {
 			asked += len(a.Gates)
 		}
 	}
-	return rule(name, asked > 0, "%d steps, %d gates", len(r.evidence.Steps), asked)
+	return rule(name, asked > 0, "%s, %s", words.Count(len(r.evidence.Steps), "step"), words.Count(asked, "check"))
 }
 
 func (r *rehearsal) steady() report.Rule {
-	const name = "steady: every worker always had a working path"
+	const name = "steady: every worker could always reach the API"
 	if n := len(r.stranded); n > 0 {
-		return rule(name, false, "%d of %d workers had never joined, and had no path until %s", n, len(r.evidence.PerNode), r.strandedUntil())
+		return rule(name, false, "%d of %d workers had never joined, and could not reach the API until %s", n, len(r.evidence.PerNode), r.strandedUntil())
 	}
 	var worst string
 	var longest time.Duration
@@ -73,36 +74,45 @@ func (r *rehearsal) steady() report.Rule {
 		}
 		for _, l := range w.Losses {
 			if worst == "" || l.Lasts > longest {
-				worst, longest = fmt.Sprintf("%s for %v from %s: %s", w.Name, l.Lasts.Round(time.Millisecond), l.Began.Format("15:04:05.000"), l.Err), l.Lasts
+				worst, longest = fmt.Sprintf("%s, %s: %s", w.Name, describeLoss(l), l.Err), l.Lasts
 			}
 		}
 	}
 	if worst != "" {
-		return rule(name, false, "%d of %d workers were without any; longest: %s", r.evidence.Lost, len(r.evidence.PerNode), worst)
+		return rule(name, false, "%d of %d workers lost the API; longest outage: %s", r.evidence.Lost, len(r.evidence.PerNode), worst)
 	}
 	if stalledWorkers > 0 {
-		return unknown(name, "probes of %d of %d workers went unanswered while this machine stalled", stalledWorkers, len(r.evidence.PerNode))
+		return unknown(name, "probes of %d of %d workers timed out while this machine stalled", stalledWorkers, len(r.evidence.PerNode))
 	}
 	if s, found := r.evidence.Stalls.Unobserved(r.ready); found {
-		return unknown(name, "this machine stalled for %.1f s from %s, long enough to hide an outage", s.Lasts.Seconds(), s.Began.Format("15:04:05.000"))
+		return unknown(name, "this machine stalled for %s from %s, long enough to hide an outage", words.Duration(s.Lasts), s.Began.Format("15:04:05.000"))
 	}
-	return rule(name, len(r.evidence.PerNode) > 0, "%d workers, %d probes", len(r.evidence.PerNode), r.evidence.Probes.Sent)
+	return rule(name, len(r.evidence.PerNode) > 0, "%s, %s", words.Count(len(r.evidence.PerNode), "worker"), words.Count(r.evidence.Probes.Sent, "probe"))
+}
+
+// describeLoss returns when a worker could not reach the API. A loss that has not ended has no duration.
+func describeLoss(l probe.Loss) string {
+	began := l.Began.Format("15:04:05.000")
+	if l.Lasts == 0 {
+		return "from " + began + " without recovery"
+	}
+	return "for " + words.Duration(l.Lasts) + " from " + began
 }
 
 // joins: that nodes join in the lab is worth nothing while they do not in the cluster.
 func (r *rehearsal) joins() report.Rule {
-	const name = "joins: in the cluster itself every node finds the API, new or rebooted"
+	const name = "joins: new and rebooted nodes of the real cluster can reach the API"
 	if lines := r.cfg.atRisk(); len(lines) > 0 {
 		return rule(name, false, "%s", strings.Join(lines, "; "))
 	}
-	return rule(name, len(r.cfg.Audit.Groups) > 0, "%d groups audited", len(r.cfg.Audit.Groups))
+	return rule(name, len(r.cfg.Audit.Groups) > 0, "%s audited", words.Count(len(r.cfg.Audit.Groups), "instance group"))
 }
 
 // balancer: no new connection through a worker's local balancer failed. Probes in
 // flight when a fault was injected are not new: the server that they had reached
 // may be gone.
 func (r *rehearsal) balancer(failures []probe.Sample) report.Rule {
-	const name = "balancer: no new connection through a local balancer failed"
+	const name = "balancer: no new connection through the local load balancer of muster-agent failed"
 	sent, failed, inFlight, stalled := 0, 0, 0, 0
 	for _, w := range r.evidence.PerNode {
 		for _, f := range w.Paths {
@@ -124,21 +134,21 @@ func (r *rehearsal) balancer(failures []probe.Sample) report.Rule {
 			last = "; last: " + s.Err
 		}
 	}
-	detail := fmt.Sprintf("%d sent, %d failed%s", sent, failed, last)
+	detail := fmt.Sprintf("%s sent, %s failed%s", words.Thousands(sent), words.Thousands(failed), last)
 	if inFlight > 0 {
-		detail += fmt.Sprintf(" (and %d under way when the fault struck)", inFlight)
+		detail += fmt.Sprintf(" (and %d that were in flight when the fault was injected)", inFlight)
 	}
 	switch {
 	case failed == 0 && stalled > 0:
-		return unknown(name, "%d sent, %d unanswered while this machine stalled", sent, stalled)
+		return unknown(name, "%s sent, %s timed out while this machine stalled", words.Thousands(sent), words.Thousands(stalled))
 	case sent == 0 && !r.complete:
-		return unknown(name, "the rehearsal stopped before a worker had one")
+		return unknown(name, "the rehearsal stopped before any worker ran muster-agent")
 	}
 	return rule(name, sent > 0 && failed == 0, "%s", detail)
 }
 
 func (r *rehearsal) neverEmpty(failures []probe.Sample) report.Rule {
-	const name = "endpoints: the API's name always had an address on every worker"
+	const name = "endpoints: the API's DNS name always resolved on every worker"
 	for _, s := range failures {
 		if s.Path == probe.ByName && strings.Contains(s.Err, probe.NoAddress) {
 			return rule(name, false, "%s", s.Err)
@@ -152,7 +162,7 @@ func (r *rehearsal) neverEmpty(failures []probe.Sample) report.Rule {
 			}
 		}
 	}
-	return rule(name, lookups > 0, "looked up %d times", lookups)
+	return rule(name, lookups > 0, "%s", words.Count(lookups, "lookup"))
 }
 
 // faultInjected: a rehearsal whose fault did not happen proves nothing about it.
@@ -175,9 +185,9 @@ func (r *rehearsal) faultInjected() report.Rule {
 const stoppedEarly = "the rehearsal stopped before the end of the migration"
 
 func (r *rehearsal) gossipGone(gossiping []string) report.Rule {
-	name := "gossip: none left on any node"
+	name := "gossip: no node runs gossip at the end"
 	if r.cfg.Plan.Problem.To == cluster.Hybrid {
-		name = "gossip: none left on any worker"
+		name = "gossip: no worker runs gossip at the end"
 		workers := 0
 		for _, w := range r.evidence.PerNode {
 			if w.GossipAfter.Any() {
@@ -187,25 +197,25 @@ func (r *rehearsal) gossipGone(gossiping []string) report.Rule {
 		if workers > 0 && !r.complete {
 			return unknown(name, stoppedEarly)
 		}
-		return rule(name, workers == 0 && len(r.evidence.PerNode) > 0, "%d of %d workers gossip", workers, len(r.evidence.PerNode))
+		return rule(name, workers == 0 && len(r.evidence.PerNode) > 0, "%d of %d workers run gossip", workers, len(r.evidence.PerNode))
 	}
 	if len(gossiping) > 0 && !r.complete {
 		return unknown(name, stoppedEarly)
 	}
 	if len(gossiping) > 0 {
-		return rule(name, false, "still on %s", strings.Join(gossiping, ", "))
+		return rule(name, false, "still running on %s", strings.Join(gossiping, ", "))
 	}
-	return rule(name, r.evidence.Nodes > 0, "no process and no port on %d nodes", r.evidence.Nodes)
+	return rule(name, r.evidence.Nodes > 0, "checked the processes and ports of %s", words.Count(r.evidence.Nodes, "node"))
 }
 
 func (r *rehearsal) leastPrivilege() report.Rule {
-	const name = "privilege: what workers are left with links no overlay and no cloud SDK"
+	const name = "privilege: the muster-agent binary contains no gossip library and no cloud SDK"
 	for _, p := range r.evidence.Programs {
 		if p.Program != "muster-agent" {
 			continue
 		}
 		held := len(p.Overlays)+len(p.Clouds) == 0 && len(p.Modules) > 0
-		return rule(name, held, "muster-agent: %d modules, %d overlays, %d cloud SDKs", len(p.Modules), len(p.Overlays), len(p.Clouds))
+		return rule(name, held, "Go modules: %d, gossip libraries: %d, cloud SDKs: %d", len(p.Modules), len(p.Overlays), len(p.Clouds))
 	}
 	return rule(name, false, "muster-agent was not inspected")
 }

@@ -126,7 +126,7 @@ func TestWorkersThatNeverJoinedHadNoPath(t *testing.T) {
 	for until, want := range map[int]string{0: "the end", 5: "step 5"} {
 		r := perfect()
 		r.stranded = map[string]*stranding{"w": {until: until}}
-		if got := r.steady(); got.Held || got.Detail != "1 of 1 workers had never joined, and had no path until "+want {
+		if got := r.steady(); got.Held || got.Detail != "1 of 1 workers had never joined, and could not reach the API until "+want {
 			t.Errorf("got %+v; want it broken until %s", got, want)
 		}
 	}
@@ -136,7 +136,7 @@ func TestOnlyThePlanAndTheWayBackRefuse(t *testing.T) {
 	for want, pl := range map[string]plan.Plan{
 		"":                 {Problem: plan.Problem{From: cluster.Gossip, To: cluster.Hybrid}},
 		"no plan: because": {Refused: &plan.Refusal{Why: "because"}},
-		"the cluster is none already, and hybrid lies behind it: ways back are not rehearsed": {Problem: plan.Problem{From: cluster.None, To: cluster.Hybrid}},
+		"the cluster already uses None, and a rollback to hybrid cannot be rehearsed": {Problem: plan.Problem{From: cluster.None, To: cluster.Hybrid}},
 	} {
 		if got := (Config{Plan: &pl}).Refusal(); got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -167,11 +167,11 @@ func (c Config) describeBoots() (lines []string) {
 	if c.Audit == nil || !c.kopsWorkers() {
 		return nil
 	}
-	phrases := map[lab.Template]string{lab.BornGossip: "with gossip", lab.BornUnresolved: "with a name that nothing resolves"}
+	phrases := map[lab.Template]string{lab.BornGossip: "with gossip", lab.BornUnresolved: "with a DNS name that does not resolve"}
 	words := func(t lab.Template) string { return cmp.Or(phrases[t], "with the load balancer's addresses") }
 	born := c.born()
 	for _, g := range slices.Sorted(maps.Keys(born)) {
-		lines = append(lines, fmt.Sprintf("%s: its workers were launched %s, and the next one is launched %s", g, words(born[g][0]), words(c.template(g))))
+		lines = append(lines, fmt.Sprintf("%s: its workers were launched %s, and a new one would be launched %s", g, words(born[g][0]), words(c.template(g))))
 	}
 	return lines
 }

@@ -90,7 +90,7 @@ const flawedBoot = 10 * time.Second
 func (t *trials) beforePlan() {
 	for _, n := range t.newest() {
 		if flaw := t.cfg.flaw(n.Group); flaw != lab.Sound {
-			what := fmt.Sprintf("boot a new worker whose link %s is broken as in the cluster (%s)", t.cfg.verdict(n.Group).BrokenLink, flaw)
+			what := fmt.Sprintf("boot a new worker that fails the requirement %s, as in the real cluster (%s)", t.cfg.verdict(n.Group).BrokenLink, flaw)
 			a := t.boot(n.Name, what, func(ctx context.Context) error { return t.lab.Replace(ctx, n.Name, flaw) })
 			for i := range a.Gates {
 				a.Gates[i].Within = flawedBoot
@@ -121,12 +121,12 @@ func (t *trials) after(s plan.Planned) {
 	case s.ID == plan.StepHoldAddresses && t.cfg.holds():
 		t.once(t.trial("", "start muster-agent hold on the control plane", t.lab.HoldAddresses, labgate.Held))
 	case s.ID == plan.StepRollControlPlane && t.cfg.holds():
-		t.once(t.trial("", "switch the workers off, and replace each control-plane node by one with another address", t.succeed, labgate.Held, labgate.Healthy))
+		t.once(t.trial("", "stop the workers, and replace each control-plane node with one that has a different IP address", t.succeed, labgate.Held, labgate.Healthy))
 		for _, n := range t.lab.Layout().Workers() {
-			t.once(t.boot(n.Name, "boot it with nothing but its list of before", func(ctx context.Context) error { return t.lab.PowerOnAsNew(ctx, n.Name) }))
+			t.once(t.boot(n.Name, "boot it with only its original list of API addresses", func(ctx context.Context) error { return t.lab.PowerOnAsNew(ctx, n.Name) }))
 		}
 	}
-	t.once(t.trial("", "look that everybody has a way", nil, gates...))
+	t.once(t.trial("", "check that every worker can reach the API", nil, gates...))
 }
 
 // succeed replaces the whole control plane while no worker looks, so that only their list can lead them to it.

@@ -184,7 +184,7 @@ func (c Config) load(ctx context.Context) (aws.Config, error) {
 	case cfg.Region == "":
 		return aws.Config{}, fmt.Errorf("no AWS region; set AWS_REGION: %w", cloud.ErrUsage)
 	case !regionName.MatchString(cfg.Region):
-		return aws.Config{}, fmt.Errorf("%q is no AWS region; write one such as us-east-1: %w", cfg.Region, cloud.ErrUsage)
+		return aws.Config{}, fmt.Errorf("%q is not an AWS region; use one such as us-east-1: %w", cfg.Region, cloud.ErrUsage)
 	}
 	return cfg, nil
 }
@@ -221,7 +221,7 @@ func unlessUntrusted(err error) aws.Ternary {
 func (p *Provider) authenticate(ctx context.Context) error {
 	if _, err := p.credentials.Retrieve(ctx); err != nil {
 		if ctx.Err() != nil {
-			return fmt.Errorf("look for AWS credentials: %w: %w", ctx.Err(), cloud.ErrTransient)
+			return fmt.Errorf("find AWS credentials: %w: %w", ctx.Err(), cloud.ErrTransient)
 		}
 		return fmt.Errorf("no AWS credentials (tried environment, profile, instance); set AWS_PROFILE or log in: %w", cloud.ErrDenied)
 	}

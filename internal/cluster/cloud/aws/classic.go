@@ -95,7 +95,7 @@ func (l *lookup) describeClassics(ctx context.Context, found []types.LoadBalance
 // classic describes a classic load balancer, all of whose listeners have the same instances.
 func (l *lookup) classic(ctx context.Context, lb types.LoadBalancerDescription) cloud.LoadBalancer {
 	name := aws.ToString(lb.LoadBalancerName)
-	l.gap(cloud.GapAddresses, name, errors.New("a classic load balancer has no addresses that last"))
+	l.gap(cloud.GapAddresses, name, errors.New("a Classic Load Balancer has no fixed IP addresses"))
 	targets, err := l.classicHealth(ctx, name)
 	if err != nil {
 		l.gap(cloud.GapHealth, name, err)

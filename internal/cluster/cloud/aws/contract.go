@@ -25,10 +25,10 @@ func (o *Operator) PutPolicy(ctx context.Context, role, name, document string) e
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	if err := o.ownRole(ctx, role); err != nil {
-		return fmt.Errorf("put policy %s into role %s: %w", name, role, err)
+		return fmt.Errorf("add policy %s to role %s: %w", name, role, err)
 	}
 	_, err := change(ctx, putRolePolicy, role, o.iam.PutRolePolicy, &iam.PutRolePolicyInput{RoleName: &role, PolicyName: &name, PolicyDocument: &document})
-	return wrap(err, "put policy %s into role %s", name, role)
+	return wrap(err, "add policy %s to role %s", name, role)
 }
 
 // DeletePolicy deletes an inline policy of one of the cluster's roles. A missing one is not an error.
@@ -42,7 +42,7 @@ func (o *Operator) DeletePolicy(ctx context.Context, role, name string) error {
 	if errors.Is(err, cloud.ErrNotFound) {
 		return nil
 	}
-	return wrap(err, "take policy %s out of role %s", name, role)
+	return wrap(err, "remove policy %s from role %s", name, role)
 }
 
 func (o *Operator) ownRole(ctx context.Context, role string) error {
@@ -66,7 +66,7 @@ func (o *Operator) DropVersions(ctx context.Context, template, keep string) (dro
 	defer func() { err = wrap(err, "delete versions before %s of launch template %s", keep, template) }()
 	number, err := strconv.ParseInt(keep, 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%q is no version: %w", keep, cloud.ErrUsage)
+		return 0, fmt.Errorf("%q is not a version number: %w", keep, cloud.ErrUsage)
 	}
 	found, err := change(ctx, describeTemplates, template, o.ec2.DescribeLaunchTemplates, &ec2.DescribeLaunchTemplatesInput{LaunchTemplateIds: []string{template}})
 	if err != nil {
@@ -103,7 +103,7 @@ func (o *Operator) DropVersions(ctx context.Context, template, keep string) (dro
 		}
 		dropped += len(out.SuccessfullyDeletedLaunchTemplateVersions)
 		if bad := out.UnsuccessfullyDeletedLaunchTemplateVersions; len(bad) > 0 && bad[0].ResponseError != nil {
-			return dropped, fmt.Errorf("version %d stays: %s", aws.ToInt64(bad[0].VersionNumber), oneLine(aws.ToString(bad[0].ResponseError.Message)))
+			return dropped, fmt.Errorf("version %d was not deleted: %s", aws.ToInt64(bad[0].VersionNumber), oneLine(aws.ToString(bad[0].ResponseError.Message)))
 		}
 	}
 	return dropped, nil

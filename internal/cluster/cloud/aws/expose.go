@@ -84,7 +84,7 @@ func (o *Operator) apiBalancer(ctx context.Context, arn string) (lb taggedBalanc
 	case all[0].tags[tagCluster] != o.cluster:
 		return lb, o.errForeign("load balancer " + arn)
 	case ofAPI(all, o.cluster) < 0:
-		return lb, fmt.Errorf("load balancer %s is not what kOps takes for the API's: its tag %s is %q, not %q: %w", arn, tagName, all[0].tags[tagName], balancerName(o.cluster), cloud.ErrUsage)
+		return lb, fmt.Errorf("kOps would not recognize %s as the API load balancer: its tag %s is %q, not %q: %w", arn, tagName, all[0].tags[tagName], balancerName(o.cluster), cloud.ErrUsage)
 	}
 	return all[0], nil
 }
@@ -97,7 +97,7 @@ func (o *Operator) serve(ctx context.Context, lb taggedBalancer, s service, list
 	if at >= 0 {
 		targets := forwardsTo(listeners[at])
 		if len(targets) != 1 {
-			return fmt.Errorf("its listener forwards to %d target groups, and kOps's to one; delete the listener, and run again: %w", len(targets), cloud.ErrUsage)
+			return fmt.Errorf("the existing listener forwards to %d target groups, but kOps expects one; delete the listener, and run the command again: %w", len(targets), cloud.ErrUsage)
 		}
 		group = targets[0]
 	} else if group, err = o.targetGroup(ctx, lb, s); err != nil {
@@ -179,7 +179,7 @@ func (o *Operator) targetGroup(ctx context.Context, lb taggedBalancer, s service
 		return "", err
 	}
 	if len(created.TargetGroups) != 1 {
-		return "", fmt.Errorf("AWS made %d target groups called %s instead of one", len(created.TargetGroups), name)
+		return "", fmt.Errorf("AWS created %d target groups named %s instead of one", len(created.TargetGroups), name)
 	}
 	return aws.ToString(created.TargetGroups[0].TargetGroupArn), nil
 }

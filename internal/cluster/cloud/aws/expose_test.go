@@ -160,7 +160,7 @@ func TestExposeMakesAnExistingTargetGroupAdoptable(t *testing.T) {
 	}
 
 	f.answers["DescribeTags"] = []answer{elbv2Answer("DescribeTags", "<TagDescriptions>"+lb+elbTags("arn:tg/old", "KubernetesCluster", "vega.k8s.local")+"</TagDescriptions>")}
-	if err := operatorOn(t, f).Expose(t.Context(), cloud.Exposure{Balancer: "arn:lb/api"}); !errors.Is(err, cloud.ErrUsage) || !strings.Contains(err.Error(), "left alone") {
+	if err := operatorOn(t, f).Expose(t.Context(), cloud.Exposure{Balancer: "arn:lb/api"}); !errors.Is(err, cloud.ErrUsage) || !strings.Contains(err.Error(), "was not changed") {
 		t.Errorf("another cluster's target group: got %v, want a refusal", err)
 	}
 }

@@ -76,7 +76,7 @@ func explain(a action, err, last error) error {
 	case errors.As(err, &api):
 		return explainAPI(a, api, err)
 	case untrusted(err):
-		return fmt.Errorf("%s: %s; set AWS_CA_BUNDLE if a proxy ends TLS: %w", a, cause(err), cloud.ErrUsage)
+		return fmt.Errorf("%s: %s; set AWS_CA_BUNDLE if a proxy terminates TLS: %w", a, cause(err), cloud.ErrUsage)
 	case errors.As(err, &dns) && dns.IsNotFound:
 		return fmt.Errorf("%s: no such host %s; is the region right? %w", a, dns.Name, cloud.ErrUsage)
 	case errors.As(err, &response) && response.HTTPStatusCode() != 0:
@@ -106,7 +106,7 @@ func explainAPI(a action, api smithy.APIError, err error) error {
 		return fmt.Errorf("%s: %s: %w", a, message, cloud.ErrNotFound)
 	}
 	if _, is := busy[code]; is {
-		return fmt.Errorf("%s: another change of the group is under way (%s): %w", a, code, cloud.ErrTransient)
+		return fmt.Errorf("%s: another change of the Auto Scaling group is in progress (%s): %w", a, code, cloud.ErrTransient)
 	}
 	switch {
 	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests:

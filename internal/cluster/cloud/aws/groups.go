@@ -308,7 +308,7 @@ func (l *lookup) resolve(g *group, templates *templateSet) {
 	case g.from.empty() && g.ID != "":
 		err = errors.New("the Auto Scaling group has no launch template")
 	case g.from.empty():
-		err = errors.New("no Auto Scaling group of this name; what starts its instances is not known")
+		err = errors.New("no Auto Scaling group of this name; cannot tell what launches its instances")
 	}
 	if err != nil {
 		l.gap(cloud.GapBoot, g.Name, err)
@@ -329,7 +329,7 @@ func (l *lookup) resolve(g *group, templates *templateSet) {
 		g.Instances = append(g.Instances, m.Instance)
 	}
 	if g.Role == "" {
-		l.gap("role", g.Name, errors.New("no tag k8s.io/role/... and no boot configuration that says it"))
+		l.gap("role", g.Name, errors.New("neither a k8s.io/role/... tag nor the user data names the role"))
 	}
 }
 

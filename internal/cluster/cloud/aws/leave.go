@@ -49,7 +49,7 @@ func (o *Operator) Detach(ctx context.Context, id string) error {
 	case err != nil:
 		return fmt.Errorf("detach instance %s: %w", id, err)
 	case i == nil:
-		return fmt.Errorf("detach instance %s: it is gone: %w", id, cloud.ErrNotFound)
+		return fmt.Errorf("detach instance %s: it no longer exists: %w", id, cloud.ErrNotFound)
 	}
 	var in membership
 	// Only what is in service can be detached (Auto Scaling User Guide, "Detach or attach
@@ -64,7 +64,7 @@ func (o *Operator) Detach(ctx context.Context, id string) error {
 	case in.group == "" || isDetaching(in.state):
 		return nil
 	case strings.HasPrefix(string(in.state), "Terminat"):
-		return fmt.Errorf("detach instance %s: its group ends it: %w", id, cloud.ErrNotFound)
+		return fmt.Errorf("detach instance %s: its Auto Scaling group is terminating it: %w", id, cloud.ErrNotFound)
 	}
 	return wrap(o.tagAndDetach(ctx, in.group, id, false), "detach instance %s from %s", id, in.group)
 }

@@ -92,35 +92,35 @@ const (
 
 // changes are the actions of an operator in addition to a provider's, and what each is for.
 var changes = map[action]string{
-	attachInstances:     "put back an instance whose replacement did not join",
-	attachTargets:       "let control-plane groups register on port 3988",
-	authorizeIngress:    "let the load balancer reach port 3988; keep what is not gossip open",
-	createListener:      "port 3988 of the load balancer",
-	createTags:          "remember a group's sizes while they are changed",
-	createTargetGroup:   "targets of port 3988",
-	deleteClassic:       "the classic load balancer that nobody uses any more",
-	deleteRolePolicy:    "take the bridge down",
-	deleteTags:          "forget a group's sizes when they are put back",
-	deleteVersions:      "versions of launch templates from before",
-	deregisterInstances: "take a control-plane node out of the classic load balancer",
+	attachInstances:     "reattach an instance whose replacement did not join",
+	attachTargets:       "attach the control plane to the target group for port 3988",
+	authorizeIngress:    "open port 3988 to the load balancer; keep other ports open when the gossip ports are closed",
+	createListener:      "add port 3988 to the load balancer",
+	createTags:          "save an Auto Scaling group's sizes in a tag during a surge",
+	createTargetGroup:   "create the target group for port 3988",
+	deleteClassic:       "delete the Classic Load Balancer after the NLB has replaced it",
+	deleteRolePolicy:    "remove the temporary IAM policy",
+	deleteTags:          "remove the tag with an Auto Scaling group's saved sizes",
+	deleteVersions:      "delete old launch template versions",
+	deregisterInstances: "deregister a control-plane node from the Classic Load Balancer",
 	deregisterTargets:   "deregister an instance from its load balancers",
-	describeMembers:     "which group an instance is in",
-	describeTemplates:   "whose a launch template is",
-	detachInstances:     "start the new instance before the old one goes",
-	getConsole:          "why an instance did not join",
-	getRole:             "whose a role is",
-	markInstance:        "let kOps find an instance that left its group",
-	modifyBalancer:      "the load balancer sends across zones, as kOps has it from 1.36 on",
-	modifyTargetGroup:   "how connections end when a target leaves",
-	modifyTemplate:      "the default version is the current one",
-	putRolePolicy:       "put the bridge up",
-	registerInstances:   "put a control-plane node back",
-	registerTargets:     "put a control-plane node back",
-	revokeIngress:       "close gossip's ports",
-	tagBalancing:        "mark what is made for port 3988, so that kOps goes on with it",
+	describeMembers:     "find the Auto Scaling group of an instance",
+	describeTemplates:   "verify that a launch template belongs to the cluster",
+	detachInstances:     "launch the new instance before the old one is drained (surge)",
+	getConsole:          "read the console output of an instance that did not join",
+	getRole:             "verify that an IAM role belongs to the cluster",
+	markInstance:        "tag a detached instance, so that kOps still finds it",
+	modifyBalancer:      "enable cross-zone load balancing, as kOps 1.36 does",
+	modifyTargetGroup:   "set how connections end when a target is deregistered",
+	modifyTemplate:      "make the current launch template version the default",
+	putRolePolicy:       "add the temporary IAM policy",
+	registerInstances:   "register a control-plane node with its load balancer again",
+	registerTargets:     "register a control-plane node with its load balancer again",
+	revokeIngress:       "close the gossip ports",
+	tagBalancing:        "tag the resources for port 3988, so that kOps adopts them",
 	terminate:           "replace an instance",
 	terminateMember:     "remove an instance that did not join, without replacement",
-	updateGroup:         "change a group's sizes for a moment",
+	updateGroup:         "change an Auto Scaling group's sizes temporarily",
 }
 
 // ChangePermissions returns the IAM actions, sorted, that executing a plan needs in addition to [Permissions].
@@ -135,7 +135,7 @@ func ChangePermissions() []string {
 
 // errForeign returns the error for a resource without the cluster's tag.
 func (o *Operator) errForeign(what string) error {
-	return fmt.Errorf("%s does not carry the tag %s=%s and is left alone: %w", what, tagCluster, o.cluster, cloud.ErrUsage)
+	return fmt.Errorf("%s was not changed, because it does not have the tag %s=%s: %w", what, tagCluster, o.cluster, cloud.ErrUsage)
 }
 
 // change makes one call without recording it: the journal records what was done.

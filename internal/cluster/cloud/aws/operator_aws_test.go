@@ -115,7 +115,7 @@ func TestAWSTouchesNothingOfAnotherCluster(t *testing.T) {
 		"versions":  func() error { _, err := o.DropVersions(t.Context(), g.Template.ID, "1"); return err },
 		"classic":   func() error { return o.DeleteClassic(t.Context(), "api-classic") },
 	} {
-		if err := do(); !errors.Is(err, cloud.ErrUsage) || !strings.Contains(err.Error(), "left alone") {
+		if err := do(); !errors.Is(err, cloud.ErrUsage) || !strings.Contains(err.Error(), "was not changed") {
 			t.Errorf("%s: got %v, want a refusal", what, err)
 		}
 	}

@@ -86,7 +86,7 @@ func (o *Operator) subnetOf(ctx context.Context, instance string) (r cloud.Reser
 			return r, network, err
 		}
 	}
-	return r, network, fmt.Errorf("subnet %s has no addresses of IPv4", r.Subnet)
+	return r, network, fmt.Errorf("subnet %s has no IPv4 CIDR", r.Subnet)
 }
 
 func (o *Operator) reservations(ctx context.Context, subnet string) (all []ec2types.SubnetCidrReservation, err error) {

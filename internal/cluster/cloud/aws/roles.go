@@ -71,7 +71,7 @@ func (l *lookup) roleOf(ctx context.Context, profile string) (string, error) {
 		return "", err
 	}
 	if out.InstanceProfile == nil || len(out.InstanceProfile.Roles) == 0 {
-		return "", fmt.Errorf("the instance profile holds no role: %w", cloud.ErrNotFound)
+		return "", fmt.Errorf("the instance profile has no role: %w", cloud.ErrNotFound)
 	}
 	return aws.ToString(out.InstanceProfile.Roles[0].RoleName), nil
 }

@@ -40,7 +40,7 @@ func (o *Operator) openSecurityGroups(ctx context.Context, lb types.LoadBalancer
 	}
 	at := slices.IndexFunc(guards, func(id string) bool { return slices.Contains(lb.SecurityGroups, id) })
 	if at < 0 {
-		return fmt.Errorf("the load balancer has the security groups %v, and none is kOps's own, api-elb.%s or the spec's securityGroupOverride; kops update cluster sets them right: %w",
+		return fmt.Errorf("the load balancer has the security groups %v, but neither api-elb.%s nor the spec's securityGroupOverride; run kops update cluster to correct them: %w",
 			lb.SecurityGroups, o.cluster, cloud.ErrUsage)
 	}
 	for _, member := range unique(append(named("masters", "control-plane"), want.MemberGroups...)) {

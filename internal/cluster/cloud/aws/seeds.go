@@ -106,7 +106,7 @@ func (p *Provider) Self(ctx context.Context) (cloud.Self, error) {
 	r := &recorder{}
 	doc, err := call(ctx, r, metadata, "identity document", p.imds.GetInstanceIdentityDocument, &imds.GetInstanceIdentityDocumentInput{})
 	if err != nil {
-		return cloud.Self{}, fmt.Errorf("ask the instance's metadata who it is: %w", err)
+		return cloud.Self{}, fmt.Errorf("read the identity document from the instance metadata: %w", err)
 	}
 	self := cloud.Self{Name: doc.InstanceID}
 	if self.Addr, err = netip.ParseAddr(doc.PrivateIP); err != nil {

@@ -36,7 +36,7 @@ func (o *Operator) scalingGroup(ctx context.Context, name string) (types.AutoSca
 		return types.AutoScalingGroup{}, err
 	}
 	if len(out.AutoScalingGroups) == 0 {
-		return types.AutoScalingGroup{}, fmt.Errorf("no group %s: %w", name, cloud.ErrNotFound)
+		return types.AutoScalingGroup{}, fmt.Errorf("no Auto Scaling group %s: %w", name, cloud.ErrNotFound)
 	}
 	g := out.AutoScalingGroups[0]
 	if !slices.ContainsFunc(g.Tags, func(t types.TagDescription) bool {
@@ -55,7 +55,7 @@ func (o *Operator) scalingGroup(ctx context.Context, name string) (types.AutoSca
 // again, so that the group keeps its size. It waits, until ctx ends, for instances that load balancers are still
 // deregistering.
 func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) (err error) {
-	defer func() { err = wrap(err, "put %v back into %s", old, group) }()
+	defer func() { err = wrap(err, "reattach %v to %s", old, group) }()
 	back, gone, err := o.attachable(ctx, group, old)
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func (o *Operator) shrink(ctx context.Context, group string, ids []string) (int,
 			err = o.tagAndDetach(ctx, group, id, true)
 		}
 		if err != nil {
-			return n, fmt.Errorf("the group is larger than before: %w", err)
+			return n, fmt.Errorf("the Auto Scaling group is left larger than before: %w", err)
 		}
 	}
 	return len(ids), nil
@@ -171,7 +171,7 @@ func (o *Operator) attachable(ctx context.Context, group string, old []string) (
 			return nil, nil, err
 		}
 		if i == nil {
-			gone = errors.Join(gone, fmt.Errorf("%s is gone: %w", id, cloud.ErrNotFound))
+			gone = errors.Join(gone, fmt.Errorf("%s no longer exists: %w", id, cloud.ErrNotFound))
 			continue
 		}
 		var in membership

@@ -95,7 +95,7 @@ type templateSet struct {
 // find returns the version that a group or an instance refers to.
 func (s *templateSet) find(ref templateRef, want string) (*version, error) {
 	if ref.empty() {
-		return nil, errors.New("no launch template is named")
+		return nil, errors.New("no launch template is specified")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -302,7 +302,7 @@ func (l *lookup) allVersions(ctx context.Context, set *templateSet, ref template
 	}
 }
 
-// latestAndDefault reads the latest and the default version of all templates, and keeps the wanted ones.
+// latestAndDefault reads the latest and the default version of all launch templates, and keeps the wanted ones.
 func (l *lookup) latestAndDefault(ctx context.Context, set *templateSet, wanted []want) error {
 	keep := map[string]bool{}
 	for _, w := range wanted {
@@ -310,7 +310,7 @@ func (l *lookup) latestAndDefault(ctx context.Context, set *templateSet, wanted 
 	}
 	delete(keep, "")
 	in := &ec2.DescribeLaunchTemplateVersionsInput{MaxResults: aws.Int32(200), Versions: []string{"$Latest", "$Default"}}
-	return l.eachVersion(ctx, in, "newest and default versions of all templates", func(v types.LaunchTemplateVersion) {
+	return l.eachVersion(ctx, in, "newest and default versions of all launch templates", func(v types.LaunchTemplateVersion) {
 		if keep[aws.ToString(v.LaunchTemplateId)] || keep[aws.ToString(v.LaunchTemplateName)] {
 			set.add(v, true)
 		}

@@ -138,7 +138,7 @@ func (p *Provider) login(ctx context.Context) error {
 	if code != "" {
 		code = " (" + code + ")"
 	}
-	return fmt.Errorf("log in to Azure: %w: no credentials that work%s; set AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET, or log in with az login", cloud.ErrDenied, code)
+	return fmt.Errorf("log in to Azure: %w: no valid credentials%s; set AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET, or log in with az login", cloud.ErrDenied, code)
 }
 
 var aadCode = regexp.MustCompile(`AADSTS\d+`)

@@ -38,7 +38,7 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) ([]cloud
 				b.Addresses = append(b.Addresses, survey.Addr(addrs[id]))
 			}
 		}
-		s.Gap(cloud.GapHealth, b.Name, "Azure tells how the targets of a load balancer are in its metrics alone")
+		s.Gap(cloud.GapHealth, b.Name, "Azure reports the health of load balancer targets only in its metrics")
 		out = append(out, b)
 	}
 	return out, nil

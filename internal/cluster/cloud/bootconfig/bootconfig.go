@@ -62,7 +62,7 @@ func Parse(userData []byte) (*cloud.BootConfig, error) {
 		if len(f.wrappings) == 0 {
 			f.wrappings = []string{"plain text"}
 		}
-		return nil, fmt.Errorf("user-data (%s) holds no %s", strings.Join(f.wrappings, ", "), fileName)
+		return nil, fmt.Errorf("user-data (%s) contains no %s", strings.Join(f.wrappings, ", "), fileName)
 	}
 	b, err := decode(f.boot)
 	if err != nil {

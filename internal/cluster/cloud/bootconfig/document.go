@@ -37,7 +37,7 @@ type document struct {
 func decode(data []byte) (*cloud.BootConfig, error) {
 	d, err := unmarshal[document](data)
 	if err != nil {
-		return nil, fmt.Errorf("%s is not the YAML of kOps: %w", fileName, err)
+		return nil, fmt.Errorf("%s is not valid kOps YAML: %w", fileName, err)
 	}
 	if d.ConfigServer.Server != "" {
 		d.ConfigServer.Servers = append([]string{d.ConfigServer.Server}, d.ConfigServer.Servers...)
@@ -73,7 +73,7 @@ func decode(data []byte) (*cloud.BootConfig, error) {
 	texts := append([]string{b.Cluster, b.Group, b.Cloud, b.ConfigBase, b.TLSServerName, b.ConfigHash}, b.Servers...)
 	for _, s := range append(texts, b.APIServerIPs...) {
 		if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			return nil, fmt.Errorf("%s has a value that is no plain text: %q", fileName, words.Short(s))
+			return nil, fmt.Errorf("%s has a value that is not plain text: %q", fileName, words.Short(s))
 		}
 	}
 	return b, nil
@@ -102,14 +102,14 @@ func (d document) clusterName() string {
 func unmarshal[T any](data []byte) (value T, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = errors.New("the reader gave up")
+			err = errors.New("the YAML parser failed")
 		}
 	}()
 	if err := yaml.Unmarshal(data, &value); err != nil {
 		// The library quotes values in errors, which may be secrets.
 		line, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "yaml: "), ":")
 		if strings.HasPrefix(line, "line ") {
-			return value, fmt.Errorf("fault at %s", words.Short(line))
+			return value, fmt.Errorf("syntax error at %s", words.Short(line))
 		}
 		return value, errors.New("it cannot be parsed")
 	}

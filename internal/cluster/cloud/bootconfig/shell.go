@@ -48,7 +48,7 @@ func (f *unpacker) shell(text []byte, depth int) error {
 			end := here.end(lines, i+1)
 			if end < 0 {
 				if writesBoot.MatchString(line) {
-					return fmt.Errorf("user-data breaks off: the here-document of %s has no last line %s", fileName, words.Short(here.delimiter))
+					return fmt.Errorf("user-data is truncated: the here-document of %s does not end with %s", fileName, words.Short(here.delimiter))
 				}
 				continue // an arithmetic shift, or a script that does not concern us
 			}
@@ -57,7 +57,7 @@ func (f *unpacker) shell(text []byte, depth int) error {
 		case writesBoot.MatchString(line):
 			m := base64Text.FindStringSubmatch(line)
 			if m == nil || !decodesBase64.MatchString(line) {
-				return fmt.Errorf("user-data makes %s by a command whose result cannot be told", fileName)
+				return fmt.Errorf("user-data writes %s with a command whose output Muster cannot determine", fileName)
 			}
 			body = []byte(m[1])
 		default:
@@ -70,7 +70,7 @@ func (f *unpacker) shell(text []byte, depth int) error {
 			continue
 		}
 		if !literal && bytes.ContainsAny(body, "$`\\") {
-			return fmt.Errorf("user-data leaves parts of %s to the shell: what they become cannot be told", fileName)
+			return fmt.Errorf("user-data uses shell expansion in %s, so Muster cannot determine its content", fileName)
 		}
 		body, err := f.pipeline(line, body)
 		if err != nil {

@@ -50,7 +50,7 @@ func (f *unpacker) repeated(text []byte) bool {
 // setBoot records the boot YAML.
 func (f *unpacker) setBoot(boot []byte) error {
 	if f.boot != nil && !bytes.Equal(bytes.TrimSpace(f.boot), bytes.TrimSpace(boot)) {
-		return fmt.Errorf("user-data holds two different %s: which one the instance would use cannot be told", fileName)
+		return fmt.Errorf("user-data contains two different %s; cannot tell which one the instance would use", fileName)
 	}
 	f.boot = boot
 	return nil
@@ -77,7 +77,7 @@ func (f *unpacker) walk(data []byte, depth int) error {
 		f.noteWrapping("cloud-init")
 		return f.cloudInit(text, depth)
 	case bytes.HasPrefix(text, []byte("#include")):
-		return errors.New("user-data is a list of URLs (#include): what they hold cannot be told")
+		return errors.New("user-data is a list of URLs (#include), which Muster does not download")
 	case bytes.HasPrefix(text, []byte("#!")), bytes.Contains(text, []byte("<<")):
 		f.noteWrapping("shell script")
 		return f.shell(text, depth)
@@ -149,7 +149,7 @@ func (f *unpacker) unbase64(text []byte) ([]byte, error) {
 	plain := make([]byte, base64.RawStdEncoding.DecodedLen(len(packed)))
 	n, err := base64.RawStdEncoding.Decode(plain, packed)
 	if err != nil {
-		return nil, errors.New("user-data holds text that should be base64 and is not")
+		return nil, errors.New("user-data contains invalid base64")
 	}
 	return plain[:n], f.charge(n)
 }
@@ -178,11 +178,11 @@ func (f *unpacker) multipart(text []byte, depth int) error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("user-data is MIME that breaks off: %w", err)
+			return fmt.Errorf("user-data is truncated MIME: %w", err)
 		}
 		body, err := f.readAll(part)
 		if err != nil {
-			return fmt.Errorf("user-data is MIME that breaks off: %w", err)
+			return fmt.Errorf("user-data is truncated MIME: %w", err)
 		}
 		if body, err = f.transfer(part.Header.Get("Content-Transfer-Encoding"), body); err != nil {
 			return err

@@ -41,7 +41,7 @@ const (
 const perPage = 200
 
 // unreadable is the reason of the gap for a missing boot configuration.
-const unreadable = "the API of DigitalOcean does not give user-data back"
+const unreadable = "the DigitalOcean API does not return user-data"
 
 // Config identifies the cluster and how to reach the API.
 type Config struct {
@@ -146,7 +146,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		return nil, err
 	}
 	for _, lb := range balancers {
-		s.Gap(cloud.GapHealth, lb.Name, "the API of DigitalOcean does not say how the targets of a load balancer are")
+		s.Gap(cloud.GapHealth, lb.Name, "the DigitalOcean API does not report the health of load balancer targets")
 	}
 	groups := s.Groups(machines(droplets), unreadable)
 	return s.Finish(cloud.Observation{

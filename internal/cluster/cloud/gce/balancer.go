@@ -117,7 +117,7 @@ func (h health) targets(port int) (out []cloud.Target) {
 // backend reads a backend service or, for a public load balancer, a target pool: its health check, and the health of each
 // member, which is an instance group or an instance.
 func (s *session) backend(ctx context.Context, link string, l *cloud.Listener) error {
-	attempt := "look behind the load balancer at " + lastSegment(link)
+	attempt := "read the backends of the load balancer at " + lastSegment(link)
 	var doc struct {
 		HealthChecks []string
 		Backends     []struct{ Group string } // of a backend service
@@ -167,7 +167,7 @@ func (s *session) check(ctx context.Context, link string) (string, error) {
 		HTTPHealthCheck  *probe
 		HTTPSHealthCheck *probe
 	}
-	if err := s.get(ctx, "look at health check "+lastSegment(link), s.at(link), nil, &c); err != nil {
+	if err := s.get(ctx, "read health check "+lastSegment(link), s.at(link), nil, &c); err != nil {
 		return "", err
 	}
 	for _, p := range []*probe{c.TCPHealthCheck, c.SSLHealthCheck, c.HTTPHealthCheck, c.HTTPSHealthCheck} {

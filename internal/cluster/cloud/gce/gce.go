@@ -37,7 +37,7 @@ const (
 )
 
 // unreadable is the reason of the gap for a missing boot configuration.
-const unreadable = "the template has neither a startup-script nor user-data, or it could not be read"
+const unreadable = "the instance template has neither a startup-script nor user-data, or it could not be read"
 
 // Config identifies the cluster and how to reach the API.
 type Config struct {

@@ -39,7 +39,7 @@ func (g *group) finish(s *survey.Survey, byName map[string]template, all []templ
 	survey.SortInstances(g.Instances)
 	switch len(g.templates) {
 	case 0:
-		s.Gap(cloud.GapBoot, g.Name, "no managed instance group with a readable template makes its instances")
+		s.Gap(cloud.GapBoot, g.Name, "its instances belong to no managed instance group with a readable instance template")
 	case 1:
 		t := byName[g.templates[0]]
 		g.Template = s.Template(g.Name, t.Name, t.userData(), unreadable)
@@ -53,7 +53,7 @@ func (g *group) finish(s *survey.Survey, byName map[string]template, all []templ
 			}
 		}
 	default:
-		s.Gap(cloud.GapBoot, g.Name, fmt.Sprintf("its managed instance groups use different templates: %s", strings.Join(g.templates, ", ")))
+		s.Gap(cloud.GapBoot, g.Name, fmt.Sprintf("its managed instance groups use different instance templates: %s", strings.Join(g.templates, ", ")))
 	}
 	return g.Group
 }

@@ -177,7 +177,7 @@ func assemble(s *survey.Survey, name string, list []instance, managers []manager
 	}
 	for _, i := range list {
 		if i.Metadata.get(metaGroup) == "" {
-			s.Gap(cloud.GapGroups, i.Name, "the instance's metadata names the cluster and no group")
+			s.Gap(cloud.GapGroups, i.Name, "the instance's metadata names the cluster but no instance group")
 			continue
 		}
 		g := of(i.Metadata.get(metaGroup), i.role(name))

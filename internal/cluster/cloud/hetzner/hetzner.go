@@ -35,7 +35,7 @@ const (
 const perPage = 50
 
 // unreadable is the reason of the gap for a missing boot configuration.
-const unreadable = "the API of Hetzner does not give user-data back"
+const unreadable = "the Hetzner API does not return user-data"
 
 // Config identifies the cluster and how to reach the API.
 type Config struct {

@@ -43,7 +43,7 @@ const (
 
 const (
 	// unreadable is the reason of the gap for a missing boot configuration.
-	unreadable = "Nova gives user-data back to administrators only"
+	unreadable = "Nova returns user-data only to administrators"
 	// microversion is Nova's first with user-data.
 	microversion = "2.3"
 )

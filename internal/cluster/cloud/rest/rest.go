@@ -121,10 +121,10 @@ func (t *Transport) attempt(req *http.Request, route Route) (*http.Response, *Er
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody+1))
 	resp.Body.Close()
 	if err != nil {
-		return nil, &Error{Action: route.Action, Kind: cloud.ErrTransient, Message: "the answer broke off", Err: withoutURL(err)}, 0
+		return nil, &Error{Action: route.Action, Kind: cloud.ErrTransient, Message: "the response is truncated", Err: withoutURL(err)}, 0
 	}
 	if len(body) > maxBody {
-		return nil, &Error{Action: route.Action, Kind: cloud.ErrUsage, Message: fmt.Sprintf("the answer has more than %d MiB", maxBody>>20)}, 0
+		return nil, &Error{Action: route.Action, Kind: cloud.ErrUsage, Message: fmt.Sprintf("the response is larger than %d MiB", maxBody>>20)}, 0
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	resp.ContentLength = int64(len(body))

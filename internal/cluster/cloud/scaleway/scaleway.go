@@ -139,7 +139,7 @@ func New(c Config) (*Provider, error) {
 		return nil, fmt.Errorf("scaleway: %w: no API key; set SCW_ACCESS_KEY and SCW_SECRET_KEY, or SCW_PROFILE", cloud.ErrDenied)
 	}
 	if c.Region != "" && len(scw.Region(c.Region).GetZones()) == 0 {
-		return nil, fmt.Errorf("scaleway: %w: there is no region %q; it is one of %v", cloud.ErrUsage, c.Region, scw.AllRegions)
+		return nil, fmt.Errorf("scaleway: %w: unknown region %q; use one of %v", cloud.ErrUsage, c.Region, scw.AllRegions)
 	}
 	t := c.HTTP
 	t.Routes = routes

@@ -66,16 +66,16 @@ func read(c Config) (file, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			kind = cloud.ErrNotFound
 		}
-		return file{}, fmt.Errorf("file of machines: %w: %w", kind, err)
+		return file{}, fmt.Errorf("machines file: %w: %w", kind, err)
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err != nil {
-		return file{}, fmt.Errorf("file of machines: %w: %w", cloud.ErrTransient, err)
+		return file{}, fmt.Errorf("machines file: %w: %w", cloud.ErrTransient, err)
 	}
 	out, err := parse(data)
 	if err == nil && c.Cluster != "" && c.Cluster != out.Cluster {
-		err = faultf(1, "it is about cluster %q, not %q", out.Cluster, c.Cluster)
+		err = faultf(1, "it describes cluster %q, not %q", out.Cluster, c.Cluster)
 	}
 	if err != nil {
 		return file{}, fmt.Errorf("%s:%w (%w)", c.Path, err, cloud.ErrUsage)
@@ -88,10 +88,10 @@ func parse(data []byte) (file, error) {
 	if len(data) > maxFile {
 		return file{}, faultf(1, "it has more than %d bytes", maxFile)
 	}
-	f, err := strictyaml.Decode[file](data, "a file of machines")
+	f, err := strictyaml.Decode[file](data, "a machines file")
 	switch {
 	case errors.Is(err, strictyaml.ErrEmpty):
-		return file{}, faultf(1, "it is empty; it wants a cluster and groups of machines")
+		return file{}, faultf(1, "it is empty; add the fields cluster and groups")
 	case err != nil:
 		return file{}, firstFault(err)
 	}
@@ -161,9 +161,9 @@ func (f file) validate() error {
 		case g.Name == "":
 			return faultf(g.line, "a group has no name")
 		case groups[g.Name]:
-			return faultf(g.line, "group %q is there twice", g.Name)
+			return faultf(g.line, "group %q is listed twice", g.Name)
 		case survey.Role(g.Role) == "":
-			return faultf(g.line, "group %q has role %q; it is one of ControlPlane, Node, APIServer, Bastion", g.Name, g.Role)
+			return faultf(g.line, "group %q has role %q; use one of ControlPlane, Node, APIServer, Bastion", g.Name, g.Role)
 		}
 		groups[g.Name] = true
 		for _, m := range g.Machines {
@@ -200,10 +200,10 @@ func (f file) validate() error {
 func address(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(text)
 	if err != nil {
-		return a, fmt.Errorf("%q is no address", text)
+		return a, fmt.Errorf("%q is not an IP address", text)
 	}
 	if a = a.Unmap(); a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a.Zone() != "" {
-		return a, fmt.Errorf("nobody else can reach %s", a)
+		return a, fmt.Errorf("%s is not reachable from other machines", a)
 	}
 	return a, nil
 }

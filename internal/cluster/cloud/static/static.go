@@ -50,7 +50,7 @@ var _ cloud.Provider = (*Provider)(nil)
 // New returns a provider. It does not read the file.
 func New(c Config) (*Provider, error) {
 	if c.Path == "" {
-		return nil, fmt.Errorf("static: %w: no file of machines; set MUSTER_MACHINES", cloud.ErrUsage)
+		return nil, fmt.Errorf("static: %w: no machines file; set MUSTER_MACHINES", cloud.ErrUsage)
 	}
 	return &Provider{config: c}, nil
 }
@@ -74,11 +74,11 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	s, _, cancel := survey.Begin(ctx, f.Cluster, cluster.Metal)
 	defer cancel()
 	o := cloud.Observation{Network: cloud.Network{Partial: true}, LoadBalancers: f.balancers()}
-	o.Groups = s.Groups(f.machines(), "a file of machines does not say what they boot with")
+	o.Groups = s.Groups(f.machines(), "a machines file does not include boot configurations")
 	for _, lb := range o.LoadBalancers {
-		s.Gap(cloud.GapHealth, lb.Name, "a file of machines does not say what stands behind a load balancer")
+		s.Gap(cloud.GapHealth, lb.Name, "a machines file does not include load balancer targets")
 	}
-	s.Gap(cloud.GapNetwork, "", "a file of machines does not say who may reach whom")
-	s.Gap(cloud.GapPermissions, "", "a file of machines does not say what they may do")
+	s.Gap(cloud.GapNetwork, "", "a machines file does not include firewall rules")
+	s.Gap(cloud.GapPermissions, "", "a machines file does not include permissions")
 	return s.Finish(o), nil
 }

@@ -119,9 +119,9 @@ func TestAFileThatCannotBeRightNamesTheLine(t *testing.T) {
 		"it is a list":                      {"- a\n", ":1: "},
 		"a field is misspelled":             {replaced("role: Node", "rolle: Node"), `:5: groups[0]: unknown field "rolle"`},
 		"the cluster is missing":            {replaced("cluster: atlas.k8s.local\n", ""), ":1: cluster is missing"},
-		"it is another cluster's":           {replaced("atlas", "atlas2"), `:1: it is about cluster "atlas2.k8s.local"`},
+		"it is another cluster's":           {replaced("atlas", "atlas2"), `:1: it describes cluster "atlas2.k8s.local"`},
 		"a role is unknown":                 {replaced("role: Node", "role: Worker"), `:4: group "nodes" has role "Worker"`},
-		"a group is there twice":            {replaced("name: control-plane", "name: nodes"), `:8: group "nodes" is there twice`},
+		"a group is there twice":            {replaced("name: control-plane", "name: nodes"), `:8: group "nodes" is listed twice`},
 		"a group has no name":               {replaced("name: nodes", "name:"), ":4: a group has no name"},
 		"an address is none":                {replaced("10.0.1.21", "10.0.1.999"), `:7: machine "n-1": "10.0.1.999" is no address`},
 		"an address is missing":             {replaced(", address: 10.0.1.21", ""), `:7: machine "n-1": "" is no address`},
@@ -130,7 +130,7 @@ func TestAFileThatCannotBeRightNamesTheLine(t *testing.T) {
 		"an address is there twice":         {replaced("10.0.1.21", "10.0.0.11"), `:12: machines "n-1" and "cp-1" have the same address`},
 		"a port is out of range":            {replaced("3988", "70000"), ":13: loadBalancer: port 70000"},
 		"a load balancer's address is none": {replaced("[10.0.0.9]", "[api]"), `:13: loadBalancer: "api"`},
-		"there is a second document":        {whole + "---\ncluster: b\n", ":18: a second document; a file of machines is one"},
+		"there is a second document":        {whole + "---\ncluster: b\n", ":18: a second document; a machines file must be a single document"},
 		"it is far too long":                {strings.Repeat("# \n", maxFile), ":1: it has more than"},
 	}
 	for name, tt := range tests {

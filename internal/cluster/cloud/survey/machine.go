@@ -70,7 +70,7 @@ func (s *Survey) Groups(machines []Machine, unreadable string) []cloud.Group {
 	byName := map[string][]Machine{}
 	for _, m := range machines {
 		if m.Group == "" {
-			s.Gap(cloud.GapGroups, m.ID, "the instance is tagged with the cluster and with no group")
+			s.Gap(cloud.GapGroups, m.ID, "the instance is tagged with the cluster but with no instance group")
 			continue
 		}
 		byName[m.Group] = append(byName[m.Group], m)
@@ -155,7 +155,7 @@ func (s *Survey) Tokens(groups []cloud.Group) (roles []cloud.Role) {
 	for i := range groups {
 		g := &groups[i]
 		if g.Template.Boot == nil {
-			s.Gap(cloud.GapPermissions, g.Name, "its user-data cannot be read, so neither can the tokens in it")
+			s.Gap(cloud.GapPermissions, g.Name, "its user-data cannot be read, so any tokens in it are unknown")
 			continue
 		}
 		names := slices.Clone(g.Template.Boot.Credentials)

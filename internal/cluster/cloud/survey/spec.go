@@ -57,7 +57,7 @@ func Judge(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observ
 		}
 		if g.Template.Boot != nil && !slices.ContainsFunc(g.Instances, func(in cloud.Instance) bool { return in.Generation == cloud.GenerationNew }) {
 			g.Template.Boot, g.Template.Hash = nil, ""
-			o.Gaps = append(o.Gaps, cloud.Gap{What: cloud.GapBoot, Subject: g.Name, Why: "all its machines are outdated, and the cloud has no template of the next"})
+			o.Gaps = append(o.Gaps, cloud.Gap{What: cloud.GapBoot, Subject: g.Name, Why: "all its machines are outdated, and this cloud has no launch template that shows how a new one would boot"})
 		}
 	}
 }
@@ -68,7 +68,7 @@ func addStrays(spec *cluster.Cluster, o *cloud.Observation) {
 	for _, g := range o.Groups {
 		if len(g.Existing()) > 0 && !slices.ContainsFunc(spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name }) {
 			o.Gaps = append(o.Gaps, cloud.Gap{What: cloud.GapGroups, Subject: g.Name,
-				Why: "the spec has no such group, so kOps cannot replace the machines of " + g.Name + "; create the group again, or drain and delete them"})
+				Why: "the spec has no such instance group, so kOps cannot replace the machines of " + g.Name + "; create the instance group again, or drain and delete the machines"})
 		}
 	}
 }

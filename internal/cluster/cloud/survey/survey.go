@@ -106,7 +106,7 @@ func (s *Survey) Finish(o cloud.Observation) *cloud.Observation {
 	o.Cluster, o.Cloud, o.Calls = s.cluster, s.cloud, s.log.Calls()
 	for _, lb := range o.LoadBalancers {
 		if len(Addrs(lb.Addresses)) == 0 {
-			s.gaps = append(s.gaps, cloud.Gap{What: cloud.GapAddresses, Subject: lb.Name, Why: "the load balancer has none yet"})
+			s.gaps = append(s.gaps, cloud.Gap{What: cloud.GapAddresses, Subject: lb.Name, Why: "the load balancer has no IP address yet"})
 		}
 	}
 	addContained(&o)
@@ -163,4 +163,4 @@ func Addr(text string) netip.Addr {
 }
 
 // errNoSeed is what [Seeds] reports.
-var errNoSeed = errors.New("no control-plane instance that runs or is about to has an address")
+var errNoSeed = errors.New("no running or pending control-plane instance has an IP address")

@@ -110,7 +110,7 @@ func TestALoadBalancerWithoutAddressesIsAGap(t *testing.T) {
 	s, _, cancel := Begin(t.Context(), "a.k8s.local", cluster.Metal)
 	defer cancel()
 	o := s.Finish(cloud.Observation{LoadBalancers: []cloud.LoadBalancer{{Name: "api", Addresses: []netip.Addr{{}}}}})
-	want := []cloud.Gap{{What: cloud.GapAddresses, Subject: "api", Why: "the load balancer has none yet"}}
+	want := []cloud.Gap{{What: cloud.GapAddresses, Subject: "api", Why: "the load balancer has no IP address yet"}}
 	if diff := cmp.Diff(want, o.Gaps); diff != "" {
 		t.Errorf("gaps (-want +got):\n%s", diff)
 	}

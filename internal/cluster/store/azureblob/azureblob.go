@@ -141,7 +141,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	case err != nil:
 		return store.Object{}, s.fault(ctx, "read", key, err)
 	case res.ETag == nil:
-		return store.Object{}, fmt.Errorf("read %s: the answer has no ETag; something between here and the server drops headers", store.Where(s, key))
+		return store.Object{}, fmt.Errorf("read %s: the response has no ETag; a proxy may be removing headers", store.Where(s, key))
 	}
 	o := store.Object{Key: key, Data: data, Version: store.Version(*res.ETag)}
 	if res.LastModified != nil {
@@ -163,7 +163,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 		return store.Version(*res.ETag), nil
 	}
 	if err == nil {
-		return "", fmt.Errorf("write %s: %w: the answer has no ETag", store.Where(s, key), store.ErrTransient)
+		return "", fmt.Errorf("write %s: %w: the response has no ETag", store.Where(s, key), store.ErrTransient)
 	}
 	err = s.fault(ctx, "write", key, err)
 	if old != store.Absent && old != store.Any && isMissing(err) {
@@ -321,8 +321,8 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	case status == http.StatusPreconditionFailed, status == http.StatusConflict:
 		return fmt.Errorf("%s %s: %w", verb, where, store.ErrConflict)
 	case status == http.StatusTooManyRequests, status >= http.StatusInternalServerError:
-		return fmt.Errorf("%s %s: %w: the server answers %d %s", verb, where, store.ErrTransient, status, response.ErrorCode)
+		return fmt.Errorf("%s %s: %w: the server returned %d %s", verb, where, store.ErrTransient, status, response.ErrorCode)
 	default:
-		return fmt.Errorf("%s %s: the server answers %d %s", verb, where, status, response.ErrorCode)
+		return fmt.Errorf("%s %s: the server returned %d %s", verb, where, status, response.ErrorCode)
 	}
 }

@@ -54,7 +54,7 @@ func Open(dir string) (*Store, error) {
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", url, err)
 	case !info.IsDir():
-		return nil, &store.Fault{Where: url, What: "is a file", Next: "give the directory that holds the clusters"}
+		return nil, &store.Fault{Where: url, What: "is a file", Next: "give the directory that contains the clusters"}
 	}
 	return &Store{dir: dir, url: url, writing: make(chan struct{}, 1)}, nil
 }
@@ -196,7 +196,7 @@ func (s *Store) withPrefix(ctx context.Context, prefix string, do func(root *os.
 func notPermitted(where, verb string) error {
 	return &store.Fault{
 		Where: where, What: verb + " is not permitted",
-		Next: "run as a user that may, or change the owner of the directory", Err: store.ErrDenied,
+		Next: "run as a user with access, or change the owner of the directory", Err: store.ErrDenied,
 	}
 }
 
@@ -255,7 +255,7 @@ func (s *Store) withLock(ctx context.Context, verb, key string, do func(*os.Root
 			select {
 			case <-time.After(lockRetry):
 			case <-ctx.Done():
-				return fmt.Errorf("another muster holds the lock: %w", ctx.Err())
+				return fmt.Errorf("another muster process has the lock: %w", ctx.Err())
 			}
 		}
 		return do(root)

@@ -144,7 +144,7 @@ func TestAWriterWaitsForTheLockUntilItsContextEnds(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err = open(t, dir).Put(ctx, "a", []byte("x"), store.Any)
-	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "another muster holds the lock") {
+	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "another muster process has the lock") {
 		t.Errorf("Put = %v, want the deadline and who holds the lock", err)
 	}
 	close(release)

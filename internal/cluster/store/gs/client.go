@@ -43,7 +43,7 @@ type statusError struct {
 }
 
 func (e *statusError) Error() string {
-	return fmt.Sprintf("the server answers %d %s: %s", e.status, http.StatusText(e.status), e.message)
+	return fmt.Sprintf("the server returned %d %s: %s", e.status, http.StatusText(e.status), e.message)
 }
 
 // transient reports the statuses that Google documents as retryable.

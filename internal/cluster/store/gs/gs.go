@@ -97,7 +97,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	}
 	generation := header.Get("X-Goog-Generation")
 	if generation == "" {
-		return store.Object{}, fmt.Errorf("read %s: the answer has no generation; something between here and the server drops headers", store.Where(s, key))
+		return store.Object{}, fmt.Errorf("read %s: the response has no object generation; a proxy may be removing headers", store.Where(s, key))
 	}
 	modified, _ := http.ParseTime(header.Get("Last-Modified")) // zero without one
 	return store.Object{Key: key, Data: data, Version: store.Version(generation), Modified: modified}, nil
@@ -135,7 +135,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	var written object
 	if err == nil {
 		if err := json.Unmarshal(response, &written); err != nil || written.Generation == "" {
-			return "", fmt.Errorf("write %s: %w: the answer names no generation", store.Where(s, key), store.ErrTransient)
+			return "", fmt.Errorf("write %s: %w: the response has no object generation", store.Where(s, key), store.ErrTransient)
 		}
 		return store.Version(written.Generation), nil
 	}
@@ -251,7 +251,7 @@ func (s *Store) page(ctx context.Context, query url.Values) (page, error) {
 		return p, s.fault(ctx, "list", "", err)
 	}
 	if err := json.Unmarshal(response, &p); err != nil {
-		return p, fmt.Errorf("list %s: the answer is no JSON: %w", s.url, err)
+		return p, fmt.Errorf("list %s: the response is not JSON: %w", s.url, err)
 	}
 	return p, nil
 }
@@ -268,7 +268,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	}
 	var expired *oauth2.RetrieveError
 	if errors.As(err, &expired) {
-		return &store.Fault{Where: s.url, What: "Google gives no token for these credentials" + quoted(expired.ErrorCode), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
+		return &store.Fault{Where: s.url, What: "Google issues no token for these credentials" + quoted(expired.ErrorCode), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
 	}
 	var a *statusError
 	if !errors.As(err, &a) {

@@ -141,11 +141,11 @@ func (s *Store) trusts(ctx context.Context, cluster store.Layout) (bool, error) 
 	}
 	trusted, err := s.probe(ctx, cluster.Muster("probe", rand.Text()))
 	if err != nil {
-		return false, fmt.Errorf("find out if %s honours conditional writes: %w", s.URL(), err)
+		return false, fmt.Errorf("test whether %s supports conditional writes: %w", s.URL(), err)
 	}
 	s.probed, s.trusted = true, trusted
 	if !trusted {
-		s.config.Notice(fmt.Sprintf("%s does not honour conditional writes; muster takes turns by a lock under %s instead, which other programs do not know", s.URL(), cluster.Muster("writers")))
+		s.config.Notice(fmt.Sprintf("%s does not support conditional writes; muster uses a lock under %s instead, which kOps and other tools ignore", s.URL(), cluster.Muster("writers")))
 	}
 	return trusted, nil
 }
@@ -193,7 +193,7 @@ func (s *Store) inconclusivePut(ctx context.Context, key, wrote string, err erro
 	o, readErr := s.Store.Get(ctx, key)
 	switch {
 	case readErr == nil && string(o.Data) == wrote:
-		return fmt.Errorf("the answer to a write was lost: %w", store.ErrTransient)
+		return fmt.Errorf("the response to a write was lost: %w", store.ErrTransient)
 	case readErr != nil && !errors.Is(readErr, store.ErrNotFound):
 		return readErr
 	}

@@ -122,7 +122,7 @@ func TestAServerThatHonoursNothingIsReportedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if len(said) != 1 || !strings.Contains(said[0], "memory://x does not honour conditional writes") {
+	if len(said) != 1 || !strings.Contains(said[0], "memory://x does not support conditional writes") {
 		t.Errorf("said %q", said)
 	}
 	if keys, err := inner.List(t.Context(), ""); err != nil || len(keys) != 3 {

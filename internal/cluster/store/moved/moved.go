@@ -133,7 +133,7 @@ func (s *Store) place(ctx context.Context, key string, was store.Version) (strin
 			return before, was, nil
 		}
 		if err := s.move(ctx, cluster); err != nil {
-			return "", "", fmt.Errorf("move muster's own objects of %s to where kops delete takes them along: %w", cluster, err)
+			return "", "", fmt.Errorf("move Muster's objects of %s to backups/muster/: %w", cluster, err)
 		}
 		s.clear[cluster] = true
 	}

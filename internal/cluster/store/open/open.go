@@ -39,7 +39,7 @@ func driver(ctx context.Context, where string, c Config) (store.Store, error) {
 	}
 	scheme, rest, ok := strings.Cut(where, "://")
 	if !ok {
-		return nil, &store.Fault{Where: fmt.Sprintf("%q", where), What: "is no state store", Next: "write it as kOps does, such as s3://kops-state; muster reads " + knownSchemes}
+		return nil, &store.Fault{Where: fmt.Sprintf("%q", where), What: "is not a state store URL", Next: "write it as kOps does, such as s3://kops-state; muster reads " + knownSchemes}
 	}
 	switch scheme {
 	case "file":

@@ -32,7 +32,7 @@ func remote(ctx context.Context, scheme, rest string, c Config) (store.Store, er
 	case "azureblob":
 		// Taken for an account, the container's name would send the user's token to whoever owns an account of that name.
 		if account := c.Getenv("AZURE_STORAGE_ACCOUNT"); account != "" && account != bucket {
-			return nil, &store.Fault{Where: where, What: "with AZURE_STORAGE_ACCOUNT set it begins with a container, as before kOps 1.36", Next: "unset that, and write it as azureblob://" + account + "/" + rest}
+			return nil, &store.Fault{Where: where, What: "AZURE_STORAGE_ACCOUNT is set, so this URL has the format used before kOps 1.36, without an account", Next: "unset the variable, and write the URL as azureblob://" + account + "/" + rest}
 		}
 		container, prefix, _ := strings.Cut(prefix, "/")
 		if container == "" {
@@ -82,7 +82,7 @@ func openS3(ctx context.Context, c Config, s s3.Config) (store.Store, error) {
 	s.Endpoint = c.Getenv("S3_ENDPOINT")
 	if s.Endpoint == "" {
 		if s.Scheme != "s3" {
-			return nil, &store.Fault{Where: where, What: "no server is named", Next: "set S3_ENDPOINT, S3_REGION, S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY, as for kOps"}
+			return nil, &store.Fault{Where: where, What: "no S3 endpoint is set", Next: "set S3_ENDPOINT, S3_REGION, S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY, as for kOps"}
 		}
 		return openGuarded(ctx, c, s)
 	}
@@ -90,12 +90,12 @@ func openS3(ctx context.Context, c Config, s s3.Config) (store.Store, error) {
 		s.Endpoint = "https://" + s.Endpoint
 	}
 	if u, err := url.Parse(s.Endpoint); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, &store.Fault{Where: where, What: fmt.Sprintf("S3_ENDPOINT %q is no URL", s.Endpoint), Next: "write it as https://host"}
+		return nil, &store.Fault{Where: where, What: fmt.Sprintf("S3_ENDPOINT %q is not a URL", s.Endpoint), Next: "write it as https://host"}
 	}
 	s.Region = c.Getenv("S3_REGION")
 	s.AccessKey, s.SecretKey = c.Getenv("S3_ACCESS_KEY_ID"), c.Getenv("S3_SECRET_ACCESS_KEY")
 	if (s.AccessKey == "") != (s.SecretKey == "") {
-		return nil, &store.Fault{Where: where, What: "only one of S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY is set", Next: "set both, or none to use the AWS credentials", Err: store.ErrDenied}
+		return nil, &store.Fault{Where: where, What: "only one of S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY is set", Next: "set both, or neither to use the AWS credentials", Err: store.ErrDenied}
 	}
 	return openGuarded(ctx, c, s)
 }

@@ -34,7 +34,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "UnrecognizedClientException":
 		return &store.Fault{Where: s.url, What: fmt.Sprintf("the server does not know these credentials (%s)", code), Next: "check AWS_PROFILE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY with S3_ENDPOINT" + s.partitionHint(), Err: store.ErrDenied}
 	case "RequestTimeTooSkewed":
-		return &store.Fault{Where: s.url, What: "this machine's clock is wrong", Next: "set it, then repeat the command", Err: store.ErrDenied}
+		return &store.Fault{Where: s.url, What: "this machine's clock is wrong", Next: "correct the clock, then repeat the command", Err: store.ErrDenied}
 	case "PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException":
 		return &store.Fault{Where: s.url, What: fmt.Sprintf("the bucket is not in region %s%s", s.region, regionHint(message)), Next: "set AWS_REGION, or S3_REGION with S3_ENDPOINT, to the bucket's region", Err: err}
 	case "NotImplemented":

@@ -92,7 +92,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	}
 	s.acl = types.ObjectCannedACL(cmp.Or(c.ACL, strings.TrimSpace(os.Getenv("KOPS_STATE_S3_ACL"))))
 	if known := s.acl.Values(); s.acl != "" && !slices.Contains(known, s.acl) {
-		return nil, &store.Fault{Where: s.url, What: fmt.Sprintf("KOPS_STATE_S3_ACL %.40q is no ACL that S3 knows for objects", s.acl), Next: "set bucket-owner-full-control, or unset it"}
+		return nil, &store.Fault{Where: s.url, What: fmt.Sprintf("KOPS_STATE_S3_ACL %.40q is not an S3 object ACL", s.acl), Next: "set bucket-owner-full-control, or unset it"}
 	}
 	load := []func(*config.LoadOptions) error{
 		config.WithRetryer(func() aws.Retryer { return retryer() }),

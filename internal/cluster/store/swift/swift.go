@@ -82,7 +82,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	case err != nil:
 		return store.Object{}, s.fault(ctx, "read", key, err)
 	case header.Get("Etag") == "":
-		return store.Object{}, fmt.Errorf("read %s: the answer has no ETag; something between here and the server drops headers", store.Where(s, key))
+		return store.Object{}, fmt.Errorf("read %s: the response has no ETag; a proxy may be removing headers", store.Where(s, key))
 	}
 	modified, _ := http.ParseTime(header.Get("Last-Modified")) // zero without one
 	return store.Object{Key: key, Data: data, Version: store.Version(header.Get("Etag")), Modified: modified}, nil
@@ -103,7 +103,7 @@ func (s *Store) readOnly(verb, key string) error {
 		return err
 	}
 	return &store.Fault{
-		Where: store.Where(s, key), What: "muster does not " + verb + " in Swift, where it could not keep two writers apart",
+		Where: store.Where(s, key), What: "muster does not " + verb + " in Swift, because it cannot prevent concurrent writes there",
 		Next: "change the cluster with kops", Err: store.ErrUnsupported,
 	}
 }
@@ -162,7 +162,7 @@ func (s *Store) page(ctx context.Context, q url.Values) (page []entry, err error
 		return nil, err
 	}
 	if err := json.Unmarshal(data, &page); err != nil {
-		return nil, fmt.Errorf("%w: the answer is no list: %w", cloud.ErrTransient, err)
+		return nil, fmt.Errorf("%w: the response is not a list: %w", cloud.ErrTransient, err)
 	}
 	return page, nil
 }

@@ -30,7 +30,7 @@ func TestTheWayBackFromAfterACanaryReplacesItAlone(t *testing.T) {
 		for _, a := range actions {
 			got = append(got, a.Node+": "+a.What)
 		}
-		want := []string{"blue-1-g3: a new worker that gossips joins in the place of blue-1-g2", "blue-1-g2: shut it down and remove it"}
+		want := []string{"blue-1-g3: launch a replacement for blue-1-g2 that uses gossip", "blue-1-g2: shut it down and remove it"}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("restored: %v (-want +got):\n%s", restored, diff)
 		}

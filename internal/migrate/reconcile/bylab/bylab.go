@@ -30,7 +30,7 @@ var _ reconcile.Executor = (*Executor)(nil)
 // another executor.
 func New(client labctl.Client, file plan.File) (*Executor, error) {
 	if file.Problem.Via != plan.Lab {
-		return nil, fmt.Errorf("plan %s is to be carried out by %s; a lab carries out those made with muster plan --via lab", file.Short(), file.Problem.Via)
+		return nil, fmt.Errorf("plan %s was created with --via %s; for a lab, create one with muster plan --via lab", file.Short(), file.Problem.Via)
 	}
 	return &Executor{lab: client, problem: file.Problem, file: file}, nil
 }
@@ -72,7 +72,7 @@ func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 // plan, since a lab runs no kOps.
 func (e *Executor) readFacts(v view) ([]plan.Fact, error) {
 	if v.Cluster != e.problem.Cluster {
-		return nil, fmt.Errorf("the lab in %s is of cluster %s, and the plan is for %s", e.lab.Dir, v.Cluster, e.problem.Cluster)
+		return nil, fmt.Errorf("the lab in %s simulates cluster %s, but the plan is for %s", e.lab.Dir, v.Cluster, e.problem.Cluster)
 	}
 	if e.standIn {
 		return nil, nil

@@ -121,9 +121,9 @@ func follow(t *testing.T, p plan.Problem) int {
 
 func TestActionsNameMustersBinariesOnlyInAPlanForALab(t *testing.T) {
 	for via, want := range map[plan.Executor]string{
-		plan.Kops:      "replace it with a node that does not gossip",
-		plan.Terraform: "replace it with a node that does not gossip",
-		plan.Lab:       "replace muster-peer by muster-agent",
+		plan.Kops:      "replace it with a node without gossip",
+		plan.Terraform: "replace it with a node without gossip",
+		plan.Lab:       "replace muster-peer with muster-agent",
 	} {
 		f, e := standIn(t, problem(cluster.AWS, network, plan.Options{Via: via}))
 		f.mu.Lock()

@@ -53,7 +53,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 		add, ok = func() { l.inCloud(s) }, true
 	}
 	if !ok {
-		return nil, fmt.Errorf("a lab cannot carry out step %s (%s): it has what its manifest says, and nothing else", s.ID, s.Title)
+		return nil, fmt.Errorf("a lab cannot run step %s (%s), because it simulates only what is in its manifest", s.ID, s.Title)
 	}
 	add()
 	return l.actions, l.err
@@ -112,7 +112,7 @@ func (l *layout) serve() {
 			continue
 		}
 		l.add(reconcile.Action{
-			ID: "serve " + n.Name, What: l.describe("serve enrolment and endpoints", "accept requests from new workers"),
+			ID: "serve " + n.Name, What: l.describe("start serving enrollment and API addresses to workers", "accept requests from new workers"),
 			Group: n.Group, Node: n.Name, Do: l.operate(labctl.ServeDiscovery, "", n.Name),
 		})
 	}
@@ -121,21 +121,21 @@ func (l *layout) serve() {
 func (l *layout) expose() {
 	l.serve() // a lab's control plane serves workers once it is told to
 	if l.Balancer == nil {
-		l.err = cmp.Or(l.err, fmt.Errorf("the lab of %s has no load balancer to expose anything on", l.Cluster))
+		l.err = cmp.Or(l.err, fmt.Errorf("the lab of %s has no load balancer", l.Cluster))
 		return
 	}
 	if l.Balancer.Discovery {
 		return
 	}
 	l.add(reconcile.Action{
-		ID: "expose", What: "put the worker-facing service on the load balancer", Do: l.operate(labctl.ExposeDiscovery, "", ""),
+		ID: "expose", What: "add the bootstrap port for new workers to the load balancer", Do: l.operate(labctl.ExposeDiscovery, "", ""),
 	})
 }
 
 func (l *layout) prove() {
 	for _, n := range l.workers() {
 		l.add(reconcile.Action{
-			ID: "prove " + n.Name, What: "call every new endpoint, each by itself", Group: n.Group, Node: n.Name,
+			ID: "prove " + n.Name, What: "connect to each new endpoint", Group: n.Group, Node: n.Name,
 		})
 	}
 }
@@ -145,18 +145,18 @@ func (l *layout) prove() {
 // checks.
 func (l *layout) bridge(up bool) {
 	a := reconcile.Action{
-		ID: "publish", What: "write the load balancer into the records, as a leaf", Do: l.publish,
+		ID: "publish", What: "add the load balancer to the gossip records", Do: l.publish,
 	}
 	if !up {
 		a = reconcile.Action{
-			ID: "withdraw", What: "write the records without the load balancer", Do: l.operate(labctl.WithdrawBalancer, "", ""),
+			ID: "withdraw", What: "remove the load balancer from the gossip records", Do: l.operate(labctl.WithdrawBalancer, "", ""),
 		}
 	}
 	if l.declared.Bridge == up {
 		return
 	}
 	if !l.bridges() {
-		a.What = "no leaf can write into this overlay; look that everybody has a way"
+		a.What = "check that every worker can reach the API (this gossip protocol needs no temporary record)"
 		a.Do = func(ctx context.Context, _ func(string)) error {
 			return l.lab.Declare(ctx, func(d *lab.Declared) { d.Bridge = up })
 		}
@@ -260,10 +260,10 @@ func (l *layout) rollControlPlane() {
 		a := reconcile.Action{ID: "replace " + n.Name, Group: n.Group, Node: n.Name, Replaces: 1}
 		switch {
 		case l.declared.Quiet && (gossips(n) || !runs(n, lab.Agent)):
-			a.What, a.Do = l.describe("replace muster-peer by muster-agent", "replace it with a node that does not gossip"), l.operate(labctl.LeaveGossip, "", n.Name)
+			a.What, a.Do = l.describe("replace muster-peer with muster-agent", "replace it with a node without gossip"), l.operate(labctl.LeaveGossip, "", n.Name)
 			l.add(a)
 		case !l.declared.Quiet && !gossips(n):
-			a.What, a.Do = l.describe("put muster-peer back", "replace it with a node that gossips"), l.operate(labctl.JoinGossip, "", n.Name)
+			a.What, a.Do = l.describe("start muster-peer again", "replace it with a node that uses gossip"), l.operate(labctl.JoinGossip, "", n.Name)
 			l.add(a)
 		}
 	}

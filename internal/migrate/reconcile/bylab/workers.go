@@ -52,11 +52,11 @@ func (l *layout) template(group string) lab.Template {
 
 // joinsBy describes, by template, how a worker finds the API.
 var joinsBy = map[lab.Template]string{
-	lab.BornGossip:     "that gossips",
-	lab.BornUnresolved: "that knows no address, and so never joins,",
-	lab.BornHybrid:     "that asks the load balancer",
-	lab.BornNone:       "that asks the load balancer",
-	lab.BornList:       "that has the control plane's addresses",
+	lab.BornGossip:     "uses gossip",
+	lab.BornUnresolved: "has no API address, so it cannot join",
+	lab.BornHybrid:     "uses the load balancer",
+	lab.BornNone:       "uses the load balancer",
+	lab.BornList:       "uses the control plane's addresses",
 }
 
 // outdated returns the workers of a group that are not of its template.
@@ -71,7 +71,7 @@ func (l *layout) replace(old labctl.NodeStatus, canary bool) {
 	name := l.successor(old)
 	if !l.hasBooted(name) {
 		l.add(reconcile.Action{
-			ID: "join " + name, What: fmt.Sprintf("a new worker %s joins in the place of %s", joinsBy[l.template(old.Group)], old.Name),
+			ID: "join " + name, What: fmt.Sprintf("launch a replacement for %s that %s", old.Name, joinsBy[l.template(old.Group)]),
 			Group: old.Group, Node: name, Canary: canary,
 			Do: l.operate(labctl.AddWorker, old.Group, name), Abort: l.removeUnjoined(name),
 		})
