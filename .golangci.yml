@@ -23,6 +23,7 @@ run:
     - kops
     - kops135
     - lab
+    - manual
     - overload
     - packages
     - peers

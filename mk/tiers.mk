@@ -86,6 +86,9 @@ test-refusals: kops bin/kops-1.37 #> Muster refuses the specs that kOps refuses;
 test-terraform: build moto opentofu kops #> real OpenTofu applies each step, and wrong saved plans are refused (root)
 	$(REALKOPS) $(TIER) -tag terraform -- -timeout 40m
 
+test-manual: build kubernetes kops samples #> the manual's command lines that need a cluster, a lab or a node (root)
+	$(REALKOPS) $(TIER) -tag manual -- -p 1 -timeout 40m
+
 # Real nodes. They run the test binary, so it stays below bin/.
 
 E2E ?= ^none-3$$

@@ -47,6 +47,7 @@ jobs:
           - test-kops-135
           - test-kops-136
           - test-lab
+          - test-manual
           - test-migrations
           - test-overload
           - test-packages

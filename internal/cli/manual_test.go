@@ -2,9 +2,11 @@ package cli_test
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,79 +19,15 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
+	docs "github.com/muster-dev/muster/test/manual"
 )
 
-// manualPages returns what people read to use Muster or to change it.
+// manualPages returns what people read to use Muster or to change it, without the pages of findings.
 func manualPages(t *testing.T) map[string]string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(root, "docs/*.md"))
-	if err != nil || len(files) < 10 {
-		t.Fatalf("docs: %d files, %v", len(files), err)
-	}
-	for _, f := range []string{"README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", ".ci/README.md"} {
-		files = append(files, filepath.Join(root, f))
-	}
-	pages := make(map[string]string, len(files))
-	for _, f := range files {
-		text, err := os.ReadFile(f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		name, err := filepath.Rel(root, f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pages[name] = string(text)
-	}
+	pages := maps.Clone(docs.Pages(t))
+	maps.DeleteFunc(pages, func(name, _ string) bool { return strings.HasPrefix(name, "docs/findings/") })
 	return pages
-}
-
-var (
-	// fence begins or ends a block of code.
-	fence = regexp.MustCompile("^```(.*)$")
-	// prompted is a command of ours in a transcript, perhaps root's.
-	prompted = regexp.MustCompile(`^[$#] (muster.*)$`)
-)
-
-// commandLines returns the command lines in a page's blocks of code, in order: indented
-// lines and shell scripts as they stand, and in a transcript what follows a prompt.
-func commandLines(page string) (lines []string) {
-	inside, language, blank := false, "", true
-	for line := range strings.Lines(continued.ReplaceAllString(page, " ")) {
-		line = strings.TrimSuffix(line, "\n")
-		if m := fence.FindStringSubmatch(line); m != nil {
-			inside, language = !inside, m[1]
-			continue
-		}
-		command, indented := strings.CutPrefix(line, "    ")
-		switch {
-		case inside && language == "sh":
-			lines = append(lines, strings.TrimSpace(line))
-		case inside:
-			if m := prompted.FindStringSubmatch(line); m != nil {
-				lines = append(lines, m[1])
-			}
-		case indented && blank:
-			lines = append(lines, strings.TrimSpace(command))
-		}
-		blank = line == "" || indented && blank
-	}
-	return slices.DeleteFunc(lines, func(l string) bool { return l == "" || l[0] == '#' })
-}
-
-// shellWord is a word of a command line, with quotes as they stand.
-var shellWord = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|[^\s'"])+`)
-
-// words returns the words of a command line up to its end: a comment, a redirection or
-// another command.
-func words(line string) (all []string) {
-	for _, w := range shellWord.FindAllString(line, -1) {
-		if strings.ContainsAny(w[:1], "#>|&;") || w == "2>" {
-			break
-		}
-		all = append(all, strings.NewReplacer("'", "", `"`, "").Replace(w))
-	}
-	return all
 }
 
 // parsed has the real command read a line; it does not run.
@@ -159,9 +97,9 @@ func TestEveryCommandLineIsTakenByItsProgram(t *testing.T) {
 		makefile = append(makefile, rules...)
 	}
 	checked := make(map[string]int)
-	for name, page := range manualPages(t) {
-		for _, line := range commandLines(page) {
-			said := words(line)
+	for name, page := range docs.Pages(t) {
+		for _, line := range docs.Lines(page) {
+			said := docs.Args(line)
 			if len(said) == 0 {
 				continue
 			}
@@ -191,7 +129,7 @@ func TestEveryCommandLineIsTakenByItsProgram(t *testing.T) {
 
 func TestALineThatNoCommandTakesIsNoticed(t *testing.T) {
 	for _, line := range []string{"muster plan cluster --too none", "muster iam proof", "muster report verify", "muster plan -f a --max-away many"} {
-		if _, err := parsed(words(line)[1:]); err == nil {
+		if _, err := parsed(docs.Args(line)[1:]); err == nil {
 			t.Errorf("%q passes for a command line", line)
 		}
 	}
@@ -205,8 +143,16 @@ var offline = []string{
 	"muster token create", "muster iam prove", "muster iam diff", "muster iam render", "muster iam operator-policy",
 }
 
-// needsNoCluster reports whether a parsed command line can run anywhere.
-func needsNoCluster(cmd *cobra.Command) bool {
+// needsNoCluster reports whether a line can run anywhere.
+func needsNoCluster(line string) bool {
+	args := docs.Args(line)
+	if len(args) == 0 || args[0] != "muster" {
+		return false
+	}
+	cmd, err := parsed(args[1:])
+	if err != nil {
+		return false
+	}
 	switch path := cmd.CommandPath(); path {
 	case "muster audit cluster":
 		return cmd.Flags().Changed("filename")
@@ -244,9 +190,11 @@ func prepare(t *testing.T, examples, store string) {
 	}
 }
 
-// runPage runs a page's command lines that need no cluster, in a directory with the files
-// that pages speak of, and returns their number.
-func runPage(t *testing.T, page, examples string) (ran int) {
+// placeholders are the values for what pages write in capitals.
+var placeholders = map[string]string{"CLUSTER.yaml": "cluster.yaml", "V": "1.36", "URL": "s3://kops-state"}
+
+// runLines runs the lines of a page in a directory with the files that pages speak of.
+func runLines(t *testing.T, lines []string, examples string) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	store := "file://" + dir + "/state"
@@ -265,27 +213,19 @@ func runPage(t *testing.T, page, examples string) (ran int) {
 		run(before, strings.Fields(before))
 	}
 	here := strings.NewReplacer("/etc/muster", dir+"/muster/nodes/cp-1", "s3://kops-state", store)
-	for _, line := range commandLines(page) {
-		args := words(line)
-		if len(args) == 0 || args[0] != "muster" {
-			continue
-		}
-		cmd, err := parsed(args[1:])
-		if err != nil || !needsNoCluster(cmd) {
-			continue
-		}
-		if cmd.Name() == "init" && !cmd.Flags().Changed("add") {
+	for _, line := range lines {
+		args := docs.Args(line)[1:]
+		if args[0] == "init" && !slices.Contains(args, "--add") {
 			os.RemoveAll("muster") // the page makes its own
 		}
-		if cmd.Parent().Name() != "iam" { // policies are for buckets, which nobody asks
-			for i := range args {
+		for i, arg := range args {
+			args[i] = cmp.Or(placeholders[arg], arg)
+			if args[0] != "iam" { // policies are for buckets, which nobody asks
 				args[i] = here.Replace(args[i])
 			}
 		}
-		run(line, args[1:])
-		ran++
+		run(line, args)
 	}
-	return ran
 }
 
 func TestCommandLinesThatNeedNoClusterRun(t *testing.T) {
@@ -294,10 +234,52 @@ func TestCommandLinesThatNeedNoClusterRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	ran := 0
-	for name, page := range manualPages(t) {
-		t.Run(name, func(t *testing.T) { ran += runPage(t, page, examples) })
+	for name, page := range docs.Pages(t) {
+		lines := slices.DeleteFunc(docs.Lines(page), func(line string) bool { return !needsNoCluster(line) })
+		if ran += len(lines); len(lines) > 0 {
+			t.Run(name, func(t *testing.T) { runLines(t, lines, examples) })
+		}
 	}
 	if ran < 25 {
 		t.Errorf("%d command lines ran; the test looked at the wrong thing", ran)
 	}
+}
+
+// notQuoted are the lines that neither run here nor are quoted by a test of make test-manual, each with the reason.
+var notQuoted = map[string]string{
+	"ssh cp-1 muster token create --dir /etc/muster --node $worker --out enrol-$worker": "TestAnotherCACutsNoWorkerOff runs the page's whole script",
+
+	`docker run --rm -v "$PWD:/work" -w /work ghcr.io/muster-dev/muster rehearse -f cluster.yaml --to none`: needsImage,
+
+	"podman run --net host --cap-drop all --read-only -v /etc/hosts:/etc/hosts -v /etc/muster:/etc/muster -v /var/lib/muster:/var/lib/muster ghcr.io/muster-dev/muster-agent": needsImage,
+}
+
+const needsImage = "not run: it needs a container engine and the published image"
+
+func TestEveryCommandInTheManualRunsInATest(t *testing.T) {
+	commands, quoted := docs.Commands(t), docs.Quoted(t)
+	here := 0
+	for line, pages := range commands {
+		_, isQuoted := quoted[line]
+		runsHere := needsNoCluster(line)
+		switch {
+		case (isQuoted || runsHere) && notQuoted[line] != "":
+			t.Errorf("a test runs this line, so remove it from notQuoted: %s", line)
+		case !isQuoted && !runsHere && notQuoted[line] == "":
+			t.Errorf("%s: no test runs this line; see go doc ./test/manual: %s", strings.Join(pages, ", "), line)
+		case runsHere && !isQuoted:
+			here++
+		}
+	}
+	for line, at := range quoted {
+		if commands[line] == nil {
+			t.Errorf("%s: the manual no longer has this line: %s", at, line)
+		}
+	}
+	for line := range notQuoted {
+		if commands[line] == nil {
+			t.Errorf("the manual no longer has this line, so remove it from notQuoted: %s", line)
+		}
+	}
+	t.Logf("of %d different lines, %d run only here, %d in make test-manual, and %d are listed", len(commands), here, len(quoted), len(notQuoted))
 }
