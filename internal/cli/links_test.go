@@ -98,18 +98,3 @@ func TestFactsStandOnThePageWhereOneLooksForThem(t *testing.T) {
 		}
 	}
 }
-
-// Operators search the manual for the terms of Kubernetes, kOps and AWS. Released names keep other words, in code font.
-func TestTheManualHasNoRetiredTerms(t *testing.T) {
-	code := regexp.MustCompile("(?ms)^```.*?^```|^    [^\n]*|`[^`]*`|\\]\\([^)]*\\)")
-	retired := regexp.MustCompile(`(?i)\b(crossings?|way back|mend(s|ed)?|tid(y|ies)|in the way|taken for granted|born|stand-ins?|` +
-		`overlays?|bridges?|holders?|processors?|believe[sd]?|blind|can go|vantage|of before|people)\b`)
-	for name, page := range manualPages(t) {
-		if name != "README.md" && !strings.HasPrefix(name, "docs/") || name == "docs/glossary.md" || strings.HasPrefix(name, "docs/findings/") {
-			continue
-		}
-		if found := retired.FindAllString(code.ReplaceAllString(page, ""), -1); found != nil {
-			t.Errorf("%s has %q", name, found)
-		}
-	}
-}

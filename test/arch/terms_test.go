@@ -1,0 +1,91 @@
+package arch
+
+import (
+	"go/ast"
+	"go/token"
+	"io/fs"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// retired are words of Muster's own for things that Kubernetes, kOps and AWS have a term for. Operators search for the term.
+var retired = regexp.MustCompile(`(?i:\b(crossings?|ways? back|mend(s|ed|ing)?|tid(y|ies|ied)|in (the|its) way|for granted|born|stand-ins?|` +
+	`overlays?|bridges?|holders?|processors?|programs?|believe[sd]?|blind|can go|stuck|vantages?|of before|people|gates?|` +
+	`topolog(y|ies)|narrow(s|ed)?|in doubt|strangers?|fellows?|duties)\b)|\bHOLD\b`)
+
+// releasedName matches flags, IDs, paths, fields and metrics, which keep their words.
+var releasedName = regexp.MustCompile(`[\w-]*[\w-][-./_=]\w[\w./=-]*|"\w+":`)
+
+func retiredTerms(text string) []string {
+	return retired.FindAllString(releasedName.ReplaceAllStringFunc(text, func(name string) string {
+		if strings.HasPrefix(name, "stand-in") {
+			return name
+		}
+		return "NAME"
+	}), -1)
+}
+
+func TestRetiredTermsAreToldFromReleasedNames(t *testing.T) {
+	for text, want := range map[string]int{
+		"the gate failed, and there is no way back.": 2,
+		"a stand-in for the Overlay":                 2,
+		"pass --gate-exec or --no-bridge":            0,
+		"spec.networking.topology is not set":        0,
+		"see muster_overlay_dropped_total":           0,
+	} {
+		if got := retiredTerms(text); len(got) != want {
+			t.Errorf("%q has the retired terms %q, want %d", text, got, want)
+		}
+	}
+}
+
+func TestTheManualHasNoRetiredTerms(t *testing.T) {
+	code := regexp.MustCompile("(?ms)^```.*?^```|^    [^\n]*|`[^`]*`|\\]\\([^)]*\\)")
+	for _, pattern := range []string{"*.md", ".ci/*.md", "docs/*.md", "docs/findings/*.md"} {
+		pages, err := fs.Glob(repository, pattern)
+		if err != nil || len(pages) == 0 {
+			t.Fatalf("no page matches %s: %v", pattern, err)
+		}
+		for _, page := range pages {
+			text := strings.Join(strings.Fields(code.ReplaceAllString(textOf(t, page), "")), " ")
+			if found := retiredTerms(text); found != nil {
+				t.Errorf("%s has %q", page, found)
+			}
+		}
+	}
+}
+
+// Help, errors, logs, plans, reports and pages are all made of string literals. One without a space is a name.
+func TestMessagesHaveNoRetiredTerms(t *testing.T) {
+	messages := 0
+	eachFile(t, func(path string, file *ast.File) {
+		if strings.Contains(path, "test/") { // fakes and other test support
+			return
+		}
+		ast.Inspect(file, func(n ast.Node) bool {
+			if _, isField := n.(*ast.Field); isField {
+				return false // its tag names a released field
+			}
+			literal, ok := n.(*ast.BasicLit)
+			if !ok || literal.Kind != token.STRING {
+				return true
+			}
+			text, err := strconv.Unquote(literal.Value)
+			if err != nil || !strings.Contains(strings.TrimSpace(text), " ") {
+				return true
+			}
+			messages++
+			for line := range strings.Lines(text) {
+				if found := retiredTerms(line); found != nil {
+					t.Errorf("%s has %q in %q", path, found, line)
+				}
+			}
+			return true
+		})
+	})
+	if messages < 1000 {
+		t.Errorf("only %d messages were read", messages)
+	}
+}
