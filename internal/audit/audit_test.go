@@ -345,7 +345,7 @@ func TestAnAcceptedFindingStaysAndDoesNotCount(t *testing.T) {
 func TestReadAcceptancesRefusesWhatNobodyCouldMean(t *testing.T) {
 	tests := []struct{ name, data, want string }{
 		{"no yaml", "accept: [", "read the accepted findings"},
-		{"a second document", "accept: []\n---\naccept: []\n", "line 3: a second document; a file of accepted findings is one"},
+		{"a second document", "accept: []\n---\naccept: []\n", "line 3: a second document; a file of accepted findings must be a single document"},
 		{"unknown field", "accept:\n- {id: MU310, reasn: x}\n", "reasn"},
 		{"unknown id", "accept:\n- {id: MU999, reason: x, until: 2027-01-01}\n", "entry 1 (MU999): no finding has this ID"},
 		{"no reason", "accept:\n- {id: MU310, until: 2027-01-01}\n", "entry 1 (MU310): reason is missing"},

@@ -258,7 +258,7 @@ status: {socket: status}
 	if code := cmd.ProcessState.ExitCode(); code != 2 {
 		t.Errorf("exit code %d, want 2", code)
 	}
-	for _, want := range []string{config, "balance of api.internal", ln.Addr().String(), "choose another port"} {
+	for _, want := range []string{config, "local balancer for api.internal", ln.Addr().String(), "choose another port"} {
 		if !strings.Contains(said.String(), want) {
 			t.Errorf("standard error %q, want %q in it", said.String(), want)
 		}

@@ -144,10 +144,10 @@ nodes-us-east-1a-1        worker         127.77.0.20  load-balancer, name
 `,
 		120: `
 NODE                      ROLE           ADDRESS      PATHS TO THE API     PROCESSES (PID)
-control-plane-us-east-1a  control-plane  127.77.0.10                       fake API server (1234567), muster-peer
-                                                                           (1234568)
-nodes-us-east-1a-1        worker         127.77.0.20  load-balancer, name  fake kubelet (1234569), muster-agent
-                                                                           (1234570)
+control-plane-us-east-1a  control-plane  127.77.0.10                       fake API server (1234567),
+                                                                           muster-peer (1234568)
+nodes-us-east-1a-1        worker         127.77.0.20  load-balancer, name  fake kubelet (1234569),
+                                                                           muster-agent (1234570)
 `,
 	} {
 		want = "The lab of atlas.k8s.local has been running for 1 h 14 min in /tmp/lab.\n" + want

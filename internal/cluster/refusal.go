@@ -209,7 +209,7 @@ func (c *Cluster) refusedBalancer(target Topology, r Release) []Refusal {
 			KopsAccepts: target == Hybrid,
 			Path:        "spec.api.loadBalancer.class",
 			Why:         "workers cannot join through a Classic Load Balancer",
-			Next:        "set the class to Network first, which replaces the load balancer; then export the kubeconfig again and delete the Classic Load Balancer",
+			Next:        "set the class to Network first, which replaces the load balancer, then export the kubeconfig again and delete the Classic Load Balancer",
 		}
 		if lb.Class == "" {
 			f.Why = "a missing class means Classic, and " + f.Why

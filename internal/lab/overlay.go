@@ -28,7 +28,7 @@ func ParseOverlay(s string) (Overlay, error) {
 	case Native, Weave, KopsMemberlist, Both:
 		return o, nil
 	}
-	return "", fmt.Errorf("overlay %q; want %s, %s, %s or %s", s, Native, Weave, KopsMemberlist, Both)
+	return "", fmt.Errorf("%q; want %s, %s, %s or %s", s, Native, Weave, KopsMemberlist, Both)
 }
 
 // OverlayOf returns the default overlay of a lab of the cluster: Native, or that of the spec's gossipConfig if it has

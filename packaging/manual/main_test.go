@@ -25,7 +25,7 @@ func TestEveryCommandHasAPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string][]string{
-		"muster.1":                 {".SH NAME\nmuster \\- Find", "muster\\-agent(8)"},
+		"muster.1":                 {".SH NAME\nmuster \\- Migrate", "muster\\-agent(8)"},
 		"muster-edit-cluster.1":    {"\\-\\-set PATH=VALUE", "[+]={name: c}", ".SH EXAMPLES"},
 		"muster-completion-bash.1": {"bash"},
 		"muster-agent.8":           {"muster\\-agent status", "\\-\\-config", "muster\\-agent \\- Muster"},

@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"io/fs"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,7 +19,14 @@ var retired = regexp.MustCompile(`(?i:\b(crossings?|ways? back|mend(s|ed|ing)?|t
 // releasedName matches flags, IDs, paths, fields and metrics, which keep their words.
 var releasedName = regexp.MustCompile(`[\w-]*[\w-][-./_=]\w[\w./=-]*|"\w+":`)
 
+// otherSense matches these words where they are Kubernetes's or Linux's terms, or markup.
+var otherSense = regexp.MustCompile(`feature gates?|type bridge|class="[^"]*"`)
+
+// releasedValues have a space, but scripts depend on them: a flag's value, values in JSON, and a lab's API.
+var releasedValues = []string{"narrow first", "kubelet stand-in", "unknown program", "gates: the checks of every step passed", "GET /gate"}
+
 func retiredTerms(text string) []string {
+	text = otherSense.ReplaceAllString(text, "")
 	return retired.FindAllString(releasedName.ReplaceAllStringFunc(text, func(name string) string {
 		if strings.HasPrefix(name, "stand-in") {
 			return name
@@ -33,6 +41,7 @@ func TestRetiredTermsAreToldFromReleasedNames(t *testing.T) {
 		"a stand-in for the Overlay":                 2,
 		"pass --gate-exec or --no-bridge":            0,
 		"spec.networking.topology is not set":        0,
+		"the feature gate ImageVolume":               0,
 		"see muster_overlay_dropped_total":           0,
 	} {
 		if got := retiredTerms(text); len(got) != want {
@@ -64,6 +73,10 @@ func TestMessagesHaveNoRetiredTerms(t *testing.T) {
 		if strings.Contains(path, "test/") { // fakes and other test support
 			return
 		}
+		// These write scripts into instance groups' specs, where a changed word would replace every node.
+		writesScripts := slices.ContainsFunc([]string{"files.go", "holder.go", "peer.go"}, func(name string) bool {
+			return strings.HasSuffix(path, "/kopshook/"+name)
+		})
 		ast.Inspect(file, func(n ast.Node) bool {
 			if _, isField := n.(*ast.Field); isField {
 				return false // its tag names a released field
@@ -73,8 +86,11 @@ func TestMessagesHaveNoRetiredTerms(t *testing.T) {
 				return true
 			}
 			text, err := strconv.Unquote(literal.Value)
-			if err != nil || !strings.Contains(strings.TrimSpace(text), " ") {
+			if err != nil || !strings.Contains(strings.TrimSpace(text), " ") || slices.Contains(releasedValues, text) {
 				return true
+			}
+			if writesScripts {
+				text = strings.ReplaceAll(text, "program", "binary")
 			}
 			messages++
 			for line := range strings.Lines(text) {

@@ -11,5 +11,5 @@
 // Karpenter's controller (karpenter_controller_test.go).
 // Pods have routed addresses instead of a CNI add-on, and a DaemonSet calls the API as such an add-on would.
 //
-// With E2E_LOGS=DIRECTORY, each node's journal and pod logs are kept there.
+// With E2E_LOGS=DIRECTORY, each node's journal and pod logs are kept there, and the report of each migration.
 package e2e

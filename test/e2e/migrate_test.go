@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -50,6 +51,9 @@ func (c *cluster) plan(to string) (steps []string) {
 func (c *cluster) migrate(to string) {
 	c.plan(to)
 	c.follow(c.reconcile("cluster", "--plan", "plan.yaml", "--wait"), c.approveAll)
+	if logs := os.Getenv("E2E_LOGS"); logs != "" {
+		c.run(muster, "report", "cluster", "-o", filepath.Join(logs, c.scenario+"-"+to+".html"))
+	}
 }
 
 // reconcile returns a subcommand of muster reconcile that changes the cluster.

@@ -82,7 +82,7 @@ func (o labUpOptions) check() error {
 	}
 	if o.overlay != "" {
 		if _, err := lab.ParseOverlay(o.overlay); err != nil {
-			return console.Usagef("--%w", err)
+			return console.Usagef("--overlay %w", err)
 		}
 	}
 	return nil

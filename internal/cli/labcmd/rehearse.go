@@ -133,7 +133,7 @@ func (o rehearseOptions) ask() (plan.Options, error) {
 	}
 	if o.overlay != "" {
 		if _, err := lab.ParseOverlay(o.overlay); err != nil {
-			return ask, console.Usagef("--%w", err)
+			return ask, console.Usagef("--overlay %w", err)
 		}
 	}
 	if o.fault != "" {

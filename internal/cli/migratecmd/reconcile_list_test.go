@@ -26,7 +26,7 @@ func TestListFlagsDefaultToTheRelease(t *testing.T) {
 		{name: "own binary", release: released, args: own + strings.ToUpper(sum), url: "https://example.com/agent", image: released.AgentImage()},
 		{name: "own binary without a hash", release: released, args: own, err: "--agent-url and --agent-sha256: SHA-256"},
 		{name: "own binary and mirror", release: released, args: own + sum + " --agent-mirror=https://example.com", err: "pass either"},
-		{name: "mirror with a password", release: released, args: "--agent-mirror=https://me:secret@example.com", err: "has a user or a query"},
+		{name: "mirror with a password", release: released, args: "--agent-mirror=https://me:secret@example.com", err: "has a user name or a query"},
 		{name: "built from source"},
 		{name: "built from source, with a mirror", args: "--agent-mirror=https://example.com", err: "pass --agent-url and --agent-sha256"},
 	} {

@@ -178,7 +178,7 @@ func TestWhatCannotBeEditedIsRefusedWithAReason(t *testing.T) {
 		{"a key of a list", manifest, "spec.subnets.cidr=x", "spec.subnets: is a list; add an index"},
 		{"an element of a mapping", manifest, "spec.api[0]=x", "spec.api: is a mapping, not a list"},
 		{"an element far behind the end", manifest, "spec.subnets[7].cidr=x", "spec.subnets[7].cidr: there are 2 elements"},
-		{"a removal of what is not there", manifest, "spec.nothing.at.all-", "spec.nothing.at.all: is not there"},
+		{"a removal of what is not there", manifest, "spec.nothing.at.all-", "spec.nothing.at.all: does not exist"},
 		{"a shared value", "a: &x {b: 1}\nc: *x\n", "a.b=2", "cannot change this field without changing others"},
 		{"a value behind an alias", "a: &x\n  b: 1\nc: *x\n", "c.d=2", "uses YAML syntax that muster cannot edit"},
 		{"a value with an anchor", "a: &x 1\nc: *x\n", "a=2", "has an anchor or a tag; change it in an editor"},

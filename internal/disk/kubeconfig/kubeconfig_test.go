@@ -25,7 +25,7 @@ clusters: [{name: a, cluster: {server: "https://a"}}, {name: b, cluster: {server
 		{name: "a server without TLS", text: strings.Replace(kops, "https:", "http:", 1), fault: "no server of the form https://HOST"},
 		{name: "a server with a password", text: strings.Replace(kops, "https://", "https://u:hush@", 1), fault: "no server of the form https://HOST"},
 		{name: "no authority", text: strings.Replace(files, "current-context: b", "current-context: a", 1), fault: "its cluster has no certificate authority"},
-		{name: "an authority that is none", text: strings.Replace(files, "ca.crt", "api.key", 1), fault: "no PEM certificate"},
+		{name: "an authority that is none", text: strings.Replace(files, "ca.crt", "api.key", 1), fault: "not a PEM certificate"},
 		{name: "a token alone", text: strings.Replace(files, "cluster: b, user: b", "cluster: b, user: a", 1), fault: "its user has no client certificate"},
 		{name: "another kind of file", text: "users: hush\n", fault: "not a kubeconfig"},
 		{name: "too large", text: kops + strings.Repeat("#", maxSize), fault: "not a kubeconfig"},

@@ -208,7 +208,7 @@ func TestTheStatusIsALivingBalancers(t *testing.T) {
 	refused := map[string]struct{ socket, want string }{
 		"one that answers":        {lb.socket(), "another load balancer is listening on it"},
 		"a file":                  {plain, "there is a file that is not a socket; remove it"},
-		"a path that is too long": {filepath.Join(dir, strings.Repeat("x", 110)), "and 107 fit"},
+		"a path that is too long": {filepath.Join(dir, strings.Repeat("x", 110)), "over the limit of 107"},
 	}
 	for name, test := range refused {
 		t.Run(name, func(t *testing.T) {

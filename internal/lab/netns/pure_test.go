@@ -104,7 +104,7 @@ func TestNewSaysEverythingThatIsWrong(t *testing.T) {
 		Self: "muster", IPv4: netip.MustParsePrefix("192.0.2.0/24"), IPv6: netip.MustParsePrefix("2001:db8::/64"),
 	})
 	want := "lab network: no supervisor for the namespace processes\n" +
-		"program \"muster\" is not an absolute path\n" +
+		"binary \"muster\" is not an absolute path\n" +
 		"\"192.0.2.0/24\" is not a private IPv4 network\n" +
 		"\"2001:db8::/64\" is not a private IPv6 network (fc00::/7)"
 	if err == nil || err.Error() != want {

@@ -289,11 +289,11 @@ func TestStartSaysWhatIsWrong(t *testing.T) {
 	}{
 		"no name and no program": {
 			func(s *proc.Spec) { *s = proc.Spec{} },
-			"start \"\": the process has no name\nprogram \"\" is not an absolute path",
+			"start \"\": the process has no name\nbinary \"\" is not an absolute path",
 		},
 		"a relative program": {
 			func(s *proc.Spec) { s.Path = "muster" },
-			`start "sleep": program "muster" is not an absolute path`,
+			`start "sleep": binary "muster" is not an absolute path`,
 		},
 		"a program that is not there": {
 			func(s *proc.Spec) { s.Path = "/nonexistent/muster" },

@@ -202,7 +202,7 @@ func TestAGateIsPolledUntilItPassesOrTimesOut(t *testing.T) {
 				return report.Unknown, ctx.Err().Error()
 			}}
 			r := g.Await(t.Context())
-			want := "it finds no seed; the last look could not be taken: context deadline exceeded (after 5s)"
+			want := "it finds no seed; the last attempt could not be evaluated: context deadline exceeded (after 5 s)"
 			if r.Verdict != report.Fail || r.Reason != want {
 				t.Errorf("got %s, %q; want fail, %q", r.Verdict, r.Reason, want)
 			}

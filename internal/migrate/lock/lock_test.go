@@ -258,7 +258,7 @@ func TestALockIsNotTakenFromAHolderWhoseClockIsBehind(t *testing.T) {
 				l, err := Acquire(t.Context(), b.store, "lock", "bob@desk", "another plan")
 				var held *HeldError
 				switch {
-				case test.held && (!errors.As(err, &held) || !held.Skewed || !strings.Contains(err.Error(), "locked by ann@laptop") || !strings.Contains(err.Error(), "which of the two clocks is wrong")):
+				case test.held && (!errors.As(err, &held) || !held.Skewed || !strings.Contains(err.Error(), "locked by ann@laptop") || !strings.Contains(err.Error(), "check the clocks of both machines")):
 					t.Errorf("%v; want that ann has it, and that the clocks differ", err)
 				case !test.held && (err != nil || l.Token() != 8):
 					t.Errorf("%v; want it taken with the next token", err)

@@ -82,7 +82,7 @@ func (c Config) Evidence() report.Rehearsal {
 	p := c.Plan.Problem
 	e := report.New(c.File, c.Cluster.Name, string(p.To))
 	if p.Assumed != "" {
-		e.Assumed = append(e.Assumed, "kOps "+p.Assumed+" configured the cluster")
+		e.Assumed = append(e.Assumed, "kOps "+p.Assumed+" last updated the cluster")
 	}
 	if len(p.Starts) == 1 {
 		e.Assumed = append(e.Assumed, p.Starts[0].Assumes...)

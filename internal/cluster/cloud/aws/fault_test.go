@@ -30,7 +30,7 @@ func TestExplain(t *testing.T) {
 		"an instance that is in no group": {&smithy.GenericAPIError{Code: "ValidationError", Message: "Instance Id not found - No managed instance found for instance ID: i-1"}, nil, cloud.ErrNotFound, "No managed instance"},
 		"a faulty request to a group":     {&smithy.GenericAPIError{Code: "ValidationError", Message: "New SetDesiredCapacity value 9 is above max value 3"}, nil, cloud.ErrUsage, "above max"},
 		"a session that has expired":      {&smithy.GenericAPIError{Code: "RequestExpired", Message: "Request has expired."}, nil, cloud.ErrDenied, "the session has expired; log in again"},
-		"a group that is changing":        {&smithy.GenericAPIError{Code: "ScalingActivityInProgress"}, nil, cloud.ErrTransient, "under way (ScalingActivityInProgress)"},
+		"a group that is changing":        {&smithy.GenericAPIError{Code: "ScalingActivityInProgress"}, nil, cloud.ErrTransient, "in progress (ScalingActivityInProgress)"},
 		"something that is not there":     {&smithy.GenericAPIError{Code: "InvalidGroup.NotFound", Message: "no such\n\tgroup"}, nil, cloud.ErrNotFound, "no such group"},
 	}
 	for name, tt := range tests {

@@ -203,7 +203,7 @@ func TestUndoSurgeNeverLeavesFewerInstancesThanBefore(t *testing.T) {
 			[]string{save, "UpdateAutoScalingGroup 1 1 2", "AttachInstances i-old", "UpdateAutoScalingGroup 2 2 2", forget}, ""},
 		"its image is gone": {map[string][]answer{"DescribeInstances": {out}, "DescribeAutoScalingGroups": {full}, "AttachInstances": {queryError(400, "ValidationError", "AMI not found")}},
 			[]string{save, "UpdateAutoScalingGroup 2 2 3", "AttachInstances i-old", "UpdateAutoScalingGroup 2 2 2", forget}, "AMI not found"},
-		"the old one is gone": {map[string][]answer{"DescribeInstances": {gone}, "DescribeAutoScalingGroups": {full}}, nil, "i-old is gone"},
+		"the old one is gone": {map[string][]answer{"DescribeInstances": {gone}, "DescribeAutoScalingGroups": {full}}, nil, "i-old no longer exists"},
 		"it is still on its way out": {map[string][]answer{"DescribeInstances": {out}, "DescribeAutoScalingGroups": {full}, "DescribeAutoScalingInstances": {memberships("i-old Detaching 2"), memberships()}},
 			[]string{save, "UpdateAutoScalingGroup 2 2 3", "AttachInstances i-old", "TerminateInstanceInAutoScalingGroup i-new true", "UpdateAutoScalingGroup 2 2 2", forget}, ""},
 		"killed after it was back": {map[string][]answer{"DescribeInstances": {out}, "DescribeAutoScalingInstances": {memberships("i-old InService 2")},
