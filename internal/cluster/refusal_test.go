@@ -143,7 +143,7 @@ func TestRefusalsNameWhatStandsInTheWay(t *testing.T) {
 func TestARefusalReadsAsOneLine(t *testing.T) {
 	got := spec(gossipName, DNSPrivate, AWS, withoutType).Refusals(None, Release136)[0].String()
 	want := "spec.api.loadBalancer.class: a missing class means Classic, and workers cannot join through a Classic Load Balancer; " +
-		"set the class to Network first, which replaces the load balancer; then export the kubeconfig again and delete the Classic Load Balancer"
+		"set the class to Network first, which replaces the load balancer, then export the kubeconfig again and delete the Classic Load Balancer"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
