@@ -140,7 +140,7 @@ func TestAHostsFileClearsItsOwnNodeOnly(t *testing.T) {
 
 func TestALostNodeIsAHighFinding(t *testing.T) {
 	for want, file := range map[string]HostsFile{
-		"/etc/hosts has no address for api.internal." + name:                                                                      {},
+		"/etc/hosts has no address for api.internal." + name:                                                          {},
 		`the line "10.0.0.10:443 api.internal.` + name + `" for api.internal.` + name + " in /etc/hosts is malformed": {Malformed: "10.0.0.10:443 api.internal." + name},
 	} {
 		in := healthy()

@@ -210,8 +210,8 @@ func TestAFullSubnetBlocksAGroupThatSurges(t *testing.T) {
 func TestTheLatestCompleteBackupCounts(t *testing.T) {
 	for want, tt := range map[string]struct{ fields, prefix string }{
 		"is 3 h old, although the backup interval is 15 min": {"", "backups/etcd/main"},
-		"main is 3 h old":                         {"manager: {backupInterval: 2h0m0s}", "backups/etcd/main"},
-		"the backup interval is 15 min":                 {"backups: {backupStore: 'memory://state/lyra.k8s.local/own/'}", "own"},
+		"main is 3 h old":               {"manager: {backupInterval: 2h0m0s}", "backups/etcd/main"},
+		"the backup interval is 15 min": {"backups: {backupStore: 'memory://state/lyra.k8s.local/own/'}", "own"},
 		"has no backup in memory://state/lyra.k8s.local/backups/etcd/main": {"", "backups/etcd/events"},
 		"not checked: etcd backups of main: they are outside":              {"backups: {backupStore: 's3://other/main'}", "backups/etcd/main"},
 	} {

@@ -49,7 +49,9 @@ func (f *forecast) next(pl plan.Plan, s plan.Planned, running []report.Machine, 
 		known = !f.rolled[role] // a second replacement is of instances that the first one launches
 	}
 	// The roll takes a group's canary by the lowest ID.
-	slices.SortFunc(instances, func(a, b report.Machine) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(instances, func(a, b report.Machine) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Name, b.Name))
+	})
 	instances = f.claim(instances, s.ID == plan.StepCanary)
 	f.rolled[role] = f.rolled[role] || s.ID != plan.StepCanary
 	if known {

@@ -350,7 +350,7 @@ func TestNoRunBeginsWithFilesOrAStateThatAreNotTheClusters(t *testing.T) {
 	for want, change := range map[string]func(*terraformScene){
 		"": func(*terraformScene) {},
 		"KOPS_FEATURE_FLAGS has -TerraformManagedFiles": func(s *terraformScene) { s.t.Setenv("KOPS_FEATURE_FLAGS", "Spotinst, -TerraformManagedFiles") },
-		"did not generate the state store's files":  func(s *terraformScene) { os.Remove(filepath.Join(s.config.Dir, completedSpecFile)) },
+		"did not generate the state store's files":      func(s *terraformScene) { os.Remove(filepath.Join(s.config.Dir, completedSpecFile)) },
 		"generated for cluster vega.k8s.local":          func(s *terraformScene) { s.write(completedSpecFile, strings.ReplaceAll(lyra, "lyra", "vega")) },
 		"would create the cluster again":                func(s *terraformScene) { s.write("state", "aws_autoscaling_group.nodes-a-vega-k8s-local\n") },
 		"pass --terraform-module module.kops":           func(s *terraformScene) { s.write("state", "module.kops."+workersAddress+"\n") },
