@@ -28,7 +28,7 @@ func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
 		// None of its workers ever joined; the plan's update fixes that, and until then they have no path.
 		"hybrid-1.36-empty-endpoints": {exit: 1, from: "hybrid", overlay: "both"},
 		"none-1.36":                   {from: "none"},
-		"gossip-1.35-no-lb":           {exit: 4, refused: "no plan: there is no load balancer"},
+		"gossip-1.35-no-lb":           {exit: 4, refused: "no plan: the cluster has no load balancer"},
 	} {
 		t.Run(sample, func(t *testing.T) {
 			name := awstest.LoadSample(t, url, sample).Name

@@ -60,7 +60,7 @@ func (m Migration) bridges(p *page.Page) {
 		}
 		rows = append(rows, []any{b.Title, b.By, formatTime(b.Up), down, in})
 	}
-	p.Table([]string{"change", "by", "=made", "=removed", "=removed in step"}, rows)
+	p.Table([]string{"change", "~by", "=made", "=removed", "=removed in step"}, rows)
 }
 
 // waysBack renders the way back from where the cluster is, and from after each earlier step. Consecutive steps with

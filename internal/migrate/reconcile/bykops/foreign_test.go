@@ -105,7 +105,7 @@ func TestNoPlanSendsWorkersToAListenerThatStillEndsTLS(t *testing.T) {
 		seen := s.see()
 		seen.Cloud.LoadBalancers[0].Listeners[0].Protocol = "TLS"
 		p, _, err := seen.Problem(plan.Options{})
-		if err != nil || len(p.Blocked) != 1 || !strings.Contains(p.Blocked[0], "port 443 of api-lyra ends TLS") {
+		if err != nil || len(p.Blocked) != 1 || !strings.Contains(p.Blocked[0], "port 443 of api-lyra terminates TLS") {
 			t.Errorf("blocked by %q, %v", p.Blocked, err)
 		}
 	})
