@@ -67,7 +67,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
         with:
-          packages: haproxy debian-archive-keyring
+          packages: haproxy debian-archive-keyring podman crun
       # Namespaces need root. The clone belongs to the runner's user, which git has to accept.
       - run: |
           sudo git config --system safe.directory "$PWD"

@@ -248,13 +248,7 @@ func TestCommandLinesThatNeedNoClusterRun(t *testing.T) {
 // notQuoted are the lines that neither run here nor are quoted by a test of make test-manual, each with the reason.
 var notQuoted = map[string]string{
 	"ssh cp-1 muster token create --dir /etc/muster --node $worker --out enrol-$worker": "TestAnotherCACutsNoWorkerOff runs the page's whole script",
-
-	`docker run --rm -v "$PWD:/work" -w /work ghcr.io/muster-dev/muster rehearse -f cluster.yaml --to none`: needsImage,
-
-	"podman run --net host --cap-drop all --read-only -v /etc/hosts:/etc/hosts -v /etc/muster:/etc/muster -v /var/lib/muster:/var/lib/muster ghcr.io/muster-dev/muster-agent": needsImage,
 }
-
-const needsImage = "not run: it needs a container engine and the published image"
 
 func TestEveryCommandInTheManualRunsInATest(t *testing.T) {
 	commands, quoted := docs.Commands(t), docs.Quoted(t)

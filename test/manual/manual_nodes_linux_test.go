@@ -55,6 +55,9 @@ func (n node) run(line string, edits ...manual.Edit) string {
 	return n.sh(manual.Line(n.t, line, edits...))
 }
 
+// inBackground leaves a line running, with its output in the node's journal.
+var inBackground = manual.Append("2>&1 | systemd-cat >/dev/null 2>&1 &")
+
 // await repeats a script until it succeeds.
 func (n node) await(script string) {
 	n.t.Helper()
@@ -106,7 +109,6 @@ func TestManualEnrollsAndRevokesAWorker(t *testing.T) {
 func TestManualTakesAFloatingIP(t *testing.T) {
 	router, cp := newNode(t), newNode(t, "muster-agent")
 	systemdtest.Connect(t, router.Machine, "10.0.0.1/24", cp.Machine, "10.0.0.2/24")
-	inBackground := manual.Append("2>&1 | systemd-cat >/dev/null 2>&1 &")
 
 	serveAPI(t, cp.Listen(t, ":6443"), testca.New(t), "kubernetes")
 	cp.run("muster-agent hold --on link --address 10.0.0.10 --witness 10.0.0.1 --port 6443", inBackground)
