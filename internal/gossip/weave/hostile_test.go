@@ -155,10 +155,10 @@ func TestOfTwoConnectionsToOnePeerTheLowerNumberSurvives(t *testing.T) { // A9
 		t.Fatal(err)
 	}
 	first := shake(t, lab.dialRaw(t, 0), true, "", rawFeatures("twin"))
-	second := shake(t, lab.dialRaw(t, 0), true, "", rawFeatures("twin"))
-	if _, err := first.next(20 * time.Second); err != nil {
+	if _, err := first.next(20 * time.Second); err != nil { // before the second connection, which may close the first
 		t.Fatal(err)
 	}
+	second := shake(t, lab.dialRaw(t, 0), true, "", rawFeatures("twin"))
 	// Which of the numbers is lower shows only now that both ends are known;
 	// the connection ids above are random.
 	a, b := first, second
