@@ -45,9 +45,9 @@ func ParseRelease(version string) (cluster.Release, error) {
 func (t Terms) Check() error {
 	switch {
 	case t.Role != cluster.RoleControlPlane && t.Role != cluster.RoleNode && t.Role != cluster.RoleAPIServer:
-		return fmt.Errorf("Muster does not know the permissions of role %q; use %s, %s or %s", t.Role, cluster.RoleControlPlane, cluster.RoleNode, cluster.RoleAPIServer)
+		return fmt.Errorf("no permissions are known for role %q; use %s, %s or %s", t.Role, cluster.RoleControlPlane, cluster.RoleNode, cluster.RoleAPIServer)
 	case !slices.Contains([]cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private}, t.Topology):
-		return fmt.Errorf("Muster does not know the permissions for DNS mode %q; use %s, %s, %s, %s or %s", t.Topology, cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private)
+		return fmt.Errorf("no permissions are known for DNS mode %q; use %s, %s, %s, %s or %s", t.Topology, cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private)
 	case t.Topology == cluster.Hybrid && t.Release != cluster.Release136:
 		return fmt.Errorf("kOps %s has no DNS mode hybrid; only kOps %s has it", t.Release, cluster.Release136)
 	case t.Topology == cluster.Gossip && t.Release >= cluster.Release137:

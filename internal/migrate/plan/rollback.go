@@ -60,7 +60,7 @@ func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBac
 }
 
 // errNoWayBack means that every order of the steps of a way back was tried.
-var errNoWayBack = errors.New("Muster found no rollback in which every node can always reach the API")
+var errNoWayBack = errors.New("there is no rollback in which every node can always reach the API")
 
 // searchBack finds the cheapest proven way from a node to a state that [restored]
 // accepts for target, and the number of states in which it was proven.
