@@ -1,7 +1,7 @@
 # The AWS emulator, and the sample clusters that kOps creates in it. Both targets succeed on a machine that cannot have moto:
 # the tests that need it then skip, and say so.
 
-MOTO := $(shell sed -n 's/^moto.*==//p' test/fixture/requirements.txt)
+MOTO := $(shell sed -n 's/^moto.*==//p' internal/testing/fixture/requirements.txt)
 VENV := bin/_venv
 # The same search as in fixture.Python.
 has-moto-in = [ "$$($(1) -c 'from importlib.metadata import version; version("flask-cors"); print(version("moto"))' 2>/dev/null)" = $(MOTO) ]
@@ -14,17 +14,17 @@ moto:
 	mkdir -p bin; \
 	python3 -m venv --clear $(VENV) >$(VENV).log 2>&1 || give_up 'python3 cannot create a venv (on Debian, install python3-venv)'; \
 	$(VENV)/bin/python3 -m pip install --no-cache-dir --disable-pip-version-check --no-input --retries 1 \
-	  --requirement test/fixture/requirements.txt >$(VENV).log 2>&1 || give_up 'pip cannot install moto (see $(VENV).log)'
+	  --requirement internal/testing/fixture/requirements.txt >$(VENV).log 2>&1 || give_up 'pip cannot install moto (see $(VENV).log)'
 
 # Without moto, kOps is not compiled in vain. Only on Linux does kOps trust the fake download sites, through SSL_CERT_FILE.
 samples: moto ## generate the sample clusters with the real kOps, which is compiled the first time
 	@if [ "$$(uname)" != Linux ]; then echo 'make: sample clusters can be generated only on Linux, so the tests that need them will skip'; \
 	elif $(HASMOTO); then $(MAKE) --no-print-directory bin/samples; fi
 
-SAMPLESOURCES := $(wildcard test/fixture/gensamples/*.go internal/cluster/cloud/aws/awstest/*.py) \
-  test/fixture/cluster.go test/fixture/requirements.txt test/offline/site.go
+SAMPLESOURCES := $(wildcard internal/testing/fixture/gensamples/*.go internal/testing/awstest/*.py) \
+  internal/testing/fixture/cluster.go internal/testing/fixture/requirements.txt internal/testing/offline/site.go
 bin/samples: $(SAMPLESOURCES) bin/kops-1.35 bin/kops-1.36 | kops-sources
 	channel=$$(cd test/cluster/kops-1.36 && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable && \
-	  go run ./test/fixture/gensamples -channel "$$channel" -out $@
+	  go run ./internal/testing/fixture/gensamples -channel "$$channel" -out $@
 
 .PHONY: moto samples

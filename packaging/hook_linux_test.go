@@ -13,7 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/node/hosts"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // byNodeup is the block that the agent waits for on kOps's nodes.

@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-dev/muster/internal/node/daemon"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/systemdtest"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/systemdtest"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // findings is where the daemon of this test lists what it can write.

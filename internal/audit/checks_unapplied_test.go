@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	upgrades "github.com/muster-dev/muster/internal/cluster/upgrade"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // withUnappliedEdits returns an inspected sample whose spec was edited, by pairs of old and new text, after its last update.

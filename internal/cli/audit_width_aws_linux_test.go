@@ -5,8 +5,8 @@ package cli_test
 import (
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 func TestAWSAuditOutputFitsTerminals(t *testing.T) {

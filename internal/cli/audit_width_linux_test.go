@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/ptytest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
 func TestAuditOutputFitsTerminals(t *testing.T) {

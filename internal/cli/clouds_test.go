@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 // Terraform writes a new node configuration and marks no server, so only the state store tells that the newest is outdated, too.

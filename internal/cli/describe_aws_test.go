@@ -12,8 +12,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // described is what a caller reads of "describe cluster -o json".

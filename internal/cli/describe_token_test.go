@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cli"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
 // A cloud that lets nobody look leaves what the state store knows.

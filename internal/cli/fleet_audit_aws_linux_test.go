@@ -18,11 +18,11 @@ import (
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 const emulatedState = "s3://kops-state"

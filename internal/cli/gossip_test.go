@@ -22,7 +22,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist"
 	"github.com/muster-dev/muster/internal/gossip/weave"
-	"github.com/muster-dev/muster/internal/kube/portforward/portforwardtest"
+	"github.com/muster-dev/muster/internal/testing/portforwardtest"
 )
 
 // mesh VAR SECRET KEY=VALUE... runs a full participant of the weave overlay, with

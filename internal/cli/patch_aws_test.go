@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cli"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
-	"github.com/muster-dev/muster/internal/migrate/terraform/terraformtest"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/terraformtest"
 )
 
 // TestAWSPatchTerraform: what kOps generated without the load balancer's addresses gets

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cli"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // planned is what a caller reads of "plan cluster -o json".

@@ -12,7 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/test/ptytest"
+	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
 func TestAPlanHasOneLayoutAndWholeWordsAtEachWidth(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/gossip/peer"
 	"github.com/muster-dev/muster/internal/node/daemon"
+	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
 const (

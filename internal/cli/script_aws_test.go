@@ -7,7 +7,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/muster-dev/muster/internal/cluster/store/s3/mototest"
+	"github.com/muster-dev/muster/internal/testing/mototest"
 )
 
 // TestMotoScripts runs the stories that need an S3 server.

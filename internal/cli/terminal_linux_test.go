@@ -12,8 +12,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/ptytest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
 // shown returns what muster prints into a pipe, and on a terminal of 80 columns.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/migrate/terraform/terraformtest"
+	"github.com/muster-dev/muster/internal/testing/terraformtest"
 )
 
 // pipeline makes a plan for a gossip cluster of kOps's own tests, in the directory that kOps generated for it, and returns a

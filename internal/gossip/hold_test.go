@@ -21,8 +21,8 @@ import (
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/weave"
-	"github.com/muster-dev/muster/test/porttest"
-	"github.com/muster-dev/muster/test/realpeer"
+	"github.com/muster-dev/muster/internal/testing/porttest"
+	"github.com/muster-dev/muster/internal/testing/realpeer"
 )
 
 func quiet() *log.Logger { return log.New(io.Discard, "", 0) }

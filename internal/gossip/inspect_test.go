@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/test/porttest"
+	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 var now = time.Unix(1795394888, 0)

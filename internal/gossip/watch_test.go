@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/test/porttest"
+	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 func TestWatchReportsChangedRecordsAndPeers(t *testing.T) {

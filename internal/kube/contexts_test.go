@@ -11,7 +11,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 func TestAnAliasHidesAnotherContextOfItsName(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/enrol"
-	"github.com/muster-dev/muster/test/fdtest"
+	"github.com/muster-dev/muster/internal/testing/fdtest"
 )
 
 func TestAPinThatCouldNotBeReadOnceIsReadAgain(t *testing.T) {

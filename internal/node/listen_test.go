@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/node/identity"
-	"github.com/muster-dev/muster/test/porttest"
+	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 func listenLocal(t *testing.T) *net.TCPListener {

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/endpoint"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 const kubernetesSlice = `{"metadata": {"name": "kubernetes"},

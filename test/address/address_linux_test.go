@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/netns"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // A run begins where the one before has ended: a serves and b yields. It returns once a node serves.

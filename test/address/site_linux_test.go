@@ -21,9 +21,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/lab/netns"
 	"github.com/muster-dev/muster/internal/lab/proc"
-	"github.com/muster-dev/muster/internal/node/address/addresstest"
 	"github.com/muster-dev/muster/internal/node/daemon"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/addresstest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // TestMain makes the test binary each program that runs on the nodes, too.

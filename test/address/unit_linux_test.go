@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
-	"github.com/muster-dev/muster/internal/node/address/addresstest"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/systemdtest"
+	"github.com/muster-dev/muster/internal/testing/addresstest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/systemdtest"
 )
 
 // What a migration writes into a control-plane group fetches the program and takes the address, inside its sandbox.

@@ -86,7 +86,7 @@ func TestWorkflowsRunEveryTier(t *testing.T) {
 
 func TestOnlyFixtureMissingSkips(t *testing.T) {
 	skips := regexp.MustCompile(`\.Skip(f|Now)?\(|MUSTER_REQUIRE_ALL`)
-	exempt := []string{"test/fixture/fixture.go", "test/arch/tiers_test.go"}
+	exempt := []string{"internal/testing/fixture/fixture.go", "test/arch/tiers_test.go"}
 	goFiles(t, func(path, source string) {
 		if found := skips.FindString(source); found != "" && strings.Contains(source, `"testing"`) && !slices.Contains(exempt, path) {
 			t.Errorf("%s has %s; call fixture.Missing, which fails in CI", path, found)

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cli"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
 // meter is a proxy to an emulated AWS that counts requests and the time during which at least one is pending.

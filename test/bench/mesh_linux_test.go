@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/weave"
 	"github.com/muster-dev/muster/internal/lab/proc"
 	"github.com/muster-dev/muster/internal/node/hosts"
-	"github.com/muster-dev/muster/test/porttest"
+	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 const (

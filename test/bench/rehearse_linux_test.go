@@ -16,7 +16,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // TestBenchRehearsal rehearses the example, and then the same cluster with 1,000 workers, spread in several ways. It prints

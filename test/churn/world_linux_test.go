@@ -20,8 +20,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/node/hosts"
-	"github.com/muster-dev/muster/test/realpeer"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/realpeer"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // Of the nodes the first run muster-peer, and the first of those an API server. The last stand-in writes as dns-controller does.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // A migration that is aborted with its temporary IAM policy in place, and another that is rolled back after its first node: both end in the

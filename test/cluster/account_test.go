@@ -13,10 +13,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/offline"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/offline"
 )
 
 func (s *scene) group(name string) cloud.Group {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // The other broken clusters are in test/lab. This one needs a server at the address of its load balancer.

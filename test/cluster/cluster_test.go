@@ -18,8 +18,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bylab"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/labtest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/labtest"
 )
 
 // built returns the directory of the built binaries, once all that a lab with real API servers needs is there.

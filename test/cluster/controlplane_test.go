@@ -24,9 +24,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/muster-dev/muster/internal/kube/typed"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/porttest"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/porttest"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // controlPlane is a cluster's API on loopback: etcd, kube-apiserver, and the controllers that affect a roll. There is no

@@ -22,7 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/labctl"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // labFleet is labs named c0.k8s.local, c1.k8s.local and so on, and their wave file. A gate fails

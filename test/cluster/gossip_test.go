@@ -15,9 +15,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/kube/portforward/portforwardtest"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/dnscontroller"
-	"github.com/muster-dev/muster/test/porttest"
+	"github.com/muster-dev/muster/internal/testing/portforwardtest"
+	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 // overlay is the cluster's gossip: muster-peer protokube for each control-plane node and one worker, on loopback. The API

@@ -33,9 +33,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
-	"github.com/muster-dev/muster/internal/node/address/addresstest"
-	"github.com/muster-dev/muster/test/iamtest"
+	"github.com/muster-dev/muster/internal/testing/addresstest"
+	"github.com/muster-dev/muster/internal/testing/iamtest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // listSite is a site with one control-plane node and no load balancer. Machines run muster-agent with the arguments and the

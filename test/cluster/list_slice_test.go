@@ -16,7 +16,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/node/hosts"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // writeKubeconfig writes a kubelet's, with the subject that kops-controller gives it (v1.36.2:cmd/kops-controller/pkg/server/server.go,

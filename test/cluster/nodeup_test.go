@@ -25,8 +25,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/lab/probe"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // nodeConfigs reads the node configuration of a group of workers from the state store.

@@ -15,9 +15,9 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/offline"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/offline"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // askTargets is the variable with the path of a file: while it is there, the emulated AWS asks targets for their health.

@@ -20,8 +20,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // site is where the machines of a cluster stand. Control-plane nodes serve the API and kops-controller at their own

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // The stand-in that quick tests use makes the same difference to a cluster as the real kOps, by each update that plans have.

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kube/kubetest"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 // A fault is the one thing that is wrong with a cluster.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // A migration by the real kOps 1.36 is interrupted and rolled back with the real 1.35, and no worker notices.

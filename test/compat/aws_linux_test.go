@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
 const stateStore = "s3://kops-state"

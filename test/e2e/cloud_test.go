@@ -18,12 +18,12 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/testca"
 	"github.com/muster-dev/muster/test/e2e/aws"
 	"github.com/muster-dev/muster/test/e2e/machine"
 	"github.com/muster-dev/muster/test/e2e/mirror"
 	"github.com/muster-dev/muster/test/e2e/sandbox"
-	"github.com/muster-dev/muster/test/testca"
 )
 
 // An image is an AMI. All are the same Debian 12.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/test/e2e/sandbox"
-	"github.com/muster-dev/muster/test/fixture"
 )
 
 // TestE2E runs the scenarios whose names match $E2E.

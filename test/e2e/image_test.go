@@ -10,8 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	oci "github.com/muster-dev/muster/packaging/image"
-	"github.com/muster-dev/muster/test/fixture"
 )
 
 const agentImageConfig = `cluster: %s

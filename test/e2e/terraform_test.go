@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/test/tofu"
+	"github.com/muster-dev/muster/internal/testing/tofu"
 )
 
 var (

@@ -41,7 +41,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 const (

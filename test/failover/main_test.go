@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/netns"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // TestMain makes the test binary the programs on the nodes, too.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/proc"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // A rival is another balancer on the same worker, with clients of its own, which lives through the same faults.

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 func (w *week) newCA(ctx context.Context, name string) error {

@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/lab/netns"
 	"github.com/muster-dev/muster/internal/lab/proc"
 	"github.com/muster-dev/muster/internal/node"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 const recoveryTimeout = 20 * time.Second

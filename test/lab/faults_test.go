@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // The rules predict each of these: a fault that a cluster survives passes, any other fails and names the rule.

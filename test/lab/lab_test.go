@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // bin returns the directory of the built binaries.

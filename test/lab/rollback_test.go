@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bylab"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/test/labtest"
+	"github.com/muster-dev/muster/internal/testing/labtest"
 )
 
 // A rollback after each step of a migration restores the cluster, and no worker is ever without a path. One lab goes forward

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
 func TestBrokenClustersFailWhenScaledDownToo(t *testing.T) {

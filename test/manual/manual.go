@@ -21,7 +21,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // Pages returns the text of each page for operators and contributors, by its path in the repository.

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/systemdtest"
+	"github.com/muster-dev/muster/internal/testing/testca"
 	"github.com/muster-dev/muster/packaging/image"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/systemdtest"
-	"github.com/muster-dev/muster/test/testca"
 )
 
 // Podman runs inside a node's namespaces. There it has no cgroup controllers, a read-only /proc/sys and no network to bridge to,

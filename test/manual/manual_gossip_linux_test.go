@@ -19,11 +19,11 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist"
 	"github.com/muster-dev/muster/internal/gossip/weave"
-	"github.com/muster-dev/muster/internal/kube/portforward/portforwardtest"
 	"github.com/muster-dev/muster/internal/lab/probe"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/portforwardtest"
+	"github.com/muster-dev/muster/internal/testing/testca"
 	"github.com/muster-dev/muster/test/manual"
-	"github.com/muster-dev/muster/test/testca"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/offline"
 	"github.com/muster-dev/muster/test/manual"
-	"github.com/muster-dev/muster/test/offline"
 )
 
 const clusterName = "atlas.k8s.local"

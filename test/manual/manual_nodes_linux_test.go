@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node/address/addresstest"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/addresstest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/systemdtest"
+	"github.com/muster-dev/muster/internal/testing/testca"
 	"github.com/muster-dev/muster/test/manual"
-	"github.com/muster-dev/muster/test/systemdtest"
-	"github.com/muster-dev/muster/test/testca"
 )
 
 // node is a machine with a real systemd, and with what Muster's packages install.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // Quoted returns the lines that tests run, each with the position of one such test. These are the string literals that call

@@ -15,7 +15,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/muster-dev/muster/test/systemdtest"
+	"github.com/muster-dev/muster/internal/testing/systemdtest"
 )
 
 type role string

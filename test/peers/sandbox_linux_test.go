@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // router is the sandbox's own address. It is the nodes' gateway, and serves the AWS and Kubernetes APIs.

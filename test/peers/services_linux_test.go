@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/test/systemdtest"
+	"github.com/muster-dev/muster/internal/testing/systemdtest"
 )
 
 func TestTakeoverAndReleaseOnAWorker(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node"
-	"github.com/muster-dev/muster/test/realpeer"
+	"github.com/muster-dev/muster/internal/testing/realpeer"
 )
 
 const (

@@ -18,11 +18,11 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/realpeer"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/realpeer"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 const scalewayKey = "68757368-6875-4068-8573-687573686875"

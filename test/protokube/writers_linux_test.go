@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/test/realpeer"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/realpeer"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 var published = []string{api, "api." + clusterName}

@@ -16,10 +16,10 @@ import (
 	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
-	"github.com/muster-dev/muster/test/fixture"
-	"github.com/muster-dev/muster/test/offline"
-	"github.com/muster-dev/muster/test/tofu"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/offline"
+	"github.com/muster-dev/muster/internal/testing/tofu"
 )
 
 const (

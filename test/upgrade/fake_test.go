@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // downloadHosts are where kOps looks for the hashes of the files that nodes download.

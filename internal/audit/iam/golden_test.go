@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // goldenRole is a role that kOps wrote for one of its own test clusters, and the terms that hold for it.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/gossip"
-	"github.com/muster-dev/muster/test/ptytest"
+	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
 func TestInspectionFitsTheTerminal(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node/overlay/fabrictest"
+	"github.com/muster-dev/muster/internal/testing/fabrictest"
 )
 
 const apiKey = "dns/local/A/api.internal.test.k8s.local"

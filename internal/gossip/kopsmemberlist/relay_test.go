@@ -11,8 +11,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/wire"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/test/porttest"
-	"github.com/muster-dev/muster/test/realpeer"
+	"github.com/muster-dev/muster/internal/testing/porttest"
+	"github.com/muster-dev/muster/internal/testing/realpeer"
 )
 
 // An original writer tells few members of a change, and no original member passes it on.

@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/muster-dev/muster/internal/gossip/alloctest"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/testing/alloctest"
 )
 
 var noon = time.Unix(1795394888, 0)

@@ -26,8 +26,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/node/identity"
-	"github.com/muster-dev/muster/test/porttest"
-	"github.com/muster-dev/muster/test/realpeer"
+	"github.com/muster-dev/muster/internal/testing/porttest"
+	"github.com/muster-dev/muster/internal/testing/realpeer"
 )
 
 // runAsPeer makes the test's own binary muster-peer.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/test/realpeer"
+	"github.com/muster-dev/muster/internal/testing/realpeer"
 )
 
 // Half-way through a change of the secret there are two meshes with different records, and one memberlist, which has no secret and gets

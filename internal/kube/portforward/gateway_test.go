@@ -21,8 +21,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/weave"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/kube/portforward/portforwardtest"
-	"github.com/muster-dev/muster/test/porttest"
+	"github.com/muster-dev/muster/internal/testing/portforwardtest"
+	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 func TestMain(m *testing.M) {

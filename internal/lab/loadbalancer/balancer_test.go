@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/loadbalancer"
-	"github.com/muster-dev/muster/test/porttest"
+	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 // waitTimeout bounds every wait of these tests; none should come near it.

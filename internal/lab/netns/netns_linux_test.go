@@ -15,7 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/lab/netns"
 	"github.com/muster-dev/muster/internal/lab/proc"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 func TestNodesReachEachOtherOverBothProtocols(t *testing.T) {

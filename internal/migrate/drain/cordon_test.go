@@ -6,8 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/muster-dev/muster/internal/kube/kubetest"
 	"github.com/muster-dev/muster/internal/migrate/drain"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 // busy is a server whose kubelet changes its node right before the next patch arrives.

@@ -10,8 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/internal/kube/kubetest"
 	"github.com/muster-dev/muster/internal/migrate/drain"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 // silentKubelet is a server on which an evicted pod gets a deletion time, and is never removed.

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/node/hosts"
-	"github.com/muster-dev/muster/test/porttest"
+	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 const localhostLine = "127.0.0.1 localhost\n"

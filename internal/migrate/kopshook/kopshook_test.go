@@ -19,8 +19,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/packaging"
-	"github.com/muster-dev/muster/test/fixture"
 )
 
 var testConfig = Config{

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
-	"github.com/muster-dev/muster/test/ptytest"
+	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
 func TestKeysAreHandledAndTheTerminalIsRestored(t *testing.T) {

@@ -23,9 +23,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/kube/kubetest"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 // liveCluster is lyra's state store, cloud and API.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/words"
-	"github.com/muster-dev/muster/test/fixture"
 )
 
 // listedStep matches a step in the text of a plan: its number, ID and marks, and its reason in the next line.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/test/transcript"
+	"github.com/muster-dev/muster/internal/testing/transcript"
 )
 
 // traits are what the command "cluster" of a transcript may say about one that gossips.

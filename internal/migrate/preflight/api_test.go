@@ -16,8 +16,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/test/porttest"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/porttest"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // serve starts an API server with one Node, for the token "admin".

@@ -16,8 +16,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/lab/probe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/killtest"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
 // say steers the scene's run.

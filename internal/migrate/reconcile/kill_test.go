@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/killtest"
+	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
 // migrate runs a scene's plan in a process that dies at a point, 0 for never, and

@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/killtest"
+	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
 func TestASecondOperatorIsToldWhoHoldsTheLock(t *testing.T) {

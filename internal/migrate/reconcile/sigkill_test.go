@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/file"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/killtest"
+	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
 // The variables by which a test's process is told to be one that dies.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/killtest"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
 // killedDuring returns a scene whose run died in the middle of an action of a step.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/test/transcript"
+	"github.com/muster-dev/muster/internal/testing/transcript"
 )
 
 // The stories in testdata have these commands:

@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
-	"github.com/muster-dev/muster/test/transcript"
+	"github.com/muster-dev/muster/internal/testing/transcript"
 )
 
 var (

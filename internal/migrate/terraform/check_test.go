@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/terraform/terraformtest"
+	"github.com/muster-dev/muster/internal/testing/terraformtest"
 )
 
 // These saved plans are made up, so that each rule can be tried quickly. test/terraform has those of real OpenTofu.

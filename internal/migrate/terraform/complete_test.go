@@ -16,8 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
-	"github.com/muster-dev/muster/internal/migrate/terraform/terraformtest"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/terraformtest"
 )
 
 // dnsName is what the emulated AWS calls the load balancer of the samples.

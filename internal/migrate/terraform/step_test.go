@@ -11,8 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/terraform/terraformtest"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/terraformtest"
 )
 
 // toNone are the steps of a plan from gossip to None.

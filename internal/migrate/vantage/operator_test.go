@@ -19,8 +19,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/muster-dev/muster/internal/lab/probe"
-	"github.com/muster-dev/muster/test/porttest"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/porttest"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 const apiName = "api.internal.atlas.k8s.local"

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node/address/addresstest"
+	"github.com/muster-dev/muster/internal/testing/addresstest"
 )
 
 var (

@@ -17,7 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/endpoint"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // KubePrism closes the client's connection when the one server it picked

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 
-	"github.com/muster-dev/muster/test/porttest"
+	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/endpoint"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // The kernel doubles the time between retransmissions up to a second, at which a request would go on that long after a gap.

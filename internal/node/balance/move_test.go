@@ -8,7 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/endpoint"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // withHealth makes the set of servers in which one has some health and the others are up.

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/node/confine"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // role says to a process of this test what it is.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/node/dialfault"
-	"github.com/muster-dev/muster/test/fdtest"
+	"github.com/muster-dev/muster/internal/testing/fdtest"
 )
 
 // What the system itself says when it has no descriptor.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/test/fdtest"
+	"github.com/muster-dev/muster/internal/testing/fdtest"
 )
 
 func TestTokensThatCouldNotBeReadOnceAreReadAgain(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/muster-dev/muster/internal/node/record"
-	"github.com/muster-dev/muster/internal/node/record/recordtest"
+	"github.com/muster-dev/muster/internal/testing/recordtest"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/muster-dev/muster/internal/node/record"
-	"github.com/muster-dev/muster/internal/node/record/recordtest"
+	"github.com/muster-dev/muster/internal/testing/recordtest"
 )
 
 // statements returns a generator of signed records that collide as much as

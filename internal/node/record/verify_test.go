@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/node/record"
-	"github.com/muster-dev/muster/internal/node/record/recordtest"
+	"github.com/muster-dev/muster/internal/testing/recordtest"
 )
 
 // reasons is the closed set that Verify answers with.

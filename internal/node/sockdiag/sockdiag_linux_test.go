@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/sockdiag"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 func must[T any](value T, err error) func(*testing.T) T {

@@ -29,7 +29,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/proc"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/lab/proc"
-	"github.com/muster-dev/muster/test/porttest"
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/porttest"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // testbed runs servers and proxies until the test ends.

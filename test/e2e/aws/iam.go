@@ -8,7 +8,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
-	"github.com/muster-dev/muster/test/iamtest"
+	"github.com/muster-dev/muster/internal/testing/iamtest"
 )
 
 // roleAllows evaluates a role's inline policies as they are now. kOps attaches no others by default. Condition keys are

@@ -17,7 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
 // fakeAWS answers as AWS's query APIs do. An action without an answer gets an

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
 // karpenterAPI has one instance of Karpenter's, whose launch template is deleted.

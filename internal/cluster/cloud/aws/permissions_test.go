@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 // classicGroup is a control-plane group behind a classic load balancer.

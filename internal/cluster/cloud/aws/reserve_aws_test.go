@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
+	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
 func TestAWSReservesOneAddressAGroup(t *testing.T) {

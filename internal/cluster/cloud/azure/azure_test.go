@@ -21,7 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/azure"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 func TestConformance(t *testing.T) { cloudtest.Run(t, vendor()) }

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 // rewritten answers as the fake does, with each old text replaced by the new one after it.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 // The scopes of each call are in Google's discovery documents: compute.instances.aggregatedList and all others of Compute,

@@ -6,8 +6,8 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/gce"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 // It has no key and no variable: token and project come from the metadata service.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/hetzner"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 func TestConformance(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud/azure"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/gce"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 func TestProjectAndResourceGroupAreTheSpecs(t *testing.T) {

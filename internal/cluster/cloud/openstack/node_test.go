@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/openstack"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 // Its cloud has config drives, and no metadata service.

@@ -20,9 +20,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/openstack"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 func TestConformanceForAdministrators(t *testing.T) { cloudtest.Run(t, vendor(true)) }

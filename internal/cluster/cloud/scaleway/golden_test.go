@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/scaleway"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 func TestWhatKopsRendersIsRecognised(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/azureblob"
-	"github.com/muster-dev/muster/internal/cluster/store/storetest"
+	"github.com/muster-dev/muster/internal/testing/storetest"
 )
 
 // fake answers as a container of Blob Storage does: ETags, preconditions, pages

@@ -15,8 +15,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/file"
-	"github.com/muster-dev/muster/internal/cluster/store/storetest"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/storetest"
 )
 
 // writerVar makes the test binary a writer, to be killed.

@@ -20,7 +20,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/gs"
-	"github.com/muster-dev/muster/internal/cluster/store/storetest"
+	"github.com/muster-dev/muster/internal/testing/storetest"
 )
 
 // fake answers as the JSON API does: generations, preconditions, pages of three,

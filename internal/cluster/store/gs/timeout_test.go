@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster/store/storetest"
+	"github.com/muster-dev/muster/internal/testing/storetest"
 )
 
 func TestATimeoutOfARequestIsTransient(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/guard"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/cluster/store/storetest"
+	"github.com/muster-dev/muster/internal/testing/storetest"
 )
 
 // lenient is a server that ignores or rejects some preconditions.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/cluster/store/storetest"
+	"github.com/muster-dev/muster/internal/testing/storetest"
 )
 
 func TestStore(t *testing.T) {

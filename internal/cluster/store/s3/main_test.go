@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster/store/s3/mototest"
+	"github.com/muster-dev/muster/internal/testing/mototest"
 )
 
 func TestMain(m *testing.M) {

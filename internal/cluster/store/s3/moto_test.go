@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/guard"
 	"github.com/muster-dev/muster/internal/cluster/store/s3"
-	"github.com/muster-dev/muster/internal/cluster/store/s3/mototest"
-	"github.com/muster-dev/muster/internal/cluster/store/storetest"
+	"github.com/muster-dev/muster/internal/testing/mototest"
+	"github.com/muster-dev/muster/internal/testing/storetest"
 )
 
 func TestMoto(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/openstack"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/cluster/store/storetest"
 	"github.com/muster-dev/muster/internal/cluster/store/swift"
+	"github.com/muster-dev/muster/internal/testing/storetest"
 )
 
 type object = map[string]any

@@ -22,7 +22,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-dev/muster/test/testca"
+	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // A plane is a control-plane node with stand-ins for its API server (kubernetes.io/docs/reference/using-api/api-concepts) and for kOps's

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/gossip/weave"
-	"github.com/muster-dev/muster/test/systemdtest"
+	"github.com/muster-dev/muster/internal/testing/systemdtest"
 )
 
 // A machine is a node with protokube's unit.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/hosts"
-	"github.com/muster-dev/muster/test/systemdtest"
+	"github.com/muster-dev/muster/internal/testing/systemdtest"
 )
 
 const apiName = "api.internal.atlas.k8s.local"

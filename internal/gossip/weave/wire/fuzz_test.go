@@ -6,7 +6,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/gossip/alloctest"
+	"github.com/muster-dev/muster/internal/testing/alloctest"
 )
 
 func bufioReader(r io.Reader) *bufio.Reader { return bufio.NewReaderSize(r, 512) }

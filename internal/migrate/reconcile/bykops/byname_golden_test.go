@@ -17,10 +17,10 @@ import (
 	"github.com/muster-dev/muster/internal/audit/describe"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
 var updateGoldens = flag.Bool("update-goldens", false, "rewrite testdata/goldens; commit only what you understand")

@@ -20,7 +20,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/azure"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/digitalocean"
 	"github.com/muster-dev/muster/internal/cluster/cloud/gce"
 	"github.com/muster-dev/muster/internal/cluster/cloud/hetzner"
@@ -28,13 +27,14 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/scaleway"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/kube/kubetest"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 // elsewhere is a scene on another cloud than AWS, for a synctest bubble. It fails the test if a worker is ever without a path,

@@ -12,16 +12,16 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/kube/kubetest"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 // fakeScene is a scene of lyra on a fake AWS in this process: three

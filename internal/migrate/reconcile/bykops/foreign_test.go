@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // crossWithout carries a plan to none out, which must not have some steps.

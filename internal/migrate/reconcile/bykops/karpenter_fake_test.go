@@ -20,9 +20,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/kube/kubetest"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 // burst is the instance group that Karpenter manages. In the fake AWS it is a group of size 0, whose template is the script.

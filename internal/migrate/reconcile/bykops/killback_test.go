@@ -16,8 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/killtest"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
 // killAndRollBack kills a migration at each stride-th point, and rolls it back. The rollback must undo what was half done:

@@ -12,7 +12,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -20,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
 const lyra = `apiVersion: kops.k8s.io/v1alpha2

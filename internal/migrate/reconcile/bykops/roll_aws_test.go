@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopstest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // A group takes the instances of its warm pool when it needs one, and they boot as they were made: by gossip, at the canary or

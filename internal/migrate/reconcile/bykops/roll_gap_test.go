@@ -17,14 +17,14 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/cloudtest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/gce"
 	"github.com/muster-dev/muster/internal/cluster/cloud/hetzner"
 	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
-	"github.com/muster-dev/muster/internal/kube/kubetest"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
+	"github.com/muster-dev/muster/internal/testing/cloudtest"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 type roundTripFunc func(*http.Request) (*http.Response, error)

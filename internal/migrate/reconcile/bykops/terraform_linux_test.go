@@ -18,7 +18,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws/awstest"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -28,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
 // fakeTofu records its calls in the root module, where it also finds what to print. It changes no cloud.

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/test/porttest"
+	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 func TestACommandAnswersByItsExitCode(t *testing.T) {

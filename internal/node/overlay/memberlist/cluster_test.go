@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node/overlay/fabrictest"
 	"github.com/muster-dev/muster/internal/node/record"
-	"github.com/muster-dev/muster/internal/node/record/recordtest"
+	"github.com/muster-dev/muster/internal/testing/fabrictest"
+	"github.com/muster-dev/muster/internal/testing/recordtest"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/record"
-	"github.com/muster-dev/muster/internal/node/record/recordtest"
+	"github.com/muster-dev/muster/internal/testing/recordtest"
 )
 
 // loopback is a valid configuration on a port that the kernel chooses.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/record"
-	"github.com/muster-dev/muster/internal/node/record/recordtest"
+	"github.com/muster-dev/muster/internal/testing/recordtest"
 )
 
 // offline returns an overlay of node cp-0 that does not run, and the node's

@@ -15,7 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/node/record"
-	"github.com/muster-dev/muster/internal/node/record/recordtest"
+	"github.com/muster-dev/muster/internal/testing/recordtest"
 )
 
 // intruder is upstream without any of this package's checks: a member that holds

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node/record/recordtest"
-	"github.com/muster-dev/muster/test/fixture"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/recordtest"
 )
 
 // untilReal waits for cond in real time.

@@ -1,0 +1,198 @@
+package kopstest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
+)
+
+// heartbeatInterval is how often a node's status is renewed.
+const heartbeatInterval = 5 * time.Second
+
+// kubelets plays the kubelet of each node, and the collector of pods whose node
+// has gone: nodes say that they live, pods that are bound run, those that are to
+// end do, and probes are answered.
+func (b *Booter) kubelets(ctx context.Context, o *cloud.Observation, there map[string]place) error {
+	var errs []error
+	for _, at := range there {
+		errs = append(errs, b.heartbeat(ctx, at.node))
+	}
+	pods, err := b.Kube.CoreV1().Pods("").List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return errors.Join(append(errs, err)...)
+	}
+	for _, p := range pods.Items {
+		at, has := there[p.Spec.NodeName]
+		switch {
+		case p.Spec.NodeName == "":
+		case !has || p.DeletionTimestamp != nil:
+			errs = append(errs, b.remove(ctx, p))
+		case strings.HasPrefix(p.Name, "muster-prove-"):
+			errs = append(errs, b.runProbePod(ctx, o, at, p))
+		case p.Status.Phase != corev1.PodRunning:
+			errs = append(errs, b.report(ctx, p, at.runs()))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// heartbeat renews a node's status when it is due.
+func (b *Booter) heartbeat(ctx context.Context, n *corev1.Node) error {
+	at := slices.IndexFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady })
+	if at < 0 || time.Since(n.Status.Conditions[at].LastHeartbeatTime.Time) < heartbeatInterval {
+		return nil
+	}
+	n.Status.Conditions[at].LastHeartbeatTime = metav1.Now()
+	data, err := json.Marshal(map[string]any{"status": map[string]any{"conditions": n.Status.Conditions}})
+	if err != nil {
+		return err
+	}
+	_, err = b.Kube.CoreV1().Nodes().Patch(ctx, n.Name, types.MergePatchType, data, metav1.PatchOptions{}, "status")
+	return err
+}
+
+// remove ends a pod as a kubelet does whose containers have ended.
+func (b *Booter) remove(ctx context.Context, p corev1.Pod) error {
+	now := int64(0)
+	err := b.Kube.CoreV1().Pods(p.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{GracePeriodSeconds: &now, Preconditions: metav1.NewUIDPreconditions(string(p.UID))})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// report says how a pod is.
+func (b *Booter) report(ctx context.Context, p corev1.Pod, status corev1.PodStatus) error {
+	data, err := json.Marshal(map[string]any{"status": status})
+	if err != nil {
+		return err
+	}
+	_, err = b.Kube.CoreV1().Pods(p.Namespace).Patch(ctx, p.Name, types.MergePatchType, data, metav1.PatchOptions{}, "status")
+	if apierrors.IsNotFound(err) {
+		return nil // it went meanwhile
+	}
+	return err
+}
+
+// runs is how a pod is that runs on the node.
+func (at place) runs() corev1.PodStatus {
+	s := kubetest.Running()
+	if at.Addr.IsValid() {
+		s.HostIP, s.HostIPs = at.Addr.String(), []corev1.HostIP{{IP: at.Addr.String()}}
+	}
+	return s
+}
+
+// runProbePod starts a pod that has readiness probes, if its image can be pulled, and runs them once.
+func (b *Booter) runProbePod(ctx context.Context, o *cloud.Observation, at place, p corev1.Pod) error {
+	if registry := b.registry.Load(); registry != nil && !strings.HasPrefix(p.Spec.Containers[0].Image, *registry+"/") {
+		status := corev1.PodStatus{Phase: corev1.PodPending}
+		for _, c := range p.Spec.Containers { // kubernetes:pkg/kubelet/images/image_manager.go
+			waiting := &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff", Message: fmt.Sprintf("Back-off pulling image %q", c.Image)}
+			status.ContainerStatuses = append(status.ContainerStatuses, corev1.ContainerStatus{Name: c.Name, State: corev1.ContainerState{Waiting: waiting}})
+		}
+		return b.report(ctx, p, status)
+	}
+	var events []corev1.Event
+	if p.Status.Phase != corev1.PodRunning {
+		for _, c := range p.Spec.Containers {
+			for _, reason := range []string{"Pulled", "Created", "Started"} {
+				events = append(events, containerEvent(p, c.Name, corev1.EventTypeNormal, reason, reason+" container"))
+			}
+		}
+	}
+	status, failures := at.probes(o, p)
+	return errors.Join(b.recordEvents(ctx, p, append(events, failures...)), b.report(ctx, p, status))
+}
+
+// probes answers what the containers of a pod ask at a load balancer's ports, with the events
+// that a kubelet has of probes that failed.
+func (at place) probes(o *cloud.Observation, p corev1.Pod) (s corev1.PodStatus, events []corev1.Event) {
+	s = at.runs()
+	for _, c := range p.Spec.Containers {
+		said := "connection refused"
+		switch probe := c.ReadinessProbe; {
+		case probe.TCPSocket != nil:
+			if ask(o, probe.TCPSocket.Host, probe.TCPSocket.Port.IntValue()) != 0 {
+				said = ""
+			}
+		case probe.HTTPGet != nil:
+			switch code := ask(o, probe.HTTPGet.Host, probe.HTTPGet.Port.IntValue()); code {
+			case 0:
+			case http.StatusOK:
+				said = ""
+			default: // kubernetes:pkg/probe/http/http.go
+				said = fmt.Sprintf("HTTP probe failed with statuscode: %d", code)
+			}
+		}
+		s.ContainerStatuses = append(s.ContainerStatuses, corev1.ContainerStatus{Name: c.Name, Ready: said == ""})
+		if said != "" {
+			events = append(events, containerEvent(p, c.Name, corev1.EventTypeWarning, "Unhealthy", "Readiness probe failed: "+said))
+		}
+	}
+	return s, events
+}
+
+// containerEvent is a kubelet's event about a container (kubernetes:pkg/kubelet/prober/prober.go).
+func containerEvent(p corev1.Pod, container, kind, reason, message string) corev1.Event {
+	return corev1.Event{
+		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, GenerateName: p.Name + "."},
+		InvolvedObject: corev1.ObjectReference{
+			Kind: "Pod", APIVersion: "v1", Namespace: p.Namespace, Name: p.Name, UID: p.UID, FieldPath: "spec.containers{" + container + "}",
+		},
+		Type: kind, Reason: reason, Message: message,
+	}
+}
+
+// eventBurst is how many events of a pod a kubelet reports. Up to Kubernetes 1.31 all types count together
+// (client-go v0.31:tools/record/events_cache.go). The one more that it allows every five minutes is left out.
+const eventBurst = 25
+
+// recordEvents stores the events of a pod that the kubelet does not drop.
+func (b *Booter) recordEvents(ctx context.Context, p corev1.Pod, events []corev1.Event) error {
+	stored, err := b.Kube.CoreV1().Events(p.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.uid=" + string(p.UID)})
+	if err != nil {
+		return err
+	}
+	for _, e := range events[:min(len(events), max(0, eventBurst-len(stored.Items)))] {
+		if _, err := b.Kube.CoreV1().Events(e.Namespace).Create(ctx, &e, metav1.CreateOptions{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ask returns the status with which what is behind a load balancer's port answers /healthz,
+// 0 if nothing does. While no target is healthy all get traffic, and a kops-controller of
+// before 1.36 has no such path.
+func ask(o *cloud.Observation, host string, port int) int {
+	addr, _ := netip.ParseAddr(host) // nobody holds zero
+	if _, held := o.Holder(addr); held {
+		return http.StatusOK
+	}
+	for _, lb := range o.LoadBalancers {
+		l, ok := lb.Listener(port)
+		switch {
+		case !ok || !slices.ContainsFunc(lb.Addresses, func(a netip.Addr) bool { return a.String() == host }):
+		case l.Healthy() > 0:
+			return http.StatusOK
+		case port == cloud.ConfigPort && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.Health == cloud.TargetUnhealthy }):
+			return http.StatusNotFound
+		}
+	}
+	return 0
+}
