@@ -28,13 +28,13 @@ import (
 	"github.com/muster-dev/muster/internal/cli/labcmd"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/lab"
-	"github.com/muster-dev/muster/internal/lab/netns"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/daemon"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 )
 
 // The exit codes of muster.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/lab/netns"
+	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 

@@ -19,9 +19,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/lab/netns"
-	"github.com/muster-dev/muster/internal/lab/proc"
 	"github.com/muster-dev/muster/internal/node/daemon"
+	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
+	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 	"github.com/muster-dev/muster/internal/testing/addresstest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )

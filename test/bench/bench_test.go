@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 

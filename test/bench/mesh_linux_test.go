@@ -17,8 +17,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/weave"
-	"github.com/muster-dev/muster/internal/lab/proc"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 

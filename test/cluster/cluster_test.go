@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/migrate/labctl"
-	"github.com/muster-dev/muster/internal/migrate/labgate"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bylab"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/labexec"
+	"github.com/muster-dev/muster/internal/rehearse/labgate"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/labtest"
 )
@@ -92,7 +92,7 @@ func TestClusterMigratesWithoutALostProbe(t *testing.T) {
 	const manifest = "testdata/large.yaml"
 	client := up(t, manifest)
 	file := labtest.Plan(t, manifest)
-	executor, err := bylab.New(client, file)
+	executor, err := labexec.New(client, file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func TestClusterMigratesWithoutALostProbe(t *testing.T) {
 	began := time.Now()
 	result, err := labtest.Drive(t, t.Context(), reconcile.Config{
 		Plan: file, Store: &mem.Store{Name: "cluster"}, Executor: executor, Owner: "test",
-		Vantages: []reconcile.Vantage{bylab.Workers{Lab: client}}, Progress: follower,
+		Vantages: []reconcile.Vantage{labexec.Workers{Lab: client}}, Progress: follower,
 	})
 	if err != nil || result.Ended != reconcile.EndedDone {
 		t.Fatalf("the run ended %+v, %v", result, err)

@@ -21,7 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/fleet"
 	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 

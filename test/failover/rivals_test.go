@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/lab/proc"
+	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/lab/netns"
-	"github.com/muster-dev/muster/internal/lab/proc"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
+	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
 

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
 // A template that cannot join does not join in the lab either: kOps found no address when it wrote it. Only the canary is

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 
 // A lab outlives the command that started it, accepts a fault, and leaves no process when it is stopped.

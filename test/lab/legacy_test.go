@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/lab"
-	"github.com/muster-dev/muster/internal/migrate/labgate"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/rehearse/labgate"
 )
 
 func TestLabAClusterOnKopssOverlaysLosesNobody(t *testing.T) {

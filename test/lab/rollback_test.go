@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bylab"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/labexec"
 	"github.com/muster-dev/muster/internal/testing/labtest"
 )
 
@@ -24,7 +24,7 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 	programs := bin(t)
 	file := labtest.Plan(t, "testdata/three.yaml")
 	client := labtest.Up(t, programs, "-f", "testdata/three.yaml")
-	executor, err := bylab.New(client, file)
+	executor, err := labexec.New(client, file)
 	if err != nil {
 		t.Fatal(err)
 	}

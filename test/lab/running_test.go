@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/lab"
-	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
 // run runs a lab during a test. It sets the programs, the cluster and the directory in the configuration.

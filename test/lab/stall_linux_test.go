@@ -18,9 +18,9 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/muster-dev/muster/internal/lab/probe"
-	rehearsal "github.com/muster-dev/muster/internal/migrate/rehearse"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	rehearsal "github.com/muster-dev/muster/internal/rehearse"
 )
 
 // rehearseAndPause rehearses a small cluster, and pauses some of its processes at the first step of each of the first

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	rehearsal "github.com/muster-dev/muster/internal/migrate/rehearse"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	rehearsal "github.com/muster-dev/muster/internal/rehearse"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
 // noProgress discards a rehearsal's progress.

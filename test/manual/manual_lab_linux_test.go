@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/test/manual"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/lab"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
 // apiServerOptions are the flags that say what serves the API in a lab.

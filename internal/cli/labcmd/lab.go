@@ -15,10 +15,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/lab"
-	"github.com/muster-dev/muster/internal/lab/fault"
-	"github.com/muster-dev/muster/internal/lab/netns"
-	"github.com/muster-dev/muster/internal/migrate/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
+	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/words"
 )
 

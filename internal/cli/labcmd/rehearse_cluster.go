@@ -10,10 +10,10 @@ import (
 	"github.com/muster-dev/muster/internal/cli/auditflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/rehearse"
+	"github.com/muster-dev/muster/internal/rehearse"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
 func newRehearseCluster(s console.Streams) *cobra.Command {

@@ -5,10 +5,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/lab"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/rehearse"
+	"github.com/muster-dev/muster/internal/rehearse"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
 func rehearseManifests(ctx context.Context, s console.Streams, o rehearseOptions) error {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/lab"
-	"github.com/muster-dev/muster/internal/migrate/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 
 // SuperviseVerb is the hidden subcommand that `muster lab up` leaves running.

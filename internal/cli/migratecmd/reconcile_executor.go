@@ -20,15 +20,15 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
-	"github.com/muster-dev/muster/internal/migrate/labctl"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bylab"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 	"github.com/muster-dev/muster/internal/migrate/vantage"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/labexec"
 )
 
 // executorFlags configure the executor and the measuring. Which of them matter depends
@@ -115,11 +115,11 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	}
 	if via == plan.Lab {
 		lab := labctl.Client{Dir: o.dir}
-		executor, err := bylab.New(lab, cfg.Plan)
+		executor, err := labexec.New(lab, cfg.Plan)
 		if err != nil {
 			return console.UsageError{Err: err}
 		}
-		cfg.Executor, cfg.Vantages = executor, []reconcile.Vantage{bylab.Workers{Lab: lab}}
+		cfg.Executor, cfg.Vantages = executor, []reconcile.Vantage{labexec.Workers{Lab: lab}}
 		return nil
 	}
 	seen, err := stored(ctx, st, o.Name)

@@ -3,7 +3,7 @@ package reconcile
 import (
 	"context"
 
-	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // OperatorVantage is the name of the vantage point that reaches the API as an external client.

@@ -3,7 +3,7 @@ package reconcile
 import (
 	"sync"
 
-	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // VantageGroup merges several members into one vantage point, such as the workers of a

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 func TestAFailureOfOneMemberIsNotHiddenByTheOthers(t *testing.T) {

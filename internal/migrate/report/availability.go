@@ -3,7 +3,7 @@ package report
 import (
 	"time"
 
-	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // Availability is what one vantage point measured on one path to the API.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/lab/probe"
-	"github.com/muster-dev/muster/internal/lab/stall"
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
 )
 
 // Verdict is the result of a gate or of a whole rehearsal.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube/typed"
-	"github.com/muster-dev/muster/internal/lab/probe"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // cluster is an API server with nodes, pods, and logs that grow while a pod is

@@ -28,7 +28,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/lab/proc"
+	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 

@@ -1,0 +1,102 @@
+package rehearse
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+)
+
+// Config configures a rehearsal.
+type Config struct {
+	// File names the source of the spec, for the evidence.
+	File string
+	// Cluster is the spec. Required.
+	Cluster *cluster.Cluster
+	// Overlay is what the cluster gossips over initially. Required.
+	Overlay lab.Overlay
+	// Plan is the plan to rehearse, to hybrid or none. Required.
+	Plan *plan.Plan
+	// Audit is that of the cluster itself; nil if only its spec is known. A lab has no
+	// network rules, roles and targets of a cloud, so the audit answers for those.
+	Audit *audit.Report
+	// Fault is the kind of fault to inject, see [fault.Kinds]; empty for none.
+	Fault string
+	// Dir receives the lab's files. Required; must be empty.
+	Dir string
+	// Programs to run. Required.
+	Programs lab.Programs
+	// Netns gives every node a network namespace.
+	Netns bool
+	// Kubernetes are the programs of a real control plane; the zero value uses the
+	// lab's built-in API servers.
+	Kubernetes lab.Kubernetes
+	// Log receives the lab's own events; nil discards.
+	Log *slog.Logger
+	// Progress receives events as they happen; it must not block. Required.
+	Progress Progress
+}
+
+// API returns a name for what serves the lab's API.
+func (c Config) API() string {
+	if c.Kubernetes.Real() {
+		return "kube-apiserver"
+	}
+	return "built in"
+}
+
+// Progress receives the events of a rehearsal. Its methods are called from several
+// goroutines.
+type Progress interface {
+	// Started is called when the lab is up, once for each attempt.
+	Started(layout lab.Layout, steps int, processes int)
+	// Step is called when a step begins; number counts from 1.
+	Step(number int, title string)
+	// Acting is called when an action begins.
+	Acting(node, what string)
+	// Gate is called with every gate's outcome.
+	Gate(node string, g report.Gate)
+	// Note is called with other messages, one line each.
+	Note(text string)
+	// Watch is called twice a second with the probers' figures.
+	Watch(Pulse)
+	// Repeating is called before the second and later attempts, with the reason why the last one was inconclusive.
+	Repeating(attempt int, why string)
+}
+
+// Pulse is a snapshot of the probers' figures.
+type Pulse struct {
+	Sent, Failed int
+	Longest      time.Duration
+	Working      map[probe.Path]int // workers on which a path works
+	Workers      int
+}
+
+// Evidence returns what is known of a rehearsal before it begins.
+func (c Config) Evidence() report.Rehearsal {
+	p := c.Plan.Problem
+	e := report.New(c.File, c.Cluster.Name, string(p.To))
+	if p.Assumed != "" {
+		e.Assumed = append(e.Assumed, "kOps "+p.Assumed+" last updated the cluster")
+	}
+	if len(p.Starts) == 1 {
+		e.Assumed = append(e.Assumed, p.Starts[0].Assumes...)
+	}
+	return e
+}
+
+// atRisk returns what the audit says against the cluster's nodes, a finding a line.
+func (c Config) atRisk() (lines []string) {
+	if c.Audit == nil {
+		return nil
+	}
+	for _, f := range c.Audit.NodesAtRisk() {
+		lines = append(lines, f.ID+" "+f.Subject+": "+f.Observed)
+	}
+	return lines
+}

@@ -1,0 +1,191 @@
+// Package fault disturbs a lab as failures disturb a cluster, and repairs it as its cloud or a person would. What that
+// costs the nodes is for others to measure.
+package fault
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Lab is what faults happen to.
+type Lab interface {
+	PowerOff(ctx context.Context, node string) error
+	PowerOn(ctx context.Context, node string) error
+	Reboot(ctx context.Context, node string, away time.Duration) error
+	ChangeAddress(ctx context.Context, node string) error
+	StopLoadBalancer(ctx context.Context) error
+	StartLoadBalancer(ctx context.Context) error
+	SplitOverlay(ctx context.Context, nodes ...string) (heal func(context.Context) error, err error)
+	Replace(ctx context.Context, node string, flaw lab.Flaw) error
+}
+
+// duration is the time until a fault is repaired, as the cloud or a person
+// would.
+const duration = 10 * time.Second
+
+// timeout bounds causing a fault, and repairing it.
+const timeout = time.Minute
+
+// Kind is a kind of fault.
+type Kind struct {
+	Name     string
+	What     string
+	kopsOnly bool // needs workers that are kOps nodes
+	// target picks the node to disturb; moving is the one that the current action
+	// moves. Empty if the fault concerns no node.
+	target func(layout lab.Layout, moving string) string
+	// inject causes the fault and returns once it is complete; repair undoes it,
+	// duration later. A nil repair means that there is nothing to undo.
+	inject func(ctx context.Context, s Lab, layout lab.Layout, target string) (repair func(context.Context) error, err error)
+}
+
+func firstControlPlane(layout lab.Layout, _ string) string { return layout.ControlPlane()[0].Name }
+func movingNode(_ lab.Layout, node string) string          { return node }
+func noTarget(lab.Layout, string) string                   { return "" }
+
+// otherWorker returns a worker that is not being moved, if there is another.
+func otherWorker(layout lab.Layout, moving string) string {
+	workers := layout.Workers()
+	i := slices.IndexFunc(workers, func(n lab.Node) bool { return n.Name != moving })
+	return workers[max(i, 0)].Name
+}
+
+// Kinds are the kinds of faults that --fault accepts.
+var Kinds = []Kind{
+	{
+		Name:   "control-plane-killed",
+		What:   fmt.Sprintf("a control-plane node is killed, and comes back after %s", words.Duration(duration)),
+		target: firstControlPlane,
+		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
+			return func(ctx context.Context) error { return s.PowerOn(ctx, target) }, s.PowerOff(ctx, target)
+		},
+	},
+	{
+		Name:   "control-plane-address",
+		What:   "a control-plane node is replaced by one with a different IP address",
+		target: firstControlPlane,
+		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
+			return nil, s.ChangeAddress(ctx, target)
+		},
+	},
+	{
+		Name:   "load-balancer-gone",
+		What:   fmt.Sprintf("the load balancer is unavailable for %s", words.Duration(duration)),
+		target: noTarget,
+		inject: func(ctx context.Context, s Lab, _ lab.Layout, _ string) (func(context.Context) error, error) {
+			return s.StartLoadBalancer, s.StopLoadBalancer(ctx)
+		},
+	},
+	{
+		Name:   "worker-rebooted",
+		What:   "a worker reboots",
+		target: movingNode,
+		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
+			return nil, s.Reboot(ctx, target, lab.RebootTime)
+		},
+	},
+	{
+		Name:     "worker-replaced",
+		What:     "a worker is lost, and autoscaling replaces it",
+		kopsOnly: true,
+		target:   otherWorker,
+		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
+			return nil, s.Replace(ctx, target, lab.Sound)
+		},
+	},
+	{
+		Name:   "overlay-partition",
+		What:   fmt.Sprintf("one control-plane node and half of the workers are cut off from the gossip mesh for %s", words.Duration(duration)),
+		target: firstControlPlane,
+		inject: func(ctx context.Context, s Lab, layout lab.Layout, target string) (func(context.Context) error, error) {
+			workers := layout.Workers()
+			cut := []string{target}
+			for _, w := range workers[:len(workers)/2] {
+				cut = append(cut, w.Name)
+			}
+			return s.SplitOverlay(ctx, cut...)
+		},
+	},
+}
+
+// Names returns the names of all kinds.
+func Names() (names []string) {
+	for _, k := range Kinds {
+		names = append(names, k.Name)
+	}
+	return names
+}
+
+// Find returns the kind of a name, or a [*lab.UsageError] that lists all.
+func Find(name string) (Kind, error) {
+	if i := slices.Index(Names(), name); i >= 0 {
+		return Kinds[i], nil
+	}
+	return Kind{}, &lab.UsageError{Err: fmt.Errorf("unknown fault %q; use one of %s", name, strings.Join(Names(), ", "))}
+}
+
+// Fits returns why the fault cannot happen in a lab; nil if it can.
+func (k Kind) Fits(cfg lab.Config) error {
+	switch {
+	case k.Name == "load-balancer-gone" && cfg.Cluster.API.LoadBalancer == nil:
+		return fmt.Errorf("cluster %s has no load balancer", cfg.Cluster.Name)
+	case k.kopsOnly && !cfg.Kops:
+		return fmt.Errorf("this fault is not available if workers run Muster's daemons, as those of %s do here; use it in a rehearsal without --via lab or --endpoints list", cfg.Cluster.Name)
+	}
+	return nil
+}
+
+// A Strike is one occurrence of a fault.
+type Strike struct {
+	Kind
+	Target string // the node; empty if it concerns none
+	// Began and Complete are when it began to strike and when it had. Probes in flight then had reached what is gone; no
+	// balancer can save those.
+	Began, Complete time.Time
+
+	layout lab.Layout
+}
+
+// Aim prepares a strike while a worker is being moved; the first one if moving is empty.
+func (k Kind) Aim(layout lab.Layout, moving string) *Strike {
+	return &Strike{Kind: k, Target: k.target(layout, cmp.Or(moving, layout.Workers()[0].Name)), layout: layout}
+}
+
+// Describe returns what a fault does, with the node that it hits if there is one.
+func Describe(what, target string) string {
+	if target == "" {
+		return what
+	}
+	return what + " (" + target + ")"
+}
+
+// Run causes the fault, and repairs it after a while or when ctx ends.
+func (s *Strike) Run(ctx context.Context, l Lab, say func(string)) error {
+	say("injecting a fault: " + Describe(s.What, s.Target))
+	striking, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	s.Began = time.Now()
+	repair, err := s.inject(striking, l, s.layout, s.Target)
+	s.Complete = time.Now()
+	if err != nil || repair == nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(duration):
+	}
+	repairing, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+	if err := repair(repairing); err != nil {
+		return err
+	}
+	say("the injected fault has ended")
+	return nil
+}

@@ -1,0 +1,178 @@
+package labexec
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/labgate"
+)
+
+// Executor carries out plans on a lab. It keeps no state between calls: what is left
+// to do is read from the lab each time.
+type Executor struct {
+	lab     labctl.Client
+	problem plan.Problem
+	file    plan.File
+	standIn bool // the lab stands for a real cluster
+}
+
+var _ reconcile.Executor = (*Executor)(nil)
+
+// New returns an executor of a plan on a lab. It is an error if the plan was made for
+// another executor.
+func New(client labctl.Client, file plan.File) (*Executor, error) {
+	if file.Problem.Via != plan.Lab {
+		return nil, fmt.Errorf("plan %s was created with --via %s; for a lab, create one with muster plan --via lab", file.Short(), file.Problem.Via)
+	}
+	return &Executor{lab: client, problem: file.Problem, file: file}, nil
+}
+
+// StandIn returns an executor of any plan, on a lab that stands for the plan's cluster. Steps have the side effects that
+// they would have there. What the lab declares must be where the plan starts; see [Declare].
+func StandIn(client labctl.Client, p plan.Problem) *Executor {
+	return &Executor{lab: client, problem: p, standIn: true}
+}
+
+// Declare makes d say what a state says of spec, roles, add-ons and cloud. An add-on that kOps is about to prune is gone, unless it is kept.
+func Declare(d *lab.Declared, s plan.State) {
+	d.None, d.Agent, d.Quiet, d.Ports = s.None, s.Agent, s.Quiet, s.Ports
+	d.Lookup, d.Policy, d.Controller = s.Lookup, s.PolicyBridge, s.Controller && (s.Kept || !s.Pruning)
+	d.Kept, d.AddonEmpty = s.Kept, s.Kept && s.Pruning
+	d.ControlPlaneRole = lab.ControlPlaneRole{OldNodeup: s.ControlPlaneOldNodeup, Denied: s.ControlPlaneDenied, Policy: s.ControlPlanePolicy}
+	d.BoothookMissing, d.BoothookUnapplied = s.BoothookMissing, s.BoothookUnapplied
+	d.Cloud = lab.CloudBalancer{Made: s.Network, API: s.API, Config: s.Config}
+}
+
+// Look reads the lab.
+func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
+	v, err := e.observe(ctx)
+	if err != nil {
+		return reconcile.World{}, err
+	}
+	facts, err := e.readFacts(v)
+	if err != nil {
+		return reconcile.World{}, err
+	}
+	state := e.state(v)
+	if state.API && state.Config && !e.standIn { // a rehearsal is never resumed, and knows what it has proven
+		state.Proven = e.proven(ctx, v)
+	}
+	return reconcile.World{Facts: facts, States: []plan.State{state}}, nil
+}
+
+// readFacts returns the facts of the lab's manifest. The kOps version is taken from the
+// plan, since a lab runs no kOps.
+func (e *Executor) readFacts(v view) ([]plan.Fact, error) {
+	if v.Cluster != e.problem.Cluster {
+		return nil, fmt.Errorf("the lab in %s simulates cluster %s, but the plan is for %s", e.lab.Dir, v.Cluster, e.problem.Cluster)
+	}
+	if e.standIn {
+		return nil, nil
+	}
+	manifest, err := os.ReadFile(v.Manifest)
+	if err != nil {
+		return nil, fmt.Errorf("read the lab's manifest: %w", err)
+	}
+	return e.file.FactsOf(manifest), nil
+}
+
+// proven reports whether every new endpoint answers from one worker.
+func (e *Executor) proven(ctx context.Context, v view) bool {
+	workers := v.workers()
+	if len(workers) == 0 {
+		return false
+	}
+	gate, err := e.lab.Gate(v.Cluster, labgate.Proven, workers[0].Name)
+	if err != nil {
+		return false
+	}
+	verdict, _ := gate.Check(ctx)
+	return verdict == report.Pass
+}
+
+// view is an observation of the lab.
+type view struct {
+	labctl.Status
+	declared lab.Declared
+}
+
+func (e *Executor) observe(ctx context.Context) (view, error) {
+	status, err := e.lab.Outline(ctx)
+	if err != nil {
+		return view{}, err
+	}
+	declared, err := e.lab.Declared(ctx)
+	return view{status, declared}, err
+}
+
+func (v view) workers() []labctl.NodeStatus      { return v.withRole(identity.Worker) }
+func (v view) controlPlane() []labctl.NodeStatus { return v.withRole(identity.ControlPlane) }
+
+func (v view) withRole(role identity.Role) []labctl.NodeStatus {
+	return slices.DeleteFunc(slices.Clone(v.Nodes), func(n labctl.NodeStatus) bool { return n.Role != string(role) })
+}
+
+// gossips reports whether the node runs a program that gossips.
+func gossips(n labctl.NodeStatus) bool {
+	for _, p := range n.Programs {
+		if p.Gossip {
+			return true
+		}
+	}
+	return false
+}
+
+// state reduces the view to the planner's state. A lab's nodes keep their addresses,
+// so its records are never stale.
+func (e *Executor) state(v view) plan.State {
+	d := v.declared
+	s := plan.State{
+		None: d.None, Agent: d.Agent, Quiet: d.Quiet, Held: true, Serves: true,
+		Lookup: d.Lookup, PolicyBridge: d.Policy, Controller: d.Controller, Bridge: d.Bridge, Ports: d.Ports,
+		Old: d.Before != nil, Kept: d.Kept, Pruning: d.AddonEmpty,
+		ControlPlaneOldNodeup: d.ControlPlaneRole.OldNodeup, ControlPlaneDenied: d.ControlPlaneRole.Denied, ControlPlanePolicy: d.ControlPlaneRole.Policy,
+	}
+	if e.standIn {
+		s.Network, s.API, s.Config = d.Cloud.Made, d.Cloud.API, d.Cloud.Config
+		s.BoothookMissing, s.BoothookUnapplied = d.BoothookMissing, d.BoothookUnapplied
+	} else if b := v.Balancer; b != nil {
+		s.Network, s.API, s.Config = true, b.API, b.Discovery
+	}
+	for _, n := range v.controlPlane() {
+		s.Serves = s.Serves && n.Serves
+		switch {
+		case !runs(n, lab.Program(v.API)):
+			s.Away++
+		case gossips(n):
+			s.Members.GossipKnown++
+		default:
+			s.Members.QuietKnown++
+		}
+	}
+	for _, n := range v.workers() {
+		s.Live |= plan.Set(classOf(n.Born))
+	}
+	for _, t := range d.Templates {
+		s.Templates |= plan.Set(classOf(t))
+	}
+	return s
+}
+
+// classes maps the lab's templates to the planner's classes, which have the same
+// names.
+var classes = map[lab.Template]plan.Class{
+	lab.BornGossip: plan.Gossip, lab.BornUnresolved: plan.Unresolved,
+	lab.BornHybrid: plan.Hybrid, lab.BornNone: plan.None, lab.BornList: plan.List,
+}
+
+func classOf(t lab.Template) plan.Class { return classes[t] }
+
+func templateOf(c plan.Class) lab.Template { return lab.Template(c.String()) }

@@ -1,0 +1,147 @@
+package labexec
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+)
+
+// standIn returns a lab that stands for a cluster where its plan starts, and its executor.
+func standIn(t *testing.T, p plan.Problem) (*fakeLab, *Executor) {
+	t.Helper()
+	f := gossiping(t)
+	Declare(&f.declared, p.Starts[0].State)
+	for class := range p.Starts[0].State.Live.Each {
+		f.declared.Templates = map[string]lab.Template{"blue": templateOf(class), "red": templateOf(class)}
+		f.replace(3)
+	}
+	return f, StandIn(f.start(t), p)
+}
+
+// replace gives the last workers, of which the very last two are one of each group, the templates of now.
+func (f *fakeLab) replace(workers int) {
+	for i := len(f.status.Nodes) - workers; i < len(f.status.Nodes); i++ {
+		f.status.Nodes[i].Born = f.declared.Templates[f.status.Nodes[i].Group]
+	}
+}
+
+func problem(on cluster.Cloud, lb *cluster.LoadBalancer, ask plan.Options) plan.Problem {
+	return plan.FromSpec(&cluster.Cluster{Name: "a.k8s.local", Cloud: on, API: cluster.API{LoadBalancer: lb}, Groups: []cluster.Group{
+		{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 1}, {Name: "blue", Role: cluster.RoleNode, MinSize: 2},
+	}}, cluster.Release135, ask)
+}
+
+var network = &cluster.LoadBalancer{Class: cluster.LoadBalancerNetwork}
+
+func TestAnUpdateHasKopssSideEffects(t *testing.T) {
+	for _, tt := range []struct {
+		via                plan.Executor
+		steps              string
+		lookup, controller bool
+		born               lab.Template
+	}{
+		{plan.Kops, "update-workers", false, true, lab.BornHybrid},
+		{plan.Kops, "update-workers-held", true, true, lab.BornHybrid},
+		{plan.Kops, "set-none update-control-plane", false, false, lab.BornGossip},
+		{plan.Terraform, "set-none update-workers", true, true, lab.BornNone},
+	} {
+		f, e := standIn(t, problem(cluster.AWS, network, plan.Options{Via: tt.via}))
+		for step := range strings.FieldsSeq(tt.steps) {
+			carry(t, e, step)
+		}
+		if d := f.declared; d.Lookup != tt.lookup || d.Controller != tt.controller || d.Templates["red"] != tt.born {
+			t.Errorf("declared %+v; want %+v", d, tt)
+		}
+	}
+}
+
+// A need that a lab never meets would fail the rehearsal of a sound plan.
+func TestAStandInMeetsTheNeedsOfEveryPlan(t *testing.T) {
+	asks := []plan.Options{
+		{CreateBalancer: true}, {NoBridge: true}, {To: cluster.Hybrid}, {Via: plan.Terraform}, {Via: plan.Lab}, {Endpoints: plan.Addresses},
+	}
+	steps := 0
+	for _, on := range []cluster.Cloud{cluster.AWS, cluster.OpenStack} {
+		for _, lb := range []*cluster.LoadBalancer{nil, network, {Class: cluster.LoadBalancerClassic}} {
+			for _, ask := range asks {
+				t.Run(fmt.Sprint(on, lb, ask), func(t *testing.T) { steps += follow(t, problem(on, lb, ask)) })
+			}
+		}
+	}
+	if steps == 0 {
+		t.Error("no plan was found")
+	}
+}
+
+func TestAStandInFollowsAPlanThatPreservesTheHostsBlock(t *testing.T) {
+	spec := &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, API: cluster.API{LoadBalancer: network}, Groups: []cluster.Group{
+		{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 1}, {Name: "blue", Role: cluster.RoleNode, MinSize: 2, Image: "debian-11-amd64-1"},
+	}}
+	with, without := plan.FromSpec(spec, cluster.Release135, plan.Options{}), problem(cluster.AWS, network, plan.Options{})
+	if got, want := follow(t, with), follow(t, without)+1; got != want {
+		t.Errorf("%d steps; want %d", got, want)
+	}
+}
+
+// follow carries out the plan for a problem, checks the needs of its steps, and counts them.
+func follow(t *testing.T, p plan.Problem) int {
+	found, err := plan.Find(t.Context(), p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, e := standIn(t, p)
+	var done []string
+	for _, s := range found.Steps {
+		w, errLook := e.Look(t.Context())
+		states, errStates := p.CompleteStates(done, "", w.States)
+		needs, err := p.Needs(s.ID, states)
+		if err := errors.Join(errLook, errStates, err); err != nil || slices.ContainsFunc(needs, func(n plan.Need) bool { return n.Holds != cloud.Yes }) {
+			t.Fatalf("%s after %s: %v, %v", s.ID, done, needs, err)
+		}
+		carry(t, e, s.ID)
+		f.mu.Lock()
+		f.replace(map[string]int{plan.StepCanary: 2, plan.StepRollWorkers: 3}[s.ID])
+		if s.ID == plan.StepRollControlPlane && f.declared.Quiet {
+			for _, n := range f.status.Nodes[:3] {
+				delete(n.Programs, lab.Peer)
+			}
+		}
+		f.mu.Unlock()
+		done = append(done, s.ID)
+	}
+	return len(done)
+}
+
+func TestActionsNameMustersBinariesOnlyInAPlanForALab(t *testing.T) {
+	for via, want := range map[plan.Executor]string{
+		plan.Kops:      "replace it with a node without gossip",
+		plan.Terraform: "replace it with a node without gossip",
+		plan.Lab:       "replace muster-peer with muster-agent",
+	} {
+		f, e := standIn(t, problem(cluster.AWS, network, plan.Options{Via: via}))
+		f.mu.Lock()
+		f.declared.Quiet = true
+		f.mu.Unlock()
+		actions, err := e.Actions(t.Context(), plan.Planned{ID: plan.StepRollControlPlane})
+		if err != nil || len(actions) == 0 || actions[0].What != want {
+			t.Errorf("via %s: got %+v, %v; want %q first", via, actions, err, want)
+		}
+	}
+}
+
+func TestABridgeThatDoesNotLastIsPublishedAgain(t *testing.T) {
+	t.Parallel() // it waits for a gate
+	f := gossiping(t)
+	f.status.Bridges, f.fails = true, "bridged"
+	carry(t, executor(t, f), plan.StepPublish)
+	if n := strings.Count(strings.Join(f.told, " "), "publish-balancer"); n != 2 {
+		t.Errorf("published %d times; want 2", n)
+	}
+}

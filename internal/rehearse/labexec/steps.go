@@ -1,0 +1,290 @@
+package labexec
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/labgate"
+)
+
+// Actions implements [reconcile.Executor].
+func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
+	v, err := e.observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l := layout{Executor: e, view: v, back: s.Back}
+	add, ok := map[string]func(){
+		plan.StepServe:               l.serve,
+		plan.StepExpose:              func() { l.expose(); l.inCloud(s) },
+		plan.StepProve:               l.prove,
+		plan.StepPublish:             func() { l.bridge(true) },
+		plan.StepWithdraw:            func() { l.bridge(false) },
+		plan.StepAddPolicy:           func() { l.addPolicy(s) },
+		plan.StepRemovePolicy:        func() { l.declare(s, func(d *lab.Declared) { d.Policy, d.ControlPlaneRole.Policy = false, false }) },
+		plan.StepAddAgent:            func() { l.declare(s, func(d *lab.Declared) { d.Agent = true }) },
+		plan.StepRemoveAgent:         func() { l.declare(s, func(d *lab.Declared) { d.Agent = false }) },
+		plan.StepSetNone:             func() { l.declare(s, func(d *lab.Declared) { d.None = true }) },
+		plan.StepUnsetNone:           func() { l.declare(s, func(d *lab.Declared) { d.None = false }) },
+		plan.StepUpdateWorkers:       func() { l.update(s) },
+		plan.StepUpdateWorkersHeld:   func() { l.update(s) },
+		plan.StepUpdateControlPlane:  func() { l.update(s) },
+		plan.StepRestoreWorkers:      func() { l.restore(s, restoreWorkers) },
+		plan.StepRestoreControlPlane: func() { l.restore(s, restoreControlPlane) },
+		plan.StepCanary:              l.canaries,
+		plan.StepRollWorkers:         l.rollWorkers,
+		plan.StepRollControlPlane:    l.rollControlPlane,
+		plan.StepRemoveDNSController: func() {
+			l.declare(s, func(d *lab.Declared) { d.Controller, d.Kept, d.AddonEmpty = false, false, false })
+		},
+		plan.StepNarrow:     func() { l.declare(s, func(d *lab.Declared) { d.Lookup = false }) },
+		plan.StepClosePorts: func() { l.declare(s, func(d *lab.Declared) { d.Ports = false }) },
+		plan.StepScrub:      func() { l.declare(s, func(d *lab.Declared) { d.Before = nil }) },
+	}[s.ID]
+	if !ok && e.standIn {
+		add, ok = func() { l.inCloud(s) }, true
+	}
+	if !ok {
+		return nil, fmt.Errorf("a lab cannot run step %s (%s), because it simulates only what is in its manifest", s.ID, s.Title)
+	}
+	add()
+	return l.actions, l.err
+}
+
+// layout collects the actions of one step.
+type layout struct {
+	*Executor
+	view
+	back    bool // the step belongs to a rollback
+	actions []reconcile.Action
+	err     error
+}
+
+// add appends an action with its gates.
+func (l *layout) add(a reconcile.Action) {
+	var err error
+	if a.Gates, err = l.gates(a.ID); err != nil {
+		l.err = cmp.Or(l.err, err)
+	}
+	a.Limit = cmp.Or(a.Limit, 2*time.Minute)
+	l.actions = append(l.actions, a)
+}
+
+// describe returns the description of an action that fits the plan. In the simulation of a real cluster, Muster's binaries
+// play the parts of protokube and kops-controller, and the plan's reader knows nothing of them.
+func (l *layout) describe(inLab, inCluster string) string {
+	if l.problem.Via == plan.Lab {
+		return inLab
+	}
+	return inCluster
+}
+
+// operate returns the Do of an action that is one operation of the lab.
+func (l *layout) operate(o labctl.Operation, group, node string) func(context.Context, func(string)) error {
+	return func(ctx context.Context, _ func(string)) error { return l.lab.Operate(ctx, o, group, node) }
+}
+
+// declare adds an action that changes what the lab declares, unless it would change
+// nothing.
+func (l *layout) declare(s plan.Planned, change func(*lab.Declared)) {
+	after := clone(l.declared)
+	change(&after)
+	if equalDeclared(after, l.declared) {
+		return
+	}
+	a := reconcile.Action{ID: s.ID, What: s.Title, Do: func(ctx context.Context, _ func(string)) error {
+		return l.lab.Declare(ctx, change)
+	}}
+	l.add(a)
+}
+
+func (l *layout) serve() {
+	for _, n := range l.controlPlane() {
+		if n.Serves {
+			continue
+		}
+		l.add(reconcile.Action{
+			ID: "serve " + n.Name, What: l.describe("start serving enrollment and API addresses to workers", "accept requests from new workers"),
+			Group: n.Group, Node: n.Name, Do: l.operate(labctl.ServeDiscovery, "", n.Name),
+		})
+	}
+}
+
+func (l *layout) expose() {
+	l.serve() // a lab's control plane serves workers once it is told to
+	if l.Balancer == nil {
+		l.err = cmp.Or(l.err, fmt.Errorf("the lab of %s has no load balancer", l.Cluster))
+		return
+	}
+	if l.Balancer.Discovery {
+		return
+	}
+	l.add(reconcile.Action{
+		ID: "expose", What: "add the bootstrap port for new workers to the load balancer", Do: l.operate(labctl.ExposeDiscovery, "", ""),
+	})
+}
+
+func (l *layout) prove() {
+	for _, n := range l.workers() {
+		l.add(reconcile.Action{
+			ID: "prove " + n.Name, What: "connect to each new endpoint", Group: n.Group, Node: n.Name,
+		})
+	}
+}
+
+// bridge adds the load balancer to the overlay's records, or removes it. Muster's own
+// overlay accepts writes from control-plane nodes only, so there the action just
+// checks.
+func (l *layout) bridge(up bool) {
+	a := reconcile.Action{
+		ID: "publish", What: "add the load balancer to the gossip records", Do: l.publish,
+	}
+	if !up {
+		a = reconcile.Action{
+			ID: "withdraw", What: "remove the load balancer from the gossip records", Do: l.operate(labctl.WithdrawBalancer, "", ""),
+		}
+	}
+	if l.declared.Bridge == up {
+		return
+	}
+	if !l.bridges() {
+		a.What = "check that every worker can reach the API (this gossip protocol needs no temporary record)"
+		a.Do = func(ctx context.Context, _ func(string)) error {
+			return l.lab.Declare(ctx, func(d *lab.Declared) { d.Bridge = up })
+		}
+	}
+	l.add(a)
+}
+
+// publish publishes the load balancer, and once more if that does not last: peers take out an address that is slow to
+// answer, and the lab's leaf does not stay to hold it.
+func (l *layout) publish(ctx context.Context, _ func(string)) error {
+	up, err := l.lab.Gate(l.Cluster, labgate.Bridged, "")
+	if err != nil {
+		return err
+	}
+	up.Within /= 3
+	if err := l.lab.Operate(ctx, labctl.PublishBalancer, "", ""); err != nil || up.Await(ctx).Verdict == report.Pass {
+		return err
+	}
+	return l.lab.Operate(ctx, labctl.PublishBalancer, "", "")
+}
+
+// bridges reports whether a bridge can be put up.
+func (v view) bridges() bool { return v.Bridges && v.Balancer != nil }
+
+// saveBefore saves the current declaration to return to, unless one is saved already.
+func saveBefore(d *lab.Declared) {
+	if d.Before == nil {
+		before := clone(*d)
+		before.Before = nil
+		d.Before = &before
+	}
+}
+
+// after returns the state that the planner expects of a step.
+func (l *layout) after(s plan.Planned) plan.State {
+	after, err := l.problem.After(s.ID, l.state(l.view))
+	l.err = cmp.Or(l.err, err)
+	return after
+}
+
+// inCloud adds what a step does in the cloud of the cluster that the lab stands for, if it stands for one.
+func (l *layout) inCloud(s plan.Planned) {
+	if l.standIn {
+		after := l.after(s)
+		l.declare(s, func(d *lab.Declared) { Declare(d, after) })
+	}
+}
+
+// addPolicy adds the temporary IAM policy to the roles that the planner expects to get it.
+func (l *layout) addPolicy(s plan.Planned) {
+	after := l.after(s)
+	l.declare(s, func(d *lab.Declared) {
+		d.Policy, d.ControlPlaneRole.Policy = after.PolicyBridge || !l.standIn, after.ControlPlanePolicy
+	})
+}
+
+// update adds an update of templates, with all that it changes besides.
+func (l *layout) update(s plan.Planned) {
+	after := l.after(s)
+	rendered := l.problem.Renders(after)
+	l.declare(s, func(d *lab.Declared) {
+		saveBefore(d)
+		d.Quiet = after.Quiet
+		if l.standIn {
+			Declare(d, after)
+		}
+		if after.Templates == plan.Set(rendered) {
+			for g := range d.Templates {
+				d.Templates[g] = templateOf(rendered)
+			}
+		}
+	})
+}
+
+// restore adds an action that restores part of the saved declaration.
+func (l *layout) restore(s plan.Planned, change func(d *lab.Declared, before lab.Declared)) {
+	if l.declared.Before == nil {
+		return // nothing was updated
+	}
+	l.declare(s, func(d *lab.Declared) {
+		if d.Before != nil {
+			change(d, *d.Before)
+		}
+	})
+}
+
+func restoreWorkers(d *lab.Declared, before lab.Declared) {
+	d.Templates, d.BoothookUnapplied = maps.Clone(before.Templates), before.BoothookUnapplied
+	d.Lookup, d.Controller, d.AddonEmpty = before.Lookup, before.Controller, false
+	d.ControlPlaneRole.Denied = d.ControlPlaneRole.OldNodeup && before.ControlPlaneRole.Denied
+}
+
+func restoreControlPlane(d *lab.Declared, before lab.Declared) {
+	d.Quiet, d.Lookup, d.Controller, d.AddonEmpty = before.Quiet, before.Lookup, before.Controller, false
+	d.ControlPlaneRole.OldNodeup, d.ControlPlaneRole.Denied = before.ControlPlaneRole.OldNodeup && !before.ControlPlaneRole.Denied, false
+}
+
+// rollControlPlane exchanges node programs, one node at a time.
+func (l *layout) rollControlPlane() {
+	for _, n := range l.controlPlane() {
+		a := reconcile.Action{ID: "replace " + n.Name, Group: n.Group, Node: n.Name, Replaces: 1}
+		switch {
+		case l.declared.Quiet && (gossips(n) || !runs(n, lab.Agent)):
+			a.What, a.Do = l.describe("replace muster-peer with muster-agent", "replace it with a node without gossip"), l.operate(labctl.LeaveGossip, "", n.Name)
+			l.add(a)
+		case !l.declared.Quiet && !gossips(n):
+			a.What, a.Do = l.describe("start muster-peer again", "replace it with a node that uses gossip"), l.operate(labctl.JoinGossip, "", n.Name)
+			l.add(a)
+		}
+	}
+}
+
+// runs reports whether a program runs on the node.
+func runs(n labctl.NodeStatus, p lab.Program) bool {
+	_, up := n.Programs[p]
+	return up
+}
+
+func clone(d lab.Declared) lab.Declared {
+	d.Templates = maps.Clone(d.Templates)
+	return d
+}
+
+// equalDeclared compares two declarations; of Before only whether it is set.
+func equalDeclared(a, b lab.Declared) bool {
+	if (a.Before == nil) != (b.Before == nil) || !maps.Equal(a.Templates, b.Templates) {
+		return false
+	}
+	a.Before, b.Before, a.Templates, b.Templates = nil, nil, nil, nil
+	return fmt.Sprint(a) == fmt.Sprint(b)
+}

@@ -1,0 +1,101 @@
+package labexec
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/labgate"
+)
+
+var _ reconcile.Verifier = (*Executor)(nil)
+
+// Verify implements [reconcile.Verifier].
+func (e *Executor) Verify(ctx context.Context, _ plan.Planned, begun []reconcile.UnverifiedAction) ([]reconcile.Action, error) {
+	v, err := e.observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l := layout{Executor: e, view: v}
+	for _, b := range begun {
+		a := reconcile.Action{ID: b.ID, What: b.What, Group: b.Group, Node: b.Node, Canary: b.Canary, Replaces: b.Replaces}
+		if strings.HasPrefix(b.ID, "join ") {
+			if !v.hasBooted(b.Node) {
+				continue // it was removed again; Actions returns the join anew
+			}
+			a.Abort = l.removeUnjoined(b.Node)
+		}
+		l.add(a)
+	}
+	return l.actions, l.err
+}
+
+// gateRef names a gate: its kind, and the node that it is about, if any.
+type gateRef struct {
+	kind labgate.Kind
+	node string
+}
+
+// gates returns an action's gates, derived from its ID, and those common to all
+// actions: that the lab is healthy and every path works.
+func (l *layout) gates(id string) ([]reconcile.Gate, error) {
+	var gates []reconcile.Gate
+	for _, w := range append(l.actionGates(id), gateRef{kind: labgate.Healthy}, gateRef{kind: labgate.AllWork}) {
+		gate, err := l.lab.Gate(l.Cluster, w.kind, w.node)
+		if err != nil {
+			return nil, err
+		}
+		gates = append(gates, gate)
+	}
+	return gates, nil
+}
+
+// actionGates returns the gates of one kind of action.
+func (l *layout) actionGates(id string) []gateRef {
+	verb, node, _ := strings.Cut(id, " ")
+	switch verb {
+	case "serve":
+		return []gateRef{{labgate.Serves, node}}
+	case "expose":
+		return []gateRef{{kind: labgate.Balanced}}
+	case "prove":
+		return []gateRef{{labgate.Proven, node}}
+	case "publish", "withdraw":
+		switch {
+		case !l.bridges():
+			return nil
+		case verb == "publish":
+			return []gateRef{{kind: labgate.Bridged}}
+		}
+		return []gateRef{{kind: labgate.Unbridged}}
+	case "join":
+		up := labgate.DaemonReady
+		if l.Kops {
+			up = labgate.Booted
+		}
+		return []gateRef{{up, node}, {labgate.WaysWork, node}, {labgate.NodeReady, node}}
+	case "leave":
+		return []gateRef{{labgate.NodeGone, node}}
+	case "replace":
+		return l.replacedGates(node)
+	case "close-ports":
+		return []gateRef{{kind: labgate.AllQuiet}}
+	}
+	return nil
+}
+
+// replacedGates returns the gates of a control-plane node whose programs were
+// exchanged.
+func (l *layout) replacedGates(node string) []gateRef {
+	gates := []gateRef{{labgate.Gossips, node}}
+	if l.declared.Quiet {
+		gates = []gateRef{{labgate.Quiet, node}, {labgate.OwnsHosts, node}}
+	}
+	if slices.ContainsFunc(l.Nodes, func(n labctl.NodeStatus) bool { return n.Name == node && n.Serves }) {
+		gates = append(gates, gateRef{labgate.Serves, node})
+	}
+	return gates
+}

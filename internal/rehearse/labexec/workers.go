@@ -1,0 +1,126 @@
+package labexec
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
+)
+
+// canaries replaces one worker in each group that has none of its template yet.
+func (l *layout) canaries() {
+	for _, group := range l.groups() {
+		old := l.outdated(group)
+		if len(old) > 0 && !slices.ContainsFunc(l.workers(), func(n labctl.NodeStatus) bool {
+			return n.Group == group && n.Born == l.template(group) && !l.isSuccessor(n.Name, old)
+		}) {
+			l.replace(old[0], true)
+		}
+	}
+}
+
+// isSuccessor reports whether a worker replaces one that has not left yet.
+func (l *layout) isSuccessor(name string, old []labctl.NodeStatus) bool {
+	return slices.ContainsFunc(old, func(n labctl.NodeStatus) bool { return l.successor(n) == name })
+}
+
+func (l *layout) rollWorkers() {
+	for _, group := range l.groups() {
+		for _, n := range l.outdated(group) {
+			l.replace(n, false)
+		}
+	}
+}
+
+func (l *layout) groups() []string { return slices.Sorted(maps.Keys(l.declared.Templates)) }
+
+// template returns the template that a group's workers are to have. On a rollback it is
+// the saved one, even before that is restored.
+func (l *layout) template(group string) lab.Template {
+	if before := l.declared.Before; l.back && before != nil {
+		return before.Templates[group]
+	}
+	return l.declared.Templates[group]
+}
+
+// joinsBy describes, by template, how a worker finds the API.
+var joinsBy = map[lab.Template]string{
+	lab.BornGossip:     "uses gossip",
+	lab.BornUnresolved: "has no API address, so it cannot join",
+	lab.BornHybrid:     "uses the load balancer",
+	lab.BornNone:       "uses the load balancer",
+	lab.BornList:       "uses the control plane's addresses",
+}
+
+// outdated returns the workers of a group that are not of its template.
+func (l *layout) outdated(group string) []labctl.NodeStatus {
+	return slices.DeleteFunc(l.workers(), func(n labctl.NodeStatus) bool {
+		return n.Group != group || n.Born == l.template(group)
+	})
+}
+
+// replace adds the join of a new machine and then the removal of an old one.
+func (l *layout) replace(old labctl.NodeStatus, canary bool) {
+	name := l.successor(old)
+	if !l.hasBooted(name) {
+		l.add(reconcile.Action{
+			ID: "join " + name, What: fmt.Sprintf("launch a replacement for %s that %s", old.Name, joinsBy[l.template(old.Group)]),
+			Group: old.Group, Node: name, Canary: canary,
+			Do: l.operate(labctl.AddWorker, old.Group, name), Abort: l.removeUnjoined(name),
+		})
+	}
+	l.add(reconcile.Action{
+		ID: "leave " + old.Name, What: "shut it down and remove it", Group: old.Group, Node: old.Name, Canary: canary, Replaces: 1,
+		Do: l.operate(labctl.RemoveWorker, "", old.Name),
+	})
+}
+
+// hasBooted reports whether a worker exists and has completed its boot. Whether it
+// joined is for its gates to say; see [Executor.Verify].
+func (v view) hasBooted(name string) bool {
+	return slices.ContainsFunc(v.Nodes, func(n labctl.NodeStatus) bool {
+		return n.Name == name && runs(n, lab.Kubelet)
+	})
+}
+
+// removeUnjoined returns the Abort of a machine that did not join: it returns the ends
+// of its logs as evidence and removes it.
+func (l *layout) removeUnjoined(name string) func(context.Context) (string, error) {
+	return func(ctx context.Context) (string, error) {
+		tail, err := l.lab.Tail(ctx, name)
+		if err != nil {
+			tail = "its logs could not be read: " + err.Error()
+		}
+		return tail, l.lab.Operate(ctx, labctl.RemoveWorker, "", name)
+	}
+}
+
+// generationSuffix matches the names of machines that replaced others.
+var generationSuffix = regexp.MustCompile(`-g[0-9]+$`)
+
+// successor returns the name of the machine that replaces a worker. It is derived from
+// the worker's name, so that a run resumed after a crash finds it. Groups may be called like that, too: gpu-g4, gpu-g5.
+func (l *layout) successor(n labctl.NodeStatus) string {
+	place := Place(n.Group, n.Name)
+	generation, _ := strconv.Atoi(strings.TrimPrefix(n.Name, place+"-g")) // the first has no number
+	for g := max(generation, 1) + 1; ; g++ {
+		if name := fmt.Sprintf("%s-g%d", place, g); l.declared.Templates[name] == "" {
+			return name
+		}
+	}
+}
+
+// Place returns the name of the first worker of those that replaced one another.
+func Place(group, name string) string {
+	if name == group {
+		return name
+	}
+	return generationSuffix.ReplaceAllString(name, "")
+}

@@ -1,0 +1,225 @@
+package labgate
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
+)
+
+// world is a fake cluster, healthy until a test changes it.
+type world struct {
+	layout      lab.Layout
+	observation lab.Observation
+	observeErr  error
+	running     map[string][]lab.Running
+	runningErr  error
+	agent       node.Report
+	agentErr    error
+	callErr     error
+	ready       []string
+	nodesErr    error
+	waits       string // what a worker's boot waits for
+}
+
+func (w *world) Layout() lab.Layout                           { return w.layout }
+func (w *world) Observe(string) (lab.Observation, error)      { return w.observation, w.observeErr }
+func (w *world) Running(name string) ([]lab.Running, error)   { return w.running[name], w.runningErr }
+func (w *world) NodesReady(context.Context) ([]string, error) { return w.ready, w.nodesErr }
+func (w *world) Report(context.Context, string, lab.Program) (node.Report, error) {
+	return w.agent, w.agentErr
+}
+func (w *world) Call(context.Context, string, netip.AddrPort, string, string) error { return w.callErr }
+
+func (w *world) Boot(string) (string, error)            { return w.waits, nil }
+func (w *world) Programs(string) ([]lab.Program, error) { return []lab.Program{lab.Agent}, nil }
+
+// healthy is a cluster of two control-plane nodes and three workers in two
+// groups, in which every gate passes.
+func healthy(t *testing.T) *world {
+	t.Helper()
+	c := &cluster.Cluster{
+		Name:    "t.k8s.local",
+		DNSType: cluster.DNSPrivate,
+		Cloud:   cluster.AWS,
+		API:     cluster.API{LoadBalancer: &cluster.LoadBalancer{Class: cluster.LoadBalancerNetwork}},
+		Groups: []cluster.Group{
+			{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 2},
+			{Name: "a", Role: cluster.RoleNode, MinSize: 2},
+			{Name: "b", Role: cluster.RoleNode, MinSize: 1},
+		},
+	}
+	layout, err := lab.NewLayout(c, netip.MustParsePrefix("127.9.0.0/16"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &world{layout: layout, running: make(map[string][]lab.Running)}
+	w.observation.Streak = map[probe.Path]int{probe.ByName: provenProbes, probe.LocalBalancer: provenProbes}
+	serving := node.ServiceView{Name: "api.internal.t.k8s.local"}
+	for _, n := range layout.ControlPlane() {
+		serving.Serving = append(serving.Serving, endpoint.Endpoint{Addr: netip.AddrPortFrom(n.Addr, lab.APIPort), Sources: []endpoint.Source{endpoint.Stream}})
+	}
+	w.agent = node.Report{Program: "muster-agent", Hosts: "ok", Stream: "127.9.1.1:7947", Services: []node.ServiceView{serving}}
+	for _, n := range layout.Nodes {
+		w.ready = append(w.ready, n.Name)
+	}
+	return w
+}
+
+func TestGates(t *testing.T) {
+	broken := errors.New("cannot look")
+	gossip := lab.Running{Program: lab.Peer, PID: 7}
+	hidden := lab.Running{Program: lab.Kubelet, PID: 8, Sockets: []proc.Socket{{Network: "udp", Local: netip.MustParseAddrPort("127.9.2.1:4000")}}}
+	for _, tt := range []struct {
+		name  string
+		gate  func(gates, lab.Node) reconcile.Gate
+		spoil func(*world)
+		want  report.Verdict
+	}{
+		{"proven passes when every address answers", gates.proven, nil, report.Pass},
+		{"proven fails when one does not", gates.proven, func(w *world) { w.callErr = broken }, report.Fail},
+		{"the balancer's gate passes when it answers", func(g gates, _ lab.Node) reconcile.Gate { return g.balanced() }, nil, report.Pass},
+		{"the balancer's gate fails when it does not", func(g gates, _ lab.Node) reconcile.Gate { return g.balanced() }, func(w *world) { w.callErr = broken }, report.Fail},
+		{"a bridge that no peer serves is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(true) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, report.Fail},
+		{"a bridge that nobody could hear of is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(true) }, nil, report.Fail},
+		{"a bridge that is down is down", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(false) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, report.Pass},
+		{"a bridge that a peer still serves is not down", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(false) }, func(w *world) {
+			w.running["a-1"] = []lab.Running{gossip}
+			s := &w.agent.Services[0].Serving
+			*s = append(*s, endpoint.Endpoint{Addr: netip.AddrPortFrom(w.layout.LoadBalancer, lab.APIPort)})
+		}, report.Fail},
+		{"an agent that serves all is ready", gates.daemonReady, nil, report.Pass},
+		{"an agent that waits for the hosts block is ready", gates.daemonReady, func(w *world) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, report.Pass},
+		{"an agent with another problem is not", gates.daemonReady, func(w *world) { w.agent.Problems = []string{"not enrolled yet"} }, report.Fail},
+		{"an agent that lacks a server is not", gates.daemonReady, func(w *world) { w.agent.Services[0].Serving = w.agent.Services[0].Serving[:1] }, report.Fail},
+		{"an agent that reports no service at all is not", gates.daemonReady, func(w *world) { w.agent.Services = nil }, report.Fail},
+		{"an agent that does not answer is unknown", gates.daemonReady, func(w *world) { w.agentErr = broken }, report.Unknown},
+		{"hosts handed over", gates.ownsHosts, nil, report.Pass},
+		{"hosts still waited for", gates.ownsHosts, func(w *world) { w.agent.Hosts = "waiting for the lock" }, report.Fail},
+		{"hosts not to be seen", gates.ownsHosts, func(w *world) { w.agentErr = broken }, report.Unknown},
+		{"paths proven", gates.allPathsWork, nil, report.Pass},
+		{"one probe short of proof", gates.allPathsWork, func(w *world) { w.observation.Streak[probe.LocalBalancer]-- }, report.Fail},
+		{"paths not to be seen", gates.allPathsWork, func(w *world) { w.observeErr = broken }, report.Unknown},
+		{"every worker steady", func(g gates, _ lab.Node) reconcile.Gate { return g.allWorkersWork() }, nil, report.Pass},
+		{"no worker is not every worker", func(g gates, _ lab.Node) reconcile.Gate { return g.allWorkersWork() }, func(w *world) { w.layout.Nodes = w.layout.ControlPlane() }, report.Fail},
+		{"a boot that is over", gates.joined, nil, report.Pass},
+		{"a boot that waits", gates.joined, func(w *world) { w.waits = "it finds no seed" }, report.Fail},
+		{"node ready", gates.nodeReady, nil, report.Pass},
+		{"node not ready", gates.nodeReady, func(w *world) { w.ready = nil }, report.Fail},
+		{"nodes not to be listed", gates.nodeReady, func(w *world) { w.nodesErr = broken }, report.Unknown},
+		{"no gossip", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, nil, report.Pass},
+		{"a gossip process", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, report.Fail},
+		{"a gossip port under another name", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.running["a-1"] = []lab.Running{hidden} }, report.Fail},
+		{"processes not to be seen", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.runningErr = broken }, report.Unknown},
+		{"control plane healthy", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, nil, report.Pass},
+		{"an API server that is not ready", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.callErr = broken }, report.Fail},
+		{"a control-plane node that does not know its fellow", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.agent.Services[0].Serving = w.agent.Services[0].Serving[1:] }, report.Fail},
+		{"a control-plane daemon that does not answer", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.agentErr = broken }, report.Unknown},
+		{"the worker-facing service", gates.serves, nil, report.Pass},
+		{"the worker-facing service beside a program that owns the hosts block", gates.serves, func(w *world) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, report.Pass},
+		{"the worker-facing service with a problem", gates.serves, func(w *world) { w.agent.Problems = []string{"x"} }, report.Fail},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			w := healthy(t)
+			worker := w.layout.Workers()[0]
+			if tt.spoil != nil {
+				tt.spoil(w)
+			}
+			got, reason := tt.gate(gates{world: w, cluster: "t.k8s.local"}, worker).Check(t.Context())
+			if got != tt.want || reason == "" {
+				t.Errorf("got %s, %q; want %s and a reason", got, reason, tt.want)
+			}
+		})
+	}
+}
+
+// A process gossips if it listens on a gossip port, Muster's own or one of kOps's
+// four, and so does every muster-peer, whatever its ports.
+func TestGossipIsGoneOnlyWithEveryProcessAndPort(t *testing.T) {
+	listener := func(program lab.Program, network string, port uint16) lab.Running {
+		return lab.Running{Program: program, Sockets: []proc.Socket{{Network: network, Local: netip.AddrPortFrom(netip.MustParseAddr("127.9.2.1"), port)}}}
+	}
+	for _, tt := range []struct {
+		name    string
+		running lab.Running
+		want    report.Verdict
+	}{
+		{"nothing at all", lab.Running{Program: lab.Kubelet}, report.Pass},
+		{"an agent and its balancer", listener(lab.Agent, "tcp", 6444), report.Pass},
+		{"a peer that listens nowhere", lab.Running{Program: lab.Peer}, report.Fail},
+		{"a peer on ports of its own", listener(lab.Peer, "tcp", 13999), report.Fail},
+		{"Muster's own overlay", listener(lab.Agent, "udp", node.OverlayPort), report.Fail},
+		{"dns-controller's memberlist", listener(lab.Stranger, "udp", 3993), report.Fail},
+		{"dns-controller's mesh", listener(lab.Stranger, "tcp", 3998), report.Fail},
+		{"protokube's mesh", listener(lab.Stranger, "tcp", 3999), report.Fail},
+		{"protokube's memberlist", listener(lab.Stranger, "tcp", 4000), report.Fail},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			w := healthy(t)
+			n := w.layout.Workers()[0]
+			w.running[n.Name] = []lab.Running{tt.running}
+			if got, reason := (gates{world: w}).gossipGone([]lab.Node{n}).Check(t.Context()); got != tt.want {
+				t.Errorf("%s: %s; want %s", got, reason, tt.want)
+			}
+		})
+	}
+}
+
+func TestAGateIsPolledUntilItPassesOrTimesOut(t *testing.T) {
+	for _, verdict := range []report.Verdict{report.Fail, report.Unknown} {
+		t.Run(string(verdict)+" at the end stops", func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := reconcile.Gate{Name: "g", Within: 5 * time.Second, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) { return verdict, "because" }}
+				began := time.Now()
+				if got := g.Await(t.Context()); got.Verdict != verdict {
+					t.Errorf("got %+v; want %s", got, verdict)
+				}
+				if took := time.Since(began); took != 5*time.Second {
+					t.Errorf("took %v; want the gate's 5 s", took)
+				}
+			})
+		})
+	}
+	t.Run("a look that the deadline cuts short hides no failure", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			looks := 0
+			g := reconcile.Gate{Name: "g", Within: 5 * time.Second, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+				if looks++; looks == 1 {
+					return report.Fail, "it finds no seed"
+				}
+				<-ctx.Done()
+				return report.Unknown, ctx.Err().Error()
+			}}
+			r := g.Await(t.Context())
+			want := "it finds no seed; the last attempt could not be evaluated: context deadline exceeded (after 5 s)"
+			if r.Verdict != report.Fail || r.Reason != want {
+				t.Errorf("got %s, %q; want fail, %q", r.Verdict, r.Reason, want)
+			}
+		})
+	})
+	t.Run("a late pass is a pass", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			g := reconcile.Gate{Name: "g", Within: 5 * time.Second, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) {
+				if time.Since(began) < 3*time.Second {
+					return report.Fail, "not yet"
+				}
+				return report.Pass, "now"
+			}}
+			if r := g.Await(t.Context()); r.Verdict != report.Pass || r.Took < 3*time.Second {
+				t.Errorf("got %+v", r)
+			}
+		})
+	})
+}

@@ -1,0 +1,184 @@
+// Package labgate has the gates of a lab: conditions that are checked on its processes, sockets and probes. A gate changes
+// nothing, and what it cannot see is unknown.
+package labgate
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Kind names a gate of a lab. Most concern one node.
+type Kind string
+
+// The kinds of gates.
+const (
+	Healthy      Kind = "healthy"       // every API server is ready and known to every control-plane node
+	Serves       Kind = "serves"        // a control-plane node serves workers
+	Balanced     Kind = "balanced"      // the worker-facing service answers on the load balancer
+	Proven       Kind = "proven"        // every endpoint answers a worker
+	Bridged      Kind = "bridged"       // the overlay leads to the load balancer
+	Unbridged    Kind = "unbridged"     // the overlay no longer does
+	DaemonReady  Kind = "daemon-ready"  // a worker's node program serves every control-plane node
+	Booted       Kind = "booted"        // a worker of kOps's has come as far as its kubelet
+	Held         Kind = "held"          // the API answers at every held address
+	WorkersQuiet Kind = "workers-quiet" // nothing gossips on any worker
+	OwnsHosts    Kind = "owns-hosts"    // a node's agent writes the hosts block
+	WaysWork     Kind = "ways-work"     // a worker calls the API on every path that it has
+	AllWork      Kind = "all-work"      // every worker does
+	NodeReady    Kind = "node-ready"    // the API reports a worker's Node as ready
+	NodeGone     Kind = "node-gone"     // the API no longer does
+	Quiet        Kind = "quiet"         // nothing gossips on a node
+	Gossips      Kind = "gossips"       // something does
+	AllQuiet     Kind = "all-quiet"     // nothing gossips on any node
+)
+
+// Of returns a gate of a lab; node is empty for one about the cluster. Only its
+// Check uses w: a remote caller takes name and limits from here, and the verdict
+// from the process that runs the lab. The error means that there is no such gate,
+// or that it needs a node.
+func Of(w World, cluster string, kind Kind, node string) (reconcile.Gate, error) {
+	g := gates{world: w, cluster: cluster}
+	n := lab.Node{Name: node}
+	one, ok := map[Kind]func() reconcile.Gate{
+		Serves:      func() reconcile.Gate { return g.serves(n) },
+		Proven:      func() reconcile.Gate { return g.proven(n) },
+		DaemonReady: func() reconcile.Gate { return g.daemonReady(n) },
+		Booted:      func() reconcile.Gate { return g.joined(n) },
+		OwnsHosts:   func() reconcile.Gate { return g.ownsHosts(n) },
+		WaysWork:    func() reconcile.Gate { return g.allPathsWork(n) },
+		NodeReady:   func() reconcile.Gate { return g.nodeReady(n) },
+		NodeGone:    func() reconcile.Gate { return g.nodeGone(n) },
+		Quiet:       func() reconcile.Gate { return g.gossipGone([]lab.Node{n}) },
+		Gossips:     func() reconcile.Gate { return g.gossips(n) },
+	}[kind]
+	if ok && node == "" {
+		return reconcile.Gate{}, fmt.Errorf("check %s needs a node", kind)
+	}
+	if !ok {
+		one, ok = map[Kind]func() reconcile.Gate{
+			Healthy:      g.healthy,
+			Balanced:     g.balanced,
+			Bridged:      func() reconcile.Gate { return g.bridged(true) },
+			Unbridged:    func() reconcile.Gate { return g.bridged(false) },
+			AllWork:      g.allWorkersWork,
+			AllQuiet:     g.allQuiet,
+			WorkersQuiet: g.workersQuiet,
+			Held:         g.held,
+		}[kind]
+	}
+	if !ok {
+		return reconcile.Gate{}, fmt.Errorf("unknown lab check %q", kind)
+	}
+	return one(), nil
+}
+
+// daemonReady: the worker's node program, agent or peer, reports no problem and
+// serves every control-plane node.
+func (g gates) daemonReady(n lab.Node) reconcile.Gate {
+	return reconcile.Gate{Name: "Muster's daemon is ready on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+		r, err := g.nodeReport(ctx, n.Name)
+		if err != nil {
+			return unknown(err)
+		}
+		if p := problems(r); len(p) > 0 {
+			return fail("%s", strings.Join(p, "; "))
+		}
+		for _, c := range g.world.Layout().ControlPlane() {
+			if !serving(r, netip.AddrPortFrom(c.Addr, lab.APIPort)) && !servesAddr(r, c.Addr) {
+				return fail("it does not know the address of %s yet", c.Name)
+			}
+		}
+		return pass("%s knows the address of every control-plane node", r.Program)
+	}}
+}
+
+// allPathsWork: the worker's last provenProbes calls of the API succeeded, by name
+// and, where it has one, through its local balancer.
+func (g gates) allPathsWork(n lab.Node) reconcile.Gate {
+	return reconcile.Gate{Name: n.Name + " can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) {
+		running, err := g.world.Programs(n.Name)
+		if err != nil {
+			return unknown(err)
+		}
+		ways := []probe.Path{probe.ByName}
+		if slices.Contains(running, lab.Agent) {
+			ways = append(ways, probe.LocalBalancer)
+		}
+		return g.noFailures(n, ways)
+	}}
+}
+
+// allWorkersWork: allPathsWork holds for every worker but those that were stranded before anything was done, which a
+// plan may be there to replace.
+func (g gates) allWorkersWork() reconcile.Gate {
+	return reconcile.Gate{Name: "every worker can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+		workers, working := g.world.Layout().Workers(), 0
+		if len(workers) == 0 {
+			return fail("there are no workers")
+		}
+		for _, n := range workers {
+			if o, err := g.world.Observe(n.Name); err == nil && o.Stranded {
+				continue
+			}
+			if v, reason := g.allPathsWork(n).Check(ctx); v != report.Pass {
+				return v, n.Name + ": " + reason
+			}
+			working++
+		}
+		if working < len(workers) {
+			return pass("%d of %d; the others have never joined", working, len(workers))
+		}
+		return pass("%d of %d", working, len(workers))
+	}}
+}
+
+// nodeGone: the API no longer lists the worker as ready.
+func (g gates) nodeGone(n lab.Node) reconcile.Gate {
+	return reconcile.Gate{Name: "Node " + n.Name + " is no longer Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+		ready, err := g.world.NodesReady(ctx)
+		if err != nil {
+			return unknown(err)
+		}
+		if slices.Contains(ready, n.Name) {
+			return fail("the API still lists it as Ready")
+		}
+		return pass("Ready: %s", words.Count(len(ready), "other node"))
+	}}
+}
+
+// gossips: a gossip program runs on the node and reports no problem.
+func (g gates) gossips(n lab.Node) reconcile.Gate {
+	return reconcile.Gate{Name: "gossip runs on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+		r, err := g.world.Report(ctx, n.Name, lab.Peer)
+		if err != nil {
+			return unknown(err)
+		}
+		if p := problems(r); len(p) > 0 {
+			return fail("%s", strings.Join(p, "; "))
+		}
+		return pass("%s runs", r.Program)
+	}}
+}
+
+// allQuiet: nothing gossips on any node.
+func (g gates) allQuiet() reconcile.Gate {
+	return reconcile.Gate{Name: "no gossip on any node", Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+		return g.gossipGone(g.world.Layout().Nodes).Check(ctx)
+	}}
+}
+
+// workersQuiet: nothing gossips on any worker.
+func (g gates) workersQuiet() reconcile.Gate {
+	return reconcile.Gate{Name: "no gossip on any worker", Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+		return g.gossipGone(g.world.Layout().Workers()).Check(ctx)
+	}}
+}

@@ -1,0 +1,186 @@
+package rehearse
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
+	"github.com/muster-dev/muster/internal/rehearse/labexec"
+	"github.com/muster-dev/muster/internal/rehearse/labgate"
+)
+
+// watch reports the probers' figures to Progress, twice a second.
+func (r *rehearsal) watch(ctx context.Context) {
+	tick := time.NewTicker(500 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			r.cfg.Progress.Watch(r.pulse())
+		}
+	}
+}
+
+func (r *rehearsal) pulse() Pulse {
+	p := Pulse{Working: make(map[probe.Path]int)}
+	for _, w := range r.evidence.PerNode {
+		p.Workers++
+		o, err := r.measured(w.Name, nil)
+		if err != nil {
+			continue // conclude reports it
+		}
+		for _, path := range o.Working {
+			p.Working[path]++
+		}
+		for _, f := range o.Figures {
+			p.Sent += f.Sent
+			p.Failed += f.Failed
+			p.Longest = max(p.Longest, f.Longest)
+		}
+	}
+	return p
+}
+
+// recordStart records what runs and gossips at the start.
+func (r *rehearsal) recordStart(layout lab.Layout) error {
+	r.evidence.Nodes = len(layout.Nodes)
+	if layout.LoadBalancer.IsValid() {
+		r.evidence.Procs++
+	}
+	for _, n := range layout.Nodes {
+		running, err := r.lab.Running(n.Name)
+		if err != nil {
+			return err
+		}
+		r.evidence.Procs += len(running)
+	}
+	for _, n := range layout.Workers() {
+		gossip, err := r.gossipOn(n.Name)
+		if err != nil {
+			return err
+		}
+		r.evidence.PerNode = append(r.evidence.PerNode, report.Worker{Name: n.Name, Group: n.Group, GossipBefore: gossip})
+	}
+	return r.noteStranded()
+}
+
+// gossipOn returns what gossips on a node, under the name that it has in the cluster.
+func (r *rehearsal) gossipOn(node string) (report.Gossip, error) {
+	g, err := labgate.GossipOn(r.lab, node)
+	if r.cfg.Plan.Problem.Via != plan.Lab {
+		for i, p := range g.Processes {
+			g.Processes[i] = strings.Replace(p, string(lab.Peer), "simulated protokube", 1)
+		}
+	}
+	return g, err
+}
+
+// A measurement is what the probers have measured in a worker's place: its own and those of its successors.
+type measurement struct {
+	lab.Observation
+	stalledLosses []probe.Loss // those that the stalls explain; they are not in Losses
+}
+
+func (r *rehearsal) measured(place string, stalls stall.History) (all measurement, err error) {
+	of := r.lab.Departed()
+	for _, n := range r.lab.Layout().Workers() {
+		if labexec.Place(n.Group, n.Name) != place {
+			continue
+		}
+		if of[n.Name], err = r.lab.Observe(n.Name); err != nil {
+			return all, err
+		}
+		all.Working = append(all.Working, of[n.Name].Working...)
+	}
+	for _, name := range slices.Sorted(maps.Keys(of)) {
+		if o := of[name]; labexec.Place(o.Group, name) == place {
+			all.add(o, stalls)
+		}
+	}
+	slices.Sort(all.Working)
+	all.Working = slices.Compact(all.Working)
+	return all, nil
+}
+
+// add adds what one worker has measured.
+func (m *measurement) add(o lab.Observation, stalls stall.History) {
+	m.Figures, m.Failures = sum(m.Figures, o.Figures), append(m.Failures, o.Failures...)
+	for _, loss := range o.Losses {
+		if len(stalls) > 0 && stalls.ExplainsLoss(loss, o.Failures) {
+			m.stalledLosses = append(m.stalledLosses, loss)
+		} else {
+			m.Losses = append(m.Losses, loss)
+		}
+	}
+}
+
+// sum adds figures, path by path.
+func sum(all, more []probe.Figures) []probe.Figures {
+	for _, f := range more {
+		i := slices.IndexFunc(all, func(a probe.Figures) bool { return a.Path == f.Path })
+		if i < 0 {
+			all = append(all, f)
+			continue
+		}
+		a := &all[i]
+		a.Sent, a.Failed, a.LastErr = a.Sent+f.Sent, a.Failed+f.Failed, cmp.Or(f.LastErr, a.LastErr)
+		a.Longest, a.LongestM = max(a.Longest, f.Longest), max(a.LongestM, f.LongestM)
+	}
+	return all
+}
+
+// conclude collects the figures and evaluates the rules.
+func (r *rehearsal) conclude() error {
+	var gossiping []string
+	gossip := make(map[string]report.Gossip) // by place
+	for _, n := range r.lab.Layout().Nodes {
+		g, err := r.gossipOn(n.Name)
+		if err != nil {
+			return err
+		}
+		if g.Any() {
+			gossiping = append(gossiping, n.Name)
+		}
+		if place := labexec.Place(n.Group, n.Name); !gossip[place].Any() {
+			gossip[place] = g
+		}
+	}
+	e := &r.evidence
+	e.Workers, e.Stalls, r.ended = len(e.PerNode), r.lab.Stalls(), time.Now()
+	var failures []probe.Sample
+	for i := range e.PerNode {
+		w := &e.PerNode[i]
+		o, err := r.measured(w.Name, e.Stalls)
+		if err != nil {
+			return err
+		}
+		w.Paths, w.Losses, w.StalledLosses, w.GossipAfter = o.Figures, o.Losses, o.stalledLosses, gossip[w.Name]
+		if s, ok := r.stranded[w.Name]; ok {
+			w.Losses = slices.Insert(w.Losses, 0, s.loss())
+		}
+		failures = append(failures, o.Failures...)
+		if w.GossipAfter.Any() {
+			e.Gossip++
+		}
+		if len(w.Losses) > 0 {
+			e.Lost++
+		}
+		for _, f := range w.Paths {
+			e.Probes.Sent += f.Sent
+			e.Probes.Failed += f.Failed
+		}
+	}
+	e.Rules = r.judge(failures, gossiping)
+	r.decide()
+	return nil
+}

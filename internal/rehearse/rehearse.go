@@ -1,0 +1,166 @@
+// Package rehearse moves a cluster off gossip in the lab: with the operator's own
+// spec, real processes, and the [reconcile.Run] that moves real clusters, while
+// a prober on every worker calls the API continuously. The result is evidence.
+//
+// A rehearsal passes only if every gate passed and every rule held from the first
+// probe to the last. What could not be measured does not count as held. What a stall of
+// this machine explains does not count as broken either: the rehearsal is inconclusive.
+package rehearse
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/rehearse/labexec"
+)
+
+// attempt rehearses a cluster once, on a new lab.
+func attempt(ctx context.Context, cfg Config) (report.Rehearsal, error) {
+	cfg, scale := cfg.ScaleDown()
+	r := &rehearsal{cfg: cfg, evidence: cfg.Evidence()}
+	e, on := &r.evidence, cfg.lab()
+	e.Scale = scale
+	e.From, e.API, e.Dir = string(cfg.Start()), cfg.API(), cfg.Dir
+	if on.Start != cluster.None {
+		e.Overlay = string(cfg.Overlay)
+	}
+	var err error
+	if cfg.Fault != "" {
+		if r.fault, err = fault.Find(cfg.Fault); err != nil {
+			return *e, err
+		}
+		if err := r.fault.Fits(on); err != nil {
+			return *e, &lab.UsageError{Err: fmt.Errorf("--fault %s: %w", cfg.Fault, err)}
+		}
+		e.Fault = &report.Fault{Kind: r.fault.Name, What: r.fault.What}
+	}
+	if e.Programs, err = cfg.inspectPrograms(); err != nil {
+		return *e, err
+	}
+	r.began = time.Now()
+	err = labctl.With(ctx, on, func(ctx context.Context, l *lab.Lab, client labctl.Client) error {
+		return annotateStalls(l, r.rehearseOn(ctx, l, client))
+	})
+	e.Took = time.Since(r.began)
+	return *e, err
+}
+
+// rehearsal is one run.
+type rehearsal struct {
+	cfg      Config
+	lab      *lab.Lab
+	evidence report.Rehearsal
+	complete bool                  // every step was carried out and every gate passed
+	stopped  string                // where and why it stopped, if it did
+	stranded map[string]*stranding // by worker
+	failure  *failure              // what stopped it; nil if nothing did
+
+	began, ready, ended time.Time // when the lab was started, was up, and was last observed
+
+	faultErr *failure // nil unless the fault could not be injected or repaired
+	fault    fault.Kind
+	strike   *fault.Strike // nil until the fault begins
+	striking sync.WaitGroup
+}
+
+// rehearseOn rehearses on a lab that is up.
+func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Client) error {
+	r.lab, r.ready = l, time.Now()
+	if err := client.Declare(ctx, r.cfg.declare); err != nil {
+		return err
+	}
+	if err := r.recordStart(l.Layout()); err != nil {
+		return err
+	}
+	file := r.cfg.unattended()
+	r.cfg.Progress.Started(l.Layout(), len(file.Steps), r.evidence.Procs)
+	for _, line := range r.cfg.describeBoots() {
+		r.cfg.Progress.Note(line)
+	}
+	watching, stopWatching := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	watch.Go(func() { r.watch(watching) })
+	course := &recorder{rehearsal: r, acting: func(a reconcile.Action) { r.disturb(ctx, a) }}
+	result, err := reconcile.Run(ctx, reconcile.Config{
+		Plan: file, Store: &mem.Store{Name: "rehearsal"}, Owner: "rehearsal", Progress: course,
+		Executor: &trials{Executor: labexec.StandIn(client, file.Problem), cfg: r.cfg, lab: l},
+	})
+	returned := time.Now()
+	r.striking.Wait()
+	stopWatching()
+	watch.Wait()
+	if err := cmp.Or(context.Cause(ctx), err); err != nil {
+		return err
+	}
+	if r.complete = result.Ended == reconcile.EndedDone; !r.complete {
+		r.failure = cmp.Or(r.failure, &failure{began: returned.Add(-longestRequest), ended: returned})
+		why := result.Why
+		if g := r.failure.gate; g != nil { // the run knows nothing of stalls, and has the gate as failed
+			why = strings.Replace(why, fmt.Sprintf("%q: %s:", g.Name, report.Fail), fmt.Sprintf("%q: %s:", g.Name, g.Verdict), 1)
+		}
+		r.stopped = course.where() + ": " + strings.Join(strings.Fields(why), " ")
+		r.cfg.Progress.Note("stopped at " + r.stopped)
+	}
+	return r.conclude()
+}
+
+// unattended returns the plan without its holds. One without steps gets a canary, which shows that workers come back.
+func (c Config) unattended() plan.File {
+	pl := *c.Plan
+	pl.Steps = slices.Clone(pl.Steps)
+	for i := range pl.Steps {
+		pl.Steps[i].Hold = false
+	}
+	if len(pl.Steps) == 0 {
+		pl.Steps = []plan.Planned{{Number: 1, ID: plan.StepCanary, Title: "check that the cluster works without gossip", Why: "the cluster already uses None"}}
+	}
+	return plan.Seal(pl, nil)
+}
+
+// disturb starts the fault, if there is one and an action that begins is its moment.
+func (r *rehearsal) disturb(ctx context.Context, a reconcile.Action) {
+	f, layout, n := r.evidence.Fault, r.lab.Layout(), len(r.evidence.Steps)
+	if f == nil || r.strike != nil {
+		return
+	}
+	step := r.evidence.Steps[n-1]
+	moving := moved(layout, step.ID, a)
+	if moving == "" && n < len(r.cfg.Plan.Steps) { // a plan that moves nobody is disturbed in its last step
+		return
+	}
+	r.strike = r.fault.Aim(layout, moving)
+	f.Target, f.During = r.strike.Target, fmt.Sprintf("step %d: %s", n, step.Title)
+	r.striking.Go(func() {
+		if err := r.strike.Run(ctx, r.lab, r.cfg.Progress.Note); err != nil {
+			f.Error, r.faultErr = err.Error(), &failure{began: r.strike.Began, ended: time.Now()}
+			r.cfg.Progress.Note("the fault could not be injected or undone: " + f.Error)
+		}
+	})
+}
+
+// moved returns the worker that an action of a step replaces; a canary only where all workers are canaries.
+func moved(layout lab.Layout, step string, a reconcile.Action) string {
+	workers := layout.Workers()
+	if step == plan.StepRollWorkers || a.Canary && len(workers) == len(layout.Groups(identity.Worker)) {
+		for _, n := range workers {
+			if labexec.Place(n.Group, n.Name) == labexec.Place(a.Group, a.Node) {
+				return n.Name
+			}
+		}
+	}
+	return ""
+}

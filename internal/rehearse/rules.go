@@ -1,0 +1,221 @@
+package rehearse
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// judge evaluates the rules that apply. A rule for which nothing was measured is broken:
+// unknown is not pass.
+func (r *rehearsal) judge(failures []probe.Sample, gossiping []string) []report.Rule {
+	rules := []report.Rule{r.everyGate(), r.steady(), r.neverEmpty(failures), r.gossipGone(gossiping)}
+	if !r.cfg.kopsWorkers() { // these are about muster-agent
+		rules = append(rules, r.balancer(failures), r.leastPrivilege())
+	}
+	if r.cfg.Audit != nil {
+		rules = append(rules, r.joins())
+	}
+	if r.evidence.Fault != nil {
+		rules = append(rules, r.faultInjected())
+	}
+	return rules
+}
+
+func rule(name string, held bool, format string, args ...any) report.Rule {
+	return report.Rule{Name: name, Held: held, Detail: fmt.Sprintf(format, args...)}
+}
+
+// unknown returns a rule that could not be judged.
+func unknown(name, format string, args ...any) report.Rule {
+	return report.Rule{Name: name, Unknown: true, Detail: fmt.Sprintf(format, args...)}
+}
+
+// stalled reports whether there is a failure, and stalls of this machine explain it.
+func (r *rehearsal) stalled(f *failure) bool { return f != nil && f.explainedBy(r.evidence.Stalls) }
+
+func (r *rehearsal) everyGate() report.Rule {
+	const name = "gates: the checks of every step passed"
+	if !r.complete {
+		// A fault that was cut short may have left a node off for good.
+		if r.stalled(r.failure) || r.stalled(r.faultErr) {
+			return unknown(name, "stopped at %s", r.stopped)
+		}
+		return rule(name, false, "stopped at %s", r.stopped)
+	}
+	asked := 0
+	for _, s := range r.evidence.Steps {
+		for _, a := range s.Actions {
+			asked += len(a.Gates)
+		}
+	}
+	return rule(name, asked > 0, "%s, %s", words.Count(len(r.evidence.Steps), "step"), words.Count(asked, "check"))
+}
+
+func (r *rehearsal) steady() report.Rule {
+	const name = "steady: every worker could always reach the API"
+	if n := len(r.stranded); n > 0 {
+		return rule(name, false, "%d of %d workers had never joined, and could not reach the API until %s", n, len(r.evidence.PerNode), r.strandedUntil())
+	}
+	var worst string
+	var longest time.Duration
+	stalledWorkers := 0
+	for _, w := range r.evidence.PerNode {
+		if len(w.Paths) == 0 {
+			return rule(name, false, "nothing was measured on %s", w.Name)
+		}
+		if len(w.StalledLosses) > 0 {
+			stalledWorkers++
+		}
+		for _, l := range w.Losses {
+			if worst == "" || l.Lasts > longest {
+				worst, longest = fmt.Sprintf("%s, %s: %s", w.Name, describeLoss(l), l.Err), l.Lasts
+			}
+		}
+	}
+	if worst != "" {
+		return rule(name, false, "%d of %d workers lost the API; longest outage: %s", r.evidence.Lost, len(r.evidence.PerNode), worst)
+	}
+	if stalledWorkers > 0 {
+		return unknown(name, "probes of %d of %d workers timed out while this machine stalled", stalledWorkers, len(r.evidence.PerNode))
+	}
+	if s, found := r.evidence.Stalls.Unobserved(r.ready); found {
+		return unknown(name, "this machine stalled for %s from %s, long enough to hide an outage", words.Duration(s.Lasts), s.Began.Format("15:04:05.000"))
+	}
+	return rule(name, len(r.evidence.PerNode) > 0, "%s, %s", words.Count(len(r.evidence.PerNode), "worker"), words.Count(r.evidence.Probes.Sent, "probe"))
+}
+
+// describeLoss returns when a worker could not reach the API. A loss that has not ended has no duration.
+func describeLoss(l probe.Loss) string {
+	began := l.Began.Format("15:04:05.000")
+	if l.Lasts == 0 {
+		return "from " + began + " without recovery"
+	}
+	return "for " + words.Duration(l.Lasts) + " from " + began
+}
+
+// joins: that nodes join in the lab is worth nothing while they do not in the cluster.
+func (r *rehearsal) joins() report.Rule {
+	const name = "joins: new and rebooted nodes of the real cluster can reach the API"
+	if lines := r.cfg.atRisk(); len(lines) > 0 {
+		return rule(name, false, "%s", strings.Join(lines, "; "))
+	}
+	return rule(name, len(r.cfg.Audit.Groups) > 0, "%s audited", words.Count(len(r.cfg.Audit.Groups), "instance group"))
+}
+
+// balancer: no new connection through a worker's local balancer failed. Probes in
+// flight when a fault was injected are not new: the server that they had reached
+// may be gone.
+func (r *rehearsal) balancer(failures []probe.Sample) report.Rule {
+	const name = "balancer: no new connection through the local load balancer of muster-agent failed"
+	sent, failed, inFlight, stalled := 0, 0, 0, 0
+	for _, w := range r.evidence.PerNode {
+		for _, f := range w.Paths {
+			if f.Path == probe.LocalBalancer {
+				sent += f.Sent
+			}
+		}
+	}
+	var last string
+	for _, s := range failures {
+		switch {
+		case s.Path != probe.LocalBalancer:
+		case r.strike != nil && s.Began.Before(r.strike.Complete) && s.Began.Add(s.Took).After(r.strike.Began):
+			inFlight++
+		case r.evidence.Stalls.ExplainsProbe(s):
+			stalled++
+		default:
+			failed++
+			last = "; last: " + s.Err
+		}
+	}
+	detail := fmt.Sprintf("%s sent, %s failed%s", words.Thousands(sent), words.Thousands(failed), last)
+	if inFlight > 0 {
+		detail += fmt.Sprintf(" (and %d that were in flight when the fault was injected)", inFlight)
+	}
+	switch {
+	case failed == 0 && stalled > 0:
+		return unknown(name, "%s sent, %s timed out while this machine stalled", words.Thousands(sent), words.Thousands(stalled))
+	case sent == 0 && !r.complete:
+		return unknown(name, "the rehearsal stopped before any worker ran muster-agent")
+	}
+	return rule(name, sent > 0 && failed == 0, "%s", detail)
+}
+
+func (r *rehearsal) neverEmpty(failures []probe.Sample) report.Rule {
+	const name = "endpoints: the API's DNS name always resolved on every worker"
+	for _, s := range failures {
+		if s.Path == probe.ByName && strings.Contains(s.Err, probe.NoAddress) {
+			return rule(name, false, "%s", s.Err)
+		}
+	}
+	lookups := 0
+	for _, w := range r.evidence.PerNode {
+		for _, f := range w.Paths {
+			if f.Path == probe.ByName {
+				lookups += f.Sent
+			}
+		}
+	}
+	return rule(name, lookups > 0, "%s", words.Count(lookups, "lookup"))
+}
+
+// faultInjected: a rehearsal whose fault did not happen proves nothing about it.
+func (r *rehearsal) faultInjected() report.Rule {
+	const name = "fault: the requested fault was injected"
+	f := r.evidence.Fault
+	switch {
+	case r.stalled(r.faultErr):
+		return unknown(name, "%s, while this machine stalled: %s", f.Kind, f.Error)
+	case f.Error != "":
+		return rule(name, false, "%s: %s", f.Kind, f.Error)
+	case r.strike == nil && !r.complete:
+		return unknown(name, "the rehearsal stopped before %s was due", f.Kind)
+	case r.strike == nil:
+		return rule(name, false, "the plan has no action during which to inject %s", f.Kind)
+	}
+	return rule(name, true, "%s, during %s", f.Kind, f.During)
+}
+
+const stoppedEarly = "the rehearsal stopped before the end of the migration"
+
+func (r *rehearsal) gossipGone(gossiping []string) report.Rule {
+	name := "gossip: no node runs gossip at the end"
+	if r.cfg.Plan.Problem.To == cluster.Hybrid {
+		name = "gossip: no worker runs gossip at the end"
+		workers := 0
+		for _, w := range r.evidence.PerNode {
+			if w.GossipAfter.Any() {
+				workers++
+			}
+		}
+		if workers > 0 && !r.complete {
+			return unknown(name, stoppedEarly)
+		}
+		return rule(name, workers == 0 && len(r.evidence.PerNode) > 0, "%d of %d workers run gossip", workers, len(r.evidence.PerNode))
+	}
+	if len(gossiping) > 0 && !r.complete {
+		return unknown(name, stoppedEarly)
+	}
+	if len(gossiping) > 0 {
+		return rule(name, false, "still running on %s", strings.Join(gossiping, ", "))
+	}
+	return rule(name, r.evidence.Nodes > 0, "checked the processes and ports of %s", words.Count(r.evidence.Nodes, "node"))
+}
+
+func (r *rehearsal) leastPrivilege() report.Rule {
+	const name = "privilege: the muster-agent binary contains no gossip library and no cloud SDK"
+	for _, p := range r.evidence.Programs {
+		if p.Program != "muster-agent" {
+			continue
+		}
+		held := len(p.Overlays)+len(p.Clouds) == 0 && len(p.Modules) > 0
+		return rule(name, held, "Go modules: %d, gossip libraries: %d, cloud SDKs: %d", len(p.Modules), len(p.Overlays), len(p.Clouds))
+	}
+	return rule(name, false, "muster-agent was not inspected")
+}

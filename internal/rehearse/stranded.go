@@ -1,0 +1,59 @@
+package rehearse
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/probe"
+)
+
+// A stranding is the time in which a worker that never joined has no path. No probe shows
+// it: a worker's prober starts when the worker has joined.
+type stranding struct {
+	began, ended time.Time
+	until        int // the step in which it ended; 0 while it lasts
+}
+
+func (s *stranding) loss() probe.Loss {
+	lasts := time.Since(s.began)
+	if s.until > 0 {
+		lasts = s.ended.Sub(s.began)
+	}
+	return probe.Loss{Began: s.began, Lasts: lasts, Err: "it had never joined"}
+}
+
+// noteStranded records the workers that have not joined when the rehearsal begins.
+func (r *rehearsal) noteStranded() error {
+	r.stranded = map[string]*stranding{}
+	for _, n := range r.lab.Layout().Workers() {
+		o, err := r.lab.Observe(n.Name)
+		if err != nil {
+			return err
+		}
+		if len(o.Figures) == 0 {
+			r.stranded[n.Name] = &stranding{began: time.Now()}
+		}
+	}
+	return nil
+}
+
+// noteRescues records which of them have a path by now.
+func (r *rehearsal) noteRescues(step int) {
+	for name, s := range r.stranded {
+		if o, err := r.measured(name, nil); s.until == 0 && err == nil && len(o.Working) > 0 {
+			s.ended, s.until = time.Now(), step
+		}
+	}
+}
+
+// strandedUntil says when the last of them got a path.
+func (r *rehearsal) strandedUntil() string {
+	last := 0
+	for _, s := range r.stranded {
+		if s.until == 0 {
+			return "the end"
+		}
+		last = max(last, s.until)
+	}
+	return fmt.Sprintf("step %d", last)
+}
