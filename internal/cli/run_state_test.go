@@ -19,12 +19,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/web"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/migrate/web"
 )
 
 // A run in each state looks the same in status, report, web and fleet status, as text and as JSON.

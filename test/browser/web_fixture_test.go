@@ -16,14 +16,14 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/migrate/fleet"
-	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet"
+	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/web"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/migrate/web"
 )
 
 // estate is a state store with audited clusters.

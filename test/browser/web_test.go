@@ -13,9 +13,9 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/web"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/web"
 )
 
 const shownRows = `[...document.querySelectorAll('#clusters tbody tr')].filter(r => r.checkVisibility()).length`

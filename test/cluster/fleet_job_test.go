@@ -26,7 +26,7 @@ import (
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/muster-dev/muster/internal/migrate/fleet"
+	"github.com/muster-dev/muster/internal/fleet"
 )
 
 // Three labs cross as an Indexed Job, in a namespace that admits only restricted pods.

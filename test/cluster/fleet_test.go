@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/fleet"
-	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
+	"github.com/muster-dev/muster/internal/fleet"
+	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/testing/fixture"

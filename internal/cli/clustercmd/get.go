@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/inventory"
 )
 
 // NewGet returns muster get.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
-	"github.com/muster-dev/muster/internal/migrate/web"
+	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/web"
 )
 
 var auditOutputs = []string{"table", "json", "csv", "html"}

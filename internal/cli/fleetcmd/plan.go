@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
+	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/words"
 )

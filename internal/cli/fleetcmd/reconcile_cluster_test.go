@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/fleet"
+	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	cloudopen "github.com/muster-dev/muster/internal/cluster/cloud/open"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/plaintext"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/fleet"
-	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
+	"github.com/muster-dev/muster/internal/fleet"
+	"github.com/muster-dev/muster/internal/fleet/wave"
 )
 
 // waveFile is the flag that names a fleet.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
-	"github.com/muster-dev/muster/internal/migrate/web"
+	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/web"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
+	"github.com/muster-dev/muster/internal/fleet/wave"
 )
 
 // Progress receives news of a fleet, never concurrently.

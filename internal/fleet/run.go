@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
+	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )

@@ -20,7 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
+	"github.com/muster-dev/muster/internal/fleet/wave"
 )
 
 // Config describes where the pods run, and as whom.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/fleet"
-	"github.com/muster-dev/muster/internal/migrate/fleet/inventory"
+	"github.com/muster-dev/muster/internal/fleet"
+	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/words"
 )

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/fleet/wave"
+	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 

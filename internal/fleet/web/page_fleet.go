@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/fleet"
+	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/words"
