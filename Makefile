@@ -13,7 +13,7 @@ GOFLAGS_BUILD = -ldflags='-s -w$(if $(VERSION), -X github.com/muster-dev/muster/
 # TIER runs the tests of one build tag: see go doc ./test/tier. RUN=PATTERN selects some of them.
 TIER = MUSTER_BIN=$(CURDIR)/bin go run ./test/tier -run '$(RUN)'
 # This folder's tests are whole migrations in virtual time. They take as long as all other untagged tests together.
-MIGRATIONS := internal/migrate/reconcile/bykops
+MIGRATIONS := internal/migrate/executor/kopsexec
 # Saves a quarter of the CPU time of tests that only compute. Others measure the memory of what they start.
 LESSGC := GOGC=400
 ACTIONLINT := go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12

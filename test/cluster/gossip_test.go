@@ -15,7 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
 	"github.com/muster-dev/muster/internal/testing/portforwardtest"
 	"github.com/muster-dev/muster/internal/testing/porttest"
 )

@@ -21,10 +21,10 @@ import (
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/child"
+	"github.com/muster-dev/muster/internal/migrate/subprocess"
 )
 
 // clusterFlags say how each cluster is moved: by a muster reconcile of its own, so that what befalls one befalls no other.
@@ -63,7 +63,7 @@ func (o *clusterFlags) check() (err error) {
 	})
 	patterns, _ := o.passed.GetStringSlice("ignore-pod") // addTo has defined it
 	for _, pattern := range patterns {
-		if bad := bykops.CheckPodPattern(pattern); bad != nil {
+		if bad := kopsexec.CheckPodPattern(pattern); bad != nil {
 			return console.Usagef("--ignore-pod: %w", bad)
 		}
 	}
@@ -163,7 +163,7 @@ func (o *clusterFlags) cross(ctx context.Context, m wave.Member, news ticker) er
 	if o.kubeconfig != "" {
 		cmd.Env = append(cmd.Env, "KUBECONFIG="+o.kubeconfig) // for kops and gates
 	}
-	err = child.Run(ctx, cmd, tidyTime)
+	err = subprocess.Run(ctx, cmd, tidyTime)
 	if exit := new(exec.ExitError); errors.As(err, &exit) {
 		return exitError(exit.ExitCode(), cmp.Or(complaint, "muster reconcile: "+exit.Error()))
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/vantage"
+	"github.com/muster-dev/muster/internal/migrate/probesource"
 )
 
 // What a pod on a worker is started with, this command understands.
@@ -21,7 +21,7 @@ func TestProbeTakesWhatAPodIsStartedWith(t *testing.T) {
 		{Path: probe.LoadBalancer, Addr: netip.MustParseAddrPort("10.9.0.11:443"), Port: 443},
 		{Path: "other", Host: "api.example.com", Port: 6443},
 	}
-	args := vantage.Args("api.internal.atlas.k8s.local", targets, vantage.DefaultEvery)
+	args := probesource.Args("api.internal.atlas.k8s.local", targets, probesource.DefaultEvery)
 	cmd := NewProbe(console.Streams{})
 	if args[0] != cmd.Name() {
 		t.Fatalf("a pod runs muster %s", args[0])
@@ -32,7 +32,7 @@ func TestProbeTakesWhatAPodIsStartedWith(t *testing.T) {
 	given := map[string]string{}
 	var o probeOptions
 	cmd.Flags().Visit(func(f *pflag.Flag) { given[f.Name] = f.Value.String() })
-	if given["ca"] != vantage.WorkerCA || given["hosts-file"] != vantage.WorkerHosts {
+	if given["ca"] != probesource.WorkerCA || given["hosts-file"] != probesource.WorkerHosts {
 		t.Errorf("flags %v; want the CA and the hosts file of a pod", given)
 	}
 	o.serverName, o.interval = given["server-name"], 1<<30

@@ -15,11 +15,11 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	cloudopen "github.com/muster-dev/muster/internal/cluster/cloud/open"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/byhand"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
@@ -28,23 +28,23 @@ import (
 
 // byHand returns the executor that prints each step's commands and waits for the operator. Without the cluster's API it
 // cannot see whether a new node is Ready; then only kOps validates that.
-func (r liveCluster) byHand(steps []plan.Planned, hasAPI bool) *byhand.Executor {
-	w := &watcher{liveCluster: r, controllers: &bykops.Asked{Controllers: bykops.Forwarded{Cluster: r.spec.Name, Via: r.via()}}}
-	cfg := byhand.Config{
+func (r liveCluster) byHand(steps []plan.Planned, hasAPI bool) *manualexec.Executor {
+	w := &watcher{liveCluster: r, controllers: &kopsexec.Asked{Controllers: kopsexec.Forwarded{Cluster: r.spec.Name, Via: r.via()}}}
+	cfg := manualexec.Config{
 		Problem: r.problem, Steps: terraform.IDs(steps), Look: w.look, Workspace: w.workspace, NodesJoin: w.nodesJoin,
 		Confirmed: r.flags.confirmed, Within: r.flags.apply, Every: r.flags.interval,
 	}
 	if hasAPI {
 		cfg.NodesReady = w.nodesReady
 	}
-	return byhand.New(cfg)
+	return manualexec.New(cfg)
 }
 
 // A watcher observes a cluster that the operator changes. Like an executor's, its methods are not called concurrently.
 type watcher struct {
 	liveCluster
 	// controllers are asked where the load balancer's health checks are not enough.
-	controllers *bykops.Asked
+	controllers *kopsexec.Asked
 	last        *observe.Cluster // nil before the first observation
 }
 

@@ -20,13 +20,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probesource"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
-	"github.com/muster-dev/muster/internal/migrate/vantage"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 )
@@ -71,7 +71,7 @@ func (x *executorFlags) addTo(cmd *cobra.Command) {
 	f.DurationVar(&x.drain, "drain-timeout", 15*time.Minute, "how long draining one node may take, including its pods' grace periods; then the run stops")
 	f.DurationVar(&x.apply, "apply-timeout", 2*time.Hour, "how long to wait for you to apply a step; then the run stops (plans via terraform)")
 	f.StringVar(&x.probeImage, "probe-image", "", "container `image` with muster as its entry point, to probe the API from workers (default: no probes from workers)")
-	f.DurationVar(&x.probeEvery, "probe-interval", vantage.DefaultEvery, "pause between two probes of an API address; 20 are sent before the first change")
+	f.DurationVar(&x.probeEvery, "probe-interval", probesource.DefaultEvery, "pause between two probes of an API address; 20 are sent before the first change")
 }
 
 // check refuses durations that make no sense.
@@ -89,7 +89,7 @@ func (x *executorFlags) check() error {
 		}
 	}
 	for _, pattern := range x.ignorePods {
-		if err := bykops.CheckPodPattern(pattern); err != nil {
+		if err := kopsexec.CheckPodPattern(pattern); err != nil {
 			return console.Usagef("--ignore-pod: %w", err)
 		}
 	}
@@ -194,7 +194,7 @@ type liveCluster struct {
 	// kopsKubeconfig is $KUBECONFIG for kops, in which the verified context has the cluster's name.
 	kopsKubeconfig string
 	// terraform is nil without --terraform.
-	terraform *bykops.Terraform
+	terraform *kopsexec.Terraform
 }
 
 func (r liveCluster) via() kube.Config {
@@ -203,10 +203,10 @@ func (r liveCluster) via() kube.Config {
 
 // kops makes the executor that works with the operator's kops. A dry run does without
 // the cluster's API.
-func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *bykops.Executor, err error) {
-	cfg := bykops.Config{
-		Problem: r.problem, Steps: terraform.IDs(steps), Called: r.called, Store: r.store, Provider: r.provider, Overlay: bykops.Gossip{Spec: r.spec, Via: r.via()},
-		Controllers: bykops.Forwarded{Cluster: r.spec.Name, Via: r.via()},
+func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *kopsexec.Executor, err error) {
+	cfg := kopsexec.Config{
+		Problem: r.problem, Steps: terraform.IDs(steps), Called: r.called, Store: r.store, Provider: r.provider, Overlay: kopsexec.Gossip{Spec: r.spec, Via: r.via()},
+		Controllers: kopsexec.Forwarded{Cluster: r.spec.Name, Via: r.via()},
 		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval,
 		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods, Terraform: r.terraform,
 	}
@@ -243,7 +243,7 @@ func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *bykops.
 			cfg.Terraform.TargetGroups = operator
 		}
 	}
-	executor, err := bykops.New(cfg)
+	executor, err := kopsexec.New(cfg)
 	if err != nil {
 		return nil, console.UsageError{Err: err}
 	}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 )
 
 // specRefused is the finding of a spec that kOps refuses.
@@ -20,7 +20,7 @@ const specRefused = "MU701"
 // askKops has kOps judge the spec as the plan will leave it, and adds the answer to o.upgrade. If kOps could not judge it, that
 // is an error unless the run is dry or via Terraform.
 func (o *reconcileOptions) askKops(ctx context.Context, w io.Writer, cfg *reconcile.Config, in audit.Input) error {
-	executor, viaKops := cfg.Executor.(*bykops.Executor)
+	executor, viaKops := cfg.Executor.(*kopsexec.Executor)
 	known := slices.ContainsFunc(o.upgrade.Blockers, func(f audit.Finding) bool { return f.ID == specRefused || !o.isDry() })
 	if !viaKops || known { // the run is refused anyway, or kOps would repeat a blocker
 		return nil

@@ -8,12 +8,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/release"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 )
 
 // listFlags are the flags for a plan that was made with --endpoints list.
 type listFlags struct {
-	bykops.List
+	kopsexec.List
 	mirror string
 }
 
@@ -28,7 +28,7 @@ func (l *listFlags) addTo(cmd *cobra.Command) {
 
 // resolve takes from the release what the flags leave open, and refuses a binary that no node could download. Most plans need no
 // agent, so it is the executor that reports a missing one. The flags stay as they are, since the run remembers them.
-func (l *listFlags) resolve(r release.Release) (list bykops.List, err error) {
+func (l *listFlags) resolve(r release.Release) (list kopsexec.List, err error) {
 	list = l.List
 	list.Image = cmp.Or(l.Image, r.AgentImage())
 	ownBinary := l.Agent.URL != "" || l.Agent.SHA256 != ""
@@ -49,7 +49,7 @@ func (l *listFlags) resolve(r release.Release) (list bykops.List, err error) {
 	return list, validateAgent(list, "--agent-mirror")
 }
 
-func validateAgent(list bykops.List, flags string) error {
+func validateAgent(list kopsexec.List, flags string) error {
 	if err := list.Agent.Validate(); err != nil {
 		return console.Usagef("%s: %w", flags, console.FirstError(err))
 	}

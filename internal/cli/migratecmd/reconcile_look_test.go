@@ -12,8 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
 )
 
 // exposed is a cluster of kOps 1.35 after port 3988 was exposed: its kops-controller has
@@ -72,7 +72,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 	}
 	look := func(w *exposed) (done cloud.Answer, err error) {
 		problem := plan.FromSpec(spec, cluster.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
-		r := watcher{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &bykops.Asked{Controllers: w}}
+		r := watcher{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &kopsexec.Asked{Controllers: w}}
 		seen, err := r.look(t.Context())
 		if err != nil {
 			return "", err

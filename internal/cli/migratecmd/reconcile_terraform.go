@@ -11,10 +11,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/bykops/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
@@ -81,7 +81,7 @@ func (o *reconcileOptions) checkHandover(via plan.Executor) error {
 }
 
 // findTerraform finds the binary of --terraform, and checks what it is to apply; nil without that flag. Warnings go to w.
-func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg reconcile.Config) (*bykops.Terraform, error) {
+func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg reconcile.Config) (*kopsexec.Terraform, error) {
 	flags := o.terraform
 	if flags.binary == "" {
 		return nil, nil
@@ -90,11 +90,11 @@ func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg r
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), console.Usagef("--terraform: %w", err))
 	}
-	t := &bykops.Terraform{Binary: binary, Dir: o.targetDir, Module: flags.module, Allow: flags.allow, Plan: terraform.IDs(cfg.Plan.Steps)}
+	t := &kopsexec.Terraform{Binary: binary, Dir: o.targetDir, Module: flags.module, Allow: flags.allow, Plan: terraform.IDs(cfg.Plan.Steps)}
 	if cfg.Direction == report.Abort { // which applies nothing
 		return t, nil
 	}
-	if t.Unusable = t.Preflight(ctx, cfg.Plan.Problem, o.isDry()); errors.Is(t.Unusable, bykops.ErrNotInitialized) {
+	if t.Unusable = t.Preflight(ctx, cfg.Plan.Problem, o.isDry()); errors.Is(t.Unusable, kopsexec.ErrNotInitialized) {
 		warnf(w, "%v", t.Unusable)
 		t.Unusable = nil
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/probesource"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/migrate/vantage"
 )
 
 // vantages returns the places to measure from, and those that cannot measure, with reasons. It warns if the operator's
@@ -29,7 +29,7 @@ func (r liveCluster) vantages(ctx context.Context, w io.Writer, seen *cloud.Obse
 		return nil, []report.Unmeasured{{Vantage: "operator", Why: err.Error()}, {Vantage: "workers", Why: err.Error()}}
 	}
 	workers, noWorkers := r.workerVantages(api.Rest, seen)
-	operator, missing, err := vantage.NewOperator(ctx, api.Rest, r.apiName(), balancerTargets(seen), r.flags.probeEvery)
+	operator, missing, err := probesource.NewOperator(ctx, api.Rest, r.apiName(), balancerTargets(seen), r.flags.probeEvery)
 	if err != nil {
 		warnf(w, "API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
 		return workers, slices.Concat(missing, []report.Unmeasured{{Vantage: "operator", Why: err.Error()}}, noWorkers)
@@ -55,10 +55,10 @@ func (r liveCluster) workerVantages(config *rest.Config, seen *cloud.Observation
 		return nil, []report.Unmeasured{{Vantage: "workers", Why: err.Error()}}
 	}
 	targets := append([]probe.Target{{Path: probe.ByName, Port: 443}}, preferPrivate(balancerTargets(seen))...)
-	args := vantage.Args(r.apiName(), targets, r.flags.probeEvery)
-	membership := &vantage.Membership{Observe: r.observeCloud}
+	args := probesource.Args(r.apiName(), targets, r.flags.probeEvery)
+	membership := &probesource.Membership{Observe: r.observeCloud}
 	for _, g := range r.spec.GroupsOf(cluster.RoleNode) {
-		workers := vantage.NewWorkers(vantage.Config{Client: client, Group: g.Name, Membership: membership, Image: r.flags.probeImage, Args: args})
+		workers := probesource.NewWorkers(probesource.Config{Client: client, Group: g.Name, Membership: membership, Image: r.flags.probeImage, Args: args})
 		if slices.ContainsFunc(seen.Groups, func(s cloud.Group) bool { return s.Name == g.Name && len(s.Living()) > 0 }) {
 			all = append(all, workers)
 		} else {

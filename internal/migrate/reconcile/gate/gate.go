@@ -14,9 +14,9 @@ import (
 	"unicode"
 
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/reconcile/child"
 	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/subprocess"
 	"github.com/muster-dev/muster/internal/words"
 )
 
@@ -61,7 +61,7 @@ func runCommand(ctx context.Context, argv []string) (report.Verdict, string) {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	var out tailBuffer
 	cmd.Stdout, cmd.Stderr = &out, &out
-	err := child.Run(ctx, cmd, time.Second)
+	err := subprocess.Run(ctx, cmd, time.Second)
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:

@@ -1,0 +1,167 @@
+package kopsexec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+const noBalancer = "the API has no Network Load Balancer"
+
+// makeBalancer returns a wait for a person: a load balancer costs money and changes
+// the network, so they create it with kOps themselves.
+func (e *Executor) makeBalancer(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	made := func(w world) (bool, string) {
+		lb, ok := w.balancer()
+		if !ok {
+			return false, noBalancer + "; " + e.howToMakeBalancer()
+		}
+		l, _ := lb.Listener(443)
+		want := w.size(cluster.RoleControlPlane)
+		return l.Healthy() >= want, fmt.Sprintf("%d of %d control-plane nodes are healthy on port 443 of %s", l.Healthy(), want, lb.Name)
+	}
+	if ok, _ := made(w); ok && !w.begun {
+		return nil, nil
+	}
+	a := e.personAction("balancer", s.Title, "every control-plane node is a healthy target of the NLB on port 443", made)
+	a.Do = func(ctx context.Context, say func(string)) error { return e.awaitServing(ctx, made, say) }
+	return []reconcile.Action{a}, nil
+}
+
+func (e *Executor) howToMakeBalancer() string {
+	if e.Terraform != nil {
+		return "create it with the commands of this step, which a dry run lists: muster reconcile cluster " + e.Called
+	}
+	return "set spec.api.loadBalancer.class to Network, then run with the kOps version that last updated the cluster: kops update cluster --name " + e.Problem.Cluster + " --create-kube-config=false --yes"
+}
+
+// balancerTimeout is how long a new load balancer may take until every target is
+// healthy: two minutes to be provisioned, then health checks.
+const balancerTimeout = 10 * time.Minute
+
+// awaitServing waits until an existing load balancer serves. The gate afterwards
+// reports a missing one, and one that did not serve in time.
+func (e *Executor) awaitServing(ctx context.Context, made func(world) (bool, string), say func(string)) error {
+	waiting, cancel := context.WithTimeout(ctx, balancerTimeout)
+	defer cancel()
+	reported := ""
+	err := e.wait(waiting, "wait for the load balancer", func(ctx context.Context) (string, error) {
+		seen, _, err := e.observe(ctx)
+		if err != nil {
+			return "", err
+		}
+		w := world{Cluster: seen}
+		ok, pending := made(w)
+		if _, there := w.balancer(); ok || !there {
+			return "", nil
+		}
+		if pending != reported {
+			say(pending)
+			reported = pending
+		}
+		return pending, nil
+	})
+	if ctx.Err() != nil {
+		return err
+	}
+	return nil
+}
+
+func (e *Executor) expose(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	lb, ok := w.balancer()
+	want, err := exposureOf(w.Manifest, lb.ID)
+	if err != nil {
+		return nil, err
+	}
+	ports := exposedPorts(want)
+	answers := func(w world) (bool, string) { return w.behindBalancer(ports) }
+	if ok, _ := answers(w); ok && !w.begun {
+		return nil, nil
+	}
+	if !ok {
+		return nil, errors.New(noBalancer)
+	}
+	check := "every control-plane node is a working target of the load balancer on " + portList(ports)
+	if e.Infrastructure == nil {
+		return []reconcile.Action{e.personAction("listener", s.Title, check, answers)}, nil
+	}
+	return []reconcile.Action{{
+		ID: "listener", What: s.Title,
+		Do: func(ctx context.Context, say func(string)) error {
+			for _, port := range ports {
+				say(fmt.Sprintf("adding port %d to %s: a target group, a listener and security group rules, with the names that kOps 1.36 uses", port, lb.Name))
+			}
+			return e.Infrastructure.Expose(ctx, want)
+		},
+		Gates: []reconcile.Gate{e.boolGate(check, 5*time.Minute, answers)},
+	}}, nil
+}
+
+// exposeAgain restores what a kOps of before 1.36 takes from the load balancer with each update: it has it send within
+// zones only, where an address is silent while its zone's control-plane node is away. Workers of the new way still use it.
+func (e *Executor) exposeAgain(ctx context.Context, w world, say func(string)) error {
+	lb, _ := w.balancer()
+	if _, exposed := lb.Listener(cloud.ConfigPort); !exposed || e.Infrastructure == nil {
+		return nil
+	}
+	want, err := exposureOf(w.Manifest, lb.ID)
+	if err != nil {
+		return err
+	}
+	say("re-enabling cross-zone load balancing on " + lb.Name + ", for the workers that still use it")
+	return e.Infrastructure.Expose(ctx, want)
+}
+
+// exposedPorts returns the ports that workers use on a load balancer beside the API's.
+func exposedPorts(want cloud.Exposure) []int {
+	if want.CiliumEtcd {
+		return []int{cloud.ConfigPort, cloud.CiliumEtcdPort}
+	}
+	return []int{cloud.ConfigPort}
+}
+
+// exposureOf reads what a load balancer is to serve, and through which security groups, from the spec's documents.
+func exposureOf(manifest []byte, balancer string) (cloud.Exposure, error) {
+	want := cloud.Exposure{Balancer: balancer}
+	for _, d := range spec.Documents(manifest) {
+		var doc struct {
+			Kind string
+			Spec struct {
+				API struct {
+					LoadBalancer struct {
+						SecurityGroupOverride string `yaml:"securityGroupOverride"`
+					} `yaml:"loadBalancer"`
+				}
+				Networking struct {
+					Cilium struct {
+						EtcdManaged bool `yaml:"etcdManaged"`
+					}
+				}
+				Role                  string
+				SecurityGroupOverride string `yaml:"securityGroupOverride"`
+			}
+		}
+		if err := spec.Decode(d.Data, &doc); err != nil {
+			return want, fmt.Errorf("read the security groups of the load balancer: %w", err)
+		}
+		own := doc.Spec.SecurityGroupOverride
+		switch {
+		case doc.Kind == "Cluster":
+			want.CiliumEtcd = doc.Spec.Networking.Cilium.EtcdManaged
+			want.BalancerGroup = doc.Spec.API.LoadBalancer.SecurityGroupOverride
+		case own == "":
+		case doc.Spec.Role == string(cluster.RoleNode):
+			want.WorkerGroups = append(want.WorkerGroups, own)
+		case doc.Spec.Role == "Master" || doc.Spec.Role == string(cluster.RoleControlPlane):
+			want.MemberGroups = append(want.MemberGroups, own)
+		}
+	}
+	return want, nil
+}

@@ -1,0 +1,155 @@
+package kopsexec_test
+
+import (
+	"context"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+)
+
+// runUpTo runs a plan, and stops it before a step.
+func (s *scene) runUpTo(f plan.File, stepID string) {
+	s.t.Helper()
+	stopBefore := func(step plan.Planned) []reconcile.Gate {
+		if step.ID != stepID {
+			return nil
+		}
+		return []reconcile.Gate{{Name: "the test goes on", Check: func(context.Context) (report.Verdict, string) { return report.Fail, "" }}}
+	}
+	if r, told := s.reconcileOnce(f, reconcile.Config{StepGates: stopBefore}, nil); r.StepID != stepID {
+		s.t.Fatalf("%+v; want a stop before %s\n%s", r, stepID, told)
+	}
+}
+
+func TestARunResumesAfterAutoScalingBetweenSteps(t *testing.T) {
+	resize := func(n int) func(*scene, kopstest.FakeAWS) {
+		return func(s *scene, p kopstest.FakeAWS) { s.resizeWorkers(p, n) }
+	}
+	for name, tt := range map[string]struct {
+		before string
+		event  func(*scene, kopstest.FakeAWS)
+	}{
+		"a worker launches before the canary": {plan.StepCanary, resize(3)},
+		"a group scales to zero":              {plan.StepUpdateControlPlane, resize(0)},
+		"a group scales to zero and back": {plan.StepCanary, func(s *scene, p kopstest.FakeAWS) {
+			s.resizeWorkers(p, 0)
+			s.resizeWorkers(p, 2)
+		}},
+		"a control-plane node is replaced before the approval": {plan.StepRollControlPlane, func(s *scene, p kopstest.FakeAWS) {
+			if err := p.Terminate(s.t.Context(), running(s.group("control-plane-a"))[0]); err != nil {
+				s.t.Fatal(err)
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, p := slowScene(t, 2)
+				f := s.plan(cluster.None)
+				s.runUpTo(f, tt.before)
+				tt.event(s, p)
+				time.Sleep(time.Minute) // the new instances join
+				var upToDate []string
+				for _, g := range s.see().Cloud.Groups {
+					for _, i := range g.Living() {
+						if i.Generation == cloud.GenerationNew && (g.Role == cluster.RoleNode || tt.before == plan.StepRollControlPlane) {
+							upToDate = append(upToDate, i.ID)
+						}
+					}
+				}
+				s.wantDone(f, nil)
+				now := slices.Concat(running(s.group("nodes-a")), running(s.group("control-plane-a")))
+				if lost := slices.DeleteFunc(upToDate, func(id string) bool { return slices.Contains(now, id) }); len(lost) > 0 {
+					t.Errorf("%v were up to date, and were replaced", lost)
+				}
+				if left := generations(s.see().Cloud)[cloud.GenerationOld]; left > 0 {
+					t.Errorf("%d outdated instances are left", left)
+				}
+			})
+		})
+	}
+}
+
+func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := slowScene(t, 3)
+		f := s.plan(cluster.None)
+		p, err := reconcile.DryRun(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: s.executor(f, nil)}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := p.Headline(f).String(), f.Headline().String(); got != want {
+			t.Errorf("the dry run's headline is %q, and the plan's %q", got, want)
+		}
+		named := map[string][]report.Machine{}
+		for _, step := range p.Steps {
+			if len(step.Commands)+len(step.Changes) == 0 && step.ID != plan.StepSetNone {
+				t.Errorf("step %s has neither commands nor changes", step.ID)
+			}
+			if len(step.Instances) > 0 {
+				named[step.ID] = step.Instances
+			}
+		}
+		s.wantDone(f, nil)
+		record, err := reconcile.Current(t.Context(), s.store, s.name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m, err := report.Migrate(f, record.Entries)
+		if err != nil {
+			t.Fatal(err)
+		}
+		replaced := map[string][]report.Machine{}
+		for _, step := range m.Steps {
+			for _, a := range step.Actions {
+				if a.Replaces > 0 {
+					replaced[step.ID] = append(replaced[step.ID], report.Machine{Group: a.Group, Name: a.Node})
+				}
+			}
+		}
+		inAnyOrder := cmpopts.SortSlices(func(a, b report.Machine) bool { return a.Name < b.Name })
+		if diff := cmp.Diff(replaced, named, inAnyOrder); diff != "" {
+			t.Errorf("instances by step (-replaced +named):\n%s", diff)
+		}
+	})
+}
+
+func TestTheTutorialShowsARealApprovalPrompt(t *testing.T) {
+	tutorial, err := os.ReadFile("../../../../docs/tutorial.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := slowScene(t, 6)
+		f := s.plan(cluster.None)
+		r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: s.executor(f, func(c *kopsexec.Config) {
+			c.JoinWithin, c.DrainWithin = 0, 0
+		})})
+		if err != nil || r.Prompt == nil {
+			t.Fatalf("%+v, %v; want it to wait for approval", r, err)
+		}
+		anyTime := regexp.MustCompile(`\d\d:\d\d UTC`)
+		prompt := strings.ReplaceAll(strings.Join(r.Prompt.Lines(s.name, ""), "\n"), s.name, "atlas.k8s.local")
+		_, excerpt, _ := strings.Cut(string(tutorial), "\n  Verified")
+		excerpt, _, found := strings.Cut("  Verified"+excerpt, "\n```")
+		for line := range strings.Lines(anyTime.ReplaceAllString(excerpt, "")) {
+			if line = strings.TrimSpace(line); !found || line != "..." && !strings.Contains(anyTime.ReplaceAllString(prompt, ""), line) {
+				t.Fatalf("the tutorial has %q, and the prompt is\n%s", line, prompt)
+			}
+		}
+	})
+}

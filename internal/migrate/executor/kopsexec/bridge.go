@@ -1,0 +1,71 @@
+package kopsexec
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// Earlier releases published a temporary gossip record. No plan does so any more; this file withdraws one that a run of theirs has left.
+
+// bridgeRecord is what such a run stored about its record.
+type bridgeRecord struct {
+	Names []string     `json:"names,omitempty"`
+	Addrs []netip.Addr `json:"addresses,omitempty"`
+	// Leaving means that the record was being withdrawn, and dns-controller may not have been restarted yet.
+	Leaving bool `json:"leaving,omitempty"`
+}
+
+// left reports whether the record may still be in the gossip mesh.
+func (r bridgeRecord) left() bool { return len(r.Names) > 0 || r.Leaving }
+
+func (e *Executor) bridgeKey() string {
+	return store.Layout(e.Problem.Cluster).Muster("kops", "bridge.json")
+}
+
+func (e *Executor) readBridge(ctx context.Context) (h bridgeRecord, err error) {
+	err = e.readState(ctx, e.bridgeKey(), &h)
+	return h, err
+}
+
+func (e *Executor) withdraw(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	now, err := e.readBridge(ctx)
+	if err != nil || !now.left() && !w.begun {
+		return nil, err
+	}
+	return []reconcile.Action{{
+		ID: "withdraw", What: s.Title, Do: e.withdrawRecord,
+		Gates: []reconcile.Gate{{Name: "the state store lists no temporary gossip record", Check: func(ctx context.Context) (report.Verdict, string) {
+			switch now, err := e.readBridge(ctx); {
+			case err != nil:
+				return report.Unknown, err.Error()
+			case now.left():
+				return report.Fail, "dns-controller has not been restarted to overwrite the record"
+			}
+			return report.Pass, "no record is left to remove"
+		}}},
+	}}, nil
+}
+
+// withdrawRecord has dns-controller overwrite the record without a gap: a tombstone would leave a node that boots meanwhile without
+// an address.
+func (e *Executor) withdrawRecord(ctx context.Context, say func(string)) error {
+	if e.Kube == nil {
+		return errNoKube
+	}
+	switch found, err := dnscontroller.Restart(ctx, e.Kube); {
+	case err != nil:
+		return fmt.Errorf("restart dns-controller, so that its own records replace the temporary one: %w", err)
+	case found:
+		say("restarted dns-controller, which overwrites the temporary gossip record")
+	default:
+		say("dns-controller is not deployed, so the record remains until the last node that uses gossip is replaced")
+	}
+	return e.writeState(ctx, e.bridgeKey(), bridgeRecord{})
+}

@@ -1,0 +1,132 @@
+package kopsexec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// stepsByName returns the layouts that differ outside AWS, where kOps updates all groups at once.
+func (e *Executor) stepsByName() map[string]layout {
+	return map[string]layout{
+		plan.StepMakeBalancer:        e.nameBalancer,
+		plan.StepUpdateWorkers:       e.updateAll,
+		plan.StepUpdateControlPlane:  e.updateAll,
+		plan.StepRestoreWorkers:      e.restoreAll,
+		plan.StepRestoreControlPlane: e.restoreAll,
+	}
+}
+
+// nameBalancer returns a wait for a person to put a load balancer into the spec, and to have kOps make it.
+func (e *Executor) nameBalancer(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	serves := func(w world) (bool, string) {
+		_, made := w.Cloud.APIBalancer()
+		if v, _ := e.inAllStates(w, func(s plan.State) bool { return s.Network && s.API }); v != report.Pass || !made {
+			return false, "no load balancer serves the API yet; " + strings.Join(s.How, "; ")
+		}
+		return true, "kOps can write its addresses into the workers' configuration"
+	}
+	if ok, _ := serves(w); ok && !w.begun {
+		return nil, nil
+	}
+	return []reconcile.Action{e.personAction("balancer", s.Title, "a load balancer serves the API", serves)}, nil
+}
+
+// updateAll returns the update that renders every group anew.
+func (e *Executor) updateAll(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	none, mode := e.rendersNone(w, s), "the spec's DNS mode"
+	if none {
+		mode = "DNS mode None"
+	}
+	rendered := func(s plan.State) bool {
+		s.None = s.None || none
+		return s.Templates == plan.Set(e.Problem.Renders(s)) && s.Quiet == s.None
+	}
+	return e.wholeUpdate(w, s, mode, rendered, e.update(s)), nil
+}
+
+// restoreAll returns the same for a rollback, by the kOps that made the cluster.
+func (e *Executor) restoreAll(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	restored := func(s plan.State) bool {
+		return e.Problem.Restored(s, cluster.RoleNode) && e.Problem.Restored(s, cluster.RoleControlPlane)
+	}
+	args := e.updateArgs("--allow-kops-downgrade", "--yes")
+	return e.wholeUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
+		ID: "update", What: s.Title, Limit: updateTimeout, Commands: []string{e.kopsBeforeCommand(args)},
+		Do: func(ctx context.Context, say func(string)) error {
+			if err := e.kopsBefore(ctx, args, say); err != nil {
+				return err
+			}
+			e.markDone(s)
+			return nil
+		},
+	}), nil
+}
+
+// wholeUpdate completes an update after which rendered has to hold; nothing if that is done. mode names its DNS mode.
+func (e *Executor) wholeUpdate(w world, s plan.Planned, mode string, rendered func(plan.State) bool, update reconcile.Action) []reconcile.Action {
+	if v, _ := e.inAllStates(w, rendered); v == report.Pass && e.done(s.ID) && !w.begun {
+		return nil
+	}
+	runKops := update.Do
+	update.Do = func(ctx context.Context, say func(string)) error {
+		if why := plan.Surplus(w.Spec, w.Cloud); why != "" {
+			return errors.New(why)
+		}
+		return runKops(ctx, say)
+	}
+	update.Gates = []reconcile.Gate{
+		e.verdictGate("every instance group is configured for "+mode, time.Minute,
+			e.stateCheck(rendered, "the boot configurations match", "an instance group is configured for another DNS mode")),
+		e.verdictGate("the audit finds nothing that keeps a new node from joining", 5*time.Minute, func(ctx context.Context, w world) (report.Verdict, string) {
+			return w.NoLinkBroken(ctx)
+		}),
+	}
+	return []reconcile.Action{update}
+}
+
+// lastKops runs the kOps that last updated the cluster. Whichever makes a machine renders every group anew, so that another one
+// would undo that update.
+func (e *Executor) lastKops(ctx context.Context, w world, say func(string), args ...string) error {
+	if why := plan.Surplus(w.Spec, w.Cloud); why != "" {
+		return errors.New(why)
+	}
+	if k := e.lastKopsBinary(w); k != nil {
+		return e.keepOutput(ctx, k.Run(ctx, args, say))
+	}
+	return fmt.Errorf("kOps %s last updated the cluster, and another version would configure new instances differently; "+
+		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, cluster.Deadline().Bridge)
+}
+
+// lastKopsBinary returns the kOps that last updated the cluster; nil if it is not at hand.
+func (e *Executor) lastKopsBinary(w world) *kopsbin.Kops {
+	for _, k := range []*kopsbin.Kops{e.Kops, e.Before} {
+		if k != nil && k.Version == w.Version {
+			return k
+		}
+	}
+	return nil
+}
+
+// controlPlaneAddresses returns what stands in a load balancer's place where workers go to the control plane itself.
+func (w world) controlPlaneAddresses() (cloud.LoadBalancer, bool) {
+	lb := cloud.LoadBalancer{Name: "the control plane"}
+	for _, g := range w.groups(cluster.RoleControlPlane) {
+		for _, i := range g.Living() {
+			lb.Addresses = append(lb.Addresses, i.Addr)
+		}
+	}
+	slices.SortFunc(lb.Addresses, netip.Addr.Compare)
+	return lb, len(lb.Addresses) > 0
+}

@@ -1,0 +1,249 @@
+package kopsexec
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+var _ reconcile.ChangeLister = (*Executor)(nil)
+
+// kopsUpdates are the steps of a migration that change launch templates.
+var kopsUpdates = []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepUpdateControlPlane}
+
+// Changes implements [reconcile.ChangeLister].
+func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Change, error) {
+	w, err := e.observeOrReuse(ctx)
+	if err != nil {
+		return nil, err
+	}
+	switch s.ID {
+	case plan.StepMakeBalancer:
+		return []reconcile.Change{newChange(reconcile.Create, "load balancer", e.balancerName(w), "you create it")}, nil
+	case plan.StepExpose:
+		return e.exposeChanges(w)
+	case plan.StepHoldAddresses, plan.StepServe:
+		return e.floatingIPChanges(w, s), nil
+	case plan.StepKeepDNSController:
+		return dnsControllerChanges(reconcile.Update, "remove the label by which kOps prunes"), nil
+	case plan.StepReleaseDNSController:
+		if w.Controller() == cloud.No && !s.Back { // an abort; a rollback has restored the add-on by then
+			return dnsControllerChanges(reconcile.Delete, ""), nil
+		}
+		return dnsControllerChanges(reconcile.Update, "restore the label by which kOps prunes"), nil
+	case plan.StepRemoveDNSController:
+		return dnsControllerChanges(reconcile.Delete, ""), nil
+	case plan.StepAddPolicy, plan.StepRemovePolicy:
+		return e.policyChanges(w, s)
+	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepRestoreWorkers:
+		return e.updateChanges(w, s, cluster.RoleNode), nil
+	case plan.StepUpdateControlPlane, plan.StepRestoreControlPlane:
+		return e.updateChanges(w, s, cluster.RoleControlPlane, cluster.RoleAPIServer), nil
+	case plan.StepNarrow:
+		return w.roleChanges("remove the permissions that only gossip needs", cluster.RoleNode), nil
+	case plan.StepClosePorts:
+		return e.portChanges(ctx)
+	case plan.StepDropClassic:
+		return w.classicChanges(), nil
+	case plan.StepScrub:
+		return e.scrubChanges(w, s), nil
+	}
+	return nil, nil
+}
+
+// Commands returns what a step runs for each instance that it replaces, which is nothing on AWS. [Executor.Actions] cannot tell
+// before the instances are outdated.
+func (e *Executor) Commands(s plan.Planned) []string {
+	if e.Machines != nil || rolledRole(s) == "" {
+		return nil
+	}
+	args := append(e.deleteInstanceArgs(cloud.Instance{ID: "INSTANCE"}), "--yes")
+	if s.Back {
+		return []string{e.kopsBeforeCommand(args)}
+	}
+	return []string{e.Kops.Command(args)}
+}
+
+func newChange(verb reconcile.Verb, kind, name, detail string) reconcile.Change {
+	return reconcile.Change{Verb: verb, Kind: kind, Name: name, Detail: detail}
+}
+
+// balancerName returns the name of the API's load balancer, or else the one by which kOps will know it.
+func (e *Executor) balancerName(w world) string {
+	if lb, ok := w.Cloud.APIBalancer(); ok {
+		return lb.Name
+	}
+	return "api." + e.Problem.Cluster
+}
+
+func (e *Executor) exposeChanges(w world) (all []reconcile.Change, err error) {
+	lb, exists := w.Cloud.APIBalancer()
+	want, err := exposureOf(w.Manifest, lb.ID)
+	if err != nil || e.Infrastructure == nil {
+		return nil, err
+	}
+	name, ports := e.balancerName(w), exposedPorts(want)
+	for _, port := range ports {
+		if _, listens := lb.Listener(port); listens {
+			continue
+		}
+		service := "kops-controller"
+		if port == cloud.CiliumEtcdPort {
+			service = "etcd-cilium"
+		}
+		all = append(all,
+			newChange(reconcile.Create, "target group", kops.AWSName(service, e.Problem.Cluster), fmt.Sprintf("TCP %d on the control-plane nodes", port)),
+			newChange(reconcile.Create, "listener", fmt.Sprintf("%s:%d", name, port), "TCP"))
+	}
+	if !exists || len(lb.SecurityGroups) > 0 {
+		for _, group := range append([]string{"masters." + e.Problem.Cluster}, want.MemberGroups...) {
+			all = append(all, newChange(reconcile.Update, "security group", group, "allow TCP "+portList(ports)+" from the load balancer"))
+		}
+		all = append(all, newChange(reconcile.Update, "security group", cmp.Or(want.BalancerGroup, "api-elb."+e.Problem.Cluster), "allow all traffic from the workers"))
+	}
+	return append(all, newChange(reconcile.Update, "load balancer", name, "enable cross-zone load balancing")), nil
+}
+
+func (e *Executor) floatingIPChanges(w world, s plan.Planned) (all []reconcile.Change) {
+	objects := func(verb reconcile.Verb) []reconcile.Change {
+		return []reconcile.Change{
+			newChange(verb, "DaemonSet", "kube-system/"+holders, ""),
+			newChange(verb, "Role", "default/"+sliceReaders, ""),
+			newChange(verb, "RoleBinding", "default/"+sliceReaders, ""),
+		}
+	}
+	switch {
+	case s.ID == plan.StepServe:
+		return objects(reconcile.Create)
+	case s.Back:
+		return append(objects(reconcile.Delete), inRoles(reconcile.Delete, e.holdPolicy(), e.permittedRoles(w.Cloud))...)
+	}
+	var roles []string
+	for _, g := range w.groups(cluster.RoleControlPlane) {
+		all = append(all, newChange(reconcile.Create, "subnet CIDR reservation", "for "+g.Name, "one floating IP"))
+		roles = append(roles, g.Template.Permissions)
+	}
+	return append(all, inRoles(reconcile.Create, e.holdPolicy(), roles)...)
+}
+
+func dnsControllerChanges(verb reconcile.Verb, detail string) (all []reconcile.Change) {
+	kinds := map[string]string{"deployment": "Deployment", "serviceaccount": "ServiceAccount", "clusterrole": "ClusterRole", "clusterrolebinding": "ClusterRoleBinding"}
+	for _, object := range dnscontroller.Objects() {
+		kind, name, _ := strings.Cut(object, "/")
+		all = append(all, newChange(verb, kinds[kind], name, detail))
+	}
+	return all
+}
+
+func (e *Executor) policyChanges(w world, s plan.Planned) ([]reconcile.Change, error) {
+	if s.ID == plan.StepRemovePolicy && w.bridged {
+		return inRoles(reconcile.Delete, e.policyName(), e.rolesWithPolicy(w.Cloud)), nil
+	}
+	roles, err := e.rolesNeedingPolicy(w)
+	verb := reconcile.Create
+	if s.ID == plan.StepRemovePolicy {
+		verb = reconcile.Delete
+	}
+	return inRoles(verb, e.policyName(), slices.Collect(maps.Keys(roles))), err
+}
+
+// inRoles returns the change of an inline policy in each of some IAM roles.
+func inRoles(verb reconcile.Verb, policy string, roles []string) (all []reconcile.Change) {
+	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
+		all = append(all, newChange(verb, "IAM policy", policy, "in role "+role))
+	}
+	return all
+}
+
+// updateChanges returns what an update of the instance groups with some roles changes. Outside AWS kOps updates all groups at once.
+func (e *Executor) updateChanges(w world, s plan.Planned, roles ...cluster.Role) (all []reconcile.Change) {
+	if e.Machines == nil {
+		for _, g := range w.Spec.Groups {
+			all = append(all, newChange(reconcile.Update, "instance group", g.Name, "boot configuration"))
+		}
+		return all
+	}
+	for _, role := range roles {
+		for _, g := range w.groups(role) {
+			if !g.Karpenter { // its action lists the EC2NodeClasses
+				all = append(all, newChange(reconcile.Update, "launch template", g.ID, ""))
+			}
+		}
+	}
+	return append(all, e.rewrittenRoles(w, s, roles)...)
+}
+
+// rewrittenRoles returns the IAM roles whose policy changes with an update. kOps rewrites all of them, whichever instance groups an
+// update is limited to. Terraform changes the workers' role in a step of its own.
+func (e *Executor) rewrittenRoles(w world, s plan.Planned, updated []cluster.Role) []reconcile.Change {
+	every := []cluster.Role{cluster.RoleControlPlane, cluster.RoleAPIServer, cluster.RoleNode}
+	if s.Back {
+		return w.roleChanges("restore its policy, if that differs", every...)
+	}
+	const detail = "policy of kOps 1.36"
+	hasOldPolicy := func(s plan.Start) bool { return s.State.ControlPlaneOldNodeup || s.State.Lookup }
+	switch {
+	case !slices.ContainsFunc(e.Problem.Starts, hasOldPolicy), s.ID == plan.StepUpdateWorkersHeld:
+	case e.Terraform != nil && s.ID == plan.StepUpdateControlPlane:
+		return w.roleChanges(detail, updated...)
+	case e.Terraform == nil && !e.comesAfter(s, plan.StepUpdateWorkers, plan.StepUpdateControlPlane):
+		return w.roleChanges(detail, every...)
+	}
+	return nil
+}
+
+// roleChanges returns an update of the IAM roles that kOps manages for the instance groups with some roles.
+func (w world) roleChanges(detail string, roles ...cluster.Role) (all []reconcile.Change) {
+	for _, role := range roles {
+		for _, g := range w.groups(role) {
+			ownProfile := slices.ContainsFunc(w.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name && s.Profile != "" })
+			r, observed := w.Cloud.RoleOf(g)
+			if c := newChange(reconcile.Update, "IAM role", r.Name, detail); observed && !ownProfile && !slices.Contains(all, c) {
+				all = append(all, c)
+			}
+		}
+	}
+	return all
+}
+
+func (e *Executor) portChanges(ctx context.Context) (all []reconcile.Change, err error) {
+	if e.Infrastructure == nil {
+		return nil, nil
+	}
+	rules, err := e.Infrastructure.Closable(ctx, gossipPorts)
+	for _, rule := range rules {
+		all = append(all, newChange(reconcile.Update, "security group rule", rule, "remove the gossip ports"))
+	}
+	return all, err
+}
+
+func (w world) classicChanges() (all []reconcile.Change) {
+	for _, lb := range w.Cloud.LoadBalancers {
+		if isAPIClassic(lb) {
+			all = append(all, newChange(reconcile.Delete, "Classic Load Balancer", lb.Name, ""))
+		}
+	}
+	return all
+}
+
+func (e *Executor) scrubChanges(w world, s plan.Planned) (all []reconcile.Change) {
+	if e.Problem.HoldsAddresses() {
+		all = append(all, newChange(reconcile.Delete, "DaemonSet", "kube-system/"+holders, ""))
+	}
+	for _, g := range slices.Concat(w.groups(cluster.RoleControlPlane), w.groups(cluster.RoleNode)) {
+		if g.Template.ID != "" && !g.Karpenter && (g.Template.Older > 0 || e.comesAfter(s, kopsUpdates...)) {
+			all = append(all, newChange(reconcile.Delete, "launch template version", g.ID, "all but the latest"))
+		}
+	}
+	return all
+}

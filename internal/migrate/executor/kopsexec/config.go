@@ -1,0 +1,129 @@
+package kopsexec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Machines replaces instances. Its methods are idempotent.
+type Machines interface {
+	// Detach takes an instance out of its group, which then starts another.
+	Detach(ctx context.Context, id string) error
+	// UndoSurge attaches old instances again, and terminates others in their place, each if confirm allows it.
+	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(ctx context.Context, id string) (bool, error)) error
+	// RestoreSize gives a group its former size after an interrupted UndoSurge, for which it may detach old instances.
+	RestoreSize(ctx context.Context, group string, old []string) error
+	// Deregister returns when no load balancer sends to the instance.
+	Deregister(ctx context.Context, id string) error
+	// Register undoes a Deregister.
+	Register(ctx context.Context, id string) error
+	// Terminate terminates an instance; its group, if it has one, starts another.
+	Terminate(ctx context.Context, id string) error
+	// Console returns the end of the instance's console output.
+	Console(ctx context.Context, id string) (string, error)
+}
+
+// Infrastructure changes everything but instances. Its methods are idempotent.
+type Infrastructure interface {
+	Expose(ctx context.Context, want cloud.Exposure) error
+	PutPolicy(ctx context.Context, role, name, document string) error
+	DeletePolicy(ctx context.Context, role, name string) error
+	ClosePorts(ctx context.Context, ports []int) (closed []string, err error)
+	Closable(ctx context.Context, ports []int) (rules []string, err error) // what ClosePorts would close
+	DropVersions(ctx context.Context, template, keep string) (dropped int, err error)
+	DeleteClassic(ctx context.Context, name string) error
+}
+
+// Config configures an executor.
+type Config struct {
+	// Problem is the plan's. Required.
+	Problem plan.Problem
+	// Steps are the IDs of the plan's steps, in order. Without them a dry run describes each step as if it were the first.
+	Steps []string
+	// Called names the cluster in suggested commands, with the flags they need. Default: its name.
+	Called string
+	// Store is the cluster's state store. Required.
+	Store store.Store
+	// Provider observes the cloud. Required.
+	Provider cloud.Provider
+	// Kube is the cluster's API. Required for every step that touches nodes.
+	Kube typed.Client
+	// Kops runs the operator's binary. If nil, no leg begins that needs it, and
+	// NoKops says why there is none.
+	Kops   *kopsbin.Kops
+	NoKops error
+	// Before runs the kOps that created the cluster. If nil, no leg begins that
+	// restores what it rendered.
+	Before *kopsbin.Kops
+	// Terraform applies what kOps generates. Required for a plan via Terraform, and nil for others.
+	Terraform *Terraform
+	// Machines and Infrastructure change AWS. Both nil on other clouds, where kOps
+	// replaces machines.
+	Machines       Machines
+	Infrastructure Infrastructure
+	// Controllers asks control-plane nodes older than kOps 1.36, whose health the load
+	// balancer cannot see. If nil, its word counts, and no gossip cluster of theirs gets
+	// past the step that exposes port 3988.
+	Controllers Controllers
+	// Overlay reads the cluster's gossip mesh. If nil, a plan along a list cannot be
+	// rolled back.
+	Overlay Overlay
+	// List is for plans along a list of addresses.
+	List List
+
+	// JoinWithin bounds how long a new node, or the cluster, may fail validation. Default
+	// 15 minutes, as in kOps. If too short, a slow image stops the run; if too long, a
+	// broken template is noticed late.
+	JoinWithin time.Duration
+	// MinReady is how long a node, or the cluster, must pass validation before a roll relies
+	// on it. With 0, a pod that crashes soon after its start may be missed.
+	MinReady time.Duration
+	// PostDrainDelay is the pause between a drain and the termination. With 0, connections
+	// to evicted pods may be cut.
+	PostDrainDelay time.Duration
+	// IgnorePods are patterns of NAMESPACE/NAME, as for [path.Match], of pods that validation ignores.
+	IgnorePods []string
+	// DrainWithin bounds one drain. Default 15 minutes, as in kOps.
+	DrainWithin time.Duration
+	// Poll is the interval between observations. Default 5 seconds, or [kops.Facts.Poll].
+	Poll time.Duration
+}
+
+func (c Config) validate() error {
+	var faults []error
+	need := func(ok bool, what string) {
+		if !ok {
+			faults = append(faults, errors.New(what))
+		}
+	}
+	need(c.Problem.Cluster != "", "no plan")
+	need(c.Store != nil, "no state store")
+	need(c.Provider != nil, "no cloud")
+	need(c.Problem.Endpoints != plan.Addresses || c.Problem.HoldsAddresses() && c.List.Subnets != nil, "Muster manages floating IPs only on AWS, in a cluster without a load balancer; make a new plan with --endpoints load-balancer, or with --via terraform and apply its steps yourself")
+	need((c.Machines == nil) == (c.Infrastructure == nil), "Machines and Infrastructure must both be set, or both be nil")
+	need((c.Terraform != nil) == (c.Problem.Via == plan.Terraform), "Terraform must be set for a plan via terraform, and only for that")
+	for _, pattern := range c.IgnorePods {
+		faults = append(faults, CheckPodPattern(pattern))
+	}
+	return errors.Join(faults...)
+}
+
+// CheckPodPattern checks an element of [Config.IgnorePods].
+func CheckPodPattern(pattern string) error {
+	namespace, name, _ := strings.Cut(pattern, "/")
+	if _, err := path.Match(pattern, ""); err != nil || namespace == "" || name == "" || strings.Contains(name, "/") {
+		return fmt.Errorf("%q is not a pod pattern; want NAMESPACE/NAME, in which * matches any text, such as 'kube-system/metrics-server-*'", words.Short(pattern))
+	}
+	return nil
+}

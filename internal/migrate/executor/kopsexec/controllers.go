@@ -1,0 +1,227 @@
+package kopsexec
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/kube/portforward"
+)
+
+// Controllers asks kops-controllers whether they serve, each on its own node. The load
+// balancer cannot tell: its check is for /healthz, which kops-controller has from 1.36 on,
+// and nodes of before 1.36 keep theirs until they are replaced. They serve new workers all
+// the same: what answers at /bootstrap does not differ between 1.35 and 1.36, and while
+// no target is healthy the load balancer sends to all.
+type Controllers interface {
+	// Answering returns those of some control-plane nodes whose kops-controller answers
+	// under its name, by the cluster's certificate authority.
+	Answering(ctx context.Context, nodes []netip.Addr) ([]netip.Addr, error)
+}
+
+// Asked is kops-controllers and what they last answered, for whoever looks at a cluster
+// without an [Executor].
+type Asked struct {
+	Controllers Controllers
+	answers     answerMemory
+}
+
+// Mark marks the targets of port 3988 that answer, whatever the load balancer's check
+// says of them. The error is why they could not be asked, where that matters.
+func (a *Asked) Mark(ctx context.Context, o *cloud.Observation) error {
+	return a.answers.mark(ctx, a.Controllers, o)
+}
+
+// askControllers is [Asked.Mark] for the executor. What cannot be asked stays as the load
+// balancer sees it.
+func (e *Executor) askControllers(ctx context.Context, o *cloud.Observation) {
+	_ = e.answers.mark(ctx, e.Controllers, o)
+}
+
+func (m *answerMemory) mark(ctx context.Context, c Controllers, o *cloud.Observation) error {
+	if c == nil || o == nil {
+		return nil
+	}
+	var asked []netip.Addr
+	unheard := func(visit func(t *cloud.Target, at netip.Addr)) {
+		for _, lb := range o.LoadBalancers {
+			l, ok := lb.Listener(cloud.ConfigPort)
+			if !ok {
+				continue
+			}
+			for n, t := range l.Targets {
+				if at := addressOf(o, t.ID); at.IsValid() && !t.Answers && o.Unheard(l, t) {
+					visit(&l.Targets[n], at)
+				}
+			}
+		}
+	}
+	unheard(func(_ *cloud.Target, at netip.Addr) {
+		if !slices.Contains(asked, at) {
+			asked = append(asked, at)
+		}
+	})
+	if len(asked) == 0 {
+		return nil
+	}
+	answering, err := m.get(ctx, c, asked)
+	unheard(func(t *cloud.Target, at netip.Addr) { t.Answers = slices.Contains(answering, at) })
+	return err
+}
+
+func addressOf(o *cloud.Observation, id string) netip.Addr {
+	for _, g := range o.Groups {
+		for _, i := range g.Instances {
+			if i.ID == id {
+				return i.Addr
+			}
+		}
+	}
+	return netip.Addr{}
+}
+
+// answerMemory keeps answers for a moment: the cluster is looked at every few seconds, and
+// each question takes several round trips.
+type answerMemory struct {
+	mu        sync.Mutex // guards what follows; held while nodes are asked
+	asked     []netip.Addr
+	answering []netip.Addr
+	at        time.Time
+}
+
+// answerLife is how long an answer counts.
+const answerLife = 15 * time.Second
+
+func (m *answerMemory) get(ctx context.Context, c Controllers, nodes []netip.Addr) ([]netip.Addr, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Since(m.at) < answerLife && slices.Equal(m.asked, nodes) && len(m.answering) == len(nodes) {
+		return m.answering, nil
+	}
+	answering, err := c.Answering(ctx, nodes)
+	if err != nil {
+		answering = nil // not known, which is no answer
+	}
+	m.asked, m.answering, m.at = nodes, answering, time.Now()
+	return answering, err
+}
+
+// Forwarded asks kops-controllers through the cluster's API server, by port-forwards to
+// their nodes. It implements [Controllers].
+type Forwarded struct {
+	// Cluster is its name. Required.
+	Cluster string
+	// Via is the kubeconfig. Its certificate authority is kops-controller's, too.
+	Via kube.Config
+}
+
+var _ Controllers = Forwarded{}
+
+// controllerTimeout bounds what one kops-controller may take to answer.
+const controllerTimeout = 10 * time.Second
+
+// Answering implements [Controllers].
+func (f Forwarded) Answering(ctx context.Context, nodes []netip.Addr) ([]netip.Addr, error) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	api, err := kube.Open(f.Via)
+	if err != nil {
+		return nil, err
+	}
+	defer api.Close()
+	if err := rest.LoadTLSFiles(api.Rest); err != nil {
+		return nil, fmt.Errorf("read the certificate authority of the kubeconfig: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(api.Rest.CAData) {
+		return nil, errors.New("the kubeconfig has no certificate authority, which is needed to verify kops-controller's certificate")
+	}
+	gateway, err := portforward.Open(ctx, f.Via)
+	if err != nil {
+		return nil, err
+	}
+	answers := make([]bool, len(nodes))
+	var asking sync.WaitGroup
+	for n, node := range nodes {
+		asking.Go(func() { answers[n] = f.ask(ctx, gateway, node, roots) == nil })
+	}
+	asking.Wait()
+	var all []netip.Addr
+	for n, node := range nodes {
+		if answers[n] {
+			all = append(all, node)
+		}
+	}
+	return all, nil
+}
+
+// ask returns why a node's kops-controller does not answer. Any answer of HTTP counts: to
+// /healthz it is 200 from kOps 1.36 on and 404 before.
+func (f Forwarded) ask(ctx context.Context, gateway *portforward.Gateway, node netip.Addr, roots *x509.CertPool) error {
+	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
+	defer cancel()
+	name := "kops-controller.internal." + f.Cluster
+	transport := &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return gateway.Dial(ctx, netip.AddrPortFrom(node, cloud.ConfigPort))
+		},
+		TLSClientConfig:   &tls.Config{RootCAs: roots, ServerName: name, MinVersion: tls.VersionTLS12},
+		DisableKeepAlives: true,
+	}
+	defer transport.CloseIdleConnections()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+name+"/healthz", nil)
+	if err != nil {
+		return err
+	}
+	answer, err := transport.RoundTrip(request)
+	if err != nil {
+		return fmt.Errorf("call kops-controller on %s: %w", node, err)
+	}
+	return answer.Body.Close()
+}
+
+// behindBalancer judges whether each control-plane node answers behind ports of the load
+// balancer.
+func (w world) behindBalancer(ports []int) (ok bool, why string) {
+	lb, found := w.balancer()
+	if !found {
+		return false, noBalancer
+	}
+	want := w.size(cluster.RoleControlPlane)
+	var says []string
+	for _, port := range ports {
+		l, found := lb.Listener(port)
+		if !found {
+			return false, fmt.Sprintf("%s has no listener on port %d", lb.Name, port)
+		}
+		working := 0
+		for _, t := range l.Targets {
+			if t.Works() {
+				working++
+			}
+		}
+		switch {
+		case working < want:
+			return false, fmt.Sprintf("%d of %d control-plane nodes answer on port %d", working, want, port)
+		case l.Healthy() == 0:
+			says = append(says, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s; their health checks fail, which is normal before kOps 1.36, and the load balancer then sends traffic to all targets", working, want, port, lb.Name))
+		default:
+			says = append(says, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s (health check: %s)", working, want, port, lb.Name, l.Check))
+		}
+	}
+	return true, strings.Join(says, "; ")
+}

@@ -1,0 +1,249 @@
+package kopsexec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// rescheduleWithin bounds the wait for dns-controller's pod. If its node has died, it may have to wait for the replacement.
+const rescheduleWithin = controlPlaneTimeout
+
+// dnsController observes dns-controller in the cluster's API.
+func (e *Executor) dnsController(ctx context.Context) (dnscontroller.Status, error) {
+	if e.Kube == nil {
+		return dnscontroller.Status{}, errNoKube
+	}
+	return dnscontroller.Observe(ctx, e.Kube)
+}
+
+// withKeptDNSController adds to states whether dns-controller is kept, which only the cluster's API shows. If the API does not answer,
+// or only some objects are kept, each state is returned both ways: a rollback has to work then, too.
+func (e *Executor) withKeptDNSController(ctx context.Context, states []plan.State) []plan.State {
+	if !e.Problem.CanKeepDNSController() || e.Problem.To != cluster.None {
+		return states
+	}
+	status, err := e.dnsController(ctx)
+	if err == nil && !status.Marked() {
+		return states
+	}
+	var all []plan.State
+	for _, s := range states {
+		if err != nil || !status.Kept() {
+			all = append(all, s)
+		}
+		s.Kept, s.Pruning, s.Controller = true, !s.Controller, true
+		all = append(all, s)
+	}
+	return all
+}
+
+// keepDNSController returns the exemption of dns-controller from kOps's pruning.
+func (e *Executor) keepDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if status, err := e.dnsController(ctx); err == nil && status.Kept() && !w.begun {
+		return nil, nil
+	}
+	return []reconcile.Action{{
+		ID: "dns-controller", What: s.Title,
+		Do: func(ctx context.Context, say func(string)) error {
+			if e.Kube == nil {
+				return errNoKube
+			}
+			return dnscontroller.Keep(ctx, e.Kube, say)
+		},
+		Gates: []reconcile.Gate{e.dnsControllerGate()},
+	}}, nil
+}
+
+func (e *Executor) dnsControllerGate() reconcile.Gate {
+	return reconcile.Gate{Name: "dns-controller is available and protected from pruning", Within: rescheduleWithin, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
+		status, err := e.dnsController(ctx)
+		switch {
+		case err != nil:
+			return report.Unknown, words.Line(err.Error())
+		case !status.Kept():
+			return report.Fail, e.lostDNSController(status).Error()
+		case !status.Available:
+			return report.Fail, dnsControllerUnavailable
+		}
+		return report.Pass, "its Deployment has an available pod, and none of its objects has the label by which kOps prunes"
+	}}
+}
+
+const dnsControllerUnavailable = "its Deployment has no available pod; see kubectl -n kube-system describe deployment dns-controller"
+
+// lostDNSController returns the error for a dns-controller that is no longer kept, with what to do.
+func (e *Executor) lostDNSController(status dnscontroller.Status) error {
+	next := fmt.Sprintf("to make kOps deploy it again, roll back: muster reconcile rollback %s", e.Called)
+	if len(status.Missing) == 0 {
+		next = "before you resume, run: " + status.KeepCommands()
+	}
+	return fmt.Errorf("dns-controller is not protected from pruning (%s), and nodes that use gossip need it to find a new control-plane node; %s", status.Lost(), next)
+}
+
+// dependsOnKeptDNSController reports whether only its exemption from pruning keeps dns-controller running for nodes that need it.
+func (e *Executor) dependsOnKeptDNSController(w world) bool {
+	deployed := slices.ContainsFunc(e.Problem.Starts, func(s plan.Start) bool { return s.State.Controller })
+	gossips := slices.ContainsFunc(w.groups(cluster.RoleControlPlane), func(g cloud.Group) bool { return w.Configs[g.Name].Gossip })
+	return e.Problem.CanKeepDNSController() && deployed && gossips && w.Spec.UsesNoneDNS()
+}
+
+// guardedByDNSController makes each action of a step wait until dns-controller is kept and available, and checks that again afterwards.
+// A rollback is never held up.
+func (e *Executor) guardedByDNSController(step layout) layout {
+	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+		actions, err := step(ctx, w, s)
+		if s.Back || !e.dependsOnKeptDNSController(w) {
+			return actions, err
+		}
+		for i := range actions {
+			a, do := &actions[i], actions[i].Do
+			if do == nil {
+				continue
+			}
+			a.Limit = max(a.Limit, reconcile.DefaultLimit) + rescheduleWithin
+			a.Do = func(ctx context.Context, say func(string)) error {
+				if err := e.awaitDNSController(ctx, say); err != nil {
+					return err
+				}
+				return do(ctx, say)
+			}
+			a.Gates = append(a.Gates, e.dnsControllerGate())
+		}
+		return actions, err
+	}
+}
+
+// validateDNSController makes a roll of workers wait until dns-controller is available, and stop if it is no longer kept.
+// A rollback is never held up.
+func (c *rollCluster) validateDNSController(ctx context.Context, w world, s *roll.Snapshot) error {
+	if c.step.Back || rolledRole(c.step) != cluster.RoleNode || !c.dependsOnKeptDNSController(w) {
+		return nil
+	}
+	switch status, err := c.dnsController(ctx); {
+	case err != nil:
+		return err
+	case !status.Kept():
+		s.Fatal = c.lostDNSController(status).Error()
+	case !status.Available:
+		s.Failures = append(s.Failures, roll.Failure{Subject: "dns-controller", Reason: "is not available: " + dnsControllerUnavailable})
+	}
+	return nil
+}
+
+// awaitDNSController waits until dns-controller is available. It fails at once if dns-controller is no longer kept.
+func (e *Executor) awaitDNSController(ctx context.Context, say func(string)) error {
+	ctx, cancel := context.WithTimeout(ctx, rescheduleWithin)
+	defer cancel()
+	var lost error
+	reported := false
+	err := e.wait(ctx, "wait for dns-controller", func(ctx context.Context) (string, error) {
+		status, err := e.dnsController(ctx)
+		switch {
+		case errors.Is(err, errNoKube):
+			lost = err
+		case err != nil:
+			return "", err
+		case !status.Kept():
+			lost = e.lostDNSController(status)
+		case !status.Available:
+			if !reported {
+				say("waiting for dns-controller: " + dnsControllerUnavailable)
+				reported = true
+			}
+			return dnsControllerUnavailable, nil
+		}
+		return "", nil
+	})
+	return errors.Join(err, lost)
+}
+
+// releaseDNSController returns the end of the exemption, in a rollback or an abort. kOps does not apply or prune an add-on again while
+// its manifest is unchanged, so this does what kOps would have done.
+func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if w.Controller() == cloud.No {
+		return e.removeDNSController(ctx, w, s)
+	}
+	released := func(ctx context.Context) (report.Verdict, string) {
+		switch status, err := e.dnsController(ctx); {
+		case err != nil:
+			return report.Unknown, words.Line(err.Error())
+		case status.Marked():
+			return report.Fail, "its objects still have the annotation " + dnscontroller.Annotation
+		}
+		return report.Pass, "none of its objects has the annotation " + dnscontroller.Annotation
+	}
+	if v, _ := released(ctx); v == report.Pass && !w.begun {
+		return nil, nil
+	}
+	return []reconcile.Action{{
+		ID: "dns-controller", What: s.Title,
+		Do: func(ctx context.Context, say func(string)) error {
+			if e.Kube == nil {
+				return errNoKube
+			}
+			return dnscontroller.Release(ctx, e.Kube, say)
+		},
+		Gates: []reconcile.Gate{{Name: "dns-controller is not protected from pruning", Within: time.Minute, Every: e.Poll, Check: released}},
+	}}, nil
+}
+
+// removeDNSController returns the deletion of a dns-controller that was kept, and the wait until kOps has pruned one that was not.
+func (e *Executor) removeDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := e.dnsControllerGone(ctx, w); v == report.Pass && !w.begun {
+		return nil, nil
+	}
+	a := reconcile.Action{
+		ID: "dns-controller", What: s.Title,
+		Gates: []reconcile.Gate{e.verdictGate("dns-controller is removed", 5*time.Minute, e.dnsControllerGone)},
+	}
+	if status, err := e.dnsController(ctx); e.Problem.CanKeepDNSController() && (err != nil || status.Marked()) {
+		a.Do = func(ctx context.Context, say func(string)) error {
+			if e.Kube == nil {
+				return errNoKube
+			}
+			return dnscontroller.Delete(ctx, e.Kube, say)
+		}
+	}
+	return []reconcile.Action{a}, nil
+}
+
+func (e *Executor) dnsControllerGone(ctx context.Context, w world) (report.Verdict, string) {
+	if v, why := e.inAllStates(w, func(s plan.State) bool { return !s.Controller }); v != report.Pass {
+		return v, cmp.Or(why, "the add-on's manifest in the state store still deploys it")
+	}
+	if e.Kube == nil {
+		return report.Unknown, errNoKube.Error()
+	}
+	if e.Problem.CanKeepDNSController() {
+		switch status, err := e.dnsController(ctx); {
+		case err != nil:
+			return report.Unknown, words.Line(err.Error())
+		case status.Marked():
+			return report.Fail, "the objects that Muster protected from pruning still exist"
+		}
+	}
+	pods, err := e.Kube.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "k8s-app=dns-controller"})
+	if err != nil {
+		return report.Unknown, words.Line(err.Error())
+	}
+	if slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return p.DeletionTimestamp == nil }) {
+		return report.Fail, "its pod is still running"
+	}
+	return report.Pass, "it has no running pod, and its add-on in the state store deploys nothing"
+}

@@ -1,0 +1,134 @@
+package kopsexec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+)
+
+// A rollback replaces control-plane nodes without gossip by ones that gossip. dns-controller publishes only through the protokube on its
+// own node, and each drain moves it to a node that has none yet. The first new node would then have no record of the API's name for its
+// host-network pods, such as Cilium's. So dns-controller is pinned to a new node until the last old one is gone.
+
+// pinsDNSController reports whether a step is such a rollback. The replacement of a single node needs no pin.
+func (e *Executor) pinsDNSController(w world, s plan.Planned) bool {
+	return s.Back && s.ID == plan.StepRollControlPlane && e.Kube != nil && !w.Spec.UsesNoneDNS() && w.controlPlaneSize() > 1
+}
+
+// pinningCloud places dns-controller after each termination of such a rollback.
+type pinningCloud struct {
+	roll.Cloud
+	cluster *rollCluster
+}
+
+func (p pinningCloud) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
+	if err := p.Cloud.Terminate(ctx, i, log); err != nil || !p.cluster.pinsDNSController(*p.cluster.last.Load(), p.cluster.step) {
+		return err
+	}
+	return p.cluster.placeDNSController(ctx, log)
+}
+
+// resumePinning places dns-controller if an earlier process ended between a termination and that.
+func (r *roller) resumePinning(ctx context.Context) error {
+	if !r.step.Back || !r.ControlPlane || len(r.Journal.Terminating) == 0 {
+		return nil
+	}
+	seen, _, err := r.e.observe(ctx)
+	if err != nil {
+		return err
+	}
+	w := world{Cluster: seen}
+	stillThere := func(g cloud.Group) bool {
+		return slices.ContainsFunc(r.e.outdated(g), func(i cloud.Instance) bool { return r.Journal.Terminating[i.ID] })
+	}
+	if !r.e.pinsDNSController(w, r.step) || slices.ContainsFunc(w.groups(cluster.RoleControlPlane), stillThere) {
+		return nil
+	}
+	return r.e.placeDNSController(ctx, r.Supervisor.Log)
+}
+
+// thenUnpinDNSController ends the replacement of the control plane by removing a pin that an interrupted run has left.
+func (e *Executor) thenUnpinDNSController(replace layout) layout {
+	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+		actions, err := replace(ctx, w, s)
+		if err != nil || len(actions) > 0 || !e.pinsDNSController(w, s) {
+			return actions, err
+		}
+		if pinned, err := dnscontroller.PinnedTo(ctx, e.Kube); err == nil && pinned != "" || w.begun {
+			return []reconcile.Action{e.unpinDNSController()}, nil
+		}
+		return nil, nil
+	}
+}
+
+func (e *Executor) unpinDNSController() reconcile.Action {
+	return reconcile.Action{
+		ID: "dns-controller", What: "let dns-controller run on any control-plane node", Do: e.placeDNSController,
+		Gates: []reconcile.Gate{{Name: "dns-controller is not pinned to a node", Within: time.Minute, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
+			switch pinned, err := dnscontroller.PinnedTo(ctx, e.Kube); {
+			case err != nil:
+				return report.Unknown, err.Error()
+			case pinned != "":
+				return report.Fail, "it is pinned to " + pinned
+			}
+			return report.Pass, "no node selector names a host"
+		}}},
+	}
+}
+
+// placeDNSController waits until a control-plane node that gossips has registered, and pins dns-controller to it. Once all gossip it
+// removes the pin.
+func (e *Executor) placeDNSController(ctx context.Context, say func(string)) error {
+	ctx, cancel := context.WithTimeout(ctx, controlPlaneTimeout)
+	defer cancel()
+	return e.wait(ctx, "pin dns-controller to a control-plane node that uses gossip", func(ctx context.Context) (string, error) {
+		gossiping, oldLeft, err := e.restoredControlPlaneNodes(ctx)
+		pinned, pinErr := dnscontroller.PinnedTo(ctx, e.Kube)
+		switch err = errors.Join(err, pinErr); {
+		case err != nil:
+			return "", err
+		case !oldLeft && pinned != "":
+			return "", dnscontroller.Pin(ctx, e.Kube, "", say)
+		case !oldLeft || slices.Contains(gossiping, pinned):
+			return "", nil
+		case len(gossiping) == 0:
+			return "no new control-plane node has registered", nil
+		}
+		return "", dnscontroller.Pin(ctx, e.Kube, gossiping[0], say)
+	})
+}
+
+// restoredControlPlaneNodes returns the hostname labels of the control-plane nodes that are up to date, and whether others are left.
+func (e *Executor) restoredControlPlaneNodes(ctx context.Context) (hostnames []string, oldLeft bool, err error) {
+	seen, _, err := e.observe(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	nodes, err := e.listNodes(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	for _, g := range (world{Cluster: seen}).groups(cluster.RoleControlPlane) {
+		for _, i := range g.Living() {
+			switch n := nodes.of(i); {
+			case isOutdated(i):
+				oldLeft = true
+			case n != nil:
+				hostnames = append(hostnames, cmp.Or(n.Labels[corev1.LabelHostname], n.Name))
+			}
+		}
+	}
+	return hostnames, oldLeft, nil
+}

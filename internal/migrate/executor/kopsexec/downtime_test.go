@@ -1,0 +1,280 @@
+package kopsexec_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
+)
+
+// apiOutage is a period in which the API does not answer.
+type apiOutage struct {
+	length time.Duration
+	began  atomic.Pointer[time.Time]
+}
+
+func (o *apiOutage) begin() { o.began.Store(new(time.Now())) }
+
+func (o *apiOutage) active() bool { return o.activeOrEndedWithin(0) }
+
+func (o *apiOutage) activeOrEndedWithin(d time.Duration) bool {
+	began := o.began.Load()
+	return began != nil && time.Since(*began) < o.length+d
+}
+
+// fakeProber is a vantage point with one path.
+type fakeProber struct {
+	name  string
+	fails func() bool
+	// unreadable says whether samples cannot be read now, as a worker's while the API is down. They are delivered later.
+	unreadable func() bool
+}
+
+func (p fakeProber) Name() string { return p.name }
+
+func (p fakeProber) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
+	var unread []probe.Sample
+	for {
+		s, pause := probe.Sample{Path: "kubeconfig", Began: time.Now()}, 500*time.Millisecond
+		if p.fails() {
+			s.Err, pause = "i/o timeout", 2*time.Second
+		}
+		if unread = append(unread, s); p.unreadable == nil || !p.unreadable() {
+			for _, s := range unread {
+				sink(s.Path, s)
+			}
+			unread = nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(pause):
+		}
+	}
+}
+
+// outageScene is a cluster whose API is down for 4 minutes whenever a control-plane node is terminated.
+type outageScene struct {
+	*scene
+	kopsexec.Machines
+	outage       apiOutage
+	onTerminated func()
+}
+
+func newOutageScene(t *testing.T, controlPlaneNodes int) *outageScene {
+	base, aws := fakeScene(t, nil, "")
+	if err := aws.Change(t.Context(), func(st *kopstest.FakeState) error {
+		st.Groups[0].Size, st.Instances = controlPlaneNodes, st.Instances[3-controlPlaneNodes:]
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	base.editObject("instancegroup/control-plane-a", "minSize: 2", fmt.Sprint("minSize: ", controlPlaneNodes))
+	time.Sleep(5 * time.Second)
+	s := &outageScene{scene: base, Machines: base.operator, outage: apiOutage{length: 4 * time.Minute}, onTerminated: func() {}}
+	s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return s.outage.active() })
+	return s
+}
+
+func (s *outageScene) Terminate(ctx context.Context, id string) error {
+	controlPlane := slices.Contains(running(s.group("control-plane-a")), id)
+	err := s.Machines.Terminate(ctx, id)
+	if controlPlane {
+		s.outage.begin()
+		s.onTerminated()
+	}
+	return err
+}
+
+func (s *outageScene) RoundTrip(r *http.Request) (*http.Response, error) {
+	if s.outage.active() {
+		return nil, errors.New("connection refused")
+	}
+	return s.kube.RoundTrip(r)
+}
+
+// reconcile is one `muster reconcile --yes`, measured from the operator's machine and from workers.
+func (s *outageScene) reconcile(ctx context.Context, f plan.File, c reconcile.Config) (reconcile.Result, *story, error) {
+	told := &story{t: s.t}
+	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", told
+	c.Executor = s.executor(f, func(c *kopsexec.Config) { c.Machines, c.Kube = s, kubetest.ClientBy(s.t, "", s) })
+	c.Vantages = []reconcile.Vantage{
+		fakeProber{name: reconcile.OperatorVantage, fails: s.outage.active},
+		fakeProber{name: "workers", fails: s.outage.active, unreadable: func() bool { return s.outage.activeOrEndedWithin(time.Minute) }},
+	}
+	r, err := reconcile.Run(ctx, c)
+	return r, told, err
+}
+
+func (s *outageScene) mustEnd(f plan.File, c reconcile.Config, want string) reconcile.Result {
+	s.t.Helper()
+	r, told, err := s.reconcile(s.t.Context(), f, c)
+	if err != nil || r.Ended != want {
+		s.t.Fatalf("%+v, %v; want %s\n%s", r, err, want, told)
+	}
+	return r
+}
+
+// checkReportedDowntime checks that the report has the outage, from both vantage points, in each of some directions.
+func (s *outageScene) checkReportedDowntime(directions ...report.Direction) {
+	s.t.Helper()
+	record, err := reconcile.Current(s.t.Context(), s.store, s.name)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	m, err := report.Migrate(record.Plan, record.Entries)
+	if err != nil || len(m.Downtime) != len(directions) {
+		s.t.Fatalf("the report has downtime %+v, %v; want it in %v", m.Downtime, err, directions)
+	}
+	for i, d := range m.Downtime {
+		if d.Direction != directions[i] || d.Cause != plan.SingleControlPlaneNode || len(d.Measured) != 2 {
+			s.t.Errorf("downtime %+v", d)
+		}
+		for _, a := range d.Measured {
+			if gap := time.Duration(a.Longest) * time.Millisecond; (gap - s.outage.length).Abs() > 3*time.Second {
+				s.t.Errorf("%s measured %v, want %v", a.Vantage, gap, s.outage.length)
+			}
+		}
+	}
+	for format, text := range map[string]string{"text": m.Text(), "HTML": m.HTML()} {
+		if !strings.Contains(text, "measured from operator: longest gap 4 min") {
+			s.t.Errorf("the report as %s does not show the downtime:\n%s", format, text)
+		}
+	}
+}
+
+func TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOutageScene(t, 1)
+		f := s.plan(cluster.None)
+		if r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedHolding); !strings.Contains(r.Why, "API downtime: about 5 min") {
+			t.Errorf("the approval does not announce the downtime: %s", r.Why)
+		}
+		s.release(f)
+		if r := s.mustEnd(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepClosePorts))}, reconcile.EndedStopped); !strings.Contains(r.Why, "the test stops here") {
+			t.Fatal(r.Why)
+		}
+		s.mustEnd(f, reconcile.Config{Direction: report.Back}, reconcile.EndedReturned)
+		s.checkReportedDowntime(report.Forward, report.Back)
+	})
+}
+
+func TestPlanWithoutAnnouncementDoesNotStopOnUnavoidableDowntime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOutageScene(t, 1)
+		f := s.plan(cluster.None)
+		f.Certificate.Outages = nil
+		for i := range f.Steps {
+			f.Steps[i].Downtime = plan.Downtime{}
+		}
+		f = plan.Seal(f.Plan, f.Observed)
+		s.release(f)
+		s.mustEnd(f, reconcile.Config{}, reconcile.EndedDone)
+		s.checkReportedDowntime(report.Forward)
+	})
+}
+
+func TestRunResumesDuringAnnouncedDowntime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOutageScene(t, 1)
+		f := s.plan(cluster.None)
+		s.release(f)
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		s.onTerminated = interrupt
+		if r, told, _ := s.reconcile(ctx, f, reconcile.Config{}); r.Ended != reconcile.EndedInterrupted || !s.outage.active() {
+			t.Fatalf("%+v\n%s", r, told)
+		}
+		s.mustEnd(f, reconcile.Config{}, reconcile.EndedDone)
+	})
+}
+
+func TestRunStopsIfAnnouncedDowntimeDoesNotEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOutageScene(t, 1)
+		s.outage.length = time.Hour
+		f := s.plan(cluster.None)
+		s.release(f)
+		if r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedStopped); !strings.Contains(r.Step, "replace the only control-plane node") {
+			t.Errorf("stopped at step %s: %s", r.Step, r.Why)
+		}
+	})
+}
+
+func TestUnannouncedDowntimeStopsTheRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOutageScene(t, 3)
+		f := s.plan(cluster.None)
+		s.release(f)
+		r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedStopped)
+		if !strings.Contains(r.Why, "the API stayed available from operator") {
+			t.Error(r.Why)
+		}
+	})
+}
+
+// Until its health checks have failed, the load balancer sends every third connection to the deleted machine.
+func TestControlPlaneIsReplacedInOneRunWhereNodesAreNotDeregistered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := sceneOn(t, gossipOn(t, cluster.DigitalOcean, "3"), "1.35.2")
+		f := s.plan(cluster.None)
+		s.carry(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, reconcile.EndedStopped)
+		outage, probes := apiOutage{length: 3 * time.Minute}, 0
+		s.deleting = func() bool { outage.begin(); return true }
+		operator := fakeProber{name: reconcile.OperatorVantage, fails: func() bool { probes++; return outage.active() && probes%3 == 0 }}
+		s.carry(f, reconcile.Config{Vantages: []reconcile.Vantage{operator}}, reconcile.EndedDone)
+	})
+}
+
+func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
+	for vantage, want := range map[string]string{reconcile.OperatorVantage: reconcile.EndedDone, "workers": reconcile.EndedStopped} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := listScene(t)
+			f := s.alongTo(plan.StepRemoveDNSController)
+			outage := apiOutage{length: time.Minute}
+			time.AfterFunc(12*time.Second, outage.begin) // after the baseline
+			r, told := s.leg(f, reconcile.Config{Vantages: []reconcile.Vantage{fakeProber{name: vantage, fails: outage.active}}}, nil)
+			if r.Ended != want || want == reconcile.EndedStopped && !strings.Contains(r.Step, "replace 3 control-plane nodes") {
+				t.Errorf("with downtime for %s: %+v, want %s\n%s", vantage, r, want, told)
+			}
+		})
+	}
+}
+
+// A process that waited would go on with a kubeconfig that names the Classic Load Balancer.
+func TestRunAsksForANewKubeconfigWhenTheClassicLoadBalancerIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, aws := fakeScene(t, func(s *kopstest.FakeState) {
+			s.Balancers = []kopstest.FakeBalancer{{Name: "classic-lyra", Class: "classic", Ports: []int{443}}}
+			s.Groups[0].Balancers = []string{"classic-lyra"}
+		}, "    loadBalancer:\n      class: Classic\n      type: Public\n")
+		f := s.plan(cluster.Hybrid)
+		s.release(f)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		r, err := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: s.store, Executor: s.executor(f, nil), Owner: "test", Wait: true})
+		if r.Ended != reconcile.EndedHolding || !strings.Contains(r.Why, "kops export kubeconfig --name lyra.k8s.local") || !makesBalancer(s, aws)(r) {
+			t.Fatalf("%+v, %v", r, err)
+		}
+		operator := fakeProber{name: reconcile.OperatorVantage, fails: func() bool { return false }}
+		if r, told := s.leg(f, reconcile.Config{Vantages: []reconcile.Vantage{operator}}, nil); r.Ended != reconcile.EndedDone {
+			t.Errorf("%+v\n%s", r, told)
+		}
+	})
+}

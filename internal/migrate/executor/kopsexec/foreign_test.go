@@ -1,0 +1,112 @@
+package kopsexec_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+)
+
+// crossWithout carries a plan to none out, which must not have some steps.
+func (s *scene) crossWithout(steps ...string) *story {
+	s.t.Helper()
+	f := s.plan(cluster.None)
+	s.release(f)
+	r, told := s.leg(f, reconcile.Config{}, nil)
+	if r.Ended != reconcile.EndedDone || slices.ContainsFunc(f.Steps, func(p plan.Planned) bool { return slices.Contains(steps, p.ID) }) {
+		s.t.Fatalf("%s: %+v\n%s", ids(f.Steps), r, told)
+	}
+	if again := s.plan(cluster.None); len(again.Steps) > 0 {
+		s.t.Errorf("left to do: %s", ids(again.Steps))
+	}
+	return told
+}
+
+func TestExternalLoadBalancersOfAnyClassStay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := fakeScene(t, func(st *kopstest.FakeState) {
+			for _, class := range []string{"classic", "application"} {
+				st.Balancers = append(st.Balancers, kopstest.FakeBalancer{Name: "office-" + class, Class: class, Ports: []int{443}, External: true})
+				st.Groups[0].Balancers = append(st.Groups[0].Balancers, "office-"+class)
+			}
+		}, "")
+		before := s.remains(p).Balancers[1:]
+		s.crossWithout(plan.StepDropClassic)
+		if diff := cmp.Diff(before, s.remains(p).Balancers[1:]); diff != "" {
+			t.Errorf("(-before +after):\n%s", diff)
+		}
+	})
+}
+
+func TestARoleThatWorkersBringAlongIsNotChanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := fakeScene(t, func(st *kopstest.FakeState) {
+			st.Groups[1].OwnRole, st.Roles[1].Name, st.Roles[1].Policies = "company", "company", st.Roles[0].Policies
+		}, "")
+		s.editObject("instancegroup/nodes-a", "  role:", "  iam: {profile: 'arn:aws:iam::123456789012:instance-profile/company'}\n  role:")
+		before := s.remains(p).Roles[1]
+		told := s.crossWithout(plan.StepNarrow, plan.StepUpdateWorkersHeld)
+		if diff := cmp.Diff(before, s.remains(p).Roles[1]); diff != "" {
+			t.Errorf("(-before +after):\n%s", diff)
+		}
+		if strings.Contains(told.String(), "role company") {
+			t.Errorf("it got a temporary policy:\n%s", told)
+		}
+	})
+}
+
+// ruledAlso is a cloud with rules that are not the run's to change.
+type ruledAlso struct {
+	cloud.Provider
+	others cloud.Network
+}
+
+func (p ruledAlso) Observe(ctx context.Context) (*cloud.Observation, error) {
+	o, err := p.Provider.Observe(ctx)
+	if err == nil {
+		o.Network = cloud.Network{Rules: slices.Concat(o.Network.Rules, p.others.Rules), Partial: p.others.Partial}
+	}
+	return o, err
+}
+
+func TestRulesOfOthersStayAndKeepNoRunFromItsEnd(t *testing.T) {
+	for says, others := range map[string]cloud.Network{
+		// kOps's for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go, all-nodes-to-master).
+		"through a rule that Muster does not change": {Rules: []cloud.Rule{{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Protocol: "all", High: 65535}}},
+		// One group of workers has additionalSecurityGroups.
+		"unknown whether other rules leave the ports open": {Partial: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, p := fakeScene(t, nil, "")
+			s.provider = ruledAlso{p, others}
+			if told := s.crossWithout(); !strings.Contains(told.String(), says) {
+				t.Errorf("it does not say %q:\n%s", says, told)
+			}
+			if open, err := p.Closable(t.Context(), []int{3999}); len(open) > 0 || err != nil {
+				t.Errorf("of the cluster's own rules %v are open, %v", open, err)
+			}
+		})
+	}
+}
+
+// The spec has lost its sslCertificate, and kOps has not updated the cluster since.
+func TestNoPlanSendsWorkersToAListenerThatStillEndsTLS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeScene(t, nil, "")
+		seen := s.see()
+		seen.Cloud.LoadBalancers[0].Listeners[0].Protocol = "TLS"
+		p, _, err := seen.Problem(plan.Options{})
+		if err != nil || len(p.Blocked) != 1 || !strings.Contains(p.Blocked[0], "port 443 of api-lyra terminates TLS") {
+			t.Errorf("blocked by %q, %v", p.Blocked, err)
+		}
+	})
+}

@@ -1,0 +1,123 @@
+package kopsexec
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// boolGate is a gate on an observation, which is unknown if observing fails.
+func (e *Executor) boolGate(name string, within time.Duration, check func(world) (ok bool, reason string)) reconcile.Gate {
+	return e.verdictGate(name, within, func(_ context.Context, w world) (report.Verdict, string) {
+		ok, reason := check(w)
+		if ok {
+			return report.Pass, reason
+		}
+		return report.Fail, reason
+	})
+}
+
+// verdictGate is [Executor.boolGate] for a check that may itself be unknown.
+func (e *Executor) verdictGate(name string, within time.Duration, check func(context.Context, world) (report.Verdict, string)) reconcile.Gate {
+	return reconcile.Gate{Name: name, Within: within, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
+		seen, bridged, err := e.observe(ctx)
+		if err != nil {
+			return report.Unknown, err.Error()
+		}
+		return check(ctx, world{Cluster: seen, bridged: bridged})
+	}}
+}
+
+// personAction is an action that only a person can do, with a gate that passes once
+// they have.
+func (e *Executor) personAction(id, what, checkName string, check func(world) (bool, string)) reconcile.Action {
+	return reconcile.Action{ID: id, What: what, Person: true, Gates: []reconcile.Gate{e.boolGate(checkName, 0, check)}}
+}
+
+// inAllStates evaluates a condition in every state that the cluster may be in: true in
+// all is a pass, false in all a fail, anything else unknown. Only unknown has a reason.
+func (e *Executor) inAllStates(w world, ask func(plan.State) bool) (report.Verdict, string) {
+	p, _, err := e.withoutPolicy(w.Cluster).Problem(e.Problem.Options())
+	if err != nil {
+		return report.Unknown, err.Error()
+	}
+	yes := 0
+	for _, s := range p.Starts {
+		if ask(s.State) {
+			yes++
+		}
+	}
+	switch yes {
+	case len(p.Starts):
+		return report.Pass, ""
+	case 0:
+		return report.Fail, ""
+	}
+	return report.Unknown, assumed(p)
+}
+
+// stateCheck returns [Executor.inAllStates] as a check, with the reasons for a pass and for a failure.
+func (e *Executor) stateCheck(ask func(plan.State) bool, passed, failed string) func(context.Context, world) (report.Verdict, string) {
+	return func(_ context.Context, w world) (report.Verdict, string) {
+		switch v, why := e.inAllStates(w, ask); v {
+		case report.Pass:
+			return v, passed
+		case report.Fail:
+			return v, failed
+		default:
+			return v, why
+		}
+	}
+}
+
+// assumed names an unobserved fact that keeps a verdict unknown.
+func assumed(p plan.Problem) string {
+	for _, s := range p.Starts {
+		if len(s.Assumes) > 0 {
+			return "could not observe whether " + s.Assumes[0]
+		}
+	}
+	return "part of the cluster could not be observed"
+}
+
+// allReplaced reports whether some roles have no instance of the old generation left, a
+// condition for taking away what those need. What waits in a warm pool will be a node, too.
+func (w world) allReplaced(roles []cluster.Role) (ok bool, left string) {
+	for _, gap := range w.Cloud.Gaps {
+		if gap.What == cloud.GapWarmPool {
+			return false, "the instances of a warm pool are unknown: " + gap.String()
+		}
+	}
+	for _, role := range roles {
+		for _, g := range w.groups(role) {
+			for _, i := range g.Living() {
+				if isOutdated(i) {
+					return false, fmt.Sprintf("%s of %s %s", i.ID, g.Name, describeOutdated(i))
+				}
+			}
+			if warm := outdatedWarm(g); len(warm) > 0 {
+				return false, fmt.Sprintf("%s in the warm pool of %s %s", warm[0].ID, g.Name, describeOutdated(warm[0]))
+			}
+		}
+	}
+	return true, ""
+}
+
+// ending names an old instance that still runs though its group is ending it: a lifecycle hook gives its node time to drain.
+func (w world) ending() string {
+	for _, g := range w.Cloud.Groups {
+		for _, i := range g.Instances {
+			if isOutdated(i) && strings.HasPrefix(i.State, "terminating:") {
+				return fmt.Sprintf("%s of %s is still terminating", i.ID, g.Name)
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,115 @@
+package kopsexec
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster/karpenter"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// withEmptyGroupCanaries adds, before the roll, a canary for each Karpenter group that is scaled to zero. Otherwise a fault of
+// its EC2NodeClass would show only when pods need it, perhaps long after a rollback is possible.
+func (e *Executor) withEmptyGroupCanaries(actions []reconcile.Action, groups []karpenterGroup, w world, s plan.Planned) []reconcile.Action {
+	at := slices.IndexFunc(actions, func(a reconcile.Action) bool { return a.Roll != nil })
+	if at < 0 {
+		at = len(actions)
+	}
+	for _, g := range slices.Backward(groups) {
+		s.ID = "karpenter-canary/" + g.Name
+		pool, ok := g.canaryPool()
+		_, launched := g.Claim(karpenter.CanaryName(g.Name))
+		if ok && !s.Back && (launched || w.begun || len(g.Living()) == 0 && !e.done(s.ID)) {
+			actions = slices.Insert(actions, at, e.emptyGroupCanary(g.Name, pool, s))
+		}
+	}
+	return actions
+}
+
+// canaryPool returns the NodePool for a canary: the operator's own, or else kOps's. A static one would delete it as surplus.
+func (g karpenterGroup) canaryPool() (pool karpenter.NodePool, ok bool) {
+	for _, p := range g.Pools {
+		if !p.Static() && (!ok || pool.Generated()) {
+			pool, ok = p, true
+		}
+	}
+	return pool, ok
+}
+
+// emptyGroupCanary launches one node, waits until it is available, and deletes it. canary has the ID of the action.
+func (e *Executor) emptyGroupCanary(group string, pool karpenter.NodePool, canary plan.Planned) reconcile.Action {
+	name := karpenter.CanaryName(group)
+	return reconcile.Action{
+		ID: canary.ID, Group: group, Limit: e.JoinWithin + e.MinReady + 2*requestTimeout,
+		What: fmt.Sprintf("launch a canary in the empty instance group %s from NodePool %s, and delete it once it has joined", group, pool.Name),
+		Do: func(ctx context.Context, say func(string)) error {
+			if err := e.createClaim(ctx, pool.Canary(group)); err != nil {
+				return err
+			}
+			say("created NodeClaim " + name)
+			if err := e.awaitCanary(ctx, name, say); err != nil {
+				return err
+			}
+			if err := e.deleteObject(ctx, karpenter.NodeClaimsPath, name); err != nil {
+				return err
+			}
+			e.markDone(canary)
+			return nil
+		},
+		Abort: func(ctx context.Context) (string, error) {
+			return "deleted NodeClaim " + name, e.deleteObject(ctx, karpenter.NodeClaimsPath, name)
+		},
+	}
+}
+
+// awaitCanary waits until the node of a NodeClaim has passed validation for MinReady.
+func (e *Executor) awaitCanary(ctx context.Context, name string, say func(string)) error {
+	ctx, cancel := context.WithTimeout(ctx, e.JoinWithin+e.MinReady)
+	defer cancel()
+	var healthySince time.Time
+	return e.wait(ctx, "wait for the node of NodeClaim "+name, func(ctx context.Context) (string, error) {
+		node, problem, err := e.canaryNode(ctx, name)
+		switch {
+		case err != nil || problem != "":
+			healthySince = time.Time{}
+			return problem, err
+		case healthySince.IsZero():
+			healthySince = time.Now()
+		}
+		if time.Since(healthySince) < e.MinReady {
+			return fmt.Sprintf("node %s has been healthy for less than %s", node, words.Duration(e.MinReady)), nil
+		}
+		say("node " + node + " has joined and passes validation")
+		return "", nil
+	})
+}
+
+// canaryNode returns the Node of a NodeClaim, or why it does not pass validation.
+func (e *Executor) canaryNode(ctx context.Context, name string) (node, problem string, err error) {
+	var claim karpenter.NodeClaim
+	if err := e.getObject(ctx, karpenter.NodeClaimsPath+"/"+name, &claim); err != nil {
+		return "", "", fmt.Errorf("%w; see kubectl -n kube-system logs deployment/karpenter", err)
+	}
+	snapshot, err := (&rollCluster{Executor: e}).Observe(ctx)
+	if err != nil {
+		return "", "", err
+	}
+	for _, g := range snapshot.Groups {
+		at := slices.IndexFunc(g.Instances, func(i roll.Instance) bool { return i.ID == claim.Instance() })
+		switch {
+		case at < 0:
+		case g.Instances[at].Node == nil:
+			return "", "instance " + claim.Instance() + " has not registered as a Node", nil
+		case g.Instances[at].Node.Problem != "":
+			return "", "node " + g.Instances[at].Node.Name + " " + g.Instances[at].Node.Problem, nil
+		default:
+			return g.Instances[at].Node.Name, "", nil
+		}
+	}
+	return "", "Karpenter has launched no instance; see kubectl describe nodeclaim " + name, nil
+}

@@ -1,0 +1,11 @@
+//go:build kills
+
+package kopsexec_test
+
+import "testing"
+
+func TestAMigrationResumesAfterAKillAtEveryPoint(t *testing.T) { killAndResume(t, 1) }
+
+func TestAMigrationRollsBackAfterAKillAtEveryPoint(t *testing.T) { killAndRollBack(t, 1) }
+
+func TestEveryShapeOfClusterRollsBackFromEveryStep(t *testing.T) { migrateAndRollBack(t, 1) }

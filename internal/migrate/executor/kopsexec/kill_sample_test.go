@@ -1,0 +1,15 @@
+//go:build !race
+
+package kopsexec_test
+
+import "testing"
+
+// These sample the points that make test-kills tries in full. The race detector would take too long for them.
+
+func TestAMigrationByKopsThatIsKilledAnywhereEndsLikeOneThatIsNot(t *testing.T) { killAndResume(t, 71) }
+
+func TestAMigrationByKopsThatIsKilledAnywhereGoesBackToWhereItBegan(t *testing.T) {
+	killAndRollBack(t, 11)
+}
+
+func TestEveryShapeOfClusterMigratesAndRollsBack(t *testing.T) { migrateAndRollBack(t, 7) }

@@ -1,0 +1,208 @@
+// Package kopsbin finds the operator's kops and runs it.
+//
+// It knows nothing of what a command does to a cluster. kops is started directly, never through a shell; secrets are
+// redacted from its output, which is bounded; and why it failed is told in one line.
+package kopsbin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/subprocess"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Kops is a kops binary of a known version.
+type Kops struct {
+	// Path is the path of the binary.
+	Path string
+	// Version is the version that it reports, such as 1.36.2.
+	Version string
+	// State is the state store's URL, passed as KOPS_STATE_STORE. Required.
+	State string
+	// Kubeconfig is passed as KUBECONFIG. `kops update cluster` reads the control plane's version through the context with the
+	// cluster's name (v1.36.2:cmd/kops/update_cluster.go, checkControlPlaneRunningVersion). Default: that of the environment.
+	Kubeconfig string
+	// Start runs it with arguments until it exits, with its output to out. Required.
+	// [Find] sets it to run the binary at Path by package child: on Linux it does
+	// not outlive this process, whereas the cluster's lock does for its term.
+	Start func(ctx context.Context, args []string, out io.Writer) error
+}
+
+// Find finds the binary: the given path, then $KOPS, then kops in PATH. Its
+// version must be of the release that plans are made for. Errors say what to do.
+func Find(ctx context.Context, given, state string) (*Kops, error) {
+	release := cluster.Deadline().Bridge
+	path, from := given, "--kops"
+	if path == "" {
+		path, from = os.Getenv("KOPS"), "$KOPS"
+	}
+	if path == "" {
+		path, from = "kops", "PATH"
+	}
+	found, err := exec.LookPath(path)
+	switch {
+	case err != nil && from == "PATH":
+		return nil, fmt.Errorf("no kops in PATH; install kOps %s, or pass its path with --kops or $KOPS", release)
+	case err != nil:
+		return nil, fmt.Errorf("no kops at %s (%s); install kOps %s, or pass its path with --kops or $KOPS", path, from, release)
+	}
+	k, is, err := openKops(ctx, found, state)
+	if err == nil && is != release {
+		return nil, fmt.Errorf("%s is kOps %s, but the plan needs kOps %s; pass that binary with --kops", found, k.Version, release)
+	}
+	return k, err
+}
+
+// FindRelease finds the given binary, which must be of a release.
+func FindRelease(ctx context.Context, given, state string, release cluster.Release) (*Kops, error) {
+	found, err := exec.LookPath(given)
+	if err != nil {
+		return nil, fmt.Errorf("no kops at %s; install kOps %s", given, release)
+	}
+	k, is, err := openKops(ctx, found, state)
+	if err == nil && is != release {
+		return nil, fmt.Errorf("%s is kOps %s; use a binary of kOps %s", found, k.Version, release)
+	}
+	return k, err
+}
+
+// FindBefore finds the binary that a rollback restores with. Its version must be one
+// that renders what there was: another may remove what live workers need before its
+// templates turn out to be wrong.
+func FindBefore(ctx context.Context, given, state string, p plan.Problem, spec *cluster.Cluster, version string) (*Kops, error) {
+	will, err := restoreReleases(p, spec, version)
+	if err != nil {
+		return nil, err
+	}
+	found, err := exec.LookPath(given)
+	if err != nil {
+		return nil, fmt.Errorf("no kops at %s; install kOps %s", given, joinOr(will))
+	}
+	k, is, err := openKops(ctx, found, state)
+	if err == nil && !slices.Contains(will, is) {
+		return nil, fmt.Errorf("%s is kOps %s, but restoring the original configuration needs kOps %s; pass that binary instead", found, k.Version, joinOr(will))
+	}
+	return k, err
+}
+
+// restoreReleases returns the releases whose kOps renders what a rollback restores:
+// the one that had updated the cluster when the plan was made or, if the plan leads to
+// gossip, those that render gossip from the spec. Releases that render hybrid from it
+// would narrow the workers' role first of all.
+func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]cluster.Release, error) {
+	if p.To != cluster.Gossip {
+		r, err := cluster.ParseRelease(cmp.Or(version, cluster.Release135.String()))
+		return []cluster.Release{r}, err
+	}
+	gossiping := *spec
+	gossiping.DNSType = cluster.DNSPrivate
+	will := slices.DeleteFunc(cluster.Releases(), func(r cluster.Release) bool {
+		return r > cluster.Deadline().Bridge || gossiping.Topology(r) != cluster.Gossip
+	})
+	if len(will) == 0 {
+		return nil, fmt.Errorf("no kOps release configures gossip for the spec of %s", spec.Name)
+	}
+	return will, nil
+}
+
+func joinOr(all []cluster.Release) string {
+	names := make([]string, len(all))
+	for i, r := range all {
+		names[i] = r.String()
+	}
+	return strings.Join(names, " or ")
+}
+
+// openKops runs a binary to get its version.
+func openKops(ctx context.Context, found, state string) (*Kops, cluster.Release, error) {
+	k := &Kops{Path: found, State: state}
+	k.Start = func(ctx context.Context, args []string, out io.Writer) error { return k.process(ctx, args, out, out) }
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	var out bytes.Buffer
+	if err := k.process(ctx, []string{"version", "--short"}, &out, nil); err != nil {
+		return nil, 0, fmt.Errorf("%s version: %w; is it kops?", found, err)
+	}
+	k.Version = strings.TrimPrefix(strings.TrimSpace(out.String()), "v")
+	is, err := cluster.ParseRelease(k.Version)
+	if err != nil {
+		return nil, 0, fmt.Errorf("%s version prints %.40q; is it kops?", found, k.Version)
+	}
+	return k, is, nil
+}
+
+// ParseCommand splits a plan's kops command into arguments. A plan's commands have no
+// quotes, so one with any shell syntax was not written by Muster.
+func ParseCommand(line string) ([]string, error) {
+	fields := strings.Fields(line)
+	if len(fields) < 2 || fields[0] != "kops" {
+		return nil, fmt.Errorf("the plan's command %q is not a kops command", line)
+	}
+	if strings.ContainsAny(line, "\"'`$;|&<>\\*?(){}~") {
+		return nil, fmt.Errorf("the plan's command %q has quotes or other shell syntax, which Muster never writes; make a new plan", line)
+	}
+	return fields[1:], nil
+}
+
+// Command returns a command line as it is typed into a shell. A nil Kops, which a dry run may have, is called kops.
+func (k *Kops) Command(args []string) string {
+	line := "kops"
+	if k != nil {
+		line = words.Shell(k.Path)
+	}
+	for _, arg := range args {
+		line += " " + words.Shell(arg)
+	}
+	return line
+}
+
+// Run runs kops and passes its output to say line by line, with secrets redacted. That it
+// failed is a [*RunError].
+func (k *Kops) Run(ctx context.Context, args []string, say func(string)) error {
+	say(k.Command(args) + "   (kOps " + k.Version + ")")
+	running, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	var d diagnosis
+	out := &lineWriter{say: say, see: func(line string) {
+		if d.read(line); d.denial != "" {
+			giveUp(errDenied)
+		}
+	}}
+	err := k.Start(running, args, out)
+	out.flush()
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		err = fmt.Errorf("%w: %w", ctx.Err(), err)
+	case running.Err() != nil:
+		err = context.Cause(running)
+	}
+	return &RunError{Command: args[0], Err: err, Cause: d.cause(), Done: d.done, Output: out.kept.String()}
+}
+
+// interruptGrace is how long kops may take to exit after an interrupt. An update that
+// is killed leaves tasks undone, which the next one completes.
+const interruptGrace = 20 * time.Second
+
+func (k *Kops) process(ctx context.Context, args []string, out, errs io.Writer) error {
+	cmd := exec.Command(k.Path, args...)
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "KOPS_STATE_STORE=") })
+	cmd.Env = append(cmd.Env, "KOPS_STATE_STORE="+k.State)
+	if k.Kubeconfig != "" {
+		cmd.Env = append(cmd.Env, "KUBECONFIG="+k.Kubeconfig) // the last one counts
+	}
+	cmd.Stdout, cmd.Stderr = out, errs
+	return subprocess.Run(ctx, cmd, interruptGrace)
+}

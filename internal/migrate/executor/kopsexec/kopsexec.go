@@ -1,0 +1,322 @@
+// Package kopsexec carries out a plan on a cluster managed with kOps, using the
+// operator's own kops binary, the cloud's API and the cluster's API.
+//
+// kOps renders: templates, node configurations, roles and add-ons change only
+// through `kops update`, with the flags that the plan shows. Package roll replaces
+// instances: through Auto Scaling on AWS, and through `kops delete instance` elsewhere.
+// For a plan via Terraform, kOps generates files and the operator's Terraform applies them; see [Terraform].
+//
+// It does not decide the order of steps: the plan does, and package reconcile follows
+// it.
+//
+// # Invariants
+//
+//   - An observation that may lack instances, groups or load balancers is an error, never a result.
+//   - What an earlier run left half done (an instance detached, a node cordoned, a
+//     temporary IAM policy) is read from the cloud, the cluster or the store, never from memory
+//     alone.
+package kopsexec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Executor carries out a plan. It implements [reconcile.Executor].
+type Executor struct {
+	Config
+	answers answerMemory
+	recent  atomic.Pointer[recentWorld]
+
+	mu        sync.Mutex      // guards what follows
+	completed map[string]bool // steps whose change succeeded in this process, which nothing else shows
+	back      bool            // the last of them belonged to a rollback
+}
+
+var (
+	_ reconcile.Executor         = (*Executor)(nil)
+	_ reconcile.PreflightChecker = (*Executor)(nil)
+)
+
+// New returns an executor. It calls nothing.
+func New(c Config) (*Executor, error) {
+	if err := c.validate(); err != nil {
+		return nil, fmt.Errorf("cannot run this plan: %w", err)
+	}
+	c.Called = cmp.Or(c.Called, c.Problem.Cluster)
+	c.JoinWithin = cmp.Or(c.JoinWithin, 15*time.Minute)
+	c.DrainWithin = cmp.Or(c.DrainWithin, 15*time.Minute)
+	c.Poll = cmp.Or(c.Poll, kops.On(c.Problem.Cloud).Poll, 5*time.Second)
+	return &Executor{Config: c, completed: map[string]bool{}}, nil
+}
+
+// lookTimeout bounds one observation of the cluster.
+const lookTimeout = 3 * time.Minute
+
+// observe observes the cluster. bridged reports whether any role has the temporary IAM policy.
+func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, bridged bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	seen, err = observe.Stored(ctx, e.Store, e.Problem.Cluster)
+	if err == nil && len(seen.Gaps) > 0 {
+		// A read that failed once would be journaled as a fact, and the next step would find the cluster changed.
+		seen, err = observe.Stored(ctx, e.Store, e.Problem.Cluster)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	if err = seen.Look(ctx, e.Provider); err != nil {
+		return nil, false, err
+	}
+	if ctx.Err() != nil {
+		// An observation cut off by a deadline is incomplete.
+		return nil, false, fmt.Errorf("observe %s: %w", e.Problem.Cluster, ctx.Err())
+	}
+	if seen.Cloud == nil {
+		return nil, false, fmt.Errorf("list the instances of %s: %s", e.Problem.Cluster, seen.Blind)
+	}
+	if gap, incomplete := seen.Cloud.Incomplete(); incomplete {
+		return nil, false, fmt.Errorf("the observation of %s is incomplete: %s", e.Problem.Cluster, gap)
+	}
+	e.askControllers(ctx, seen.Cloud)
+	return seen, len(e.rolesWithPolicy(seen.Cloud)) > 0, nil
+}
+
+// Look implements [reconcile.Executor].
+func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
+	recent, err := e.observeOrReuse(ctx)
+	if err != nil {
+		return reconcile.World{}, err
+	}
+	seen := recent.Cluster
+	p, facts, err := e.withoutPolicy(seen).Problem(e.Problem.Options())
+	if err != nil {
+		return reconcile.World{}, err
+	}
+	proven, err := e.proven(ctx, seen)
+	if err != nil {
+		return reconcile.World{}, err
+	}
+	held, err := e.readBridge(ctx)
+	if err != nil {
+		return reconcile.World{}, err
+	}
+	w := reconcile.World{Facts: facts, Nodes: reconcile.Living(seen.Cloud.Groups)}
+	for _, s := range p.Starts {
+		s.State.PolicyBridge, s.State.ControlPlanePolicy = e.policyHolders(seen)
+		s.State.Proven = proven && (s.State.API && s.State.Config || e.Problem.HoldsAddresses())
+		s.State.Bridge = len(held.Names) > 0 && !e.Problem.HoldsAddresses() // left by an earlier release; see withList
+		w.States = append(w.States, s.State)
+	}
+	w.States = e.withKeptDNSController(ctx, w.States)
+	return w, nil
+}
+
+// Actions implements [reconcile.Executor].
+func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
+	layOut, ok := e.steps()[s.ID]
+	if !ok {
+		return nil, fmt.Errorf("this version of Muster cannot run the step %s", s.ID)
+	}
+	w, err := e.observeOrReuse(ctx)
+	if err != nil {
+		return nil, err
+	}
+	actions, err := layOut(ctx, w, s)
+	if len(actions) > 0 {
+		e.forgetRecent() // they are about to change the cluster
+	}
+	if err != nil {
+		return actions, fmt.Errorf("step %s: %w", s.ID, err)
+	}
+	return actions, nil
+}
+
+// world is an observation from which a step's actions are derived.
+type world struct {
+	*observe.Cluster
+	bridged bool // a role has the temporary IAM policy
+	begun   bool // include actions already done, whose gates are to be checked
+}
+
+type layout func(context.Context, world, plan.Planned) ([]reconcile.Action, error)
+
+// steps maps the steps that this executor carries out to their layouts.
+func (e *Executor) steps() map[string]layout {
+	all := map[string]layout{
+		plan.StepSetNone:              e.setTopology(true),
+		plan.StepUnsetNone:            e.setTopology(false),
+		plan.StepPreserveHosts:        e.preserveHosts,
+		plan.StepUnpreserveHosts:      e.unpreserveHosts,
+		plan.StepMakeBalancer:         e.makeBalancer,
+		plan.StepExpose:               e.expose,
+		plan.StepProve:                e.prove,
+		plan.StepKeepDNSController:    e.keepDNSController,
+		plan.StepReleaseDNSController: e.releaseDNSController,
+		plan.StepWithdraw:             e.withdraw,
+		plan.StepAddPolicy:            e.addPolicy,
+		plan.StepRemovePolicy:         e.removePolicy,
+		plan.StepUpdateWorkers:        e.updateWorkers,
+		plan.StepUpdateWorkersHeld:    e.updateWorkers,
+		plan.StepUpdateControlPlane:   e.updateControlPlane,
+		plan.StepCanary:               e.replaceInstances,
+		plan.StepRollWorkers:          e.replaceInstances,
+		plan.StepRollControlPlane:     e.thenUnpinDNSController(e.replaceInstances),
+		plan.StepRestoreWorkers:       e.restore(cluster.RoleNode),
+		plan.StepRestoreControlPlane:  e.restore(cluster.RoleControlPlane),
+		plan.StepRemoveDNSController:  e.removeDNSController,
+		plan.StepNarrow:               e.narrow,
+		plan.StepClosePorts:           e.closePorts,
+		plan.StepDropClassic:          e.dropClassic,
+		plan.StepScrub:                e.scrub,
+	}
+	if e.Machines == nil {
+		maps.Copy(all, e.stepsByName())
+	}
+	if e.Terraform != nil {
+		maps.Copy(all, e.stepsByTerraform())
+	}
+	for _, id := range []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld} {
+		all[id] = e.guardedByDNSController(all[id])
+	}
+	for id, step := range all {
+		all[id] = e.withKarpenter(step)
+	}
+	return e.withList(all)
+}
+
+// Lacks implements [reconcile.PreflightChecker].
+func (e *Executor) Lacks(steps []plan.Planned) (what []string) {
+	uses := func(ids ...string) bool {
+		return slices.ContainsFunc(steps, func(s plan.Planned) bool { return slices.Contains(ids, s.ID) })
+	}
+	renders := []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepUpdateControlPlane, plan.StepNarrow}
+	if e.Machines == nil {
+		renders = append(renders, plan.StepCanary, plan.StepRollWorkers, plan.StepRollControlPlane)
+	}
+	if e.Terraform != nil {
+		renders = append(renders, plan.StepExpose, plan.StepRemoveDNSController, plan.StepDropClassic)
+		what = e.Terraform.lacks(steps)
+	}
+	if e.Kops == nil && uses(renders...) {
+		what = append(what, e.noKops().Error())
+	}
+	if e.Before == nil && uses(plan.StepRestoreWorkers, plan.StepRestoreControlPlane) {
+		what = append(what, errNoBefore.Error())
+	}
+	return append(what, e.List.lacks(uses)...)
+}
+
+// noKops returns the error for a missing kops binary.
+func (e *Executor) noKops() error {
+	return cmp.Or(e.NoKops, errors.New("no kops binary is set; pass --kops, or set $KOPS"))
+}
+
+// errNoBefore reports that [Config.Before] is needed.
+var errNoBefore = errors.New("a rollback needs the kops binary that managed the cluster before the migration; pass it with --kops-before")
+
+// group returns an observed group by name.
+func (w world) group(name string) (cloud.Group, bool) {
+	for _, g := range w.Cloud.Groups {
+		if g.Name == name {
+			return g, true
+		}
+	}
+	return cloud.Group{}, false
+}
+
+// size returns how many instances of a role are running.
+func (w world) size(role cluster.Role) (n int) {
+	for _, g := range w.groups(role) {
+		n += len(g.Living())
+	}
+	return n
+}
+
+// groups returns the observed groups of a role sorted by name, as kOps does.
+func (w world) groups(role cluster.Role) (all []cloud.Group) {
+	for _, g := range w.Cloud.Groups {
+		if g.Role == role {
+			all = append(all, g)
+		}
+	}
+	slices.SortFunc(all, func(a, b cloud.Group) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// balancer returns the network load balancer in front of the API.
+func (w world) balancer() (cloud.LoadBalancer, bool) {
+	if kops.On(w.Cloud.Cloud).Direct {
+		return w.controlPlaneAddresses()
+	}
+	return w.Cloud.APIBalancer()
+}
+
+// wait polls until look reports nothing pending, or ctx ends. Errors of look are
+// retried: API servers are unavailable at times, above all while they are replaced.
+func (e *Executor) wait(ctx context.Context, what string, look func(context.Context) (pending string, err error)) error {
+	last := "no check has finished"
+	for {
+		pending, err := look(ctx)
+		switch {
+		case err == nil && pending == "":
+			return nil
+		case err == nil:
+			last = pending
+		case ctx.Err() == nil:
+			last = words.Line(err.Error())
+		}
+		select {
+		case <-time.After(e.Poll):
+		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				return fmt.Errorf("%s: timed out: %s", what, last)
+			}
+			return fmt.Errorf("%s: %w", what, context.Cause(ctx))
+		}
+	}
+}
+
+func (e *Executor) done(step string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.completed[step]
+}
+
+// comesAfter reports whether the plan has one of some steps before a step of the migration.
+func (e *Executor) comesAfter(s plan.Planned, ids ...string) bool {
+	earlier := e.Steps[:min(max(s.Number-1, 0), len(e.Steps))]
+	return !s.Back && slices.ContainsFunc(earlier, func(id string) bool { return slices.Contains(ids, id) })
+}
+
+// rendersNone reports whether the spec has DNS mode None when a step runs. A dry run asks before the spec is edited.
+func (e *Executor) rendersNone(w world, s plan.Planned) bool {
+	return w.Spec.UsesNoneDNS() || e.comesAfter(s, plan.StepSetNone)
+}
+
+// markDone records that a step's change succeeded. A step of a rollback invalidates
+// those done forward, and vice versa.
+func (e *Executor) markDone(s plan.Planned) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if s.Back != e.back {
+		clear(e.completed)
+	}
+	e.completed[s.ID], e.back = true, s.Back
+}

@@ -1,0 +1,222 @@
+package kopsexec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// gossipPorts are the ports that only gossip uses. 3988 (kops-controller) and the
+// etcd ports in this range are not among them.
+var gossipPorts = []int{3993, 3998, 3999, 4000}
+
+// narrow returns the update that removes the permissions that only gossip needed from
+// the workers' role.
+func (e *Executor) narrow(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	narrowed := e.stateCheck(func(s plan.State) bool { return !s.Lookup },
+		"the role lacks a permission that such a worker needs", "the role still allows listing instances and reading the state store")
+	if v, _ := narrowed(ctx, w); v == report.Pass && !w.begun {
+		return nil, nil
+	}
+	a := e.update(s, e.verdictGate("the workers' IAM role does not allow a gossip worker to boot", time.Minute, narrowed), e.everyRoleJoins())
+	runKops := a.Do
+	a.Do = func(ctx context.Context, say func(string)) error {
+		if err := e.requireReplaced(ctx, cluster.RoleNode); err != nil {
+			return err
+		}
+		return runKops(ctx, say)
+	}
+	return []reconcile.Action{a}, nil
+}
+
+// endWithin bounds the wait for nodes that their group is ending: kOps's lifecycle hooks delay that by up to 300 seconds.
+const endWithin = 6 * time.Minute
+
+// requireReplaced refuses a change while an old node of some roles lives, and waits for those that are ending.
+func (e *Executor) requireReplaced(ctx context.Context, roles ...cluster.Role) error {
+	left := ""
+	look := func(ctx context.Context) (pending string, err error) {
+		seen, _, err := e.observe(ctx)
+		if err != nil {
+			return "", err
+		}
+		w := world{Cluster: seen}
+		if _, left = w.allReplaced(roles); left != "" {
+			return "", nil
+		}
+		return w.ending(), nil
+	}
+	pending, err := look(ctx)
+	if err == nil && pending != "" {
+		waiting, cancel := context.WithTimeout(ctx, endWithin)
+		defer cancel()
+		err = e.wait(waiting, "wait until the old instances are terminated", look)
+	}
+	if err == nil && left != "" {
+		return fmt.Errorf("this step removes something that old nodes need, and one may still exist: %s", left)
+	}
+	return err
+}
+
+// reopenedNotice warns that kOps's rules between nodes are the same for every
+// topology, so that its next update recreates those removed. No field of the spec
+// prevents it.
+const reopenedNotice = "your next kops update cluster opens these ports again, in any DNS mode; that is harmless, because no node listens on them"
+
+// portsClosed judges by all rules whether workers can reach none of gossip's ports of the control plane.
+func portsClosed(w world) (report.Verdict, string) {
+	for _, port := range gossipPorts {
+		for _, protocol := range []string{"tcp", "udp"} {
+			switch w.Cloud.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, protocol, port) {
+			case cloud.Yes:
+				return report.Fail, fmt.Sprintf("workers are allowed to reach %s port %d of the control plane", strings.ToUpper(protocol), port)
+			case cloud.Unknown:
+				return report.Unknown, "some network rules are unreadable"
+			}
+		}
+	}
+	return report.Pass, "no rule allows workers to reach the control plane's gossip ports"
+}
+
+// ownPortsClosed judges the rules that a run closes, and says what others leave open. Those are no reason to stop: kOps lets
+// workers reach every port for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and a company's security groups are
+// not the cluster's to change.
+func (e *Executor) ownPortsClosed(ctx context.Context, w world) (report.Verdict, string) {
+	switch open, err := e.Infrastructure.Closable(ctx, gossipPorts); {
+	case err != nil:
+		return report.Unknown, err.Error()
+	case len(open) > 0:
+		return report.Fail, "still open: " + strings.Join(open, ", ")
+	}
+	v, why := portsClosed(w)
+	switch v {
+	case report.Fail:
+		why += " through a rule that Muster does not change (one for all protocols, or in another security group); no node listens on that port"
+	case report.Unknown:
+		why = "it is unknown whether other rules leave the ports open to some workers; no node listens on them"
+	}
+	return report.Pass, why
+}
+
+func (e *Executor) closePorts(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := portsClosed(w); (v == report.Pass || e.done(s.ID)) && !w.begun {
+		return nil, nil
+	}
+	if e.Infrastructure == nil {
+		return []reconcile.Action{e.personAction("ports", s.Title, "workers are not allowed to reach the control plane's gossip ports", func(w world) (bool, string) {
+			v, why := portsClosed(w)
+			return v == report.Pass, why
+		})}, nil
+	}
+	return []reconcile.Action{{
+		ID: "ports", What: s.Title,
+		Do: func(ctx context.Context, say func(string)) error {
+			if err := e.requireReplaced(ctx, cluster.RoleNode, cluster.RoleControlPlane); err != nil {
+				return err
+			}
+			rules, err := e.Infrastructure.ClosePorts(ctx, gossipPorts)
+			for _, r := range rules {
+				say("removed the gossip ports from the rule " + r + "; its other ports stay open")
+			}
+			if err == nil {
+				say(reopenedNotice)
+				e.markDone(s)
+			}
+			return err
+		},
+		Gates: []reconcile.Gate{e.verdictGate("no TCP or UDP rule between the cluster's security groups includes a gossip port", time.Minute, e.ownPortsClosed)},
+	}}, nil
+}
+
+func isAPIClassic(lb cloud.LoadBalancer) bool { return lb.Class == "classic" && !lb.Aside }
+
+func (e *Executor) dropClassic(_ context.Context, w world, s plan.Planned) (all []reconcile.Action, err error) {
+	for _, lb := range w.Cloud.LoadBalancers {
+		if !isAPIClassic(lb) {
+			continue
+		}
+		if e.Infrastructure == nil {
+			return nil, errors.New("only AWS has Classic Load Balancers")
+		}
+		all = append(all, e.deleteClassic(lb.Name))
+	}
+	return all, nil
+}
+
+func (e *Executor) deleteClassic(name string) reconcile.Action {
+	return reconcile.Action{
+		ID: "classic/" + name, What: "delete Classic Load Balancer " + name,
+		Do: func(ctx context.Context, say func(string)) error {
+			// The control plane never goes through it, and a plan to hybrid leaves it outdated by the new one's name.
+			if err := e.requireReplaced(ctx, cluster.RoleNode); err != nil {
+				return err
+			}
+			say("deleting " + name)
+			return e.Infrastructure.DeleteClassic(ctx, name)
+		},
+		Gates: []reconcile.Gate{e.boolGate("Classic Load Balancer "+name+" is deleted", 2*time.Minute, func(w world) (bool, string) {
+			if slices.ContainsFunc(w.Cloud.LoadBalancers, func(have cloud.LoadBalancer) bool { return have.Class == "classic" && have.Name == name }) {
+				return false, "AWS still lists it"
+			}
+			return true, "AWS no longer lists it"
+		})},
+	}
+}
+
+// scrub returns the deletion of old template versions, after which there is no
+// rollback. The credentials that they carried are named, because only their issuer
+// can renew them.
+func (e *Executor) scrub(_ context.Context, w world, _ plan.Planned) (all []reconcile.Action, err error) {
+	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
+		for _, g := range w.groups(role) {
+			if g.Template.Older == 0 && !w.begun || g.Template.ID == "" || g.Karpenter {
+				continue
+			}
+			if e.Infrastructure == nil {
+				all = append(all, reconcile.Action{
+					ID: "templates/" + g.Name, What: "delete the old launch template versions of " + g.Name, Person: true,
+					Gates: []reconcile.Gate{e.noOldVersions(g.Name, 0)},
+				})
+				continue
+			}
+			all = append(all, reconcile.Action{
+				ID: "templates/" + g.Name, Group: g.Name, What: "delete the old launch template versions of " + g.Name,
+				Do: func(ctx context.Context, say func(string)) error {
+					if err := e.requireReplaced(ctx, cluster.RoleNode, cluster.RoleControlPlane); err != nil {
+						return err
+					}
+					n, err := e.Infrastructure.DropVersions(ctx, g.Template.ID, g.Template.Version)
+					say(fmt.Sprintf("deleted %s of launch template %s; version %s remains", words.Count(n, "old version"), g.Template.ID, g.Template.Version))
+					if boot := g.Template.Boot; err == nil && boot != nil && len(boot.Credentials) > 0 {
+						say("the user data contains credentials that Muster does not rotate; rotate them yourself: " + strings.Join(boot.Credentials, " "))
+					}
+					return err
+				},
+				Gates: []reconcile.Gate{e.noOldVersions(g.Name, time.Minute)},
+			})
+		}
+	}
+	return all, nil
+}
+
+func (e *Executor) noOldVersions(group string, within time.Duration) reconcile.Gate {
+	return e.verdictGate("the launch template of "+group+" has no old versions", within, func(_ context.Context, w world) (report.Verdict, string) {
+		switch g, _ := w.group(group); {
+		case g.Template.ID == "":
+			return report.Unknown, "the launch template could not be read"
+		case g.Template.Older > 0:
+			return report.Fail, "it has " + words.Count(g.Template.Older, "old version")
+		}
+		return report.Pass, "only the current version exists"
+	})
+}

@@ -1,0 +1,126 @@
+package kopsexec
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// unhold returns the end of a way back: the DaemonSet, the role by which nodes read the EndpointSlice and the policy go. An
+// address stays with the node that has it until that ends, and stays reserved: a kubeconfig or a pod's hosts file may name it.
+func (e *Executor) unhold(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if left, err := e.holding(ctx, w); err != nil || left == "" && !w.begun {
+		return nil, err
+	}
+	return []reconcile.Action{{
+		ID: "unhold", What: fmt.Sprintf("delete DaemonSet %s, Role and RoleBinding %s, and IAM policy %s", holders, sliceReaders, e.holdPolicy()),
+		Do: func(ctx context.Context, say func(string)) error {
+			waiting, cancel := context.WithTimeout(ctx, 5*time.Minute)
+			defer cancel()
+			if err := e.wait(waiting, "wait until no worker needs a floating IP", e.needsHolders); err != nil {
+				return err
+			}
+			return e.removeHolding(ctx, w, say)
+		},
+		Gates: []reconcile.Gate{e.verdictGate("the DaemonSet and the IAM policy for floating IPs are deleted", time.Minute, e.unheld)},
+	}}, nil
+}
+
+// needsHolders says who might still be sent to a held address, and to no other; empty if nobody.
+func (e *Executor) needsHolders(ctx context.Context) (string, error) {
+	seen, _, err := e.observe(ctx)
+	if err != nil {
+		return "", err
+	}
+	w := world{Cluster: seen}
+	if at := slices.IndexFunc(w.Spec.Groups, func(g cluster.Group) bool { return g.Listed }); at >= 0 {
+		return "the spec of " + w.Spec.Groups[at].Name + " still lists the floating IPs", nil
+	}
+	for _, g := range w.groups(cluster.RoleNode) {
+		if b := g.Template.Boot; b == nil || b.Listed {
+			return "the launch template of " + g.Name + " may still use the floating IPs", nil
+		}
+		for _, i := range append(g.Living(), g.Warm()...) {
+			if isOutdated(i) && (i.Boot == nil || i.Boot.Listed) {
+				return i.ID + " may still use the floating IPs", nil
+			}
+		}
+	}
+	// The overlay keeps the list until dns-controller writes over it. That names all addresses of a node, a held one too.
+	var own []netip.Addr
+	for _, g := range w.groups(cluster.RoleControlPlane) {
+		for _, i := range g.Living() {
+			own = append(own, i.Addr)
+		}
+	}
+	if e.Overlay == nil || len(own) == 0 {
+		return "cannot connect to the cluster's gossip mesh", nil
+	}
+	if v, why := e.Overlay.Includes(ctx, e.gossipNames(), own); v != report.Pass {
+		return fmt.Sprintf("dns-controller has not published the control plane's own addresses, %v: %s", own, why), nil
+	}
+	return "", nil
+}
+
+// removeHolding takes the policy out last: while that is there, a later run knows that something may be left.
+func (e *Executor) removeHolding(ctx context.Context, w world, say func(string)) error {
+	err := e.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Delete(ctx, holders, metav1.DeleteOptions{})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("delete DaemonSet %s: %w", holders, err)
+	}
+	if err := e.forbidSlice(ctx, say); err != nil {
+		return err
+	}
+	if err := e.writeState(ctx, e.proofKey(), proof{}); err != nil { // another plan has other holders to prove
+		return err
+	}
+	for _, role := range e.permittedRoles(w.Cloud) {
+		say("deleting the policy " + e.holdPolicy() + " from IAM role " + role)
+		if err := e.Infrastructure.DeletePolicy(ctx, role, e.holdPolicy()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// permittedRoles returns those that have the policy to take addresses.
+func (e *Executor) permittedRoles(o *cloud.Observation) (names []string) {
+	for _, r := range o.Roles {
+		if r.Policies[e.holdPolicy()] != "" {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
+// holding names something that is left of the holding; empty if nothing is.
+func (e *Executor) holding(ctx context.Context, w world) (string, error) {
+	if roles := e.permittedRoles(w.Cloud); len(roles) > 0 {
+		return "IAM role " + roles[0] + " still has the policy " + e.holdPolicy(), nil
+	}
+	if there, err := e.hasHolders(ctx); err != nil || !there {
+		return "", err
+	}
+	return "DaemonSet " + holders + " still exists", nil
+}
+
+func (e *Executor) unheld(ctx context.Context, w world) (report.Verdict, string) {
+	switch left, err := e.holding(ctx, w); {
+	case err != nil:
+		return report.Unknown, err.Error()
+	case left != "":
+		return report.Fail, left
+	}
+	return report.Pass, "found neither DaemonSet " + holders + " nor the policy " + e.holdPolicy()
+}

@@ -1,0 +1,103 @@
+package kopsexec_test
+
+import (
+	"encoding/json"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// roleKeeper keeps roles and bindings as far as who has applied them: an API server lists each in managedFields (Kubernetes's
+// documentation, "Server-Side Apply").
+type roleKeeper struct {
+	api     http.RoundTripper   // for all else
+	writers map[string][]string // by path
+}
+
+const rolesPath = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/"
+
+func (k *roleKeeper) RoundTrip(r *http.Request) (*http.Response, error) {
+	path, ok := strings.CutPrefix(r.URL.Path, rolesPath)
+	if !ok {
+		return k.api.RoundTrip(r)
+	}
+	answer := httptest.NewRecorder()
+	answer.Header().Set("Content-Type", "application/json")
+	switch {
+	case r.Method == http.MethodPatch:
+		k.writers[path] = slices.Compact(append(k.writers[path], r.URL.Query().Get("fieldManager")))
+	case k.writers[path] == nil:
+		answer.WriteHeader(http.StatusNotFound)
+	case r.Method == http.MethodDelete:
+		delete(k.writers, path)
+	}
+	var o metav1.PartialObjectMetadata
+	for _, name := range k.writers[path] {
+		o.ManagedFields = append(o.ManagedFields, metav1.ManagedFieldsEntry{Manager: name})
+	}
+	err := json.NewEncoder(answer).Encode(o)
+	return answer.Result(), err
+}
+
+// alongTo carries a plan along a list out as far as a step.
+func (s *scene) alongTo(step string) plan.File {
+	s.t.Helper()
+	f := s.planList()
+	if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, step))}, nil); !strings.Contains(r.Why, "the test stops here") {
+		s.t.Fatalf("to %s: %+v\n%s", step, r, told)
+	}
+	return f
+}
+
+func TestTheWayBackFromAList(t *testing.T) {
+	for _, step := range []string{"hold-addresses", "serve", "add-agent", "canary", "remove-policy", "roll-control-plane"} {
+		synctest.Test(t, func(t *testing.T) {
+			s, h := listScene(t)
+			before := s.remains(h.FakeAWS)
+			r, told := s.leg(s.alongTo(step), reconcile.Config{Direction: report.Back}, nil)
+			if r.Ended != reconcile.EndedReturned || h.daemonSet(t.Context()) || len(s.roles.writers) > 0 {
+				t.Fatalf("back from %s: %+v; DaemonSet left: %v; roles left: %v\n%s", step, r, h.daemonSet(t.Context()), s.roles.writers, told)
+			}
+			s.checkRestored(before, h.FakeAWS, "back from "+step, told)
+		})
+	}
+}
+
+func TestAddressesAreHeldUntilTheOverlayHasTheNodesOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, h := listScene(t)
+		s.roles.writers["roles/muster-agent"] = []string{"kubectl"}
+		s.overlay.stale = true
+		f := s.alongTo("add-agent")
+		if r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil); !strings.Contains(r.Why, "dns-controller has not published") || !h.daemonSet(t.Context()) {
+			t.Fatalf("%+v; want a stop, with the DaemonSet\n%s", r, told)
+		}
+		s.overlay.stale = false
+		if r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil); r.Ended != reconcile.EndedReturned || h.daemonSet(t.Context()) {
+			t.Fatalf("%+v; want the end, without the DaemonSet\n%s", r, told)
+		}
+		if left := slices.Collect(maps.Keys(s.roles.writers)); !slices.Equal(left, []string{"roles/muster-agent"}) {
+			t.Errorf("%v left; want the role that was there before", left)
+		}
+	})
+}
+
+func TestAWayBackToTheMiddleOfAListKeepsItsHolders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, h := listScene(t)
+		f := s.alongTo("add-agent")
+		if r, told := s.leg(f, reconcile.Config{Direction: report.Back, To: numberOf(f, "serve")}, nil); r.Ended != reconcile.EndedReturned || !h.daemonSet(t.Context()) {
+			t.Fatalf("%+v; want the end, with the DaemonSet\n%s", r, told)
+		}
+	})
+}

@@ -1,0 +1,71 @@
+package kopsexec
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+// groupEdit changes the manifest of an instance group. It is idempotent.
+type groupEdit func(manifest []byte, role cluster.Role, list []netip.Addr) ([]byte, error)
+
+// with binds the edit to a list of addresses.
+func (edit groupEdit) with(list []netip.Addr) manifestEdit {
+	return func(manifest []byte, g cluster.Group) ([]byte, error) { return edit(manifest, g.Role, list) }
+}
+
+// withAgent gives workers the list and muster-agent, and control-plane nodes the holder.
+func (e *Executor) withAgent(manifest []byte, role cluster.Role, list []netip.Addr) ([]byte, error) {
+	c := e.List.Agent
+	c.Cluster, c.Servers, c.Held = e.Problem.Cluster, list, true
+	if role == cluster.RoleControlPlane {
+		return kopshook.InstallHolder(manifest, c)
+	}
+	manifest, err := kopshook.Install(manifest, c)
+	if err != nil {
+		return nil, err
+	}
+	manifest, theirs, err := kopshook.Boothook(manifest, c)
+	if theirs != "" {
+		return nil, fmt.Errorf("entry %q of spec.additionalUserData contains kops-controller's hostname, and would override the floating IPs; remove that entry", theirs)
+	}
+	return manifest, err
+}
+
+// refuseClusterConflicts refuses entries of the user's in the cluster's spec that those of withAgent would override.
+func (e *Executor) refuseClusterConflicts(ctx context.Context) error {
+	config, err := e.Store.Get(ctx, store.Layout(e.Problem.Cluster).Config())
+	if err != nil {
+		return err
+	}
+	err = cmp.Or(kopshook.AgentEntries().ConflictOnNodes(config.Data, cluster.RoleNode), kopshook.HolderEntries().ConflictOnNodes(config.Data, cluster.RoleControlPlane))
+	if err != nil {
+		return fmt.Errorf("%s: %w", store.Where(e.Store, config.Key), err)
+	}
+	return nil
+}
+
+func withoutAgent(manifest []byte, role cluster.Role, _ []netip.Addr) ([]byte, error) {
+	if role == cluster.RoleControlPlane {
+		return kopshook.UninstallHolder(manifest)
+	}
+	return kopshook.Uninstall(manifest)
+}
+
+// editGroups returns an edit of all groups for the list of addresses.
+func (e *Executor) editGroups(checkName string, edit groupEdit) layout {
+	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+		list, err := e.endpoints(ctx, w)
+		if err != nil {
+			return nil, err
+		}
+		return e.editManifests(ctx, w, s, checkName, edit.with(list))
+	}
+}

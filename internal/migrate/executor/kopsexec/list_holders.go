@@ -1,0 +1,150 @@
+package kopsexec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// holders names the DaemonSet that holds the addresses while the plan runs. It needs no new template, so it works on the
+// nodes that there are, on one that replaces them by accident, and on the way back. It does not stay, because a new pod may
+// have to pass webhooks on workers, which wait for the address.
+const holders = "muster-address"
+
+const floatingIPCheck = "a node of each control-plane instance group has the group's floating IP"
+
+func holderSet(image string, list []netip.Addr) *appsv1.DaemonSet {
+	labels := map[string]string{"app.kubernetes.io/name": holders}
+	return &appsv1.DaemonSet{
+		ObjectMeta: metav1.ObjectMeta{Name: holders, Labels: labels},
+		Spec: appsv1.DaemonSetSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{
+				NodeSelector: map[string]string{"node-role.kubernetes.io/control-plane": ""},
+				Tolerations:  []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
+				HostNetwork:  true, DNSPolicy: corev1.DNSDefault,
+				PriorityClassName: "system-node-critical", AutomountServiceAccountToken: new(false),
+				Containers: []corev1.Container{{
+					Name: "hold", Image: image, Args: kopshook.HolderArgs(list),
+					SecurityContext: &corev1.SecurityContext{
+						Capabilities:           &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}, Add: []corev1.Capability{"NET_ADMIN"}},
+						ReadOnlyRootFilesystem: new(true), AllowPrivilegeEscalation: new(false),
+					},
+				}},
+			}},
+		},
+	}
+}
+
+// hasHolders reports whether the DaemonSet is there.
+func (e *Executor) hasHolders(ctx context.Context) (bool, error) {
+	if e.Kube == nil {
+		return false, errNoKube
+	}
+	_, err := e.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, holders, metav1.GetOptions{})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return false, fmt.Errorf("read DaemonSet %s: %w", holders, err)
+	}
+	return err == nil, nil
+}
+
+// startHolders returns the start of the DaemonSet.
+func (e *Executor) startHolders(ctx context.Context, w world, _ plan.Planned) ([]reconcile.Action, error) {
+	there, err := e.hasHolders(ctx)
+	if err != nil && !errors.Is(err, errNoKube) { // a dry run may do without
+		return nil, err
+	}
+	if v, _ := e.addressesHeld(ctx, w); there && v == report.Pass && !w.begun {
+		return nil, nil
+	}
+	return []reconcile.Action{{
+		ID: "holders", What: "let nodes read the EndpointSlice, and start DaemonSet " + holders + " on the control plane",
+		Writes: sliceRole + "---\n" + sliceBinding,
+		Do: func(ctx context.Context, say func(string)) error {
+			list, err := e.requireEndpoints(ctx, w)
+			if err != nil {
+				return err
+			}
+			if err := e.permitSlice(ctx); err != nil {
+				return err
+			}
+			sets, set := e.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem), holderSet(e.List.Image, list)
+			if _, err = sets.Create(ctx, set, metav1.CreateOptions{}); apierrors.IsAlreadyExists(err) {
+				_, err = sets.Update(ctx, set, metav1.UpdateOptions{})
+			}
+			if err != nil {
+				return fmt.Errorf("write DaemonSet %s: %w", holders, err)
+			}
+			say("to read its logs: kubectl -n kube-system logs daemonset/" + holders)
+			return nil
+		},
+		Gates: []reconcile.Gate{e.verdictGate(floatingIPCheck, e.JoinWithin, e.addressesHeld)},
+	}}, nil
+}
+
+// addressesHeld judges by the cloud's word whether each group has its address.
+func (e *Executor) addressesHeld(ctx context.Context, w world) (report.Verdict, string) {
+	r, err := e.reserved(ctx)
+	if err != nil {
+		return report.Unknown, err.Error()
+	}
+	var says []string
+	for _, g := range w.groups(cluster.RoleControlPlane) {
+		addr, living := r[g.Name].Addr, g.Living()
+		if !addr.IsValid() {
+			return report.Fail, "no floating IP is reserved for " + g.Name
+		}
+		at := slices.IndexFunc(living, func(i cloud.Instance) bool { return slices.Contains(i.Held, addr) })
+		if at < 0 {
+			return report.Fail, fmt.Sprintf("no node of %s has %s", g.Name, addr)
+		}
+		says = append(says, fmt.Sprintf("%s has %s", living[at].ID, addr))
+	}
+	return report.Pass, strings.Join(says, ", ")
+}
+
+// problem says that a control-plane node lacks its group's address; empty if it has it, or there is none.
+func (r reservations) problem(group string, i cloud.Instance) string {
+	if own, ok := r[group]; ok && !i.Has(own.Addr) {
+		return "does not have its floating IP " + own.Addr.String()
+	}
+	return ""
+}
+
+// handOver returns the end of the DaemonSet, once the holders that nodes start by themselves have answered.
+func (e *Executor) handOver(ctx context.Context, w world, _ plan.Planned) ([]reconcile.Action, error) {
+	if there, err := e.hasHolders(ctx); err != nil || !there && !w.begun {
+		return nil, err
+	}
+	return []reconcile.Action{{
+		ID: "holders", What: "hand the floating IPs over to the nodes' systemd service, and delete DaemonSet " + holders,
+		Do: func(ctx context.Context, say func(string)) error {
+			list, err := e.requireEndpoints(ctx, w)
+			if err != nil {
+				return err
+			}
+			if err := e.proveGroups(ctx, list, []int{443, kopshook.HolderPort}, say); err != nil {
+				return fmt.Errorf("the DaemonSet was not deleted: %w; on a control-plane node, run: journalctl -u muster-address", err)
+			}
+			return e.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Delete(ctx, holders, metav1.DeleteOptions{})
+		},
+		Abort: func(ctx context.Context) (string, error) { return "", e.removeProbes(ctx) },
+		Gates: []reconcile.Gate{e.verdictGate(floatingIPCheck, time.Minute, e.addressesHeld)},
+	}}, nil
+}

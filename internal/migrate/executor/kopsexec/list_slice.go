@@ -1,0 +1,73 @@
+package kopsexec
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+)
+
+// sliceReaders names the role by which workers follow the EndpointSlice of the API, and its binding. Kubernetes does not let
+// kubelets read it by themselves.
+const sliceReaders = "muster-agent"
+
+const (
+	sliceRole = `apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: ` + sliceReaders + `}
+rules: [{apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}]
+`
+	sliceBinding = `apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: ` + sliceReaders + `}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ` + sliceReaders + `}
+subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "system:nodes"}]
+`
+)
+
+// fieldManager is who the API server takes for the writer of both.
+const fieldManager = "muster"
+
+// sliceRequest points a request at the role or the binding.
+func sliceRequest(r *rest.Request, resource string) *rest.Request {
+	return r.AbsPath("/apis/rbac.authorization.k8s.io/v1").Namespace(metav1.NamespaceDefault).Resource(resource).Name(sliceReaders)
+}
+
+// permitSlice applies both. Those that somebody else has written otherwise are a conflict, and stay.
+func (e *Executor) permitSlice(ctx context.Context) error {
+	for _, o := range []struct{ resource, manifest string }{{"roles", sliceRole}, {"rolebindings", sliceBinding}} {
+		err := sliceRequest(e.Kube.CoreV1().RESTClient().Patch(types.ApplyYAMLPatchType), o.resource).
+			Param("fieldManager", fieldManager).Body([]byte(o.manifest)).Do(ctx).Error()
+		if err != nil {
+			return fmt.Errorf("let nodes read the EndpointSlice of the API: apply %s/%s: %w", o.resource, sliceReaders, err)
+		}
+	}
+	return nil
+}
+
+// forbidSlice deletes both, but for one that somebody else has written, too.
+func (e *Executor) forbidSlice(ctx context.Context, say func(string)) error {
+	api := e.Kube.CoreV1().RESTClient()
+	for _, resource := range []string{"rolebindings", "roles"} {
+		var o metav1.PartialObjectMetadata
+		data, err := sliceRequest(api.Get(), resource).DoRaw(ctx)
+		if err == nil {
+			err = json.Unmarshal(data, &o)
+		}
+		switch {
+		case err != nil:
+		case len(o.ManagedFields) == 1 && o.ManagedFields[0].Manager == fieldManager:
+			err = sliceRequest(api.Delete(), resource).Do(ctx).Error()
+		default:
+			say(resource + "/" + sliceReaders + " is not deleted, because another field manager has changed it")
+		}
+		if err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("delete %s/%s: %w", resource, sliceReaders, err)
+		}
+	}
+	return nil
+}

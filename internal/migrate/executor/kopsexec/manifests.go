@@ -1,0 +1,66 @@
+package kopsexec
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// manifestEdit changes the manifest of an instance group. It is idempotent.
+type manifestEdit func(manifest []byte, g cluster.Group) ([]byte, error)
+
+// unedited returns the objects of the groups that an edit changes, with their new contents and their present versions. The
+// control plane's come first, so that no list of addresses is without its owners.
+func (e *Executor) unedited(ctx context.Context, w world, edit manifestEdit) (left []store.Object, err error) {
+	for _, g := range append(w.Spec.GroupsOf(cluster.RoleControlPlane), w.Spec.GroupsOf(cluster.RoleNode)...) {
+		key := store.Layout(e.Problem.Cluster).Group(g.Name)
+		o, err := e.Store.Get(ctx, key)
+		var data []byte
+		if err == nil {
+			data, err = edit(o.Data, g)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", store.Where(e.Store, key), err)
+		}
+		if !bytes.Equal(data, o.Data) {
+			left = append(left, store.Object{Key: key, Data: data, Version: o.Version})
+		}
+	}
+	return left, nil
+}
+
+// editManifests returns an edit of all instance groups, each with compare-and-swap.
+func (e *Executor) editManifests(ctx context.Context, w world, s plan.Planned, checkName string, edit manifestEdit) ([]reconcile.Action, error) {
+	left, err := e.unedited(ctx, w, edit)
+	if err != nil || len(left) == 0 && !w.begun {
+		return nil, err
+	}
+	return []reconcile.Action{{
+		ID: "groups", What: s.Title,
+		Do: func(ctx context.Context, say func(string)) error {
+			for _, o := range left {
+				if _, err := e.Store.Put(ctx, o.Key, o.Data, o.Version); err != nil {
+					return fmt.Errorf("change %s: %w", store.Where(e.Store, o.Key), err)
+				}
+				say("changed " + store.Where(e.Store, o.Key))
+			}
+			return nil
+		},
+		Gates: []reconcile.Gate{e.verdictGate(checkName, time.Minute, func(ctx context.Context, w world) (report.Verdict, string) {
+			switch left, err := e.unedited(ctx, w, edit); {
+			case err != nil:
+				return report.Unknown, err.Error()
+			case len(left) > 0:
+				return report.Fail, store.Where(e.Store, left[0].Key) + " still needs the change"
+			}
+			return report.Pass, "confirmed in the state store"
+		})},
+	}}, nil
+}

@@ -1,0 +1,108 @@
+package kopsexec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/gossip"
+	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/kube/portforward"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Overlay reads the cluster's gossip mesh.
+type Overlay interface {
+	// Includes asks peers whether each name resolves to the addresses, and possibly to further ones.
+	Includes(ctx context.Context, names []string, addrs []netip.Addr) (report.Verdict, string)
+}
+
+// gossipNames returns the names that workers resolve through gossip.
+func (e *Executor) gossipNames() []string {
+	return []string{"api.internal." + e.Problem.Cluster, "kops-controller.internal." + e.Problem.Cluster}
+}
+
+// Gossip reaches the cluster's gossip through its API server: a leaf on the operator's
+// machine, connected by port-forwards to control-plane nodes. It implements [Overlay].
+type Gossip struct {
+	// Spec is the cluster's. Required.
+	Spec *cluster.Cluster
+	// Via is the kubeconfig.
+	Via kube.Config
+}
+
+var _ Overlay = Gossip{}
+
+// peerTimeout bounds one peer's answer.
+const peerTimeout = 30 * time.Second
+
+// sides lists the nodes to forward through anew each time, because a run replaces them.
+func (g Gossip) sides(ctx context.Context) ([]gossip.Side, error) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	gateway, err := portforward.Open(ctx, g.Via)
+	if err != nil {
+		return nil, err
+	}
+	var nodes []netip.Addr
+	for _, p := range gateway.Pods() {
+		if p.ControlPlane {
+			nodes = append(nodes, p.Addr)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil, errors.New("cannot connect to the gossip mesh: no control-plane node runs a hostNetwork pod to port-forward through")
+	}
+	var sides []gossip.Side
+	for _, c := range gossip.Configured(g.Spec) {
+		port := c.Overlay.Port()
+		if own := c.Config.Listen.Port(); own != 0 {
+			port = own
+		}
+		var at []netip.AddrPort
+		for _, n := range nodes {
+			at = append(at, netip.AddrPortFrom(n, port))
+		}
+		sides = append(sides, gossip.NewSide(c.Overlay, at, []byte(c.Config.Secret.Reveal()), gateway.Dial))
+	}
+	return sides, nil
+}
+
+func includes(texts []string, addrs []netip.Addr) bool {
+	return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(texts, a.String()) })
+}
+
+// Includes implements [Overlay]. It passes only if every peer answers and has the records.
+func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr) (report.Verdict, string) {
+	sides, err := g.sides(ctx)
+	if err != nil {
+		return report.Unknown, err.Error()
+	}
+	views, silent, err := gossip.Look(ctx, sides, peerTimeout)
+	if err != nil {
+		return report.Unknown, err.Error()
+	}
+	for _, v := range views {
+		for _, name := range names {
+			key := legacy.Key{Zone: legacy.Zone, Type: legacy.TypeA, Name: name}.String()
+			at := slices.IndexFunc(v.State, func(e legacy.Entry) bool { return e.Key == key && !e.Record.Tombstone })
+			if at < 0 {
+				return report.Fail, fmt.Sprintf("gossip peer %s has no record of %s", v.Addr, name)
+			}
+			if !includes(strings.Split(v.State[at].Record.Value, ","), addrs) {
+				return report.Fail, fmt.Sprintf("gossip peer %s resolves %s to %s", v.Addr, name, v.State[at].Record.Value)
+			}
+		}
+	}
+	if len(silent) > 0 {
+		return report.Unknown, fmt.Sprintf("found the records on %s, but %s did not answer", words.Count(len(views), "gossip peer"), silent[0].Addr)
+	}
+	return report.Pass, "found the records on " + words.Count(len(views), "gossip peer")
+}

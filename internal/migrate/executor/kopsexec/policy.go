@@ -1,0 +1,179 @@
+package kopsexec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/audit/iam"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// policyName is the name of the temporary IAM policy, the same in every role.
+func (e *Executor) policyName() string { return "muster-bridge." + e.Problem.Cluster }
+
+// rolesWithPolicy returns the names of the roles that have the temporary policy.
+func (e *Executor) rolesWithPolicy(o *cloud.Observation) (names []string) {
+	for _, r := range o.Roles {
+		if _, has := r.Policies[e.policyName()]; has {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
+// withoutPolicy returns an observation as the planner takes it: with what the roles allow by themselves. The temporary policy is not
+// among the facts that a plan was made from.
+func (e *Executor) withoutPolicy(seen *observe.Cluster) *observe.Cluster {
+	c, o := *seen, *seen.Cloud
+	c.Cloud, o.Roles = &o, slices.Clone(o.Roles)
+	for i := range o.Roles {
+		o.Roles[i].Policies = maps.Clone(o.Roles[i].Policies)
+		delete(o.Roles[i].Policies, e.policyName())
+	}
+	return &c
+}
+
+// policyHolders reports whether the workers' role has the temporary policy, and whether a role of the control plane has.
+func (e *Executor) policyHolders(seen *observe.Cluster) (workers, controlPlane bool) {
+	workersRole, _ := seen.Cloud.WorkersRole(seen.Spec)
+	for _, name := range e.rolesWithPolicy(seen.Cloud) {
+		workers, controlPlane = workers || name == workersRole.Name, controlPlane || name != workersRole.Name
+	}
+	return workers, controlPlane
+}
+
+// rolesNeedingPolicy returns the IAM roles from which kOps 1.36 removes a permission that a node needs to boot, with the kind of node.
+func (e *Executor) rolesNeedingPolicy(w world) (map[string]cluster.Role, error) {
+	roles := map[string]cluster.Role{}
+	noneGossips, _ := e.inAllStates(w, func(s plan.State) bool { return !(s.Live | s.Templates).Has(plan.Gossip) })
+	if noneGossips != report.Pass && !e.Problem.OwnRoles {
+		r, seen := w.Cloud.WorkersRole(w.Spec)
+		if !seen {
+			return nil, errors.New("the workers' IAM role could not be read")
+		}
+		roles[r.Name] = cluster.RoleNode
+	}
+	for _, g := range plan.OldNodeupGroups(w.Spec, w.Cloud) {
+		r, seen := w.Cloud.RoleOf(g)
+		if !seen {
+			return nil, fmt.Errorf("the IAM role of %s could not be read", g.Name)
+		}
+		roles[r.Name] = g.Role
+	}
+	return roles, nil
+}
+
+// policy returns the permissions that a node of kOps 1.35 in a gossip cluster needs to boot, and kOps 1.36 no longer grants its role.
+func (e *Executor) policy(w world, role cluster.Role) (string, error) {
+	state := ""
+	for _, g := range w.Cloud.Groups {
+		boots := []*cloud.BootConfig{g.Template.Boot}
+		for _, i := range g.Instances {
+			boots = append(boots, i.Boot)
+		}
+		for _, b := range boots {
+			state = cmp.Or(b.StateStore(), state)
+		}
+	}
+	if state == "" {
+		return "", errors.New("no launch template contains the location of the state store")
+	}
+	partition := iam.PartitionOfCluster(w.Spec, w.Cloud.Roles)
+	before := iam.Terms{Role: role, Topology: cluster.Gossip, Release: cluster.Release135, Cluster: e.Problem.Cluster, Partition: partition, State: state}
+	after := before
+	after.Topology, after.Release = cluster.None, cluster.Release136
+	kept := iam.Needs(after)
+	needs := slices.DeleteFunc(iam.Needs(before), func(n iam.Need) bool {
+		return n.Caller != "nodeup" && !n.Boot || slices.ContainsFunc(kept, func(k iam.Need) bool { return k.Name == n.Name })
+	})
+	document, err := iam.JSON(iam.PolicyOf(needs))
+	return string(document), err
+}
+
+// addPolicy returns one action for each role that needs the temporary policy.
+func (e *Executor) addPolicy(_ context.Context, w world, _ plan.Planned) (all []reconcile.Action, err error) {
+	if e.Infrastructure == nil {
+		return nil, errors.New("only AWS has IAM roles that need a temporary policy")
+	}
+	roles, err := e.rolesNeedingPolicy(w)
+	if err != nil {
+		return nil, err
+	}
+	for _, role := range slices.Sorted(maps.Keys(roles)) {
+		hasPolicy := func(w world) (bool, string) {
+			if slices.Contains(e.rolesWithPolicy(w.Cloud), role) {
+				return true, "found " + e.policyName()
+			}
+			return false, e.policyName() + " was not found"
+		}
+		if has, _ := hasPolicy(w); has && !w.begun {
+			continue
+		}
+		document, err := e.policy(w, roles[role])
+		if err != nil {
+			return nil, err
+		}
+		id := "policy/" + role
+		if roles[role] == cluster.RoleNode {
+			id = "policy" // as in the journals of earlier releases
+		}
+		all = append(all, reconcile.Action{
+			ID: id, What: "add a temporary IAM policy to " + role, Writes: document,
+			Do: func(ctx context.Context, say func(string)) error {
+				say("adding the policy " + e.policyName() + " to IAM role " + role + ", which allows:")
+				for _, line := range iam.Words(cloud.Role{Kind: cloud.KindPolicy, Policies: map[string]string{e.policyName(): document}}) {
+					say("  " + line)
+				}
+				return e.Infrastructure.PutPolicy(ctx, role, e.policyName(), document)
+			},
+			Gates: []reconcile.Gate{e.boolGate("IAM role "+role+" has the temporary policy", time.Minute, hasPolicy)},
+			Abort: func(ctx context.Context) (string, error) {
+				return "", e.Infrastructure.DeletePolicy(ctx, role, e.policyName())
+			},
+		})
+	}
+	return all, nil
+}
+
+func (e *Executor) removePolicy(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if !w.bridged && !w.begun {
+		return nil, nil
+	}
+	return []reconcile.Action{{
+		ID: "policy", What: s.Title,
+		Do: func(ctx context.Context, say func(string)) error {
+			for _, role := range e.rolesWithPolicy(w.Cloud) {
+				say("deleting the policy " + e.policyName() + " from IAM role " + role)
+				if err := e.Infrastructure.DeletePolicy(ctx, role, e.policyName()); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+		Gates: []reconcile.Gate{e.verdictGate("no IAM role of the cluster has the temporary policy", time.Minute, e.policyRemoved)},
+	}}, nil
+}
+
+func (e *Executor) policyRemoved(_ context.Context, w world) (report.Verdict, string) {
+	if w.bridged {
+		return report.Fail, e.policyName() + " is still in " + strings.Join(e.rolesWithPolicy(w.Cloud), ", ")
+	}
+	for _, gap := range w.Cloud.Gaps {
+		unlisted := func(r cloud.Role) bool { return r.Name == gap.Subject && r.Policies == nil }
+		if gap.What == cloud.GapPermissions && slices.ContainsFunc(w.Cloud.Roles, unlisted) {
+			return report.Unknown, gap.String()
+		}
+	}
+	return report.Pass, e.policyName() + " was not found"
+}

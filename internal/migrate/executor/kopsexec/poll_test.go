@@ -1,0 +1,33 @@
+package kopsexec
+
+import (
+	"testing"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+func TestHetznerIsObservedLessOftenByDefault(t *testing.T) {
+	for _, test := range []struct {
+		cloud       cluster.Cloud
+		asked, want time.Duration
+	}{
+		{cluster.AWS, 0, 5 * time.Second},
+		{cluster.Hetzner, 0, 30 * time.Second},
+		{cluster.Hetzner, time.Second, time.Second},
+	} {
+		e, err := New(Config{
+			Problem: plan.Problem{Cluster: "a.k8s.local", Cloud: test.cloud},
+			Store:   &mem.Store{Name: "t"}, Provider: struct{ cloud.Provider }{}, Poll: test.asked,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if e.Poll != test.want {
+			t.Errorf("on %s with --interval %v: every %v, want %v", test.cloud, test.asked, e.Poll, test.want)
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package kopsexec_test
+
+import (
+	"maps"
+	"testing"
+	"testing/synctest"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// useDebian11 gives every instance group an image whose cloud-init rewrites /etc/hosts.
+func (s *scene) useDebian11() {
+	s.t.Helper()
+	for _, g := range s.see().Spec.Groups {
+		_, err := store.Update(s.t.Context(), s.store, store.Layout(s.name).Group(g.Name), func(old []byte) ([]byte, error) {
+			return spec.Edit(old, spec.Set(spec.Path{{Key: "spec"}, {Key: "image"}}, "debian/debian-11-amd64-20250703-2162"))
+		})
+		if err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+func TestEveryMigratedNodeHasTheBoothookAndIsReplacedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeScene(t, nil, "")
+		s.useDebian11()
+		f := s.plan(cluster.None)
+		s.release(f)
+		r, told := s.leg(f, reconcile.Config{}, nil)
+		if r.Ended != reconcile.EndedDone || len(replacedBy(told)) != 5 {
+			t.Fatalf("%+v, replaced %v\n%s", r, replacedBy(told), told)
+		}
+		for _, g := range s.see().Cloud.Groups {
+			if !g.Template.Boot.PreservesHosts || len(running(g)) != g.Desired {
+				t.Errorf("%s: %+v", g.Name, g)
+			}
+		}
+	})
+}
+
+func TestARollbackRemovesTheBoothookAndReplacesOnlyTheCanary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeScene(t, nil, "")
+		s.useDebian11()
+		f := s.toCanaries()
+		want := canaries(s.see().Cloud)
+		if !s.group("nodes-a").Template.Boot.PreservesHosts {
+			t.Fatal("the canary has no boothook")
+		}
+		r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil)
+		if r.Ended != reconcile.EndedReturned || !maps.Equal(replacedBy(told), want) {
+			t.Fatalf("%+v, replaced %v; want %v\n%s", r, replacedBy(told), want, told)
+		}
+		for _, g := range s.see().Spec.Groups {
+			if g.PreservesHosts {
+				t.Errorf("%s still has the boothook", g.Name)
+			}
+		}
+	})
+}

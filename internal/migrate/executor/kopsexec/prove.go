@@ -1,0 +1,131 @@
+package kopsexec
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
+)
+
+// proof records what workers reached. It is stored, so that a run resumed after a crash
+// need not prove it again, and is valid only for the addresses that it names.
+type proof struct {
+	Addrs []netip.Addr `json:"addresses,omitempty"`
+	From  []string     `json:"from,omitempty"` // nodes
+	At    time.Time    `json:"at,omitzero"`
+}
+
+func (e *Executor) proofKey() string {
+	return store.Layout(e.Problem.Cluster).Muster("kops", "proof.json")
+}
+
+// proven reports whether the current endpoints were reached from
+// workers.
+func (e *Executor) proven(ctx context.Context, seen *observe.Cluster) (bool, error) {
+	var p proof
+	if err := e.readState(ctx, e.proofKey(), &p); err != nil {
+		return false, err
+	}
+	addrs, err := e.endpoints(ctx, world{Cluster: seen})
+	return len(p.Addrs) > 0 && slices.Equal(p.Addrs, addrs), err
+}
+
+// prove returns the check that only a worker can make: whether it reaches both ports
+// at every address of the load balancer, or of the list.
+func (e *Executor) prove(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	ok, err := e.proven(ctx, w.Cluster)
+	if err != nil || ok && !w.begun {
+		return nil, err
+	}
+	addrs, err := e.requireEndpoints(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	lb, _ := w.balancer()
+	want, err := exposureOf(w.Manifest, lb.ID)
+	if err != nil {
+		return nil, err
+	}
+	ports := append([]int{443}, exposedPorts(want)...)
+	return []reconcile.Action{{
+		ID: "prove", What: s.Title, Limit: 10 * time.Minute,
+		Do:    func(ctx context.Context, say func(string)) error { return e.proveGroups(ctx, addrs, ports, say) },
+		Abort: func(ctx context.Context) (string, error) { return "", e.removeProbes(ctx) },
+		Gates: []reconcile.Gate{e.verdictGate("workers have reached every address of "+e.front(), time.Minute, func(ctx context.Context, w world) (report.Verdict, string) {
+			ok, err := e.proven(ctx, w.Cluster)
+			switch {
+			case err != nil:
+				return report.Unknown, err.Error()
+			case !ok:
+				return report.Fail, "no successful probe of the current addresses is recorded"
+			}
+			return report.Pass, fmt.Sprintf("%s at %s", portList(ports), joinAddrs(addrs))
+		})},
+	}}, nil
+}
+
+// portList returns "port 3988" or "ports 443 and 3988".
+func portList(ports []int) string {
+	if len(ports) == 1 {
+		return "port " + strconv.Itoa(ports[0])
+	}
+	texts := make([]string, len(ports))
+	for i, p := range ports {
+		texts[i] = strconv.Itoa(p)
+	}
+	return "ports " + strings.Join(texts[:len(texts)-1], ", ") + " and " + texts[len(texts)-1]
+}
+
+func joinAddrs(addrs []netip.Addr) string {
+	texts := make([]string, len(addrs))
+	for i, a := range addrs {
+		texts[i] = a.String()
+	}
+	return strings.Join(texts, ", ")
+}
+
+// proveGroups proves ports of the addresses from one worker of each group.
+func (e *Executor) proveGroups(ctx context.Context, addrs []netip.Addr, ports []int, say func(string)) error {
+	seen, _, err := e.observe(ctx)
+	if err != nil {
+		return err
+	}
+	p := proof{Addrs: addrs, At: time.Now().UTC().Truncate(time.Second)}
+	w := world{Cluster: seen}
+	nodes, err := e.listNodes(ctx)
+	if err != nil {
+		return err
+	}
+	for _, g := range w.groups(cluster.RoleNode) {
+		living := g.Living()
+		if len(living) == 0 {
+			continue // an empty group has no node to lose
+		}
+		at := slices.IndexFunc(living, func(i cloud.Instance) bool {
+			n := nodes.of(i)
+			return n != nil && health.NodeProblem(n) == "" && !n.Spec.Unschedulable
+		})
+		if at < 0 {
+			return fmt.Errorf("no worker of %s is Ready and schedulable, so the probe pods cannot run there", g.Name)
+		}
+		node := nodes.of(living[at])
+		if err := e.probeFrom(ctx, node.Name, w.pauseImage(g.Name, node), addrs, ports); err != nil {
+			return fmt.Errorf("from %s of %s: %w", node.Name, g.Name, err)
+		}
+		say(fmt.Sprintf("%s of %s reached %s at %s", node.Name, g.Name, portList(ports), joinAddrs(addrs)))
+		p.From = append(p.From, node.Name)
+	}
+	return e.writeState(ctx, e.proofKey(), p)
+}

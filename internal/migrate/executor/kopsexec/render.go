@@ -1,0 +1,219 @@
+package kopsexec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// updateTimeout bounds one kops update, which may wait for a load balancer.
+const updateTimeout = 30 * time.Minute
+
+// kops runs the operator's binary.
+func (e *Executor) kops(ctx context.Context, args []string, say func(string)) error {
+	if e.Kops == nil {
+		return e.noKops()
+	}
+	return e.keepOutput(ctx, e.Kops.Run(ctx, args, say))
+}
+
+// kopsBefore runs the binary that managed the cluster before the migration.
+func (e *Executor) kopsBefore(ctx context.Context, args []string, say func(string)) error {
+	if e.Before == nil {
+		return errNoBefore
+	}
+	return e.keepOutput(ctx, e.Before.Run(ctx, args, say))
+}
+
+// kopsBeforeCommand returns what [Executor.kopsBefore] runs, with a placeholder for a binary that a dry run does not have.
+func (e *Executor) kopsBeforeCommand(args []string) string {
+	return cmp.Or(e.Before, &kopsbin.Kops{Path: "OLD_KOPS"}).Command(args)
+}
+
+// updateArgs returns the arguments of kops update cluster, which by default would change the operator's kubeconfig.
+func (e *Executor) updateArgs(flags ...string) []string {
+	return append([]string{"update", "cluster", "--name", e.Problem.Cluster, "--create-kube-config=false"}, flags...)
+}
+
+// keepOutput stores the output of a failed kops or Terraform beside the journal, and adds to the error
+// where that is.
+func (e *Executor) keepOutput(ctx context.Context, err error) error {
+	var command, output string
+	var ofKops *kopsbin.RunError
+	var ofTerraform *tfbin.RunError
+	switch {
+	case errors.As(err, &ofKops):
+		command, output = ofKops.Command, ofKops.Output
+	case errors.As(err, &ofTerraform):
+		command, output = "terraform-"+ofTerraform.Command, ofTerraform.Output
+	}
+	if output == "" {
+		return err
+	}
+	keeping, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer cancel()
+	key := store.Layout(e.Problem.Cluster).Muster("kops", "failed-"+command+".log")
+	if _, storeErr := e.Store.Put(keeping, key, []byte(output), store.Any); storeErr != nil {
+		return err // its cause is in the error, and the rest was shown
+	}
+	return fmt.Errorf("%w; full output: %s", err, store.Where(e.Store, key))
+}
+
+// update returns the action that runs the plan's kops command for a step.
+func (e *Executor) update(s plan.Planned, gates ...reconcile.Gate) reconcile.Action {
+	a := reconcile.Action{ID: "update", What: s.Title, Limit: updateTimeout, Gates: gates}
+	args, invalid := plannedArgs(s) // a step via Terraform has other commands, and takes only the gates
+	if invalid == nil {
+		a.Commands = []string{e.Kops.Command(args)}
+	}
+	a.Do = func(ctx context.Context, say func(string)) error {
+		if invalid != nil {
+			return invalid
+		}
+		if err := e.kops(ctx, args, say); err != nil {
+			return err
+		}
+		e.markDone(s)
+		return nil
+	}
+	return a
+}
+
+func plannedArgs(s plan.Planned) ([]string, error) {
+	if len(s.How) != 1 {
+		return nil, fmt.Errorf("the plan has %d commands for %s; one is expected", len(s.How), s.ID)
+	}
+	return kopsbin.ParseCommand(s.How[0])
+}
+
+// updateWorkers returns the update that renders the workers' new templates.
+func (e *Executor) updateWorkers(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := workersRendered(ctx, w); v == report.Pass && e.done(s.ID) && !w.begun {
+		return nil, nil
+	}
+	rendered := e.verdictGate("the workers' launch templates have IP addresses for the API", time.Minute, workersRendered)
+	return []reconcile.Action{e.update(s, rendered, e.everyRoleJoins())}, nil
+}
+
+// workersRendered judges whether each group of workers would boot without gossip, from
+// a list of addresses.
+func workersRendered(_ context.Context, w world) (report.Verdict, string) {
+	for _, g := range w.groups(cluster.RoleNode) {
+		switch path := bootconfig.Path(g.Template.Boot); path {
+		case cloud.BootAddresses:
+		case cloud.BootUnknown:
+			return report.Unknown, "the user data of " + g.Name + " could not be read"
+		default:
+			return report.Fail, fmt.Sprintf("the launch template of %s has no addresses (boot path: %s)", g.Name, path)
+		}
+		if len(g.Template.Boot.APIServerIPs) == 0 {
+			return report.Fail, "the launch template of " + g.Name + " has no address for the API server"
+		}
+		config, known := w.Configs[g.Name]
+		switch {
+		case w.Spec.UsesNoneDNS() && !known:
+			return report.Unknown, "the node configuration of " + g.Name + " could not be read"
+		case w.Spec.UsesNoneDNS() && config.Gossip:
+			return report.Fail, "the node configuration of " + g.Name + " still uses gossip"
+		}
+	}
+	return report.Pass, "new workers do not need gossip to find the API"
+}
+
+// everyRoleJoins is the check after each update. It covers every instance group, because kOps rewrites all IAM roles whichever groups
+// an update is limited to.
+func (e *Executor) everyRoleJoins() reconcile.Gate {
+	return e.verdictGate("a new node would join", 5*time.Minute, func(ctx context.Context, w world) (report.Verdict, string) { return w.NewNodesJoin(ctx) })
+}
+
+// updateControlPlane returns the update that renders the control plane's launch templates.
+func (e *Executor) updateControlPlane(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+	none, name := e.rendersNone(w, s), "the control plane's launch templates are from kOps 1.36"
+	if none {
+		name += " and do not use gossip"
+	}
+	rendered := func(_ context.Context, w world) (report.Verdict, string) { return controlPlaneRendered(w, none) }
+	if v, _ := rendered(ctx, w); v == report.Pass && e.done(s.ID) && !w.begun {
+		return nil, nil
+	}
+	return []reconcile.Action{e.update(s, e.verdictGate(name, time.Minute, rendered), e.everyRoleJoins())}, nil
+}
+
+// controlPlaneRendered judges whether kOps 1.36 has rendered the control plane's launch templates, and with none also
+// whether they are without gossip.
+func controlPlaneRendered(w world, none bool) (report.Verdict, string) {
+	groups, old := w.groups(cluster.RoleControlPlane), plan.OldNodeupGroups(w.Spec, w.Cloud)
+	for _, g := range groups {
+		config, known := w.Configs[g.Name]
+		switch {
+		case !known:
+			return report.Unknown, "the node configuration of " + g.Name + " could not be read"
+		case config.Gossip && none:
+			return report.Fail, "the node configuration of " + g.Name + " still uses gossip"
+		case g.Template.Boot == nil:
+			return report.Unknown, "the user data of " + g.Name + " could not be read"
+		}
+		// OldNodeupGroups leaves out the groups that have their own instance profile.
+		if r, err := cluster.ParseRelease(cmp.Or(g.Template.Boot.KopsVersion, w.Version)); err == nil && r < cluster.Release136 {
+			old = append(old, g)
+		}
+	}
+	if len(old) > 0 {
+		return report.Fail, "the launch template of " + old[0].Name + " does not run nodeup of kOps 1.36"
+	}
+	return report.Pass, "in " + words.Count(len(groups), "instance group")
+}
+
+// restore returns the update of a rollback: the kOps that created the cluster applies
+// the original spec.
+func (e *Executor) restore(role cluster.Role) layout {
+	return func(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+		if e.done(s.ID) && !w.begun {
+			return nil, nil
+		}
+		// It is a downgrade, because the newer kOps has updated the cluster meanwhile.
+		args := e.updateArgs("--instance-group-roles="+e.rolesFlag(role), "--allow-kops-downgrade", "--yes")
+		check := "the workers' launch templates use the original DNS mode"
+		if role == cluster.RoleControlPlane {
+			check = "the control plane's launch templates use the original DNS mode"
+		}
+		return []reconcile.Action{{
+			ID: "restore", What: s.Title, Limit: updateTimeout, Commands: []string{e.kopsBeforeCommand(args)},
+			Do: func(ctx context.Context, say func(string)) error {
+				if err := e.kopsBefore(ctx, args, say); err != nil {
+					return err
+				}
+				if err := e.exposeAgain(ctx, w, say); err != nil {
+					return err
+				}
+				e.markDone(s)
+				return nil
+			},
+			Gates: []reconcile.Gate{
+				e.verdictGate(check, time.Minute, func(_ context.Context, w world) (report.Verdict, string) { return e.restored(w, role) }),
+				e.everyRoleJoins(),
+			},
+		}}, nil
+	}
+}
+
+// rolesFlag returns the value of kOps's --instance-group-roles for a role.
+func (e *Executor) rolesFlag(role cluster.Role) string {
+	if role == cluster.RoleNode {
+		return "node"
+	}
+	return e.Problem.ControlPlaneRoles()
+}

@@ -1,0 +1,82 @@
+package kopsexec
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+const notRestored = "the original launch templates are not restored yet"
+
+// unchanged explains why an instance of another template version stays.
+func unchanged(g cloud.Group, i cloud.Instance) string {
+	return fmt.Sprintf("%s is not replaced: its launch template version %s has the same contents as version %s", i.ID, i.Version, g.Template.Version)
+}
+
+// rollbackReason explains on a rollback, where some nodes may never have been touched,
+// why an instance is replaced.
+func rollbackReason(g cloud.Group, i cloud.Instance) string {
+	switch {
+	case g.Karpenter:
+		return ", whose user data differs from the restored nodeup script"
+	case g.Template.Version == "":
+		return ""
+	case i.Generation == cloud.GenerationOld && i.Version != "":
+		return fmt.Sprintf(", whose launch template version %s differs from version %s", i.Version, g.Template.Version)
+	}
+	return ", because it cannot be compared with the current launch template"
+}
+
+// restored judges whether a role's templates are the original ones, and says which
+// instances will be replaced and which stay.
+func (e *Executor) restored(w world, role cluster.Role) (report.Verdict, string) {
+	v, why := e.inAllStates(w, func(s plan.State) bool { return e.Problem.Restored(s, role) })
+	if v != report.Pass {
+		return v, cmp.Or(why, "they still have the migration's configuration")
+	}
+	var says []string
+	for _, g := range w.groups(role) {
+		for _, i := range g.Living() {
+			switch {
+			case isOutdated(i):
+				says = append(says, "to be replaced: "+i.ID+rollbackReason(g, i))
+			case i.Version != "" && i.Version != g.Template.Version:
+				says = append(says, unchanged(g, i))
+			}
+		}
+	}
+	if len(says) == 0 {
+		return report.Pass, "every node matches its instance group's launch template"
+	}
+	return report.Pass, strings.Join(says, "; ")
+}
+
+// requireRestored refuses to replace nodes while a role's templates are not the
+// original ones: the new nodes would be of the kind to be replaced. The actions
+// returned with the error are those to be expected.
+func (e *Executor) requireRestored(w world, role cluster.Role) (expected []reconcile.Action, err error) {
+	if v, _ := e.restored(w, role); v == report.Pass {
+		return nil, nil
+	}
+	var stay []string
+	for _, g := range w.groups(role) {
+		for _, i := range g.Living() {
+			if !isOutdated(i) {
+				expected = append(expected, reconcile.Action{Group: g.Name, Node: i.ID, What: fmt.Sprintf("replace %s of %s, launched from launch template version %s", i.ID, g.Name, i.Version)})
+				continue
+			}
+			stay = append(stay, fmt.Sprintf("%s (version %s)", i.ID, i.Version))
+		}
+	}
+	if len(stay) == 0 {
+		return expected, errors.New(notRestored)
+	}
+	return expected, fmt.Errorf("%s; these instances are replaced only if they differ from the restored launch template: %s", notRestored, strings.Join(stay, ", "))
+}

@@ -1,0 +1,197 @@
+package kopsexec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// controlPlaneTimeout is the least time that a new control-plane node gets until its etcd members, its API server and its
+// load balancer targets are healthy. Unlike a worker it has to attach volumes.
+const controlPlaneTimeout = 15 * time.Minute
+
+// rolledRole returns the role whose instances a step replaces; empty if it replaces none.
+func rolledRole(s plan.Planned) cluster.Role {
+	switch s.ID {
+	case plan.StepCanary, plan.StepRollWorkers:
+		return cluster.RoleNode
+	case plan.StepRollControlPlane:
+		return cluster.RoleControlPlane
+	}
+	return ""
+}
+
+// replaceInstances lays out the steps that replace instances: one roll, after what has to come before it.
+func (e *Executor) replaceInstances(ctx context.Context, w world, s plan.Planned) (actions []reconcile.Action, err error) {
+	role := rolledRole(s)
+	if s.Back {
+		if expected, err := e.requireRestored(w, role); err != nil {
+			return expected, err
+		}
+	}
+	policies, err := limit.Policies(w.Spec)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := e.listNodes(ctx)
+	if err != nil && !errors.Is(err, errNoKube) { // a dry run may do without
+		return nil, err
+	}
+	var expected []reconcile.Action
+	for _, g := range w.groups(role) {
+		if e.needsRefill(w, g) {
+			actions = append(actions, e.refill(w, g))
+		}
+		if why := e.manualReason(g, policies[g.Name]); why != "" {
+			if len(e.outdated(g)) > 0 {
+				actions = append(actions, e.manualReplacement(g, why))
+			}
+			continue
+		}
+		if err := e.checkGenerations(g); err != nil {
+			return nil, err
+		}
+		expected = append(expected, e.expectedReplacements(w, g, nodes, s)...)
+	}
+	if len(expected) == 0 {
+		return actions, nil
+	}
+	return append(actions, e.rollAction(s, expected)), nil
+}
+
+// expectedReplacements returns what a step would replace in a group, for a dry run. The roll chooses the order.
+func (e *Executor) expectedReplacements(w world, g cloud.Group, nodes nodeIndex, s plan.Planned) (all []reconcile.Action) {
+	left, canary := e.outdated(g), s.ID == plan.StepCanary
+	if canary {
+		proven := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
+			n := nodes.of(i)
+			return !e.isOutdated(g, i) && n != nil && health.NodeProblem(n) == ""
+		})
+		if at := slices.IndexFunc(left, func(i cloud.Instance) bool { return i.Detached }); at >= 0 {
+			left = left[at : at+1]
+		} else if proven {
+			left = nil
+		}
+		left = left[:min(len(left), 1)]
+	}
+	for _, i := range outdatedWarm(g) {
+		all = append(all, reconcile.Action{ID: "warm-pool/" + i.ID, Group: g.Name, What: fmt.Sprintf("terminate %s in the warm pool of %s", i.ID, g.Name)})
+	}
+	for _, i := range left {
+		a := reconcile.ReplacementAction(roll.Replacement{Group: g.Name, ID: i.ID}, canary)
+		if s.Back {
+			a.What += rollbackReason(g, i)
+		}
+		if e.Machines == nil {
+			a.Commands = []string{e.lastKopsBinary(w).Command(append(e.deleteInstanceArgs(i), "--yes"))}
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+func (e *Executor) rollAction(s plan.Planned, expected []reconcile.Action) reconcile.Action {
+	return reconcile.Action{ID: reconcile.RollID, What: s.Title, Roll: &reconcile.Roll{
+		Expected: expected,
+		New:      func(sup roll.Supervisor, j roll.Journal) reconcile.Roller { return e.newRoller(s, sup, j) },
+	}}
+}
+
+// roller is a roll, with what a migration by kOps adds to it.
+type roller struct {
+	*roll.Roll
+	e    *Executor
+	step plan.Planned
+}
+
+func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal) *roller {
+	observer := &rollCluster{Executor: e, step: s, log: sup.Log}
+	c := roll.Config{
+		Options: roll.Options{
+			ControlPlane: rolledRole(s) == cluster.RoleControlPlane, Canary: s.ID == plan.StepCanary, Rollback: s.Back,
+			JoinTimeout: e.JoinWithin, MinReady: e.MinReady, TerminateSerially: e.Machines == nil, Journal: j,
+		},
+		Cluster: observer, Cloud: karpenterCloud{autoScaling{e.Machines, observer}, observer}, Supervisor: sup, Interval: e.Poll, PostDrainDelay: e.PostDrainDelay,
+	}
+	if e.Machines == nil {
+		c.Cloud = kopsDelete{observer}
+	}
+	if c.ControlPlane {
+		c.JoinTimeout = max(c.JoinTimeout, controlPlaneTimeout)
+		c.Cloud = pinningCloud{c.Cloud, observer}
+	}
+	c.JoinTimeout += kops.On(e.Problem.Cloud).Admits
+	return &roller{Roll: roll.New(c), e: e, step: s}
+}
+
+// Run implements [reconcile.Roller].
+func (r *roller) Run(ctx context.Context) error {
+	if r.e.Kube == nil {
+		return errNoKube
+	}
+	if err := r.resumePinning(ctx); err != nil {
+		return err
+	}
+	if err := r.restoreGroupSizes(ctx); err != nil {
+		return err
+	}
+	return r.Roll.Run(ctx)
+}
+
+// CleanUp implements [reconcile.Roller]. It first gathers why new instances have not joined, since it may terminate them.
+func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
+	if r.e.Kube == nil {
+		return "", errNoKube
+	}
+	defer r.e.forgetRecent()
+	evidence = r.e.diagnose(ctx, rolledRole(r.step))
+	note, err := r.Roll.CleanUp(ctx)
+	return evidence + note, err
+}
+
+// manualReason says why the operator has to replace a group's nodes; empty if the roll does.
+func (e *Executor) manualReason(g cloud.Group, p limit.Policy) string {
+	switch {
+	case p.Manual:
+		return "rollingUpdate.drainAndTerminate is false"
+	case g.ID == "" && !g.Karpenter && e.Machines != nil:
+		return "it has no Auto Scaling group"
+	}
+	return ""
+}
+
+func (e *Executor) manualReplacement(g cloud.Group, why string) reconcile.Action {
+	return e.personAction("by-hand/"+g.Name, fmt.Sprintf("replace the nodes of %s yourself, because %s", g.Name, why), g.Name+" has no outdated nodes", func(w world) (bool, string) {
+		g, _ := w.group(g.Name)
+		return len(e.outdated(g)) == 0, "it has " + words.Count(len(e.outdated(g)), "outdated node")
+	})
+}
+
+var _ reconcile.Validator = (*Executor)(nil)
+
+// Validate implements [reconcile.Validator].
+func (e *Executor) Validate(ctx context.Context) (failures []report.Failure, err error) {
+	if e.Kube == nil {
+		return nil, nil // a dry run reports that as missing
+	}
+	s, err := (&rollCluster{Executor: e}).Observe(ctx)
+	for _, f := range s.Validate() {
+		failures = append(failures, report.Failure(f))
+	}
+	slices.SortFunc(failures, func(a, b report.Failure) int { return strings.Compare(a.Subject, b.Subject) })
+	return failures, err
+}

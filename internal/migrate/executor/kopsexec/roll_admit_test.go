@@ -1,0 +1,82 @@
+package kopsexec_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+// slowControlPlane is a cluster whose new API servers accept connections after a minute, and answer after two.
+type slowControlPlane struct {
+	*scene
+	kopsexec.Machines
+	booting       apiOutage
+	registered    atomic.Bool // the new instance is a target
+	registerFails atomic.Bool
+}
+
+func (s *slowControlPlane) Terminate(ctx context.Context, id string) error {
+	if slices.Contains(running(s.group("control-plane-a")), id) {
+		s.booting.begin()
+		s.registered.Store(true)
+	}
+	return s.Machines.Terminate(ctx, id)
+}
+
+func (s *slowControlPlane) Deregister(ctx context.Context, id string) error {
+	s.registered.Store(false)
+	return s.Machines.Deregister(ctx, id)
+}
+
+func (s *slowControlPlane) Register(ctx context.Context, id string) error {
+	if s.registerFails.Load() {
+		return errors.New("AWS does not answer")
+	}
+	s.registered.Store(true)
+	return s.Machines.Register(ctx, id)
+}
+
+func (s *slowControlPlane) connectionsHang() bool {
+	return s.registered.Load() && s.booting.active() && !s.booting.activeOrEndedWithin(-time.Minute)
+}
+
+func TestANewAPIServerGetsNoConnectionsBeforeItIsReady(t *testing.T) {
+	for name, interrupted := range map[string]bool{"undisturbed": false, "a run ends before it registers the instance": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				base, _ := fakeScene(t, nil, "")
+				s := &slowControlPlane{scene: base, Machines: base.operator, booting: apiOutage{length: 2 * time.Minute}}
+				s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return s.booting.active() })
+				f := s.plan(cluster.None)
+				s.release(f)
+				wantEnd := func(want string) {
+					t.Helper()
+					told := &story{t: t}
+					r, err := reconcile.Run(t.Context(), reconcile.Config{
+						Plan: f, Store: s.store, Owner: "test", Progress: told,
+						Executor: s.executor(f, func(c *kopsexec.Config) { c.Machines, c.JoinWithin, c.Poll = s, 5*time.Minute, 20*time.Second }),
+						Vantages: []reconcile.Vantage{fakeProber{name: reconcile.OperatorVantage, fails: s.connectionsHang}},
+					})
+					if err != nil || r.Ended != want {
+						t.Fatalf("%+v, %v; want %s\n%s", r, err, want, told)
+					}
+				}
+				if interrupted {
+					s.registerFails.Store(true)
+					wantEnd(reconcile.EndedStopped)
+					s.registerFails.Store(false)
+				}
+				wantEnd(reconcile.EndedDone)
+			})
+		})
+	}
+}

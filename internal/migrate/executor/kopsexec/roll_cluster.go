@@ -1,0 +1,77 @@
+package kopsexec
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// requestTimeout bounds one change of a Node.
+const requestTimeout = time.Minute
+
+// rollCluster is the [roll.Cluster] of one step.
+type rollCluster struct {
+	*Executor
+	step plan.Planned // zero for a validation outside any step
+	// first and last are the first and the latest complete observation.
+	first, last atomic.Pointer[world]
+	// log reports progress of a step, and notChecked has as keys what it has reported as not checked.
+	log        func(string)
+	notChecked sync.Map
+}
+
+// Observe implements [roll.Cluster].
+func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*lookTimeout)
+	defer cancel()
+	w, err := c.observeAndKeep(ctx)
+	if err != nil {
+		return roll.Snapshot{}, err
+	}
+	s, err := c.snapshot(ctx, w)
+	if err != nil {
+		return roll.Snapshot{}, errors.New(words.Line(err.Error()))
+	}
+	c.first.CompareAndSwap(nil, &w)
+	c.last.Store(&w)
+	return s, nil
+}
+
+// Drain implements [roll.Cluster]. Errors are retried within DrainWithin, except blocked pods, which are a definite result.
+func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) error {
+	began := time.Now()
+	for {
+		left := c.DrainWithin - time.Since(began)
+		err := drain.Node(ctx, drain.Config{Client: c.Kube, Timeout: max(left, time.Second), RetryInterval: min(c.Poll, drain.DefaultRetryInterval)}, node, log)
+		blocked, _ := errors.AsType[*drain.BlockedError](err)
+		if err == nil || ctx.Err() != nil || left <= 0 || blocked != nil && len(blocked.Pods) > 0 {
+			return err
+		}
+		log("retrying the drain: " + words.Line(err.Error()))
+		select {
+		case <-time.After(c.Poll):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Uncordon implements [roll.Cluster].
+func (c *rollCluster) Uncordon(ctx context.Context, node string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return drain.Uncordon(ctx, c.Kube, node)
+}
+
+// Taint implements [roll.Cluster].
+func (c *rollCluster) Taint(ctx context.Context, node string, tainted bool) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return drain.MarkScheduled(ctx, c.Kube, node, tainted)
+}

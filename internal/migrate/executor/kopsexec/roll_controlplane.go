@@ -1,0 +1,137 @@
+package kopsexec
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// addControlPlaneState validates what only a control-plane node has: its static pods, its place behind the load balancer,
+// and its floating IP.
+func (c *rollCluster) addControlPlaneState(instance *roll.Instance, inv *inventory, g cloud.Group, i cloud.Instance) {
+	n := inv.nodes[i.ID]
+	if n != nil {
+		instance.Node.Problem = cmp.Or(instance.Node.Problem, inv.staticPodProblem(n), targetProblem(inv.world, i), unadmitted(inv.Spec.Cloud, n), inv.reserved.problem(g.Name, i))
+	}
+	if _, balanced := inv.Cloud.APIBalancer(); balanced && c.Machines != nil && inv.controlPlaneSize() > 1 {
+		// The Node need not be Ready: its CNI may be waiting for something that only the API server provides.
+		instance.Target = &roll.Target{Registered: isAPITarget(inv.world, i.ID), APIServerReady: n != nil && inv.readyStaticPods["kube-apiserver-"+n.Name]}
+	}
+}
+
+// controlPlaneSize returns how many control-plane nodes the cluster should have.
+func (w world) controlPlaneSize() (n int) {
+	for _, g := range w.groups(cluster.RoleControlPlane) {
+		n += w.desired(g)
+	}
+	return n
+}
+
+func (inv *inventory) staticPodProblem(n *corev1.Node) string {
+	for _, name := range inv.staticPods() {
+		if !inv.readyStaticPods[name+"-"+n.Name] {
+			return "has no ready " + name + " pod"
+		}
+	}
+	return ""
+}
+
+func isNamedAfterNode(p *corev1.Pod) bool { return strings.HasSuffix(p.Name, "-"+p.Spec.NodeName) }
+
+func isPodReady(p *corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+// staticPods returns the static pods that each control-plane node runs: an etcd-manager for
+// each of the spec's etcd clusters, of which only main is certain.
+func (w world) staticPods() []string {
+	parts := []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd-manager-main"}
+	for _, d := range spec.Documents(w.Manifest) {
+		var doc struct {
+			Kind string
+			Spec struct {
+				EtcdClusters []struct{ Name string } `yaml:"etcdClusters"`
+			}
+		}
+		if err := spec.Decode(d.Data, &doc); err != nil || doc.Kind != "Cluster" {
+			continue // it has been parsed before
+		}
+		for _, c := range doc.Spec.EtcdClusters {
+			if part := "etcd-manager-" + c.Name; !slices.Contains(parts, part) {
+				parts = append(parts, part)
+			}
+		}
+	}
+	return parts
+}
+
+// checkBalancerObserved fails if a gap hides the API load balancer that the spec has, so that no target could be checked.
+// AWS answers "not found" to a request for several target groups or load balancers if one of them is missing.
+func (w world) checkBalancerObserved() error {
+	if _, observed := w.balancer(); observed || w.Spec.API.LoadBalancer == nil {
+		return nil
+	}
+	for _, gap := range w.Cloud.Gaps {
+		if gap.What == cloud.GapLoadBalancers {
+			return fmt.Errorf("the API load balancer could not be read: %s", gap)
+		}
+	}
+	return nil
+}
+
+// targetProblem says which load balancer listener does not send to a node; empty if
+// all do. A classic load balancer that kOps has emptied is ignored if there is another.
+func targetProblem(w world, i cloud.Instance) string {
+	_, other := w.balancer()
+	for _, lb := range w.Cloud.LoadBalancers {
+		if lb.Aside || w.Cloud.ForPeople(lb) {
+			continue
+		}
+		for _, l := range lb.Listeners {
+			if l.Port != 443 && l.Port != 3988 || other && lb.Class == "classic" && l.Targets != nil && len(l.Targets) == 0 {
+				continue
+			}
+			at := slices.IndexFunc(l.Targets, func(t cloud.Target) bool { return t.ID == i.ID || t.ID == i.Name })
+			switch {
+			case at < 0:
+				return fmt.Sprintf("is not a target of port %d of load balancer %s", l.Port, lb.Name)
+			case !l.Targets[at].Works() && kops.On(w.Spec.Cloud).Admits == 0:
+				return fmt.Sprintf("is %s as a target of port %d of load balancer %s", l.Targets[at].Health, l.Port, lb.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// isAPITarget reports whether an instance is registered behind port 443 of the API's network load balancer.
+func isAPITarget(w world, id string) bool {
+	lb, _ := w.Cloud.APIBalancer()
+	return slices.ContainsFunc(lb.Listeners, func(l cloud.Listener) bool {
+		return l.Port == 443 && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.ID == id })
+	})
+}
+
+// unadmitted says why a load balancer that does not tell how its targets are may not send to a node yet; empty if it has had
+// the time for its checks.
+func unadmitted(on cluster.Cloud, n *corev1.Node) string {
+	wait := kops.On(on).Admits
+	for _, c := range n.Status.Conditions {
+		if wait > 0 && c.Type == corev1.NodeReady && time.Since(c.LastTransitionTime.Time) < wait {
+			return fmt.Sprintf("has been Ready for less than the %s that the load balancer's health checks take", words.Duration(wait))
+		}
+	}
+	return ""
+}

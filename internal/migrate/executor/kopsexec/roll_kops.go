@@ -1,0 +1,89 @@
+package kopsexec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// kopsDelete is the [roll.Cloud] outside AWS: `kops delete instance`. kOps is told each instance by name, since on some
+// clouds it finds none outdated. With --cloudonly it needs no kubeconfig, and so cannot use that of another cluster.
+type kopsDelete struct{ *rollCluster }
+
+var errNoSurge = errors.New("only Auto Scaling groups can surge")
+
+func (kopsDelete) Detach(context.Context, roll.Instance) error { return errNoSurge }
+
+func (kopsDelete) Attach(context.Context, string, []string, []string, func(context.Context, string) (bool, error)) error {
+	return errNoSurge
+}
+
+// Deregister only has kOps look the instance up, so that nothing is drained for a kOps that could not delete it. The instance
+// leaves its load balancers when it is deleted.
+func (k kopsDelete) Deregister(ctx context.Context, i roll.Instance, log func(string)) error {
+	return k.deleteInstance(ctx, i.ID, log)
+}
+
+// Register has nothing to revert.
+func (kopsDelete) Register(context.Context, roll.Instance) error { return nil }
+
+func (k kopsDelete) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
+	if !slices.Equal(k.first.Load().Manifest, k.last.Load().Manifest) {
+		return fmt.Errorf("%s was not terminated: the spec was changed during the run, and kOps would apply that change", i.ID)
+	}
+	if i.Node != nil && kops.On(k.Problem.Cloud).ReusesNames {
+		deleting, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		if err := k.Kube.CoreV1().Nodes().Delete(deleting, i.Node.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("delete Node %s, whose name the new instance reuses: %w", i.Node.Name, err)
+		}
+	}
+	return k.deleteInstance(ctx, i.ID, log, "--yes")
+}
+
+func (k kopsDelete) deleteInstance(ctx context.Context, id string, log func(string), flags ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
+	defer cancel()
+	w := *k.last.Load()
+	for _, g := range w.Cloud.Groups {
+		if at := slices.IndexFunc(g.Instances, func(i cloud.Instance) bool { return i.ID == id }); at >= 0 {
+			return k.lastKops(ctx, w, log, append(k.deleteInstanceArgs(g.Instances[at]), flags...)...)
+		}
+	}
+	return nil
+}
+
+func (e *Executor) deleteInstanceArgs(i cloud.Instance) []string {
+	return []string{"delete", "instance", cmp.Or(i.Link, i.ID), "--name", e.Problem.Cluster, "--cloudonly", "--surge=false"}
+}
+
+// needsRefill reports whether a group lacks instances that only kOps makes, as when kOps was interrupted after it had
+// deleted one.
+func (e *Executor) needsRefill(w world, g cloud.Group) bool {
+	return kops.On(e.Problem.Cloud).UpdatesAll && len(g.Existing()) < w.desired(g)
+}
+
+func (e *Executor) refill(w world, g cloud.Group) reconcile.Action {
+	args := e.updateArgs("--yes")
+	return reconcile.Action{
+		ID: "refill/" + g.Name, Group: g.Name, What: "create the missing instances of " + g.Name, Limit: updateTimeout,
+		Commands: []string{e.lastKopsBinary(w).Command(args)},
+		Do:       func(ctx context.Context, say func(string)) error { return e.lastKops(ctx, w, say, args...) },
+		Gates: []reconcile.Gate{e.boolGate(g.Name+" has all its instances", 5*time.Minute, func(w world) (bool, string) {
+			g, _ := w.group(g.Name)
+			return !e.needsRefill(w, g), fmt.Sprintf("it has %s of %s", words.Thousands(len(g.Existing())), words.Thousands(w.desired(g)))
+		})},
+	}
+}

@@ -1,0 +1,53 @@
+//go:build clouds
+
+package kopsexec_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+)
+
+// Where `kops delete instance` replaces the nodes, the roll validates, waits and taints as it does on AWS.
+
+func TestElsewhereAPendingCriticalPodStopsTheRoll(t *testing.T) {
+	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
+		s := sceneOn(t, gossipOn(t, c, "1"), "1.35.2")
+		if c == cluster.Azure { // its plans begin with kOps 1.36
+			s.byHand(cluster.RoleControlPlane, 1)
+		}
+		s.kube.PutPod(corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns-0"},
+			Spec:       corev1.PodSpec{PriorityClassName: "system-cluster-critical"},
+			Status:     corev1.PodStatus{Phase: corev1.PodPending},
+		})
+		r := s.carry(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedStopped)
+		if !strings.Contains(r.Why, "pod kube-system/coredns-0 is pending") || s.deleted > 0 || len(s.kube.Evicted()) > 0 {
+			t.Errorf("deleted %d instances, evicted %v, and stopped because %s", s.deleted, s.kube.Evicted(), r.Why)
+		}
+	})
+}
+
+func TestElsewhereOutdatedNodesAreTaintedAndSlowOnesAreWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := sceneOn(t, gossipOn(t, cluster.GCE, "1"), "1.35.2")
+		s.slowBoots(10 * time.Minute)
+		s.deleting = func() bool {
+			tainted := slices.ContainsFunc(s.kube.Nodes(), func(name string) bool { return drain.IsScheduled(s.kube.Node(name)) })
+			if s.deleted == 1 && !tainted {
+				t.Errorf("none of %v is tainted when the first node is deleted", s.kube.Nodes())
+			}
+			return true
+		}
+		s.carry(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+	})
+}

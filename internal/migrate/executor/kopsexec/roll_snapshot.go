@@ -1,0 +1,229 @@
+package kopsexec
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// inventory is what the cloud and the API server report, joined.
+type inventory struct {
+	world
+	// nodes holds the Node of each instance that has one, by instance ID.
+	nodes map[string]*corev1.Node
+	// owned holds the names of those Nodes.
+	owned map[string]bool
+	// podProblems holds the first failure of a critical pod that belongs to a node, by node.
+	podProblems map[string]string
+	// readyStaticPods holds the names of the ready pods in kube-system that are named after their node, as static pods are.
+	readyStaticPods map[string]bool
+	reserved        reservations
+	// karpenter is set while workers are replaced.
+	karpenter []karpenterGroup
+}
+
+// snapshot completes an observation of the cloud with what the API server reports.
+func (c *rollCluster) snapshot(ctx context.Context, w world) (s roll.Snapshot, err error) {
+	if err := w.checkBalancerObserved(); err != nil {
+		return s, err
+	}
+	index, err := c.listNodes(ctx)
+	if err != nil {
+		return s, err
+	}
+	inv, err := c.matchNodes(w, index)
+	if err != nil {
+		return s, err
+	}
+	if s.Failures, err = c.validatePods(ctx, inv, index); err != nil {
+		return s, err
+	}
+	if inv.reserved, err = c.reserved(ctx); err != nil {
+		return s, err
+	}
+	if _, err := c.Kube.CoreV1().RESTClient().Get().AbsPath("/readyz/etcd").DoRaw(ctx); err != nil {
+		s.Etcd = words.Line(err.Error())
+	}
+	if err := c.readKarpenter(ctx, &s, inv); err != nil {
+		return s, err
+	}
+	if err := c.addGroups(&s, inv); err != nil {
+		return s, err
+	}
+	problem, err := c.successorProblem(ctx, inv)
+	if err != nil {
+		return s, err
+	}
+	s.Fatal = cmp.Or(s.Fatal, problem)
+	return s, c.validateDNSController(ctx, w, &s)
+}
+
+// matchNodes finds the instances' Nodes. It fails if there is none: the API server may be another cluster's, and then every
+// working instance would look as if it had never joined.
+func (c *rollCluster) matchNodes(w world, index nodeIndex) (*inventory, error) {
+	inv := &inventory{world: w, nodes: map[string]*corev1.Node{}, owned: map[string]bool{}, podProblems: map[string]string{}, readyStaticPods: map[string]bool{}}
+	for _, g := range w.Cloud.Groups {
+		for _, i := range g.Instances {
+			if n := index.of(i); n != nil {
+				inv.nodes[i.ID], inv.owned[n.Name] = n, true
+			}
+		}
+	}
+	if len(inv.nodes) == 0 {
+		return nil, fmt.Errorf("the API server lists %s, and none is an instance of %s; check the kubeconfig's context", words.Count(len(index.all), "Node"), c.Problem.Cluster)
+	}
+	// So that no instance is terminated undrained because its Node has an unexpected name.
+	for _, g := range w.Cloud.Groups {
+		for _, i := range c.outdated(g) {
+			for _, n := range index.withAddress(i) {
+				if inv.nodes[i.ID] == nil && !inv.owned[n.Name] {
+					inv.nodes[i.ID], inv.owned[n.Name] = n, true
+				}
+			}
+		}
+	}
+	return inv, nil
+}
+
+// validatePods returns the failures of critical pods that concern the whole cluster, and notes the others in the inventory.
+func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index nodeIndex) (failures []roll.Failure, err error) {
+	// The Node of a terminated instance stays Ready for a while.
+	works := map[string]bool{}
+	for _, n := range index.all {
+		works[n.Name] = health.NodeProblem(n) == "" && !drain.IsDraining(n)
+	}
+	err = c.eachPod(ctx, func(p *corev1.Pod) {
+		node := p.Spec.NodeName
+		if p.Namespace == metav1.NamespaceSystem && isPodReady(p) && isNamedAfterNode(p) {
+			inv.readyStaticPods[p.Name] = true
+		}
+		f, fails := health.PodFailure(p)
+		switch {
+		case !fails || c.ignores(p):
+		case !health.BelongsToNode(p):
+			failures = append(failures, f)
+		case inv.owned[node]:
+			inv.podProblems[node] = cmp.Or(inv.podProblems[node], "has a "+f.Subject+" that "+f.Reason)
+		case works[node]:
+			failures = append(failures, f)
+		} // any other is left over from a terminated instance
+	})
+	return failures, err
+}
+
+// ignores reports whether a pod is exempt from validation. dns-controller has a check of its own while nodes need it, and
+// cannot work on a control-plane node without gossip.
+func (c *rollCluster) ignores(p *corev1.Pod) bool {
+	if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == "dns-controller" {
+		return true
+	}
+	return slices.ContainsFunc(c.IgnorePods, func(pattern string) bool {
+		matches, _ := path.Match(pattern, p.Namespace+"/"+p.Name) // New has checked the patterns
+		return matches
+	})
+}
+
+// addGroups adds the control plane's groups, and those of the workers that are not the operator's to replace.
+func (c *rollCluster) addGroups(s *roll.Snapshot, inv *inventory) error {
+	policies, err := limit.Policies(inv.Spec)
+	if err != nil {
+		return err
+	}
+	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
+		for _, g := range inv.groups(role) {
+			manual := c.manualReason(g, policies[g.Name]) != ""
+			if manual && role == cluster.RoleNode {
+				continue
+			}
+			rolled := role == rolledRole(c.step) && !manual
+			if rolled && len(c.outdated(g)) > 0 {
+				if err := c.checkGenerations(g); err != nil {
+					return err
+				}
+				s.Fatal = cmp.Or(s.Fatal, c.launchProblem(g))
+			}
+			s.Groups = append(s.Groups, inv.rollGroups(c.group(inv, g, policies[g.Name], rolled), policies[g.Name])...)
+		}
+	}
+	// The control plane is counted against the spec, not against what the cloud happens to list.
+	for _, g := range inv.Spec.GroupsOf(cluster.RoleControlPlane) {
+		if _, observed := inv.group(g.Name); !observed {
+			s.Groups = append(s.Groups, roll.Group{Name: g.Name, ControlPlane: true, Desired: g.MinSize})
+		}
+	}
+	return nil
+}
+
+func (c *rollCluster) group(inv *inventory, g cloud.Group, p limit.Policy, rolled bool) roll.Group {
+	group := roll.Group{Name: g.Name, ControlPlane: g.Role == cluster.RoleControlPlane, Desired: inv.desired(g)}
+	group.Budget = p.Budget(group.Desired, c.Machines != nil)
+	running := map[string]bool{}
+	for _, i := range g.Living() {
+		running[i.ID] = true
+	}
+	for _, i := range c.instances(g) {
+		instance := roll.Instance{
+			ID: i.ID, Addr: i.Addr.String(), Launched: i.Launched, Outdated: rolled && c.isOutdated(g, i), Detached: i.Detached, Stopped: !running[i.ID],
+			Karpenter: g.Karpenter, StaysRegistered: c.Machines == nil || group.ControlPlane && inv.controlPlaneSize() == 1,
+		}
+		if n := inv.nodes[i.ID]; n != nil {
+			instance.Node = &roll.Node{
+				Name: n.Name, Problem: cmp.Or(health.NodeProblem(n), inv.podProblems[n.Name]),
+				Cordoned: n.Spec.Unschedulable, Draining: drain.IsDraining(n), Tainted: drain.IsScheduled(n),
+			}
+		}
+		if group.ControlPlane {
+			c.addControlPlaneState(&instance, inv, g, i)
+		}
+		group.Instances = append(group.Instances, instance)
+	}
+	for _, i := range g.Warm() {
+		group.Instances = append(group.Instances, roll.Instance{ID: i.ID, Outdated: rolled && isOutdated(i), Warm: true})
+	}
+	return group
+}
+
+// desired returns how many instances a group should have. Where kOps makes each machine, the cloud's own number shrinks with
+// each that is deleted.
+func (w world) desired(g cloud.Group) int {
+	at := slices.IndexFunc(w.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
+	switch {
+	case at < 0:
+		return g.Desired
+	case kops.On(w.Spec.Cloud).UpdatesAll:
+		return w.Spec.Groups[at].MinSize
+	case g.Role == cluster.RoleControlPlane:
+		return max(g.Desired, w.Spec.Groups[at].MinSize)
+	}
+	return g.Desired
+}
+
+// launchProblem says why a group must not or cannot launch replacements; empty if it can.
+func (c *rollCluster) launchProblem(g cloud.Group) string {
+	if err := g.CheckReplaces(); err != nil {
+		return err.Error()
+	}
+	if g.Role != cluster.RoleNode || c.Machines == nil {
+		return ""
+	}
+	// Only a rollback restores gossip. The control plane reads the state store in every DNS mode.
+	if boot := bootconfig.Path(g.Template.Boot); boot != cloud.BootAddresses && (boot != cloud.BootGossip || !c.step.Back) {
+		return fmt.Sprintf("the launch template of %s does not have the API's addresses (boot path: %s)", g.Name, boot)
+	}
+	return ""
+}

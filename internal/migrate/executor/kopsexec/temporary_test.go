@@ -1,0 +1,240 @@
+package kopsexec_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+)
+
+// runToEndOf carries out a new plan to None up to the end of one step, and gives kOps's channels time to apply what changed.
+func (s *scene) runToEndOf(step string) plan.File {
+	s.t.Helper()
+	f := s.plan(cluster.None)
+	s.release(f)
+	if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, step))}, nil); !strings.Contains(r.Why, "the test stops here") {
+		s.t.Fatalf("%+v\n%s", r, told)
+	}
+	time.Sleep(time.Minute)
+	return f
+}
+
+func TestAControlPlaneNodeThatDiesAfterTheWorkersUpdateIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := fakeScene(t, nil, "")
+		f := s.runToEndOf(plan.StepUpdateWorkers)
+		if err := p.Terminate(t.Context(), s.group("control-plane-a").Living()[0].ID); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if nodes := s.kube.Nodes(); len(nodes) != 5 {
+			t.Fatalf("nodes %v; want the replacement among five", nodes)
+		}
+		if status := s.dnsController(); !status.Kept() || !status.Available || s.kube.Restarts("dns-controller") > 0 {
+			t.Errorf("dns-controller is %+v, restarted %d times; want it kept and undisturbed", status, s.kube.Restarts("dns-controller"))
+		}
+		r, told := s.leg(f, reconcile.Config{}, nil)
+		if r.Ended != reconcile.EndedDone {
+			t.Fatalf("%+v\n%s", r, told)
+		}
+		s.checkEnd(f, told)
+	})
+}
+
+func TestAnUpdateThatLeavesAnotherRoleUnableToJoinStopsTheRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := fakeScene(t, nil, "")
+		f := s.runToEndOf(plan.StepSetNone)
+		if err := p.DeletePolicy(t.Context(), "masters."+s.name, "muster-bridge."+s.name); err != nil {
+			t.Fatal(err)
+		}
+		r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: s.executor(f, nil)})
+		if err != nil || !strings.Contains(r.Why, "a new node would join") || !strings.Contains(r.Why, "control-plane-a") || !strings.Contains(r.Why, "kms:GenerateRandom") {
+			t.Errorf("%+v, %v; want a stop that names the group and the permission", r, err)
+		}
+	})
+}
+
+func TestHybridLeavesNoPolicyAndNoneThenReplacesTheControlPlaneOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeScene(t, nil, "")
+		for _, leg := range []struct {
+			to       cluster.Topology
+			replaced int
+		}{{cluster.Hybrid, 2}, {cluster.None, 5}} {
+			f := s.plan(leg.to)
+			s.release(f)
+			r, told := s.leg(f, reconcile.Config{}, nil)
+			if r.Ended != reconcile.EndedDone || len(replacedBy(told)) != leg.replaced {
+				t.Fatalf("to %s: %+v, replaced %v\n%s", leg.to, r, replacedBy(told), told)
+			}
+			if version := s.group("control-plane-a").Template.Boot.KopsVersion; version != "1.36.2" {
+				t.Errorf("to %s: the control plane's launch template is of kOps %s", leg.to, version)
+			}
+			if slices.ContainsFunc(s.see().Cloud.Roles, func(r cloud.Role) bool { return len(r.Policies) > 1 }) {
+				t.Errorf("to %s: a temporary policy is left: %v", leg.to, s.see().Cloud.Roles)
+			}
+		}
+	})
+}
+
+func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
+	relabel := func(s *scene) error {
+		patch := []byte(`{"metadata":{"labels":{"app.kubernetes.io/managed-by":"kops"}}}`)
+		_, err := s.kube.Client(s.t).AppsV1().Deployments(metav1.NamespaceSystem).Patch(s.t.Context(), "dns-controller", types.MergePatchType, patch, metav1.PatchOptions{})
+		return err
+	}
+	remove := func(s *scene) error {
+		return s.kube.Client(s.t).AppsV1().Deployments(metav1.NamespaceSystem).Delete(s.t.Context(), "dns-controller", metav1.DeleteOptions{})
+	}
+	for name, test := range map[string]struct {
+		after, advice string
+		lose          func(*scene) error
+	}{
+		"labelled again before the update": {plan.StepSetNone, "kubectl -n kube-system label deployment/dns-controller", relabel},
+		"deleted before the update":        {plan.StepSetNone, "muster reconcile rollback", remove},
+		"deleted before the canary":        {plan.StepUpdateWorkers, "muster reconcile rollback", remove},
+		"deleted between two workers":      {plan.StepCanary, "muster reconcile rollback", remove},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, p := fakeScene(t, nil, "")
+				before := s.remains(p)
+				f := s.runToEndOf(test.after)
+				stopped := s.remains(p)
+				if err := test.lose(s); err != nil {
+					t.Fatal(err)
+				}
+				r, told := s.leg(f, reconcile.Config{}, nil)
+				if !strings.Contains(r.Why, "dns-controller is not protected from pruning") || !strings.Contains(r.Why, test.advice) {
+					t.Fatalf("%+v; want the advice %q\n%s", r, test.advice, told)
+				}
+				if now := s.remains(p); now.Born != stopped.Born || fmt.Sprint(now.Groups) != fmt.Sprint(stopped.Groups) {
+					t.Errorf("the run went on\n%s", told)
+				}
+				if r, told = s.leg(f, reconcile.Config{Direction: report.Back}, nil); r.Ended != reconcile.EndedReturned {
+					t.Fatalf("rollback: %+v\n%s", r, told)
+				}
+				time.Sleep(time.Minute)
+				s.checkRestored(before, p, "rollback", told)
+				if status := s.dnsController(); len(status.Prunable) != 4 || !status.Available {
+					t.Errorf("after the rollback dns-controller is %+v; want it as kOps deploys it", status)
+				}
+			})
+		})
+	}
+}
+
+func TestARunWaitsForDNSControllerToBeRescheduled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeScene(t, nil, "")
+		f := s.runToEndOf(plan.StepCanary)
+		cordon := func(on bool) {
+			for _, i := range s.group("control-plane-a").Living() {
+				n := s.kube.Node(i.ID)
+				n.Spec.Unschedulable = on
+				s.kube.PutNode(*n)
+			}
+		}
+		cordon(true)
+		time.Sleep(time.Minute)
+		time.AfterFunc(4*time.Minute, func() { cordon(false) })
+		if r, told := s.leg(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone || !strings.Contains(told.String(), "waiting: dns-controller is not available") {
+			t.Errorf("%+v\n%s", r, told)
+		}
+	})
+}
+
+// earlierRelease carries out the step publish as far as a later release can see it.
+type earlierRelease struct {
+	*kopsexec.Executor
+}
+
+func (e *earlierRelease) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
+	if s.ID != plan.StepPublish {
+		return e.Executor.Actions(ctx, s)
+	}
+	record := `{"names":["api.internal.lyra.k8s.local","kops-controller.internal.lyra.k8s.local"],"addresses":["10.9.0.250"]}`
+	_, err := e.Store.Put(ctx, store.Layout(e.Problem.Cluster).Muster("kops", "bridge.json"), []byte(record), store.Any)
+	return nil, err
+}
+
+func TestARunThatAnEarlierReleaseLeftWithItsRecordPublishedIsRolledBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := fakeScene(t, nil, "")
+		before := s.remains(p)
+		f := s.plan(cluster.None)
+		at := numberOf(f, plan.StepKeepDNSController) - 1
+		f.Steps[at].ID, f.Steps[at].Undo = plan.StepPublish, plan.StepWithdraw
+		f = plan.Seal(f.Plan, f.Observed)
+		earlier := &earlierRelease{Executor: s.executor(f, func(c *kopsexec.Config) { c.Problem.NoBridge = true })} // it knows no kept dns-controller
+		r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: earlier, Gates: s.until(f, numberOf(f, plan.StepCanary))})
+		if err != nil || !strings.Contains(r.Why, "the test stops here") || len(s.dnsController().Missing) != 4 {
+			t.Fatalf("%+v, %v, dns-controller %+v; want it pruned", r, err, s.dnsController())
+		}
+		r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil)
+		if r.Ended != reconcile.EndedReturned || s.kube.Restarts("dns-controller") != 1 {
+			t.Fatalf("%+v; dns-controller was restarted %d times, want once\n%s", r, s.kube.Restarts("dns-controller"), told)
+		}
+		s.checkRestored(before, p, "rollback", told)
+	})
+}
+
+// kOps skips an add-on whose manifest is the one that it applied last, so it would not notice that the objects are gone.
+func TestKopsCreatesADeletedDNSControllerAgainEvenIfItsManifestNeverChanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeScene(t, nil, "")
+		client, quiet := s.kube.Client(t), func(string) {}
+		time.Sleep(time.Second / 2) // between two runs of kOps's channels
+		if err := dnscontroller.Keep(t.Context(), client, quiet); err != nil {
+			t.Fatal(err)
+		}
+		if err := dnscontroller.Delete(t.Context(), client, quiet); err != nil || len(s.dnsController().Missing) != 4 {
+			t.Fatalf("%v, %+v; want all objects gone", err, s.dnsController())
+		}
+		time.Sleep(time.Minute)
+		if status := s.dnsController(); len(status.Prunable) != 4 {
+			t.Errorf("dns-controller is %+v; want it created again", status)
+		}
+	})
+}
+
+func TestARollbackRunsDNSControllerOnAControlPlaneNodeThatGossips(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeScene(t, nil, "")
+		f := s.runToEndOf(plan.StepRollControlPlane)
+		mixed := 0
+		placed := reconcile.Gate{Name: "dns-controller can publish", Check: func(ctx context.Context) (report.Verdict, string) {
+			pinned, err := dnscontroller.PinnedTo(ctx, s.kube.Client(t))
+			byGeneration := map[cloud.Generation][]string{}
+			for _, i := range s.group("control-plane-a").Living() {
+				byGeneration[i.Generation] = append(byGeneration[i.Generation], i.ID)
+			}
+			if len(byGeneration) > 1 {
+				mixed++
+			}
+			if err != nil || slices.Contains(byGeneration[cloud.GenerationNew], pinned) != (len(byGeneration) > 1) {
+				return report.Fail, fmt.Sprintf("it is pinned to %q among %v, %v", pinned, byGeneration, err)
+			}
+			return report.Pass, ""
+		}}
+		if r, told := s.leg(f, reconcile.Config{Direction: report.Back, Gates: []reconcile.Gate{placed}}, nil); r.Ended != reconcile.EndedReturned || mixed != 2 {
+			t.Errorf("%+v; checked %d times in a mixed control plane, want 2\n%s", r, mixed, told)
+		}
+	})
+}

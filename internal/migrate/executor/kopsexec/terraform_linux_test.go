@@ -1,0 +1,380 @@
+package kopsexec_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
+	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+)
+
+// fakeTofu records its calls in the root module, where it also finds what to print. It changes no cloud.
+const fakeTofu = `#!/bin/sh
+cd "${1#-chdir=}"; shift
+echo "$*" >> calls
+case $1 in
+init) mkdir .terraform;;
+state) cat state;;
+show) cat plan.json;;
+apply) if [ -e fail ]; then rm fail; echo 'Error: creating Listener: AccessDenied' >&2; exit 1; fi;;
+esac
+`
+
+const (
+	listenerAddress = "aws_lb_listener.api-lyra-k8s-local-3988"
+	workersAddress  = "aws_autoscaling_group.nodes-a-lyra-k8s-local"
+)
+
+// terraformScene is lyra with a plan via Terraform, a kOps that generates a few files, and fakeTofu.
+type terraformScene struct {
+	*scene
+	file      plan.File
+	config    kopsexec.Terraform
+	addresses []string // of the generated resources
+	generated []string // the version and the arguments of each run of kOps
+	attached  int
+}
+
+func newTerraformScene(t *testing.T) *terraformScene {
+	t.Helper()
+	base, _ := fakeScene(t, nil, "")
+	s := &terraformScene{scene: base, file: base.planFor(plan.Options{To: cluster.None, Via: plan.Terraform})}
+	dir := t.TempDir()
+	s.config = kopsexec.Terraform{Binary: &tfbin.Binary{Path: filepath.Join(dir, "tofu"), Root: dir}, Dir: dir, Plan: terraform.IDs(s.file.Steps), TargetGroups: s}
+	s.find = func(version string) *kopsbin.Kops {
+		return &kopsbin.Kops{Path: "kops", Version: version, Start: func(_ context.Context, args []string, out io.Writer) error {
+			s.generated = append(s.generated, version+" "+strings.Join(args, " "))
+			s.generate(version)
+			fmt.Fprintf(out, "Terraform output has been placed into %s\n\nChanges may require instances to restart: kops rolling-update cluster\n", dir)
+			return nil
+		}}
+	}
+	s.write("tofu", fakeTofu)
+	s.write("state", workersAddress+"\n")
+	s.generate("1.35.2")
+	s.plans(nil)
+	s.release(s.file)
+	return s
+}
+
+// AttachTargetGroups also stands for the listener that fakeTofu does not create.
+func (s *terraformScene) AttachTargetGroups(ctx context.Context, balancer string) error {
+	s.attached++
+	return s.operator.Expose(ctx, cloud.Exposure{Balancer: balancer})
+}
+
+func (s *terraformScene) write(name, text string) {
+	path := filepath.Join(s.config.Dir, name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o700)); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *terraformScene) read(name string) string {
+	data, _ := os.ReadFile(filepath.Join(s.config.Dir, name))
+	return string(data)
+}
+
+// generate writes files from the stored spec. As with the real kOps 1.36, workers get no addresses.
+func (s *terraformScene) generate(version string) {
+	var config strings.Builder
+	s.addresses = nil
+	resource := func(address, body string) {
+		typ, name, _ := strings.Cut(address, ".")
+		fmt.Fprintf(&config, "resource %q %q {\n  %s\n}\n", typ, name, body)
+		s.addresses = append(s.addresses, address)
+	}
+	object := func(name, key, content string) {
+		file := "data/aws_s3_object_" + name + "_content"
+		s.write(file, content)
+		resource("aws_s3_object."+strings.ReplaceAll(name, ".", "-"), fmt.Sprintf("content = file(\"${path.module}/%s\")\n  key = %q", file, s.name+"/"+key))
+	}
+	spec, err := s.store.Get(s.t.Context(), store.Layout(s.name).Config())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	object("cluster-completed.spec", "cluster-completed.spec", string(spec.Data))
+	object("kops-version.txt", "kops-version.txt", version)
+	resource(listenerAddress, "port = 3988")
+	const nodeConfig = "Assets:\n  amd64: []\n"
+	sum := sha256.Sum256([]byte(nodeConfig))
+	for _, u := range []awstest.UserData{members, workers} {
+		u.Cluster, u.Release, u.Hash, u.ByName = s.name, version, base64.StdEncoding.EncodeToString(sum[:]), u.Role == "Node" && version == "1.36.2"
+		name, file := u.Group+"-lyra-k8s-local", "data/aws_launch_template_"+u.Group+"_user_data"
+		s.write(file, u.String())
+		resource("aws_launch_template."+name, `user_data = filebase64("${path.module}/`+file+`")`)
+		resource("aws_autoscaling_group."+name, "id = aws_launch_template."+name+".id")
+		object("nodeupconfig-"+u.Group, "igconfig/"+strings.ToLower(u.Role)+"/"+u.Group+"/nodeupconfig.yaml", nodeConfig)
+	}
+	s.write("kubernetes.tf", config.String())
+}
+
+// plans sets what Terraform's next plans do, by address.
+func (s *terraformScene) plans(actions map[string]string) {
+	var changes []any
+	for _, address := range s.addresses {
+		typ, name, _ := strings.Cut(address, ".")
+		action, ok := actions[address]
+		if !ok {
+			action = "no-op"
+		}
+		changes = append(changes, map[string]any{"address": address, "mode": "managed", "type": typ, "name": name, "change": map[string]any{"actions": []string{action}}})
+	}
+	data, _ := json.Marshal(map[string]any{"format_version": "1.2", "planned_values": struct{}{}, "resource_changes": changes})
+	s.write("plan.json", string(data))
+}
+
+// calls returns Terraform's subcommands since it was last called.
+func (s *terraformScene) calls() string {
+	var all []string
+	for line := range strings.Lines(s.read("calls")) {
+		all = append(all, strings.Fields(line)[0])
+	}
+	s.write("calls", "")
+	return strings.Join(all, " ")
+}
+
+// newProcess returns the executor of a new process.
+func (s *terraformScene) newProcess() *kopsexec.Executor {
+	return s.executor(s.file, func(c *kopsexec.Config) { c.Terraform = &s.config })
+}
+
+// action returns the one action of a step, as a new process sees it.
+func (s *terraformScene) action(id string) reconcile.Action {
+	s.t.Helper()
+	actions, err := s.newProcess().Actions(s.t.Context(), plan.Planned{ID: id})
+	if err != nil || len(actions) != 1 {
+		s.t.Fatalf("%s has the actions %v: %v; want one", id, actions, err)
+	}
+	return actions[0]
+}
+
+// runUntil runs the plan until a step begins or something stops it.
+func (s *terraformScene) runUntil(id string, e reconcile.Executor) (reconcile.Result, *story) {
+	ctx, interrupt := context.WithCancel(s.t.Context())
+	defer interrupt()
+	told := &story{t: s.t}
+	result, _ := reconcile.Run(ctx, reconcile.Config{Plan: s.file, Store: s.store, Executor: e, Owner: "test", Progress: interruptAt{told, id, interrupt}})
+	return result, told
+}
+
+type interruptAt struct {
+	*story
+	step      string
+	interrupt func()
+}
+
+func (p interruptAt) Step(s plan.Planned) {
+	if p.story.Step(s); s.ID == p.step {
+		p.interrupt()
+	}
+}
+
+func TestARefusedTerraformPlanStopsTheRunWithNothingApplied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTerraformScene(t)
+		s.plans(map[string]string{listenerAddress: "create", workersAddress: "update"})
+		result, told := s.runUntil(plan.StepProve, s.newProcess())
+		for _, want := range []string{"nothing was applied", workersAddress + " belongs to the later step update-workers", "--allow-change"} {
+			if result.Ended != reconcile.EndedStopped || !strings.Contains(result.Why, want) {
+				t.Errorf("it ended %s: %s; want it stopped with %q\n%s", result.Ended, result.Why, want, told)
+			}
+		}
+		if calls := s.calls(); calls != "plan show" || s.attached > 0 {
+			t.Errorf("it ran %s, and attached %d times", calls, s.attached)
+		}
+
+		s.config.Allow = []string{workersAddress}
+		if result, told = s.runUntil(plan.StepProve, s.newProcess()); result.Ended != reconcile.EndedInterrupted || s.calls() != "plan show apply" || s.attached != 1 {
+			t.Errorf("with --allow-change it ended %s: %s\n%s", result.Ended, result.Why, told)
+		}
+		if strings.Contains(told.String(), "rolling-update") {
+			t.Errorf("it passed on kOps's advice:\n%s", told)
+		}
+	})
+}
+
+func TestAStepWhoseApplyFailedIsAppliedAgainAlthoughTheClusterShowsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTerraformScene(t)
+		s.plans(map[string]string{listenerAddress: "create"})
+		s.write("fail", "")
+		if result, _ := s.runUntil(plan.StepProve, s.newProcess()); !strings.Contains(result.Why, "tofu apply: exit status 1: creating Listener: AccessDenied") {
+			t.Fatalf("it ended %s: %s", result.Ended, result.Why)
+		}
+		s.calls()
+		if err := s.operator.Expose(t.Context(), cloud.Exposure{Balancer: "arn:api-lyra"}); err != nil {
+			t.Fatal(err)
+		}
+		if result, told := s.runUntil(plan.StepProve, s.newProcess()); result.Ended != reconcile.EndedInterrupted || s.calls() != "plan show apply" {
+			t.Errorf("the resume did not apply; it ended %s: %s\n%s", result.Ended, result.Why, told)
+		}
+	})
+}
+
+func TestADryRunNamesTheCommandsOfATerraformStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTerraformScene(t)
+		s.plans(map[string]string{listenerAddress: "create"})
+		expose := s.dryRun(s.file, report.Forward, s.newProcess()).Steps[0]
+		if len(expose.Commands) != 3 || len(expose.Changes) == 0 || len(s.generated) > 0 || s.calls() != "" {
+			t.Fatalf("the dry run has %+v, and ran kops %q", expose, s.generated)
+		}
+		s.runUntil(plan.StepProve, s.newProcess())
+		if want := "kops" + strings.TrimPrefix(s.generated[0], "1.36.2"); expose.Commands[0] != want || s.calls() != "plan show apply" {
+			t.Errorf("the dry run has %q; the run used %q", expose.Commands[0], want)
+		}
+		for n, verb := range []string{"plan", "apply"} {
+			if want := s.config.Binary.Path + " -chdir=" + s.config.Dir + " " + verb; !strings.HasPrefix(expose.Commands[n+1], want) {
+				t.Errorf("the dry run has %q; want %s", expose.Commands[n+1], want)
+			}
+		}
+	})
+}
+
+// The same is left by a crash between the apply and the attachment.
+func TestMusterTakesOverAStepThatTheOperatorHasHalfDone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTerraformScene(t)
+		waiting := manualexec.New(manualexec.Config{Problem: s.file.Problem, Look: s.newProcess().Look, Within: time.Minute})
+		if result, _ := s.runUntil(plan.StepProve, waiting); result.Ended != reconcile.EndedStopped {
+			t.Fatalf("without --terraform it ended %s: %s", result.Ended, result.Why)
+		}
+		result, told := s.runUntil(plan.StepProve, s.newProcess())
+		if calls := s.calls(); result.Ended != reconcile.EndedInterrupted || calls != "plan show" || s.attached != 1 {
+			t.Errorf("it ran %s, attached %d times, and ended %s: %s\n%s", calls, s.attached, result.Ended, result.Why, told)
+		}
+	})
+}
+
+func TestWorkersAreAppliedFromPatchedFilesAndAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTerraformScene(t)
+		for _, id := range []string{plan.StepSetNone, plan.StepUpdateWorkers} {
+			if err := s.action(id).Do(t.Context(), func(string) {}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if userData := s.read("data/aws_launch_template_nodes-a_user_data"); !strings.Contains(userData, "APIServerIPs:\n- "+awstest.BalancerAddress) {
+			t.Errorf("the workers have no addresses:\n%s", userData)
+		}
+		if calls := s.read("calls"); !strings.Contains(calls, "-target="+workersAddress) || strings.Contains(calls, "control-plane") {
+			t.Errorf("it ran:\n%s", calls)
+		}
+	})
+}
+
+func TestARollbackGeneratesWithTheOldKopsAndAttachesAgainEvenIfItFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTerraformScene(t)
+		s.plans(map[string]string{"aws_autoscaling_group.control-plane-a-lyra-k8s-local": "update"})
+		s.write("fail", "")
+		a := s.action(plan.StepRestoreControlPlane)
+		if err := a.Do(t.Context(), func(string) {}); !errors.As(err, new(*tfbin.RunError)) {
+			t.Fatalf("%v; want the apply to fail", err)
+		}
+		if _, err := a.Abort(t.Context()); err != nil || s.attached != 1 {
+			t.Errorf("the cleanup attached %d times: %v", s.attached, err)
+		}
+		if err := a.Do(t.Context(), func(string) {}); err != nil || s.attached != 2 {
+			t.Errorf("it has attached %d times: %v", s.attached, err)
+		}
+		if want := "1.35.2 update cluster --name lyra.k8s.local --create-kube-config=false --target=terraform --out=" + s.config.Dir + " --allow-kops-downgrade"; s.generated[0] != want {
+			t.Errorf("it ran kOps %s; want %s", s.generated[0], want)
+		}
+	})
+}
+
+func TestARollbackRestoresWhatAFailedApplyMayHaveChanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTerraformScene(t)
+		s.runUntil(plan.StepUpdateWorkers, s.newProcess())
+		s.plans(map[string]string{workersAddress: "update"})
+		s.write("fail", "")
+		if result, told := s.runUntil(plan.StepCanary, s.newProcess()); !strings.Contains(result.Why, "tofu apply") {
+			t.Fatalf("it ended %s: %s\n%s", result.Ended, result.Why, told)
+		}
+		s.calls()
+		told := &story{t: t}
+		result, err := reconcile.Run(t.Context(), reconcile.Config{Plan: s.file, Store: s.store, Executor: s.newProcess(), Owner: "test", Direction: report.Back, Progress: told})
+		if calls := s.calls(); result.Ended != reconcile.EndedReturned || calls != "plan show apply" || !strings.HasPrefix(s.generated[len(s.generated)-1], "1.35.2") {
+			t.Errorf("the rollback ran %q, and ended %s: %s, %v\n%s", calls, result.Ended, result.Why, err, told)
+		}
+	})
+}
+
+func TestADryRunNamesTerraformsCommandsAndRunsNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTerraformScene(t)
+		if err := s.config.Preflight(t.Context(), s.file.Problem, true); !errors.Is(err, kopsexec.ErrNotInitialized) {
+			t.Errorf("the preflight: %v", err)
+		}
+		p, err := reconcile.DryRun(t.Context(), reconcile.Config{Plan: s.file, Store: s.store, Executor: s.newProcess(), Owner: "test"}, true)
+		if calls := s.calls(); err != nil || calls != "" || len(s.generated) > 0 {
+			t.Fatalf("it ran %q and %q: %v", calls, s.generated, err)
+		}
+		for _, step := range p.Steps {
+			applies := func(a reconcile.PreviewAction) bool {
+				return strings.Contains(strings.Join(a.Commands, "\n"), " apply SAVED")
+			}
+			if slices.ContainsFunc(step.Actions, applies) != terraform.Applies(step.ID) {
+				t.Errorf("%s has the actions %v; unknown: %s", step.ID, step.Actions, step.Unknown)
+			}
+		}
+	})
+}
+
+func TestNoRunBeginsWithFilesOrAStateThatAreNotTheClusters(t *testing.T) {
+	for want, change := range map[string]func(*terraformScene){
+		"": func(*terraformScene) {},
+		"KOPS_FEATURE_FLAGS has -TerraformManagedFiles": func(s *terraformScene) { s.t.Setenv("KOPS_FEATURE_FLAGS", "Spotinst, -TerraformManagedFiles") },
+		"did not generate the state store's files":      func(s *terraformScene) { os.Remove(filepath.Join(s.config.Dir, completedSpecFile)) },
+		"generated for cluster vega.k8s.local":          func(s *terraformScene) { s.write(completedSpecFile, strings.ReplaceAll(lyra, "lyra", "vega")) },
+		"would create the cluster again":                func(s *terraformScene) { s.write("state", "aws_autoscaling_group.nodes-a-vega-k8s-local\n") },
+		"pass --terraform-module module.kops":           func(s *terraformScene) { s.write("state", "module.kops."+workersAddress+"\n") },
+		"in its root module, not in module.kops":        func(s *terraformScene) { s.config.Module = "module.kops" },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newTerraformScene(t)
+			change(s)
+			s.config.Unusable = s.config.Preflight(t.Context(), s.file.Problem, false)
+			lacks := strings.Join(s.newProcess().Lacks(s.file.Steps), "; ")
+			if (lacks == "") != (want == "") || !strings.Contains(lacks, want) {
+				t.Errorf("it lacks %q; want %q", lacks, want)
+			}
+			if lacks := s.newProcess().Lacks([]plan.Planned{{ID: plan.StepUnsetNone}}); len(lacks) > 0 {
+				t.Errorf("a rollback that applies nothing lacks %q", lacks)
+			}
+			if want != "" {
+				return
+			}
+			if err := s.config.Preflight(t.Context(), s.file.Problem, false); err != nil || s.calls() != "init state state" {
+				t.Errorf("want one init only: %v", err)
+			}
+		})
+	}
+}
+
+const completedSpecFile = "data/aws_s3_object_cluster-completed.spec_content"

@@ -1,0 +1,155 @@
+package kopsexec
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+// applyTimeout bounds a step from generating to the end of its apply.
+const applyTimeout = time.Hour
+
+// waitedForOperator is the ID of the action that a run without --terraform leaves open in the journal.
+const waitedForOperator = "by-hand"
+
+// stepsByTerraform returns the steps that differ in a plan via Terraform.
+func (e *Executor) stepsByTerraform() map[string]layout {
+	apply := e.applyTerraform
+	return map[string]layout{
+		plan.StepMakeBalancer:        e.withCommands(e.makeBalancer),
+		plan.StepExpose:              e.byTerraform(e.expose, e.applyAndAttach),
+		plan.StepUpdateWorkers:       e.byTerraform(e.updateWorkers, apply),
+		plan.StepUpdateControlPlane:  e.byTerraform(e.updateControlPlane, apply),
+		plan.StepRemoveDNSController: e.byTerraform(e.removeDNSController, apply),
+		plan.StepNarrow:              e.byTerraform(e.narrow, e.applyIfWorkersReplaced),
+		plan.StepDropClassic:         e.byTerraform(e.classicGone, e.applyIfWorkersReplaced),
+		plan.StepRestoreWorkers:      e.byTerraform(e.restore(cluster.RoleNode), apply),
+		plan.StepRestoreControlPlane: e.attachedAfterFailure(e.byTerraform(e.restore(cluster.RoleControlPlane), e.applyAndAttach)),
+	}
+}
+
+// byTerraform returns a step that has the checks of its counterpart via kOps, and is carried out by apply.
+//
+// What the cluster shows does not make it done, since an apply may have failed half way. A process that has not applied the step
+// itself plans it again.
+func (e *Executor) byTerraform(viaKops layout, apply func(context.Context, plan.Planned, func(string)) error) layout {
+	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+		if e.done(s.ID) && !w.begun {
+			return nil, nil
+		}
+		w.begun = true
+		checked, err := viaKops(ctx, w, s)
+		if err != nil {
+			return nil, err
+		}
+		return []reconcile.Action{{
+			ID: "terraform", What: s.Title, Commands: e.terraformCommands(s), Limit: applyTimeout, Gates: checked[0].Gates,
+			Do: func(ctx context.Context, log func(string)) error {
+				if err := apply(ctx, s, log); err != nil {
+					return err
+				}
+				e.markDone(s)
+				return nil
+			},
+		}}, nil
+	}
+}
+
+var _ reconcile.PartialApplier = (*Executor)(nil)
+
+// MayBePartial implements [reconcile.PartialApplier]. Terraform may have applied a node configuration, and failed at the launch
+// template that has its hash. The cluster then looks as before, but no new node would boot.
+func (e *Executor) MayBePartial(step string) bool {
+	return e.Terraform != nil && slices.Contains([]string{plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController}, step)
+}
+
+// terraformCommands returns what a step runs, for a dry run.
+func (e *Executor) terraformCommands(s plan.Planned) []string {
+	k, args, missing := e.generator(s)
+	generate := k.Command(args)
+	if errors.Is(missing, errNoBefore) {
+		generate = e.kopsBeforeCommand(args)
+	}
+	return []string{
+		generate,
+		e.Terraform.Binary.Command("plan", "-out=SAVED") + "   # limited to this step's resources",
+		e.Terraform.Binary.Command("apply", "SAVED") + "   # only if the plan has no other changes",
+	}
+}
+
+// withCommands adds the plan's commands to a step that the operator carries out.
+func (e *Executor) withCommands(step layout) layout {
+	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+		actions, err := step(ctx, w, s)
+		for i := range actions {
+			actions[i].Commands = e.Problem.Commands(s.ID, e.workspace())
+		}
+		return actions, err
+	}
+}
+
+func (e *Executor) workspace() plan.Workspace {
+	t := e.Terraform
+	w := plan.Workspace{Dir: t.Dir, Root: t.Binary.Root, Module: t.Module, State: e.Store.URL()}
+	if e.Before != nil {
+		w.KopsBefore = e.Before.Path
+	}
+	return w
+}
+
+func (e *Executor) applyIfWorkersReplaced(ctx context.Context, s plan.Planned, log func(string)) error {
+	if err := e.requireReplaced(ctx, cluster.RoleNode); err != nil {
+		return err
+	}
+	return e.applyTerraform(ctx, s, log)
+}
+
+// applyAndAttach applies a step after which the control plane is not in the target groups for workers: they are new, or the files
+// of a kOps before 1.36 have detached them while workers still use them.
+func (e *Executor) applyAndAttach(ctx context.Context, s plan.Planned, log func(string)) error {
+	if err := e.applyTerraform(ctx, s, log); err != nil {
+		return err
+	}
+	log("attaching the control plane's Auto Scaling groups to the target groups that workers use")
+	return e.attachTargetGroups(ctx)
+}
+
+// attachedAfterFailure attaches the target groups also if a step stops half way, since its apply may have detached them.
+func (e *Executor) attachedAfterFailure(step layout) layout {
+	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+		actions, err := step(ctx, w, s)
+		for i := range actions {
+			actions[i].Abort = func(ctx context.Context) (string, error) { return "", e.attachTargetGroups(ctx) }
+		}
+		return actions, err
+	}
+}
+
+func (e *Executor) attachTargetGroups(ctx context.Context) error {
+	seen, _, err := e.observe(ctx)
+	if err != nil {
+		return err
+	}
+	lb, ok := seen.Cloud.APIBalancer()
+	if !ok {
+		return nil
+	}
+	return e.Terraform.TargetGroups.AttachTargetGroups(ctx, lb.ID)
+}
+
+// classicGone returns the check that the API has no Classic Load Balancer.
+func (e *Executor) classicGone(context.Context, world, plan.Planned) ([]reconcile.Action, error) {
+	gone := e.boolGate("the API has no Classic Load Balancer", 2*time.Minute, func(w world) (bool, string) {
+		at := slices.IndexFunc(w.Cloud.LoadBalancers, isAPIClassic)
+		if at >= 0 {
+			return false, w.Cloud.LoadBalancers[at].Name + " still exists; if it is not in the Terraform state, delete it yourself"
+		}
+		return true, "AWS lists none"
+	})
+	return []reconcile.Action{{Gates: []reconcile.Gate{gone}}}, nil
+}

@@ -1,0 +1,75 @@
+package kopsexec
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+var _ reconcile.Verifier = (*Executor)(nil)
+
+// Verify implements [reconcile.Verifier]. The actions keep their Abort.
+func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile.UnverifiedAction) (all []reconcile.Action, err error) {
+	e.forgetRecent() // the actions may be cleaned up
+	seen, bridged, err := e.observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	w := world{Cluster: seen, bridged: bridged, begun: true}
+	rolling := false
+	for _, b := range begun {
+		if isOfRoll(s, b) {
+			rolling = true
+			continue
+		}
+		a, err := e.rebuild(ctx, w, s, b)
+		if err != nil {
+			return nil, fmt.Errorf("step %s: %w", s.ID, err)
+		}
+		a.What, a.Do = b.What, nil
+		all = append(all, a)
+	}
+	// A roll with nothing left to replace still waits until the last replacement works. That needs its instance first.
+	if rolling && !slices.ContainsFunc(w.groups(rolledRole(s)), func(g cloud.Group) bool { return e.needsRefill(w, g) }) {
+		all = append(all, e.rollAction(s, nil))
+	}
+	return all, nil
+}
+
+// isOfRoll reports whether an action is a roll or a part of one. Journals of earlier releases have other kinds than today's.
+func isOfRoll(s plan.Planned, b reconcile.UnverifiedAction) bool {
+	kind, _, _ := strings.Cut(b.ID, "/")
+	return rolledRole(s) != "" && slices.Contains([]string{reconcile.RollID, "replace", "join", "delete", "warm-pool"}, kind)
+}
+
+// rebuild returns an action as it was before it was done.
+func (e *Executor) rebuild(ctx context.Context, w world, s plan.Planned, b reconcile.UnverifiedAction) (reconcile.Action, error) {
+	if e.Terraform != nil && b.ID == waitedForOperator {
+		return reconcile.Action{ID: b.ID}, nil // the step's own actions follow, with their gates
+	}
+	kind, id, _ := strings.Cut(b.ID, "/")
+	g, _ := w.group(b.Group)
+	switch kind {
+	case "refill":
+		return e.refill(w, g), nil
+	case "by-hand":
+		g.Name = id
+		return e.manualReplacement(g, ""), nil
+	case "classic":
+		return e.deleteClassic(id), nil
+	}
+	laid, err := e.steps()[s.ID](ctx, w, s)
+	if err != nil {
+		return reconcile.Action{}, err
+	}
+	n := slices.IndexFunc(laid, func(a reconcile.Action) bool { return a.ID == b.ID })
+	if n < 0 {
+		return reconcile.Action{}, fmt.Errorf("action %s was started by another version of Muster; resume with that version", b.ID)
+	}
+	return laid[n], nil
+}

@@ -1,0 +1,39 @@
+package manualexec
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/terraform"
+)
+
+// Commands returns what the operator has to run for a step. They are this release's, whichever made the plan.
+func (e *Executor) Commands(s plan.Planned) []string {
+	return e.cfg.Problem.Commands(s.ID, e.cfg.Workspace())
+}
+
+// instruct prints what is to be done.
+func (e *Executor) instruct(s plan.Planned, say func(string)) {
+	say("to do: " + s.Title)
+	say("why: " + s.Why)
+	for _, line := range e.Commands(s) {
+		say("  " + line)
+	}
+}
+
+// filesAdvice says whether the generated files are right for a step; empty if that does not matter, or they are not at hand.
+func (e *Executor) filesAdvice(s plan.Planned) string {
+	path := e.cfg.Workspace().Dir
+	if path == "" || !slices.Contains(applySteps, s.ID) {
+		return ""
+	}
+	dir, err := terraform.Open(path)
+	if err == nil {
+		err = dir.Verify(terraform.Step{ID: s.ID, Problem: e.cfg.Problem, Plan: e.cfg.Steps})
+	}
+	if err != nil {
+		return fmt.Sprintf("do not apply %s yet: %v", path, err)
+	}
+	return path + " is ready for terraform plan"
+}

@@ -1,0 +1,285 @@
+// Package manualexec is the executor of plans that somebody else applies: a person with
+// Terraform, a GitOps pipeline. For each step it prints what has to change and the
+// exact commands, waits until the cluster shows the change, and verifies it.
+//
+// It never changes a cluster: it has no client that could. So it can be killed and
+// restarted at any time, and apart from dangerous templates a step fails only by
+// timing out.
+//
+// # Invariants
+//
+//   - A step counts as done by what is observed, never by having been requested. A
+//     step that cannot be observed needs another gate, or the operator's
+//     confirmation, which the journal then records as such.
+//   - A template whose nodes would never join stops the run at once, both before it is
+//     applied, if the generated files can be read, and afterwards.
+package manualexec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/words"
+)
+
+// Config configures an executor. Fields without a default are required.
+type Config struct {
+	// Problem is the plan's.
+	Problem plan.Problem
+	// Look observes the cluster as muster plan cluster does.
+	Look func(ctx context.Context) (reconcile.World, error)
+	// Steps are the IDs of the plan's steps.
+	Steps []string
+	// Workspace returns what to fill into the commands of a step. If it has a directory, the generated files are checked there
+	// before they are applied. Default: placeholders.
+	Workspace func() plan.Workspace
+	// NodesJoin says why a new node of some group might not join; empty if all would. It is called after Look. A step that applies Terraform is not done
+	// until they would: an apply may have failed half way. Default: it is not asked.
+	NodesJoin func(ctx context.Context) (whyNot string)
+	// NodesReady says which new instance has no Ready node; empty if all have. It is called after Look. A step that replaces nodes is
+	// not done until they have: the cloud shows an instance long before it has joined. Default: it is not asked.
+	NodesReady func(ctx context.Context) (whyNot string)
+	// Show are gates for steps that cannot be observed, by step ID, such as one that
+	// connects to both ports from a worker for "prove".
+	Show map[string]reconcile.Gate
+	// Confirmed are the IDs of such steps without a gate that the operator confirms to
+	// be done. That for closing ports counts, too: see [portsNotice].
+	Confirmed []string
+	// Within is how long a step may take to be applied. Default 2 h. Then the run
+	// stops; started again, it resumes at the same step.
+	Within time.Duration
+	// Every is the interval between looks. Default 30 s: a look makes about twenty
+	// calls to the cloud.
+	Every time.Duration
+}
+
+// remindEvery is the interval between reminders of what is missing.
+const remindEvery = 5 * time.Minute
+
+// Executor waits for a person. It implements [reconcile.Executor].
+type Executor struct {
+	cfg    Config
+	passed map[string]bool // steps that cannot be observed and whose gate has passed
+}
+
+// New returns an executor.
+func New(cfg Config) *Executor {
+	cfg.Within = cmp.Or(cfg.Within, 2*time.Hour)
+	cfg.Every = cmp.Or(cfg.Every, 30*time.Second)
+	if cfg.Workspace == nil {
+		cfg.Workspace = func() plan.Workspace { return plan.Workspace{} }
+	}
+	return &Executor{cfg, make(map[string]bool)}
+}
+
+// lookTimeout bounds one observation of the cluster.
+const lookTimeout = 3 * time.Minute
+
+// Look implements [reconcile.Executor]. An observation cut off by a deadline is
+// incomplete, and an error.
+func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	w, err := e.cfg.Look(ctx)
+	if err == nil {
+		err = ctx.Err()
+	}
+	return w, err
+}
+
+// Actions implements [reconcile.Executor]: one action per step, which waits for it.
+func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
+	if !e.cfg.Problem.Observable(s.ID) || s.ID == plan.StepClosePorts && slices.Contains(e.cfg.Confirmed, s.ID) {
+		if e.passed[report.StepKey(s)] {
+			return nil, nil
+		}
+		return []reconcile.Action{e.unobservable(s)}, nil
+	}
+	w, err := e.Look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_, done, err := e.remaining(ctx, s, w)
+	if err != nil || done == cloud.Yes {
+		return nil, err
+	}
+	a := e.action(s)
+	a.Do = func(ctx context.Context, say func(string)) error { return e.waitApplied(ctx, s, say) }
+	a.Gates = []reconcile.Gate{{Name: "the step is applied", Check: func(ctx context.Context) (report.Verdict, string) { return e.checkShown(ctx, s) }}}
+	return []reconcile.Action{a}, nil
+}
+
+// action is the action common to all steps. Its limit is a backstop: Do has a deadline
+// of its own, with a better message.
+func (e *Executor) action(s plan.Planned) reconcile.Action {
+	return reconcile.Action{ID: "by-hand", What: "wait until you have applied the step", Limit: e.cfg.Within + time.Minute, Commands: e.Commands(s)}
+}
+
+const confirmedCheck = "the operator has confirmed the step"
+
+// unobservable returns the action of a step that cannot be observed.
+func (e *Executor) unobservable(s plan.Planned) reconcile.Action {
+	a := e.action(s)
+	a.What = s.Title
+	a.Do = func(_ context.Context, say func(string)) error {
+		e.instruct(s, say)
+		return nil
+	}
+	gate, ok := e.cfg.Show[s.ID]
+	switch {
+	case ok:
+	case slices.Contains(e.cfg.Confirmed, s.ID):
+		a.Do = func(context.Context, func(string)) error { return nil } // the operator has run its commands
+		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (report.Verdict, string) {
+			return report.Pass, "with --confirmed " + s.ID + "; Muster has not verified the result"
+		}}
+	default:
+		a.Person, a.Confirm = true, "--confirmed "+s.ID
+		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (report.Verdict, string) {
+			return report.Unknown, "Muster cannot see the result of this step, and you have not confirmed it yet"
+		}}
+	}
+	check := gate.Check
+	gate.Check = func(ctx context.Context) (report.Verdict, string) {
+		verdict, reason := check(ctx)
+		e.passed[report.StepKey(s)] = verdict == report.Pass
+		return verdict, reason
+	}
+	a.Gates = []reconcile.Gate{gate}
+	return a
+}
+
+// applySteps are the steps after which workers have to boot with addresses.
+var applySteps = []string{plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController, plan.StepNarrow}
+
+// errUnresolved stops a run whose templates would start nodes that never join.
+var errUnresolved = errors.New("new workers would never join, because they request their configuration from a name that does not resolve")
+
+// unresolved is [errUnresolved] with what to do.
+func (e *Executor) unresolved() error {
+	return fmt.Errorf("%w: the applied files lack the load balancer's addresses; %s, and apply the result", errUnresolved, terraform.Remedy(e.cfg.Problem.Cloud, cmp.Or(e.cfg.Workspace().Dir, "DIR")))
+}
+
+// portsNotice is the way on where no look ever shows gossip's ports closed. kOps lets workers reach every port for Amazon VPC
+// CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and a security group that only some workers have leaves the answer open.
+const portsNotice = "other rules can keep these ports open, such as those for Amazon VPC CNI or in additional security groups. No node listens on the ports, so in that case resume with --confirmed " + plan.StepClosePorts
+
+// waitApplied prints the instructions and waits until the cluster shows the step.
+func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(string)) error {
+	e.instruct(s, say)
+	if s.ID == plan.StepClosePorts {
+		say(portsNotice)
+	}
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, e.cfg.Within)
+	defer cancel()
+	reminded, advice, last := began, "", ""
+	for {
+		if verdict := e.filesAdvice(s); verdict != advice {
+			say(verdict)
+			advice = verdict
+		}
+		missing, err := e.missing(ctx, s)
+		switch {
+		case errors.Is(err, errUnresolved):
+			return err
+		case err == nil && missing == "":
+			say(fmt.Sprintf("applied after %s", waited(began)))
+			return nil
+		case err != nil && ctx.Err() == nil:
+			missing = "a successful observation of the cluster; the last attempt failed: " + err.Error()
+		case err != nil: // the deadline passed during a look
+			missing = last
+		}
+		last = missing
+		if time.Since(reminded) >= remindEvery {
+			say(fmt.Sprintf("waited %s for: %s", waited(began), missing))
+			reminded = time.Now()
+		}
+		select {
+		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				return fmt.Errorf("step %d (%s) was not applied within %s; still missing: %s", s.Number, s.ID, words.Duration(e.cfg.Within), cmp.Or(missing, "a complete observation of the cluster"))
+			}
+			return ctx.Err()
+		case <-time.After(e.cfg.Every):
+		}
+	}
+}
+
+// remaining is [plan.Problem.Remaining]. Once a step seems done, it also asks whether the nodes work.
+func (e *Executor) remaining(ctx context.Context, s plan.Planned, w reconcile.World) (left []string, done cloud.Answer, err error) {
+	left, done, err = e.cfg.Problem.Remaining(s.ID, w.States)
+	condition, check := e.nodeCheck(s.ID)
+	if err != nil || done != cloud.Yes || check == nil {
+		return left, done, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	if whyNot := check(ctx); whyNot != "" {
+		return []string{condition + " (" + whyNot + ")"}, cloud.No, nil
+	}
+	return nil, done, nil
+}
+
+// nodeCheck returns what has to be true of the nodes after a step, and its check; nil if there is none.
+func (e *Executor) nodeCheck(step string) (condition string, check func(context.Context) string) {
+	switch {
+	case step == plan.StepCanary, step == plan.StepRollWorkers, step == plan.StepRollControlPlane:
+		return "every new node is Ready", e.cfg.NodesReady
+	case slices.Contains(applySteps, step), step == plan.StepRestoreWorkers, step == plan.StepRestoreControlPlane:
+		return "a new node would join", e.cfg.NodesJoin
+	}
+	return "", nil
+}
+
+// missing says what of a step the cluster does not show yet; empty if nothing.
+func (e *Executor) missing(ctx context.Context, s plan.Planned) (string, error) {
+	w, err := e.Look(ctx)
+	if err != nil {
+		return "", err
+	}
+	if slices.Contains(applySteps, s.ID) && plan.AnyUnresolved(w.States) {
+		return "", e.unresolved()
+	}
+	left, done, err := e.remaining(ctx, s, w)
+	if err != nil || done == cloud.Yes {
+		return "", err
+	}
+	return strings.Join(left, "; "), nil
+}
+
+// checkShown is the gate after a step: it must be done in every state that the cluster
+// may be in.
+func (e *Executor) checkShown(ctx context.Context, s plan.Planned) (report.Verdict, string) {
+	w, err := e.Look(ctx)
+	if err != nil {
+		return report.Unknown, err.Error()
+	}
+	if slices.Contains(applySteps, s.ID) && plan.AnyUnresolved(w.States) {
+		return report.Fail, e.unresolved().Error()
+	}
+	left, done, err := e.remaining(ctx, s, w)
+	switch {
+	case err != nil:
+		return report.Unknown, err.Error()
+	case done == cloud.Yes:
+		return report.Pass, "the state store and the cloud show nothing left to apply"
+	case done == cloud.No:
+		return report.Fail, "still missing: " + strings.Join(left, "; ")
+	default:
+		return report.Unknown, "could not observe whether " + strings.Join(left, "; ")
+	}
+}
+
+func waited(since time.Time) string { return words.Duration(time.Since(since).Round(time.Second)) }
