@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Finding is one violation of a [Rule].
@@ -208,7 +208,7 @@ func (in Input) unreadHosts() string {
 	if unread == 0 {
 		return ""
 	}
-	return fmt.Sprintf("/etc/hosts of %s of %s", words.Thousands(unread), words.Count(all, "node"))
+	return fmt.Sprintf("/etc/hosts of %s of %s", humanize.Thousands(unread), humanize.Count(all, "node"))
 }
 
 // gapLines formats gaps, those of one kind with the same reason on one line.

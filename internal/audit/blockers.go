@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // PlanOutline is what the planner knows of a migration to None before it searches.
@@ -43,7 +43,7 @@ func (r Report) Verdict() string {
 	for _, f := range r.Blockers() {
 		blockers[[2]string{f.ID, f.Observed}] = true
 	}
-	count := words.Count(len(blockers), "blocker")
+	count := humanize.Count(len(blockers), "blocker")
 	const why = " kOps 1.37 does not support gossip."
 	switch gossips := r.Topology == cluster.Gossip || r.Topology == cluster.Hybrid; {
 	case !gossips && len(blockers) > 0:
@@ -105,7 +105,7 @@ func planEffects(in Input, r *Report) {
 	if len(in.Plan.Downtime) == 0 {
 		r.expect("API downtime", "none")
 	}
-	r.expect("Nodes replaced", "%s, workers first", words.Thousands(in.Plan.Replaced))
+	r.expect("Nodes replaced", "%s, workers first", humanize.Thousands(in.Plan.Replaced))
 	if release, _ := in.Applied(); release < cluster.Release136 {
 		r.expect("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; a dry run of muster reconcile lists them", cluster.Release136)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Backup is the latest complete backup of an etcd cluster.
@@ -75,7 +75,7 @@ func etcdBackups(in Input, r *Report) {
 
 func roughDuration(d time.Duration) string {
 	if days := int(d.Hours() / 24); days > 1 {
-		return words.Count(days, "day")
+		return humanize.Count(days, "day")
 	}
-	return words.Minutes(max(1, int(d.Minutes())))
+	return humanize.Minutes(max(1, int(d.Minutes())))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // checkImages finds the instance groups whose next instance would not boot under kOps 1.36 or 1.37. Bastions run no nodeup.
@@ -90,7 +90,7 @@ func (c imageCheck) reportDeprecatedAMI() bool {
 		return false
 	}
 	next := fmt.Sprintf("set the same AMI by its ID, which replaces no instance: kops edit instancegroup %s --name %s --set spec.image=%s", c.group.Name, c.in.Spec.Name, id)
-	c.addFinding(next, `spec.image %s is deprecated, so kops update fails with "could not find Image"`, words.Clip(c.group.Image, maxImageName))
+	c.addFinding(next, `spec.image %s is deprecated, so kops update fails with "could not find Image"`, humanize.Clip(c.group.Image, maxImageName))
 	return true
 }
 
@@ -164,7 +164,7 @@ func (c imageCheck) doubt() (what, why string) {
 	const verify = "; verify that a new instance joins"
 	switch {
 	case !c.os.known:
-		image := cmp.Or(words.Clip(c.group.Image, maxImageName), "the default image")
+		image := cmp.Or(humanize.Clip(c.group.Image, maxImageName), "the default image")
 		return "operating system", fmt.Sprintf("%s: %s; kOps 1.36 cannot boot Ubuntu 20.04, Debian 10, Amazon Linux 2 or anything older; %s",
 			image, c.os.source, "audit with --kubeconfig while a Node runs that image, or read OS-IMAGE in kubectl get nodes -o wide")
 	case c.lacksGlibc():

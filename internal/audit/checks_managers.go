@@ -7,7 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // otherManagers finds the instances on AWS that Muster could not replace, because neither an Auto Scaling group of kOps's nor
@@ -43,7 +43,7 @@ func otherManagersInSpec(in Input, r *Report) (reported map[string]bool) {
 		case seen.ID != "" || manager == cloud.ManagerKarpenter || g.Spec.At("role").Text() == string(cluster.RoleBastion):
 			continue
 		case manager != "" && manager != "CloudGroup":
-			r.addFinding("MU721", g.Name, "%s has spec.manager %q; Muster knows CloudGroup and Karpenter", g.Name, words.Short(manager)).Next = replaceGroup(in, g.Name)
+			r.addFinding("MU721", g.Name, "%s has spec.manager %q; Muster knows CloudGroup and Karpenter", g.Name, humanize.Short(manager)).Next = replaceGroup(in, g.Name)
 		case spotinst && in.Cloud == nil:
 			r.notChecked("whether Spotinst manages %s, as spec.cloudConfig suggests; Muster cannot migrate such a group", g.Name)
 			continue
@@ -84,7 +84,7 @@ func unmanagedInstances(in Input, r *Report, g cloud.Group) {
 		return
 	}
 	inSpec := slices.ContainsFunc(in.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
-	instances := fmt.Sprintf("%s of the cluster (%s)", words.Count(len(ids), "instance"), strings.Join(ids[:min(len(ids), 3)], ", "))
+	instances := fmt.Sprintf("%s of the cluster (%s)", humanize.Count(len(ids), "instance"), strings.Join(ids[:min(len(ids), 3)], ", "))
 	switch {
 	case manager == cloud.ManagerKarpenter:
 		r.addFinding("MU721", g.Name, "Karpenter launched %s outside any instance group with spec.manager Karpenter", instances).Next =

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // gossipPorts are the default ports of dns-controller (3993, 3998) and protokube
@@ -224,14 +224,14 @@ func workloads(in Input, r *Report) {
 	for _, w := range in.Workloads.Pods {
 		subject := w.Namespace + "/" + w.Owner
 		if w.HostNetwork && !w.MountsHosts && len(w.Names) > 0 && in.gossips() {
-			r.addFinding("MU325", subject, "%s is looked up in a copy of /etc/hosts by %s", strings.Join(w.Names, ", "), words.Count(w.Pods, "host-network pod"))
+			r.addFinding("MU325", subject, "%s is looked up in a copy of /etc/hosts by %s", strings.Join(w.Names, ", "), humanize.Count(w.Pods, "host-network pod"))
 		}
 		published := slices.DeleteFunc(slices.Clone(w.Published), func(n string) bool { return n == in.Spec.API.PublicName })
 		if len(published) > 0 && in.gossips() {
 			r.addFinding("MU328", subject, "dns-controller publishes %s for it", strings.Join(published, ", "))
 		}
 		if w.Protokube {
-			r.addFinding("MU326", subject, "protokube is mentioned in the command, arguments or environment of %s", words.Count(w.Pods, "pod"))
+			r.addFinding("MU326", subject, "protokube is mentioned in the command, arguments or environment of %s", humanize.Count(w.Pods, "pod"))
 		}
 	}
 }
@@ -294,7 +294,7 @@ func supplyChain(in Input, r *Report) {
 		}
 	}
 	if on > 0 {
-		r.addFinding("MU402", in.Spec.Name, "protokube, which contains the unmaintained weaveworks/mesh, runs on %s of %s", words.Thousands(on), words.Count(all, "node"))
+		r.addFinding("MU402", in.Spec.Name, "protokube, which contains the unmaintained weaveworks/mesh, runs on %s of %s", humanize.Thousands(on), humanize.Count(all, "node"))
 	}
 }
 

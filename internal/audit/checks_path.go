@@ -7,7 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // TooOld is the finding of a cluster that has a [Report.UpgradePath].
@@ -19,7 +19,7 @@ func oldVersions(in Input, r *Report) {
 		return
 	}
 	if _, ok := in.Spec.KubernetesMinor(); !ok {
-		r.notChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q is not a version number", words.Short(in.Spec.KubernetesVersion))
+		r.notChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q is not a version number", humanize.Short(in.Spec.KubernetesVersion))
 	}
 	goal := upgrade.MigrationMinimum()
 	if r.UpgradePath = in.pathTo(goal); r.UpgradePath == nil {

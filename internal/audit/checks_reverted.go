@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // specReverted is the finding about a spec that has lost a change of the migration, as after `kops replace` of an old manifest.
@@ -98,7 +98,7 @@ func (in Input) evidenceOfNone() (evidence string, updated bool) {
 	migrated := slices.DeleteFunc(in.controlPlane(), func(i cloud.Instance) bool { return i.Launched.IsZero() || !i.Launched.Before(run.ReachedNone) })
 	switch {
 	case len(configured) > 0:
-		return "the node configuration of " + words.Count(len(configured), "instance group") + " has None", !run.ReachedNone.IsZero() && !in.noneIsReverted()
+		return "the node configuration of " + humanize.Count(len(configured), "instance group") + " has None", !run.ReachedNone.IsZero() && !in.noneIsReverted()
 	case completed != nil && completed.DNSType() == cluster.DNSNone && !run.Reverted: // Terraform may not have applied it in a rollback
 		return "cluster-completed.spec has None", false
 	case len(migrated) > 0:

@@ -6,7 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // RunInspection is what shows whether the rolling replacements of a migration can complete. A nil part was not read.
@@ -142,5 +142,5 @@ func firstFew(items []string, separator string) string {
 	if len(items) <= shown {
 		return strings.Join(items, separator)
 	}
-	return strings.Join(items[:shown], separator) + separator + "and " + words.Thousands(len(items)-shown) + " more"
+	return strings.Join(items[:shown], separator) + separator + "and " + humanize.Thousands(len(items)-shown) + " more"
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // identifiedOS is the operating system of an image, as far as anything tells.
@@ -41,7 +41,7 @@ func (in Input) osOfGroup(g cluster.Group) identifiedOS {
 	case named && !described && !resolvesAnew(g.Image) && running.known && supports(running.OS) && !supports(os):
 		return identifiedOS{source: fmt.Sprintf("its name indicates %s, but %s; the edit may not have been applied", os, running.source)}
 	case named:
-		return identifiedOS{os, true, "spec.image is " + words.Clip(g.Image, maxImageName)}
+		return identifiedOS{os, true, "spec.image is " + humanize.Clip(g.Image, maxImageName)}
 	case described && !resolvesAnew(g.Image): // the launch template has another image
 		return identifiedOS{source: silentName}
 	}
@@ -80,7 +80,7 @@ func (in Input) osOfAMI(id string) identifiedOS {
 		return identifiedOS{source: "the name of " + id + " was not read"}
 	} else if !os.known {
 		os.OS, os.known = upgrade.OSOf(ami.Name, ami.Description)
-		os.source = fmt.Sprintf("%s is named %q", id, words.Clip(ami.Name, maxImageName))
+		os.source = fmt.Sprintf("%s is named %q", id, humanize.Clip(ami.Name, maxImageName))
 	}
 	// The cluster was built from this AMI, so a system on which no nodeup ever ran cannot be the whole truth.
 	if _, _, ever := os.Releases(); os.known && !ever && len(instances) > 0 {
@@ -101,7 +101,7 @@ func (in Input) osOfNodes(instances []cloud.Instance) identifiedOS {
 	if !known {
 		return identifiedOS{}
 	}
-	return identifiedOS{os, true, fmt.Sprintf("Nodes with that image report %q", words.Short(reported[0]))}
+	return identifiedOS{os, true, fmt.Sprintf("Nodes with that image report %q", humanize.Short(reported[0]))}
 }
 
 func isAMI(image string) bool { return strings.HasPrefix(image, "ami-") }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Markdown returns the report as a page: blockers, what to expect, verdicts, findings, what was not checked.
@@ -29,7 +29,7 @@ func Markdown(r Report) string {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", cell(g.Name), g.Joinable, g.Path, cell(g.Deciding()))
 		for _, re := range g.Reboots {
 			fmt.Fprintf(&b, "| %s | after a reboot: %s | %s | %s |\n",
-				cell(fmt.Sprintf("%s of launch template version %s", words.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, cell(re.Deciding()))
+				cell(fmt.Sprintf("%s of launch template version %s", humanize.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, cell(re.Deciding()))
 		}
 	}
 	b.WriteString("\n## Findings\n\n")

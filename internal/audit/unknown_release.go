@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // LinkRelease is the link of a verdict on a release of kOps that is not one of [cluster.Releases]. It is always [Undecided].
@@ -23,7 +23,7 @@ func isUnknownRelease(version string) bool {
 
 // unknownReleaseDetail says why nothing is known about the nodes of a version.
 func unknownReleaseDetail(version string) string {
-	return fmt.Sprintf("Muster knows what nodes of kOps %s to %s need, but not those of %s", cluster.Release134, cluster.Release137, words.Short(version))
+	return fmt.Sprintf("Muster knows what nodes of kOps %s to %s need, but not those of %s", cluster.Release134, cluster.Release137, humanize.Short(version))
 }
 
 // doubtRelease makes the verdict unknown if the rules of a version are not known, because the links were evaluated by those of
@@ -56,7 +56,7 @@ func unknownRelease(in Input, r *Report) {
 
 // unknownNeeds reports what a role of workers is allowed to read, but not what it lacks or has in excess.
 func unknownNeeds(in Input, r *Report, role cloud.Role, terms iam.Terms) {
-	r.addFinding("MU204", role.Name, "Muster does not know which permissions the nodes of kOps %s need", words.Short(in.Version)).Next = in.unknownReleaseAdvice()
+	r.addFinding("MU204", role.Name, "Muster does not know which permissions the nodes of kOps %s need", humanize.Short(in.Version)).Next = in.unknownReleaseAdvice()
 	if in.Spec.Cloud == cluster.AWS {
 		readPermissions(in, r, role, terms)
 	}

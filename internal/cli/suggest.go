@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // withSuggestion returns the text of an error about a command line, with the command
@@ -281,7 +281,7 @@ func alike(a, b string) bool {
 	if min(len(a), len(b)) < 5 {
 		most = 1
 	}
-	return words.Distance(a, b) <= most
+	return humanize.Distance(a, b) <= most
 }
 
 // quoted quotes words for a shell.

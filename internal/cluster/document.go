@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // decode reads the next document and returns its root. The library panics on states that it considers impossible;
@@ -51,12 +51,12 @@ func describeYAML(err error, data []byte) (line int, msg string) {
 		return line, "a value begins with an asterisk but no anchor has that name; put the value in quotes"
 	}
 	if i := firstInvalid(data); line == 0 && i >= 0 {
-		return lineAt(data, i), words.Short(msg) + "; save the file as UTF-8 text"
+		return lineAt(data, i), humanize.Short(msg) + "; save the file as UTF-8 text"
 	}
 	if line == 0 || fromParser(msg) {
 		line++
 	}
-	return line, words.Short(msg) + "; check the indentation and quotes near this line"
+	return line, humanize.Short(msg) + "; check the indentation and quotes near this line"
 }
 
 // fromParser tells the library's parser errors from its scanner errors: only the latter count lines from 1.

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // reader reads a manifest. It collects faults instead of stopping at the first.
@@ -99,7 +99,7 @@ func (r *reader) index(f field) map[string]*yaml.Node {
 				return fields
 			}
 			r.fault(key.Line, "%s%s has %q twice, first with the value %s; keep one",
-				f.owner, nameOf(f.path), words.Short(key.Value), r.other(first.Line, key.Line))
+				f.owner, nameOf(f.path), humanize.Short(key.Value), r.other(first.Line, key.Line))
 			continue
 		}
 		fields[key.Value] = value
@@ -228,11 +228,11 @@ func (f field) prefix() netip.Prefix {
 		if a, err := netip.ParseAddr(s); err == nil && a.Zone() == "" {
 			hint = "did you mean " + netip.PrefixFrom(a, a.BitLen()).String() + "?"
 		}
-		f.fault("%q is not a CIDR; %s", words.Short(s), hint)
+		f.fault("%q is not a CIDR; %s", humanize.Short(s), hint)
 		return netip.Prefix{}
 	}
 	if p != p.Masked() {
-		f.fault("%q has host bits set, which kOps refuses; did you mean %s?", words.Short(s), p.Masked())
+		f.fault("%q has host bits set, which kOps refuses; did you mean %s?", humanize.Short(s), p.Masked())
 		return netip.Prefix{}
 	}
 	return p
@@ -254,7 +254,7 @@ func (f field) addrPort(portOptional bool) netip.AddrPort {
 	}
 	ap, err := netip.ParseAddrPort(s)
 	if err != nil || ap.Port() == 0 {
-		f.fault("%q is not an address and port; write it as 0.0.0.0:3999 or [::]:3999", words.Short(f.node.Value))
+		f.fault("%q is not an address and port; write it as 0.0.0.0:3999 or [::]:3999", humanize.Short(f.node.Value))
 		return netip.AddrPort{}
 	}
 	return ap
@@ -273,7 +273,7 @@ func oneOf[T ~string](f field, values ...T) T {
 		}
 		names[i] = string(v)
 	}
-	f.fault("is %q; kOps knows %s", words.Short(s), strings.Join(names, ", "))
+	f.fault("is %q; kOps knows %s", humanize.Short(s), strings.Join(names, ", "))
 	return ""
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Many people keep a template or Terraform's files in git, and no manifest. What the parser says of those does not help.
@@ -80,5 +80,5 @@ func (r *reader) refusePlaceholders(n *yaml.Node) bool {
 func (r *reader) refuseTemplate(line int, found string) {
 	r.faults, r.dropped = nil, 0
 	r.fault(line, "this is a template that has not been rendered (%s); render it first, for example with kops toolbox template, or %s",
-		words.Short(found), exportAdvice)
+		humanize.Short(found), exportAdvice)
 }

@@ -11,8 +11,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/cluster/plaintext"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/disk/plaintext"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // MaxSpecSize is the largest file that [Parse] reads, in bytes. A kOps spec of
@@ -161,7 +161,7 @@ func (r *reader) documents() []*yaml.Node {
 	for _, root := range roots {
 		size, bad := w.size(root)
 		if bad != nil {
-			r.fault(bad.Line, "alias %q refers to itself; write the values out", words.Short("*"+bad.Value))
+			r.fault(bad.Line, "alias %q refers to itself; write the values out", humanize.Short("*"+bad.Value))
 			return nil
 		}
 		if total += size; total > maxNodes {

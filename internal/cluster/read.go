@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // manifest is the documents of a file by kind.
@@ -52,7 +52,7 @@ func (r *reader) document(root field, m *manifest, item bool) {
 		r.fault(root.line(), "document has no kind; write kind: Cluster or kind: InstanceGroup")
 	default:
 		if !IsBystander(root.at("apiVersion").text(), name) {
-			kind.fault("is %q; keep only the Cluster and InstanceGroup documents of %s", words.Short(name), apiGroup)
+			kind.fault("is %q; keep only the Cluster and InstanceGroup documents of %s", humanize.Short(name), apiGroup)
 		}
 	}
 }
@@ -97,7 +97,7 @@ func (r *reader) knownVersion(root field, kind string) bool {
 	case "kops.k8s.io/v1alpha3":
 		version.fault(`is %q, which is internal to kOps; use %s, which "kops get --name NAME -o yaml" prints`, v, apiGroup)
 	default:
-		version.fault("is %q; muster reads %s", words.Short(v), apiGroup)
+		version.fault("is %q; muster reads %s", humanize.Short(v), apiGroup)
 	}
 	return false
 }
@@ -140,7 +140,7 @@ func (r *reader) name(root field, kind string) (name string, line int) {
 		r.fault(root.line(), "%s has no metadata.name; add one", kind)
 		return "", root.line()
 	case !isDNSName(name):
-		f.fault("is %q; a name has lower-case letters, digits, hyphens and dots, such as atlas.k8s.local", words.Short(name))
+		f.fault("is %q; a name has lower-case letters, digits, hyphens and dots, such as atlas.k8s.local", humanize.Short(name))
 	}
 	return name, f.line()
 }
@@ -224,7 +224,7 @@ func (r *reader) cloud(root, f field) Cloud {
 	}
 	cloud := Cloud(keys[0])
 	if !slices.Contains(known, cloud) {
-		f.fault("is %q; kOps knows %s", words.Short(keys[0]), join(known))
+		f.fault("is %q; kOps knows %s", humanize.Short(keys[0]), join(known))
 		return ""
 	}
 	return cloud
@@ -256,7 +256,7 @@ func api(spec field) API {
 	a := API{DNS: f.at("dns").present()}
 	public := either(spec.at("masterPublicName"), f.at("publicName"))
 	if a.PublicName = public.text(); a.PublicName != "" && !isHost(a.PublicName) {
-		public.fault("is %q, neither a DNS name nor an address; write one, such as api.atlas.k8s.local", words.Short(a.PublicName))
+		public.fault("is %q, neither a DNS name nor an address; write one, such as api.atlas.k8s.local", humanize.Short(a.PublicName))
 	}
 	if lb := f.at("loadBalancer"); lb.present() {
 		a.LoadBalancer = &LoadBalancer{
@@ -306,7 +306,7 @@ func (r *reader) group(root field, cluster string, byDefault RollingUpdate) Grou
 	g.Name, g.Line = r.name(root, "InstanceGroup")
 	root.owner = "instance group: "
 	if g.Name != "" {
-		root.owner = "instance group " + strconv.Quote(words.Short(g.Name)) + ": "
+		root.owner = "instance group " + strconv.Quote(humanize.Short(g.Name)) + ": "
 	}
 	label := root.at("metadata").at("labels").at(clusterLabel)
 	stored := false
@@ -315,7 +315,7 @@ func (r *reader) group(root field, cluster string, byDefault RollingUpdate) Grou
 		stored = p.Stored
 	}
 	if s := label.text(); s != "" && cluster != "" && s != cluster && !stored {
-		label.fault("is %q, but the Cluster document is %q; keep only one cluster's instance groups in the file", words.Short(s), words.Short(cluster))
+		label.fault("is %q, but the Cluster document is %q; keep only one cluster's instance groups in the file", humanize.Short(s), humanize.Short(cluster))
 	}
 	spec := root.at("spec")
 	g.Role = r.role(root, spec.at("role"), g.Name)
@@ -350,14 +350,14 @@ func (r *reader) role(root, f field, group string) Role {
 	const known = "kOps knows ControlPlane (or Master), Node, APIServer, Bastion"
 	switch s := f.text(); s {
 	case "":
-		r.fault(root.line(), "instance group %q has no spec.role; %s", words.Short(group), known)
+		r.fault(root.line(), "instance group %q has no spec.role; %s", humanize.Short(group), known)
 		return ""
 	case "Master":
 		return RoleControlPlane
 	case string(RoleControlPlane), string(RoleNode), string(RoleAPIServer), string(RoleBastion):
 		return Role(s)
 	default:
-		r.fault(f.line(), "instance group %q has role %q; %s", words.Short(group), words.Short(s), known)
+		r.fault(f.line(), "instance group %q has role %q; %s", humanize.Short(group), humanize.Short(s), known)
 		return ""
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Release is a release line of kOps; the number is the minor version. A value
@@ -52,7 +52,7 @@ func ParseRelease(version string) (Release, error) {
 	if r < Release134 {
 		next = "muster audit cluster prints the upgrade path of a gossip cluster"
 	}
-	return 0, fmt.Errorf("kOps version %q is outside the releases that muster knows, %s to %s; %s", words.Short(version), Release134, Release137, next)
+	return 0, fmt.Errorf("kOps version %q is outside the releases that muster knows, %s to %s; %s", humanize.Short(version), Release134, Release137, next)
 }
 
 // ParseAnyRelease reads a kOps version such as "1.21", "v1.36.2" or "1.37.0-beta.1".
@@ -61,11 +61,11 @@ func ParseAnyRelease(version string) (Release, error) {
 	number, pre, _ := strings.Cut(text, "-")
 	parts := strings.Split(number, ".")
 	if len(parts) < 2 || len(parts) > 3 || parts[0] != "1" {
-		return 0, fmt.Errorf("kOps version %q is not of the form 1.36 or 1.36.2", words.Short(version))
+		return 0, fmt.Errorf("kOps version %q is not of the form 1.36 or 1.36.2", humanize.Short(version))
 	}
 	for _, p := range parts {
 		if _, err := strconv.ParseUint(p, 10, 16); err != nil {
-			return 0, fmt.Errorf("kOps version %q is not of the form 1.36 or 1.36.2", words.Short(version))
+			return 0, fmt.Errorf("kOps version %q is not of the form 1.36 or 1.36.2", humanize.Short(version))
 		}
 	}
 	minor, _ := strconv.Atoi(parts[1])

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Topology is how the nodes of a cluster find its API.
@@ -28,7 +28,7 @@ func ParseTopology(s string) (Topology, error) {
 	if t := Topology(s); slices.Contains(Topologies(), t) {
 		return t, nil
 	}
-	return "", fmt.Errorf("unknown DNS mode %q; use one of %s", words.Short(s), join(Topologies()))
+	return "", fmt.Errorf("unknown DNS mode %q; use one of %s", humanize.Short(s), join(Topologies()))
 }
 
 // Display returns the DNS mode as messages write it. [None] is capitalized, as in a kOps spec.

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // UnknownField is a field that no release of kOps has, or not with a value of this kind.
@@ -35,10 +35,10 @@ func (u UnknownField) Fault() *SpecError {
 	if u.Group != "" {
 		of = fmt.Sprintf("instance group %q: ", u.Group)
 	}
-	text := of + "kOps has no field " + words.Short(u.Path)
+	text := of + "kOps has no field " + humanize.Short(u.Path)
 	switch {
 	case u.Wants != "":
-		text = of + "kOps cannot read " + words.Short(u.Path) + "; write " + u.Wants + " there"
+		text = of + "kOps cannot read " + humanize.Short(u.Path) + "; write " + u.Wants + " there"
 	case u.Nearest != "":
 		text += "; did you mean " + u.Nearest + "?"
 	}
@@ -116,7 +116,7 @@ func nearest(word string, have map[string]*shape) string {
 	}
 	best, least := "", len(word)/3+1
 	for _, name := range slices.Sorted(maps.Keys(have)) {
-		if d := words.Distance(strings.ToLower(word), strings.ToLower(name)); d < least {
+		if d := humanize.Distance(strings.ToLower(word), strings.ToLower(name)); d < least {
 			best, least = name, d
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // problem is one thing that is wrong with a cluster, and the line that it came from.
@@ -22,23 +22,23 @@ func (c *Cluster) validate(where func(line, from int) string) []problem {
 	}
 	switch {
 	case len(c.Groups) == 0:
-		add(c.Line, `cluster %q has no instance groups; add what "kops get instancegroups --name %s -o yaml" prints`, words.Short(c.Name), words.Short(c.Name))
+		add(c.Line, `cluster %q has no instance groups; add what "kops get instancegroups --name %s -o yaml" prints`, humanize.Short(c.Name), humanize.Short(c.Name))
 		return problems
 	case len(c.GroupsOf(RoleControlPlane)) == 0:
-		add(c.Line, "cluster %q has no instance group with role ControlPlane; add its control-plane instance groups", words.Short(c.Name))
+		add(c.Line, "cluster %q has no instance group with role ControlPlane; add its control-plane instance groups", humanize.Short(c.Name))
 	}
 	if len(c.GroupsOf(RoleNode)) == 0 {
-		add(c.Line, "cluster %q has no instance group with role Node; add its worker instance groups", words.Short(c.Name))
+		add(c.Line, "cluster %q has no instance group with role Node; add its worker instance groups", humanize.Short(c.Name))
 	}
 	if c.Cloud != AWS {
 		for _, list := range c.API.AccessLists {
-			add(c.Line, "spec.kubernetesApiAccess names the prefix list %q, which only AWS has; use CIDRs instead", words.Short(list))
+			add(c.Line, "spec.kubernetesApiAccess names the prefix list %q, which only AWS has; use CIDRs instead", humanize.Short(list))
 		}
 	}
 	subnets := map[string]int{}
 	for _, s := range c.Subnets {
 		if first, ok := subnets[s.Name]; ok {
-			add(s.Line, "subnet %q is defined twice, first %s; rename or remove one", words.Short(s.Name), where(first, s.Line))
+			add(s.Line, "subnet %q is defined twice, first %s; rename or remove one", humanize.Short(s.Name), where(first, s.Line))
 			continue
 		}
 		subnets[s.Name] = s.Line
@@ -47,14 +47,14 @@ func (c *Cluster) validate(where func(line, from int) string) []problem {
 	groups := map[string]int{}
 	for _, g := range c.Groups {
 		if first, ok := groups[g.Name]; ok {
-			add(g.Line, "instance group %q is defined twice, first %s; rename or remove one", words.Short(g.Name), where(first, g.Line))
+			add(g.Line, "instance group %q is defined twice, first %s; rename or remove one", humanize.Short(g.Name), where(first, g.Line))
 			continue
 		}
 		groups[g.Name] = g.Line
 		for _, name := range g.Subnets {
 			if _, ok := subnets[name]; !ok {
 				add(g.Line, "instance group %q is in subnet %q, which spec.subnets does not have; it has %s",
-					words.Short(g.Name), words.Short(name), has)
+					humanize.Short(g.Name), humanize.Short(name), has)
 			}
 		}
 	}
@@ -69,5 +69,5 @@ func (c *Cluster) subnetNames() string {
 	for i, s := range c.Subnets {
 		names[i] = s.Name
 	}
-	return words.Short(strings.Join(names, ", "))
+	return humanize.Short(strings.Join(names, ", "))
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // The timing of a hold. A version may exceed the clock by one for each write, so writes at least a second apart never
@@ -250,7 +250,7 @@ func (g *heldRecord) noteReplaced(now time.Time, r legacy.Record, known bool, a 
 	}
 	if first && g.replacements == conflictAfter {
 		a.events = append(a.events, Event{Kind: Fight, To: e.To,
-			Note: fmt.Sprintf("conflict: another writer has replaced this record %d times. Rewrites are slowing down to one every %s. Stop one of the two writers", g.replacements, words.Duration(maxBackoff))})
+			Note: fmt.Sprintf("conflict: another writer has replaced this record %d times. Rewrites are slowing down to one every %s. Stop one of the two writers", g.replacements, humanize.Duration(maxBackoff))})
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Expect says what a cluster's overlays should contain.
@@ -135,7 +135,7 @@ func clip(s string, limit int) string {
 			return r
 		}
 		return unicode.ReplacementChar
-	}, words.Clip(s, limit))
+	}, humanize.Clip(s, limit))
 }
 
 // unbeatable reports whether a version cannot be a clock reading: it is more than a century ahead.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Leaf is a lasting connection to an overlay: it receives changes, and reconnects when it is cut off. It is safe for
@@ -109,7 +109,7 @@ func awaitSync(ctx context.Context, sides []Side, leaves []Leaf, within time.Dur
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timer.C:
-			return fmt.Errorf("join %s at %s: no records received within %s; check the address with muster gossip inspect", sides[i].Overlay, join(sides[i].At), words.Duration(within))
+			return fmt.Errorf("join %s at %s: no records received within %s; check the address with muster gossip inspect", sides[i].Overlay, join(sides[i].At), humanize.Duration(within))
 		}
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Publication is the addresses to publish for a name, or its withdrawal.
@@ -157,5 +157,5 @@ func CheckWithdrawal(name string, changes []Change, views []View) error {
 	}
 	return unsafef("withdraw %s: the mesh has %s, and a node that boots would find no address for the name; %s. "+
 		"To withdraw anyway, pass --force. To undo a published record safely, stop any publish --hold and run: kubectl -n kube-system rollout restart deployment dns-controller",
-		name, words.Count(len(nodes), "node"), controller)
+		name, humanize.Count(len(nodes), "node"), controller)
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 const (
@@ -32,7 +32,7 @@ func stayJoined(ctx context.Context, side Side, h Holding, report func(Event), h
 		})
 		switch {
 		case errors.Is(err, errIsolated):
-			report(Event{Kind: LinkLost, Note: fmt.Sprintf("no peer has responded for %s, so the record is not being maintained; searching for peers", words.Duration(isolatedAfter))})
+			report(Event{Kind: LinkLost, Note: fmt.Sprintf("no peer has responded for %s, so the record is not being maintained; searching for peers", humanize.Duration(isolatedAfter))})
 		case first || joined || ctx.Err() != nil:
 			return err
 		default:

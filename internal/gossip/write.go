@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // maxPolled bounds the peers that are polled for whether a write has arrived: each returns its whole state, and
@@ -144,7 +144,7 @@ func awaitArrival(ctx context.Context, s Side, changes []Change, within time.Dur
 		case <-time.After(wait):
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return a, fmt.Errorf("written to %s, but after %s only %s had the record (missing on: %s); check with muster gossip inspect", s.Overlay, words.Duration(within), words.Count(len(a.Have), "peer"), textOrNothing(strings.Join(a.Lack, ", ")))
+				return a, fmt.Errorf("written to %s, but after %s only %s had the record (missing on: %s); check with muster gossip inspect", s.Overlay, humanize.Duration(within), humanize.Count(len(a.Have), "peer"), textOrNothing(strings.Join(a.Lack, ", ")))
 			}
 			return a, ctx.Err()
 		}

@@ -20,7 +20,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Config selects the cluster.
@@ -115,7 +115,7 @@ func (c *Client) Get(ctx context.Context, path string, query url.Values, limit i
 	case err != nil:
 		return err
 	case int64(len(body)) > limit:
-		return fmt.Errorf("the API server's response is larger than %s bytes", words.Thousands(int(limit)))
+		return fmt.Errorf("the API server's response is larger than %s bytes", humanize.Thousands(int(limit)))
 	}
 	if err := json.Unmarshal(body, answer); err != nil {
 		return fmt.Errorf("decode the API server's response: %w", err)

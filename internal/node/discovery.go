@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/connlimit"
 	"github.com/muster-dev/muster/internal/node/enrol"
-	"github.com/muster-dev/muster/internal/node/guests"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
@@ -50,7 +50,7 @@ func (n *Node) serveDiscovery(ctx context.Context, ln net.Listener) error {
 			serveStream(w, r.WithContext(ctx), n.view, port)
 		})
 	})
-	return guests.ServeTLS(ctx, ln, mux, tlsConfig, n.log)
+	return connlimit.ServeTLS(ctx, ln, mux, tlsConfig, n.log)
 }
 
 // offerEnrolment adds enrolment and renewal to mux, and reports whether it could.

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // enrolPause is the time between two looks at what the node could be identified by: its
@@ -169,7 +169,7 @@ func (n *Node) identityOf(ctx context.Context, was *enrol.Credentials) (*enrol.C
 	if was != nil && client.Accepts(was) && !revoked {
 		return was, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, enrolAtMost, fmt.Errorf("not enrolled within %s", words.Duration(enrolAtMost)))
+	ctx, cancel := context.WithTimeoutCause(ctx, enrolAtMost, fmt.Errorf("not enrolled within %s", humanize.Duration(enrolAtMost)))
 	defer cancel()
 	if revoked && client.Accepts(was) {
 		creds, err := enrol.EnrolAnew(ctx, n.cfg.StateDir, client, n.cfg.Discovery.TokenFile, n.cfg.Identity())

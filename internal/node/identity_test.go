@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/connlimit"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/enrol"
-	"github.com/muster-dev/muster/internal/node/guests"
 	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/node/record"
@@ -53,7 +53,7 @@ func newEnrolment(t *testing.T) enrolment {
 	ln := listenLocal(t)
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error)
-	go func() { done <- guests.ServeTLS(ctx, ln, handler, config, slog.New(slog.DiscardHandler)) }()
+	go func() { done <- connlimit.ServeTLS(ctx, ln, handler, config, slog.New(slog.DiscardHandler)) }()
 	t.Cleanup(func() {
 		stop()
 		if err := <-done; err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/muster-dev/muster/internal/node/connlimit"
 	"github.com/muster-dev/muster/internal/node/endpoint"
-	"github.com/muster-dev/muster/internal/node/guests"
 	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
@@ -238,7 +238,7 @@ func ServeStatus(ctx context.Context, ln net.Listener, report func() Report, met
 		enc.SetIndent("", "  ")
 		_ = enc.Encode(report().listed()) // the reader went away
 	})
-	return guests.Serve(ctx, ln, mux)
+	return connlimit.Serve(ctx, ln, mux)
 }
 
 // Plain returns text for a terminal: what would control it is written out. A reason may

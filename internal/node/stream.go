@@ -18,8 +18,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/endpoint"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // The endpoint stream is how a node without an overlay hears of changes: lines
@@ -162,7 +162,7 @@ func (s *streamReader) run(ctx context.Context) error {
 func (s *streamReader) read(ctx context.Context, addr netip.AddrPort) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(streamSilence, func() { cancel(fmt.Errorf("no data for %s", words.Duration(streamSilence))) })
+	silence := time.AfterFunc(streamSilence, func() { cancel(fmt.Errorf("no data for %s", humanize.Duration(streamSilence))) })
 	defer silence.Stop()
 
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr.String()+streamPath, nil)

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // judge evaluates the rules that apply. A rule for which nothing was measured is broken:
@@ -54,7 +54,7 @@ func (r *rehearsal) everyGate() report.Rule {
 			asked += len(a.Gates)
 		}
 	}
-	return rule(name, asked > 0, "%s, %s", words.Count(len(r.evidence.Steps), "step"), words.Count(asked, "check"))
+	return rule(name, asked > 0, "%s, %s", humanize.Count(len(r.evidence.Steps), "step"), humanize.Count(asked, "check"))
 }
 
 func (r *rehearsal) steady() report.Rule {
@@ -85,9 +85,9 @@ func (r *rehearsal) steady() report.Rule {
 		return unknown(name, "probes of %d of %d workers timed out while this machine stalled", stalledWorkers, len(r.evidence.PerNode))
 	}
 	if s, found := r.evidence.Stalls.Unobserved(r.ready); found {
-		return unknown(name, "this machine stalled for %s from %s, long enough to hide an outage", words.Duration(s.Lasts), s.Began.Format("15:04:05.000"))
+		return unknown(name, "this machine stalled for %s from %s, long enough to hide an outage", humanize.Duration(s.Lasts), s.Began.Format("15:04:05.000"))
 	}
-	return rule(name, len(r.evidence.PerNode) > 0, "%s, %s", words.Count(len(r.evidence.PerNode), "worker"), words.Count(r.evidence.Probes.Sent, "probe"))
+	return rule(name, len(r.evidence.PerNode) > 0, "%s, %s", humanize.Count(len(r.evidence.PerNode), "worker"), humanize.Count(r.evidence.Probes.Sent, "probe"))
 }
 
 // describeLoss returns when a worker could not reach the API. A loss that has not ended has no duration.
@@ -96,7 +96,7 @@ func describeLoss(l probe.Loss) string {
 	if l.Lasts == 0 {
 		return "from " + began + " without recovery"
 	}
-	return "for " + words.Duration(l.Lasts) + " from " + began
+	return "for " + humanize.Duration(l.Lasts) + " from " + began
 }
 
 // joins: that nodes join in the lab is worth nothing while they do not in the cluster.
@@ -105,7 +105,7 @@ func (r *rehearsal) joins() report.Rule {
 	if lines := r.cfg.atRisk(); len(lines) > 0 {
 		return rule(name, false, "%s", strings.Join(lines, "; "))
 	}
-	return rule(name, len(r.cfg.Audit.Groups) > 0, "%s audited", words.Count(len(r.cfg.Audit.Groups), "instance group"))
+	return rule(name, len(r.cfg.Audit.Groups) > 0, "%s audited", humanize.Count(len(r.cfg.Audit.Groups), "instance group"))
 }
 
 // balancer: no new connection through a worker's local balancer failed. Probes in
@@ -134,13 +134,13 @@ func (r *rehearsal) balancer(failures []probe.Sample) report.Rule {
 			last = "; last: " + s.Err
 		}
 	}
-	detail := fmt.Sprintf("%s sent, %s failed%s", words.Thousands(sent), words.Thousands(failed), last)
+	detail := fmt.Sprintf("%s sent, %s failed%s", humanize.Thousands(sent), humanize.Thousands(failed), last)
 	if inFlight > 0 {
 		detail += fmt.Sprintf(" (and %d that were in flight when the fault was injected)", inFlight)
 	}
 	switch {
 	case failed == 0 && stalled > 0:
-		return unknown(name, "%s sent, %s timed out while this machine stalled", words.Thousands(sent), words.Thousands(stalled))
+		return unknown(name, "%s sent, %s timed out while this machine stalled", humanize.Thousands(sent), humanize.Thousands(stalled))
 	case sent == 0 && !r.complete:
 		return unknown(name, "the rehearsal stopped before any worker ran muster-agent")
 	}
@@ -162,7 +162,7 @@ func (r *rehearsal) neverEmpty(failures []probe.Sample) report.Rule {
 			}
 		}
 	}
-	return rule(name, lookups > 0, "%s", words.Count(lookups, "lookup"))
+	return rule(name, lookups > 0, "%s", humanize.Count(lookups, "lookup"))
 }
 
 // faultInjected: a rehearsal whose fault did not happen proves nothing about it.
@@ -205,7 +205,7 @@ func (r *rehearsal) gossipGone(gossiping []string) report.Rule {
 	if len(gossiping) > 0 {
 		return rule(name, false, "still running on %s", strings.Join(gossiping, ", "))
 	}
-	return rule(name, r.evidence.Nodes > 0, "checked the processes and ports of %s", words.Count(r.evidence.Nodes, "node"))
+	return rule(name, r.evidence.Nodes > 0, "checked the processes and ports of %s", humanize.Count(r.evidence.Nodes, "node"))
 }
 
 func (r *rehearsal) leastPrivilege() report.Rule {

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // printDescription prints a description as text. Only the table of counts has column headings: sentences go into the last
@@ -38,21 +38,21 @@ func printDescription(s console.Streams, d *describe.Description) error {
 		unknown = append(unknown, gap.String())
 	}
 	page.section("UNKNOWN", lines(unknown))
-	page.section("API CALLS   "+words.Thousands(len(d.Calls)), callRows(d.Calls))
+	page.section("API CALLS   "+humanize.Thousands(len(d.Calls)), callRows(d.Calls))
 	return page.print()
 }
 
 func countRows(groups []describe.Group) (rows [][]string) {
 	for _, g := range groups {
-		nodes := words.Thousands(g.Instances) + "/" + words.Thousands(g.Desired)
+		nodes := humanize.Thousands(g.Instances) + "/" + humanize.Thousands(g.Desired)
 		if g.Detached > 0 {
-			nodes += " (" + words.Thousands(g.Detached) + " detached)"
+			nodes += " (" + humanize.Thousands(g.Detached) + " detached)"
 		}
-		outdated := words.Thousands(g.Generations.Old)
+		outdated := humanize.Thousands(g.Generations.Old)
 		if len(g.OldPaths) > 0 {
 			outdated += " (" + strings.Join(g.OldPaths, ", ") + ")"
 		}
-		rows = append(rows, []string{g.Name, roleText(g.Role), nodes, words.Thousands(g.Generations.New), outdated, words.Thousands(g.Generations.Unknown)})
+		rows = append(rows, []string{g.Name, roleText(g.Role), nodes, humanize.Thousands(g.Generations.New), outdated, humanize.Thousands(g.Generations.Unknown)})
 	}
 	return rows
 }
@@ -116,7 +116,7 @@ func permissionRows(all []describe.Permission) (rows [][]string) {
 
 func callRows(calls []cloud.Call) (rows [][]string) {
 	for _, c := range calls {
-		text := fmt.Sprintf("%s, %s; needs %s", c.Resource, words.Duration(c.Took), c.Permission)
+		text := fmt.Sprintf("%s, %s; needs %s", c.Resource, humanize.Duration(c.Took), c.Permission)
 		if c.Err != "" {
 			text += "; failed: " + c.Err
 		}

@@ -13,11 +13,11 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // gatherAudit reads what an audit judges. unseen is why something could not be looked at
@@ -110,7 +110,7 @@ func gatherWorkloads(ctx context.Context, s console.Streams, api *kube.Client, s
 	}
 	if spec.UsesNoneDNS() {
 		if found.Leftovers, err = workload.Leftovers(asking, api); err != nil {
-			found.Gaps = append(found.Gaps, cloud.Gap{What: "leftovers of gossip", Why: words.Line(err.Error())})
+			found.Gaps = append(found.Gaps, cloud.Gap{What: "leftovers of gossip", Why: humanize.Line(err.Error())})
 		}
 	}
 	return found, nil, nil

@@ -11,8 +11,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/programs"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/daemon"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 type auditNodeOptions struct {
@@ -78,7 +78,7 @@ func readPrograms(ctx context.Context, s console.Streams, o auditNodeOptions) (p
 	return programs.Scan(ctx, root, func(path string) {
 		if looked++; time.Since(last) > every {
 			last = time.Now()
-			fmt.Fprintf(s.Err, "muster: scanned %s, now at %s\n", words.Count(looked, "file"), path)
+			fmt.Fprintf(s.Err, "muster: scanned %s, now at %s\n", humanize.Count(looked, "file"), path)
 		}
 	})
 }
@@ -94,12 +94,12 @@ func programTable(s console.Streams, r programs.Report) error {
 			rows = append(rows, []string{"MU402", "high", fmt.Sprintf("%s contains %s %s, last released %s: %s", path, d.Path, d.Version, d.LastRelease, d.Why)})
 		}
 	}
-	binaries := words.Thousands(len(r.Programs)) + " Go binaries"
+	binaries := humanize.Thousands(len(r.Programs)) + " Go binaries"
 	if len(r.Programs) == 1 {
 		binaries = "1 Go binary"
 	}
 	page := newPage(s)
-	page.linef("%s in %s; %s scanned, %s unreadable", words.Count(len(rows), "unmaintained module"), binaries, words.Count(r.Looked, "file"), words.Thousands(len(r.Unread)))
+	page.linef("%s in %s; %s scanned, %s unreadable", humanize.Count(len(rows), "unmaintained module"), binaries, humanize.Count(r.Looked, "file"), humanize.Thousands(len(r.Unread)))
 	page.rows(rows)
 	return page.print()
 }

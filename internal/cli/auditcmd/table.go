@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // auditTable prints the verdict, the blockers and what to expect, then the details. It ends with the verdict again and what
@@ -65,11 +65,11 @@ func verdictRows(groups []audit.Group) (rows [][]string) {
 		alike = alike && len(g.Reboots) == 0 && g.Joinable == groups[0].Joinable && g.Deciding() == groups[0].Deciding()
 		rows = append(rows, []string{g.Name, joinWords[g.Joinable], g.Deciding()})
 		for _, re := range g.Reboots {
-			rows = append(rows, []string{"  reboot of " + words.Count(len(re.Instances), re.Age()+" node"), joinWords[re.Joinable], re.Deciding()})
+			rows = append(rows, []string{"  reboot of " + humanize.Count(len(re.Instances), re.Age()+" node"), joinWords[re.Joinable], re.Deciding()})
 		}
 	}
 	if alike {
-		rows = [][]string{{"all " + words.Count(len(groups), "instance group"), rows[0][1], rows[0][2]}}
+		rows = [][]string{{"all " + humanize.Count(len(groups), "instance group"), rows[0][1], rows[0][2]}}
 	}
 	return rows
 }
@@ -191,7 +191,7 @@ func joinSummary(r audit.Report) string {
 		parts = append(parts, "yes, in every instance group")
 	}
 	if lost > 0 {
-		parts = append(parts, words.Count(lost, "running node")+" would lose the API at a reboot")
+		parts = append(parts, humanize.Count(lost, "running node")+" would lose the API at a reboot")
 	}
 	return strings.Join(parts, "; ")
 }
@@ -204,7 +204,7 @@ func nameSome(names []string, all int) string {
 	case len(names) <= maxNames:
 		return strings.Join(names, ", ")
 	}
-	return strings.Join(names[:maxNames], ", ") + " and " + words.Thousands(len(names)-maxNames) + " more"
+	return strings.Join(names[:maxNames], ", ") + " and " + humanize.Thousands(len(names)-maxNames) + " more"
 }
 
 // countSeverities counts the findings by severity, and the accepted ones apart.
@@ -219,7 +219,7 @@ func countSeverities(r audit.Report) string {
 	var parts []string
 	for _, s := range append(audit.Severities(), accepted) {
 		if n := counts[s]; n > 0 {
-			parts = append(parts, words.Thousands(n)+" "+string(s))
+			parts = append(parts, humanize.Thousands(n)+" "+string(s))
 		}
 	}
 	return console.OrNone(parts)

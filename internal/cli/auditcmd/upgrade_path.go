@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // printUpgradePath prints the stages with what each needs first, and then the commands once for all stages that share them.
@@ -16,7 +16,7 @@ func printUpgradePath(w io.Writer, width int, path *upgrade.Path) {
 	if path == nil || len(path.Stages) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\nUPGRADE PATH   %s\n", words.Count(len(path.Stages), "stage"))
+	fmt.Fprintf(w, "\nUPGRADE PATH   %s\n", humanize.Count(len(path.Stages), "stage"))
 	console.FoldRowsTo(w, [][]string{{audit.PathInstructions}}, width)
 	fmt.Fprintln(w)
 	console.FoldRowsTo(w, stageRows(path.Stages), width)

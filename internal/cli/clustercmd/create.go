@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/manifest"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 type createOptions struct {
@@ -167,7 +167,7 @@ func runCreate(ctx context.Context, s console.Streams, o createOptions) error {
 	if err := store.WriteAll(ctx, st, p.Writes); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Out, "wrote %s: 1 cluster, %s\n", store.Where(st, o.Flags.Name), words.Count(len(m.Groups), "instance group"))
+	fmt.Fprintf(s.Out, "wrote %s: 1 cluster, %s\n", store.Where(st, o.Flags.Name), humanize.Count(len(m.Groups), "instance group"))
 	fmt.Fprintf(s.Out, "next: kops update cluster --name %s --state %s --yes\n", o.Flags.Name, console.Quote(st.URL()))
 	return nil
 }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/cluster/plaintext"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/disk/plaintext"
 )
 
 const editLong = `The object opens in $KUBE_EDITOR or $EDITOR. Muster validates what you save,

@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // NewExport returns muster export.
@@ -69,6 +69,6 @@ func exportCluster(ctx context.Context, s console.Streams, f statestore.Flags, o
 	if err = errors.Join(err, file.Close()); err != nil {
 		return errors.Join(fmt.Errorf("write %s: %w", out, err), os.Remove(out))
 	}
-	fmt.Fprintf(s.Err, "wrote %s: 1 cluster, %s\n", out, words.Count(len(c.Groups), "instance group"))
+	fmt.Fprintf(s.Err, "wrote %s: 1 cluster, %s\n", out, humanize.Count(len(c.Groups), "instance group"))
 	return nil
 }

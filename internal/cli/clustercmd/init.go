@@ -15,10 +15,10 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 type initOptions struct {
@@ -175,7 +175,7 @@ func runInit(s console.Streams, o initOptions) error {
 			return err
 		}
 	}
-	fmt.Fprintf(s.Out, "%s: wrote the CA, the gossip keyring and %s to %s\n", c.Cluster, words.Count(len(nodes), "control-plane configuration"), out)
+	fmt.Fprintf(s.Out, "%s: wrote the CA, the gossip keyring and %s to %s\n", c.Cluster, humanize.Count(len(nodes), "control-plane configuration"), out)
 	first := filepath.Join("nodes", c.ControlPlane[0].Node)
 	fmt.Fprint(s.Out, console.Next("muster-peer --config "+console.Quote(filepath.Join(out, first, "node.yaml")), "muster token create --dir "+console.Quote(filepath.Join(o.out, first))+" --node WORKER"))
 	return nil

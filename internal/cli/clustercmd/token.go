@@ -14,9 +14,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/enrol"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // NewToken returns muster token.
@@ -146,7 +146,7 @@ func (c clusterFile) writeWorker(s console.Streams, dir string, o tokenOptions, 
 	if err := writeYAML(config, "# Worker "+o.node+"; run muster-agent --config with this file.\n", c.workerConfig(o.node, enrol.PinOf(ca.Certificate).String(), balance)); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Out, "created token %s for %s, valid for %s; the worker's configuration is in %s\n", token.ID, o.node, words.Duration(o.ttl), out)
+	fmt.Fprintf(s.Out, "created token %s for %s, valid for %s; the worker's configuration is in %s\n", token.ID, o.node, humanize.Duration(o.ttl), out)
 	fmt.Fprintf(s.Out, "next: muster-agent --config %s\n", console.Quote(config))
 	return nil
 }
@@ -281,7 +281,7 @@ func revokeWorker(s console.Streams, dir string, o revokeOptions) error {
 	}
 	// Times are kept in seconds: a token that is made next must not fall into this one.
 	time.Sleep(time.Until(until.Add(time.Second)))
-	fmt.Fprintf(s.Out, "revoked the certificates of %s from enrollments up to %s, and deleted %s\n", o.worker, until.Format(time.RFC3339), words.Count(tokens, "token"))
+	fmt.Fprintf(s.Out, "revoked the certificates of %s from enrollments up to %s, and deleted %s\n", o.worker, until.Format(time.RFC3339), humanize.Count(tokens, "token"))
 	_, err := fmt.Fprintf(s.Out, "the daemon that uses this directory sends the revocation to the other control-plane nodes\nnext: on each control-plane node that runs an earlier release, muster token revoke --worker %s --until %s\n", o.worker, until.Format(time.RFC3339))
 	return err
 }
@@ -291,7 +291,7 @@ func warnUnknownWorker(s console.Streams, dir, worker string) {
 	advice := "check the name"
 	tokens, _ := tokensIn(dir).List() // only for the suggestion
 	for _, t := range tokens {
-		if name := cmp.Or(t.UsedBy, t.Node); name != "" && words.Distance(name, worker) == 1 {
+		if name := cmp.Or(t.UsedBy, t.Node); name != "" && humanize.Distance(name, worker) == 1 {
 			advice = "did you mean " + name + "?"
 		}
 	}

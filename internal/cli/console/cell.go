@@ -4,7 +4,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Limits of a cell, in bytes.
@@ -29,7 +29,7 @@ func Cell(text string) string {
 	}, clip(text, maxCell))
 }
 
-// clip is [words.Clip] between two words, so that half a figure is never shown as a whole one. It cuts only a word that
+// clip is [humanize.Clip] between two words, so that half a figure is never shown as a whole one. It cuts only a word that
 // is longer than half of the limit.
 func clip(text string, limit int) string {
 	if len(text) > limit {
@@ -37,7 +37,7 @@ func clip(text string, limit int) string {
 			return text[:space] + " ..."
 		}
 	}
-	return words.Clip(text, limit)
+	return humanize.Clip(text, limit)
 }
 
 // cells returns rows whose cells cannot break the layout of a table. last is applied to the last cell of each row.

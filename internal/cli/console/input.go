@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/muster-dev/muster/internal/cluster/plaintext"
+	"github.com/muster-dev/muster/internal/disk/plaintext"
 )
 
 // maxInput bounds a file that is read whole, in bytes. What each kind of file may

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Terminal is in front of a terminal, and folds the lines that it would break inside a word.
@@ -27,13 +27,13 @@ func Messages(w io.Writer) io.Writer {
 	if f, ok := w.(*os.File); ok && columnsOf(f) > 0 {
 		w = &Terminal{file: f}
 	}
-	return &words.Sanitizer{W: w}
+	return &humanize.Sanitizer{W: w}
 }
 
 // Redrawing returns a writer that passes control characters if w, from [Messages], is a terminal, and otherwise w. It is for
 // progress lines, whose writer must remove control characters from foreign text itself.
 func Redrawing(w io.Writer) io.Writer {
-	if e, ok := w.(*words.Sanitizer); ok && IsTerminal(w) {
+	if e, ok := w.(*humanize.Sanitizer); ok && IsTerminal(w) {
 		return e.W
 	}
 	return w
@@ -42,7 +42,7 @@ func Redrawing(w io.Writer) io.Writer {
 // Verbatim returns what is behind the writer of [Messages], and any other w as it is.
 func Verbatim(w io.Writer) io.Writer {
 	switch w := w.(type) {
-	case *words.Sanitizer:
+	case *humanize.Sanitizer:
 		return Verbatim(w.W)
 	case *Terminal:
 		return w.file
@@ -60,12 +60,12 @@ func (o *Output) Fold() {
 }
 
 // Sanitize has the output sanitized from now on. It follows [Output.Fold], so that lines are folded as they are shown.
-func (o *Output) Sanitize() { o.W = &words.Sanitizer{W: o.W} }
+func (o *Output) Sanitize() { o.W = &humanize.Sanitizer{W: o.W} }
 
 // EscapeOnTerminal has control characters escaped from now on, if the output goes to a terminal.
 func (o *Output) EscapeOnTerminal() {
 	if f, ok := o.W.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		o.W = &words.Sanitizer{W: f, KeepCredentials: true}
+		o.W = &humanize.Sanitizer{W: f, KeepCredentials: true}
 	}
 }
 

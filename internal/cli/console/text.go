@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // WarningPrefix begins a line on standard error that a command which runs another one passes on.
@@ -19,7 +19,7 @@ func Count(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}
-	return words.Thousands(n) + " " + many
+	return humanize.Thousands(n) + " " + many
 }
 
 // OrNone lists names in one line, or says that there are none.
@@ -55,7 +55,7 @@ func Next(commands ...string) string {
 }
 
 // Quote returns a word as a shell takes it for one.
-func Quote(word string) string { return words.Shell(word) }
+func Quote(word string) string { return humanize.Shell(word) }
 
 // FileArgs returns the arguments that name manifests in another command.
 func FileArgs(files []string) string {
@@ -94,7 +94,7 @@ func columnsOfStream(stream any) int {
 	switch s := stream.(type) {
 	case *Output:
 		return columnsOfStream(s.W)
-	case *words.Sanitizer:
+	case *humanize.Sanitizer:
 		return columnsOfStream(s.W)
 	case *Terminal:
 		return columnsOf(s.file)

@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/fleet/wave"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 type planOptions struct {
@@ -141,15 +141,15 @@ func printWaves(s console.Streams, f wave.File) {
 	for i, w := range f.Waves {
 		minutes += w.Minutes(f.Budget)
 		for _, m := range w.Members {
-			takes := words.Minutes(m.Plan.Cost.Minutes)
+			takes := humanize.Minutes(m.Plan.Cost.Minutes)
 			if m.Hard != "" {
 				takes += "; " + m.Hard
 			}
-			rows = append(rows, []string{fmt.Sprint(i + 1), console.Cell(m.Name), fmt.Sprint(len(m.Plan.Steps)), words.Thousands(m.Plan.Replaced.Total), takes})
+			rows = append(rows, []string{fmt.Sprint(i + 1), console.Cell(m.Name), fmt.Sprint(len(m.Plan.Steps)), humanize.Thousands(m.Plan.Replaced.Total), takes})
 		}
 	}
 	fmt.Fprintf(s.Out, "fleet %s   %s in %s   about %s without waits\n%s\n\n", f.Short(),
-		console.Count(len(rows)-1, "cluster", "clusters"), console.Count(len(f.Waves), "wave", "waves"), words.Minutes(minutes), budgetLine(f.Budget))
+		console.Count(len(rows)-1, "cluster", "clusters"), console.Count(len(f.Waves), "wave", "waves"), humanize.Minutes(minutes), budgetLine(f.Budget))
 	console.FoldRowsTo(s.Out, rows, s.Width())
 }
 

@@ -17,8 +17,8 @@ import (
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/job"
 	"github.com/muster-dev/muster/internal/fleet/wave"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // jobFlags are those of --via kubernetes.
@@ -184,5 +184,5 @@ func (o *reconcileOptions) followJob(ctx context.Context, client *job.Client, jo
 			return is, ctx.Err()
 		}
 	}
-	return job.State{}, fmt.Errorf("no pod of %s has been running for %s; inspect the Job with kubectl describe", client, words.Duration(jobPatience))
+	return job.State{}, fmt.Errorf("no pod of %s has been running for %s; inspect the Job with kubectl describe", client, humanize.Duration(jobPatience))
 }

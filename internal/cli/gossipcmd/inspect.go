@@ -13,7 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/gossip"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 type inspectOptions struct {
@@ -110,7 +110,7 @@ func printInspection(s console.Streams, r gossip.Report) {
 		overlays[i] = string(o)
 	}
 	fmt.Fprintf(s.Out, "%s\n%s   %s   %s, %s   %s\n", r.Verdict, r.Cluster, strings.Join(overlays, " and "),
-		words.Count(len(r.Records), "record"), words.Count(len(r.Peers), "peer"), countFindings(r))
+		humanize.Count(len(r.Records), "record"), humanize.Count(len(r.Peers), "peer"), countFindings(r))
 	if r.NetworksAssumed {
 		fmt.Fprintln(s.Out, "Assuming that the cluster uses private networks (RFC 1918, 100.64.0.0/10, fc00::/7). To override that, pass --network.")
 	}
@@ -184,9 +184,9 @@ func age(at *time.Time, now time.Time) string {
 	}
 	switch d := now.Sub(*at).Truncate(time.Second); {
 	case d > 0:
-		return words.Duration(d) + " ago"
+		return humanize.Duration(d) + " ago"
 	case d < 0:
-		return words.Duration(d.Abs()) + " ahead"
+		return humanize.Duration(d.Abs()) + " ahead"
 	}
 	return "just now"
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/gossip"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 type publishOptions struct {
@@ -227,7 +227,7 @@ func (sc session) preview(s console.Streams, o publishOptions, r publishResult, 
 				peers[p.ID] = peers[p.ID] || !p.State.Gone() && p.State != gossip.Left
 			}
 		}
-		fmt.Fprintf(s.Out, "to %s\nnothing was changed; add --yes\n", words.Count(countTrue(peers), "peer"))
+		fmt.Fprintf(s.Out, "to %s\nnothing was changed; add --yes\n", humanize.Count(countTrue(peers), "peer"))
 	}
 	printDeprecation(s, o.gossipFlags)
 	return nil
@@ -245,7 +245,7 @@ func countTrue(m map[string]bool) (n int) {
 func (sc session) write(ctx context.Context, s console.Streams, o publishOptions, r publishResult) error {
 	var err error
 	if len(r.Changes) > 0 {
-		fmt.Fprintf(s.Err, "writing the record, and waiting up to %s for peers to confirm it\n", words.Duration(sc.timeout))
+		fmt.Fprintf(s.Err, "writing the record, and waiting up to %s for peers to confirm it\n", humanize.Duration(sc.timeout))
 		r.Arrivals, err = gossip.Write(ctx, sc.sides, r.Changes, sc.timeout)
 		r.Written = err == nil
 	}
@@ -259,7 +259,7 @@ func (sc session) write(ctx context.Context, s console.Streams, o publishOptions
 	} else {
 		printChanges(s.Out, "wrote", r)
 		for _, a := range r.Arrivals {
-			fmt.Fprintf(s.Out, "%s: confirmed by %s (%s), of %s known%s\n", a.Overlay, words.Count(len(a.Have), "peer"), strings.Join(a.Have, " "), words.Thousands(a.Known), silent(a))
+			fmt.Fprintf(s.Out, "%s: confirmed by %s (%s), of %s known%s\n", a.Overlay, humanize.Count(len(a.Have), "peer"), strings.Join(a.Have, " "), humanize.Thousands(a.Known), silent(a))
 		}
 	}
 	printDeprecation(s, o.gossipFlags)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // printEvidence prints the report of a rehearsal. The rules, the verdict and the next command come last, so that they stay on
@@ -57,7 +57,7 @@ func printSteps(s console.Streams, steps []report.Step) {
 		for _, a := range step.Actions {
 			checks += len(a.Gates)
 		}
-		rows = append(rows, []string{strconv.Itoa(i + 1), words.Duration(step.Took), words.Thousands(checks), step.Title})
+		rows = append(rows, []string{strconv.Itoa(i + 1), humanize.Duration(step.Took), humanize.Thousands(checks), step.Title})
 	}
 	printTable(s, []string{"STEP", "TIME", "CHECKS", "TITLE"}, rows)
 }
@@ -70,9 +70,9 @@ func printWorkers(s console.Streams, workers []report.Worker) {
 		for _, f := range w.Paths {
 			gap := "none"
 			if f.Longest > 0 {
-				gap = words.Duration(f.Longest)
+				gap = humanize.Duration(f.Longest)
 			}
-			rows = append(rows, []string{name, string(f.Path), words.Thousands(f.Sent), words.Thousands(f.Failed), gap, gossip})
+			rows = append(rows, []string{name, string(f.Path), humanize.Thousands(f.Sent), humanize.Thousands(f.Failed), gap, gossip})
 			name, gossip = "", ""
 		}
 	}
@@ -140,9 +140,9 @@ func writeVerdict(w io.Writer, r report.Rehearsal) {
 		fmt.Fprint(w, inconclusive(r))
 		return
 	}
-	fmt.Fprintf(w, "\n%s  %s, simulated in %s.\n", strings.ToUpper(string(r.Verdict)), migration(r), words.Duration(r.Took))
+	fmt.Fprintf(w, "\n%s  %s, simulated in %s.\n", strings.ToUpper(string(r.Verdict)), migration(r), humanize.Duration(r.Took))
 	fmt.Fprintf(w, "%d of %s lost the API. %s, %s failed.\n",
-		r.Lost, words.Count(r.Workers, "worker"), words.Count(r.Probes.Sent, "probe"), words.Thousands(r.Probes.Failed))
+		r.Lost, humanize.Count(r.Workers, "worker"), humanize.Count(r.Probes.Sent, "probe"), humanize.Thousands(r.Probes.Failed))
 	if r.Verdict != report.Pass || r.Probes.Failed == 0 {
 		return
 	}
@@ -156,7 +156,7 @@ func writeVerdict(w io.Writer, r report.Rehearsal) {
 // inconclusive returns the verdict of a rehearsal that could not be evaluated.
 func inconclusive(r report.Rehearsal) string {
 	return fmt.Sprintf("\nINCONCLUSIVE  %s, %s.\nIn the last attempt, %s.\nThis is neither a pass nor a failure of the cluster.\n",
-		migration(r), words.Count(len(r.Discarded)+1, "attempt"), r.Inconclusive)
+		migration(r), humanize.Count(len(r.Discarded)+1, "attempt"), r.Inconclusive)
 }
 
 // migration names what was rehearsed: "atlas.k8s.local: gossip -> None".

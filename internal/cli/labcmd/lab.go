@@ -15,11 +15,11 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // NewLab returns muster lab.
@@ -231,7 +231,7 @@ func awaitLab(ctx context.Context, dir string, supervisor *exec.Cmd) error {
 		case err := <-gone:
 			return fmt.Errorf("the lab did not start: %w", err)
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("the lab did not start within %s", words.Duration(upTimeout)), supervisor.Process.Kill())
+			return errors.Join(fmt.Errorf("the lab did not start within %s", humanize.Duration(upTimeout)), supervisor.Process.Kill())
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 func newLabStatus(s console.Streams, dir *string) *cobra.Command {
@@ -37,7 +37,7 @@ func labStatus(ctx context.Context, s console.Streams, dir, output string) error
 	if output == "json" {
 		return console.WriteJSON(s.Out, st)
 	}
-	fmt.Fprintf(s.Out, "The lab of %s has been running for %s in %s.\n\n", st.Cluster, words.Duration(time.Since(st.Since).Round(time.Second)), st.Dir)
+	fmt.Fprintf(s.Out, "The lab of %s has been running for %s in %s.\n\n", st.Cluster, humanize.Duration(time.Since(st.Since).Round(time.Second)), st.Dir)
 	var rows [][]string
 	for _, n := range st.Nodes {
 		rows = append(rows, []string{n.Name, n.Role, n.Addr, workingPaths(n), processes(n)})

@@ -9,12 +9,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // A printer shows a rehearsal while it runs: on a terminal a few lines that are
@@ -65,7 +65,7 @@ func (p *printer) draw() {
 	}
 	// Figures come before free text, which a narrow terminal shortens.
 	p.screen.Draw([]string{
-		fmt.Sprintf(" step    %d/%d  %s  %s", p.number, p.steps, words.Duration(time.Since(p.began).Round(time.Second)), p.title),
+		fmt.Sprintf(" step    %d/%d  %s  %s", p.number, p.steps, humanize.Duration(time.Since(p.began).Round(time.Second)), p.title),
 		" now     " + p.acting,
 		" paths   " + strings.Join(paths, "   "),
 		fmt.Sprintf(" probes  %s   %s", describeProbes(now), live.Sparkline(p.spark)),
@@ -73,9 +73,9 @@ func (p *printer) draw() {
 }
 
 func describeProbes(p rehearse.Pulse) string {
-	text := fmt.Sprintf("%s sent, %s failed", words.Thousands(p.Sent), words.Thousands(p.Failed))
+	text := fmt.Sprintf("%s sent, %s failed", humanize.Thousands(p.Sent), humanize.Thousands(p.Failed))
 	if p.Longest > 0 {
-		text += ", longest gap " + words.Duration(p.Longest)
+		text += ", longest gap " + humanize.Duration(p.Longest)
 	}
 	return text
 }
@@ -94,8 +94,8 @@ func (p *printer) intro(cfg rehearse.Config) {
 	p.line("")
 	p.line("  Source      %s", cfg.File)
 	p.line("  Cloud       %s, %s", c.Cloud, describeLoadBalancer(c.API.LoadBalancer))
-	p.line("  Nodes       %s, %s in %s", words.Count(c.Size(cluster.RoleControlPlane), "control-plane node"),
-		words.Count(c.Size(cluster.RoleNode), "worker"), words.Count(len(c.GroupsOf(cluster.RoleNode)), "instance group"))
+	p.line("  Nodes       %s, %s in %s", humanize.Count(c.Size(cluster.RoleControlPlane), "control-plane node"),
+		humanize.Count(c.Size(cluster.RoleNode), "worker"), humanize.Count(len(c.GroupsOf(cluster.RoleNode)), "instance group"))
 	if _, scale := cfg.ScaleDown(); scale != nil {
 		p.line("              scaled down to %s", describeScale(scale))
 	}
@@ -126,7 +126,7 @@ func (p *printer) Started(layout lab.Layout, steps, processes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.steps = steps
-	p.line("  Simulation  %s, %d processes on %s, %s", words.Count(len(layout.Nodes), "node"), processes, layout.Network, p.api)
+	p.line("  Simulation  %s, %d processes on %s, %s", humanize.Count(len(layout.Nodes), "node"), processes, layout.Network, p.api)
 	p.line("")
 }
 
@@ -153,7 +153,7 @@ func (p *printer) Gate(node string, g report.Gate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.verbose || g.Verdict != report.Pass {
-		p.line("            check %-7s  %s: %s (%s)", g.Verdict, g.Name, g.Reason, words.Duration(g.Took))
+		p.line("            check %-7s  %s: %s (%s)", g.Verdict, g.Name, g.Reason, humanize.Duration(g.Took))
 	}
 }
 

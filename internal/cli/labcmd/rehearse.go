@@ -16,13 +16,13 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 type rehearseOptions struct {
@@ -209,7 +209,7 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 	case result.Inconclusive:
 		return console.Findings{Err: errors.New("the rehearsal was inconclusive because this machine is overloaded; run it again when the machine is less busy, or on one with more CPUs")}
 	case refused > 0:
-		return console.Refusef("%d of %s could not be rehearsed", refused, words.Count(len(all), "cluster"))
+		return console.Refusef("%d of %s could not be rehearsed", refused, humanize.Count(len(all), "cluster"))
 	}
 	return nil
 }
@@ -226,7 +226,7 @@ func (o *rehearseOptions) readPlan(ctx context.Context, s console.Streams, name 
 	}
 	if file.Refused != nil || file.Problem.To == cluster.Gossip {
 		return file, console.Usagef("--plan %s has %s and the target %s; a rehearsal needs a plan with steps to hybrid or None",
-			o.plan, words.Count(len(file.Steps), "step"), file.Problem.To.Display())
+			o.plan, humanize.Count(len(file.Steps), "step"), file.Problem.To.Display())
 	}
 	return file, nil
 }

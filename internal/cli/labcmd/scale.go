@@ -5,8 +5,8 @@ import (
 	"io"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // maxNamed is how many of the instance groups that were left out are named; -o json names all.
@@ -14,8 +14,8 @@ const maxNamed = 5
 
 // describeScale says how much of a cluster is simulated.
 func describeScale(s *report.Scale) string {
-	return fmt.Sprintf("%d of %s, in %d of %s", s.Simulated(), words.Count(s.Workers, "worker"), len(s.Groups),
-		words.Count(len(s.Groups)+len(s.LeftOut), "instance group"))
+	return fmt.Sprintf("%d of %s, in %d of %s", s.Simulated(), humanize.Count(s.Workers, "worker"), len(s.Groups),
+		humanize.Count(len(s.Groups)+len(s.LeftOut), "instance group"))
 }
 
 // writeScale writes which instance groups were simulated and which were left out, if the cluster was scaled down.
@@ -25,7 +25,7 @@ func writeScale(w io.Writer, s *report.Scale) {
 	}
 	fmt.Fprintf(w, "\nSCALED DOWN to %s\n", describeScale(s))
 	for _, g := range s.Groups {
-		fmt.Fprintf(w, "  %s: %d of %s\n", g.Name, g.Simulated, words.Count(g.Workers, "worker"))
+		fmt.Fprintf(w, "  %s: %d of %s\n", g.Name, g.Simulated, humanize.Count(g.Workers, "worker"))
 	}
 	if len(s.LeftOut) == 0 {
 		return

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	cloudopen "github.com/muster-dev/muster/internal/cluster/cloud/open"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -23,7 +24,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // byHand returns the executor that prints each step's commands and waits for the operator. Without the cluster's API it
@@ -88,11 +88,11 @@ func (w *watcher) nodesJoin(ctx context.Context) (whyNot string) {
 func (w *watcher) nodesReady(ctx context.Context) (whyNot string) {
 	client, err := w.client()
 	if err != nil {
-		return words.Line(err.Error())
+		return humanize.Line(err.Error())
 	}
 	nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
-		return words.Line(err.Error())
+		return humanize.Line(err.Error())
 	}
 	return firstNotReady(w.last.Cloud.Groups, nodes.Items)
 }

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // reportNothing prints that there is nothing to do.
@@ -51,7 +51,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 	case reconcile.EndedNothing:
 		fmt.Fprintf(w, "nothing to do: %s\n", r.Why)
 	case reconcile.EndedDone:
-		fmt.Fprintf(w, "Done. %s is in DNS mode %s, after %s.\n", o.Name, plan.DNSMode(cfg.Plan.Problem.To), words.Count(len(cfg.Plan.Steps), "step"))
+		fmt.Fprintf(w, "Done. %s is in DNS mode %s, after %s.\n", o.Name, plan.DNSMode(cfg.Plan.Problem.To), humanize.Count(len(cfg.Plan.Steps), "step"))
 		if cfg.Plan.KeepsControlPlane() {
 			fmt.Fprintf(w, "The control plane was not replaced: it is as kOps %s configured it, and still uses gossip.\n", cmp.Or(cfg.Plan.KopsVersion(), "last"))
 			fmt.Fprintf(w, "To migrate to None: muster plan cluster %s --to none -o plan.yaml\n", o.Args())

@@ -9,10 +9,10 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/audit/workload"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // leftovers is what remains of gossip in the cluster's API after a migration. A run names it and does not delete it: nothing
@@ -39,7 +39,7 @@ func (o *reconcileOptions) findLeftovers(ctx context.Context, r reconcile.Result
 		l.Found, err = workload.Leftovers(ctx, api)
 	}
 	if err != nil {
-		l.Unknown = words.Line(err.Error())
+		l.Unknown = humanize.Line(err.Error())
 	}
 	return l
 }

@@ -9,12 +9,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // verifyCluster verifies that state store, cloud account and kubeconfig are those of the named cluster, and tries their
@@ -102,9 +102,9 @@ func expiresWithin(expires time.Time, left time.Duration) bool {
 
 func roundMinutes(d time.Duration) string {
 	if d < time.Minute {
-		return words.Minutes(0)
+		return humanize.Minutes(0)
 	}
-	return words.Duration(d.Truncate(time.Minute))
+	return humanize.Duration(d.Truncate(time.Minute))
 }
 
 func warnf(w io.Writer, format string, args ...any) {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // previewLimit bounds a dry run.
@@ -102,12 +102,12 @@ func (d dryRun) print(w io.Writer, width int) {
 func (d dryRun) printHeadline(w io.Writer) {
 	h := d.Headline(d.cfg.Plan)
 	totals := fmt.Sprintf("%s, about %s, %s replaced, %s",
-		words.Count(h.Steps, "step"), words.Minutes(max(h.Minutes, 1)), words.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
+		humanize.Count(h.Steps, "step"), humanize.Minutes(max(h.Minutes, 1)), humanize.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
 	switch d.Direction {
 	case report.Back:
 		fmt.Fprintf(w, "Dry run. %s: rollback to %s, %s.\n", d.Cluster, reconcile.DescribeTarget(d.cfg.To), totals)
 	case report.Abort:
-		fmt.Fprintf(w, "Dry run. %s: abort, %s to remove. Other steps are not undone.\n", d.Cluster, words.Count(h.Steps, "temporary change"))
+		fmt.Fprintf(w, "Dry run. %s: abort, %s to remove. Other steps are not undone.\n", d.Cluster, humanize.Count(h.Steps, "temporary change"))
 	default:
 		fmt.Fprintf(w, "Dry run. %s: %s.\n", d.Cluster, h)
 		if all := len(d.cfg.Plan.Steps); h.Steps < all {

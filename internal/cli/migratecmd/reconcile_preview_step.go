@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Without -v a step lists no more than this many lines of one kind, and instances of one group.
@@ -119,13 +119,13 @@ func (d dryRun) instanceLines(s reconcile.PreviewStep) (lines []string) {
 	for _, group := range groups {
 		list := strings.Join(ids[group], ", ")
 		if more := len(ids[group]) - maxInstances; more > 0 && !d.verbose {
-			list = fmt.Sprintf("%s and %s more (-v lists all)", strings.Join(ids[group][:maxInstances], ", "), words.Thousands(more))
+			list = fmt.Sprintf("%s and %s more (-v lists all)", strings.Join(ids[group][:maxInstances], ", "), humanize.Thousands(more))
 		}
-		lines = append(lines, fmt.Sprintf("-/+ %s of %s: %s", words.Count(len(ids[group]), "instance"), group, list))
+		lines = append(lines, fmt.Sprintf("-/+ %s of %s: %s", humanize.Count(len(ids[group]), "instance"), group, list))
 	}
 	lines = d.limit(lines)
 	if unnamed := s.Replaces - len(s.Instances); unnamed > 0 {
-		lines = append(lines, fmt.Sprintf("-/+ about %s, chosen when the step starts", words.Count(unnamed, "instance")))
+		lines = append(lines, fmt.Sprintf("-/+ about %s, chosen when the step starts", humanize.Count(unnamed, "instance")))
 	}
 	return lines
 }
@@ -134,7 +134,7 @@ func (d dryRun) limit(lines []string) []string {
 	if d.verbose || len(lines) <= maxListed+1 {
 		return lines
 	}
-	return append(lines[:maxListed], fmt.Sprintf("... and %s more (-v lists all)", words.Thousands(len(lines)-maxListed)))
+	return append(lines[:maxListed], fmt.Sprintf("... and %s more (-v lists all)", humanize.Thousands(len(lines)-maxListed)))
 }
 
 // stepChecks returns the checks after a step's actions that were evaluated, without repetitions.

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 const nothingChanged = "Nothing was changed."
@@ -63,8 +63,8 @@ func (d dryRun) problems(t checkTally) (all []string) {
 		}
 	}
 	add(len(d.Lacks) > 0, console.Count(len(d.Lacks), "requirement is", "requirements are")+" missing")
-	add(t.failed > 0, words.Count(t.failed, "check")+" failed")
-	add(t.unknown > 0, words.Count(t.unknown, "check")+" could not be evaluated")
+	add(t.failed > 0, humanize.Count(t.failed, "check")+" failed")
+	add(t.unknown > 0, humanize.Count(t.unknown, "check")+" could not be evaluated")
 	add(len(d.Changed) > 0, "something else has changed the cluster")
 	add(len(d.Steps) > 0 && d.Steps[0].Unknown != "", "the next step cannot be previewed")
 	add(d.Control.Paused != nil && d.Control.Abort == nil, "the run is paused")

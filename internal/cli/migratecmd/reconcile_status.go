@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 func newReconcileStatus(s console.Streams) *cobra.Command {
@@ -126,7 +126,7 @@ func (v statusView) addRun(rows *reconcile.Rows) {
 	case v.alive():
 		rows.Add("Process", fmt.Sprintf("%s, which took the lock at %s", owner, v.Ago(st.Lock.Since)))
 	case v.lockLeftBehind():
-		rows.Add("Process", fmt.Sprintf("none: %s has died, and its lock expires in %s", owner, words.Duration(st.Lock.Expires.Sub(v.AsOf).Round(time.Second))))
+		rows.Add("Process", fmt.Sprintf("none: %s has died, and its lock expires in %s", owner, humanize.Duration(st.Lock.Expires.Sub(v.AsOf).Round(time.Second))))
 	case !v.State.Final():
 		rows.Add("Process", "none")
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // waitError returns the error of a run that has exited to wait for the operator. Nothing has failed.
@@ -92,7 +92,7 @@ func excerpt(evidence string) []string {
 	case evidence == "":
 		return nil
 	case more > 1:
-		return slices.Concat(lines[:begin], []string{fmt.Sprintf("  ... %s; muster report has them all", words.Count(more, "line"))}, lines[len(lines)-end:])
+		return slices.Concat(lines[:begin], []string{fmt.Sprintf("  ... %s; muster report has them all", humanize.Count(more, "line"))}, lines[len(lines)-end:])
 	}
 	return lines
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cluster/plaintext"
+	"github.com/muster-dev/muster/internal/disk/plaintext"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 func newTerraformCheck(s console.Streams) *cobra.Command {
@@ -127,7 +127,7 @@ func printCheck(s console.Streams, r terraform.Result, output string) error {
 		printCheckText(s.Out, r)
 	}
 	if !safe {
-		return console.Refusef("do not apply this plan for step %s: %s", r.Step, words.Count(len(r.Problems), "problem"))
+		return console.Refusef("do not apply this plan for step %s: %s", r.Step, humanize.Count(len(r.Problems), "problem"))
 	}
 	return nil
 }
@@ -143,6 +143,6 @@ func printCheckText(w io.Writer, r terraform.Result) {
 		fmt.Fprintf(w, "%s: %s\n", p.Code, console.Cell(p.String()))
 	}
 	if len(r.Problems) == 0 {
-		fmt.Fprintf(w, "The plan has %s for step %s, and may be applied.\n", words.Count(len(r.Changes), "change"), r.Step)
+		fmt.Fprintf(w, "The plan has %s for step %s, and may be applied.\n", humanize.Count(len(r.Changes), "change"), r.Step)
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Proposal is a change to what a store holds of a cluster, not agreed to yet.
@@ -94,7 +94,7 @@ func refusedGossip(name string) error {
 func (p Proposal) show(w io.Writer) error {
 	for _, c := range p.Writes {
 		diff := redact.Diff(store.Where(p.Store, c.Old.Key), string(c.Old.Data), string(c.Data))
-		if _, err := io.WriteString(w, words.Escape(diff)); err != nil {
+		if _, err := io.WriteString(w, humanize.Escape(diff)); err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/cluster/plaintext"
+	"github.com/muster-dev/muster/internal/disk/plaintext"
 )
 
 // Document is one of the YAML documents of a file, byte for byte.

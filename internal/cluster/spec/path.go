@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Append is the index of a new last element.
@@ -72,7 +72,7 @@ func ParsePath(s string) (Path, error) {
 }
 
 func badPath(s string) error {
-	return fmt.Errorf(`%q is not a field path; write it as spec.topology.dns.type, spec.subnets[0].cidr or metadata.labels["kops.k8s.io/cluster"]`, words.Short(s))
+	return fmt.Errorf(`%q is not a field path; write it as spec.topology.dns.type, spec.subnets[0].cidr or metadata.labels["kops.k8s.io/cluster"]`, humanize.Short(s))
 }
 
 // String returns what [ParsePath] reads.

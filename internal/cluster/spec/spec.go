@@ -15,8 +15,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/cluster/plaintext"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/disk/plaintext"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // MaxSize is the largest document that is edited, in bytes.
@@ -43,7 +43,7 @@ func ParseChange(s string) (Change, error) {
 	if !set {
 		rest, ok := strings.CutSuffix(s, "-")
 		if !ok {
-			return Change{}, fmt.Errorf("%q is neither PATH=VALUE nor PATH-", words.Short(s))
+			return Change{}, fmt.Errorf("%q is neither PATH=VALUE nor PATH-", humanize.Short(s))
 		}
 		p, err := ParsePath(rest)
 		return Remove(p), err
@@ -57,7 +57,7 @@ func ParseChange(s string) (Change, error) {
 	}
 	var value any
 	if err := Decode([]byte(text), &value); err != nil {
-		return Change{}, fmt.Errorf("%s: value %q is not YAML; put it in quotes", p, words.Short(text))
+		return Change{}, fmt.Errorf("%s: value %q is not YAML; put it in quotes", p, humanize.Short(text))
 	}
 	return Change{path: p, value: value, text: text}, nil
 }

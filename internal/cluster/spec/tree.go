@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // maxNodes bounds a document with its aliases expanded.
@@ -87,7 +87,7 @@ func notYAML(err error) error {
 			}
 		}
 	}
-	return &Error{Line: line, Msg: "not YAML: " + words.Short(msg)}
+	return &Error{Line: line, Msg: "not YAML: " + humanize.Short(msg)}
 }
 
 // build turns nodes into a tree of map[string]any, []any and scalar. left bounds the nodes to come; open are the
@@ -108,7 +108,7 @@ func build(n *yaml.Node, left *int, open []*yaml.Node) (any, error) {
 				return nil, &Error{Line: key.Line, Msg: "a key is not a single value"}
 			}
 			if _, ok := m[key.Value]; ok {
-				return nil, &Error{Line: key.Line, Msg: fmt.Sprintf("%q appears twice in one mapping; keep one", words.Short(key.Value))}
+				return nil, &Error{Line: key.Line, Msg: fmt.Sprintf("%q appears twice in one mapping; keep one", humanize.Short(key.Value))}
 			}
 			v, err := build(n.Content[i+1], left, append(open, n))
 			if err != nil {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // concurrentReads bounds the objects of one cluster that are read at a time.
@@ -89,7 +89,7 @@ func Read(ctx context.Context, s Store, name string) (*Cluster, error) {
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return nil, fmt.Errorf("read kOps version of %s: %w", name, err)
 	}
-	c.KopsVersion = words.Short(strings.TrimSpace(string(version.Data))) // messages and tables repeat it
+	c.KopsVersion = humanize.Short(strings.TrimSpace(string(version.Data))) // messages and tables repeat it
 	return c, nil
 }
 

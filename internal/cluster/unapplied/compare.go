@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // comparison collects the changes of one object.
@@ -19,7 +19,7 @@ type comparison struct {
 }
 
 func (c *comparison) add(field string, kind Kind, from, to string) {
-	change := Change{Group: c.group, Field: words.Short(field), Kind: kind}
+	change := Change{Group: c.group, Field: humanize.Short(field), Kind: kind}
 	if isPrintable(field, from) && isPrintable(field, to) {
 		change.From, change.To = from, to
 	}

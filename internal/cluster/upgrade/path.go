@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Start is where an upgrade path begins.
@@ -129,7 +129,7 @@ func (s Start) next(from, goal Versions) Versions {
 
 func (s Start) stage(from, to Versions, first []Prerequisite) Stage {
 	stage := Stage{
-		KopsVersion: s.kopsPatch(to.Kops), KubernetesVersion: words.Short(s.Cluster.KubernetesVersion), First: first,
+		KopsVersion: s.kopsPatch(to.Kops), KubernetesVersion: humanize.Short(s.Cluster.KubernetesVersion), First: first,
 		// A kubelet of 1.31 crashes if its API server is older (v1.36.2:docs/tutorial/upgrading-kubernetes.md:7).
 		ControlPlaneFirst: to.Kubernetes >= 31,
 	}

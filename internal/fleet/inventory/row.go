@@ -7,7 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Standing is where a cluster stands on its way to the kOps that refuses gossip.
@@ -86,13 +86,13 @@ func (c *Cost) Figures() (replaced, duration string) {
 	if c.FromSpec {
 		about = "~"
 	}
-	return about + words.Thousands(c.Replaced), about + words.Minutes(c.Minutes)
+	return about + humanize.Thousands(c.Replaced), about + humanize.Minutes(c.Minutes)
 }
 
 // Remark returns the first blocker, or else the API downtime of the migration; empty if there is neither.
 func (r Row) Remark() string {
 	if r.InTheWay == "" && r.Cost != nil && r.Cost.DowntimeMinutes > 0 {
-		return "API downtime of about " + words.Minutes(r.Cost.DowntimeMinutes)
+		return "API downtime of about " + humanize.Minutes(r.Cost.DowntimeMinutes)
 	}
 	return r.InTheWay
 }
@@ -135,7 +135,7 @@ func (r Row) judge(way crossing) (Standing, string) {
 
 // nameBlocker names a cluster's first blocker, and the length of its upgrade path if it has one.
 func (r Row) nameBlocker(f audit.Finding) string {
-	name, stages := f.ID+" "+f.Title, words.Count(r.UpgradeStages, "upgrade stage")
+	name, stages := f.ID+" "+f.Title, humanize.Count(r.UpgradeStages, "upgrade stage")
 	switch {
 	case r.UpgradeStages == 0:
 		return name

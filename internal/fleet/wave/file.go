@@ -12,8 +12,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Format is the format of wave files that this package writes and reads.
@@ -61,7 +61,7 @@ func (f File) digest() string {
 func (f File) validate() error {
 	members := f.Members()
 	if len(members) == 0 || len(members) > MaxMembers {
-		return fmt.Errorf("the fleet has %s; want 1 to %s", words.Count(len(members), "cluster"), words.Thousands(MaxMembers))
+		return fmt.Errorf("the fleet has %s; want 1 to %s", humanize.Count(len(members), "cluster"), humanize.Thousands(MaxMembers))
 	}
 	if f.Budget.Clusters < 1 {
 		return errors.New("budget.clusters must be 1 or more")

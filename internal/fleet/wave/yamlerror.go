@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // The YAML library reports these only as text, in terms of Go's types.
@@ -26,17 +26,17 @@ func describeYAMLError(err error, doc string) string {
 	}
 	at := yamlLine.FindStringSubmatch(err.Error())
 	if at == nil {
-		return "invalid YAML: " + words.Line(strings.TrimPrefix(err.Error(), "yaml: "))
+		return "invalid YAML: " + humanize.Line(strings.TrimPrefix(err.Error(), "yaml: "))
 	}
 	n, _ := strconv.Atoi(at[1]) // 0 if it is too large
 	lines := strings.Split(doc, "\n")
 	if m := wrongType.FindStringSubmatch(at[2]); m != nil && n >= 1 && n <= len(lines) {
-		return fmt.Sprintf("line %d: `%s`: want %s", n, words.Short(strings.TrimSpace(lines[n-1])), describeType(m[1]))
+		return fmt.Sprintf("line %d: `%s`: want %s", n, humanize.Short(strings.TrimSpace(lines[n-1])), describeType(m[1]))
 	}
 	if m := unknownField.FindStringSubmatch(at[2]); m != nil {
-		return fmt.Sprintf("line %d: unknown field %q", n, words.Short(m[1]))
+		return fmt.Sprintf("line %d: unknown field %q", n, humanize.Short(m[1]))
 	}
-	return fmt.Sprintf("line %d: invalid YAML: %s", n, words.Line(at[2]))
+	return fmt.Sprintf("line %d: invalid YAML: %s", n, humanize.Line(at[2]))
 }
 
 func describeType(goType string) string {

@@ -9,11 +9,11 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -109,7 +109,7 @@ func (r *run) outlook() [][2]string {
 		[][2]string{{"State", r.story.Summary()}, {"Action", action}, {"Next", next}},
 		r.approvalRows(),
 		[][2]string{
-			{"Replaced", words.Count(r.story.Replacements.Total, "node")}, {"API", r.story.DescribeProbes()},
+			{"Replaced", humanize.Count(r.story.Replacements.Total, "node")}, {"API", r.story.DescribeProbes()},
 			{"Next approval", approval}, {"Approved", strings.Join(approved, "; ")},
 			{"Last entry", moment(r.story.Ended) + prefixed(", by ", r.Lock.Owner)},
 		})
@@ -124,7 +124,7 @@ func (r *run) approvalRows() [][2]string {
 	for _, c := range r.prompt.Verified {
 		verified = append(verified, c.Name)
 	}
-	step := "about " + words.Minutes(max(r.prompt.Minutes, 1)) + cmp.Or(reconcile.DowntimeNotice(r.problem, r.prompt.ID), ", no API downtime")
+	step := "about " + humanize.Minutes(max(r.prompt.Minutes, 1)) + cmp.Or(reconcile.DowntimeNotice(r.problem, r.prompt.ID), ", no API downtime")
 	if r.prompt.NoRollback {
 		step += "; no rollback afterwards"
 	}
@@ -147,7 +147,7 @@ func (r *run) putGroups(p *page.Page) {
 		if size > 0 && done > size {
 			done, again = (done-1)%size+1, " again"
 		}
-		p.Put(`<li><b>%s</b><span class="soft">%s of %s replaced%s</span><span class="nodes" aria-hidden="true">`, g.Name, words.Thousands(done), words.Thousands(size), again)
+		p.Put(`<li><b>%s</b><span class="soft">%s of %s replaced%s</span><span class="nodes" aria-hidden="true">`, g.Name, humanize.Thousands(done), humanize.Thousands(size), again)
 		squares := min(size, maxSquares)
 		for i := range squares {
 			class := stage(i, done*squares/size)

@@ -9,9 +9,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/fleet"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // maxObstacles is how many of the commonest obstacles are shown.
@@ -27,13 +27,13 @@ func (v view) fleetPage() string {
 		counts[it.kind]++
 		stores[it.Store] = true
 	}
-	where := words.Count(len(stores), "state store")
+	where := humanize.Count(len(stores), "state store")
 	if len(stores) == 1 {
 		where = v.items[0].Store
 	}
-	verdict := fmt.Sprintf("%d of %s ready for kOps %s", counts[ready], words.Count(len(v.items), "cluster"), cluster.Deadline().Refused)
+	verdict := fmt.Sprintf("%d of %s ready for kOps %s", counts[ready], humanize.Count(len(v.items), "cluster"), cluster.Deadline().Refused)
 	if !slices.ContainsFunc(v.items, func(it item) bool { return !it.lab }) {
-		verdict = fmt.Sprintf("%d of %s migrated", counts[crossed], words.Count(len(v.items), "lab"))
+		verdict = fmt.Sprintf("%d of %s migrated", counts[crossed], humanize.Count(len(v.items), "lab"))
 	}
 	title := verdict
 	if n := counts[needsYou]; n > 0 {
@@ -135,7 +135,7 @@ func (v view) putObstacles(p *page.Page) {
 	commonest := slices.SortedFunc(maps.Keys(clusters), func(a, b string) int { return cmp.Or(clusters[b]-clusters[a], cmp.Compare(a, b)) })
 	p.Put(`<section class="card"><h2>Most common blockers</h2><ol class="obstacles stuck">`)
 	for _, what := range commonest[:min(len(commonest), maxObstacles)] {
-		p.Put(`<li style="--share:%d%%"><span>%s</span><span class="soft">%s</span></li>`, 100*clusters[what]/clusters[commonest[0]], what, words.Count(clusters[what], "cluster"))
+		p.Put(`<li style="--share:%d%%"><span>%s</span><span class="soft">%s</span></li>`, 100*clusters[what]/clusters[commonest[0]], what, humanize.Count(clusters[what], "cluster"))
 	}
 	p.Put(`</ol></section>`)
 }

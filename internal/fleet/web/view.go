@@ -10,8 +10,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 var (
@@ -125,7 +125,7 @@ func costText(c *inventory.Cost) string {
 	if c.FromSpec {
 		about = "~"
 	}
-	return fmt.Sprintf("%s%s, %s", about, words.Count(c.Replaced, "node"), words.Minutes(c.Minutes))
+	return fmt.Sprintf("%s%s, %s", about, humanize.Count(c.Replaced, "node"), humanize.Minutes(c.Minutes))
 }
 
 func moment(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04:05") }

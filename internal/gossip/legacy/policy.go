@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // DefaultMaxAhead is how far a version may be ahead of the reader's clock if Policy.MaxAhead is zero. Synchronised
@@ -200,7 +200,7 @@ func futureText(version uint64, now time.Time, bound time.Duration) string {
 		return fmt.Sprintf("version %d is not a plausible timestamp, so no writer could replace it", version)
 	}
 	by := time.Unix(int64(version), 0).Sub(now).Truncate(time.Second)
-	return fmt.Sprintf("version is %s in the future; the limit is %s", words.Duration(by), words.Duration(bound))
+	return fmt.Sprintf("version is %s in the future; the limit is %s", humanize.Duration(by), humanize.Duration(bound))
 }
 
 // addresses returns the accepted addresses in value and why the others are rejected. A record with one bad address

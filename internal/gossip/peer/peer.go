@@ -12,11 +12,11 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/protokube"
 	"github.com/muster-dev/muster/internal/gossip/protokube/takeover"
 	"github.com/muster-dev/muster/internal/gossip/seeds"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/daemon"
 	"github.com/muster-dev/muster/internal/node/overlay/memberlist"
 	"github.com/muster-dev/muster/internal/node/record"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // NewOverlay creates the native overlay of a node. It is a node.OverlayFactory.
@@ -78,14 +78,14 @@ func seedsOf(cfg node.Overlay) func(context.Context) ([]netip.AddrPort, error) {
 // place, which takeover and release take and give back; otherwise as a node daemon.
 func Main(args []string, stdout, stderr io.Writer) int {
 	if len(args) > 0 && (args[0] == takeover.Take || args[0] == takeover.Release) {
-		return takeover.Main(name, readOwn, clouds(), args, &words.Sanitizer{W: stdout}, &words.Sanitizer{W: stderr})
+		return takeover.Main(name, readOwn, clouds(), args, &humanize.Sanitizer{W: stdout}, &humanize.Sanitizer{W: stderr})
 	}
 	if protokube.Wanted(args) {
-		return protokube.Main(name, NewLegacyOverlay, clouds(), args, &words.Sanitizer{W: stdout}, &words.Sanitizer{W: stderr})
+		return protokube.Main(name, NewLegacyOverlay, clouds(), args, &humanize.Sanitizer{W: stdout}, &humanize.Sanitizer{W: stderr})
 	}
 	if len(args) > 0 && args[0] == "status" {
 		if err := takeover.DiagnoseStatus(args[1:]); err != nil {
-			fmt.Fprintf(&words.Sanitizer{W: stderr}, "%s: %v\n", name, err)
+			fmt.Fprintf(&humanize.Sanitizer{W: stderr}, "%s: %v\n", name, err)
 			return 1 // as for any daemon that does not answer
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // A leaver is a server that the hosts block has and the newest record lacks. That proves little: the record may come from the far side of
@@ -109,7 +109,7 @@ func (d *daemon) seeOff(ctx context.Context, l leaver) {
 func mustLeave(r health.Result, stayed time.Duration) string {
 	switch {
 	case stayed >= maxStay:
-		return "missing from the gossip record for " + words.Duration(maxStay)
+		return "missing from the gossip record for " + humanize.Duration(maxStay)
 	case r.Health == endpoint.Up, r.Health == endpoint.Unknown: // no verdict is this node's fault
 		return ""
 	}

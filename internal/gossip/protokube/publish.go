@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // checker checks which servers answer. health.Checker implements it.
@@ -154,7 +154,7 @@ func (p *publisher) reconcile(now time.Time) {
 		return // it has nothing to publish, and must not publish for others
 	}
 	if ahead := p.ahead(state, now); ahead > maxAhead {
-		if err := fmt.Errorf("the record's version is %s ahead of this node's clock, so this node cannot replace it; check this node's clock and the writer's", words.Duration(ahead)); p.fault.set(err) {
+		if err := fmt.Errorf("the record's version is %s ahead of this node's clock, so this node cannot replace it; check this node's clock and the writer's", humanize.Duration(ahead)); p.fault.set(err) {
 			p.log.Error("cannot publish", "value", text, "err", err)
 		}
 		return

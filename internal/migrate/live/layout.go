@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // headWidth is the width of a line's heading.
@@ -36,7 +36,7 @@ func (m *model) lines(width, height int, now time.Time) []string {
 		return nil
 	}
 	room, p := width-headWidth, m.plan.Problem
-	step, elapsed := fmt.Sprintf("step %d/%d", m.step.Number, len(m.leg.Steps)), words.Duration(max(now.Sub(m.began).Truncate(time.Second), time.Second))
+	step, elapsed := fmt.Sprintf("step %d/%d", m.step.Number, len(m.leg.Steps)), humanize.Duration(max(now.Sub(m.began).Truncate(time.Second), time.Second))
 	top := append([]string{strings.Repeat("─", max(width, 0))}, rows("run", pack(room, "   ", p.Cluster, route(p), step, elapsed)...)...)
 	rest := m.lowerLines(room, maxGates)
 	for gates := maxGates - 1; gates >= 0 && len(top)+1+len(rest) > height; gates-- {
@@ -99,7 +99,7 @@ func (m *model) someGroups(shown, others []group, width int) (lines []string) {
 	if len(shown) == 0 {
 		which = fmt.Sprintf("all %d:", len(others))
 	}
-	return append(lines, pack(width, " ", which, words.Thousands(replaced)+" of "+words.Count(size, "node")+" replaced")...)
+	return append(lines, pack(width, " ", which, humanize.Thousands(replaced)+" of "+humanize.Count(size, "node")+" replaced")...)
 }
 
 // groupRank sorts groups: those where something happens first, those that are done last.
@@ -117,9 +117,9 @@ func (m *model) groupRank(g group) int {
 // lines shows a group, with its name padded to nameWidth characters. It wraps the counts, and leaves out the details that do
 // not fit beside them.
 func (g group) lines(nameWidth, width, inProgress int) []string {
-	parts := []string{fmt.Sprintf("%-*s", nameWidth, g.name), words.Thousands(g.replaced) + " of " + words.Thousands(g.size) + " replaced"}
+	parts := []string{fmt.Sprintf("%-*s", nameWidth, g.name), humanize.Thousands(g.replaced) + " of " + humanize.Thousands(g.size) + " replaced"}
 	if inProgress > 0 {
-		parts = append(parts, words.Thousands(inProgress)+" in progress")
+		parts = append(parts, humanize.Thousands(inProgress)+" in progress")
 	}
 	line := strings.Join(parts, "   ")
 	if len(line) > width {
@@ -176,7 +176,7 @@ func (m *model) nowLines(width int) []string {
 
 // describeReplacements counts replacements, and names as many of their nodes as fit.
 func describeReplacements(all []reconcile.Action, width int) string {
-	count := "replacing " + words.Count(len(all), "node")
+	count := "replacing " + humanize.Count(len(all), "node")
 	text, names := count, []string(nil)
 	for _, a := range all {
 		names = append(names, a.Node)
@@ -206,7 +206,7 @@ func (m *model) probeRows(width int) []string {
 	var wide, narrow []string
 	for _, path := range slices.Sorted(maps.Keys(byPath)) {
 		sent, failed, longest := sumPaths(byPath[path])
-		figures := []string{words.Thousands(sent) + " sent", words.Thousands(failed) + " failed", "longest gap " + report.FormatGap(longest)}
+		figures := []string{humanize.Thousands(sent) + " sent", humanize.Thousands(failed) + " failed", "longest gap " + report.FormatGap(longest)}
 		wide = append(wide, fmt.Sprintf("%-*s  %s", nameWidth, path, strings.Join(figures, "  ")))
 		narrow = append(append(narrow, string(path)), indent(pack(width-2, "  ", figures...))...)
 	}

@@ -21,10 +21,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Config says what to show and where, and what keys do.
@@ -187,7 +187,7 @@ func (v *View) Started(l reconcile.Leg) {
 	if l.Direction != report.Forward {
 		what = l.Direction.Label() + " of "
 	}
-	v.line("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, route(v.cfg.Plan.Problem), words.Count(len(l.Steps), "step"), l.Done)
+	v.line("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, route(v.cfg.Plan.Problem), humanize.Count(len(l.Steps), "step"), l.Done)
 }
 
 // Looked implements [reconcile.Progress].
@@ -224,7 +224,7 @@ func (v *View) Said(text string) {
 func (v *View) Gate(node string, g report.Gate) {
 	v.update(func(m *model) { m.gate(g) })
 	if v.cfg.Verbose || g.Verdict != report.Pass {
-		v.line("            check %-8s %s: %s (%s)", g.Verdict, strings.TrimSpace(node+" "+g.Name), g.Reason, words.Duration(g.Took))
+		v.line("            check %-8s %s: %s (%s)", g.Verdict, strings.TrimSpace(node+" "+g.Name), g.Reason, humanize.Duration(g.Took))
 	}
 }
 
@@ -268,7 +268,7 @@ func (v *View) Measured(all []report.Availability) {
 	v.mu.Unlock()
 	if due {
 		sent, failed, longest := sumPaths(all)
-		v.line("            %s, %s failed, longest gap %s", words.Count(sent, "probe"), words.Thousands(failed), report.FormatGap(longest))
+		v.line("            %s, %s failed, longest gap %s", humanize.Count(sent, "probe"), humanize.Thousands(failed), report.FormatGap(longest))
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // inspectBootChain reads the boot chain, and which kops-controller the cluster runs.
@@ -21,7 +21,7 @@ func (c *Cluster) inspectBootChain(ctx context.Context, from Sources) {
 	if from.API != nil {
 		var err error
 		if chain.Controller, err = controllerImages(ctx, from.API, chain.Addons, manifests); err != nil {
-			c.AddInspectionGap("version of kops-controller", words.Line(err.Error()))
+			c.AddInspectionGap("version of kops-controller", humanize.Line(err.Error()))
 		}
 	}
 	c.Inspection.Boot = chain
@@ -46,7 +46,7 @@ func (c *Cluster) readBootChain(ctx context.Context) (audit.BootChain, map[strin
 		}
 		objects, err := index.findBootObjects(ctx, g.Name)
 		if err != nil {
-			objects.Unread = words.Line(err.Error())
+			objects.Unread = humanize.Line(err.Error())
 		}
 		if len(objects.Found)+len(objects.Missing)+len(objects.Elsewhere) > 0 || objects.Unread != "" {
 			chain.Groups[g.Name] = objects
@@ -55,7 +55,7 @@ func (c *Cluster) readBootChain(ctx context.Context) (audit.BootChain, map[strin
 	}
 	manifests, err := c.compareAddons(ctx, &chain)
 	if err != nil {
-		chain.AddonsUnread = words.Line(err.Error())
+		chain.AddonsUnread = humanize.Line(err.Error())
 	}
 	return chain, manifests
 }
@@ -142,7 +142,7 @@ func (x objectIndex) findBootObjects(ctx context.Context, group string) (result 
 		}
 		switch {
 		case errors.Is(err, store.ErrDenied):
-			result.Unread = words.Line(err.Error())
+			result.Unread = humanize.Line(err.Error())
 		case err != nil:
 			return result, err
 		case found:

@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // inspectImages describes the AMIs that the spec and the launch templates name.
@@ -30,7 +30,7 @@ func (c *Cluster) inspectImages(ctx context.Context, from Sources) {
 	}
 	var err error
 	if c.Inspection.Images, err = readImages(ctx, from.Provider, ids); err != nil {
-		c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: "whether the AMIs still exist", Why: words.Line(err.Error())})
+		c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: "whether the AMIs still exist", Why: humanize.Line(err.Error())})
 	}
 }
 
@@ -51,7 +51,7 @@ func (c *Cluster) inspectOperatingSystems(ctx context.Context, from Sources) {
 	}
 	nodes, err := listNodes(ctx, from.API)
 	if err != nil {
-		c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: "the Nodes' operating systems", Why: words.Line(err.Error())})
+		c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: "the Nodes' operating systems", Why: humanize.Line(err.Error())})
 		return
 	}
 	reported := map[string]string{} // by what an instance's ID or name may be

@@ -7,10 +7,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // inspectLastRun reads whether Muster itself has set the spec back. It needs the result of inspectLastUpdate.
@@ -23,7 +23,7 @@ func (c *Cluster) inspectLastRun(ctx context.Context, from Sources) {
 		c.Inspection.LastRun, err = describeRun(record)
 	}
 	if err != nil && !errors.Is(err, reconcile.ErrNoRun) {
-		c.AddInspectionGap("whether the spec was reverted, or a rollback is in progress", "read Muster's last run: "+words.Line(err.Error()))
+		c.AddInspectionGap("whether the spec was reverted, or a rollback is in progress", "read Muster's last run: "+humanize.Line(err.Error()))
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // inspectLastUpdate reads what the last update of kOps applied.
@@ -23,7 +23,7 @@ func (c *Cluster) inspectLastUpdate(ctx context.Context, from Sources) {
 	}
 	// A cluster that no update has built has no completed spec, and nothing to compare with.
 	if err != nil && (c.Version != "" || !errors.Is(err, store.ErrNotFound)) {
-		why := words.Line(err.Error())
+		why := humanize.Line(err.Error())
 		if errors.Is(err, store.ErrNotFound) {
 			why = "not found"
 		}
@@ -33,7 +33,7 @@ func (c *Cluster) inspectLastUpdate(ctx context.Context, from Sources) {
 		return
 	}
 	if last.Kubelets, err = c.controlPlaneKubelets(ctx, from.API); err != nil {
-		c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: "Kubernetes version of the control plane", Why: "list nodes: " + words.Line(err.Error())})
+		c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: "Kubernetes version of the control plane", Why: "list nodes: " + humanize.Line(err.Error())})
 	}
 }
 

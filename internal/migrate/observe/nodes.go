@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 const (
@@ -49,7 +49,7 @@ func (c *Cluster) InspectNodes(ctx context.Context, api API) {
 	for i, g := range c.Cloud.Groups {
 		reads.Go(func() error {
 			if err != nil {
-				found[i].Source = "list nodes: " + words.Line(err.Error())
+				found[i].Source = "list nodes: " + humanize.Line(err.Error())
 			} else {
 				found[i] = c.inspectGroup(ctx, api, nodesOf(g, nodes))
 			}
@@ -126,7 +126,7 @@ func (c *Cluster) inspectGroup(ctx context.Context, api API, nodes []node) cloud
 		// On AWS every other distribution that kOps supports runs its user-data with cloud-init.
 		e = cloudinit.Evidence{Source: source + " does not show whether cloud-init rewrites /etc/hosts", RunsBoothooks: c.Spec.Cloud == cluster.AWS && system != ""}
 		if err != nil {
-			e.Source = fmt.Sprintf("read %s: %s", source, words.Line(err.Error()))
+			e.Source = fmt.Sprintf("read %s: %s", source, humanize.Line(err.Error()))
 		}
 	}
 	return e

@@ -8,7 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Successor is what is known about the next instance of a control-plane group.
@@ -36,7 +36,7 @@ func (c *Cluster) Successors(ctx context.Context, groups []cloud.Group, osImages
 	for _, g := range groups {
 		s := Successor{Successor: in.Successor(g)}
 		if denied != nil {
-			s.NotChecked = append(s.NotChecked, "whether the AMI still exists: "+words.Line(denied.Error()))
+			s.NotChecked = append(s.NotChecked, "whether the AMI still exists: "+humanize.Line(denied.Error()))
 		}
 		if err := index.checkBootObjects(ctx, g, &s); err != nil {
 			return nil, err

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // HoldsAddresses reports whether the plan goes along a list whose addresses muster reconcile reserves and has held: by kOps,
@@ -64,7 +64,7 @@ func (p *Problem) ways(ctx context.Context) (lines []string, err error) {
 			return nil, err
 		}
 		if n != nil {
-			lines = append(lines, fmt.Sprintf("%s: %s, about %s, %s replaced; %s", way.flag, words.Count(len(n.path()), "step"), words.Minutes(n.cost.Minutes), words.Count(n.cost.Replaced, "node"), way.price))
+			lines = append(lines, fmt.Sprintf("%s: %s, about %s, %s replaced; %s", way.flag, humanize.Count(len(n.path()), "step"), humanize.Minutes(n.cost.Minutes), humanize.Count(n.cost.Replaced, "node"), way.price))
 		}
 	}
 	return lines, nil

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Detail is one aspect of a step.
@@ -50,8 +50,8 @@ func (f File) Details(s Planned) (all []Detail) {
 	add("what happens", s.Effects...)
 	add("may happen", s.Meanwhile...)
 	add("afterwards", strings.Split(s.After, "; ")...)
-	add("checked", words.Count(s.States, "state"))
-	add("takes", fmt.Sprintf("about %s, %s replaced", words.Minutes(s.Cost.Minutes), words.Count(s.Cost.Replaced, "node")))
+	add("checked", humanize.Count(s.States, "state"))
+	add("takes", fmt.Sprintf("about %s, %s replaced", humanize.Minutes(s.Cost.Minutes), humanize.Count(s.Cost.Replaced, "node")))
 	if d := f.downtimeOf(s); !d.IsZero() {
 		add("API downtime", d.Description)
 	}
@@ -73,7 +73,7 @@ func (f File) rollbackAfter(s Planned) []string {
 	case len(w.Steps) == 0:
 		return []string{"nothing to undo"}
 	default:
-		return append([]string{fmt.Sprintf("%s (checked in %s)", strings.Join(w.Steps, ", "), words.Count(w.States, "state"))}, f.Problem.keptNote(w)...)
+		return append([]string{fmt.Sprintf("%s (checked in %s)", strings.Join(w.Steps, ", "), humanize.Count(w.States, "state"))}, f.Problem.keptNote(w)...)
 	}
 }
 
@@ -83,7 +83,7 @@ func (f File) groupsOf(s Planned) (lines []string) {
 		role = cluster.RoleControlPlane
 	}
 	for _, g := range f.Problem.groups(role) {
-		lines = append(lines, fmt.Sprintf("instance group %s, which has %s", g.Name, words.Count(g.Size(), "node")))
+		lines = append(lines, fmt.Sprintf("instance group %s, which has %s", g.Name, humanize.Count(g.Size(), "node")))
 	}
 	return lines
 }

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Format is the format of plan files that this package writes, and the only one
@@ -139,7 +139,7 @@ func read(ctx context.Context, where string, data []byte, cluster string, anyMod
 		return File{}, &FileError{where, fmt.Sprintf(format, args...), next}
 	}
 	if len(data) > maxFile {
-		return fault("too large for a plan: %s, and the limit is %d MiB", words.Count(len(data), "byte"), maxFile>>20)
+		return fault("too large for a plan: %s, and the limit is %d MiB", humanize.Count(len(data), "byte"), maxFile>>20)
 	}
 	var head struct {
 		Format  string `yaml:"format"`
@@ -153,7 +153,7 @@ func read(ctx context.Context, where string, data []byte, cluster string, anyMod
 	case head.Format == "":
 		return fault("not a plan: it has no field \"format\"")
 	case head.Format != Format:
-		return fault("written in format %q, and this muster reads %q", words.Short(head.Format), Format)
+		return fault("written in format %q, and this muster reads %q", humanize.Short(head.Format), Format)
 	}
 	if what, do := checkModel(head.Model, head.Program); what != "" && !anyModel {
 		return File{}, &FileError{where, what, do}
@@ -163,10 +163,10 @@ func read(ctx context.Context, where string, data []byte, cluster string, anyMod
 		return fault("not a plan of this format: %s", firstLine(err))
 	}
 	if cluster != "" && f.Problem.Cluster != cluster {
-		return fault("a plan for %s, not for %s", words.Short(f.Problem.Cluster), cluster)
+		return fault("a plan for %s, not for %s", humanize.Short(f.Problem.Cluster), cluster)
 	}
 	if is := f.digest(); is != f.ID {
-		return fault("edited since it was written (checksum %s in the file, %s of its contents): %s", words.Short(f.ID[:min(8, len(f.ID))]), is[:8], f.describeEdit(ctx))
+		return fault("edited since it was written (checksum %s in the file, %s of its contents): %s", humanize.Short(f.ID[:min(8, len(f.ID))]), is[:8], f.describeEdit(ctx))
 	}
 	return f, nil
 }
@@ -191,7 +191,7 @@ func decode(data []byte) (File, error) {
 		return f, errors.New("unexpected data after the plan")
 	}
 	if e := f.Problem.Endpoints; e != Balancer && e != Addresses {
-		return f, fmt.Errorf("endpoints %q; want %s or %s", words.Short(string(e)), Balancer, Addresses)
+		return f, fmt.Errorf("endpoints %q; want %s or %s", humanize.Short(string(e)), Balancer, Addresses)
 	}
 	if f.Model != Model() && f.Model != releasedModel {
 		return f, nil // its states are packed in another way
@@ -223,11 +223,11 @@ func (f File) describeEdit(ctx context.Context) string {
 	for i := range max(len(made.Steps), len(f.Steps)) {
 		switch {
 		case i >= len(made.Steps):
-			return fmt.Sprintf("step %d (%s) was added", i+1, words.Short(f.Steps[i].ID))
+			return fmt.Sprintf("step %d (%s) was added", i+1, humanize.Short(f.Steps[i].ID))
 		case i >= len(f.Steps):
 			return fmt.Sprintf("step %d (%s) was removed", i+1, made.Steps[i].ID)
 		case made.Steps[i].ID != f.Steps[i].ID:
-			return fmt.Sprintf("step %d is %s, but should be %s", i+1, words.Short(f.Steps[i].ID), made.Steps[i].ID)
+			return fmt.Sprintf("step %d is %s, but should be %s", i+1, humanize.Short(f.Steps[i].ID), made.Steps[i].ID)
 		case fmt.Sprint(made.Steps[i]) != fmt.Sprint(f.Steps[i]):
 			return fmt.Sprintf("step %d (%s) was changed", i+1, made.Steps[i].ID)
 		}

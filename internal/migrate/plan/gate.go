@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Need is a gate before a step, and whether it holds.
@@ -48,7 +48,7 @@ func (p *Problem) step(id string) (Step, error) {
 	all := p.steps()
 	i := slices.IndexFunc(all, func(t Step) bool { return t.ID == id })
 	if i < 0 {
-		return Step{}, fmt.Errorf("unknown step %q for a plan with --via %s", words.Short(id), p.Via)
+		return Step{}, fmt.Errorf("unknown step %q for a plan with --via %s", humanize.Short(id), p.Via)
 	}
 	return all[i], nil
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Headline is what a plan does to a cluster, as it would go into a change ticket. Every view of a plan takes its summary from here.
@@ -83,7 +83,7 @@ func (f File) installs() (all []string) {
 // String returns the figures in one line: "gossip -> None, 14 steps, about 55 min, 43 nodes replaced, no API downtime".
 func (h Headline) String() string {
 	return fmt.Sprintf("%s, %s, about %s, %s replaced, %s",
-		h.DescribeModes(), words.Count(h.Steps, "step"), words.Minutes(h.Minutes), words.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
+		h.DescribeModes(), humanize.Count(h.Steps, "step"), humanize.Minutes(h.Minutes), humanize.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
 }
 
 // DescribeModes returns the DNS modes before and after the plan: "gossip -> None".
@@ -105,7 +105,7 @@ func (h Headline) DescribeDowntime() string {
 	if len(h.Downtime) == 0 {
 		return "no API downtime"
 	}
-	return "about " + words.Minutes(h.DowntimeMinutes()) + " of API downtime"
+	return "about " + humanize.Minutes(h.DowntimeMinutes()) + " of API downtime"
 }
 
 // DescribeRollback completes the sentence "Rollback is".

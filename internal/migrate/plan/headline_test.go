@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/testing/fixture"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // listedStep matches a step in the text of a plan: its number, ID and marks, and its reason in the next line.
@@ -31,7 +31,7 @@ func checkHeadline(t *testing.T, f File) {
 			t.Errorf("the headline lacks %q:\n%s", want, text)
 		}
 	}
-	says(fmt.Sprintf(", %s, about %s, %s replaced, ", words.Count(len(f.Steps), "step"), words.Minutes(f.Cost.Minutes), words.Count(f.Replaced.Total, "node")))
+	says(fmt.Sprintf(", %s, about %s, %s replaced, ", humanize.Count(len(f.Steps), "step"), humanize.Minutes(f.Cost.Minutes), humanize.Count(f.Replaced.Total, "node")))
 
 	listed := listedStep.FindAllStringSubmatch(text, -1)
 	if len(listed) != len(f.Steps) || len(f.Back) != len(f.Steps) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Limit returns the plan's --max-away, for [limit.Resolve]; zero means the spec's rollingUpdate.
@@ -93,14 +93,14 @@ func (p Problem) MostAway() int { return p.limits().Total }
 // pace returns the limit as the title of a step has it.
 func (p *Problem) pace() string {
 	if n := p.MostAway(); n > 1 {
-		return "up to " + words.Thousands(n) + " at a time"
+		return "up to " + humanize.Thousands(n) + " at a time"
 	}
 	return "1 at a time"
 }
 
 // describeLimit says how many workers are replaced at once, and where that number comes from.
 func (p *Problem) describeLimit() string {
-	maxAway, most := p.Limit(), words.Count(p.MostAway(), "worker")+" at a time"
+	maxAway, most := p.Limit(), humanize.Count(p.MostAway(), "worker")+" at a time"
 	var text string
 	switch p.roller() {
 	case byLab:
@@ -115,7 +115,7 @@ func (p *Problem) describeLimit() string {
 		case maxAway.IsZero():
 			return most + "by the spec's rollingUpdate; --max-away overrides it"
 		case maxAway.Percent:
-			return most + fmt.Sprintf("by --max-away %s of %s", maxAway, words.Count(p.workers(), "worker"))
+			return most + fmt.Sprintf("by --max-away %s of %s", maxAway, humanize.Count(p.workers(), "worker"))
 		}
 		return most + "by --max-away"
 	}

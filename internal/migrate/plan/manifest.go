@@ -8,8 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/plaintext"
 	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/disk/plaintext"
 )
 
 // ManifestFacts is [SpecFacts] for a file of a person's: they are of what it says, however it was saved.

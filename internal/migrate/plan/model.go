@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // revision is raised by whoever changes what steps, events or invariants do without
@@ -48,11 +48,11 @@ func checkModel(model, program string) (what, next string) {
 	case "":
 		what = "made by an earlier Muster release, which did not record its cluster model"
 	default:
-		what = fmt.Sprintf("made by an incompatible Muster release (cluster model %s, and this release has %s)", words.Short(model), Model())
+		what = fmt.Sprintf("made by an incompatible Muster release (cluster model %s, and this release has %s)", humanize.Short(model), Model())
 	}
 	with := "the release that started it"
 	if program != "" {
-		with = "muster " + words.Short(program) + ", which made it"
+		with = "muster " + humanize.Short(program) + ", which made it"
 	}
 	return what, "if a run of it has started, finish the run with " + with + "; otherwise make a new plan with muster plan"
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Options are what a plan is made for. The zero value of a field is its default.
@@ -196,7 +196,7 @@ func FromObservation(c *cluster.Cluster, r cluster.Release, stored Stored, o *cl
 		case cluster.RoleControlPlane:
 			w.members(g)
 		case "":
-			return p, fmt.Errorf("plan %s: instance group %s (%s) has no role in the cloud or in the spec; see muster describe cluster %[1]s", p.Cluster, g.Name, words.Count(len(g.Instances), "machine"))
+			return p, fmt.Errorf("plan %s: instance group %s (%s) has no role in the cloud or in the spec; see muster describe cluster %[1]s", p.Cluster, g.Name, humanize.Count(len(g.Instances), "machine"))
 		}
 	}
 	w.balancers(c)

@@ -7,7 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // storedClass returns the class of a group's next worker on a cloud without templates, by the node configuration that kOps last
@@ -101,7 +101,7 @@ func Surplus(c *cluster.Cluster, o *cloud.Observation) string {
 		at := slices.IndexFunc(c.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
 		if n := len(g.Existing()); at >= 0 && n > c.Groups[at].MinSize {
 			return fmt.Sprintf("%s has %s, and on %s kOps keeps only its minSize of %d; stop the autoscaler, set minSize and maxSize to %d (kops edit instancegroup %[1]s --name %[6]s), and plan again",
-				g.Name, words.Count(n, "machine"), c.Cloud, c.Groups[at].MinSize, n, c.Name)
+				g.Name, humanize.Count(n, "machine"), c.Cloud, c.Groups[at].MinSize, n, c.Name)
 		}
 	}
 	return ""

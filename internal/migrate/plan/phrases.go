@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // origin returns the first of the states in which the cluster may have started.
@@ -89,7 +89,7 @@ func (s State) String() string {
 	say(s.Live != 0, "workers with %s", s.Live.describe())
 	say(s.Templates != 0, "worker launch templates with %s", s.Templates.describe())
 	gossiping, quiet := s.Members.gossiping(), s.Members.quiet()
-	nodes := func(n uint8) string { return words.Count(int(n), "control-plane node") }
+	nodes := func(n uint8) string { return humanize.Count(int(n), "control-plane node") }
 	say(gossiping > 0, "%s with gossip", nodes(gossiping))
 	say(quiet > 0, "%s without gossip", nodes(quiet))
 	say(s.Away > 0, "%s down", nodes(s.Away))

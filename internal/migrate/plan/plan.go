@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Plan is the result of a search: steps and their proof, or why there are none.
@@ -336,7 +336,7 @@ type SizeError struct {
 }
 
 func (e *SizeError) Error() string {
-	return fmt.Sprintf("%s, and Muster plans for at most %s; scale it down first", e.What, words.Thousands(e.Most))
+	return fmt.Sprintf("%s, and Muster plans for at most %s; scale it down first", e.What, humanize.Thousands(e.Most))
 }
 
 // CheckSize returns a [*SizeError] for the first limit that the cluster exceeds.
@@ -351,7 +351,7 @@ func (p *Problem) CheckSize() error {
 	for _, g := range p.Groups {
 		for _, n := range g.Live {
 			if n > maxGroup {
-				return &SizeError{fmt.Sprintf("instance group %s of %s has %s", g.Name, p.Cluster, words.Count(n, "node")), maxGroup}
+				return &SizeError{fmt.Sprintf("instance group %s of %s has %s", g.Name, p.Cluster, humanize.Count(n, "node")), maxGroup}
 			}
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // steps returns every step that the problem's executor can take, in the order in
@@ -287,7 +287,7 @@ func (p *Problem) replaceControlPlaneTitle(n int) string {
 	case n == 1:
 		return "replace 1 control-plane node"
 	}
-	return "replace " + words.Count(n, "control-plane node") + ", one at a time"
+	return "replace " + humanize.Count(n, "control-plane node") + ", one at a time"
 }
 
 func (p *Problem) restoreWorkers() Step {

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // The commands of a plan via Terraform. On AWS those of a step are a shell script once the workspace is known. Comments have no
@@ -85,7 +85,7 @@ func (p *Problem) applyCommands(w Workspace, id string) []string {
 	}
 	step := w.cluster + " --target-dir " + w.Dir + " --step " + id
 	if w.Module != "" {
-		step += " --terraform-module " + words.Shell(w.Module)
+		step += " --terraform-module " + humanize.Shell(w.Module)
 	}
 	if p.ByHand() != "" { // there is no run to take it from
 		step += " --plan plan.yaml"
@@ -146,7 +146,7 @@ func (p *Problem) canaryCommands(w Workspace) (lines []string) {
 		lines, w.Workers = []string{"# " + p.oneOfEach()}, []Worker{{Instance: "NODE"}}
 	}
 	for _, worker := range w.Workers {
-		lines = append(lines, w.Kops+" delete instance "+words.Shell(worker.Instance)+" "+w.cluster+" --yes")
+		lines = append(lines, w.Kops+" delete instance "+humanize.Shell(worker.Instance)+" "+w.cluster+" --yes")
 	}
 	return lines
 }

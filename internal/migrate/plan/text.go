@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Text renders a plan for a terminal, the verdict first. It does not fold lines.
@@ -74,7 +74,7 @@ func (f File) DescribeProof() string {
 			break
 		}
 	}
-	return fmt.Sprintf("Checked %s of reboots, scaling and control-plane failure: %s.", words.Count(f.Certificate.States, "state"), result)
+	return fmt.Sprintf("Checked %s of reboots, scaling and control-plane failure: %s.", humanize.Count(f.Certificate.States, "state"), result)
 }
 
 // Assumptions returns what the proof assumes of this cluster, and then the limits of the model; nil for a refusal.
@@ -145,7 +145,7 @@ func (p Proposal) Text() string {
 	if !p.Arrives {
 		b.WriteString(", but does not complete the migration")
 	}
-	fmt.Fprintf(&b, ": %s replaced, about %s.\n", words.Count(p.Cost.Replaced, "node"), words.Minutes(p.Cost.Minutes))
+	fmt.Fprintf(&b, ": %s replaced, about %s.\n", humanize.Count(p.Cost.Replaced, "node"), humanize.Minutes(p.Cost.Minutes))
 	return b.String()
 }
 

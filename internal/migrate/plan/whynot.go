@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Proposal is a proposed order of steps, and the verdict on it.
@@ -74,7 +74,7 @@ func WhyNot(ctx context.Context, pl Plan, text string) (Proposal, error) {
 	}
 	violations, err := p.check(ctx, steps)
 	if err != nil {
-		return Proposal{}, fmt.Errorf("check %q: %w", words.Short(text), err)
+		return Proposal{}, fmt.Errorf("check %q: %w", humanize.Short(text), err)
 	}
 	proposal.Violations = append(proposal.Violations, violations...)
 	if plain := len(steps) > 0 && steps[0].ID == p.kopsReconcile()[0].ID; plain && proposal.Safe() && len(p.hazards) > 0 {
@@ -82,7 +82,7 @@ func WhyNot(ctx context.Context, pl Plan, text string) (Proposal, error) {
 	}
 	w := p.walk(ctx, steps, true)
 	if w.err != nil {
-		return Proposal{}, fmt.Errorf("check %q: %w", words.Short(text), w.err)
+		return Proposal{}, fmt.Errorf("check %q: %w", humanize.Short(text), w.err)
 	}
 	proposal.Cost, proposal.Arrives = w.end.cost, w.stuck < 0 && w.end.reachedBy(p.reached)
 	return proposal, nil
@@ -96,13 +96,13 @@ func (p *Problem) parseOrder(pl Plan, text string) ([]Step, error) {
 		}
 	}
 	if len(pl.Steps) == 0 {
-		return nil, fmt.Errorf("%q reorders the plan's steps, and there are no steps; want one of %s", words.Short(text), orderNames())
+		return nil, fmt.Errorf("%q reorders the plan's steps, and there are no steps; want one of %s", humanize.Short(text), orderNames())
 	}
 	var steps []Step
 	for _, s := range pl.Steps {
 		i := slices.IndexFunc(p.steps(), func(t Step) bool { return t.ID == s.ID })
 		if i < 0 {
-			return nil, fmt.Errorf("the plan has a step %q that this muster does not know", words.Short(s.ID))
+			return nil, fmt.Errorf("the plan has a step %q that this muster does not know", humanize.Short(s.ID))
 		}
 		steps = append(steps, p.steps()[i])
 	}
@@ -117,7 +117,7 @@ func (p *Problem) parseOrder(pl Plan, text string) ([]Step, error) {
 	case len(parts) == 3 && parts[1] == "before":
 		return move(steps, parts[0], parts[2])
 	}
-	return nil, fmt.Errorf("unknown order %q; want one of %s, 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP'", words.Short(text), orderNames())
+	return nil, fmt.Errorf("unknown order %q; want one of %s, 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP'", humanize.Short(text), orderNames())
 }
 
 func orderNames() string {
@@ -131,7 +131,7 @@ func orderNames() string {
 func indexOf(steps []Step, id string) (int, error) {
 	i := slices.IndexFunc(steps, func(t Step) bool { return t.ID == id })
 	if i < 0 {
-		return 0, fmt.Errorf("the plan has no step %q", words.Short(id))
+		return 0, fmt.Errorf("the plan has no step %q", humanize.Short(id))
 	}
 	return i, nil
 }
@@ -172,7 +172,7 @@ func (pl Plan) Find(step string) (Planned, error) {
 			return s, nil
 		}
 	}
-	return Planned{}, fmt.Errorf("no step %q; the plan has steps 1 to %d", words.Short(step), len(pl.Steps))
+	return Planned{}, fmt.Errorf("no step %q; the plan has steps 1 to %d", humanize.Short(step), len(pl.Steps))
 }
 
 // Diff describes the differences between two plans, one line each.
@@ -193,7 +193,7 @@ func Diff(a, b Plan) (lines []string) {
 	of("refused", a.Refused != nil, b.Refused != nil)
 	of("replacements per worker", a.Replaced.MaxPerWorker, b.Replaced.MaxPerWorker)
 	of("nodes replaced", a.Replaced.Total, b.Replaced.Total)
-	of("duration", words.Minutes(a.Cost.Minutes), words.Minutes(b.Cost.Minutes))
+	of("duration", humanize.Minutes(a.Cost.Minutes), humanize.Minutes(b.Cost.Minutes))
 	return append(lines, diffSteps(a.Steps, b.Steps)...)
 }
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Workspace is what the commands of a plan via Terraform need beyond the plan: the operator's paths, and what only a running
@@ -33,13 +33,13 @@ type Worker struct{ Instance, Node string }
 
 // withPlaceholders returns the workspace with every value as it is typed.
 func (w Workspace) withPlaceholders(p *Problem) Workspace {
-	w.Root = words.Shell(cmp.Or(w.Root, w.Dir, "DIR"))
-	w.Dir = words.Shell(cmp.Or(w.Dir, "DIR"))
-	w.Kops = words.Shell(cmp.Or(w.Kops, "kops"))
-	w.KopsBefore = words.Shell(cmp.Or(w.KopsBefore, "OLD_KOPS"))
+	w.Root = humanize.Shell(cmp.Or(w.Root, w.Dir, "DIR"))
+	w.Dir = humanize.Shell(cmp.Or(w.Dir, "DIR"))
+	w.Kops = humanize.Shell(cmp.Or(w.Kops, "kops"))
+	w.KopsBefore = humanize.Shell(cmp.Or(w.KopsBefore, "OLD_KOPS"))
 	w.cluster = "--name " + p.Cluster
 	if w.State != "" {
-		w.cluster += " --state " + words.Shell(w.State)
+		w.cluster += " --state " + humanize.Shell(w.State)
 	}
 	return w
 }
@@ -49,5 +49,5 @@ func (w Workspace) aws() string {
 	if w.Region == "" {
 		return "aws"
 	}
-	return "aws --region " + words.Shell(w.Region)
+	return "aws --region " + humanize.Shell(w.Region)
 }

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // API is the context of a kubeconfig that was selected for a cluster.
@@ -145,12 +145,12 @@ func (c Cluster) verify(ctx context.Context, config kube.Config) (API, error) {
 		return api, mismatchf("%s leads to %s, not to %s; %s", name, other, c.Name, advice)
 	case len(nodes) > 0 && api.Verified:
 		return api, mismatchf("%s matches the state store, but none of its Nodes (such as %s) is an instance of %s in this cloud account; %s, and --context",
-			name, words.Line(nodes[0].Metadata.Name), c.Name, c.accountAdvice())
+			name, humanize.Line(nodes[0].Metadata.Name), c.Name, c.accountAdvice())
 	case err == nil && !api.Verified:
 		return api, mismatchf("%s does not lead to %s: none of its Nodes is an instance of that cluster; %s", name, c.Name, advice)
 	case err == nil: // the cluster's API server, with no Node yet
 	case !api.Verified && len(c.Authorities) > 0 && len(client.Authorities()) > 0:
-		return api, mismatchf("%s does not have the CA of %s, and its Nodes cannot be listed (%s); %s", name, c.Name, words.Line(err.Error()), advice)
+		return api, mismatchf("%s does not have the CA of %s, and its Nodes cannot be listed (%s); %s", name, c.Name, humanize.Line(err.Error()), advice)
 	default:
 		api.Down, api.Err = c.explain(api, err)
 	}
@@ -169,7 +169,7 @@ func (c Cluster) explain(api API, cause error) (down bool, err error) {
 	case answered && status.Code == http.StatusForbidden:
 		return false, fmt.Errorf("the user of %s is not allowed to list Nodes; pass another --context, or %s", name, export)
 	}
-	return true, fmt.Errorf("cannot reach the API server of %s: %s; check your VPN, proxy and login, or %s", name, words.Line(cause.Error()), export)
+	return true, fmt.Errorf("cannot reach the API server of %s: %s; check your VPN, proxy and login, or %s", name, humanize.Line(cause.Error()), export)
 }
 
 // exportAdvice names the context that kOps writes if that is not the one in use.

@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // RefusedError is kOps's refusal of a spec.
@@ -69,7 +69,7 @@ func reasonIn(output string) string {
 	reason := requestID.ReplaceAllString(rawReason(output), "")
 	reason = quotedValue.ReplaceAllString(reason, "$1(secret)")
 	reason = dumpedObject.ReplaceAllString(reason, "$1(omitted)")
-	return words.Clip(strings.TrimSpace(redact.Text(reason)), maxReason)
+	return humanize.Clip(strings.TrimSpace(redact.Text(reason)), maxReason)
 }
 
 func rawReason(output string) string {

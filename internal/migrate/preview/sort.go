@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Summary is a preview, sorted by cause. A resource that changes for several causes is in several lists.
@@ -77,7 +77,7 @@ func (c Causes) explain(r Resource) (migration, upgrade bool) {
 }
 
 func (r Resource) change(fields []string) Change {
-	return Change{Action: r.Action, Type: r.Type, Name: words.Clip(redact.Text(r.Name), 200), Fields: fields}
+	return Change{Action: r.Action, Type: r.Type, Name: humanize.Clip(redact.Text(r.Name), 200), Fields: fields}
 }
 
 func (r Resource) fieldNames() (names []string) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // maxListed bounds the versions and the unapplied changes in a line.
@@ -60,11 +60,11 @@ func count(changes []Change) string {
 	for _, kind := range nouns {
 		n := len(slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return !slices.Contains(kind.types, c.Type) }))
 		if others -= n; n > 0 {
-			parts = append(parts, words.Count(n, kind.noun))
+			parts = append(parts, humanize.Count(n, kind.noun))
 		}
 	}
 	if others > 0 {
-		parts = append(parts, words.Count(others, "other resource"))
+		parts = append(parts, humanize.Count(others, "other resource"))
 	}
 	if len(parts) == 0 {
 		return ""

@@ -15,10 +15,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Config configures the vantage point of one group's workers. Fields without a default are required.
@@ -86,7 +86,7 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 			podSet.setNodes(watching, nodes)
 		}
 		if time.Since(began) > w.cfg.Start && !podSet.anySample() {
-			stop(fmt.Errorf("no probe pod reported a result within %s: %s", words.Duration(w.cfg.Start), w.describeFailure(watching, err)))
+			stop(fmt.Errorf("no probe pod reported a result within %s: %s", humanize.Duration(w.cfg.Start), w.describeFailure(watching, err)))
 		}
 		select {
 		case <-watching.Done():

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // checkLock reads the lock, and ends the run if it is no longer this process's. Renewal alone would notice that up to 40 s
@@ -128,7 +128,7 @@ func (d *driver) do(ctx context.Context, a Action, output *outputLog) error {
 	defer cancel()
 	err := a.Do(doing, output.say)
 	if err != nil && doing.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("timed out after %s: %w", words.Duration(limit), err)
+		return fmt.Errorf("timed out after %s: %w", humanize.Duration(limit), err)
 	}
 	return err
 }
@@ -149,7 +149,7 @@ func (d *driver) cleanUp(cleanUp func(context.Context) (string, error), timeout 
 	}
 	evidence, err := cleanUp(ctx)
 	if err != nil {
-		return strings.TrimPrefix(fmt.Sprintf("%s; the cleanup failed: %s", evidence, words.Line(err.Error())), "; ")
+		return strings.TrimPrefix(fmt.Sprintf("%s; the cleanup failed: %s", evidence, humanize.Line(err.Error())), "; ")
 	}
 	return evidence
 }

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -96,7 +96,7 @@ func (d *driver) baseline(ctx context.Context, w *measurement) error {
 		case w.failure(v.Name()) != nil:
 			return stopf("cannot probe the API from %s: %v", v.Name(), w.failure(v.Name()))
 		case !ok || best.Sent < baselineProbes:
-			return stopf("only %s came from %s in %s, and a baseline needs %d", words.Count(best.Sent, "API probe"), v.Name(), words.Duration(baselineTimeout), baselineProbes)
+			return stopf("only %s came from %s in %s, and a baseline needs %d", humanize.Count(best.Sent, "API probe"), v.Name(), humanize.Duration(baselineTimeout), baselineProbes)
 		case best.Failed == best.Sent:
 			return stopf("cannot reach the API from %s: %s", v.Name(), best.LastErr)
 		}
@@ -170,8 +170,8 @@ func judgeAvailability(vantage string, recent, failing []report.Availability, to
 	case !ok:
 		return report.Fail, "the API is unreachable now"
 	case longestGap(best) > tolerance:
-		return report.Fail, fmt.Sprintf("even the best path, %s, had no answer for %s; the limit is %s", best.Path, words.Duration(longestGap(best)), words.Duration(tolerance))
+		return report.Fail, fmt.Sprintf("even the best path, %s, had no answer for %s; the limit is %s", best.Path, humanize.Duration(longestGap(best)), humanize.Duration(tolerance))
 	}
 	return report.Pass, fmt.Sprintf("%s: %s sent, %s failed, longest gap %s (limit %s)",
-		best.Path, words.Thousands(best.Sent), words.Thousands(best.Failed), words.Duration(longestGap(best)), words.Duration(tolerance))
+		best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestGap(best)), humanize.Duration(tolerance))
 }

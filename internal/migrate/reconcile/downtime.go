@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -58,7 +58,7 @@ func (d *driver) recoveryGate(vantage string) Gate {
 			d.meter.EndDowntime(vantage)
 			best, _ := report.BestPath(d.meter.Recent(), vantage)
 			return report.Pass, fmt.Sprintf("%s: %s sent, %s failed, announced downtime lasted %s",
-				best.Path, words.Thousands(best.Sent), words.Thousands(best.Failed), words.Duration(longestGap(best)))
+				best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestGap(best)))
 		},
 	}
 }

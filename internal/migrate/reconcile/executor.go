@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Executor carries out a plan's steps on one kind of cluster: the lab, one managed
@@ -167,7 +167,7 @@ func (g Gate) Await(ctx context.Context) report.Gate {
 		}
 		if time.Since(began)+every > g.Within || !sleep(ctx, every) {
 			if g.Within > 0 {
-				answer.Reason = fmt.Sprintf("%s (after %s)", reason, words.Duration(time.Since(began).Round(time.Second)))
+				answer.Reason = fmt.Sprintf("%s (after %s)", reason, humanize.Duration(time.Since(began).Round(time.Second)))
 			}
 			return answer
 		}

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // outputLog keeps the last lines of an action's output. It is safe for concurrent
@@ -47,5 +47,5 @@ func (l *outputLog) lines() []string {
 	if l.dropped == 0 {
 		return l.last
 	}
-	return append([]string{fmt.Sprintf("… %s omitted", words.Count(l.dropped, "earlier line"))}, l.last...)
+	return append([]string{fmt.Sprintf("… %s omitted", humanize.Count(l.dropped, "earlier line"))}, l.last...)
 }

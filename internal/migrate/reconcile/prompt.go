@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // ApprovalPrompt is what an operator needs to know to approve a step. It follows from the plan and the journal alone.
@@ -114,7 +114,7 @@ func (p ApprovalPrompt) Lines(called, resume string) []string {
 	if !p.Downtime.IsZero() {
 		downtime = "API downtime: " + p.Downtime.Description
 	}
-	next := []string{fmt.Sprintf("step %d (%s): %s", p.Step, p.ID, p.Title), p.Why, "takes about " + words.Minutes(max(p.Minutes, 1)) + "; " + downtime}
+	next := []string{fmt.Sprintf("step %d (%s): %s", p.Step, p.ID, p.Title), p.Why, "takes about " + humanize.Minutes(max(p.Minutes, 1)) + "; " + downtime}
 	if p.NoRollback {
 		next = append(next, "no rollback afterwards")
 	}

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Run carries out a plan, or resumes where an earlier run of it ended or died. It
@@ -32,7 +32,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	name := cfg.Plan.Problem.Cluster
 	reason := fmt.Sprintf("plan %s, %s, %s", RunID(cfg.Plan), describeModes(cfg.Plan.Problem), legNames[cfg.Direction])
 	if last, err := lock.Inspect(ctx, cfg.Store, LockKey(name)); err == nil && last.Abandoned(time.Now()) {
-		cfg.Progress.Note(fmt.Sprintf("the lock of %s has expired and was not released; waiting %s to make sure that it is not being renewed", last.Owner, words.Duration(lock.WatchTime)))
+		cfg.Progress.Note(fmt.Sprintf("the lock of %s has expired and was not released; waiting %s to make sure that it is not being renewed", last.Owner, humanize.Duration(lock.WatchTime)))
 	}
 	held, err := lock.Acquire(ctx, cfg.Store, LockKey(name), cfg.Owner, reason)
 	if err != nil {

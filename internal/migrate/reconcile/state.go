@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // State computes the state of a run from its journal, its control object and the cluster's lock. No view has a computation of
@@ -170,11 +170,11 @@ func describeProgress(s Status, planned int) string {
 	_, unfinished := s.Next()
 	switch noun := stepNouns[s.Leg.Direction]; {
 	case noun == "":
-		return fmt.Sprintf("%d of %s done", s.Leg.After+s.Leg.Done, words.Count(planned, "step"))
+		return fmt.Sprintf("%d of %s done", s.Leg.After+s.Leg.Done, humanize.Count(planned, "step"))
 	case unfinished:
-		return fmt.Sprintf("%d of %s done", s.Leg.Done, words.Count(len(s.Leg.Steps), noun))
+		return fmt.Sprintf("%d of %s done", s.Leg.Done, humanize.Count(len(s.Leg.Steps), noun))
 	case s.Over == EndedAborted:
-		return fmt.Sprintf("%d of %s started, and not undone", s.Reached, words.Count(planned, "step"))
+		return fmt.Sprintf("%d of %s started, and not undone", s.Reached, humanize.Count(planned, "step"))
 	}
-	return fmt.Sprintf("%d of %s still applied", s.Reached, words.Count(planned, "step"))
+	return fmt.Sprintf("%d of %s still applied", s.Reached, humanize.Count(planned, "step"))
 }

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // NodeCount counts nodes by role.
@@ -22,10 +22,10 @@ type NodeCount struct {
 func (c NodeCount) String() string {
 	var parts []string
 	if c.Workers > 0 {
-		parts = append(parts, words.Count(c.Workers, "worker"))
+		parts = append(parts, humanize.Count(c.Workers, "worker"))
 	}
 	if c.ControlPlane > 0 {
-		parts = append(parts, words.Count(c.ControlPlane, "control-plane node"))
+		parts = append(parts, humanize.Count(c.ControlPlane, "control-plane node"))
 	}
 	if len(parts) == 0 {
 		return "no node"
@@ -124,7 +124,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 		started = "is unfinished"
 	}
 	lines := []string{
-		fmt.Sprintf("%d of %s done; step %d %s", s.Number-1, words.Count(d.stepCount(), "step"), s.Number, started),
+		fmt.Sprintf("%d of %s done; step %d %s", s.Number-1, humanize.Count(d.stepCount(), "step"), s.Number, started),
 		summarize(d.Plan, leg, d.journal.Entries()).replaced.String() + " replaced so far",
 	}
 	var nodes, temporary []string

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Size of a row of a chart, in pixels; the page scales its width.
@@ -42,7 +42,7 @@ func (m Migration) availabilityCharts(p *page.Page) {
 		p.Put("<figcaption><span class=\"key ok\"></span>succeeded<span class=\"key no\"></span>failed (height shows the share)<span class=\"key off\"></span>not measured</figcaption>\n</figure>\n")
 		var rows [][]any
 		for _, a := range m.Availability {
-			rows = append(rows, []any{string(a.Path), a.Vantage, words.Thousands(a.Sent), words.Thousands(a.Failed), FormatGap(a.Longest), a.LastErr})
+			rows = append(rows, []any{string(a.Path), a.Vantage, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest), a.LastErr})
 		}
 		p.Table([]string{"=path", "from", ">sent", ">failed", ">longest gap", "last error"}, rows)
 	}
@@ -73,7 +73,7 @@ func (m Migration) stepBand(p *page.Page) {
 // pathRow draws one path from one vantage point.
 func (m Migration) pathRow(p *page.Page, name string, a Availability) {
 	span := m.span()
-	label := fmt.Sprintf("%s from %s: %s sent, %s failed, longest gap %s", name, a.Vantage, words.Thousands(a.Sent), words.Thousands(a.Failed), FormatGap(a.Longest))
+	label := fmt.Sprintf("%s from %s: %s sent, %s failed, longest gap %s", name, a.Vantage, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest))
 	p.Put("<div class=\"lane\"><span>%s</span><div class=\"track\"><svg role=\"img\" aria-label=\"%s\" viewBox=\"0 0 %d %d\" preserveAspectRatio=\"none\">\n", a.Vantage, label, rowWidth, rowHeight)
 	for _, r := range a.barRuns() {
 		r.draw(p, span)
@@ -137,7 +137,7 @@ func (r barRun) draw(p *page.Page, s span) {
 		height, fill = okHeight+float64(r.failed)/float64(r.sent)*(rowHeight-okHeight-baseline), "var(--no)"
 	}
 	p.Put("<rect x=\"%s\" y=\"%s\" width=\"%s\" height=\"%s\" fill=\"%s\"><title>%s: %s sent, %s failed</title></rect>\n",
-		coord(x), coord(rowHeight-height-baseline), coord(width), coord(height), fill, formatClock(r.from), words.Thousands(r.sent), words.Thousands(r.failed))
+		coord(x), coord(rowHeight-height-baseline), coord(width), coord(height), fill, formatClock(r.from), humanize.Thousands(r.sent), humanize.Thousands(r.failed))
 }
 
 func coord(f float64) string { return fmt.Sprintf("%.2f", f) }

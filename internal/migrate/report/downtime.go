@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Downtime is the announced API downtime of a step that was begun, and what was measured during that step.
@@ -64,7 +64,7 @@ func (d Downtime) stepLabel() string {
 // measuredLines describes the measurements, one line for each vantage point.
 func (d Downtime) measuredLines() (lines []string) {
 	for _, a := range d.Measured {
-		lines = append(lines, fmt.Sprintf("measured from %s: longest gap %s, %s of %s probes failed", a.Vantage, FormatGap(a.Longest), words.Thousands(a.Failed), words.Thousands(a.Sent)))
+		lines = append(lines, fmt.Sprintf("measured from %s: longest gap %s, %s of %s probes failed", a.Vantage, FormatGap(a.Longest), humanize.Thousands(a.Failed), humanize.Thousands(a.Sent)))
 	}
 	if lines == nil {
 		return []string{"not measured"}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // probes returns the totals of all paths, and the longest gap in milliseconds.
@@ -50,7 +50,7 @@ func describePath(paths []Availability) (name, figures string) {
 	if !ok {
 		name = "path " + string(paths[0].Path)
 	}
-	return name, fmt.Sprintf("from %s, %s sent, %s failed, longest gap %s", words.Count(len(paths), "probe source"), words.Thousands(sum.Sent), words.Thousands(sum.Failed), FormatGap(sum.Longest))
+	return name, fmt.Sprintf("from %s, %s sent, %s failed, longest gap %s", humanize.Count(len(paths), "probe source"), humanize.Thousands(sum.Sent), humanize.Thousands(sum.Failed), FormatGap(sum.Longest))
 }
 
 // lastProbe returns when the newest recorded probe was sent, to within [CellTime]; zero if that is not recorded.
@@ -69,7 +69,7 @@ func (m Migration) DescribeProbes() string {
 	if sent == 0 {
 		return "no probes recorded"
 	}
-	text := fmt.Sprintf("%s, %s failed, longest gap %s", words.Count(sent, "probe"), words.Thousands(failed), FormatGap(longest))
+	text := fmt.Sprintf("%s, %s failed, longest gap %s", humanize.Count(sent, "probe"), humanize.Thousands(failed), FormatGap(longest))
 	if last := m.lastProbe(); !last.IsZero() && !m.State.Final() {
 		text += "; the newest is from " + m.Ago(last)
 	}
@@ -190,7 +190,7 @@ func (m Migration) replaced() string {
 	if m.Replacements.Total == 0 {
 		return "no nodes replaced"
 	}
-	return words.Count(m.Replacements.Total, "node") + " replaced, " + m.perWorker()
+	return humanize.Count(m.Replacements.Total, "node") + " replaced, " + m.perWorker()
 }
 
 // label identifies a step for people: one of the plan by its number, others by direction and number.
@@ -221,13 +221,13 @@ func (s MigrationStep) gates() (passed, all int) {
 func (s MigrationStep) summary() string {
 	parts := []string{}
 	if s.Took > 0 {
-		parts = append(parts, words.Duration(s.Took))
+		parts = append(parts, humanize.Duration(s.Took))
 	}
 	switch passed, all := s.gates(); {
 	case all > 0 && passed == all:
-		parts = append(parts, words.Count(all, "check")+" passed")
+		parts = append(parts, humanize.Count(all, "check")+" passed")
 	case all > 0:
-		parts = append(parts, fmt.Sprintf("%d of %s passed", passed, words.Count(all, "check")))
+		parts = append(parts, fmt.Sprintf("%d of %s passed", passed, humanize.Count(all, "check")))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -244,7 +244,7 @@ func (a MigrationAction) summary() string {
 	if a.Result != "" {
 		parts[0] = DescribeResult(a.Result)
 	}
-	parts = append(parts, words.Duration(a.Took))
+	parts = append(parts, humanize.Duration(a.Took))
 	if a.Canary {
 		parts = append(parts, "canary")
 	}
@@ -296,9 +296,9 @@ func (p Permission) summary() string {
 	case p.AllowedBefore == nil && p.AllowedAfter == nil:
 		return fmt.Sprintf("its permissions were not recorded (digest %s before, %s now)", p.Before, p.After)
 	case !p.Changed():
-		return words.Count(len(p.AllowedAfter), "permission")
+		return humanize.Count(len(p.AllowedAfter), "permission")
 	default:
-		return fmt.Sprintf("%s before, %d now; %d removed, %d added", words.Count(len(p.AllowedBefore), "permission"), len(p.AllowedAfter), len(p.Dropped), len(p.Gained))
+		return fmt.Sprintf("%s before, %d now; %d removed, %d added", humanize.Count(len(p.AllowedBefore), "permission"), len(p.AllowedAfter), len(p.Dropped), len(p.Gained))
 	}
 }
 
@@ -336,7 +336,7 @@ func FormatGap(ms float64) string {
 	if ms == 0 {
 		return "none"
 	}
-	return words.Duration(time.Duration(ms * float64(time.Millisecond)))
+	return humanize.Duration(time.Duration(ms * float64(time.Millisecond)))
 }
 
 func formatLongest(sent int, ms float64) string {

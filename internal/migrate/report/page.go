@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // HTML renders the report as one self-contained page.
@@ -40,11 +40,11 @@ func (m Migration) head(p *page.Page) {
 		until = ", until " + m.Ago(last)
 	}
 	p.Figure("", fmt.Sprintf("%d of %d", m.done(), m.planned()), "steps done")
-	p.Figure(badIf(passed < gates), fmt.Sprintf("%s of %s", words.Thousands(passed), words.Thousands(gates)), "checks passed")
-	p.Figure("", words.Thousands(m.Replacements.Total), "nodes replaced, "+m.perWorker())
-	p.Figure(badIf(failed > 0), words.Thousands(failed), fmt.Sprintf("of %s probes failed%s", words.Thousands(sent), until))
+	p.Figure(badIf(passed < gates), fmt.Sprintf("%s of %s", humanize.Thousands(passed), humanize.Thousands(gates)), "checks passed")
+	p.Figure("", humanize.Thousands(m.Replacements.Total), "nodes replaced, "+m.perWorker())
+	p.Figure(badIf(failed > 0), humanize.Thousands(failed), fmt.Sprintf("of %s probes failed%s", humanize.Thousands(sent), until))
 	p.Figure("", formatLongest(sent, longest), "longest gap in API responses")
-	p.Figure("", words.Duration(m.Took), "in total, including waits")
+	p.Figure("", humanize.Duration(m.Took), "in total, including waits")
 	p.Put("</dl>\n</header>\n")
 }
 

@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 func (m Migration) nodes(p *page.Page) {
 	r := m.Replacements
-	p.Put("<h2>Nodes replaced</h2>\n<p>%s and %s.</p>\n", words.Count(r.Workers, "worker"), words.Count(r.ControlPlane, "control-plane node"))
+	p.Put("<h2>Nodes replaced</h2>\n<p>%s and %s.</p>\n", humanize.Count(r.Workers, "worker"), humanize.Count(r.ControlPlane, "control-plane node"))
 	var rows [][]any
 	for _, n := range r.Nodes {
 		name := page.Fragment(func(p *page.Page) {
@@ -96,7 +96,7 @@ func (m Migration) runsTable(p *page.Page) {
 	p.Put("<h2>Processes</h2>\n")
 	var rows [][]any
 	for _, r := range m.Runs {
-		rows = append(rows, []any{r.Direction.Label(), r.By, formatTime(r.Began), words.Duration(r.Ended.Sub(r.Began)), r.endText(), fmt.Sprint(r.Token), r.Program})
+		rows = append(rows, []any{r.Direction.Label(), r.By, formatTime(r.Began), humanize.Duration(r.Ended.Sub(r.Began)), r.endText(), fmt.Sprint(r.Token), r.Program})
 	}
 	p.Table([]string{"=direction", "~by", "=started", ">duration", "result", ">lock token", "~muster"}, rows)
 	if len(m.Said) > 0 {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // steps renders each step with its actions and the results of its gates. Steps that need attention are expanded.
@@ -66,7 +66,7 @@ func (a MigrationAction) render(p *page.Page) {
 		p.Put("<pre>%s</pre>\n", a.Evidence)
 	}
 	if len(a.Said) > 0 {
-		p.Put("<details><summary class=\"soft\"> output, %s</summary><pre>%s</pre></details>\n", words.Count(len(a.Said), "line"), strings.Join(a.Said, "\n"))
+		p.Put("<details><summary class=\"soft\"> output, %s</summary><pre>%s</pre></details>\n", humanize.Count(len(a.Said), "line"), strings.Join(a.Said, "\n"))
 	}
 	p.Put("</div>\n")
 }
@@ -75,7 +75,7 @@ func (a MigrationAction) render(p *page.Page) {
 func gateTable(p *page.Page, head string, all []GateAnswer) {
 	var rows [][]any
 	for _, g := range all {
-		rows = append(rows, []any{page.Tag(string(g.Verdict), string(g.Verdict)), g.Name, g.Reason, words.Duration(g.Took), formatClock(g.At)})
+		rows = append(rows, []any{page.Tag(string(g.Verdict), string(g.Verdict)), g.Name, g.Reason, humanize.Duration(g.Took), formatClock(g.At)})
 	}
 	p.Table([]string{"result", head, "evidence", ">took", ">at"}, rows)
 }

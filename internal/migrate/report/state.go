@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // State is the state of a run. Package reconcile computes it; every view of a run shows it.
@@ -122,7 +122,7 @@ func (r RunState) clock(t time.Time) string {
 // age is never negative, although t may come from the clock of another machine.
 func (r RunState) age(t time.Time) string {
 	if age := r.AsOf.Sub(t); age >= time.Minute {
-		return words.Duration(age.Truncate(time.Minute))
+		return humanize.Duration(age.Truncate(time.Minute))
 	}
 	return "less than 1 min"
 }

@@ -6,14 +6,14 @@ import (
 	"text/tabwriter"
 	"unicode"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Text renders the report for a terminal, with the verdict first. Control characters are removed, because evidence
 // contains consoles of machines.
 func (m Migration) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s   %s   via %s   %s\n", strings.ToUpper(m.statusText()), m.Cluster, m.Route("->"), m.Via, words.Duration(m.Took))
+	fmt.Fprintf(&b, "%s  %s   %s   via %s   %s\n", strings.ToUpper(m.statusText()), m.Cluster, m.Route("->"), m.Via, humanize.Duration(m.Took))
 	fmt.Fprintf(&b, "%s\n%s   %s\n\nSTEPS\n", strings.Join(m.verdictLines(), "\n"), m.replaced(), m.DescribeProbes())
 	tab := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	for _, s := range m.Steps {
@@ -33,7 +33,7 @@ func (m Migration) Text() string {
 		b.WriteString("  not measured\n")
 	}
 	for _, a := range m.Availability {
-		fmt.Fprintf(tab, "  %s\t%s\t%s sent\t%s failed\tlongest gap %s\n", a.Path, a.Vantage, words.Thousands(a.Sent), words.Thousands(a.Failed), FormatGap(a.Longest))
+		fmt.Fprintf(tab, "  %s\t%s\t%s sent\t%s failed\tlongest gap %s\n", a.Path, a.Vantage, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest))
 	}
 	tab.Flush()
 	if age := m.probeAge(); age != "" {
@@ -103,5 +103,5 @@ func (j JournalRef) describeSize() string {
 	if j.Entries == 1 {
 		return "1 entry"
 	}
-	return words.Thousands(j.Entries) + " entries"
+	return humanize.Thousands(j.Entries) + " entries"
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // verb is the kind of an action. An outdated instance goes through detach (with surge only), deregister, drain and
@@ -67,7 +67,7 @@ func (a action) String() string {
 func summarize(items []string, separator string) string {
 	const most = 3
 	if len(items) > most {
-		return fmt.Sprintf("%s%sand %s more", strings.Join(items[:most], separator), separator, words.Thousands(len(items)-most))
+		return fmt.Sprintf("%s%sand %s more", strings.Join(items[:most], separator), separator, humanize.Thousands(len(items)-most))
 	}
 	return strings.Join(items, separator)
 }

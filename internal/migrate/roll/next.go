@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // decision is what a roll does next.
@@ -33,14 +33,14 @@ func next(v *view) decision {
 	stalled := idle && v.Time.Sub(v.history.progressed) >= v.JoinTimeout+v.MinReady
 	switch {
 	case v.Unknown != "" && stalled:
-		return decision{stop: fmt.Sprintf("the cluster could not be observed within %s: %s", words.Duration(v.JoinTimeout), v.Unknown)}
+		return decision{stop: fmt.Sprintf("the cluster could not be observed within %s: %s", humanize.Duration(v.JoinTimeout), v.Unknown)}
 	case v.Unknown != "":
 		return decision{waiting: v.Unknown}
 	case v.Fatal != "":
 		return decision{stop: v.Fatal}
 	}
 	timedOut := func(failures []Failure) decision {
-		return decision{stop: fmt.Sprintf("the cluster did not pass validation within %s: %s", words.Duration(v.JoinTimeout), v.describe(failures))}
+		return decision{stop: fmt.Sprintf("the cluster did not pass validation within %s: %s", humanize.Duration(v.JoinTimeout), v.describe(failures))}
 	}
 	if overdue := v.overdue(); len(overdue) > 0 {
 		return timedOut(overdue)
@@ -64,7 +64,7 @@ func next(v *view) decision {
 	case idle && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinished() > 0 }):
 		return decision{paused: true}
 	case stalled && len(pending) == 0:
-		return decision{stop: fmt.Sprintf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", words.Duration(v.JoinTimeout))}
+		return decision{stop: fmt.Sprintf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", humanize.Duration(v.JoinTimeout))}
 	case stalled:
 		return timedOut(pending)
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Progress is how far a roll has come.
@@ -17,9 +17,9 @@ type Progress struct {
 }
 
 func (p Progress) String() string {
-	text := fmt.Sprintf("%s of %s nodes are up to date", words.Thousands(p.Done), words.Thousands(p.Total))
+	text := fmt.Sprintf("%s of %s nodes are up to date", humanize.Thousands(p.Done), humanize.Thousands(p.Total))
 	if p.Left > 0 {
-		text += ", about " + words.Minutes(max(int(p.Left.Round(time.Minute).Minutes()), 1)) + " left"
+		text += ", about " + humanize.Minutes(max(int(p.Left.Round(time.Minute).Minutes()), 1)) + " left"
 	}
 	return text
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Validate returns all failures of a cluster, as `kops validate cluster` would report them.
@@ -32,7 +32,7 @@ func (s Snapshot) etcdFailures() []Failure {
 }
 
 func (g Group) shortage() Failure {
-	return Failure{"instance group " + g.Name, fmt.Sprintf("has %s of %s", words.Thousands(g.Desired-g.missing()), words.Count(g.Desired, "instance"))}
+	return Failure{"instance group " + g.Name, fmt.Sprintf("has %s of %s", humanize.Thousands(g.Desired-g.missing()), humanize.Count(g.Desired, "instance"))}
 }
 
 // unavailable says why an instance is not available.
@@ -51,7 +51,7 @@ func (v *view) unavailable(i *instanceView) Failure {
 
 // notSettled describes a node or a cluster that passes validation, but not yet for [Options.MinReady].
 func (v *view) notSettled() string {
-	return "has been healthy for less than " + words.Duration(v.MinReady)
+	return "has been healthy for less than " + humanize.Duration(v.MinReady)
 }
 
 // blockers returns the failures that keep the roll from taking any working node out of service. As in kOps

@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Changes are the changes to a cluster's specs.
@@ -82,7 +82,7 @@ func (c Changes) Summary() string {
 		parts, groups = append(parts, "the cluster spec"), groups-1
 	}
 	if groups > 0 {
-		parts = append(parts, words.Count(groups, "instance group"))
+		parts = append(parts, humanize.Count(groups, "instance group"))
 	}
 	if len(c.Pending) > 0 && groups == 0 {
 		return "the spec"

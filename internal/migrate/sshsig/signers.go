@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Signers are the keys of an allowed-signers file; see ssh-keygen(1).
@@ -63,7 +63,7 @@ func readSigner(line string) (s signer, skip bool, err error) {
 		case "valid-before":
 			s.before, err = parseTime(value)
 		default:
-			err = fmt.Errorf("%w: unknown option %q", ErrUnreadable, words.Short(name))
+			err = fmt.Errorf("%w: unknown option %q", ErrUnreadable, humanize.Short(name))
 		}
 		if err != nil {
 			return s, false, err
@@ -97,7 +97,7 @@ func parseTime(s string) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%w: %q is not a time; want YYYYMMDD[HHMM[SS]][Z]", ErrUnreadable, words.Short(s))
+	return time.Time{}, fmt.Errorf("%w: %q is not a time; want YYYYMMDD[HHMM[SS]][Z]", ErrUnreadable, humanize.Short(s))
 }
 
 // Who returns the principals of a key if it may sign in a namespace at the given time.

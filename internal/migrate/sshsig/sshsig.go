@@ -26,7 +26,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 const (
@@ -126,7 +126,7 @@ func Verify(namespace string, message, armoured []byte) (ssh.PublicKey, error) {
 		return nil, err
 	}
 	if e.Namespace != namespace {
-		return nil, fmt.Errorf("%w: its namespace is %q, not %q", ErrBad, words.Short(e.Namespace), namespace)
+		return nil, fmt.Errorf("%w: its namespace is %q, not %q", ErrBad, humanize.Short(e.Namespace), namespace)
 	}
 	var digest []byte
 	switch e.Hash {
@@ -137,14 +137,14 @@ func Verify(namespace string, message, armoured []byte) (ssh.PublicKey, error) {
 		sum := sha256.Sum256(message)
 		digest = sum[:]
 	default:
-		return nil, fmt.Errorf("%w: hash %q is not supported", ErrBad, words.Short(e.Hash))
+		return nil, fmt.Errorf("%w: hash %q is not supported", ErrBad, humanize.Short(e.Hash))
 	}
 	want, err := algorithmFor(key)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBad, err)
 	}
 	if sig.Format != want && (key.Type() != ssh.KeyAlgoRSA || sig.Format != ssh.KeyAlgoRSASHA256) {
-		return nil, fmt.Errorf("%w: algorithm %s does not match the key type %s", ErrBad, words.Short(sig.Format), key.Type())
+		return nil, fmt.Errorf("%w: algorithm %s does not match the key type %s", ErrBad, humanize.Short(sig.Format), key.Type())
 	}
 	if err := key.Verify(e.message(digest), sig); err != nil {
 		return nil, fmt.Errorf("%w: the file has changed, or the signature is of another file", ErrBad)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/renameio/v2/maybe"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Change is a file and what it should be.
@@ -20,7 +20,7 @@ type Change struct {
 // Diff returns a change for people, with packed boot configurations unpacked and without
 // passwords.
 func (d *Dir) Diff(c Change) string {
-	return words.Escape(redact.Diff(d.Join(c.Name), readable(c.Old), readable(c.New)))
+	return humanize.Escape(redact.Diff(d.Join(c.Name), readable(c.Old), readable(c.New)))
 }
 
 func readable(script []byte) string {

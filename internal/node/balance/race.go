@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/balance/stream"
 	"github.com/muster-dev/muster/internal/node/dialfault"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // attempt is one dial that has ended, with the exchange of hellos if there was one.
@@ -249,7 +249,7 @@ func (r *race) judge(a attempt) (more bool) {
 	case r.winner.conn != nil:
 		if a.took >= r.stagger && !b.Answered(a.server.addr).After(a.began) {
 			a.shows = dialfault.Silence
-			b.dialFailed(a, fmt.Errorf("no response in %s; %s was faster", words.Duration(a.took), r.winner.server.addr))
+			b.dialFailed(a, fmt.Errorf("no response in %s; %s was faster", humanize.Duration(a.took), r.winner.server.addr))
 		}
 	case r.outdated || errors.Is(r.ctx.Err(), context.Canceled): // giving up proves nothing
 	default:
@@ -350,7 +350,7 @@ var past = time.Unix(1, 0)
 func plain(err error, took time.Duration) error {
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {
-		return fmt.Errorf("no response in %s", words.Duration(took))
+		return fmt.Errorf("no response in %s", humanize.Duration(took))
 	}
 	var op *net.OpError
 	if errors.As(err, &op) {

@@ -23,9 +23,9 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 	"github.com/coreos/go-systemd/v22/journal"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/hosts"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Exit codes, as every program of Muster has them.
@@ -53,10 +53,10 @@ func Main(name string, newOverlay node.OverlayFactory, args []string, stdout, st
 	toJournal, err := journal.StderrIsJournalStream()
 	p := program{
 		name: name, newOverlay: newOverlay, toJournal: toJournal && err == nil,
-		stdout: &words.Sanitizer{W: printed}, stderr: &words.Sanitizer{W: stderr}, data: printed, width: terminalWidth(stdout),
+		stdout: &humanize.Sanitizer{W: printed}, stderr: &humanize.Sanitizer{W: stderr}, data: printed, width: terminalWidth(stdout),
 	}
 	if isDevice(stdout) {
-		p.data = &words.Sanitizer{W: printed, KeepCredentials: true}
+		p.data = &humanize.Sanitizer{W: printed, KeepCredentials: true}
 	}
 	code := p.run(ctx, args)
 	if printed.err != nil {

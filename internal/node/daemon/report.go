@@ -11,9 +11,9 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/endpoint"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // printReport prints the verdict, then the servers, then the daemon's other state. width is the terminal's. At 0, for a file
@@ -29,7 +29,7 @@ func printReport(to io.Writer, r node.Report, now time.Time, width int) {
 func writeReport(w io.Writer, r node.Report, now time.Time, width int) {
 	verdict := "ok"
 	if n := len(r.Problems); n > 0 {
-		verdict = words.Count(n, "problem")
+		verdict = humanize.Count(n, "problem")
 	}
 	program := r.Program
 	if r.Version != "" {
@@ -62,10 +62,10 @@ func writeReport(w io.Writer, r node.Report, now time.Time, width int) {
 		fmt.Fprintf(w, "certificate   %s, valid until %s\n", r.Identity, r.Expires.Format(time.DateOnly))
 	}
 	if o := r.Overlay; o != nil {
-		fmt.Fprintf(w, "gossip mesh   %s, %s\n", words.Count(len(o.Members), "member"), words.Count(o.Records, "record"))
+		fmt.Fprintf(w, "gossip mesh   %s, %s\n", humanize.Count(len(o.Members), "member"), humanize.Count(o.Records, "record"))
 		for _, reason := range slices.Sorted(maps.Keys(o.Dropped)) {
 			if count := o.Dropped[reason]; count > 0 {
-				fmt.Fprintf(w, "              %s rejected: %s\n", words.Count(int(count), "record"), reason)
+				fmt.Fprintf(w, "              %s rejected: %s\n", humanize.Count(int(count), "record"), reason)
 			}
 		}
 	}
@@ -108,10 +108,10 @@ func serverCells(s node.ServiceView, e node.Server, now time.Time) []string {
 		since = age(now.Sub(*e.Since))
 	}
 	if e.RTT > 0 {
-		latency = fmt.Sprintf("%.1f ms", e.RTT*1000) // often below the millisecond that words.Duration resolves
+		latency = fmt.Sprintf("%.1f ms", e.RTT*1000) // often below the millisecond that humanize.Duration resolves
 	}
 	if s.Balancer != "" {
-		open = words.Thousands(e.Connections)
+		open = humanize.Thousands(e.Connections)
 	}
 	return []string{e.Addr.String(), use, e.Health.String(), since, latency, open, sources(e.Sources)}
 }
@@ -121,7 +121,7 @@ func age(d time.Duration) string {
 	if d < time.Second {
 		return "0 s"
 	}
-	return words.Duration(d.Truncate(time.Second))
+	return humanize.Duration(d.Truncate(time.Second))
 }
 
 // wrap breaks a line between words so that it fits width, if that is not 0. Further lines are indented.

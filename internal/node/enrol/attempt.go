@@ -17,8 +17,8 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/identity"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // trust is how a client recognises the cluster's authority: by its certificate or only by its pin.
@@ -145,7 +145,7 @@ func newRequest(id identity.Identity, key crypto.Signer) (request, error) {
 
 // attempt sends the request to one server once, within ClientConfig.PerServer. A refusal is a *fault.
 func (c *Client) attempt(ctx context.Context, server string, cr certRequest) (*Issued, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.PerServer, fmt.Errorf("no response within %s", words.Duration(c.cfg.PerServer)))
+	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.PerServer, fmt.Errorf("no response within %s", humanize.Duration(c.cfg.PerServer)))
 	defer cancel()
 	body, err := json.Marshal(cr.request)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 const (
@@ -99,7 +99,7 @@ func (c *Credentials) renew(ctx context.Context, by Renewer) error {
 	if err != nil {
 		return fmt.Errorf("renew %s: %w", c.id, err)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, renewTimeout, fmt.Errorf("no certificate within %s", words.Duration(renewTimeout)))
+	ctx, cancel := context.WithTimeoutCause(ctx, renewTimeout, fmt.Errorf("no certificate within %s", humanize.Duration(renewTimeout)))
 	defer cancel()
 	issued, err := by.Renew(ctx, c, key)
 	if err != nil {

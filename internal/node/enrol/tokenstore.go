@@ -15,7 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/disk/flock"
 	"github.com/muster-dev/muster/internal/disk/secretfile"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 const (
@@ -343,7 +343,7 @@ func lockFile(path string) (unlock func(), err error) {
 			return func() { f.Close() }, nil
 		}
 		if err == nil && time.Now().After(deadline) {
-			err = fmt.Errorf("%s: locked by another process for %s", f.Name(), words.Duration(lockTimeout))
+			err = fmt.Errorf("%s: locked by another process for %s", f.Name(), humanize.Duration(lockTimeout))
 		}
 		if err != nil {
 			return nil, errors.Join(err, f.Close())

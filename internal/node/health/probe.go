@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/dialfault"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // maxResponse bounds a response in bytes, headers and body together. An API server's has about 500.
@@ -159,10 +159,10 @@ func (f *fault) Unwrap() error { return f.err }
 func (o outcome) classifyError(f *fault, limit time.Duration) outcome {
 	var verify *tls.CertificateVerificationError
 	if errors.As(f.err, &verify) {
-		o.kind, o.reason = impostor, words.Line("certificate: "+certificateFault(verify))
+		o.kind, o.reason = impostor, humanize.Line("certificate: "+certificateFault(verify))
 		return o
 	}
-	o.kind, o.reason = silent, words.Line(f.stage+": "+cause(f.err))
+	o.kind, o.reason = silent, humanize.Line(f.stage+": "+cause(f.err))
 	switch dialfault.Of(f.err) {
 	case dialfault.Nothing:
 		o.kind = unasked
@@ -173,7 +173,7 @@ func (o outcome) classifyError(f *fault, limit time.Duration) outcome {
 	}
 	var timeout net.Error
 	if errors.As(f.err, &timeout) && timeout.Timeout() {
-		o.reason = fmt.Sprintf("%s: no response in %s", f.stage, words.Duration(limit))
+		o.reason = fmt.Sprintf("%s: no response in %s", f.stage, humanize.Duration(limit))
 	}
 	return o
 }

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // startAll starts everything, control plane first, and returns once every worker has called the API by name.
@@ -100,7 +100,7 @@ func (l *Lab) awaitWorkers(ctx context.Context) error {
 			return err == nil && (o.Stranded || o.Streak["name"] >= 3), err
 		})
 		if err != nil {
-			return fmt.Errorf("worker %s cannot reach the API after %s: %w%s", n.Name, words.Duration(time.Since(began)), err, m.tail())
+			return fmt.Errorf("worker %s cannot reach the API after %s: %w%s", n.Name, humanize.Duration(time.Since(began)), err, m.tail())
 		}
 	}
 	return nil

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // ErrNoLab says that no lab runs in a directory.
@@ -40,7 +40,7 @@ func (c Client) call(ctx context.Context, timeout time.Duration, method, path st
 	err := c.request(bounded, method, path, payload, result)
 	// EAGAIN: the socket's queue of connections is full.
 	if ctx.Err() == nil && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.EAGAIN)) {
-		return fmt.Errorf("the lab in %s %w within %s; this machine may be overloaded, so try again when it is less busy", c.Dir, ErrSlowLab, words.Duration(timeout))
+		return fmt.Errorf("the lab in %s %w within %s; this machine may be overloaded, so try again when it is less busy", c.Dir, ErrSlowLab, humanize.Duration(timeout))
 	}
 	return err
 }

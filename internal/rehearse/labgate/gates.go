@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -16,7 +17,6 @@ import (
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // World is what gates observe. It is read-only.
@@ -220,7 +220,7 @@ func (g gates) bridged(want bool) reconcile.Gate {
 		if asked == 0 && want {
 			return fail("no node runs gossip")
 		}
-		return pass("checked on %s with gossip", words.Count(asked, "node"))
+		return pass("checked on %s with gossip", humanize.Count(asked, "node"))
 	}}
 }
 
@@ -270,7 +270,7 @@ func (g gates) noFailures(n lab.Node, paths []probe.Path) (report.Verdict, strin
 			return fail("path %s: only %d consecutive probes succeeded, and %d are required", p, o.Streak[p], provenProbes)
 		}
 	}
-	return pass("%d consecutive probes succeeded on %s", provenProbes, words.Count(len(paths), "path"))
+	return pass("%d consecutive probes succeeded on %s", provenProbes, humanize.Count(len(paths), "path"))
 }
 
 // nodeReady: the API reports the worker's Node as ready.

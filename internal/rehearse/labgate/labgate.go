@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Kind names a gate of a lab. Most concern one node.
@@ -151,7 +151,7 @@ func (g gates) nodeGone(n lab.Node) reconcile.Gate {
 		if slices.Contains(ready, n.Name) {
 			return fail("the API still lists it as Ready")
 		}
-		return pass("Ready: %s", words.Count(len(ready), "other node"))
+		return pass("Ready: %s", humanize.Count(len(ready), "other node"))
 	}}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // denied are AWS's error codes for missing, wrong, expired or insufficient credentials, with a hint unless the code is
@@ -138,5 +138,5 @@ func cause(err error) string {
 // oneLine limits AWS's messages to one line, without the encoded message that EC2 appends to denials.
 func oneLine(s string) string {
 	s, _, _ = strings.Cut(s, " Encoded authorization failure message")
-	return words.Line(s)
+	return humanize.Line(s)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // maxImagesPerCall keeps a filter below EC2's limit of 200 values.
@@ -29,7 +29,7 @@ func (p *Provider) Images(ctx context.Context, ids []string) (map[string]cloud.I
 	for some := range slices.Chunk(ids, maxImagesPerCall) {
 		// With ImageIds instead of a filter, one deregistered AMI would fail the call for all.
 		in := &ec2.DescribeImagesInput{Filters: []types.Filter{filter("image-id", some...)}, IncludeDeprecated: aws.Bool(true), IncludeDisabled: aws.Bool(true)}
-		out, err := call(ctx, &recorder{}, describeImages, words.Count(len(some), "AMI"), p.ec2.DescribeImages, in)
+		out, err := call(ctx, &recorder{}, describeImages, humanize.Count(len(some), "AMI"), p.ec2.DescribeImages, in)
 		if err != nil {
 			return nil, err
 		}

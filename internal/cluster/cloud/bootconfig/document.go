@@ -13,7 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // document is the fields of kOps's boot YAML that decide discovery.
@@ -61,7 +61,7 @@ func decode(data []byte) (*cloud.BootConfig, error) {
 	case "":
 		return nil, fmt.Errorf("%s has no InstanceGroupRole", fileName)
 	default:
-		return nil, fmt.Errorf("%s has InstanceGroupRole %q, which kOps does not know", fileName, words.Short(d.InstanceGroupRole))
+		return nil, fmt.Errorf("%s has InstanceGroupRole %q, which kOps does not know", fileName, humanize.Short(d.InstanceGroupRole))
 	}
 	if b.Cluster == "" || b.Group == "" {
 		return nil, fmt.Errorf("%s has no ClusterName or no InstanceGroupName", fileName)
@@ -73,7 +73,7 @@ func decode(data []byte) (*cloud.BootConfig, error) {
 	texts := append([]string{b.Cluster, b.Group, b.Cloud, b.ConfigBase, b.TLSServerName, b.ConfigHash}, b.Servers...)
 	for _, s := range append(texts, b.APIServerIPs...) {
 		if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			return nil, fmt.Errorf("%s has a value that is not plain text: %q", fileName, words.Short(s))
+			return nil, fmt.Errorf("%s has a value that is not plain text: %q", fileName, humanize.Short(s))
 		}
 	}
 	return b, nil
@@ -109,7 +109,7 @@ func unmarshal[T any](data []byte) (value T, err error) {
 		// The library quotes values in errors, which may be secrets.
 		line, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "yaml: "), ":")
 		if strings.HasPrefix(line, "line ") {
-			return value, fmt.Errorf("syntax error at %s", words.Short(line))
+			return value, fmt.Errorf("syntax error at %s", humanize.Short(line))
 		}
 		return value, errors.New("it cannot be parsed")
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 var (
@@ -48,7 +48,7 @@ func (f *unpacker) shell(text []byte, depth int) error {
 			end := here.end(lines, i+1)
 			if end < 0 {
 				if writesBoot.MatchString(line) {
-					return fmt.Errorf("user-data is truncated: the here-document of %s does not end with %s", fileName, words.Short(here.delimiter))
+					return fmt.Errorf("user-data is truncated: the here-document of %s does not end with %s", fileName, humanize.Short(here.delimiter))
 				}
 				continue // an arithmetic shift, or a script that does not concern us
 			}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // unpacker collects the contents of one user-data.
@@ -214,7 +214,7 @@ func (f *unpacker) transfer(encoding string, body []byte) ([]byte, error) {
 	case "quoted-printable":
 		return f.readAll(quotedprintable.NewReader(bytes.NewReader(body)))
 	default:
-		return nil, fmt.Errorf("user-data has a MIME part in the unknown encoding %q", words.Short(encoding))
+		return nil, fmt.Errorf("user-data has a MIME part in the unknown encoding %q", humanize.Short(encoding))
 	}
 }
 
@@ -241,7 +241,7 @@ func (f *unpacker) cloudInit(text []byte, depth int) error {
 		}
 		body, err := f.content(file.Encoding, []byte(file.Content))
 		if err != nil {
-			return fmt.Errorf("write_files of %q: %w", words.Short(file.Path), err)
+			return fmt.Errorf("write_files of %q: %w", humanize.Short(file.Path), err)
 		}
 		if path.Base(file.Path) == fileName {
 			if err := f.setBoot(body); err != nil {
@@ -303,6 +303,6 @@ func (f *unpacker) content(encoding string, body []byte) ([]byte, error) {
 		}
 		return f.gunzip(packed)
 	default:
-		return nil, fmt.Errorf("unknown encoding %q", words.Short(encoding))
+		return nil, fmt.Errorf("unknown encoding %q", humanize.Short(encoding))
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Error is why a call failed, as one line. It wraps its kind: [cloud.ErrNotFound] and the like.
@@ -105,7 +105,7 @@ func Classify(attempt string, err error) error {
 		errors.As(err, &syntax) || errors.As(err, &mistyped) || errors.As(err, &network) {
 		kind = cloud.ErrTransient
 	}
-	return fmt.Errorf("%s: %w: %s", attempt, kind, words.Line(err.Error()))
+	return fmt.Errorf("%s: %w: %s", attempt, kind, humanize.Line(err.Error()))
 }
 
 // withoutURL unwraps a url.Error: Action names the call already.

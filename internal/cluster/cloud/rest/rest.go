@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Defaults of a [Transport].
@@ -140,7 +140,7 @@ func (t *Transport) attempt(req *http.Request, route Route) (*http.Response, *Er
 		Status: resp.StatusCode,
 		Kind:   kind,
 		// redact before the text is truncated, or part of a secret might stay
-		Message: words.Line(Redact(message(body), append(credentials(req), t.Secrets...)...)),
+		Message: humanize.Line(Redact(message(body), append(credentials(req), t.Secrets...)...)),
 	}
 	if errors.Is(kind, cloud.ErrDenied) && route.Permission != "" && !route.Login {
 		failure.Needs = route.Permission

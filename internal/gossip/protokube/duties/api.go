@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/disk/kubeconfig"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 const (
@@ -56,7 +56,7 @@ type refusal struct {
 }
 
 func (r refusal) Error() string {
-	return fmt.Sprintf("%d %s", r.code, cmp.Or(words.Line(r.Message), http.StatusText(r.code)))
+	return fmt.Sprintf("%d %s", r.code, cmp.Or(humanize.Line(r.Message), http.StatusText(r.code)))
 }
 
 // request reads an object of the core group, or changes it by a merge patch (RFC 7386), and decodes it into answer.

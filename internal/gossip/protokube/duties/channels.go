@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // applyTimeout bounds one channel. The next time goes on with the add-ons that are left.
@@ -51,7 +51,7 @@ func (c Config) apply(ctx context.Context, channel string, write bool) (updated 
 	case ctx.Err() != nil:
 		err = fmt.Errorf("%s timed out", c.Program)
 	case reason != "":
-		err = errors.New(words.Line(withoutSecrets(reason, channel)))
+		err = errors.New(humanize.Line(withoutSecrets(reason, channel)))
 	case errors.As(err, new(*exec.ExitError)):
 		err = fmt.Errorf("%s: %w", c.Program, err)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/protokube"
 	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/hosts"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // A previewError says why the new program could not be started with protokube's flags.
@@ -115,7 +115,7 @@ func (p Place) awaitSameBlock(ctx context.Context, preview protokube.Preview) er
 		if err := differences(now, then); err != nil {
 			return err
 		}
-		p.say("the hosts block would not change: %s, %s is %s", words.Count(len(then), "name"), api, legacy.FormatAddrs(then[api]))
+		p.say("the hosts block would not change: %s, %s is %s", humanize.Count(len(then), "name"), api, legacy.FormatAddrs(then[api]))
 		return nil
 	})
 	if err != nil {

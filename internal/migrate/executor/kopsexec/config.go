@@ -10,10 +10,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Machines replaces instances. Its methods are idempotent.
@@ -123,7 +123,7 @@ func (c Config) validate() error {
 func CheckPodPattern(pattern string) error {
 	namespace, name, _ := strings.Cut(pattern, "/")
 	if _, err := path.Match(pattern, ""); err != nil || namespace == "" || name == "" || strings.Contains(name, "/") {
-		return fmt.Errorf("%q is not a pod pattern; want NAMESPACE/NAME, in which * matches any text, such as 'kube-system/metrics-server-*'", words.Short(pattern))
+		return fmt.Errorf("%q is not a pod pattern; want NAMESPACE/NAME, in which * matches any text, such as 'kube-system/metrics-server-*'", humanize.Short(pattern))
 	}
 	return nil
 }

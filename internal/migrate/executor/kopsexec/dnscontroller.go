@@ -13,12 +13,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // rescheduleWithin bounds the wait for dns-controller's pod. If its node has died, it may have to wait for the replacement.
@@ -75,7 +75,7 @@ func (e *Executor) dnsControllerGate() reconcile.Gate {
 		status, err := e.dnsController(ctx)
 		switch {
 		case err != nil:
-			return report.Unknown, words.Line(err.Error())
+			return report.Unknown, humanize.Line(err.Error())
 		case !status.Kept():
 			return report.Fail, e.lostDNSController(status).Error()
 		case !status.Available:
@@ -182,7 +182,7 @@ func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Pla
 	released := func(ctx context.Context) (report.Verdict, string) {
 		switch status, err := e.dnsController(ctx); {
 		case err != nil:
-			return report.Unknown, words.Line(err.Error())
+			return report.Unknown, humanize.Line(err.Error())
 		case status.Marked():
 			return report.Fail, "its objects still have the annotation " + dnscontroller.Annotation
 		}
@@ -233,14 +233,14 @@ func (e *Executor) dnsControllerGone(ctx context.Context, w world) (report.Verdi
 	if e.Problem.CanKeepDNSController() {
 		switch status, err := e.dnsController(ctx); {
 		case err != nil:
-			return report.Unknown, words.Line(err.Error())
+			return report.Unknown, humanize.Line(err.Error())
 		case status.Marked():
 			return report.Fail, "the objects that Muster protected from pruning still exist"
 		}
 	}
 	pods, err := e.Kube.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "k8s-app=dns-controller"})
 	if err != nil {
-		return report.Unknown, words.Line(err.Error())
+		return report.Unknown, humanize.Line(err.Error())
 	}
 	if slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return p.DeletionTimestamp == nil }) {
 		return report.Fail, "its pod is still running"

@@ -11,10 +11,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // A group that Karpenter manages goes through the same steps as any other. Two rules, for both directions, are added to them:
@@ -120,7 +120,7 @@ func (e *Executor) withNodeClasses(update reconcile.Action) reconcile.Action {
 			err = e.resumeDisruption(ctx, false, note)
 		}
 		if err != nil { // the API may be down, which must not hold up a rollback; its steps try again
-			note(words.Line(err.Error()))
+			note(humanize.Line(err.Error()))
 		}
 		return strings.Join(done, "; "), nil
 	}
@@ -200,14 +200,14 @@ func (e *Executor) karpenterGate(name string, problem func(karpenterGroup) strin
 	return e.verdictGate(name, karpenterTimeout, func(ctx context.Context, w world) (report.Verdict, string) {
 		groups, err := e.karpenterGroups(ctx, w)
 		if err != nil {
-			return report.Unknown, words.Line(err.Error())
+			return report.Unknown, humanize.Line(err.Error())
 		}
 		for _, g := range groups {
 			if why := problem(g); why != "" {
 				return report.Fail, why
 			}
 		}
-		return report.Pass, "in " + words.Count(len(groups), "instance group")
+		return report.Pass, "in " + humanize.Count(len(groups), "instance group")
 	})
 }
 

@@ -12,9 +12,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // kOps 1.36 generates an EC2NodeClass and a NodePool only for the instance groups that an update is limited to
@@ -43,7 +43,7 @@ func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.P
 			case err != nil && !s.Back:
 				return err
 			case err != nil: // the control plane may be down, and this is how it comes back
-				say("kOps may prune its NodePools: " + words.Line(err.Error()))
+				say("kOps may prune its NodePools: " + humanize.Line(err.Error()))
 			}
 			return runKops(ctx, say)
 		}

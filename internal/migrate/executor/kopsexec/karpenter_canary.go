@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // withEmptyGroupCanaries adds, before the roll, a canary for each Karpenter group that is scaled to zero. Otherwise a fault of
@@ -82,7 +82,7 @@ func (e *Executor) awaitCanary(ctx context.Context, name string, say func(string
 			healthySince = time.Now()
 		}
 		if time.Since(healthySince) < e.MinReady {
-			return fmt.Sprintf("node %s has been healthy for less than %s", node, words.Duration(e.MinReady)), nil
+			return fmt.Sprintf("node %s has been healthy for less than %s", node, humanize.Duration(e.MinReady)), nil
 		}
 		say("node " + node + " has joined and passes validation")
 		return "", nil

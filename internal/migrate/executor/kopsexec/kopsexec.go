@@ -32,10 +32,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Executor carries out a plan. It implements [reconcile.Executor].
@@ -280,7 +280,7 @@ func (e *Executor) wait(ctx context.Context, what string, look func(context.Cont
 		case err == nil:
 			last = pending
 		case ctx.Err() == nil:
-			last = words.Line(err.Error())
+			last = humanize.Line(err.Error())
 		}
 		select {
 		case <-time.After(e.Poll):

@@ -10,10 +10,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // gossipPorts are the ports that only gossip uses. 3988 (kops-controller) and the
@@ -196,7 +196,7 @@ func (e *Executor) scrub(_ context.Context, w world, _ plan.Planned) (all []reco
 						return err
 					}
 					n, err := e.Infrastructure.DropVersions(ctx, g.Template.ID, g.Template.Version)
-					say(fmt.Sprintf("deleted %s of launch template %s; version %s remains", words.Count(n, "old version"), g.Template.ID, g.Template.Version))
+					say(fmt.Sprintf("deleted %s of launch template %s; version %s remains", humanize.Count(n, "old version"), g.Template.ID, g.Template.Version))
 					if boot := g.Template.Boot; err == nil && boot != nil && len(boot.Credentials) > 0 {
 						say("the user data contains credentials that Muster does not rotate; rotate them yourself: " + strings.Join(boot.Credentials, " "))
 					}
@@ -215,7 +215,7 @@ func (e *Executor) noOldVersions(group string, within time.Duration) reconcile.G
 		case g.Template.ID == "":
 			return report.Unknown, "the launch template could not be read"
 		case g.Template.Older > 0:
-			return report.Fail, "it has " + words.Count(g.Template.Older, "old version")
+			return report.Fail, "it has " + humanize.Count(g.Template.Older, "old version")
 		}
 		return report.Pass, "only the current version exists"
 	})

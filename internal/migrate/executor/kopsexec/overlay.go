@@ -12,10 +12,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/portforward"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Overlay reads the cluster's gossip mesh.
@@ -102,7 +102,7 @@ func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr
 		}
 	}
 	if len(silent) > 0 {
-		return report.Unknown, fmt.Sprintf("found the records on %s, but %s did not answer", words.Count(len(views), "gossip peer"), silent[0].Addr)
+		return report.Unknown, fmt.Sprintf("found the records on %s, but %s did not answer", humanize.Count(len(views), "gossip peer"), silent[0].Addr)
 	}
-	return report.Pass, "found the records on " + words.Count(len(views), "gossip peer")
+	return report.Pass, "found the records on " + humanize.Count(len(views), "gossip peer")
 }

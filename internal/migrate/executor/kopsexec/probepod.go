@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 const (
@@ -108,7 +108,9 @@ func (e *Executor) pollProbe(ctx context.Context, p *addressProbe) (pending stri
 
 // whyNotRunning returns why some container of a pod is not running; empty if all are.
 func whyNotRunning(pod *corev1.Pod) string {
-	describe := func(reason, message string) string { return words.Line(strings.TrimSuffix(reason+": "+message, ": ")) }
+	describe := func(reason, message string) string {
+		return humanize.Line(strings.TrimSuffix(reason+": "+message, ": "))
+	}
 	switch {
 	case pod.DeletionTimestamp != nil:
 		return "it is terminating"

@@ -11,12 +11,12 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // updateTimeout bounds one kops update, which may wait for a load balancer.
@@ -174,7 +174,7 @@ func controlPlaneRendered(w world, none bool) (report.Verdict, string) {
 	if len(old) > 0 {
 		return report.Fail, "the launch template of " + old[0].Name + " does not run nodeup of kOps 1.36"
 	}
-	return report.Pass, "in " + words.Count(len(groups), "instance group")
+	return report.Pass, "in " + humanize.Count(len(groups), "instance group")
 }
 
 // restore returns the update of a rollback: the kOps that created the cluster applies

@@ -11,13 +11,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // controlPlaneTimeout is the least time that a new control-plane node gets until its etcd members, its API server and its
@@ -177,7 +177,7 @@ func (e *Executor) manualReason(g cloud.Group, p limit.Policy) string {
 func (e *Executor) manualReplacement(g cloud.Group, why string) reconcile.Action {
 	return e.personAction("by-hand/"+g.Name, fmt.Sprintf("replace the nodes of %s yourself, because %s", g.Name, why), g.Name+" has no outdated nodes", func(w world) (bool, string) {
 		g, _ := w.group(g.Name)
-		return len(e.outdated(g)) == 0, "it has " + words.Count(len(e.outdated(g)), "outdated node")
+		return len(e.outdated(g)) == 0, "it has " + humanize.Count(len(e.outdated(g)), "outdated node")
 	})
 }
 

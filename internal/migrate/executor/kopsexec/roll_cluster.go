@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // requestTimeout bounds one change of a Node.
@@ -37,7 +37,7 @@ func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	}
 	s, err := c.snapshot(ctx, w)
 	if err != nil {
-		return roll.Snapshot{}, errors.New(words.Line(err.Error()))
+		return roll.Snapshot{}, errors.New(humanize.Line(err.Error()))
 	}
 	c.first.CompareAndSwap(nil, &w)
 	c.last.Store(&w)
@@ -54,7 +54,7 @@ func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) 
 		if err == nil || ctx.Err() != nil || left <= 0 || blocked != nil && len(blocked.Pods) > 0 {
 			return err
 		}
-		log("retrying the drain: " + words.Line(err.Error()))
+		log("retrying the drain: " + humanize.Line(err.Error()))
 		select {
 		case <-time.After(c.Poll):
 		case <-ctx.Done():

@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // addControlPlaneState validates what only a control-plane node has: its static pods, its place behind the load balancer,
@@ -130,7 +130,7 @@ func unadmitted(on cluster.Cloud, n *corev1.Node) string {
 	wait := kops.On(on).Admits
 	for _, c := range n.Status.Conditions {
 		if wait > 0 && c.Type == corev1.NodeReady && time.Since(c.LastTransitionTime.Time) < wait {
-			return fmt.Sprintf("has been Ready for less than the %s that the load balancer's health checks take", words.Duration(wait))
+			return fmt.Sprintf("has been Ready for less than the %s that the load balancer's health checks take", humanize.Duration(wait))
 		}
 	}
 	return ""

@@ -13,9 +13,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // kopsDelete is the [roll.Cloud] outside AWS: `kops delete instance`. kOps is told each instance by name, since on some
@@ -83,7 +83,7 @@ func (e *Executor) refill(w world, g cloud.Group) reconcile.Action {
 		Do:       func(ctx context.Context, say func(string)) error { return e.lastKops(ctx, w, say, args...) },
 		Gates: []reconcile.Gate{e.boolGate(g.Name+" has all its instances", 5*time.Minute, func(w world) (bool, string) {
 			g, _ := w.group(g.Name)
-			return !e.needsRefill(w, g), fmt.Sprintf("it has %s of %s", words.Thousands(len(g.Existing())), words.Thousands(w.desired(g)))
+			return !e.needsRefill(w, g), fmt.Sprintf("it has %s of %s", humanize.Thousands(len(g.Existing())), humanize.Thousands(w.desired(g)))
 		})},
 	}
 }

@@ -14,11 +14,11 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // inventory is what the cloud and the API server report, joined.
@@ -57,7 +57,7 @@ func (c *rollCluster) snapshot(ctx context.Context, w world) (s roll.Snapshot, e
 		return s, err
 	}
 	if _, err := c.Kube.CoreV1().RESTClient().Get().AbsPath("/readyz/etcd").DoRaw(ctx); err != nil {
-		s.Etcd = words.Line(err.Error())
+		s.Etcd = humanize.Line(err.Error())
 	}
 	if err := c.readKarpenter(ctx, &s, inv); err != nil {
 		return s, err
@@ -85,7 +85,7 @@ func (c *rollCluster) matchNodes(w world, index nodeIndex) (*inventory, error) {
 		}
 	}
 	if len(inv.nodes) == 0 {
-		return nil, fmt.Errorf("the API server lists %s, and none is an instance of %s; check the kubeconfig's context", words.Count(len(index.all), "Node"), c.Problem.Cluster)
+		return nil, fmt.Errorf("the API server lists %s, and none is an instance of %s; check the kubeconfig's context", humanize.Count(len(index.all), "Node"), c.Problem.Cluster)
 	}
 	// So that no instance is terminated undrained because its Node has an unexpected name.
 	for _, g := range w.Cloud.Groups {

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Terraform configures how a plan via Terraform is applied, on AWS. Fields without a default are required.
@@ -136,5 +136,5 @@ func (t *Terraform) checkManaged(name string, groups, managed []string) error {
 	case modules[0] == "":
 		return fmt.Errorf("the Terraform state of %s has %s in its root module, not in %s; pass --terraform-module=", t.Binary.Root, name, t.Module)
 	}
-	return fmt.Errorf("the Terraform state of %s has %s in a module; pass --terraform-module %s", t.Binary.Root, name, words.Shell(modules[0]))
+	return fmt.Errorf("the Terraform state of %s has %s in a module; pass --terraform-module %s", t.Binary.Root, name, humanize.Shell(modules[0]))
 }

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // applyTerraform generates, patches, plans, checks and applies a step. It succeeds only if Terraform has applied all of the step, or
@@ -30,7 +30,7 @@ func (e *Executor) applyTerraform(ctx context.Context, s plan.Planned, log func(
 		return err
 	}
 	binary := e.Terraform.Binary
-	log(fmt.Sprintf("%s   (%s, %s)", binary.Command("plan"), binary.Version, words.Count(len(targets), "-target flag")))
+	log(fmt.Sprintf("%s   (%s, %s)", binary.Command("plan"), binary.Version, humanize.Count(len(targets), "-target flag")))
 	saved, err := binary.Plan(ctx, targets, log)
 	if err != nil {
 		return e.keepOutput(ctx, err)
@@ -106,7 +106,7 @@ func (e *Executor) patch(ctx context.Context, log func(string)) error {
 	if err != nil || len(changes) == 0 {
 		return err
 	}
-	log(fmt.Sprintf("writing the load balancer's addresses to %s in %s", words.Count(len(changes), "file"), dir.Path))
+	log(fmt.Sprintf("writing the load balancer's addresses to %s in %s", humanize.Count(len(changes), "file"), dir.Path))
 	return dir.Write(changes)
 }
 

@@ -25,11 +25,11 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Config configures an executor. Fields without a default are required.
@@ -209,7 +209,7 @@ func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(str
 		select {
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return fmt.Errorf("step %d (%s) was not applied within %s; still missing: %s", s.Number, s.ID, words.Duration(e.cfg.Within), cmp.Or(missing, "a complete observation of the cluster"))
+				return fmt.Errorf("step %d (%s) was not applied within %s; still missing: %s", s.Number, s.ID, humanize.Duration(e.cfg.Within), cmp.Or(missing, "a complete observation of the cluster"))
 			}
 			return ctx.Err()
 		case <-time.After(e.cfg.Every):
@@ -282,4 +282,4 @@ func (e *Executor) checkShown(ctx context.Context, s plan.Planned) (report.Verdi
 	}
 }
 
-func waited(since time.Time) string { return words.Duration(time.Since(since).Round(time.Second)) }
+func waited(since time.Time) string { return humanize.Duration(time.Since(since).Round(time.Second)) }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // budgetIndex matches pods to PodDisruptionBudgets as the eviction API does (Kubernetes, pkg/registry/core/pod/storage/eviction.go).
@@ -47,7 +47,7 @@ func summarizeBudget(b policyv1.PodDisruptionBudget) audit.Budget {
 	}
 	for _, c := range b.Status.Conditions {
 		if c.Type == policyv1.DisruptionAllowedCondition && c.Reason == policyv1.SyncFailedReason {
-			s.SyncError = words.Line(cmp.Or(c.Message, c.Reason))
+			s.SyncError = humanize.Line(cmp.Or(c.Message, c.Reason))
 		}
 	}
 	return s

@@ -17,10 +17,10 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // maxPageBytes bounds one page of a list.
@@ -34,7 +34,7 @@ func Inspect(ctx context.Context, c *observe.Cluster, api observe.API) error {
 	reading, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
 	defer cancel()
 	if err := read(reading, c, api); err != nil {
-		c.AddInspectionGap(observe.GapWorkloads, words.Line(err.Error()))
+		c.AddInspectionGap(observe.GapWorkloads, humanize.Line(err.Error()))
 	}
 	return ctx.Err()
 }
@@ -47,7 +47,7 @@ func read(ctx context.Context, c *observe.Cluster, api observe.API) error {
 	}
 	budgets := budgetIndex{}
 	if err := eachObject(ctx, api, "/apis/policy/v1/poddisruptionbudgets", budgets.add); err != nil {
-		c.AddInspectionGap("PodDisruptionBudgets", words.Line(err.Error()))
+		c.AddInspectionGap("PodDisruptionBudgets", humanize.Line(err.Error()))
 	}
 	err = eachObject(ctx, api, "/api/v1/pods", func(summary podSummary) {
 		p := summary.pod()

@@ -9,8 +9,8 @@ import (
 	"html"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // graph is what the renderers draw: the states that the steps lead through, and
@@ -35,7 +35,7 @@ func graphOf(f plan.File, story []string) graph {
 	}
 	for _, s := range f.StepsToRun() {
 		n := graphNode{step: fmt.Sprintf("%d  %s", s.Number, s.Title), state: strings.Split(s.After, "; ")}
-		n.notes = append([]string{words.Count(s.States, "state") + " checked"}, f.Marks(s)...)
+		n.notes = append([]string{humanize.Count(s.States, "state") + " checked"}, f.Marks(s)...)
 		g.nodes = append(g.nodes, n)
 	}
 	if f.Refused != nil && len(story) == 0 {

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // HTML renders the plan as one self-contained page: the verdict, risks and assumptions, then the steps and the states that they
@@ -85,9 +85,9 @@ func writeSteps(p *page.Page, f plan.File) {
 		for _, mark := range f.Marks(s) {
 			marks += " " + page.Tag(class, mark)
 		}
-		cost := words.Minutes(s.Cost.Minutes)
+		cost := humanize.Minutes(s.Cost.Minutes)
 		if s.Cost.Replaced > 0 {
-			cost = words.Count(s.Cost.Replaced, "node") + ", " + cost
+			cost = humanize.Count(s.Cost.Replaced, "node") + ", " + cost
 		}
 		p.Put("<li><details id=\"step-%d\"><summary><span class=\"num\">%d</span><span>%s%s<br/><span class=\"soft\">%s</span></span><span class=\"soft\">%s</span></summary>\n<div class=\"body\">\n",
 			s.Number, s.Number, s.Title, marks, s.Why, cost)
@@ -146,7 +146,7 @@ func writeObserved(p *page.Page, f plan.File) {
 		rows = append(rows, []any{o.Subject, o.What, page.Fragment(func(p *page.Page) {
 			p.Put("%s", o.Value)
 			if len(o.Says) > 0 {
-				p.Put("<details><summary class=\"soft\"> %s</summary>", words.Count(len(o.Says), "line"))
+				p.Put("<details><summary class=\"soft\"> %s</summary>", humanize.Count(len(o.Says), "line"))
 				p.Lines("", "", o.Says)
 				p.Put("</details>")
 			}

@@ -13,11 +13,11 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 const (
@@ -65,7 +65,7 @@ func runCommand(ctx context.Context, argv []string) (report.Verdict, string) {
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return report.Unknown, evidence(fmt.Sprintf("the command did not finish within %s", words.Duration(checkTimeout)), out.last)
+		return report.Unknown, evidence(fmt.Sprintf("the command did not finish within %s", humanize.Duration(checkTimeout)), out.last)
 	case err == nil:
 		return report.Pass, evidence("exit code 0", out.last)
 	case errors.As(err, &exit) && exit.ExitCode() == 1:

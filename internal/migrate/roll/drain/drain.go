@@ -34,8 +34,8 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube/typed"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Config configures a drain.
@@ -140,7 +140,7 @@ func Node(ctx context.Context, c Config, name string, say func(line string)) err
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	case within.Err() != nil:
-		err = fmt.Errorf("timed out after %s", words.Duration(c.Timeout))
+		err = fmt.Errorf("timed out after %s", humanize.Duration(c.Timeout))
 	}
 	// ctx may be over; what blocked is worth listing all the same.
 	diagnosis, stop := context.WithTimeout(context.WithoutCancel(ctx), diagnosisTimeout)
@@ -300,7 +300,7 @@ func (d *drainer) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 		}
 		reported = time.Now()
 		if remaining, err := d.remaining(ctx); err == nil && len(remaining) > 0 {
-			d.sayf("node %s still has %s to evict, such as %s", d.node, words.Count(len(remaining), "pod"), remaining[0])
+			d.sayf("node %s still has %s to evict, such as %s", d.node, humanize.Count(len(remaining), "pod"), remaining[0])
 		}
 	}
 }

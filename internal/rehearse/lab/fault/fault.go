@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Lab is what faults happen to.
@@ -61,7 +61,7 @@ func otherWorker(layout lab.Layout, moving string) string {
 var Kinds = []Kind{
 	{
 		Name:   "control-plane-killed",
-		What:   fmt.Sprintf("a control-plane node is killed, and comes back after %s", words.Duration(duration)),
+		What:   fmt.Sprintf("a control-plane node is killed, and comes back after %s", humanize.Duration(duration)),
 		target: firstControlPlane,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
 			return func(ctx context.Context) error { return s.PowerOn(ctx, target) }, s.PowerOff(ctx, target)
@@ -77,7 +77,7 @@ var Kinds = []Kind{
 	},
 	{
 		Name:   "load-balancer-gone",
-		What:   fmt.Sprintf("the load balancer is unavailable for %s", words.Duration(duration)),
+		What:   fmt.Sprintf("the load balancer is unavailable for %s", humanize.Duration(duration)),
 		target: noTarget,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, _ string) (func(context.Context) error, error) {
 			return s.StartLoadBalancer, s.StopLoadBalancer(ctx)
@@ -102,7 +102,7 @@ var Kinds = []Kind{
 	},
 	{
 		Name:   "overlay-partition",
-		What:   fmt.Sprintf("one control-plane node and half of the workers are cut off from the gossip mesh for %s", words.Duration(duration)),
+		What:   fmt.Sprintf("one control-plane node and half of the workers are cut off from the gossip mesh for %s", humanize.Duration(duration)),
 		target: firstControlPlane,
 		inject: func(ctx context.Context, s Lab, layout lab.Layout, target string) (func(context.Context) error, error) {
 			workers := layout.Workers()

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Stall is a period in which at least one of a lab's processes was ready to run and mostly did not.
@@ -69,7 +69,7 @@ func (h History) affected(from, to time.Time) time.Duration {
 
 // Describe returns a clause that says how long the machine stalled between from and to.
 func (h History) Describe(from, to time.Time) string {
-	return fmt.Sprintf("this machine stalled for %s of %s", words.Duration(h.Between(from, to)), words.Duration(to.Sub(from)))
+	return fmt.Sprintf("this machine stalled for %s of %s", humanize.Duration(h.Between(from, to)), humanize.Duration(to.Sub(from)))
 }
 
 // Unobserved returns the first stall after a time that held a process up for as long as a probe may take. An outage could

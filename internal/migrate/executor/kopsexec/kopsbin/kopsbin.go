@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Kops is a kops binary of a known version.
@@ -159,10 +159,10 @@ func ParseCommand(line string) ([]string, error) {
 func (k *Kops) Command(args []string) string {
 	line := "kops"
 	if k != nil {
-		line = words.Shell(k.Path)
+		line = humanize.Shell(k.Path)
 	}
 	for _, arg := range args {
-		line += " " + words.Shell(arg)
+		line += " " + humanize.Shell(arg)
 	}
 	return line
 }

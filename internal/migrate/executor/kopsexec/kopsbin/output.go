@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Bounds of kops's output.
@@ -67,7 +67,7 @@ func (l *lineWriter) flush() {
 		l.partial = nil
 	}
 	if l.count > maxLines {
-		l.say(fmt.Sprintf("... and %s of kops output", words.Count(l.count-maxLines, "more line")))
+		l.say(fmt.Sprintf("... and %s of kops output", humanize.Count(l.count-maxLines, "more line")))
 	}
 }
 
@@ -83,7 +83,7 @@ func (l *lineWriter) line(raw []byte) {
 	case text == "":
 		return
 	}
-	text = words.Clip(redact.Text(text), maxLine*4)
+	text = humanize.Clip(redact.Text(text), maxLine*4)
 	if l.see != nil {
 		l.see(text)
 	}
@@ -91,6 +91,6 @@ func (l *lineWriter) line(raw []byte) {
 		l.kept.WriteString(text + "\n")
 	}
 	if l.count++; l.count <= maxLines {
-		l.say(words.Clip(text, maxLine))
+		l.say(humanize.Clip(text, maxLine))
 	}
 }

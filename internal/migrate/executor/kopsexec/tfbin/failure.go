@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/words"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // RunError is a failed run of Terraform.
@@ -61,7 +61,7 @@ func (b *Binary) cause(out *output) string {
 	if reason := needsInit.FindString(first); reason != "" {
 		return fmt.Sprintf("%s; run %s, with -upgrade if kOps now requires a newer provider", reason, b.Command("init"))
 	}
-	if first = words.Clip(first, maxCause); len(out.errors) > 1 {
+	if first = humanize.Clip(first, maxCause); len(out.errors) > 1 {
 		first += fmt.Sprintf(" (and %d more)", len(out.errors)-1)
 	}
 	return first

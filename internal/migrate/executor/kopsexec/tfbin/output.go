@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Bounds of Terraform's output.
@@ -63,7 +63,7 @@ func (o *output) Write(p []byte) (int, error) {
 func (o *output) flush() {
 	o.endLine()
 	if o.logged > maxLogged {
-		o.log(fmt.Sprintf("... and %s of Terraform output", words.Count(o.logged-maxLogged, "more line")))
+		o.log(fmt.Sprintf("... and %s of Terraform output", humanize.Count(o.logged-maxLogged, "more line")))
 	}
 }
 
@@ -101,5 +101,5 @@ func (o *output) keep(in *[]string, text string) {
 
 // clean returns a text in one bounded line, with secrets redacted.
 func clean(text string) string {
-	return words.Clip(strings.Join(strings.Fields(redact.Text(strings.ToValidUTF8(text, ""))), " "), maxMessage)
+	return humanize.Clip(strings.Join(strings.Fields(redact.Text(strings.ToValidUTF8(text, ""))), " "), maxMessage)
 }

@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
-	"github.com/muster-dev/muster/internal/words"
 )
 
 // Binary is terraform or tofu, and the root module that it runs in.
@@ -52,7 +52,7 @@ func Find(ctx context.Context, given, root string) (*Binary, error) {
 	}
 	switch m := versionLine.FindStringSubmatch(string(out)); {
 	case m == nil:
-		return nil, fmt.Errorf("%s version prints %q; is it terraform or tofu?", path, words.Short(words.Line(string(out))))
+		return nil, fmt.Errorf("%s version prints %q; is it terraform or tofu?", path, humanize.Short(humanize.Line(string(out))))
 	case m[1] == "0":
 		return nil, fmt.Errorf("%s is %s; want version 1.0 or later", path, m[0])
 	default:
@@ -63,7 +63,7 @@ func Find(ctx context.Context, given, root string) (*Binary, error) {
 
 // Command returns a command line in the root module, for people.
 func (b *Binary) Command(args ...string) string {
-	return words.Shell(b.Path) + " -chdir=" + words.Shell(b.Root) + " " + strings.Join(args, " ")
+	return humanize.Shell(b.Path) + " -chdir=" + humanize.Shell(b.Root) + " " + strings.Join(args, " ")
 }
 
 // Initialized reports whether init has been run in the root module.

@@ -1,8 +1,8 @@
-// Package guests serves HTTP on a node's ports, which anybody may reach. Connections are counted before anything is done
+// Package connlimit serves HTTP on a node's ports, which anybody may reach. Connections are counted before anything is done
 // for them, by source, by node and in all, so that strangers can neither use up the daemon nor keep a node out.
 //
 // It does not decide who may ask for what: that is the handlers' business.
-package guests
+package connlimit
 
 import (
 	"crypto/tls"

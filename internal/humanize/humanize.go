@@ -1,6 +1,6 @@
-// Package words writes numbers and foreign text as messages, plans and pages show them to people. It is pure, and imports
+// Package humanize writes numbers and foreign text as messages, plans and pages show them to people. It is pure, and imports
 // nothing of ours.
-package words
+package humanize
 
 import "strings"
 
