@@ -9,73 +9,116 @@ import (
 	"testing"
 )
 
-// below has the folders of internal/ and the programs, each with the folders that it may
-// import, beside words, which all may. Where two have to know of one another, what they
-// share belongs below both.
-var below = map[string][]string{
+// allowedImports lists, for each binary and each folder of internal/, the other folders that it may import. All may import
+// humanize. If two folders need each other, what they share belongs in a folder below both.
+var allowedImports = map[string][]string{
 	"cmd/muster":       {"cli"},
 	"cmd/muster-peer":  {"gossip"},
 	"cmd/muster-agent": {"node"},
 
-	"cli":     {"migrate", "audit", "gossip", "lab", "kube", "cluster", "node", "disk"},
-	"migrate": {"audit", "gossip", "lab", "kube", "cluster", "node"},
-	"gossip":  {"cluster", "node", "disk"},
-	"lab":     {"cluster", "node", "disk"},
-	"audit":   {"cluster", "disk"},
-	"cluster": {"disk"},
-	"node":    {"disk"},
-	"kube":    {},
-	"disk":    {},
-	"words":   {},
+	"cli":      {"fleet", "rehearse", "migrate", "audit", "gossip", "kube", "cluster", "node", "disk"},
+	"fleet":    {"migrate", "audit", "cluster"},
+	"rehearse": {"migrate", "audit", "cluster", "node", "disk"},
+	"migrate":  {"audit", "gossip", "kube", "cluster", "node", "disk"},
+	"gossip":   {"cluster", "node", "disk"},
+	"audit":    {"cluster", "disk"},
+	"cluster":  {"disk"},
+	"node":     {"disk"},
+	"kube":     {},
+	"disk":     {},
+	"humanize": {},
 }
 
-// neighbourhood returns the program or the folder of internal/ that a path from the
-// repository's root is in.
-func neighbourhood(path string) string {
-	parts := strings.Split(filepath.ToSlash(path), "/")
-	if len(parts) > 1 && parts[0] == "internal" {
-		return parts[1]
-	}
-	return strings.Join(parts[:min(2, len(parts))], "/")
-}
-
-func TestNeighbourhoodsImportDownwards(t *testing.T) {
-	arrows := map[[2]string]bool{}
+// eachImport visits every import of one of Muster's packages by shipped source. It passes the paths of both packages from the
+// repository's root.
+func eachImport(t *testing.T, visit func(from, to string)) {
+	t.Helper()
 	eachFile(t, func(path string, file *ast.File) {
-		rel, err := filepath.Rel("../..", filepath.Dir(path))
-		if err != nil {
-			t.Fatal(err)
-		}
-		from := neighbourhood(rel)
+		from := strings.TrimPrefix(filepath.ToSlash(filepath.Dir(path)), "../../")
 		for _, i := range file.Imports {
-			imported, ours := strings.CutPrefix(strings.Trim(i.Path.Value, `"`), module+"/")
-			if !ours || !strings.HasPrefix(imported, "internal/") {
-				continue
-			}
-			to := neighbourhood(imported)
-			arrows[[2]string{from, to}] = true
-			if to != from && to != "words" && !slices.Contains(below[from], to) {
-				t.Errorf("%s imports %s; %s may import %s", path, imported, from, strings.Join(below[from], ", "))
+			if to, ours := strings.CutPrefix(strings.Trim(i.Path.Value, `"`), module+"/"); ours && !isBelow(from, "internal/testing") {
+				visit(from, to)
 			}
 		}
 	})
-	for from, all := range below {
-		for _, to := range all {
-			if !arrows[[2]string{from, to}] {
-				t.Errorf("%s does not import %s; take it out of the list, which says what is so", from, to)
+}
+
+func isBelow(pkg, dir string) bool { return strings.HasPrefix(pkg+"/", dir+"/") }
+
+// folderBelow returns the name of the folder of dir that contains pkg.
+func folderBelow(dir, pkg string) string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(pkg, dir+"/"), "/")
+	return name
+}
+
+func TestFoldersImportDownwards(t *testing.T) {
+	used := map[[2]string]bool{}
+	eachImport(t, func(importer, imported string) {
+		if !isBelow(imported, "internal") {
+			return
+		}
+		from, to := importer, folderBelow("internal", imported)
+		if isBelow(importer, "internal") {
+			from = folderBelow("internal", importer)
+		}
+		used[[2]string{from, to}] = true
+		if to != from && to != "humanize" && !slices.Contains(allowedImports[from], to) {
+			t.Errorf("%s imports %s; %s may import %s", importer, imported, from, strings.Join(allowedImports[from], ", "))
+		}
+	})
+	for from, allowed := range allowedImports {
+		for _, to := range allowed {
+			if !used[[2]string{from, to}] {
+				t.Errorf("%s does not import %s; remove it from allowedImports", from, to)
 			}
 		}
 	}
 }
 
-func TestEveryFolderIsANeighbourhood(t *testing.T) {
+func TestEveryFolderHasImportRules(t *testing.T) {
 	folders, err := os.ReadDir("../../internal")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range folders {
-		if _, known := below[f.Name()]; !known {
-			t.Errorf("internal/%s is new: a package belongs into the folder of what it is about (ARCHITECTURE.md)", f.Name())
+		if _, known := allowedImports[f.Name()]; !known && f.Name() != "testing" {
+			t.Errorf("internal/%s is new: put a package into the folder of its subject (ARCHITECTURE.md)", f.Name())
 		}
+	}
+}
+
+// The engine and the executors write the journal. Reports only read it.
+func TestTheEngineDoesNotImportReports(t *testing.T) {
+	eachImport(t, func(from, to string) {
+		engine := isBelow(from, "internal/migrate/reconcile") || isBelow(from, "internal/migrate/executor")
+		if engine && isBelow(to, "internal/migrate/report") {
+			t.Errorf("%s imports %s", from, to)
+		}
+	})
+}
+
+func TestTheFoldersOfMigrateHaveNoImportCycle(t *testing.T) {
+	const migrate = "internal/migrate"
+	imports := map[string][]string{}
+	eachImport(t, func(importer, imported string) {
+		from, to := folderBelow(migrate, importer), folderBelow(migrate, imported)
+		if isBelow(importer, migrate) && isBelow(imported, migrate) && from != to && !slices.Contains(imports[from], to) {
+			imports[from] = append(imports[from], to)
+		}
+	})
+	if len(imports) == 0 {
+		t.Fatal("found no imports between the folders of " + migrate)
+	}
+	var follow func(path []string)
+	follow = func(path []string) {
+		for _, next := range imports[path[len(path)-1]] {
+			if slices.Contains(path, next) {
+				t.Fatalf("import cycle: %s -> %s", strings.Join(path, " -> "), next)
+			}
+			follow(append(path, next))
+		}
+	}
+	for folder := range imports {
+		follow([]string{folder})
 	}
 }

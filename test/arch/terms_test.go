@@ -70,7 +70,7 @@ func TestTheManualHasNoRetiredTerms(t *testing.T) {
 func TestMessagesHaveNoRetiredTerms(t *testing.T) {
 	messages := 0
 	eachFile(t, func(path string, file *ast.File) {
-		if strings.Contains(path, "test/") { // fakes and other test support
+		if strings.Contains(path, "internal/testing/") { // fakes and other test support
 			return
 		}
 		// These write scripts into instance groups' specs, where a changed word would replace every node.
