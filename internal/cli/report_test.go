@@ -14,7 +14,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // migrated MANIFEST STATE leaves in a state store what a migration leaves that
@@ -25,16 +24,16 @@ func migrated(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	file, write := begun(ts, args[0], args[1], "ada@laptop", plan.Options{})
 	ts.Setenv("RUN", reconcile.RunID(file))
-	write(journal.Entry{Kind: journal.Begun}, report.Begun{Plan: file.ID, Program: "1.0.0", Leg: 1, Direction: report.Forward})
+	write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: file.ID, Program: "1.0.0", Leg: 1, Direction: journal.Forward})
 	for _, s := range file.Steps {
-		key := report.StepKey(s)
-		write(journal.Entry{Kind: journal.Intent, Step: key, Action: "a"}, report.Intent{What: s.Title})
-		write(journal.Entry{Kind: journal.Gate, Step: key, Action: "a", Result: "pass"}, report.Asked{Name: "as it should be", Reason: "<seen>"})
-		write(journal.Entry{Kind: journal.Outcome, Step: key, Action: "a", Result: "done"}, report.Outcome{Availability: []report.Availability{
-			{Path: probe.LoadBalancer, Vantage: "operator", Sent: 10, Longest: 12.5, Course: []report.Cell{{At: time.Now().Unix(), Sent: 10}}}}})
-		write(journal.Entry{Kind: journal.Outcome, Step: key, Result: "done"}, report.Outcome{})
+		key := journal.StepKey(s)
+		write(journal.Entry{Kind: journal.Intent, Step: key, Action: "a"}, journal.IntentDetail{What: s.Title})
+		write(journal.Entry{Kind: journal.Gate, Step: key, Action: "a", Result: "pass"}, journal.Asked{Name: "as it should be", Reason: "<seen>"})
+		write(journal.Entry{Kind: journal.Outcome, Step: key, Action: "a", Result: "done"}, journal.OutcomeDetail{Availability: []probe.Availability{
+			{Path: probe.LoadBalancer, Vantage: "operator", Sent: 10, Longest: 12.5, Course: []probe.Cell{{At: time.Now().Unix(), Sent: 10}}}}})
+		write(journal.Entry{Kind: journal.Outcome, Step: key, Result: "done"}, journal.OutcomeDetail{})
 	}
-	write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedDone}, report.Ended{})
+	write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedDone}, journal.EndedDetail{})
 }
 
 // signingkeys makes the keys of a story: key and key.pub, other.pub of somebody

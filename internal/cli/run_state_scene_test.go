@@ -19,7 +19,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // runScene is a run in a state store, and a wave file with its plan. The test writes the run's past into the journal; the real
@@ -62,7 +61,7 @@ func (s *runScene) key(part string) string {
 }
 
 // past journals a process that finished the first steps of a leg, optionally started the next one, and was killed.
-func (s *runScene) past(leg report.Begun, done int, started bool) {
+func (s *runScene) past(leg journal.BegunDetail, done int, started bool) {
 	ctx := s.t.Context()
 	held, err := lock.Acquire(ctx, s.store, reconcile.LockKey(s.name()), "ada", "a test")
 	s.must(err)
@@ -77,15 +76,15 @@ func (s *runScene) past(leg report.Begun, done int, started bool) {
 	leg.Plan = s.file.ID
 	write(journal.Entry{Kind: journal.Begun}, leg)
 	steps := leg.Steps
-	if leg.Direction == report.Forward {
+	if leg.Direction == journal.Forward {
 		steps = s.file.Steps
 	}
 	for _, step := range steps[:done] {
-		write(journal.Entry{Kind: journal.Intent, Step: report.StepKey(step)}, report.Intent{})
-		write(journal.Entry{Kind: journal.Outcome, Step: report.StepKey(step), Result: "done"}, report.Outcome{})
+		write(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(step)}, journal.IntentDetail{})
+		write(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(step), Result: "done"}, journal.OutcomeDetail{})
 	}
 	if started {
-		write(journal.Entry{Kind: journal.Intent, Step: report.StepKey(steps[done])}, report.Intent{})
+		write(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(steps[done])}, journal.IntentDetail{})
 	}
 	s.must(held.Release(ctx))
 }

@@ -21,10 +21,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/fleet/web"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // A run in each state looks the same in status, report, web and fleet status, as text and as JSON.
@@ -33,84 +33,84 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 	var (
 		approval = slices.IndexFunc(file.Steps, func(s plan.Planned) bool { return s.Hold })
 		undo     = []plan.Planned{{Number: 1, ID: "undo", Title: "undo it"}}
-		forward  = report.Begun{Leg: 1, Direction: report.Forward}
-		back     = report.Begun{Leg: 2, Direction: report.Back, Steps: undo}
-		partly   = report.Begun{Leg: 2, Direction: report.Back, Steps: undo, After: 1}
-		abort    = report.Begun{Leg: 2, Direction: report.Abort, Steps: undo}
+		forward  = journal.BegunDetail{Leg: 1, Direction: journal.Forward}
+		back     = journal.BegunDetail{Leg: 2, Direction: journal.Back, Steps: undo}
+		partly   = journal.BegunDetail{Leg: 2, Direction: journal.Back, Steps: undo, After: 1}
+		abort    = journal.BegunDetail{Leg: 2, Direction: journal.Abort, Steps: undo}
 		inStep3  = func(s *runScene) { s.past(forward, 2, true) }
 		onward   reconcile.Config
 		nothing  reconcile.Action
 		failing  = reconcile.Action{Do: func(context.Context, func(string)) error { return errors.New("the cloud refused") }}
-		manual   = reconcile.Action{Person: true, Gates: []reconcile.Gate{{Name: "it is done", Check: func(context.Context) (report.Verdict, string) {
-			return report.Fail, "not yet"
+		manual   = reconcile.Action{Person: true, Gates: []reconcile.Gate{{Name: "it is done", Check: func(context.Context) (journal.Verdict, string) {
+			return journal.Fail, "not yet"
 		}}}}
 	)
 	cases := []struct {
 		name    string
-		state   report.State
+		state   journal.State
 		command string // that status suggests
 		setUp   func(*runScene)
 	}{
-		{"in an action", report.StateRunning, "reconcile pause", func(s *runScene) { inStep3(s); s.startBusy(onward) }},
-		{"a process waits for approval", report.StateAwaitingApproval, "reconcile approve", func(s *runScene) {
+		{"in an action", journal.StateRunning, "reconcile pause", func(s *runScene) { inStep3(s); s.startBusy(onward) }},
+		{"a process waits for approval", journal.StateAwaitingApproval, "reconcile approve", func(s *runScene) {
 			s.past(forward, approval, false)
 			s.start(onward, nothing)
 			s.await("the process waits", func() bool { return strings.Contains(s.muster("journal"), "waits for approval") })
 		}},
-		{"exited to wait for approval", report.StateAwaitingApproval, "reconcile cluster", func(s *runScene) { s.past(forward, approval, false); s.run(onward, nothing) }},
-		{"exited, and approved since", report.StateNotRunning, "reconcile cluster", func(s *runScene) {
+		{"exited to wait for approval", journal.StateAwaitingApproval, "reconcile cluster", func(s *runScene) { s.past(forward, approval, false); s.run(onward, nothing) }},
+		{"exited, and approved since", journal.StateNotRunning, "reconcile cluster", func(s *runScene) {
 			s.past(forward, approval, false)
 			s.run(onward, nothing)
 			s.muster("reconcile approve")
 		}},
-		{"a process waits for a manual step", report.StateAwaitingManual, "", func(s *runScene) { inStep3(s); s.start(onward, manual) }},
-		{"exited for a manual step", report.StateAwaitingManual, "reconcile cluster", func(s *runScene) { inStep3(s); s.run(onward, manual) }},
-		{"paused during an action", report.StatePausing, "reconcile resume", func(s *runScene) { inStep3(s); s.startBusy(onward); s.muster("reconcile pause") }},
-		{"a process is paused", report.StatePaused, "reconcile resume", func(s *runScene) {
+		{"a process waits for a manual step", journal.StateAwaitingManual, "", func(s *runScene) { inStep3(s); s.start(onward, manual) }},
+		{"exited for a manual step", journal.StateAwaitingManual, "reconcile cluster", func(s *runScene) { inStep3(s); s.run(onward, manual) }},
+		{"paused during an action", journal.StatePausing, "reconcile resume", func(s *runScene) { inStep3(s); s.startBusy(onward); s.muster("reconcile pause") }},
+		{"a process is paused", journal.StatePaused, "reconcile resume", func(s *runScene) {
 			inStep3(s)
 			s.muster("reconcile pause")
 			s.start(onward, nothing)
 			s.await("the process is paused", func() bool { return strings.Contains(s.muster("journal"), "paused") })
 		}},
-		{"exited at a pause", report.StatePaused, "reconcile resume", func(s *runScene) { inStep3(s); s.muster("reconcile pause"); s.run(onward, nothing) }},
-		{"an action failed", report.StateStopped, "reconcile cluster", func(s *runScene) { inStep3(s); s.run(onward, failing) }},
-		{"interrupted", report.StateInterrupted, "reconcile cluster", func(s *runScene) { inStep3(s); s.startBusy(onward)() }},
-		{"killed", report.StateNotRunning, "reconcile cluster", inStep3},
-		{"killed, and still locked", report.StateNotRunning, "reconcile unlock", func(s *runScene) {
+		{"exited at a pause", journal.StatePaused, "reconcile resume", func(s *runScene) { inStep3(s); s.muster("reconcile pause"); s.run(onward, nothing) }},
+		{"an action failed", journal.StateStopped, "reconcile cluster", func(s *runScene) { inStep3(s); s.run(onward, failing) }},
+		{"interrupted", journal.StateInterrupted, "reconcile cluster", func(s *runScene) { inStep3(s); s.startBusy(onward)() }},
+		{"killed", journal.StateNotRunning, "reconcile cluster", inStep3},
+		{"killed, and still locked", journal.StateNotRunning, "reconcile unlock", func(s *runScene) {
 			inStep3(s)
 			dead := regexp.MustCompile(`\d+$`).ReplaceAllString(lock.Self(), "99999999")
 			_, err := lock.Acquire(s.t.Context(), s.store, reconcile.LockKey(s.name()), dead, "a test")
 			s.must(err)
 		}},
-		{"in a rollback", report.StateRollingBack, "reconcile pause", func(s *runScene) {
+		{"in a rollback", journal.StateRollingBack, "reconcile pause", func(s *runScene) {
 			inStep3(s)
 			s.past(back, 0, true)
-			s.startBusy(reconcile.Config{Direction: report.Back})
+			s.startBusy(reconcile.Config{Direction: journal.Back})
 		}},
-		{"asked to abort", report.StateAborting, "", func(s *runScene) { inStep3(s); s.startBusy(onward); s.muster("reconcile abort --yes") }},
-		{"in an abort", report.StateAborting, "", func(s *runScene) {
+		{"asked to abort", journal.StateAborting, "", func(s *runScene) { inStep3(s); s.startBusy(onward); s.muster("reconcile abort --yes") }},
+		{"in an abort", journal.StateAborting, "", func(s *runScene) {
 			inStep3(s)
 			s.past(abort, 0, true)
-			s.startBusy(reconcile.Config{Direction: report.Abort})
+			s.startBusy(reconcile.Config{Direction: journal.Abort})
 		}},
-		{"rolled back to step 1", report.StatePartlyRolledBack, "reconcile cluster", func(s *runScene) {
+		{"rolled back to step 1", journal.StatePartlyRolledBack, "reconcile cluster", func(s *runScene) {
 			inStep3(s)
 			s.past(partly, 0, true)
-			s.run(reconcile.Config{Direction: report.Back, To: 1}, nothing)
+			s.run(reconcile.Config{Direction: journal.Back, To: 1}, nothing)
 		}},
-		{"rolled back", report.StateRolledBack, "plan", func(s *runScene) {
+		{"rolled back", journal.StateRolledBack, "plan", func(s *runScene) {
 			inStep3(s)
 			s.past(back, 0, true)
-			s.run(reconcile.Config{Direction: report.Back}, nothing)
+			s.run(reconcile.Config{Direction: journal.Back}, nothing)
 		}},
-		{"aborted", report.StateAborted, "plan", func(s *runScene) {
+		{"aborted", journal.StateAborted, "plan", func(s *runScene) {
 			inStep3(s)
 			s.past(abort, 0, true)
-			s.run(reconcile.Config{Direction: report.Abort}, nothing)
+			s.run(reconcile.Config{Direction: journal.Abort}, nothing)
 		}},
-		{"done", report.StateDone, "report cluster", func(s *runScene) { s.past(forward, len(file.Steps)-1, true); s.run(onward, nothing) }},
+		{"done", journal.StateDone, "report cluster", func(s *runScene) { s.past(forward, len(file.Steps)-1, true); s.run(onward, nothing) }},
 	}
-	covered := map[report.State]bool{report.StateNotStarted: true} // see below
+	covered := map[journal.State]bool{journal.StateNotStarted: true} // see below
 	for _, tt := range cases {
 		covered[tt.state] = true
 		t.Run(tt.name, func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 			}
 		})
 	}
-	for _, state := range report.States() {
+	for _, state := range journal.States() {
 		if !covered[state] {
 			t.Errorf("no case has the state %q", state)
 		}
@@ -130,7 +130,7 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 	t.Run("not started", func(t *testing.T) { // status and web show no run before the journal's first entry
 		s := newRunScene(t, file)
 		inReport, inFleet := s.stateIn("report cluster --run "+reconcile.RunID(file)), s.stateIn("fleet status")
-		if inReport.State != report.StateNotStarted || inFleet != inReport {
+		if inReport.State != journal.StateNotStarted || inFleet != inReport {
 			t.Errorf("the report has %+v, and fleet status %+v", inReport, inFleet)
 		}
 	})
@@ -156,8 +156,8 @@ func examplePlan(t *testing.T) plan.File {
 // ages grow while the views are read one after the other.
 var ages = regexp.MustCompile(` \((less than )?\d+ min( ago)?\)`)
 
-func (s *runScene) compareViews(want report.State) {
-	var state report.RunState
+func (s *runScene) compareViews(want journal.State) {
+	var state journal.RunState
 	s.await("status has the state "+want.String(), func() bool { state = s.stateIn("reconcile status"); return state.State == want })
 	if state.Since.IsZero() {
 		s.t.Error("the state has no time")
@@ -189,10 +189,10 @@ func (s *runScene) compareViews(want report.State) {
 }
 
 // stateIn returns the state in the JSON of a command.
-func (s *runScene) stateIn(command string) report.RunState {
+func (s *runScene) stateIn(command string) journal.RunState {
 	var out struct {
-		report.RunState
-		Clusters []report.RunState
+		journal.RunState
+		Clusters []journal.RunState
 	}
 	s.must(json.Unmarshal([]byte(s.muster(command+" -o json")), &out))
 	if len(out.Clusters) > 0 {

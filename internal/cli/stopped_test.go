@@ -19,7 +19,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // stopped MANIFEST STATE STEPS [VIA] leaves in a state store what a migration
@@ -40,12 +39,12 @@ func stopped(ts *testscript.TestScript, neg bool, args []string) {
 		steps, err = strconv.Atoi(args[2])
 		ts.Check(err)
 	}
-	write(journal.Entry{Kind: journal.Begun}, report.Begun{Plan: file.ID, Leg: 1, Direction: report.Forward})
+	write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: file.ID, Leg: 1, Direction: journal.Forward})
 	for _, s := range file.Steps[:steps] {
-		write(journal.Entry{Kind: journal.Intent, Step: report.StepKey(s)}, report.Intent{What: s.Title})
-		write(journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Result: "done"}, report.Outcome{})
+		write(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s)}, journal.IntentDetail{What: s.Title})
+		write(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Result: "done"}, journal.OutcomeDetail{})
 	}
-	write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedStopped}, report.Ended{Why: `check "both ports answer" failed: 3988 refused`})
+	write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedStopped}, journal.EndedDetail{Why: `check "both ports answer" failed: 3988 refused`})
 }
 
 // begun finds the plan of a manifest, puts it into a state store as that of a run,

@@ -17,7 +17,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // scene is a fleet with the waves a, bcd and efgh, in two stores, two clusters at once. Each takes three steps, and holds
@@ -129,7 +128,7 @@ func (s *scene) cross(alive context.Context, m wave.Member) error {
 	defer s.count(func() { s.moving-- })
 	j := must(journal.Open(ctx, st, journalOf(m)))
 	write := func(e journal.Entry) { must(j.Append(ctx, journal.Writer{Token: held.Token()}, e)) }
-	write(journal.Entry{Kind: journal.Begun, Detail: must(json.Marshal(report.Begun{Plan: m.Plan.ID, Leg: 1, Direction: report.Forward}))})
+	write(journal.Entry{Kind: journal.Begun, Detail: must(json.Marshal(journal.BegunDetail{Plan: m.Plan.ID, Leg: 1, Direction: journal.Forward}))})
 	for run := (reconcile.Watcher{Store: st, Plan: m.Plan}); ; {
 		at := must(must(run.Read(ctx)).Status(lock.State{}))
 		step, left := at.Next()
@@ -144,7 +143,7 @@ func (s *scene) cross(alive context.Context, m wave.Member) error {
 		}
 		select {
 		case <-time.After(stepTime):
-			write(journal.Entry{Kind: journal.Outcome, Step: report.StepKey(step), Result: "done"})
+			write(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(step), Result: "done"})
 		case <-alive.Done():
 			return ErrKilled
 		}

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/fleet/wave"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Standing is where one cluster stands.
@@ -22,7 +22,7 @@ type Standing struct {
 	Wave int    `json:"wave"` // from 1
 	wave.Position
 	// RunState is zero if the journal cannot be read. Position.Phase is what the fleet makes of it.
-	report.RunState
+	journal.RunState
 	Steps int `json:"steps"`
 	Done  int `json:"done"`
 	// Why is the step that it is at, or what stopped it, in one line.
@@ -81,13 +81,13 @@ func (s State) Label() string {
 	case Blind:
 		return "unknown"
 	case Holding:
-		return report.StateAwaitingApproval.String()
+		return journal.StateAwaitingApproval.String()
 	case OutOfHours:
 		return "outside the maintenance window"
 	case Moving:
-		return report.StateRunning.String()
+		return journal.StateRunning.String()
 	case Idle:
-		return report.StateNotRunning.String()
+		return journal.StateNotRunning.String()
 	}
 	return string(s)
 }
@@ -220,7 +220,7 @@ func (s *Standing) read(ctx context.Context, w *reconcile.Watcher) error {
 		return err
 	}
 	s.run, err = r.Status(l)
-	if s.Done = s.run.Reached; s.run.Leg.Direction == report.Forward {
+	if s.Done = s.run.Reached; s.run.Leg.Direction == journal.Forward {
 		s.Done = s.run.Leg.After + s.run.Leg.Done
 	}
 	return err
@@ -231,13 +231,13 @@ func (s *Standing) read(ctx context.Context, w *reconcile.Watcher) error {
 func (s *Standing) judge(c Control, unread error) (wave.Phase, string) {
 	news := s.entries > c.Retried[s.Name]
 	switch pause := s.run.Control.Paused; {
-	case s.State == report.StateDone:
+	case s.State == journal.StateDone:
 		return wave.Done, ""
 	case slices.Contains(c.Skipped, s.Name):
 		return wave.Skipped, ""
-	case news && s.run.Leg.Direction == report.Back:
+	case news && s.run.Leg.Direction == journal.Back:
 		return wave.Failed, "muster reconcile rollback was run"
-	case news && s.run.Leg.Direction == report.Abort:
+	case news && s.run.Leg.Direction == journal.Abort:
 		return wave.Failed, "muster reconcile abort was run"
 	case news && s.run.Ended == reconcile.EndedStopped:
 		return wave.Failed, s.Step + ": " + s.run.Why

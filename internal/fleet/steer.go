@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/fleet/wave"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Pause lets no cluster begin. [Fleet.Run] passes it on to those under way.
@@ -91,7 +91,7 @@ func (s Standing) leg() int { return max(1, s.run.Leg.Number) }
 
 // stepsToApprove returns the steps that have not started and need approval, whether they have it or not.
 func (s Standing) stepsToApprove() []plan.Planned {
-	if s.Phase == wave.Skipped || s.Begun && s.run.Leg.Direction != report.Forward {
+	if s.Phase == wave.Skipped || s.Begun && s.run.Leg.Direction != journal.Forward {
 		return nil
 	}
 	steps := s.member.Plan.StepsToRun()

@@ -6,9 +6,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
@@ -60,7 +61,7 @@ type Progress interface {
 	// Acting is called when an action begins.
 	Acting(node, what string)
 	// Gate is called with every gate's outcome.
-	Gate(node string, g report.Gate)
+	Gate(node string, g journal.GateResult)
 	// Note is called with other messages, one line each.
 	Note(text string)
 	// Watch is called twice a second with the probers' figures.
@@ -78,9 +79,9 @@ type Pulse struct {
 }
 
 // Evidence returns what is known of a rehearsal before it begins.
-func (c Config) Evidence() report.Rehearsal {
+func (c Config) Evidence() evidence.Rehearsal {
 	p := c.Plan.Problem
-	e := report.New(c.File, c.Cluster.Name, string(p.To))
+	e := evidence.New(c.File, c.Cluster.Name, string(p.To))
 	if p.Assumed != "" {
 		e.Assumed = append(e.Assumed, "kOps "+p.Assumed+" last updated the cluster")
 	}

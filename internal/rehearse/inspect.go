@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
 // overlayModules and cloudModules are prefixes of modules that a node without gossip
@@ -36,25 +36,25 @@ var (
 
 // inspectPrograms reads the linked modules from the binaries that the plan runs on nodes. Those that only play the part of
 // kOps's components in the simulation are left out.
-func (c Config) inspectPrograms() ([]report.Program, error) {
+func (c Config) inspectPrograms() ([]evidence.Program, error) {
 	p := c.Programs
 	if c.kopsWorkers() {
-		return []report.Program{}, nil
+		return []evidence.Program{}, nil
 	}
 	if c.Plan.Problem.Via != plan.Lab {
 		agent, err := inspect("nodes of a cluster without a load balancer", p.Agent)
-		return []report.Program{agent}, err
+		return []evidence.Program{agent}, err
 	}
 	agent, err := inspect("workers in hybrid, every node in None", p.Agent)
 	if err != nil {
 		return nil, err
 	}
 	peer, err := inspect("control plane in gossip and hybrid, workers in gossip", p.Peer)
-	return []report.Program{peer, agent}, err
+	return []evidence.Program{peer, agent}, err
 }
 
-func inspect(role, path string) (report.Program, error) {
-	p := report.Program{Role: role, Program: filepath.Base(path), Overlays: []string{}, Clouds: []string{}}
+func inspect(role, path string) (evidence.Program, error) {
+	p := evidence.Program{Role: role, Program: filepath.Base(path), Overlays: []string{}, Clouds: []string{}}
 	info, err := buildinfo.ReadFile(path)
 	if err != nil {
 		return p, fmt.Errorf("read the build information of %s: %w", path, err)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
@@ -69,13 +69,13 @@ func (r *rehearsal) recordStart(layout lab.Layout) error {
 		if err != nil {
 			return err
 		}
-		r.evidence.PerNode = append(r.evidence.PerNode, report.Worker{Name: n.Name, Group: n.Group, GossipBefore: gossip})
+		r.evidence.PerNode = append(r.evidence.PerNode, evidence.Worker{Name: n.Name, Group: n.Group, GossipBefore: gossip})
 	}
 	return r.noteStranded()
 }
 
 // gossipOn returns what gossips on a node, under the name that it has in the cluster.
-func (r *rehearsal) gossipOn(node string) (report.Gossip, error) {
+func (r *rehearsal) gossipOn(node string) (evidence.Gossip, error) {
 	g, err := labgate.GossipOn(r.lab, node)
 	if r.cfg.Plan.Problem.Via != plan.Lab {
 		for i, p := range g.Processes {
@@ -142,7 +142,7 @@ func sum(all, more []probe.Figures) []probe.Figures {
 // conclude collects the figures and evaluates the rules.
 func (r *rehearsal) conclude() error {
 	var gossiping []string
-	gossip := make(map[string]report.Gossip) // by place
+	gossip := make(map[string]evidence.Gossip) // by place
 	for _, n := range r.lab.Layout().Nodes {
 		g, err := r.gossipOn(n.Name)
 		if err != nil {

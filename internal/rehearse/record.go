@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
 // A recorder is the [reconcile.Progress] that writes steps, actions and gates into the evidence and shows them. A run
@@ -18,13 +20,13 @@ type recorder struct {
 	stepBegan, actionBegan time.Time
 }
 
-func (r *recorder) step() *report.Step { return &r.evidence.Steps[len(r.evidence.Steps)-1] }
+func (r *recorder) step() *evidence.Step { return &r.evidence.Steps[len(r.evidence.Steps)-1] }
 
 // action returns the step's last action. Gates that are asked before the first make one of their own.
-func (r *recorder) action() *report.Action {
+func (r *recorder) action() *evidence.Action {
 	s := r.step()
 	if len(s.Actions) == 0 {
-		s.Actions = []report.Action{{What: "check the step's preconditions", Gates: []report.Gate{}}}
+		s.Actions = []evidence.Action{{What: "check the step's preconditions", Gates: []journal.GateResult{}}}
 	}
 	return &s.Actions[len(s.Actions)-1]
 }
@@ -41,22 +43,22 @@ func (r *recorder) Step(s plan.Planned) {
 	if len(r.cfg.Plan.Steps) == 0 {
 		s.ID = "" // it is none of the plan's
 	}
-	r.evidence.Steps, r.stepBegan = append(r.evidence.Steps, report.Step{ID: s.ID, Title: s.Title, Why: s.Why}), time.Now()
+	r.evidence.Steps, r.stepBegan = append(r.evidence.Steps, evidence.Step{ID: s.ID, Title: s.Title, Why: s.Why}), time.Now()
 	r.cfg.Progress.Step(s.Number, s.Title)
 }
 
 func (r *recorder) Acting(a reconcile.Action) {
 	s := r.step()
-	s.Actions, r.actionBegan = append(s.Actions, report.Action{Node: a.Node, What: a.What, Gates: []report.Gate{}}), time.Now()
+	s.Actions, r.actionBegan = append(s.Actions, evidence.Action{Node: a.Node, What: a.What, Gates: []journal.GateResult{}}), time.Now()
 	r.cfg.Progress.Acting(a.Node, a.What)
 	r.acting(a)
 }
 
-func (r *recorder) Gate(node string, g report.Gate) {
-	if now := time.Now(); g.Verdict != report.Pass && r.failure == nil {
+func (r *recorder) Gate(node string, g journal.GateResult) {
+	if now := time.Now(); g.Verdict != journal.Pass && r.failure == nil {
 		r.failure = &failure{began: now.Add(-g.Took), ended: now, gate: &g}
 		if r.failure.explainedBy(r.lab.Stalls()) {
-			g.Verdict = report.Unknown
+			g.Verdict = journal.Unknown
 		}
 	}
 	a := r.action()
@@ -84,7 +86,7 @@ func (r *recorder) Note(line string) {
 	}
 }
 
-func (*recorder) Started(reconcile.Leg)          {}
-func (*recorder) Looked(reconcile.World)         {}
-func (*recorder) Waiting(_, _ string)            {}
-func (*recorder) Measured([]report.Availability) {}
+func (*recorder) Started(reconcile.Leg)         {}
+func (*recorder) Looked(reconcile.World)        {}
+func (*recorder) Waiting(_, _ string)           {}
+func (*recorder) Measured([]probe.Availability) {}

@@ -18,10 +18,11 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
@@ -29,7 +30,7 @@ import (
 )
 
 // attempt rehearses a cluster once, on a new lab.
-func attempt(ctx context.Context, cfg Config) (report.Rehearsal, error) {
+func attempt(ctx context.Context, cfg Config) (evidence.Rehearsal, error) {
 	cfg, scale := cfg.ScaleDown()
 	r := &rehearsal{cfg: cfg, evidence: cfg.Evidence()}
 	e, on := &r.evidence, cfg.lab()
@@ -46,7 +47,7 @@ func attempt(ctx context.Context, cfg Config) (report.Rehearsal, error) {
 		if err := r.fault.Fits(on); err != nil {
 			return *e, &lab.UsageError{Err: fmt.Errorf("--fault %s: %w", cfg.Fault, err)}
 		}
-		e.Fault = &report.Fault{Kind: r.fault.Name, What: r.fault.What}
+		e.Fault = &evidence.Fault{Kind: r.fault.Name, What: r.fault.What}
 	}
 	if e.Programs, err = cfg.inspectPrograms(); err != nil {
 		return *e, err
@@ -63,7 +64,7 @@ func attempt(ctx context.Context, cfg Config) (report.Rehearsal, error) {
 type rehearsal struct {
 	cfg      Config
 	lab      *lab.Lab
-	evidence report.Rehearsal
+	evidence evidence.Rehearsal
 	complete bool                  // every step was carried out and every gate passed
 	stopped  string                // where and why it stopped, if it did
 	stranded map[string]*stranding // by worker
@@ -110,7 +111,7 @@ func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Cl
 		r.failure = cmp.Or(r.failure, &failure{began: returned.Add(-longestRequest), ended: returned})
 		why := result.Why
 		if g := r.failure.gate; g != nil { // the run knows nothing of stalls, and has the gate as failed
-			why = strings.Replace(why, fmt.Sprintf("%q: %s:", g.Name, report.Fail), fmt.Sprintf("%q: %s:", g.Name, g.Verdict), 1)
+			why = strings.Replace(why, fmt.Sprintf("%q: %s:", g.Name, journal.Fail), fmt.Sprintf("%q: %s:", g.Name, g.Verdict), 1)
 		}
 		r.stopped = course.where() + ": " + strings.Join(strings.Fields(why), " ")
 		r.cfg.Progress.Note("stopped at " + r.stopped)

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
 )
@@ -23,18 +24,18 @@ const MaxAttempts = 3
 //
 // An attempt that is inconclusive because this machine stalled is repeated on a new lab. Its files are kept beside
 // cfg.Dir, with the suffix ".attempt-N". The evidence is that of the last attempt.
-func Run(ctx context.Context, cfg Config) (report.Rehearsal, error) {
+func Run(ctx context.Context, cfg Config) (evidence.Rehearsal, error) {
 	return repeat(ctx, cfg, attempt)
 }
 
-func repeat(ctx context.Context, cfg Config, attempt func(context.Context, Config) (report.Rehearsal, error)) (report.Rehearsal, error) {
+func repeat(ctx context.Context, cfg Config, attempt func(context.Context, Config) (evidence.Rehearsal, error)) (evidence.Rehearsal, error) {
 	var discarded []string
 	for n := 1; ; n++ {
 		e, err := attempt(ctx, cfg)
 		if stalled, ok := errors.AsType[*stall.Error](err); ok && ctx.Err() == nil && !errors.As(err, new(*lab.UsageError)) {
-			if !slices.ContainsFunc(e.Rules, report.Rule.Broken) {
+			if !slices.ContainsFunc(e.Rules, evidence.Rule.Broken) {
 				what, _, _ := strings.Cut(stalled.Err.Error(), "\n") // the ends of logs follow
-				e.Verdict, e.Inconclusive = report.Fail, stalled.Stalled+", which explains this error: "+what
+				e.Verdict, e.Inconclusive = journal.Fail, stalled.Stalled+", which explains this error: "+what
 			}
 			err = nil
 		}
@@ -63,7 +64,7 @@ func annotateStalls(l *lab.Lab, err error) error {
 // A failure is what stopped a run, and the time that it had to succeed.
 type failure struct {
 	began, ended time.Time
-	gate         *report.Gate // nil if the failure was an error
+	gate         *journal.GateResult // nil if the failure was an error
 }
 
 // explainedBy reports whether stalls may have caused the failure.
@@ -77,7 +78,7 @@ func (f failure) explainedBy(stalls stall.History) bool {
 // decide sets the verdict from the rules. A broken rule fails the rehearsal whatever else is unknown.
 func (r *rehearsal) decide() {
 	e := &r.evidence
-	if slices.ContainsFunc(e.Rules, report.Rule.Broken) {
+	if slices.ContainsFunc(e.Rules, evidence.Rule.Broken) {
 		return
 	}
 	var unknown []string
@@ -87,7 +88,7 @@ func (r *rehearsal) decide() {
 		}
 	}
 	if len(unknown) == 0 {
-		e.Verdict = report.Pass
+		e.Verdict = journal.Pass
 		return
 	}
 	e.Inconclusive = fmt.Sprintf("%s, so these rules could not be evaluated: %s", e.Stalls.Describe(r.began, r.ended), strings.Join(unknown, ", "))

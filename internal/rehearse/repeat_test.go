@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
 )
@@ -18,8 +19,8 @@ import (
 func second(s int) time.Time { return time.Unix(int64(s), 0) }
 
 // outcome names the verdict of a rehearsal as its last line does.
-func outcome(e report.Rehearsal) string {
-	if e.Inconclusive != "" && e.Verdict == report.Fail {
+func outcome(e evidence.Rehearsal) string {
+	if e.Inconclusive != "" && e.Verdict == journal.Fail {
 		return "inconclusive"
 	}
 	return string(e.Verdict)
@@ -28,7 +29,7 @@ func outcome(e report.Rehearsal) string {
 func TestVerdictsOnAMachineThatStalls(t *testing.T) {
 	// Nothing is held up for as long as a probe may take.
 	slow := stall.History{{Began: second(100), Lasts: 20 * time.Second, Delay: time.Second}}
-	stoppedAt := func(ended int, gate *report.Gate) func(*rehearsal) {
+	stoppedAt := func(ended int, gate *journal.GateResult) func(*rehearsal) {
 		return func(r *rehearsal) {
 			r.complete, r.failure = false, &failure{began: second(ended - 30), ended: second(ended), gate: gate}
 		}
@@ -57,15 +58,15 @@ func TestVerdictsOnAMachineThatStalls(t *testing.T) {
 		{name: "a local balancer times out in the stall", measured: []lab.Observation{timeout(probe.LocalBalancer, 110)}, want: "inconclusive balancer?"},
 		{name: "a loss in the stall, and a local balancer times out later",
 			measured: []lab.Observation{outage(110), timeout(probe.LocalBalancer, 150)}, want: "fail steady? balancer"},
-		{name: "a gate times out in the stall", spoil: stoppedAt(120, new(report.Gate)), want: "inconclusive gates? gossip?"},
-		{name: "a gate times out later", spoil: stoppedAt(170, new(report.Gate)), want: "fail gates gossip?"},
+		{name: "a gate times out in the stall", spoil: stoppedAt(120, new(journal.GateResult)), want: "inconclusive gates? gossip?"},
+		{name: "a gate times out later", spoil: stoppedAt(170, new(journal.GateResult)), want: "fail gates gossip?"},
 		{name: "an action's last request times out in the stall", spoil: stoppedAt(103, nil), want: "inconclusive gates? gossip?"},
 		{name: "it stops before the fault is due", spoil: func(r *rehearsal) {
 			stoppedAt(170, nil)(r)
-			r.evidence.Fault = new(report.Fault)
+			r.evidence.Fault = new(evidence.Fault)
 		}, want: "fail gates gossip? fault?"},
 		{name: "the stall keeps a fault from being repaired", spoil: func(r *rehearsal) {
-			stoppedAt(170, new(report.Gate))(r)
+			stoppedAt(170, new(journal.GateResult))(r)
 			faultAt(second(100), errors.New("not ready"))(r)
 			r.faultErr = &failure{began: second(100), ended: second(120)}
 		}, want: "inconclusive gates? gossip? fault?"},
@@ -114,16 +115,16 @@ func (c *repeatCounter) Repeating(int, string) { c.n++ }
 func TestOnlyInconclusiveAttemptsAreRepeated(t *testing.T) {
 	stalled := func(err error) error { return &stall.Error{Err: err, Stalled: "this machine stalled"} }
 	attempts := map[string]struct {
-		evidence report.Rehearsal
+		evidence evidence.Rehearsal
 		err      error
 	}{
-		"pass":              {evidence: report.Rehearsal{Verdict: report.Pass}},
-		"fail":              {evidence: report.Rehearsal{Verdict: report.Fail}},
-		"inconclusive":      {evidence: report.Rehearsal{Verdict: report.Fail, Inconclusive: "this machine stalled"}},
+		"pass":              {evidence: evidence.Rehearsal{Verdict: journal.Pass}},
+		"fail":              {evidence: evidence.Rehearsal{Verdict: journal.Fail}},
+		"inconclusive":      {evidence: evidence.Rehearsal{Verdict: journal.Fail, Inconclusive: "this machine stalled"}},
 		"error":             {err: errors.New("no such binary")},
 		"stalled-error":     {err: stalled(context.DeadlineExceeded)},
 		"stalled-bad-input": {err: stalled(&lab.UsageError{Err: errors.New("too large")})},
-		"fail-stalled-stop": {report.Rehearsal{Verdict: report.Fail, Rules: []report.Rule{{Name: "steady"}}}, stalled(errors.New("still there"))},
+		"fail-stalled-stop": {evidence.Rehearsal{Verdict: journal.Fail, Rules: []evidence.Rule{{Name: "steady"}}}, stalled(errors.New("still there"))},
 	}
 	for sequence, want := range map[string]string{
 		"pass":                                   "pass",
@@ -139,7 +140,7 @@ func TestOnlyInconclusiveAttemptsAreRepeated(t *testing.T) {
 	} {
 		t.Run(sequence, func(t *testing.T) {
 			names, made, progress, dir := strings.Fields(sequence), 0, new(repeatCounter), t.TempDir()
-			e, err := repeat(t.Context(), Config{Dir: filepath.Join(dir, "lab"), Progress: progress}, func(_ context.Context, cfg Config) (report.Rehearsal, error) {
+			e, err := repeat(t.Context(), Config{Dir: filepath.Join(dir, "lab"), Progress: progress}, func(_ context.Context, cfg Config) (evidence.Rehearsal, error) {
 				if made++; made > len(names) {
 					t.Fatalf("attempt %d is one too many", made)
 				}

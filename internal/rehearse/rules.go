@@ -8,13 +8,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
 // judge evaluates the rules that apply. A rule for which nothing was measured is broken:
 // unknown is not pass.
-func (r *rehearsal) judge(failures []probe.Sample, gossiping []string) []report.Rule {
-	rules := []report.Rule{r.everyGate(), r.steady(), r.neverEmpty(failures), r.gossipGone(gossiping)}
+func (r *rehearsal) judge(failures []probe.Sample, gossiping []string) []evidence.Rule {
+	rules := []evidence.Rule{r.everyGate(), r.steady(), r.neverEmpty(failures), r.gossipGone(gossiping)}
 	if !r.cfg.kopsWorkers() { // these are about muster-agent
 		rules = append(rules, r.balancer(failures), r.leastPrivilege())
 	}
@@ -27,19 +27,19 @@ func (r *rehearsal) judge(failures []probe.Sample, gossiping []string) []report.
 	return rules
 }
 
-func rule(name string, held bool, format string, args ...any) report.Rule {
-	return report.Rule{Name: name, Held: held, Detail: fmt.Sprintf(format, args...)}
+func rule(name string, held bool, format string, args ...any) evidence.Rule {
+	return evidence.Rule{Name: name, Held: held, Detail: fmt.Sprintf(format, args...)}
 }
 
 // unknown returns a rule that could not be judged.
-func unknown(name, format string, args ...any) report.Rule {
-	return report.Rule{Name: name, Unknown: true, Detail: fmt.Sprintf(format, args...)}
+func unknown(name, format string, args ...any) evidence.Rule {
+	return evidence.Rule{Name: name, Unknown: true, Detail: fmt.Sprintf(format, args...)}
 }
 
 // stalled reports whether there is a failure, and stalls of this machine explain it.
 func (r *rehearsal) stalled(f *failure) bool { return f != nil && f.explainedBy(r.evidence.Stalls) }
 
-func (r *rehearsal) everyGate() report.Rule {
+func (r *rehearsal) everyGate() evidence.Rule {
 	const name = "gates: the checks of every step passed"
 	if !r.complete {
 		// A fault that was cut short may have left a node off for good.
@@ -57,7 +57,7 @@ func (r *rehearsal) everyGate() report.Rule {
 	return rule(name, asked > 0, "%s, %s", humanize.Count(len(r.evidence.Steps), "step"), humanize.Count(asked, "check"))
 }
 
-func (r *rehearsal) steady() report.Rule {
+func (r *rehearsal) steady() evidence.Rule {
 	const name = "steady: every worker could always reach the API"
 	if n := len(r.stranded); n > 0 {
 		return rule(name, false, "%d of %d workers had never joined, and could not reach the API until %s", n, len(r.evidence.PerNode), r.strandedUntil())
@@ -100,7 +100,7 @@ func describeLoss(l probe.Loss) string {
 }
 
 // joins: that nodes join in the lab is worth nothing while they do not in the cluster.
-func (r *rehearsal) joins() report.Rule {
+func (r *rehearsal) joins() evidence.Rule {
 	const name = "joins: new and rebooted nodes of the real cluster can reach the API"
 	if lines := r.cfg.atRisk(); len(lines) > 0 {
 		return rule(name, false, "%s", strings.Join(lines, "; "))
@@ -111,7 +111,7 @@ func (r *rehearsal) joins() report.Rule {
 // balancer: no new connection through a worker's local balancer failed. Probes in
 // flight when a fault was injected are not new: the server that they had reached
 // may be gone.
-func (r *rehearsal) balancer(failures []probe.Sample) report.Rule {
+func (r *rehearsal) balancer(failures []probe.Sample) evidence.Rule {
 	const name = "balancer: no new connection through the local load balancer of muster-agent failed"
 	sent, failed, inFlight, stalled := 0, 0, 0, 0
 	for _, w := range r.evidence.PerNode {
@@ -147,7 +147,7 @@ func (r *rehearsal) balancer(failures []probe.Sample) report.Rule {
 	return rule(name, sent > 0 && failed == 0, "%s", detail)
 }
 
-func (r *rehearsal) neverEmpty(failures []probe.Sample) report.Rule {
+func (r *rehearsal) neverEmpty(failures []probe.Sample) evidence.Rule {
 	const name = "endpoints: the API's DNS name always resolved on every worker"
 	for _, s := range failures {
 		if s.Path == probe.ByName && strings.Contains(s.Err, probe.NoAddress) {
@@ -166,7 +166,7 @@ func (r *rehearsal) neverEmpty(failures []probe.Sample) report.Rule {
 }
 
 // faultInjected: a rehearsal whose fault did not happen proves nothing about it.
-func (r *rehearsal) faultInjected() report.Rule {
+func (r *rehearsal) faultInjected() evidence.Rule {
 	const name = "fault: the requested fault was injected"
 	f := r.evidence.Fault
 	switch {
@@ -184,7 +184,7 @@ func (r *rehearsal) faultInjected() report.Rule {
 
 const stoppedEarly = "the rehearsal stopped before the end of the migration"
 
-func (r *rehearsal) gossipGone(gossiping []string) report.Rule {
+func (r *rehearsal) gossipGone(gossiping []string) evidence.Rule {
 	name := "gossip: no node runs gossip at the end"
 	if r.cfg.Plan.Problem.To == cluster.Hybrid {
 		name = "gossip: no worker runs gossip at the end"
@@ -208,7 +208,7 @@ func (r *rehearsal) gossipGone(gossiping []string) report.Rule {
 	return rule(name, r.evidence.Nodes > 0, "checked the processes and ports of %s", humanize.Count(r.evidence.Nodes, "node"))
 }
 
-func (r *rehearsal) leastPrivilege() report.Rule {
+func (r *rehearsal) leastPrivilege() evidence.Rule {
 	const name = "privilege: the muster-agent binary contains no gossip library and no cloud SDK"
 	for _, p := range r.evidence.Programs {
 		if p.Program != "muster-agent" {

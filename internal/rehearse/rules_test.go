@@ -8,9 +8,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
 )
 
@@ -19,14 +20,14 @@ func onALab() Config { return Config{Plan: &plan.Plan{Problem: plan.Problem{Via:
 // perfect returns a rehearsal in which every rule held.
 func perfect() *rehearsal {
 	r := &rehearsal{complete: true, cfg: onALab()}
-	r.evidence = report.New("f", "t.k8s.local", "none")
+	r.evidence = evidence.New("f", "t.k8s.local", "none")
 	r.evidence.Nodes = 2
-	r.evidence.Steps = []report.Step{{Actions: []report.Action{{Gates: []report.Gate{{Verdict: report.Pass}}}}}}
-	r.evidence.PerNode = []report.Worker{{
+	r.evidence.Steps = []evidence.Step{{Actions: []evidence.Action{{Gates: []journal.GateResult{{Verdict: journal.Pass}}}}}}
+	r.evidence.PerNode = []evidence.Worker{{
 		Name:  "w",
 		Paths: []probe.Figures{{Path: probe.ByName, Sent: 10}, {Path: probe.LocalBalancer, Sent: 10}},
 	}}
-	r.evidence.Programs = []report.Program{{Program: "muster-agent", Modules: []string{"a v1"}}}
+	r.evidence.Programs = []evidence.Program{{Program: "muster-agent", Modules: []string{"a v1"}}}
 	return r
 }
 
@@ -60,7 +61,7 @@ func TestRules(t *testing.T) {
 			r.evidence.PerNode[0].Losses = []probe.Loss{{Lasts: time.Second}}
 		}, breaks: "steady"},
 		{name: "nothing was measured on a worker", spoil: func(r *rehearsal) {
-			r.evidence.PerNode = append(r.evidence.PerNode, report.Worker{Name: "x"})
+			r.evidence.PerNode = append(r.evidence.PerNode, evidence.Worker{Name: "x"})
 		}, breaks: "steady"},
 		{name: "a connection through a balancer failed", failures: balancer(injected), breaks: "balancer"},
 		{name: "no connection through a balancer was tried", spoil: func(r *rehearsal) {
@@ -71,7 +72,7 @@ func TestRules(t *testing.T) {
 		{name: "one began after a fault struck", spoil: faultAt(injected, nil), failures: balancer(injected.Add(time.Second)), breaks: "balancer"},
 		{name: "the load balancer's path failed, which is its own business", failures: []probe.Sample{{Path: probe.LoadBalancer, Err: "reset"}}},
 		{name: "the name had no address", failures: []probe.Sample{{Path: probe.ByName, Err: "api " + probe.NoAddress + " in hosts"}}, breaks: "endpoints"},
-		{name: "a fault did not strike", spoil: func(r *rehearsal) { r.evidence.Fault = new(report.Fault) }, breaks: "fault"},
+		{name: "a fault did not strike", spoil: func(r *rehearsal) { r.evidence.Fault = new(evidence.Fault) }, breaks: "fault"},
 		{name: "a fault failed to strike", spoil: faultAt(injected, errors.New("no")), breaks: "fault"},
 		{name: "a node still gossips", gossiping: []string{"cp"}, breaks: "gossip"},
 		{name: "no node was looked at", spoil: func(r *rehearsal) { r.evidence.Nodes = 0 }, breaks: "gossip"},
@@ -105,7 +106,7 @@ func TestRules(t *testing.T) {
 // faultAt sets a fault whose injection takes 10 ms around a moment.
 func faultAt(at time.Time, err error) func(*rehearsal) {
 	return func(r *rehearsal) {
-		r.evidence.Fault = new(report.Fault)
+		r.evidence.Fault = new(evidence.Fault)
 		r.strike = &fault.Strike{Began: at.Add(-time.Millisecond), Complete: at.Add(9 * time.Millisecond)}
 		if err != nil {
 			r.evidence.Fault.Error = err.Error()
@@ -114,7 +115,7 @@ func faultAt(at time.Time, err error) func(*rehearsal) {
 }
 
 func TestNothingMeasuredHoldsNothing(t *testing.T) {
-	r := &rehearsal{cfg: onALab(), evidence: report.New("f", "c", "none")}
+	r := &rehearsal{cfg: onALab(), evidence: evidence.New("f", "c", "none")}
 	for _, rule := range r.judge(nil, nil) {
 		if rule.Held {
 			t.Errorf("%q holds of nothing at all", rule.Name)

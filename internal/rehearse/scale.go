@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
@@ -25,10 +25,10 @@ const (
 // ScaleDown returns the rehearsal with a few workers of a few instance groups, and what it left out; nil for a small cluster,
 // which stays as it is. Every trait that some group has is kept. So are the control plane, whose size decides what a fault
 // costs, the plan and the audit.
-func (c Config) ScaleDown() (Config, *report.Scale) {
+func (c Config) ScaleDown() (Config, *evidence.Scale) {
 	born := c.born()
 	groups := slices.DeleteFunc(c.Cluster.GroupsOf(cluster.RoleNode), func(g cluster.Group) bool { return g.Size() == 0 })
-	scale := &report.Scale{LeftOut: []string{}}
+	scale := &evidence.Scale{LeftOut: []string{}}
 	for i, g := range groups {
 		groups[i].MinSize = max(g.Size(), len(born[g.Name]))
 		scale.Workers += groups[i].Size()
@@ -45,7 +45,7 @@ func (c Config) ScaleDown() (Config, *report.Scale) {
 			scale.LeftOut = append(scale.LeftOut, g.Name)
 			continue
 		}
-		scale.Groups = append(scale.Groups, report.ScaledGroup{Name: g.Name, Workers: g.Size(), Simulated: size})
+		scale.Groups = append(scale.Groups, evidence.ScaledGroup{Name: g.Name, Workers: g.Size(), Simulated: size})
 		g.MinSize, g.MaxSize = size, size
 		spec.Groups = append(spec.Groups, g)
 	}

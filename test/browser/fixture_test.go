@@ -73,22 +73,22 @@ func (d *diary) write(kind journal.Kind, step, action, result string, detail any
 
 // act is an action with its gates, and what was measured meanwhile.
 func (d *diary) act(step, id, what, result string, failed int) {
-	intent := report.Intent{What: what, Group: "nodes-general", Node: id}
+	intent := journal.IntentDetail{What: what, Group: "nodes-general", Node: id}
 	if step[0] >= '3' && step[0] <= '4' {
 		intent.Replaces, intent.Canary = 1, step[0] == '3'
 	}
 	d.write(journal.Intent, step, id, "", intent)
-	d.write(journal.Gate, step, id, "pass", report.Asked{Name: "Node " + id + " ready", Reason: "heart beat seen by the API", Took: 2400 * time.Millisecond})
-	outcome := report.Outcome{Said: []string{"detached " + id, "drained: 11 pods, none blocked"}}
+	d.write(journal.Gate, step, id, "pass", journal.Asked{Name: "Node " + id + " ready", Reason: "heart beat seen by the API", Took: 2400 * time.Millisecond})
+	outcome := journal.OutcomeDetail{Said: []string{"detached " + id, "drained: 11 pods, none blocked"}}
 	verdict, reason := "pass", "load-balancer: 161 sent, 0 failed, longest gap 0s of at most 1s"
 	if result != "done" {
 		verdict, reason = "unknown", "no answer from https://api.atlas.k8s.local/readyz: context deadline exceeded (after 3m0s)"
 		outcome.Error, outcome.Evidence = "check: unknown", "console of i-0b5d1f:\n[   12.1] nodeup: waiting for api.internal.atlas.k8s.local\n[  192.4] nodeup: giving up"
 	}
-	d.write(journal.Gate, step, id, verdict, report.Asked{Name: "the API stayed reachable", Reason: reason, Took: 180 * time.Second})
+	d.write(journal.Gate, step, id, verdict, journal.Asked{Name: "the API stayed reachable", Reason: reason, Took: 180 * time.Second})
 	for _, from := range []string{"operator", "ip-172-20-45-103.eu-central-1.compute.internal (nodes-general, oldest)"} {
 		for _, path := range []probe.Path{probe.ByName, probe.LoadBalancer} {
-			a := report.Availability{Path: path, Vantage: from, Sent: 140, Course: []report.Cell{{At: d.now.Truncate(report.CellTime).Unix(), Sent: 140}}}
+			a := probe.Availability{Path: path, Vantage: from, Sent: 140, Course: []probe.Cell{{At: d.now.Truncate(probe.CellTime).Unix(), Sent: 140}}}
 			if failed > 0 && path == probe.ByName {
 				a.Failed, a.Longest, a.LastErr = failed, 1240, "dial tcp 172.20.0.4:443: connect: connection refused"
 				a.Course[0].Failed = failed
@@ -100,7 +100,7 @@ func (d *diary) act(step, id, what, result string, failed int) {
 }
 
 func (d *diary) finish(step string, facts []plan.Fact) {
-	d.write(journal.Outcome, step, "", "done", report.Outcome{Facts: facts})
+	d.write(journal.Outcome, step, "", "done", journal.OutcomeDetail{Facts: facts})
 }
 
 // migrated is the report of a run to its end.
@@ -113,16 +113,16 @@ func written(t *testing.T, stop bool) report.Migration {
 	t.Helper()
 	f := planned()
 	d := &diary{t: t, now: time.Date(2026, 11, 25, 20, 23, 46, 0, time.UTC)}
-	d.write(journal.Begun, "", "", "", report.Begun{Plan: f.ID, Program: "1.0.0", Leg: 1, Direction: report.Forward, Unmeasured: []report.Unmeasured{{Vantage: "workers of nodes-memory", Why: "no --probe-image"}}})
+	d.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Program: "1.0.0", Leg: 1, Direction: journal.Forward, Unmeasured: []journal.Unmeasured{{Vantage: "workers of nodes-memory", Why: "no --probe-image"}}})
 	before := f.Observed
 	for _, s := range f.Steps {
-		key := report.StepKey(s)
+		key := journal.StepKey(s)
 		if s.Hold {
-			d.write(journal.Note, key, "", "holding", report.NoteDetail{What: fmt.Sprintf("step %d waits for approval: %s", s.Number, s.Title)})
-			d.write(journal.Note, key, "", "on", report.NoteDetail{What: "approved by grace@bastion.example: the roll was quiet for an hour"})
+			d.write(journal.Note, key, "", "holding", journal.NoteDetail{What: fmt.Sprintf("step %d waits for approval: %s", s.Number, s.Title)})
+			d.write(journal.Note, key, "", "on", journal.NoteDetail{What: "approved by grace@bastion.example: the roll was quiet for an hour"})
 		}
-		d.write(journal.Gate, key, "", "pass", report.Asked{Name: "every control-plane node is up", Reason: "workers gossip+none, templates none; 3 control-plane nodes gossip", Took: time.Second})
-		d.write(journal.Intent, key, "", "", report.Intent{What: s.Title})
+		d.write(journal.Gate, key, "", "pass", journal.Asked{Name: "every control-plane node is up", Reason: "workers gossip+none, templates none; 3 control-plane nodes gossip", Took: time.Second})
+		d.write(journal.Intent, key, "", "", journal.IntentDetail{What: s.Title})
 		switch s.ID {
 		case "canary":
 			d.act(key, "i-0a11", "replace i-0a11: its successor joins by the new path before it is drained", "done", 0)
@@ -130,8 +130,8 @@ func written(t *testing.T, stop bool) report.Migration {
 			d.act(key, "i-0a12", "replace i-0a12", "done", 35)
 			if stop {
 				d.act(key, "i-0a13", "replace i-0a13", "failed", 0)
-				d.write(journal.Outcome, key, "", "stopped", report.Outcome{})
-				d.write(journal.Ended, "", "", "stopped", report.Ended{Why: "check \"the API stayed reachable\" could not be evaluated: no response"})
+				d.write(journal.Outcome, key, "", "stopped", journal.OutcomeDetail{})
+				d.write(journal.Ended, "", "", "stopped", journal.EndedDetail{Why: "check \"the API stayed reachable\" could not be evaluated: no response"})
 				return folded(t, f, d)
 			}
 			d.act(key, "i-0a13", "replace i-0a13", "done", 0)
@@ -143,13 +143,13 @@ func written(t *testing.T, stop bool) report.Migration {
 		}
 		d.finish(key, before)
 	}
-	d.write(journal.Ended, "", "", "done", report.Ended{})
+	d.write(journal.Ended, "", "", "done", journal.EndedDetail{})
 	return folded(t, f, d)
 }
 
 func folded(t *testing.T, f plan.File, d *diary) report.Migration {
 	t.Helper()
-	m, err := reconcile.Record{Plan: f, Entries: d.entries}.Report(lock.State{}, d.now.Add(13*time.Minute))
+	m, err := report.FromRecord(reconcile.Record{Plan: f, Entries: d.entries}, lock.State{}, d.now.Add(13*time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // estate is a state store with audited clusters.
@@ -112,7 +111,7 @@ func (e *estate) begin(row int) *mover {
 	m := &mover{diary: diary{t: e.t, now: time.Now().Add(-time.Hour).UTC()}, estate: e, dir: store.Layout(name).Muster("runs", reconcile.RunID(f)), ahead: f.Steps}
 	e.put(reconcile.LockKey(name), lock.State{Owner: owner, Since: m.now, Expires: time.Now().Add(time.Hour), Token: 1})
 	e.put(m.dir+"/plan.json", f)
-	m.write(journal.Begun, "", "", "", report.Begun{Plan: f.ID, Leg: 1, Direction: report.Forward})
+	m.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Leg: 1, Direction: journal.Forward})
 	return m.save()
 }
 
@@ -133,8 +132,8 @@ func (m *mover) save() *mover {
 
 func (m *mover) steps(n int) *mover {
 	for _, s := range m.ahead[:n] {
-		key := report.StepKey(s)
-		m.write(journal.Intent, key, "", "", report.Intent{What: s.Title})
+		key := journal.StepKey(s)
+		m.write(journal.Intent, key, "", "", journal.IntentDetail{What: s.Title})
 		m.act(key, fmt.Sprint("i-0a1", s.Number), s.Title, "done", 0)
 		m.finish(key, []plan.Fact{{Subject: "nodes-general", What: "boot path", Value: "addresses"}, {Subject: "nodes-general", What: "generations", Value: "new old (gossip)"}})
 	}
@@ -144,15 +143,15 @@ func (m *mover) steps(n int) *mover {
 
 // replace begins the next step, and in it an action.
 func (m *mover) replace(node string) *mover {
-	key := report.StepKey(m.ahead[0])
+	key := journal.StepKey(m.ahead[0])
 	m.write(journal.Intent, key, "", "", nil)
-	m.write(journal.Intent, key, node, "", report.Intent{What: "replace " + node, Group: "nodes-general", Node: node, Replaces: 1})
+	m.write(journal.Intent, key, node, "", journal.IntentDetail{What: "replace " + node, Group: "nodes-general", Node: node, Replaces: 1})
 	return m.save()
 }
 
 func (m *mover) stop(node string) {
-	m.act(report.StepKey(m.ahead[0]), node, "replace "+node, "failed", 35)
-	m.write(journal.Ended, "", "", "stopped", report.Ended{Why: "check of " + node + " failed: the API did not respond for 1.2 s"})
+	m.act(journal.StepKey(m.ahead[0]), node, "replace "+node, "failed", 35)
+	m.write(journal.Ended, "", "", "stopped", journal.EndedDetail{Why: "check of " + node + " failed: the API did not respond for 1.2 s"})
 	m.save()
 }
 

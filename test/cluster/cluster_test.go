@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 	"github.com/muster-dev/muster/internal/rehearse/labgate"
@@ -76,7 +76,7 @@ func pass(t *testing.T, client labctl.Client, cluster string, kind labgate.Kind,
 	defer cancel()
 	for {
 		verdict, reason := gate.Check(ctx)
-		if verdict == report.Pass {
+		if verdict == journal.Pass {
 			return
 		}
 		select {

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
@@ -162,7 +163,7 @@ func (s *scene) report() (m report.Migration) {
 // availability was measured.
 func (s *scene) checkReport(m report.Migration, workers, members int) {
 	s.Helper()
-	if m.Verdict != report.Pass || m.Status != "done" {
+	if m.Verdict != journal.Pass || m.Status != "done" {
 		s.Errorf("the report says %s, %s: %s", m.Verdict, m.Status, m.Why)
 	}
 	for _, step := range m.Steps {

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
@@ -93,7 +94,7 @@ func (s *realScene) wantMeasuredEverywhere(m report.Migration) {
 		vantages = append(vantages, "workers of "+g.Name)
 	}
 	for _, v := range vantages {
-		if !slices.ContainsFunc(m.Availability, func(a report.Availability) bool { return a.Vantage == v && a.Sent > 0 }) {
+		if !slices.ContainsFunc(m.Availability, func(a probe.Availability) bool { return a.Vantage == v && a.Sent > 0 }) {
 			s.Errorf("the report has no probe of %s: %+v", v, m.Availability)
 		}
 	}

@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
 // A rehearsal reports which program served the API.
@@ -21,11 +22,11 @@ func TestClusterRehearsesOnARealAPIServer(t *testing.T) {
 	if err != nil {
 		t.Fatalf("rehearse: %v\n%s", err, stderr.String())
 	}
-	var got report.Result
+	var got evidence.Result
 	if err := json.Unmarshal(out, &got); err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Rehearsals) != 1 || got.Verdict != report.Pass || got.Probes.Failed != 0 {
+	if len(got.Rehearsals) != 1 || got.Verdict != journal.Pass || got.Probes.Failed != 0 {
 		t.Fatalf("verdict %s, %d of %d probes failed; want pass and none", got.Verdict, got.Probes.Failed, got.Probes.Sent)
 	}
 	if api := got.Rehearsals[0].API; api != "kube-apiserver" {

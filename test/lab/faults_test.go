@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -66,7 +66,7 @@ func TestLabEverySampleIsRehearsedOrRefused(t *testing.T) {
 			t.Errorf("%s: refused %q; want a reason only without a load balancer", one.File, one.Refused)
 		}
 		compareVerdicts(t, one, "-f", one.File)
-		if !cannot && one.Verdict != report.Pass {
+		if !cannot && one.Verdict != journal.Pass {
 			t.Errorf("%s: %s", one.File, one.Verdict)
 		}
 	}
@@ -91,7 +91,7 @@ func TestLabWithBridgesOrWithoutNobodyIsLost(t *testing.T) {
 				t.Fatalf("plan: exit %d, want 0 and %q\n%s%s", code, tt.times, stdout, stderr)
 			}
 			r, code := rehearse(t, "-f", spec, "--plan", file)
-			if code != 0 || r.Verdict != report.Pass || r.Lost != 0 || r.Gossip != 0 {
+			if code != 0 || r.Verdict != journal.Pass || r.Lost != 0 || r.Gossip != 0 {
 				t.Errorf("exit %d, verdict %s, %d lost, %d gossip; want 0, pass, 0, 0\n%s", code, r.Verdict, r.Lost, r.Gossip, details(r))
 			}
 		})

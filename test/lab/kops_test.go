@@ -13,8 +13,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
@@ -22,7 +23,7 @@ import (
 // lost; existing workers stay.
 func TestLabATemplateThatCannotJoinStopsAtItsCanary(t *testing.T) {
 	r := rehearseSteps(t, hybrid(plan.Unresolved), "", "prove", "set-none", "canary", "roll-workers")
-	if r.Verdict != report.Fail {
+	if r.Verdict != journal.Fail {
 		t.Fatalf("verdict %s, want fail", r.Verdict)
 	}
 	last := r.Steps[len(r.Steps)-1]
@@ -30,11 +31,11 @@ func TestLabATemplateThatCannotJoinStopsAtItsCanary(t *testing.T) {
 	if len(r.Steps) != 3 || !strings.Contains(last.Title, "canary") || len(gates) == 0 {
 		t.Fatalf("stopped in step %d, %s; want 3, the canary", len(r.Steps), last.Title)
 	}
-	if g := gates[len(gates)-1]; g.Verdict != report.Fail || !strings.Contains(g.Reason, "nodeup cannot resolve kops-controller.internal.") {
+	if g := gates[len(gates)-1]; g.Verdict != journal.Fail || !strings.Contains(g.Reason, "nodeup cannot resolve kops-controller.internal.") {
 		t.Errorf("gate %s: %s: %s; want the name that nothing resolves", g.Name, g.Verdict, g.Reason)
 	}
 	if r.Lost != 0 || len(r.PerNode) != 2 {
-		t.Errorf("%d of %d workers lost their way; want 0 of 2\n%s", r.Lost, len(r.PerNode), details(report.Result{Rehearsals: []report.Rehearsal{r}}))
+		t.Errorf("%d of %d workers lost their way; want 0 of 2\n%s", r.Lost, len(r.PerNode), details(evidence.Result{Rehearsals: []evidence.Rehearsal{r}}))
 	}
 }
 
@@ -42,8 +43,8 @@ func TestLabATemplateThatCannotJoinStopsAtItsCanary(t *testing.T) {
 func TestLabATemplateThatWasMendedJoins(t *testing.T) {
 	r := rehearseSteps(t, hybrid(plan.Unresolved), "worker-replaced",
 		"prove", "set-none", "update-workers", "canary", "roll-workers", "update-control-plane", "roll-control-plane", "remove-dns-controller", "close-ports")
-	if r.Verdict != report.Pass || r.Lost != 0 {
-		t.Errorf("verdict %s, %d lost; want pass, 0\n%s", r.Verdict, r.Lost, details(report.Result{Rehearsals: []report.Rehearsal{r}}))
+	if r.Verdict != journal.Pass || r.Lost != 0 {
+		t.Errorf("verdict %s, %d lost; want pass, 0\n%s", r.Verdict, r.Lost, details(evidence.Result{Rehearsals: []evidence.Rehearsal{r}}))
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -47,10 +47,10 @@ func asExit(err error, exit **exec.ExitError) bool {
 }
 
 // rehearse runs muster rehearse and returns its result and exit code.
-func rehearse(t *testing.T, args ...string) (report.Result, int) {
+func rehearse(t *testing.T, args ...string) (evidence.Result, int) {
 	t.Helper()
 	code, stdout, stderr := muster(t, append([]string{"rehearse", "-o", "json"}, args...)...)
-	var r report.Result
+	var r evidence.Result
 	if err := json.Unmarshal([]byte(stdout), &r); err != nil {
 		t.Fatalf("rehearse %s: exit %d, no JSON on standard output: %v\n%s", strings.Join(args, " "), code, err, stderr)
 	}
@@ -63,7 +63,7 @@ func rehearse(t *testing.T, args ...string) (report.Result, int) {
 }
 
 // needConclusive ends a test if this machine stalled in every attempt of a rehearsal.
-func needConclusive(t *testing.T, all ...report.Rehearsal) {
+func needConclusive(t *testing.T, all ...evidence.Rehearsal) {
 	t.Helper()
 	for _, r := range all {
 		if r.Inconclusive != "" {
@@ -73,7 +73,7 @@ func needConclusive(t *testing.T, all ...report.Rehearsal) {
 }
 
 // failedRules returns the short names of the rules that failed.
-func failedRules(r report.Result) (names []string) {
+func failedRules(r evidence.Result) (names []string) {
 	for _, one := range r.Rehearsals {
 		for _, rule := range one.Rules {
 			if rule.Broken() {
@@ -84,7 +84,7 @@ func failedRules(r report.Result) (names []string) {
 	return names
 }
 
-func details(r report.Result) string {
+func details(r evidence.Result) string {
 	var b strings.Builder
 	for _, one := range r.Rehearsals {
 		for _, rule := range one.Rules {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/labgate"
@@ -37,7 +37,7 @@ func TestLabAClusterOnKopssOverlaysLosesNobody(t *testing.T) {
 				tt.overlay = "both"
 			}
 			r, code := rehearse(t, args...)
-			if code != 0 || r.Verdict != report.Pass || r.Lost != 0 || r.Gossip != 0 {
+			if code != 0 || r.Verdict != journal.Pass || r.Lost != 0 || r.Gossip != 0 {
 				t.Fatalf("exit %d, verdict %s, %d lost, %d gossip; want 0, pass, 0, 0\n%s", code, r.Verdict, r.Lost, r.Gossip, details(r))
 			}
 			if got := r.Rehearsals[0].Overlay; got != tt.overlay {
@@ -171,7 +171,7 @@ func TestLabAnAgentTakesAWorkerOverFromItsPeer(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if got := gate.Await(ctx); got.Verdict != report.Pass {
+			if got := gate.Await(ctx); got.Verdict != journal.Pass {
 				return fmt.Errorf("%s: %s", got.Name, got.Reason)
 			}
 			return nil

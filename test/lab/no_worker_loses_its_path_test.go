@@ -5,13 +5,13 @@ package lab
 import (
 	"testing"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func TestLabNoWorkerLosesItsPath(t *testing.T) {
 	r, code := rehearse(t, "-f", "../../examples/atlas.k8s.local.yaml", "--to", "none", "--via", "lab")
-	if code != 0 || r.Verdict != report.Pass {
+	if code != 0 || r.Verdict != journal.Pass {
 		t.Fatalf("exit %d, verdict %s\n%s", code, r.Verdict, details(r))
 	}
 	if r.Workers != 6 || r.Gossip != 0 || r.Lost != 0 {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
@@ -33,7 +33,7 @@ func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
 		t.Run(sample, func(t *testing.T) {
 			name := awstest.LoadSample(t, url, sample).Name
 			code, stdout, stderr := muster(t, "rehearse", "cluster", name, "--state", "s3://kops-state", "--no-probes", "-o", "json")
-			var r report.Result
+			var r evidence.Result
 			if err := json.Unmarshal([]byte(stdout), &r); err != nil {
 				t.Fatalf("exit %d, no JSON: %v\n%s", code, err, stderr)
 			}

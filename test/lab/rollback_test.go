@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 	"github.com/muster-dev/muster/internal/testing/labtest"
 )
@@ -45,7 +45,7 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 		cfg.Store = &mem.Store{Name: "lab"} // a run that was rolled back has ended
 		runUpTo(t, cfg, way.After)
 		back := cfg
-		back.Direction = report.Back
+		back.Direction = journal.Back
 		said := &labtest.Follower{T: t}
 		back.Progress = said
 		result, err := labtest.Drive(t, t.Context(), back)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
 func TestLabThePlanOfALargeClusterIsRehearsedSmallAndWithoutMustersDaemons(t *testing.T) {
@@ -26,7 +26,7 @@ func TestLabThePlanOfALargeClusterIsRehearsedSmallAndWithoutMustersDaemons(t *te
 		t.Fatalf("plan: exit %d\n%s", code, stderr)
 	}
 	code, stdout, stderr := muster(t, "rehearse", "-f", manifest, "--plan", plan, "-v", "-o", "json")
-	var r report.Result
+	var r evidence.Result
 	if err := json.Unmarshal([]byte(stdout), &r); err != nil || code != 0 {
 		t.Fatalf("exit %d, %v\n%s", code, err, stderr)
 	}

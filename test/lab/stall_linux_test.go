@@ -18,14 +18,15 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	rehearsal "github.com/muster-dev/muster/internal/rehearse"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
 // rehearseAndPause rehearses a small cluster, and pauses some of its processes at the first step of each of the first
 // attempts, for longer than a probe waits. It returns the result, the exit code and the text for people.
-func rehearseAndPause(t *testing.T, attempts int, which func(args []string) bool) (r report.Result, code int, text string) {
+func rehearseAndPause(t *testing.T, attempts int, which func(args []string) bool) (r evidence.Result, code int, text string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -83,7 +84,7 @@ func TestLabRehearsalIsRepeatedAfterAStall(t *testing.T) {
 
 func TestLabRehearsalIsInconclusiveIfEveryAttemptStalls(t *testing.T) {
 	r, code, text := rehearseAndPause(t, rehearsal.MaxAttempts, everyProcess)
-	if code != 3 || r.Verdict == report.Pass || !r.Inconclusive || r.Lost != 0 || len(r.Rehearsals[0].Discarded) != rehearsal.MaxAttempts-1 {
+	if code != 3 || r.Verdict == journal.Pass || !r.Inconclusive || r.Lost != 0 || len(r.Rehearsals[0].Discarded) != rehearsal.MaxAttempts-1 {
 		t.Errorf("exit %d, verdict %s, inconclusive %v, %d lost; want 3, no pass, true, 0\n%s", code, r.Verdict, r.Inconclusive, r.Lost, text)
 	}
 	if !strings.Contains(text, "\nINCONCLUSIVE") || regexp.MustCompile(`(?m)^ *FAIL`).MatchString(text) {

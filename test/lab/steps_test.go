@@ -10,25 +10,26 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	rehearsal "github.com/muster-dev/muster/internal/rehearse"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
 // noProgress discards a rehearsal's progress.
 type noProgress struct{}
 
-func (noProgress) Started(lab.Layout, int, int) {}
-func (noProgress) Step(int, string)             {}
-func (noProgress) Acting(string, string)        {}
-func (noProgress) Gate(string, report.Gate)     {}
-func (noProgress) Note(string)                  {}
-func (noProgress) Repeating(int, string)        {}
-func (noProgress) Watch(rehearsal.Pulse)        {}
+func (noProgress) Started(lab.Layout, int, int)    {}
+func (noProgress) Step(int, string)                {}
+func (noProgress) Acting(string, string)           {}
+func (noProgress) Gate(string, journal.GateResult) {}
+func (noProgress) Note(string)                     {}
+func (noProgress) Repeating(int, string)           {}
+func (noProgress) Watch(rehearsal.Pulse)           {}
 
 // rehearseSteps rehearses given steps, with workers as kOps boots them.
-func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...string) report.Rehearsal {
+func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...string) evidence.Rehearsal {
 	t.Helper()
 	programs, err := lab.ProgramsIn(bin(t))
 	if err != nil {

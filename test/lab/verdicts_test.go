@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
 // answer returns what a command prints with -o json, whatever its exit code.
@@ -26,13 +26,13 @@ type readiness struct {
 }
 
 // compareVerdicts holds a rehearsal against what plan and audit say of the cluster that the arguments name.
-func compareVerdicts(t *testing.T, r report.Rehearsal, of ...string) {
+func compareVerdicts(t *testing.T, r evidence.Rehearsal, of ...string) {
 	t.Helper()
 	found := answer[plan.Plan](t, []string{"plan"}, of)
 	if (found.Refused != nil) != (r.Refused != "") {
 		t.Errorf("the plan's refusal is %+v, the rehearsal's %q", found.Refused, r.Refused)
 	}
-	if len(found.Steps) > 0 && !slices.EqualFunc(found.Steps, r.Steps, func(p plan.Planned, s report.Step) bool { return p.ID == s.ID }) {
+	if len(found.Steps) > 0 && !slices.EqualFunc(found.Steps, r.Steps, func(p plan.Planned, s evidence.Step) bool { return p.ID == s.ID }) {
 		t.Errorf("the %d steps that were rehearsed are not the plan's %d", len(r.Steps), len(found.Steps))
 	}
 	plain := answer[plan.Proposal](t, []string{"plan"}, of, []string{"--why-not", "reconcile"})

@@ -9,13 +9,14 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
 )
 
 // printEvidence prints the report of a rehearsal. The rules, the verdict and the next command come last, so that they stay on
 // the screen.
-func printEvidence(s console.Streams, r report.Rehearsal, of subject) {
+func printEvidence(s console.Streams, r evidence.Rehearsal, of subject) {
 	if r.Refused != "" {
 		fmt.Fprint(s.Out, s.Fit(fmt.Sprintf("REFUSED  %s: %s\n", r.Cluster, r.Refused)))
 		return
@@ -34,7 +35,7 @@ func printEvidence(s console.Streams, r report.Rehearsal, of subject) {
 	writeVerdict(&page, r)
 	fmt.Fprint(s.Out, s.Fit(page.String()))
 	next := of.onFail
-	if r.Verdict == report.Pass {
+	if r.Verdict == journal.Pass {
 		next = of.onPass
 	}
 	if next != "" {
@@ -50,7 +51,7 @@ func printTable(s console.Streams, header []string, rows [][]string) {
 	}
 }
 
-func printSteps(s console.Streams, steps []report.Step) {
+func printSteps(s console.Streams, steps []evidence.Step) {
 	var rows [][]string
 	for i, step := range steps {
 		checks := 0
@@ -63,7 +64,7 @@ func printSteps(s console.Streams, steps []report.Step) {
 }
 
 // printWorkers prints what was measured on each worker and path.
-func printWorkers(s console.Streams, workers []report.Worker) {
+func printWorkers(s console.Streams, workers []evidence.Worker) {
 	var rows [][]string
 	for _, w := range workers {
 		name, gossip := w.Name, gossipLeft(w)
@@ -80,7 +81,7 @@ func printWorkers(s console.Streams, workers []report.Worker) {
 }
 
 // gossipLeft describes a worker's gossip at the end; -o json lists the processes and ports.
-func gossipLeft(w report.Worker) string {
+func gossipLeft(w evidence.Worker) string {
 	switch {
 	case w.GossipAfter.Any():
 		return "running"
@@ -91,7 +92,7 @@ func gossipLeft(w report.Worker) string {
 }
 
 // printBinaries prints which of Muster's binaries the plan runs on nodes; -o json lists their modules.
-func printBinaries(s console.Streams, binaries []report.Program) {
+func printBinaries(s console.Streams, binaries []evidence.Program) {
 	var rows [][]string
 	for _, b := range binaries {
 		size := fmt.Sprintf("%.1f MiB", float64(b.Bytes)/(1<<20))
@@ -100,7 +101,7 @@ func printBinaries(s console.Streams, binaries []report.Program) {
 	printTable(s, []string{"BINARY", "SIZE", "GO MODULES", "GOSSIP LIBRARIES", "CLOUD SDKS", "RUNS ON"}, rows)
 }
 
-func writeRules(w io.Writer, r report.Rehearsal) {
+func writeRules(w io.Writer, r evidence.Rehearsal) {
 	fmt.Fprintln(w, "\nRULES")
 	for _, rule := range r.Rules {
 		result := "met"
@@ -114,7 +115,7 @@ func writeRules(w io.Writer, r report.Rehearsal) {
 }
 
 // writeContext writes what a reader has to know to interpret the verdict.
-func writeContext(w io.Writer, r report.Rehearsal) {
+func writeContext(w io.Writer, r evidence.Rehearsal) {
 	if len(r.Assumed) > 0 {
 		fmt.Fprintf(w, "\nASSUMPTIONS\n  %s\n", strings.Join(r.Assumed, "\n  "))
 	}
@@ -135,7 +136,7 @@ func writeContext(w io.Writer, r report.Rehearsal) {
 	}
 }
 
-func writeVerdict(w io.Writer, r report.Rehearsal) {
+func writeVerdict(w io.Writer, r evidence.Rehearsal) {
 	if r.Inconclusive != "" {
 		fmt.Fprint(w, inconclusive(r))
 		return
@@ -143,7 +144,7 @@ func writeVerdict(w io.Writer, r report.Rehearsal) {
 	fmt.Fprintf(w, "\n%s  %s, simulated in %s.\n", strings.ToUpper(string(r.Verdict)), migration(r), humanize.Duration(r.Took))
 	fmt.Fprintf(w, "%d of %s lost the API. %s, %s failed.\n",
 		r.Lost, humanize.Count(r.Workers, "worker"), humanize.Count(r.Probes.Sent, "probe"), humanize.Thousands(r.Probes.Failed))
-	if r.Verdict != report.Pass || r.Probes.Failed == 0 {
+	if r.Verdict != journal.Pass || r.Probes.Failed == 0 {
 		return
 	}
 	cause := "a node restarts or is replaced"
@@ -154,12 +155,12 @@ func writeVerdict(w io.Writer, r report.Rehearsal) {
 }
 
 // inconclusive returns the verdict of a rehearsal that could not be evaluated.
-func inconclusive(r report.Rehearsal) string {
+func inconclusive(r evidence.Rehearsal) string {
 	return fmt.Sprintf("\nINCONCLUSIVE  %s, %s.\nIn the last attempt, %s.\nThis is neither a pass nor a failure of the cluster.\n",
 		migration(r), humanize.Count(len(r.Discarded)+1, "attempt"), r.Inconclusive)
 }
 
 // migration names what was rehearsed: "atlas.k8s.local: gossip -> None".
-func migration(r report.Rehearsal) string {
+func migration(r evidence.Rehearsal) string {
 	return fmt.Sprintf("%s: %s -> %s", r.Cluster, cluster.Topology(r.From).Display(), cluster.Topology(r.To).Display())
 }

@@ -9,21 +9,22 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
 // passed returns the evidence of a plan that installs no daemon.
-func passed() report.Rehearsal {
-	r := report.New("cluster.yaml", "atlas.k8s.local", "none")
-	r.From, r.Verdict, r.Workers, r.Probes.Sent, r.Took = "gossip", report.Pass, 1, 2357, 74*time.Second
-	r.Steps = []report.Step{{Title: "replace the workers", Took: 22400 * time.Millisecond, Actions: []report.Action{{Gates: make([]report.Gate, 3)}}}}
-	r.PerNode = []report.Worker{{Name: "nodes-1", Paths: []probe.Figures{{Path: probe.ByName, Sent: 2357}}, GossipBefore: report.Gossip{Ports: []string{"tcp 3999"}}}}
-	r.Rules = []report.Rule{{Name: "steady: every worker could always reach the API", Held: true, Detail: "1 worker"}}
+func passed() evidence.Rehearsal {
+	r := evidence.New("cluster.yaml", "atlas.k8s.local", "none")
+	r.From, r.Verdict, r.Workers, r.Probes.Sent, r.Took = "gossip", journal.Pass, 1, 2357, 74*time.Second
+	r.Steps = []evidence.Step{{Title: "replace the workers", Took: 22400 * time.Millisecond, Actions: []evidence.Action{{Gates: make([]journal.GateResult, 3)}}}}
+	r.PerNode = []evidence.Worker{{Name: "nodes-1", Paths: []probe.Figures{{Path: probe.ByName, Sent: 2357}}, GossipBefore: evidence.Gossip{Ports: []string{"tcp 3999"}}}}
+	r.Rules = []evidence.Rule{{Name: "steady: every worker could always reach the API", Held: true, Detail: "1 worker"}}
 	return r
 }
 
-func printed(r report.Rehearsal) string {
+func printed(r evidence.Rehearsal) string {
 	var out strings.Builder
 	printEvidence(console.Streams{Out: &out}, r, subject{onPass: "muster audit cluster atlas.k8s.local"})
 	return out.String()
@@ -54,22 +55,22 @@ next: muster audit cluster atlas.k8s.local
 
 func TestTheReportListsTheDaemonsThatAPlanInstalls(t *testing.T) {
 	r := passed()
-	r.Programs = []report.Program{{Program: "muster-agent", Role: "every node"}}
+	r.Programs = []evidence.Program{{Program: "muster-agent", Role: "every node"}}
 	if got := printed(r); !strings.Contains(got, "\nmuster-agent ") || !strings.Contains(got, "This was a simulation") || strings.Contains(got, "installs no") {
 		t.Errorf("got:\n%s", got)
 	}
 }
 
 func TestOnlyAPassExplainsItsFailedProbes(t *testing.T) {
-	killed := &report.Fault{Kind: "control-plane-killed", What: "a node is killed", During: "step 1"}
+	killed := &evidence.Fault{Kind: "control-plane-killed", What: "a node is killed", During: "step 1"}
 	for _, tt := range []struct {
-		verdict report.Verdict
-		fault   *report.Fault
+		verdict journal.Verdict
+		fault   *evidence.Fault
 		want    string // after the figures
 	}{
-		{report.Pass, nil, "A probe can fail when a node restarts or is replaced. Each time, an immediate retry or another path reached the API.\n"},
-		{report.Pass, killed, "A probe can fail when the injected fault interrupts a connection. Each time, an immediate retry or another path reached the API.\n"},
-		{report.Fail, killed, ""},
+		{journal.Pass, nil, "A probe can fail when a node restarts or is replaced. Each time, an immediate retry or another path reached the API.\n"},
+		{journal.Pass, killed, "A probe can fail when the injected fault interrupts a connection. Each time, an immediate retry or another path reached the API.\n"},
+		{journal.Fail, killed, ""},
 	} {
 		r := passed()
 		r.Verdict, r.Fault, r.Probes.Failed = tt.verdict, tt.fault, 13

@@ -10,9 +10,9 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
@@ -149,10 +149,10 @@ func (p *printer) Acting(node, what string) {
 }
 
 // Gate implements rehearse.Progress.
-func (p *printer) Gate(node string, g report.Gate) {
+func (p *printer) Gate(node string, g journal.GateResult) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.verbose || g.Verdict != report.Pass {
+	if p.verbose || g.Verdict != journal.Pass {
 		p.line("            check %-7s  %s: %s (%s)", g.Verdict, g.Name, g.Reason, humanize.Duration(g.Took))
 	}
 }

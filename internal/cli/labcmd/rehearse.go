@@ -18,8 +18,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
@@ -173,11 +173,11 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 	} else {
 		defer os.RemoveAll(base)
 	}
-	evidence := s
+	results := s
 	if o.output == "json" {
-		evidence.Out = s.Err
+		results.Out = s.Err
 	}
-	var all []report.Rehearsal
+	var all []evidence.Rehearsal
 	refused := 0
 	for i, subject := range subjects {
 		printer := newPrinter(s.Err, o.verbose)
@@ -194,17 +194,17 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 		if !keep {
 			r.Dir = ""
 		}
-		printEvidence(evidence, r, subject)
+		printEvidence(results, r, subject)
 		all = append(all, r)
 	}
-	result := report.Combine(all)
+	result := evidence.Combine(all)
 	if o.output == "json" {
 		if err := console.WriteJSON(s.Out, result); err != nil {
 			return err
 		}
 	}
 	switch {
-	case slices.ContainsFunc(all, report.Rehearsal.Failed):
+	case slices.ContainsFunc(all, evidence.Rehearsal.Failed):
 		return errors.New("the rehearsal failed: " + brokenRules(all))
 	case result.Inconclusive:
 		return console.Findings{Err: errors.New("the rehearsal was inconclusive because this machine is overloaded; run it again when the machine is less busy, or on one with more CPUs")}
@@ -241,7 +241,7 @@ func outdated(file, name string, changed []string) error {
 }
 
 // rehearseOne rehearses one cluster, or refuses it.
-func rehearseOne(ctx context.Context, o rehearseOptions, cfg rehearse.Config, programs lab.Programs, dir string, p *printer) (report.Rehearsal, error) {
+func rehearseOne(ctx context.Context, o rehearseOptions, cfg rehearse.Config, programs lab.Programs, dir string, p *printer) (evidence.Rehearsal, error) {
 	cfg.Overlay, cfg.Fault = cmp.Or(lab.Overlay(o.overlay), cfg.Overlay), o.fault
 	cfg.Programs, cfg.Kubernetes, cfg.Netns = programs, o.kubernetes, o.netns
 	cfg.Dir, cfg.Progress = filepath.Join(dir, "lab"), p
@@ -288,7 +288,7 @@ func workDir(dir string) (base string, keep bool, err error) {
 }
 
 // brokenRules names the rules that were broken.
-func brokenRules(all []report.Rehearsal) string {
+func brokenRules(all []evidence.Rehearsal) string {
 	var names []string
 	for _, r := range all {
 		for _, rule := range r.Rules {

@@ -6,20 +6,20 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
 // maxNamed is how many of the instance groups that were left out are named; -o json names all.
 const maxNamed = 5
 
 // describeScale says how much of a cluster is simulated.
-func describeScale(s *report.Scale) string {
+func describeScale(s *evidence.Scale) string {
 	return fmt.Sprintf("%d of %s, in %d of %s", s.Simulated(), humanize.Count(s.Workers, "worker"), len(s.Groups),
 		humanize.Count(len(s.Groups)+len(s.LeftOut), "instance group"))
 }
 
 // writeScale writes which instance groups were simulated and which were left out, if the cluster was scaled down.
-func writeScale(w io.Writer, s *report.Scale) {
+func writeScale(w io.Writer, s *evidence.Scale) {
 	if s == nil {
 		return
 	}

@@ -6,13 +6,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
 func TestTheReportSaysWhatWasLeftOut(t *testing.T) {
-	groups := []report.ScaledGroup{{Name: "a", Workers: 900, Simulated: 3}, {Name: "b", Workers: 1, Simulated: 1}}
+	groups := []evidence.ScaledGroup{{Name: "a", Workers: 900, Simulated: 3}, {Name: "b", Workers: 1, Simulated: 1}}
 	const simulated = "  a: 3 of 900 workers\n  b: 1 of 1 worker\n"
-	for want, scale := range map[string]*report.Scale{
+	for want, scale := range map[string]*evidence.Scale{
 		"": nil,
 		"\nSCALED DOWN to 4 of 901 workers, in 2 of 2 instance groups\n" + simulated: {Workers: 901, Groups: groups},
 		"\nSCALED DOWN to 4 of 1,000 workers, in 2 of 9 instance groups\n" + simulated +

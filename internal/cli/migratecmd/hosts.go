@@ -10,10 +10,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // inspectNodes reads from running nodes whether cloud-init rewrites /etc/hosts. A kubeconfig that was named must be usable;
@@ -49,13 +49,13 @@ func (r liveCluster) hostsGates(s plan.Planned) []reconcile.Gate {
 	}
 	return []reconcile.Gate{{
 		Name: "migrated nodes keep api.internal in /etc/hosts after a reboot", Within: hostsCheckTimeout, Every: hostsCheckTimeout,
-		Check: func(ctx context.Context) (report.Verdict, string) { return r.checkHosts(ctx, s) },
+		Check: func(ctx context.Context) (journal.Verdict, string) { return r.checkHosts(ctx, s) },
 	}}
 }
 
 // checkHosts passes an instance group that no node tells about on the assumption that the plan states: a boothook is no
 // safe default for an image that may not have cloud-init.
-func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (report.Verdict, string) {
+func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Verdict, string) {
 	seen, err := observe.Stored(ctx, r.store, r.spec.Name)
 	if err == nil {
 		err = seen.Look(ctx, r.provider)
@@ -65,9 +65,9 @@ func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (report.Ver
 	}
 	switch {
 	case err != nil:
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	case seen.Cloud == nil:
-		return report.Unknown, seen.Blind
+		return journal.Unknown, seen.Blind
 	}
 	switch unprotected, unknown := r.problem.CheckHosts(seen.Spec, seen.Nodes); {
 	case len(unprotected) > 0:
@@ -75,11 +75,11 @@ func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (report.Ver
 		if s.Number == 1 {
 			leave = "abort"
 		}
-		return report.Fail, fmt.Sprintf("cloud-init can rewrite /etc/hosts in %s, and the plan adds no boothook there (muster explain MU506); "+
+		return journal.Fail, fmt.Sprintf("cloud-init can rewrite /etc/hosts in %s, and the plan adds no boothook there (muster explain MU506); "+
 			"end this run with muster reconcile %s %s, then make a plan that adds one: %s --kubeconfig FILE",
 			strings.Join(unprotected, ", "), leave, r.called, r.problem.Again(r.called))
 	case len(unknown) > 0:
-		return report.Pass, "assumed, as the plan states, for " + strings.Join(unknown, ", ")
+		return journal.Pass, "assumed, as the plan states, for " + strings.Join(unknown, ", ")
 	}
-	return report.Pass, "each instance group gets a boothook, or cloud-init keeps its /etc/hosts"
+	return journal.Pass, "each instance group gets a boothook, or cloud-init keeps its /etc/hosts"
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // withWorkerLog returns a cluster with an unrecognized image, planned without its API, whose one worker has a cloud-init log.
@@ -64,13 +64,13 @@ func TestARunStopsWhereANodeShowsThatThePlanLacksTheBoothook(t *testing.T) {
 	for _, tt := range []struct {
 		log  string
 		step plan.Planned
-		want report.Verdict
+		want journal.Verdict
 		says string
 	}{
-		{rewrites, first, report.Fail, "muster reconcile abort a.k8s.local"},
-		{rewrites, roll, report.Fail, "muster reconcile rollback a.k8s.local"},
-		{"Managing localhost in /etc/hosts", roll, report.Pass, "keeps its /etc/hosts"},
-		{"", first, report.Pass, "assumed, as the plan states, for nodes"},
+		{rewrites, first, journal.Fail, "muster reconcile abort a.k8s.local"},
+		{rewrites, roll, journal.Fail, "muster reconcile rollback a.k8s.local"},
+		{"Managing localhost in /etc/hosts", roll, journal.Pass, "keeps its /etc/hosts"},
+		{"", first, journal.Pass, "assumed, as the plan states, for nodes"},
 	} {
 		gates := withWorkerLog(t, tt.log).hostsGates(tt.step)
 		if len(gates) != 1 {

@@ -106,14 +106,14 @@ func printJournal(w io.Writer, r reconcile.Record) {
 // and only its lines are counted.
 func entryText(e journal.Entry) string {
 	var d struct {
-		Direction report.Direction `json:"direction"`
-		After     int              `json:"after"`
-		What      string           `json:"what"`
-		Name      string           `json:"name"`
-		Reason    string           `json:"reason"`
-		Why       string           `json:"why"`
-		Error     string           `json:"error"`
-		Evidence  string           `json:"evidence"`
+		Direction journal.Direction `json:"direction"`
+		After     int               `json:"after"`
+		What      string            `json:"what"`
+		Name      string            `json:"name"`
+		Reason    string            `json:"reason"`
+		Why       string            `json:"why"`
+		Error     string            `json:"error"`
+		Evidence  string            `json:"evidence"`
 	}
 	if len(e.Detail) > 0 && json.Unmarshal(e.Detail, &d) != nil {
 		return "(unreadable details)"
@@ -121,9 +121,9 @@ func entryText(e journal.Entry) string {
 	switch e.Kind {
 	case journal.Begun:
 		switch {
-		case d.Direction == report.Back && d.After == 0:
+		case d.Direction == journal.Back && d.After == 0:
 			return "rollback of all steps"
-		case d.Direction == report.Back:
+		case d.Direction == journal.Back:
 			return fmt.Sprintf("rollback of the steps after step %d", d.After)
 		case d.After > 0:
 			return fmt.Sprintf("%s, from step %d", d.Direction.Label(), d.After+1)

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 
@@ -64,7 +64,7 @@ approval or is paused (exit 3).
 			if err := o.resolve(cmd, args); err != nil {
 				return err
 			}
-			return o.carryOut(cmd, s, report.Forward, "")
+			return o.carryOut(cmd, s, journal.Forward, "")
 		},
 	}
 	o.Flags.AddTo(cmd)
@@ -91,7 +91,7 @@ lab up has started. The lock and the journal are kept in the lab's directory.
 			if err := o.resolve(cmd, args); err != nil {
 				return err
 			}
-			return o.carryOut(cmd, s, report.Forward, "")
+			return o.carryOut(cmd, s, journal.Forward, "")
 		},
 	}
 	cmd.Flags().StringVar(&o.dir, "dir", labctl.DefaultDir(), "the lab's `directory`")
@@ -120,7 +120,7 @@ If another process is running the plan, it aborts after its current action.
 			if asked || err != nil {
 				return err
 			}
-			return o.carryOut(cmd, s, report.Abort, "")
+			return o.carryOut(cmd, s, journal.Abort, "")
 		},
 	}
 	o.runFlags.AddTo(cmd)
@@ -153,11 +153,11 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 				if err != nil {
 					return err
 				}
-				if leg := at.status.Leg; leg.Direction == report.Back && leg.Done < len(leg.Steps) {
+				if leg := at.status.Leg; leg.Direction == journal.Back && leg.Done < len(leg.Steps) {
 					to = fmt.Sprint(leg.After)
 				}
 			}
-			return o.carryOut(cmd, s, report.Back, to)
+			return o.carryOut(cmd, s, journal.Back, to)
 		},
 	}
 	o.runFlags.AddTo(cmd)

@@ -16,7 +16,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // storedRun is a run in a state store whose journal the test writes.
@@ -47,7 +46,7 @@ func newStoredRun(t *testing.T, steps ...plan.Planned) *storedRun {
 	r.must(err)
 	r.journal, err = journal.Open(t.Context(), r.store, dir+"/journal")
 	r.must(err)
-	r.write(journal.Entry{Kind: journal.Begun}, report.Begun{Plan: r.file.ID, Leg: 1, Direction: report.Forward})
+	r.write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: r.file.ID, Leg: 1, Direction: journal.Forward})
 	return r
 }
 
@@ -70,7 +69,7 @@ func (r *storedRun) write(e journal.Entry, detail any) {
 // play takes one event: the run starts or finishes its next step, its process ends, or somebody types a command.
 func (r *storedRun) play(event string) error {
 	r.t.Helper()
-	key := report.StepKey(r.file.Steps[r.done])
+	key := journal.StepKey(r.file.Steps[r.done])
 	switch event {
 	case "start":
 		if r.held == nil {
@@ -78,12 +77,12 @@ func (r *storedRun) play(event string) error {
 			r.held, err = lock.Acquire(r.t.Context(), r.store, reconcile.LockKey("atlas.k8s.local"), "ada", "a test")
 			r.must(err)
 		}
-		r.write(journal.Entry{Kind: journal.Intent, Step: key}, report.Intent{})
+		r.write(journal.Entry{Kind: journal.Intent, Step: key}, journal.IntentDetail{})
 	case "finish":
-		r.write(journal.Entry{Kind: journal.Outcome, Step: key, Result: "done"}, report.Outcome{})
+		r.write(journal.Entry{Kind: journal.Outcome, Step: key, Result: "done"}, journal.OutcomeDetail{})
 		r.done++
 	case reconcile.EndedStopped, reconcile.EndedInterrupted:
-		r.write(journal.Entry{Kind: journal.Ended, Result: event}, report.Ended{})
+		r.write(journal.Entry{Kind: journal.Ended, Result: event}, journal.EndedDetail{})
 		r.must(r.held.Release(r.t.Context()))
 	case "die":
 		_, err := lock.Break(r.t.Context(), r.store, reconcile.LockKey("atlas.k8s.local"))

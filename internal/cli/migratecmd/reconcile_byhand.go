@@ -18,10 +18,10 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
@@ -78,7 +78,7 @@ func (w *watcher) nodesJoin(ctx context.Context) (whyNot string) {
 	if w.spec.Cloud == cluster.AWS {
 		check = w.last.NewNodesJoin
 	}
-	if verdict, reason := check(ctx); verdict != report.Pass {
+	if verdict, reason := check(ctx); verdict != journal.Pass {
 		return reason
 	}
 	return ""

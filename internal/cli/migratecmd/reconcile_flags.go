@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // flagMemory keeps the flags of a run in its journal, so that a resume without them behaves like the start. It works on any
@@ -58,13 +58,13 @@ func (m *flagMemory) add(cmd *cobra.Command, addTo func(*cobra.Command), oneDire
 
 // restore gives the flags that are not on the command line the values that the run last had. A file that this machine lacks
 // is left to the flag's default, with a warning.
-func (m *flagMemory) restore(w io.Writer, h history, d report.Direction) error {
+func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error {
 	for _, f := range m.flags {
 		from := h.last()
 		if f.oneDirection {
 			from = h.lastIn(d)
 		}
-		i := slices.IndexFunc(from.Flags, func(r report.Flag) bool { return r.Name == f.Name })
+		i := slices.IndexFunc(from.Flags, func(r journal.Flag) bool { return r.Name == f.Name })
 		if f.Changed || i < 0 {
 			continue
 		}
@@ -103,22 +103,22 @@ func (m *flagMemory) isRestored(name string) bool {
 }
 
 // save returns the flags for the journal, and stores those that stay on this machine.
-func (m *flagMemory) save() (all []report.Flag) {
+func (m *flagMemory) save() (all []journal.Flag) {
 	for _, f := range m.flags {
 		values := f.values()
 		switch {
 		case len(values) == 0:
 		case !f.isPath() && slices.ContainsFunc(values, func(v string) bool { return redact.FlagMayHaveSecret(f.kind(), v) }):
 			f.lost = true
-			all = append(all, report.Flag{Name: f.Name})
+			all = append(all, journal.Flag{Name: f.Name})
 		case f.Name == commandFlag:
 			if !f.restored {
 				f.localKey = rand.Text()
 				f.lost = writeLocal(f.localKey, values) != nil // then it has to be passed again
 			}
-			all = append(all, report.Flag{Name: f.Name, Local: f.localKey})
+			all = append(all, journal.Flag{Name: f.Name, Local: f.localKey})
 		default:
-			all = append(all, report.Flag{Name: f.Name, Values: values})
+			all = append(all, journal.Flag{Name: f.Name, Values: values})
 		}
 	}
 	return all

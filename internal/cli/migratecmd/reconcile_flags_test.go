@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // start parses a command line and restores the flags of a run. It returns the warnings, too.
-func start(t *testing.T, h history, d report.Direction, args ...string) (*reconcileOptions, []reconcile.Gate, string, error) {
+func start(t *testing.T, h history, d journal.Direction, args ...string) (*reconcileOptions, []reconcile.Gate, string, error) {
 	t.Helper()
 	o, cmd := &reconcileOptions{past: h}, new(cobra.Command)
 	o.addPlan(cmd)
@@ -31,12 +31,12 @@ func start(t *testing.T, h history, d report.Direction, args ...string) (*reconc
 // startedWith returns the history of a run that was started once, and that start.
 func startedWith(t *testing.T, args ...string) (history, *reconcileOptions) {
 	t.Helper()
-	o, _, _, err := start(t, history{}, report.Forward, args...)
+	o, _, _, err := start(t, history{}, journal.Forward, args...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := history{starts: []report.Begun{{Direction: report.Forward, Flags: o.flags.save()}}}
-	h.status.Leg.Direction = report.Forward
+	h := history{starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: o.flags.save()}}}
+	h.status.Leg.Direction = journal.Forward
 	return h, o
 }
 
@@ -64,7 +64,7 @@ func TestAResumeHasTheFlagsOfTheStartUnlessOthersAreGiven(t *testing.T) {
 	}
 
 	t.Chdir(t.TempDir())
-	o, _, warnings, err := start(t, h, report.Back, "--drain-timeout=15m")
+	o, _, warnings, err := start(t, h, journal.Back, "--drain-timeout=15m")
 	if err != nil || warnings != "" {
 		t.Fatal(err, warnings)
 	}
@@ -76,7 +76,7 @@ func TestAResumeHasTheFlagsOfTheStartUnlessOthersAreGiven(t *testing.T) {
 func TestARememberedFileThatThisMachineLacksIsLeftToTheDefault(t *testing.T) {
 	gone := filepath.Join(t.TempDir(), "kops")
 	h, _ := startedWith(t, "--kops", gone)
-	if o, _, warnings, err := start(t, h, report.Forward); err != nil || o.kops != "" || !strings.Contains(warnings, "--kops "+gone+", which does not exist") {
+	if o, _, warnings, err := start(t, h, journal.Forward); err != nil || o.kops != "" || !strings.Contains(warnings, "--kops "+gone+", which does not exist") {
 		t.Errorf("--kops %q, warnings %q, error %v", o.kops, warnings, err)
 	}
 	if got := rememberedArgs(h); got != "" {
@@ -87,7 +87,7 @@ func TestARememberedFileThatThisMachineLacksIsLeftToTheDefault(t *testing.T) {
 func TestChecksAreRememberedButNotForARollback(t *testing.T) {
 	newMachine(t)
 	h, _ := startedWith(t, "--gate-exec=up=true", "--gate-prometheus=a=http://prom|sum by (a, b) (up)|> 0", "--gate-prometheus=b=http://prom|up|> 0")
-	for d, want := range map[report.Direction]int{report.Forward: 3, report.Back: 0} {
+	for d, want := range map[journal.Direction]int{journal.Forward: 3, journal.Back: 0} {
 		if _, gates, _, err := start(t, h, d); err != nil || len(gates) != want {
 			t.Errorf("%s: %d checks, %v; want %d", d, len(gates), err, want)
 		}
@@ -97,7 +97,7 @@ func TestChecksAreRememberedButNotForARollback(t *testing.T) {
 func TestACheckWhoseNameMentionsATokenIsRemembered(t *testing.T) {
 	newMachine(t)
 	h, first := startedWith(t, "--gate-exec=check-token=true", "--gate-prometheus=secrets-synced=http://prom|up|> 0")
-	if _, gates, _, err := start(t, h, report.Forward); err != nil || len(gates) != 2 || strings.Contains(first.flags.args(), "NAME=") {
+	if _, gates, _, err := start(t, h, journal.Forward); err != nil || len(gates) != 2 || strings.Contains(first.flags.args(), "NAME=") {
 		t.Errorf("%d checks, %v, printed %q; want 2, and no placeholder", len(gates), err, first.flags.args())
 	}
 }
@@ -114,13 +114,13 @@ func TestSecretsAndCommandsStayOutOfTheJournalAndAreAskedForAgain(t *testing.T) 
 			t.Errorf("journal %s, printed %q, %v; want no secret", journal, first.flags.args(), err)
 		}
 		newMachine(t)
-		if _, _, _, err := start(t, h, report.Forward); err == nil || !strings.Contains(err.Error(), "the run had "+tt.flag) {
+		if _, _, _, err := start(t, h, journal.Forward); err == nil || !strings.Contains(err.Error(), "the run had "+tt.flag) {
 			t.Errorf("%s: resumed without it: %v", tt.flag, err)
 		}
 		if got := rememberedArgs(h); !strings.HasPrefix(got, " "+tt.flag+" ") || !strings.Contains(got, "NAME=") {
 			t.Errorf("status prints %q; want %s with a placeholder", got, tt.flag)
 		}
-		if _, gates, _, err := start(t, h, report.Forward, tt.flag+"="); err != nil || len(gates) != 0 {
+		if _, gates, _, err := start(t, h, journal.Forward, tt.flag+"="); err != nil || len(gates) != 0 {
 			t.Errorf("%s=: %d checks, %v; want none", tt.flag, len(gates), err)
 		}
 	}
@@ -128,8 +128,8 @@ func TestSecretsAndCommandsStayOutOfTheJournalAndAreAskedForAgain(t *testing.T) 
 
 func TestACommandInTheJournalIsNotRun(t *testing.T) {
 	newMachine(t)
-	h := history{starts: []report.Begun{{Direction: report.Forward, Flags: []report.Flag{{Name: "gate-exec", Values: []string{"up=true"}}}}}}
-	if _, gates, _, err := start(t, h, report.Forward); err == nil || len(gates) > 0 {
+	h := history{starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: []journal.Flag{{Name: "gate-exec", Values: []string{"up=true"}}}}}}
+	if _, gates, _, err := start(t, h, journal.Forward); err == nil || len(gates) > 0 {
 		t.Errorf("%d checks, %v; want a refusal", len(gates), err)
 	}
 }

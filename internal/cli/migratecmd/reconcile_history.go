@@ -7,17 +7,17 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // history is what the journal of a plan's run says before a command carries it on. It is zero if the plan has not been begun.
 type history struct {
 	status reconcile.Status
-	starts []report.Begun
+	starts []journal.BegunDetail
 }
 
 func readHistory(ctx context.Context, st store.Store, file plan.File) (h history, err error) {
@@ -38,26 +38,26 @@ func readHistory(ctx context.Context, st store.Store, file plan.File) (h history
 }
 
 // last returns the most recent start; zero if there is none.
-func (h history) last() report.Begun {
+func (h history) last() journal.BegunDetail {
 	if len(h.starts) == 0 {
-		return report.Begun{}
+		return journal.BegunDetail{}
 	}
 	return h.starts[len(h.starts)-1]
 }
 
 // lastIn returns the most recent start in a direction; zero if there is none.
-func (h history) lastIn(d report.Direction) report.Begun {
+func (h history) lastIn(d journal.Direction) journal.BegunDetail {
 	for _, b := range slices.Backward(h.starts) {
 		if b.Direction == d {
 			return b
 		}
 	}
-	return report.Begun{}
+	return journal.BegunDetail{}
 }
 
 // drivesTerraform reports whether the most recent start had --terraform.
 func (h history) drivesTerraform() bool {
-	return slices.ContainsFunc(h.last().Flags, func(f report.Flag) bool { return f.Name == terraformFlag })
+	return slices.ContainsFunc(h.last().Flags, func(f journal.Flag) bool { return f.Name == terraformFlag })
 }
 
 // resumes reports whether a run continues in the direction that it was stopped in.
@@ -77,7 +77,7 @@ func (h history) canDoWithout(api preflight.API, cfg reconcile.Config) bool {
 	switch {
 	case !api.Verified || !api.Down:
 		return false
-	case cfg.Direction != report.Forward || h.status.Control.Abort != nil: // these may be what brings the API back
+	case cfg.Direction != journal.Forward || h.status.Control.Abort != nil: // these may be what brings the API back
 		return true
 	}
 	return h.resumes(cfg) && h.status.Begun && !cfg.Plan.Problem.Downtime(next.ID).IsZero()
@@ -89,9 +89,9 @@ func (h history) minutesLeft(cfg reconcile.Config) (minutes int) {
 	switch reached := h.status.Reached; {
 	case h.resumes(cfg):
 		steps = h.status.Leg.Steps[h.status.Leg.Done:]
-	case cfg.Direction == report.Forward:
+	case cfg.Direction == journal.Forward:
 		steps = cfg.Plan.Steps[reached:]
-	case cfg.Direction == report.Back:
+	case cfg.Direction == journal.Back:
 		steps = cfg.Plan.Steps[min(cfg.To, reached):reached]
 	}
 	for _, s := range steps {

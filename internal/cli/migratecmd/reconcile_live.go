@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -31,7 +32,7 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg r
 		if o.plan != "" {
 			o.resumeArgs += " --plan " + console.Quote(o.plan)
 		}
-		if cfg.Direction == report.Back {
+		if cfg.Direction == journal.Back {
 			o.resumeArgs += fmt.Sprint(" --to ", cfg.To)
 		}
 	}
@@ -42,11 +43,11 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg r
 }
 
 // resumeCommand returns the command that continues a run.
-func (f *runFlags) resumeCommand(d report.Direction) string {
+func (f *runFlags) resumeCommand(d journal.Direction) string {
 	args := f.Args() + f.resumeArgs
 	switch {
-	case d == report.Back || d == report.Abort:
-		return fmt.Sprintf("muster reconcile %s %s --yes", map[report.Direction]string{report.Back: "rollback", report.Abort: "abort"}[d], args)
+	case d == journal.Back || d == journal.Abort:
+		return fmt.Sprintf("muster reconcile %s %s --yes", map[journal.Direction]string{journal.Back: "rollback", journal.Abort: "abort"}[d], args)
 	case f.dir != "":
 		return "muster reconcile lab " + args + " --yes"
 	default:

@@ -12,7 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // A key is pressed by mistake: it may approve the step that the run waits at, and no other.
@@ -67,9 +66,9 @@ func TestTheApproveKeyApprovesOnlyTheStepThatTheRunWaitsAt(t *testing.T) {
 			t.Errorf("a step is approved: %v; want %v", got, released)
 		}
 	}
-	write(journal.Entry{Kind: journal.Begun}, report.Begun{Plan: file.ID, Leg: 1, Direction: report.Forward})
-	write(journal.Entry{Kind: journal.Intent, Step: "1 roll-workers"}, report.Intent{What: "roll"})
+	write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: file.ID, Leg: 1, Direction: journal.Forward})
+	write(journal.Entry{Kind: journal.Intent, Step: "1 roll-workers"}, journal.IntentDetail{What: "roll"})
 	pressed("not waiting for approval", false)
-	write(journal.Entry{Kind: journal.Outcome, Step: "1 roll-workers", Result: "done"}, report.Outcome{})
+	write(journal.Entry{Kind: journal.Outcome, Step: "1 roll-workers", Result: "done"}, journal.OutcomeDetail{})
 	pressed("approved step 2 narrow", true)
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/gateflags"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // reconcileOptions are the flags of commands that carry something out.
@@ -68,7 +68,7 @@ func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
 }
 
 // restoreFlags adds the flags that the run remembers to those that were given, and returns the operator's own gates.
-func (o *reconcileOptions) restoreFlags(w io.Writer, d report.Direction) ([]reconcile.Gate, error) {
+func (o *reconcileOptions) restoreFlags(w io.Writer, d journal.Direction) ([]reconcile.Gate, error) {
 	if err := o.flags.restore(w, o.past, d); err != nil {
 		return nil, err
 	}

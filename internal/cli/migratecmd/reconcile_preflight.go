@@ -11,10 +11,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // verifyCluster verifies that state store, cloud account and kubeconfig are those of the named cluster, and tries their
@@ -62,7 +62,7 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 // adminHours returns a lifetime for a certificate that leaves room for slow steps, and is at least kOps's default.
 func adminHours(left time.Duration) int { return max(18, 2*int(left.Hours()+1)) }
 
-func describeTarget(api preflight.API, id report.Identity) string {
+func describeTarget(api preflight.API, id journal.Identity) string {
 	line := fmt.Sprintf("Cluster: context %s (verified)", console.Cell(console.OrNotSet(api.Config.Context)))
 	if id.Account != "" {
 		line += ", AWS account " + id.Account

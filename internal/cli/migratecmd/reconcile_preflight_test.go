@@ -7,32 +7,32 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func TestOnlyAnnouncedDowntimeARollbackAndAnAbortBeginWithoutTheAPI(t *testing.T) {
 	single := plan.Problem{Via: plan.Kops, Cloud: cluster.AWS, Groups: []plan.Group{{Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}}}}
 	within := func(step string) history {
-		return history{status: reconcile.Status{Begun: true, Leg: reconcile.Leg{Direction: report.Forward, Steps: []plan.Planned{{ID: step}}}}}
+		return history{status: reconcile.Status{Begun: true, Leg: reconcile.Leg{Direction: journal.Forward, Steps: []plan.Planned{{ID: step}}}}}
 	}
 	down := preflight.API{Verified: true, Down: true}
 	for _, tt := range []struct {
 		name string
 		past history
-		to   report.Direction
+		to   journal.Direction
 		api  preflight.API
 		want bool
 	}{
-		{"a start", history{}, report.Forward, down, false},
-		{"a resume among the workers", within(plan.StepRollWorkers), report.Forward, down, false},
-		{"a resume while the only control-plane node is replaced", within(plan.StepRollControlPlane), report.Forward, down, true},
-		{"a rollback", within(plan.StepRollWorkers), report.Back, down, true},
-		{"an abort", within(plan.StepRollWorkers), report.Abort, down, true},
-		{"a rollback with rejected credentials", within(plan.StepRollWorkers), report.Back, preflight.API{Verified: true}, false},
-		{"a rollback through an unverified context", within(plan.StepRollWorkers), report.Back, preflight.API{Down: true}, false},
+		{"a start", history{}, journal.Forward, down, false},
+		{"a resume among the workers", within(plan.StepRollWorkers), journal.Forward, down, false},
+		{"a resume while the only control-plane node is replaced", within(plan.StepRollControlPlane), journal.Forward, down, true},
+		{"a rollback", within(plan.StepRollWorkers), journal.Back, down, true},
+		{"an abort", within(plan.StepRollWorkers), journal.Abort, down, true},
+		{"a rollback with rejected credentials", within(plan.StepRollWorkers), journal.Back, preflight.API{Verified: true}, false},
+		{"a rollback through an unverified context", within(plan.StepRollWorkers), journal.Back, preflight.API{Down: true}, false},
 	} {
 		if got := tt.past.canDoWithout(tt.api, reconcile.Config{Direction: tt.to, Plan: plan.File{Plan: plan.Plan{Problem: single}}}); got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)

@@ -10,9 +10,9 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // previewLimit bounds a dry run.
@@ -104,9 +104,9 @@ func (d dryRun) printHeadline(w io.Writer) {
 	totals := fmt.Sprintf("%s, about %s, %s replaced, %s",
 		humanize.Count(h.Steps, "step"), humanize.Minutes(max(h.Minutes, 1)), humanize.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
 	switch d.Direction {
-	case report.Back:
+	case journal.Back:
 		fmt.Fprintf(w, "Dry run. %s: rollback to %s, %s.\n", d.Cluster, reconcile.DescribeTarget(d.cfg.To), totals)
-	case report.Abort:
+	case journal.Abort:
 		fmt.Fprintf(w, "Dry run. %s: abort, %s to remove. Other steps are not undone.\n", d.Cluster, humanize.Count(h.Steps, "temporary change"))
 	default:
 		fmt.Fprintf(w, "Dry run. %s: %s.\n", d.Cluster, h)
@@ -120,8 +120,8 @@ func (d dryRun) printHeadline(w io.Writer) {
 // printReadiness prints what must be true before the next step can start.
 func (d dryRun) printReadiness(w io.Writer) {
 	for _, c := range d.Checks {
-		if d.shadow || c.Verdict != report.Pass {
-			fmt.Fprintln(w, describeCheck(reconcile.PreviewGate{Gate: c}))
+		if d.shadow || c.Verdict != journal.Pass {
+			fmt.Fprintln(w, describeCheck(reconcile.PreviewGate{GateResult: c}))
 		}
 	}
 	d.printChanged(w)

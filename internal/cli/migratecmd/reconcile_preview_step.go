@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Without -v a step lists no more than this many lines of one kind, and instances of one group.
@@ -49,7 +49,7 @@ func (d dryRun) printStep(w io.Writer, s reconcile.PreviewStep, next bool) {
 // stepTitle returns a step's first line, as muster plan writes it.
 func (d dryRun) stepTitle(s reconcile.PreviewStep) string {
 	var marks []string
-	if d.Direction == report.Forward {
+	if d.Direction == journal.Forward {
 		marks = d.cfg.Plan.Marks(d.cfg.Plan.Steps[s.Number-1])
 	}
 	switch {
@@ -69,10 +69,10 @@ func (d dryRun) stepTitle(s reconcile.PreviewStep) string {
 // say why each instance has to go.
 func (d dryRun) actionLines(s reconcile.PreviewStep) (lines []string) {
 	for _, a := range s.Actions {
-		listed := slices.Contains(s.Instances, report.Machine{Group: a.Group, Name: a.Node})
+		listed := slices.Contains(s.Instances, journal.Machine{Group: a.Group, Name: a.Node})
 		switch {
 		case a.What == s.Title, a.Writes != "":
-		case a.Node != "" && reconcile.ReplacesNodes(s.ID) && (!listed || d.Direction == report.Forward):
+		case a.Node != "" && reconcile.ReplacesNodes(s.ID) && (!listed || d.Direction == journal.Forward):
 		case a.Node != "" && !strings.Contains(a.What, a.Node):
 			lines = append(lines, a.Node+": "+a.What)
 		default:
@@ -154,7 +154,7 @@ func describeCheck(g reconcile.PreviewGate) string {
 	switch {
 	case g.NotYet:
 		result = "not yet"
-	case g.Verdict == report.Fail:
+	case g.Verdict == journal.Fail:
 		result = "failed"
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%-9s %s: %s", result, g.Name, g.Reason), ": ")

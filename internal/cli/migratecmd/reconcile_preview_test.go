@@ -8,10 +8,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
 )
 
@@ -26,7 +26,7 @@ func exampleDryRun() dryRun {
 	}
 	f.Back = []plan.WayBack{{After: 1}, {After: 2}}
 	d := dryRun{cfg: reconcile.Config{Plan: f, Called: "atlas.k8s.local --state s3://state"}}
-	d.Cluster, d.Direction = f.Problem.Cluster, report.Forward
+	d.Cluster, d.Direction = f.Problem.Cluster, journal.Forward
 	for _, s := range f.Steps {
 		d.Steps = append(d.Steps, reconcile.PreviewStep{Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.Hold, Minutes: 10})
 	}
@@ -35,9 +35,9 @@ func exampleDryRun() dryRun {
 	d.Steps[0].Actions = []reconcile.PreviewAction{{What: "add a policy", Writes: "{\n  \"Action\": \"ec2:DescribeInstances\"\n}\n"}}
 	d.Steps[1].Replaces = 8
 	for i := range 7 {
-		d.Steps[1].Instances = append(d.Steps[1].Instances, report.Machine{Group: "nodes-a", Name: fmt.Sprint("i-", i)})
+		d.Steps[1].Instances = append(d.Steps[1].Instances, journal.Machine{Group: "nodes-a", Name: fmt.Sprint("i-", i)})
 	}
-	d.Steps[1].Instances = append(d.Steps[1].Instances, report.Machine{Group: "nodes-b", Name: "i-7"})
+	d.Steps[1].Instances = append(d.Steps[1].Instances, journal.Machine{Group: "nodes-b", Name: "i-7"})
 	d.Steps[2].Changes = []reconcile.Change{{Verb: reconcile.Delete, Kind: "launch template version", Name: "nodes-a"}}
 	return d
 }
@@ -78,7 +78,9 @@ Nothing was changed. To start, add --yes.
 }
 
 func TestTheVerdictOfADryRunSuggestsYesOnlyIfTheRunCanStart(t *testing.T) {
-	check := func(v report.Verdict) report.Gate { return report.Gate{Name: "it works", Verdict: v, Reason: "why"} }
+	check := func(v journal.Verdict) journal.GateResult {
+		return journal.GateResult{Name: "it works", Verdict: v, Reason: "why"}
+	}
 	after := func(g reconcile.PreviewGate) func(*dryRun) {
 		return func(d *dryRun) { d.shadow, d.Steps[0].Actions[0].Gates = true, []reconcile.PreviewGate{g} }
 	}
@@ -92,17 +94,17 @@ func TestTheVerdictOfADryRunSuggestsYesOnlyIfTheRunCanStart(t *testing.T) {
 		"missing in shadow mode": {
 			func(d *dryRun) { d.shadow, d.Lacks = true, []string{"kops"} }, "missing   kops\n", "Not ready: 1 requirement is missing. Nothing was changed.", false,
 		},
-		"failed":  {func(d *dryRun) { d.Checks = []report.Gate{check(report.Fail)} }, "\nfailed    it works: why\n", "Not ready: 1 check failed. Nothing was changed.", false},
-		"unknown": {after(reconcile.PreviewGate{Gate: check(report.Unknown)}), " unknown   it works: why\n", "Not ready: 1 check could not be evaluated. Nothing was changed.", false},
+		"failed":  {func(d *dryRun) { d.Checks = []journal.GateResult{check(journal.Fail)} }, "\nfailed    it works: why\n", "Not ready: 1 check failed. Nothing was changed.", false},
+		"unknown": {after(reconcile.PreviewGate{GateResult: check(journal.Unknown)}), " unknown   it works: why\n", "Not ready: 1 check could not be evaluated. Nothing was changed.", false},
 		"not yet": {
-			after(reconcile.PreviewGate{Gate: check(report.Fail), NotYet: true}), " not yet   it works: why\n",
+			after(reconcile.PreviewGate{GateResult: check(journal.Fail), NotYet: true}), " not yet   it works: why\n",
 			"Ready: no check failed (0 pass, 1 not yet). Nothing was changed. To start, use --yes instead of --shadow.", true,
 		},
 		"changed": {func(d *dryRun) { d.Changed = []string{"the spec"} }, "changed   the spec\n", "Not ready: something else has changed the cluster. Nothing was changed.", false},
 		"paused":  {func(d *dryRun) { d.Control.Paused = &reconcile.Request{} }, resume, "Not ready: the run is paused. Nothing was changed.", false},
 		"abort":   {func(d *dryRun) { d.Control.Abort = &reconcile.Request{} }, resume, "Nothing was changed. To abort the run, add --yes.", true},
 		"rollback": {
-			func(d *dryRun) { d.Direction = report.Back }, "rollback to the state before step 1, 3 steps,", "Nothing was changed. To roll back, add --yes.", true,
+			func(d *dryRun) { d.Direction = journal.Back }, "rollback to the state before step 1, 3 steps,", "Nothing was changed. To roll back, add --yes.", true,
 		},
 		"at an approval": {
 			func(d *dryRun) { d.Steps = d.Steps[2:] }, "2 of 3 steps are done",

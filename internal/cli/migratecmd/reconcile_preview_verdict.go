@@ -6,9 +6,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 const nothingChanged = "Nothing was changed."
@@ -35,7 +35,7 @@ type checkTally struct{ passed, notYet, failed, unknown int }
 func (d dryRun) tallyChecks() (t checkTally) {
 	var all []reconcile.PreviewGate
 	for _, c := range d.Checks {
-		all = append(all, reconcile.PreviewGate{Gate: c})
+		all = append(all, reconcile.PreviewGate{GateResult: c})
 	}
 	for _, s := range d.Steps {
 		all = append(all, stepChecks(s)...)
@@ -44,9 +44,9 @@ func (d dryRun) tallyChecks() (t checkTally) {
 		switch {
 		case g.NotYet:
 			t.notYet++
-		case g.Verdict == report.Pass:
+		case g.Verdict == journal.Pass:
 			t.passed++
-		case g.Verdict == report.Fail:
+		case g.Verdict == journal.Fail:
 			t.failed++
 		default:
 			t.unknown++
@@ -78,9 +78,9 @@ func (d dryRun) nextCommand() string {
 		how = "use --yes instead of --shadow."
 	}
 	switch {
-	case d.Direction == report.Abort || d.Control.Abort != nil:
+	case d.Direction == journal.Abort || d.Control.Abort != nil:
 		return "To abort the run, " + how
-	case d.Direction == report.Back:
+	case d.Direction == journal.Back:
 		return "To roll back, " + how
 	}
 	switch next := d.Steps[0]; {

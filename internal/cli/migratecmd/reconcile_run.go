@@ -8,15 +8,15 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
 // carryOut carries a plan out in one direction, or shows what that would do.
-func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d report.Direction, to string) error {
+func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d journal.Direction, to string) error {
 	ctx := cmd.Context()
 	if err := console.CheckOutput(o.output, "text", "json"); err != nil {
 		return err
@@ -35,7 +35,7 @@ func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d rep
 	if o.past, err = readHistory(ctx, st, file); err != nil {
 		return err
 	}
-	if d == report.Forward && o.past.status.Over == reconcile.EndedDone {
+	if d == journal.Forward && o.past.status.Over == reconcile.EndedDone {
 		return o.reportNothing(s)
 	}
 	gates, err := o.restoreFlags(s.Err, d)
@@ -43,14 +43,14 @@ func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d rep
 		return err
 	}
 	// An abort replaces nothing, and a run that was begun has to end somehow.
-	if why := file.Problem.ByHand(); why != "" && d != report.Abort {
+	if why := file.Problem.ByHand(); why != "" && d != journal.Abort {
 		return console.Refusef("%s", why)
 	}
 	cfg := reconcile.Config{
 		Plan: file, Store: st, Owner: lock.Self(), Program: daemon.Version(), Called: o.Args(), Direction: d, Gates: gates,
 		Wait: o.wait || !cmd.Flags().Changed("wait") && console.IsTerminal(s.Err),
 	}
-	if d == report.Back && to != "0" {
+	if d == journal.Back && to != "0" {
 		step, err := file.Find(to)
 		if err != nil {
 			return console.Usagef("--to: %w", err)

@@ -15,7 +15,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func newReconcileStatus(s console.Streams) *cobra.Command {
@@ -54,7 +53,7 @@ func newReconcileStatus(s console.Streams) *cobra.Command {
 
 // statusView shows the state of a run.
 type statusView struct {
-	report.RunState
+	journal.RunState
 	at    runState
 	flags *runFlags
 }
@@ -62,7 +61,7 @@ type statusView struct {
 // statusOutput is what status prints as JSON.
 type statusOutput struct {
 	reconcile.Status
-	report.RunState
+	journal.RunState
 	Direction string        `json:"direction"`
 	Steps     int           `json:"steps"`
 	Done      int           `json:"done"`
@@ -92,7 +91,7 @@ func (v statusView) print(w io.Writer) {
 	fmt.Fprintf(w, "%s\n\n", v.Summary())
 	var rows reconcile.Rows
 	v.addRun(&rows)
-	if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == report.StateAwaitingApproval {
+	if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == journal.StateAwaitingApproval {
 		v.addRequests(&rows)
 		resume := ""
 		if !v.alive() {
@@ -178,10 +177,10 @@ func (v statusView) addRequests(rows *reconcile.Rows) {
 	if v.State.Final() {
 		return
 	}
-	if c := st.Control.Paused; c != nil && v.State != report.StatePaused && v.State != report.StatePausing {
+	if c := st.Control.Paused; c != nil && v.State != journal.StatePaused && v.State != journal.StatePausing {
 		rows.Add("Pause", "requested "+console.Cell(c.String()))
 	}
-	if c := st.Control.Abort; c != nil && v.State != report.StateAborting {
+	if c := st.Control.Abort; c != nil && v.State != journal.StateAborting {
 		rows.Add("Abort", "requested "+console.Cell(c.String()), "it takes effect when the run is resumed; to cancel it: muster reconcile resume "+v.at.args)
 	}
 	for _, a := range st.Approvals() {
@@ -196,20 +195,20 @@ func (v statusView) addRequests(rows *reconcile.Rows) {
 
 func (v statusView) addCommands(rows *reconcile.Rows) {
 	st, args := v.at.status, v.at.args
-	if v.State == report.StateStopped {
+	if v.State == journal.StateStopped {
 		rows.Add("inspect", "muster journal "+args)
 	}
 	if st.Control.Paused != nil && !v.State.Final() {
 		rows.Add("end pause", "muster reconcile resume "+args)
 	}
 	switch {
-	case v.State == report.StateDone:
+	case v.State == journal.StateDone:
 		rows.Add("report", "muster report cluster "+args)
 	case v.State.Final():
 		rows.Add("plan again", v.at.record.Plan.Problem.Again(args))
-	case v.State == report.StatePartlyRolledBack:
-		rows.Add("resume", v.flags.resumeCommand(report.Forward))
-	case v.State == report.StateRunning, v.State == report.StateRollingBack:
+	case v.State == journal.StatePartlyRolledBack:
+		rows.Add("resume", v.flags.resumeCommand(journal.Forward))
+	case v.State == journal.StateRunning, v.State == journal.StateRollingBack:
 		rows.Add("pause", "muster reconcile pause "+args)
 	case v.lockLeftBehind():
 		rows.Add("unlock", v.flags.unlockCommand())
@@ -225,8 +224,8 @@ func (v statusView) addCommands(rows *reconcile.Rows) {
 // lastVerified returns the last check that passed, and when; empty if none has.
 func (v statusView) lastVerified() string {
 	for _, e := range slices.Backward(v.at.record.Entries) {
-		var check report.Asked
-		if e.Kind == journal.Gate && e.Result == string(report.Pass) && json.Unmarshal(e.Detail, &check) == nil {
+		var check journal.Asked
+		if e.Kind == journal.Gate && e.Result == string(journal.Pass) && json.Unmarshal(e.Detail, &check) == nil {
 			return fmt.Sprintf("%s, at %s", check.Name, v.Ago(e.Time))
 		}
 	}
@@ -236,7 +235,7 @@ func (v statusView) lastVerified() string {
 // rollProgress returns the nodes done and the time left, as the roll of the step in progress last journaled them.
 func (v statusView) rollProgress() string {
 	for _, e := range slices.Backward(v.at.record.Entries) {
-		var check report.Asked
+		var check journal.Asked
 		switch {
 		case !v.at.status.Begun, e.Kind == journal.Intent && e.Action == "": // the start of the step
 			return ""
@@ -252,7 +251,7 @@ func (v statusView) rollback() (plan.WayBack, bool) {
 	st, all := v.at.status, v.at.record.Plan.Back
 	_, unfinished := st.Next()
 	i := slices.IndexFunc(all, func(w plan.WayBack) bool { return w.After == st.Reached })
-	if i < 0 || st.Leg.Direction == report.Back && unfinished || v.State == report.StateDone {
+	if i < 0 || st.Leg.Direction == journal.Back && unfinished || v.State == journal.StateDone {
 		return plan.WayBack{}, false
 	}
 	return all[i], true

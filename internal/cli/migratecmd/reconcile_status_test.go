@@ -7,7 +7,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func (r *storedRun) status() string {
@@ -21,8 +20,8 @@ func TestStatusShowsTheProgressOfTheCurrentStepsRoll(t *testing.T) {
 	r := newStoredRun(t, plan.Planned{ID: "canary"}, plan.Planned{ID: "roll"})
 	r.must(r.play("start"))
 	for _, progress := range []string{"1 of 40 nodes are up to date, about 60 min left", "2 of 40 nodes are up to date, about 55 min left"} {
-		e := journal.Entry{Kind: journal.Gate, Step: report.StepKey(r.file.Steps[0]), Action: "replace/i-1", Result: string(report.Pass)}
-		r.write(e, report.Asked{Name: reconcile.ValidationGate, Reason: progress})
+		e := journal.Entry{Kind: journal.Gate, Step: journal.StepKey(r.file.Steps[0]), Action: "replace/i-1", Result: string(journal.Pass)}
+		r.write(e, journal.Asked{Name: reconcile.ValidationGate, Reason: progress})
 	}
 	if got, want := r.status(), "  2 of 40 nodes are up to date, about 55 min left, as of "; !strings.Contains(got, want) {
 		t.Errorf("status lacks %q:\n%s", want, got)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // waitError returns the error of a run that has exited to wait for the operator. Nothing has failed.
@@ -36,7 +36,7 @@ func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconc
 	if len(r.Changed) > 0 {
 		why += " (" + strings.Join(r.Changed, "; ") + ")"
 	}
-	what := map[report.Direction]string{report.Back: "the rollback ", report.Abort: "the abort "}[cfg.Direction] + r.Ended
+	what := map[journal.Direction]string{journal.Back: "the rollback ", journal.Abort: "the abort "}[cfg.Direction] + r.Ended
 	if r.StepID != "" {
 		what += fmt.Sprintf(" in step %d (%s)", r.StepNumber, r.StepID)
 	}
@@ -51,7 +51,7 @@ func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconc
 	if r.CanRollBack {
 		rows.Add("roll back", reconcile.RollbackCommand(o.Args()))
 	}
-	if len(r.Changed) > 0 && cfg.Direction != report.Abort {
+	if len(r.Changed) > 0 && cfg.Direction != journal.Abort {
 		rows.Add("abort", "muster reconcile abort "+o.Args()+" --yes")
 	}
 	return errors.New(what + ": " + why + "\n" + rows.String())

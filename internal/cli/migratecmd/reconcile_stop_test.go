@@ -6,21 +6,21 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func TestAStopSaysWhatHappenedAndWhatToType(t *testing.T) {
 	var o reconcileOptions
 	o.Name, o.context, o.resumeArgs = "atlas.k8s.local", "atlas", " --context atlas"
 	for name, tt := range map[string]struct {
-		direction report.Direction
+		direction journal.Direction
 		result    reconcile.Result
 		want      string
 	}{
 		"a canary": {
-			report.Forward,
+			journal.Forward,
 			reconcile.Result{StepNumber: 7, StepID: plan.StepCanary, Why: "i-0b51 is not Ready\nits console", State: []string{"one", "two"}, CanRollBack: true},
 			`stopped in step 7 (canary): i-0b51 is not Ready
   State        one
@@ -33,7 +33,7 @@ func TestAStopSaysWhatHappenedAndWhatToType(t *testing.T) {
   roll back    muster reconcile rollback atlas.k8s.local   (a dry run)`,
 		},
 		"a change during a rollback": {
-			report.Back,
+			journal.Back,
 			reconcile.Result{StepNumber: 1, StepID: plan.StepUnsetNone, Why: "it changed", Changed: []string{"the spec"}, State: []string{"one"}},
 			`the rollback stopped in step 1 (unset-none): it changed (the spec)
   State        one

@@ -13,9 +13,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
@@ -91,7 +91,7 @@ func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg r
 		return nil, cmp.Or(ctx.Err(), console.Usagef("--terraform: %w", err))
 	}
 	t := &kopsexec.Terraform{Binary: binary, Dir: o.targetDir, Module: flags.module, Allow: flags.allow, Plan: terraform.IDs(cfg.Plan.Steps)}
-	if cfg.Direction == report.Abort { // which applies nothing
+	if cfg.Direction == journal.Abort { // which applies nothing
 		return t, nil
 	}
 	if t.Unusable = t.Preflight(ctx, cfg.Plan.Problem, o.isDry()); errors.Is(t.Unusable, kopsexec.ErrNotInitialized) {

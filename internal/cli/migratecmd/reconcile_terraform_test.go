@@ -8,8 +8,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func checkUsageError(t *testing.T, name string, err error, want string) {
@@ -51,7 +51,7 @@ func TestAResumeRunsTheSameTerraformAndAllowsNoChange(t *testing.T) {
 	t.Chdir(dir)
 	h, _ := startedWith(t, "--terraform=tofu", "--target-dir=out", "--terraform-root=.", "--terraform-module=module.kops", "--allow-change=aws_vpc.a")
 	t.Chdir(t.TempDir())
-	o, _, _, err := start(t, h, report.Back)
+	o, _, _, err := start(t, h, journal.Back)
 	if got := o.terraform; err != nil || got.binary != "tofu" || got.root != dir || got.module != "module.kops" || o.targetDir != filepath.Join(dir, "out") || len(got.allow) > 0 {
 		t.Errorf("it resumes with %+v and --target-dir %s: %v", got, o.targetDir, err)
 	}
@@ -70,7 +70,7 @@ func TestAStepThatMusterBeganIsNotLeftToTheOperator(t *testing.T) {
 	} {
 		h, _ := startedWith(t, c.first)
 		h.status.Begun, h.status.Leg.Steps = c.begun, []plan.Planned{{Number: 5, ID: plan.StepCanary}}
-		o, _, _, err := start(t, h, report.Forward, c.then)
+		o, _, _, err := start(t, h, journal.Forward, c.then)
 		if err != nil {
 			t.Fatal(err)
 		}

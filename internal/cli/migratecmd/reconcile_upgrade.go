@@ -10,17 +10,17 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // beginsMigration reports whether the run is about to take the first step of a migration. A later start is not checked again:
 // its blockers may be the run's own doing, and a run that has begun must be able to end.
 func (o *reconcileOptions) beginsMigration(cfg reconcile.Config) bool {
 	at := o.past.status
-	return cfg.Direction == report.Forward && cfg.Plan.Problem.To != cluster.Gossip && len(cfg.Plan.Steps) > 0 &&
+	return cfg.Direction == journal.Forward && cfg.Plan.Problem.To != cluster.Gossip && len(cfg.Plan.Steps) > 0 &&
 		at.Over == "" && at.Reached == 0 && !at.Begun && at.Control.Abort == nil
 }
 

@@ -14,25 +14,25 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/probesource"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // vantages returns the places to measure from, and those that cannot measure, with reasons. It warns if the operator's
 // machine is one of the latter.
-func (r liveCluster) vantages(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]reconcile.Vantage, []report.Unmeasured) {
+func (r liveCluster) vantages(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]reconcile.Vantage, []journal.Unmeasured) {
 	api, err := kube.Open(r.via())
 	if err != nil {
 		warnf(w, "API availability is not measured, so the run will not stop at downtime: there is no usable kubeconfig")
-		return nil, []report.Unmeasured{{Vantage: "operator", Why: err.Error()}, {Vantage: "workers", Why: err.Error()}}
+		return nil, []journal.Unmeasured{{Vantage: "operator", Why: err.Error()}, {Vantage: "workers", Why: err.Error()}}
 	}
 	workers, noWorkers := r.workerVantages(api.Rest, seen)
 	operator, missing, err := probesource.NewOperator(ctx, api.Rest, r.apiName(), balancerTargets(seen), r.flags.probeEvery)
 	if err != nil {
 		warnf(w, "API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
-		return workers, slices.Concat(missing, []report.Unmeasured{{Vantage: "operator", Why: err.Error()}}, noWorkers)
+		return workers, slices.Concat(missing, []journal.Unmeasured{{Vantage: "operator", Why: err.Error()}}, noWorkers)
 	}
 	return append([]reconcile.Vantage{operator}, workers...), append(missing, noWorkers...)
 }
@@ -46,13 +46,13 @@ func (r liveCluster) observeCloud(ctx context.Context) (*cloud.Observation, erro
 }
 
 // workerVantages returns one for each group that has workers: a run does not begin until each has measured.
-func (r liveCluster) workerVantages(config *rest.Config, seen *cloud.Observation) (all []reconcile.Vantage, missing []report.Unmeasured) {
+func (r liveCluster) workerVantages(config *rest.Config, seen *cloud.Observation) (all []reconcile.Vantage, missing []journal.Unmeasured) {
 	if r.flags.probeImage == "" {
-		return nil, []report.Unmeasured{{Vantage: "workers", Why: "no --probe-image was given"}}
+		return nil, []journal.Unmeasured{{Vantage: "workers", Why: "no --probe-image was given"}}
 	}
 	client, err := typed.New(config)
 	if err != nil {
-		return nil, []report.Unmeasured{{Vantage: "workers", Why: err.Error()}}
+		return nil, []journal.Unmeasured{{Vantage: "workers", Why: err.Error()}}
 	}
 	targets := append([]probe.Target{{Path: probe.ByName, Port: 443}}, preferPrivate(balancerTargets(seen))...)
 	args := probesource.Args(r.apiName(), targets, r.flags.probeEvery)
@@ -62,7 +62,7 @@ func (r liveCluster) workerVantages(config *rest.Config, seen *cloud.Observation
 		if slices.ContainsFunc(seen.Groups, func(s cloud.Group) bool { return s.Name == g.Name && len(s.Living()) > 0 }) {
 			all = append(all, workers)
 		} else {
-			missing = append(missing, report.Unmeasured{Vantage: workers.Name(), Why: "the instance group had no worker when the run started"})
+			missing = append(missing, journal.Unmeasured{Vantage: workers.Name(), Why: "the instance group had no worker when the run started"})
 		}
 	}
 	return all, missing

@@ -174,7 +174,7 @@ func (o *reportOptions) migration(ctx context.Context, s console.Streams) (repor
 	case err != nil:
 		return report.Migration{}, err
 	}
-	return r.Report(l, time.Now())
+	return report.FromRecord(r, l, time.Now())
 }
 
 func renderReport(m report.Migration, format string) ([]byte, error) {

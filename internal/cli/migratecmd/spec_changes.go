@@ -15,9 +15,9 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
 )
 
@@ -234,9 +234,9 @@ func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Stream
 // stepsKept returns how many steps of a plan are in effect once its run ends.
 func stepsKept(file plan.File, at reconcile.Status) int {
 	switch at.Leg.Direction {
-	case report.Back:
+	case journal.Back:
 		return at.Leg.After
-	case report.Abort:
+	case journal.Abort:
 		return at.Reached
 	}
 	return len(file.Steps)

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func planThatSetsNoneSecond() plan.File {
@@ -38,7 +38,7 @@ func TestOnlyARunThatEditedTheSpecEndsWithAReminder(t *testing.T) {
 }
 
 func TestSpecChangesFollowTheDirectionOfTheRun(t *testing.T) {
-	for direction, want := range map[report.Direction]int{"": 3, report.Forward: 3, report.Back: 1, report.Abort: 2} {
+	for direction, want := range map[journal.Direction]int{"": 3, journal.Forward: 3, journal.Back: 1, journal.Abort: 2} {
 		if got := stepsKept(planThatSetsNoneSecond(), reconcile.Status{Leg: reconcile.Leg{Direction: direction, After: 1}, Reached: 2}); got != want {
 			t.Errorf("%q: %d steps are kept, want %d", direction, got, want)
 		}

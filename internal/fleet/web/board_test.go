@@ -19,8 +19,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // scene is a board of the clusters c0, c1 and so on, and the store as the board sees it.
@@ -131,7 +131,7 @@ func (s *scene) begin(steps ...plan.Planned) process {
 	time.Sleep(2 * poll) // the board sees the run before its first entry
 	p.journal, err = journal.Open(ctx, &s.real, path.Join(dir, "journal"))
 	s.must(err)
-	p.write(journal.Begun, "", "", "", report.Begun{Plan: f.ID, Leg: 1, Direction: report.Forward})
+	p.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Leg: 1, Direction: journal.Forward})
 	return p
 }
 
@@ -143,7 +143,7 @@ func (p process) write(kind journal.Kind, step, action, result string, detail an
 }
 
 func (p process) end(result, why string) {
-	p.write(journal.Ended, "", "", result, report.Ended{Why: why})
+	p.write(journal.Ended, "", "", result, journal.EndedDetail{Why: why})
 	p.must(p.lock.Release(p.t.Context()))
 }
 
@@ -157,11 +157,11 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 		s.shows(">ready to migrate<", "muster plan cluster c0")
 		p := s.begin(roll, narrow)
 		p.write(journal.Intent, "1 roll", "", "", nil)
-		p.write(journal.Intent, "1 roll", "a", "", report.Intent{What: "replace i-a", Group: "nodes", Replaces: 1})
+		p.write(journal.Intent, "1 roll", "a", "", journal.IntentDetail{What: "replace i-a", Group: "nodes", Replaces: 1})
 		s.shows(">running<", "replace i-a, since", "0 of 2 replaced", "<dd>step 2, narrow the role")
 
 		p.write(journal.Outcome, "1 roll", "a", "done", nil)
-		p.write(journal.Outcome, "1 roll", "", "done", report.Outcome{Facts: []plan.Fact{{Subject: "nodes", What: "generations", Value: "new old"}}})
+		p.write(journal.Outcome, "1 roll", "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: "nodes", What: "generations", Value: "new old"}}})
 		s.shows(">waiting for approval<", "Waiting for approval since 00:00 UTC", "Check first", "muster reconcile approve --step 2 c0", "1 of 2 replaced", "new old")
 
 		s.must(reconcile.UpdateControl(s.t.Context(), &s.real, "c0", p.id, func(c *reconcile.Control) { c.Paused = &reconcile.Request{By: "ops", Why: "lunch"} }))
@@ -180,8 +180,8 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 func TestAPageSaysHowOldItsProbesAre(t *testing.T) {
 	play(t, 1, func(s *scene) {
 		p := s.begin(roll, narrow)
-		probes := report.Availability{Path: "name", Vantage: "operator", Sent: 5400, Course: []report.Cell{{At: time.Now().Unix(), Sent: 5400}}}
-		p.write(journal.Outcome, "1 roll", "", "done", report.Outcome{Availability: []report.Availability{probes}})
+		probes := probe.Availability{Path: "name", Vantage: "operator", Sent: 5400, Course: []probe.Cell{{At: time.Now().Unix(), Sent: 5400}}}
+		p.write(journal.Outcome, "1 roll", "", "done", journal.OutcomeDetail{Availability: []probe.Availability{probes}})
 		time.Sleep(13 * time.Minute)
 		s.shows("5,400 probes, 0 failed", "the newest is from 00:00 UTC (13 min ago)")
 	})

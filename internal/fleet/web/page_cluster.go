@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -117,7 +118,7 @@ func (r *run) outlook() [][2]string {
 
 // approvalRows returns what an operator needs to know to approve the next step; nothing unless the run waits for that.
 func (r *run) approvalRows() [][2]string {
-	if r.story.State != report.StateAwaitingApproval {
+	if r.story.State != journal.StateAwaitingApproval {
 		return nil
 	}
 	var verified []string

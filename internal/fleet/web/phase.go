@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
@@ -42,7 +43,7 @@ type phase struct {
 
 // phase returns where a cluster is. failed is why its wave gave up on it, if it did.
 func (m member) phase(failed string) phase {
-	done := m.run != nil && m.run.story.State == report.StateDone
+	done := m.run != nil && m.run.story.State == journal.StateDone
 	switch {
 	case m.unread != "":
 		return phase{unknown, inventory.Unread.String(), m.unread, "reconcile status"}
@@ -74,9 +75,9 @@ func (r *run) phase() phase {
 	switch next, _ := r.Next(); {
 	case state.Active():
 		p.kind, p.next = moving, ""
-	case state == report.StatePaused:
+	case state == journal.StatePaused:
 		p.next = "reconcile resume"
-	case state == report.StateAwaitingApproval:
+	case state == journal.StateAwaitingApproval:
 		p.next = fmt.Sprintf("reconcile approve --step %d", next.Number)
 	}
 	return p

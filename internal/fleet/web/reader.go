@@ -174,7 +174,7 @@ func (f *follower) take(record reconcile.Record, l lock.State, ids []string) (er
 	if now.facts, err = record.Facts(); err != nil {
 		return err
 	}
-	if now.story, err = record.Report(l, time.Now()); err != nil {
+	if now.story, err = report.FromRecord(record, l, time.Now()); err != nil {
 		return err
 	}
 	now.prompt, _ = record.ApprovalPrompt()

@@ -198,7 +198,7 @@ func (m *model) probeRows(width int) []string {
 	if len(m.paths) == 0 {
 		return nil
 	}
-	byPath := map[probe.Path][]report.Availability{}
+	byPath := map[probe.Path][]probe.Availability{}
 	nameWidth := 0
 	for _, a := range m.paths {
 		byPath[a.Path], nameWidth = append(byPath[a.Path], a), max(nameWidth, len(a.Path))

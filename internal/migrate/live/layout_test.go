@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func TestNoFigureIsCutFromFortyColumnsOn(t *testing.T) {
@@ -19,7 +19,7 @@ func TestNoFigureIsCutFromFortyColumnsOn(t *testing.T) {
 		f.Problem.Groups = []plan.Group{{Name: "nodes-us-east-1a", Live: map[string]int{"gossip": 1500}}, {Name: "nodes-memory-optimized-us-east-1b", Live: map[string]int{"gossip": 1500}}}
 		v := New(Config{Out: &bytes.Buffer{}, Plan: f, Replaced: map[string]int{"nodes-us-east-1a": 1233}})
 		rollAtOnce(v, f)
-		v.Gate("", report.Gate{Name: "API", Verdict: report.Fail, Reason: "4,900 sent, 44 failed, longest gap 21.9 s of at most 1 min 30 s"})
+		v.Gate("", journal.GateResult{Name: "API", Verdict: journal.Fail, Reason: "4,900 sent, 44 failed, longest gap 21.9 s of at most 1 min 30 s"})
 		figures := []string{
 			"step 1/2", "1 h 14 min", "1,234 of 1,500 replaced", "4 in progress", "0 of 1,500 replaced", "5 in progress", "3 of 300", "58 min",
 			"replacing 9 nodes", "149,000 sent", "440 failed", "longest gap 22 s", "50 sent",

@@ -22,7 +22,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
@@ -184,7 +186,7 @@ func (v *View) line(format string, args ...any) {
 func (v *View) Started(l reconcile.Leg) {
 	v.update(func(m *model) { m.startLeg(l, time.Now()) })
 	what := ""
-	if l.Direction != report.Forward {
+	if l.Direction != journal.Forward {
 		what = l.Direction.Label() + " of "
 	}
 	v.line("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, route(v.cfg.Plan.Problem), humanize.Count(len(l.Steps), "step"), l.Done)
@@ -221,9 +223,9 @@ func (v *View) Said(text string) {
 }
 
 // Gate implements [reconcile.Progress].
-func (v *View) Gate(node string, g report.Gate) {
+func (v *View) Gate(node string, g journal.GateResult) {
 	v.update(func(m *model) { m.gate(g) })
-	if v.cfg.Verbose || g.Verdict != report.Pass {
+	if v.cfg.Verbose || g.Verdict != journal.Pass {
 		v.line("            check %-8s %s: %s (%s)", g.Verdict, strings.TrimSpace(node+" "+g.Name), g.Reason, humanize.Duration(g.Took))
 	}
 }
@@ -255,7 +257,7 @@ func (v *View) Note(text string) { v.line("            %s", text) }
 const plainInterval = time.Minute
 
 // Measured implements [reconcile.Progress].
-func (v *View) Measured(all []report.Availability) {
+func (v *View) Measured(all []probe.Availability) {
 	v.update(func(m *model) { m.setPaths(all) })
 	if v.interactive {
 		return

@@ -16,10 +16,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
@@ -38,7 +38,7 @@ func planned() plan.File {
 // tell sends the events of a run up to its middle.
 func tell(p reconcile.Progress, said string) {
 	f := planned()
-	p.Started(reconcile.Leg{Number: 1, Direction: report.Forward, Steps: f.Steps})
+	p.Started(reconcile.Leg{Number: 1, Direction: journal.Forward, Steps: f.Steps})
 	p.Looked(reconcile.World{
 		States: []plan.State{{Templates: plan.Set(plan.None), Live: plan.Set(plan.Gossip, plan.None)}},
 		Facts:  []plan.Fact{{Subject: "nodes-a", What: "generations", Value: "new old (gossip)"}, {Subject: "nodes-a", What: "boot path", Value: "addresses"}},
@@ -46,13 +46,13 @@ func tell(p reconcile.Progress, said string) {
 	p.Step(f.Steps[0])
 	canary := reconcile.Action{ID: "i-1", What: "replace i-1", Group: "nodes-a", Node: "i-1", Replaces: 1}
 	p.Acting(canary)
-	p.Gate("i-1", report.Gate{Name: "joined", Verdict: report.Pass, Reason: "Node Ready"})
+	p.Gate("i-1", journal.GateResult{Name: "joined", Verdict: journal.Pass, Reason: "Node Ready"})
 	p.Outcome(canary, "")
 	p.Acting(reconcile.Action{ID: "i-2", What: "replace i-2", Group: "nodes-a", Node: "i-2", Replaces: 1})
 	p.Said(said)
-	p.Gate("i-2", report.Gate{Name: "joined", Verdict: report.Unknown, Reason: "no answer"})
-	p.Measured([]report.Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 100}})
-	p.Measured([]report.Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 120, Failed: 3, Longest: 41}, {Path: probe.ByName, Vantage: "workers of nodes-a", Sent: 50}})
+	p.Gate("i-2", journal.GateResult{Name: "joined", Verdict: journal.Unknown, Reason: "no answer"})
+	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 100}})
+	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 120, Failed: 3, Longest: 41}, {Path: probe.ByName, Vantage: "workers of nodes-a", Sent: 50}})
 }
 
 func TestDrawnLines(t *testing.T) {
@@ -93,7 +93,7 @@ func TestPlainLinesWhereNothingCanBeRedrawn(t *testing.T) {
 		v := New(Config{Out: &out, Plan: planned()})
 		tell(v, "draining i-2")
 		time.Sleep(plainInterval)
-		v.Measured([]report.Availability{{Path: probe.LoadBalancer, Sent: 900, Failed: 3, Longest: 41}})
+		v.Measured([]probe.Availability{{Path: probe.LoadBalancer, Sent: 900, Failed: 3, Longest: 41}})
 		v.Waiting("step 2 waits for approval", "  Next     step 2\n\n  approve  muster reconcile approve atlas.k8s.local")
 		v.Outcome(reconcile.Action{What: "replace i-2"}, "drain: refused")
 		want := `atlas.k8s.local   gossip -> None   2 steps, 0 done
@@ -121,7 +121,7 @@ func TestPlainLinesAreNotRepeated(t *testing.T) {
 	var out bytes.Buffer
 	f := planned()
 	v := New(Config{Out: &out, Plan: f})
-	v.Started(reconcile.Leg{Number: 1, Direction: report.Back, Steps: f.Steps[1:]})
+	v.Started(reconcile.Leg{Number: 1, Direction: journal.Back, Steps: f.Steps[1:]})
 	v.Step(f.Steps[1])
 	v.Acting(reconcile.Action{ID: "update", What: f.Steps[1].Title})
 	v.Said("kops update cluster")
@@ -306,7 +306,7 @@ func TestATerminalThatHungUpIsNotReadWithoutPause(t *testing.T) {
 
 // rollAtOnce sends the events of a roll that has begun to replace ten workers of two groups, and has finished one.
 func rollAtOnce(v *View, f plan.File) {
-	v.Started(reconcile.Leg{Number: 1, Direction: report.Forward, Steps: f.Steps})
+	v.Started(reconcile.Leg{Number: 1, Direction: journal.Forward, Steps: f.Steps})
 	v.Step(f.Steps[0])
 	v.Acting(reconcile.Action{ID: reconcile.RollID, What: f.Steps[0].Title})
 	var world reconcile.World
@@ -320,9 +320,9 @@ func rollAtOnce(v *View, f plan.File) {
 		v.Acting(begun[i])
 	}
 	v.Said("waiting: node i-0fedcba9876543210 has a system-node-critical pod kube-system/cilium-x7k2p that is not ready (cilium-agent: CrashLoopBackOff)")
-	v.Gate(begun[0].Node, report.Gate{Name: reconcile.ValidationGate, Verdict: report.Pass, Reason: roll.Progress{Done: 3, Total: 300, Left: 58 * time.Minute}.String()})
+	v.Gate(begun[0].Node, journal.GateResult{Name: reconcile.ValidationGate, Verdict: journal.Pass, Reason: roll.Progress{Done: 3, Total: 300, Left: 58 * time.Minute}.String()})
 	v.Outcome(begun[0], "")
-	v.Measured([]report.Availability{
+	v.Measured([]probe.Availability{
 		{Path: probe.LoadBalancer + " 172.20.100.250", Vantage: "operator", Sent: 149000, Failed: 440, Longest: 21960},
 		{Path: probe.ByName, Vantage: "workers of nodes-us-east-1a", Sent: 50},
 	})
@@ -363,7 +363,7 @@ step  1/2  replace the workers
 func TestARunThatIsResumedWhereItNeedsApprovalShowsThatStepAndItsKey(t *testing.T) {
 	f := planned()
 	v := New(Config{Out: &bytes.Buffer{}, Plan: f, Keys: []Key{{Rune: 'h', Does: "approve", Holding: true}}})
-	v.Started(reconcile.Leg{Number: 1, Direction: report.Forward, Steps: f.Steps, Done: 1})
+	v.Started(reconcile.Leg{Number: 1, Direction: journal.Forward, Steps: f.Steps, Done: 1})
 	v.Waiting("step 2 waits for approval", "approve it")
 	got := strings.Join(v.model.lines(79, 23, time.Now()), "\n")
 	for _, want := range []string{"step 1/2", "next    2  (needs approval) narrow the role", "h approve"} {

@@ -4,9 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // model is what is shown of a run. It has neither clock nor terminal.
@@ -20,10 +21,10 @@ type model struct {
 	replacing   []reconcile.Action // replacements in progress, oldest first
 	progress    string             // nodes done and time left in the step's roll
 	said        string
-	gates       []report.Gate // the last few, oldest first
+	gates       []journal.GateResult // the last few, oldest first
 	groups      []group
 	states      []string // the possible states of the cluster, as text
-	paths       []report.Availability
+	paths       []probe.Availability
 	failures    []int // failed probes in each of the last seconds
 
 	waiting   string // what the run waits for; empty if it does not wait
@@ -95,8 +96,8 @@ func (m *model) startAction(a reconcile.Action) {
 	}
 }
 
-func (m *model) gate(g report.Gate) {
-	if g.Name == reconcile.ValidationGate && g.Verdict == report.Pass {
+func (m *model) gate(g journal.GateResult) {
+	if g.Name == reconcile.ValidationGate && g.Verdict == journal.Pass {
 		m.progress = g.Reason
 		return
 	}
@@ -128,7 +129,7 @@ func (m *model) inProgress(g group) (n int) {
 }
 
 // setPaths sets what probes have measured so far. It is called once a second.
-func (m *model) setPaths(all []report.Availability) {
+func (m *model) setPaths(all []probe.Availability) {
 	_, before, _ := sumPaths(m.paths)
 	_, now, _ := sumPaths(all)
 	m.paths = all
@@ -137,7 +138,7 @@ func (m *model) setPaths(all []report.Availability) {
 	}
 }
 
-func sumPaths(all []report.Availability) (sent, failed int, longest float64) {
+func sumPaths(all []probe.Availability) (sent, failed int, longest float64) {
 	for _, a := range all {
 		sent += a.Sent
 		failed += a.Failed

@@ -18,8 +18,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Objects of a cluster of kOps 1.36, in the form of v1.36.2:tests/integration/update_cluster/minimal_gossip/data.
@@ -152,7 +152,7 @@ func TestCompleteBootChainPassesAndIsNotReadByThePolledObservation(t *testing.T)
 	if v, findings := auditBootChain(t, c, nil); v.Link(audit.LinkObjects).State != audit.Holds || findings != "" {
 		t.Errorf("link %v, findings %q", v.Link(audit.LinkObjects), findings)
 	}
-	if v, why := c.NoLinkBroken(t.Context()); v != report.Pass {
+	if v, why := c.NoLinkBroken(t.Context()); v != journal.Pass {
 		t.Errorf("the run's check: %s: %s", v, why)
 	}
 }
@@ -167,7 +167,7 @@ func TestControlPlaneDoesNotJoinWithoutAnObjectThatItReadsAtBoot(t *testing.T) {
 	} {
 		t.Run(key, func(t *testing.T) {
 			c := withBootChain(t, map[string]string{key: ""}, &faultyStore{})
-			if v, why := c.NewNodesJoin(t.Context()); v != report.Fail || !strings.Contains(why, key) || !strings.Contains(why, fix) {
+			if v, why := c.NewNodesJoin(t.Context()); v != journal.Fail || !strings.Contains(why, key) || !strings.Contains(why, fix) {
 				t.Errorf("the run's check: %s: %s", v, why)
 			}
 			v, findings := auditBootChain(t, c, nil)
@@ -192,7 +192,7 @@ func TestChannelAheadOfItsManifestsIsABlocker(t *testing.T) {
 			"-target=aws_s3_object.lyra-k8s-local-addons-limit-range-addons-k8s-io -target=aws_s3_object.lyra-k8s-local-addons-bootstrap.",
 		"kubectl annotate namespace kube-system addons.k8s.io/kops-controller.addons.k8s.io-",
 	} {
-		if v != report.Fail || !strings.Contains(why, want) || !strings.Contains(findings, want) {
+		if v != journal.Fail || !strings.Contains(why, want) || !strings.Contains(findings, want) {
 			t.Errorf("want %q in\nthe run's check: %s: %s\nand the findings: %s", want, v, why, findings)
 		}
 	}
@@ -203,7 +203,7 @@ func TestUnreadableBootChainIsUnknown(t *testing.T) {
 	for _, err := range []error{store.ErrDenied, store.ErrTransient} {
 		for _, folder := range []string{"manifests", "pki", limitRangeKey} {
 			c := withBootChain(t, nil, &faultyStore{folder: folder, err: err})
-			if v, why := c.NoLinkBroken(t.Context()); v != report.Unknown || !strings.Contains(why, err.Error()) {
+			if v, why := c.NoLinkBroken(t.Context()); v != journal.Unknown || !strings.Contains(why, err.Error()) {
 				t.Errorf("%s, %v: the run's check: %s: %s", folder, err, v, why)
 			}
 			v, findings := auditBootChain(t, c, nil)

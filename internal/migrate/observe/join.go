@@ -6,23 +6,23 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
 // NewNodesJoin is a run's check after an update: a new instance of every group would join, by the audit's chain from boot to node,
 // and the add-on manifests match their channel. Call it after [Cluster.Look]. It reads what [Cluster.AuditBoot] does.
-func (c *Cluster) NewNodesJoin(ctx context.Context) (verdict report.Verdict, reason string) {
+func (c *Cluster) NewNodesJoin(ctx context.Context) (verdict journal.Verdict, reason string) {
 	verdict, reason, unknownLink := c.checkChain(ctx)
-	if verdict == report.Pass && unknownLink != "" {
-		return report.Unknown, unknownLink
+	if verdict == journal.Pass && unknownLink != "" {
+		return journal.Unknown, unknownLink
 	}
 	return verdict, reason
 }
 
 // NoLinkBroken asks less than [Cluster.NewNodesJoin], for the clouds that do not show every link: there only a canary tells.
-func (c *Cluster) NoLinkBroken(ctx context.Context) (verdict report.Verdict, reason string) {
+func (c *Cluster) NoLinkBroken(ctx context.Context) (verdict journal.Verdict, reason string) {
 	verdict, reason, unknownLink := c.checkChain(ctx)
-	if verdict == report.Pass && unknownLink != "" {
+	if verdict == journal.Pass && unknownLink != "" {
 		reason = "no problem found, but not every requirement can be checked on this cloud, so only the canary will tell (" + unknownLink + ")"
 	}
 	return verdict, reason
@@ -30,24 +30,24 @@ func (c *Cluster) NoLinkBroken(ctx context.Context) (verdict report.Verdict, rea
 
 // checkChain fails for a broken link or an add-on mismatch, and is unknown if the boot objects could not be read. Otherwise it
 // passes, and describes the first link that is unknown, if any.
-func (c *Cluster) checkChain(ctx context.Context) (verdict report.Verdict, reason, unknownLink string) {
+func (c *Cluster) checkChain(ctx context.Context) (verdict journal.Verdict, reason, unknownLink string) {
 	in := c.AuditBoot(ctx)
 	in.Now = time.Now()
 	for _, g := range in.Verdicts() {
 		switch {
 		case g.BrokenLink == audit.LinkObjects:
-			return report.Fail, fmt.Sprintf("%s: %s; %s", g.Name, g.Link(g.BrokenLink).Detail, in.RestoreObjects(g.Name)), ""
+			return journal.Fail, fmt.Sprintf("%s: %s; %s", g.Name, g.Link(g.BrokenLink).Detail, in.RestoreObjects(g.Name)), ""
 		case g.Joinable == audit.DoesNotJoin:
-			return report.Fail, fmt.Sprintf("%s: %s: %s", g.Name, g.BrokenLink, g.Link(g.BrokenLink).Detail), ""
+			return journal.Fail, fmt.Sprintf("%s: %s: %s", g.Name, g.BrokenLink, g.Link(g.BrokenLink).Detail), ""
 		case g.Joinable == audit.Unknown && unknownLink == "":
 			unknownLink = g.Name + ": " + g.Deciding()
 		}
 	}
 	if observed, next := in.AddonProblem(); observed != "" {
-		return report.Fail, observed + "; " + next, ""
+		return journal.Fail, observed + "; " + next, ""
 	}
 	if why := in.Inspection.Boot.Unread(); why != "" {
-		return report.Unknown, why, ""
+		return journal.Unknown, why, ""
 	}
-	return report.Pass, "every requirement for joining the cluster is met, from the launch template to kops-controller", unknownLink
+	return journal.Pass, "every requirement for joining the cluster is met, from the launch template to kops-controller", unknownLink
 }

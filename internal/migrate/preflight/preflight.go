@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
 // Cluster is what is known about the cluster that was named.
@@ -26,7 +26,7 @@ type Cluster struct {
 	// Cloud is what the current credentials show of it. Required.
 	Cloud *cloud.Observation
 	// Earlier is what the run was last verified against; zero before it has begun.
-	Earlier report.Identity
+	Earlier journal.Identity
 	// Export is the command that errors suggest for a new context. Required.
 	Export string
 }
@@ -40,7 +40,7 @@ func (e *MismatchError) Error() string { return e.text }
 func mismatchf(format string, args ...any) error { return &MismatchError{fmt.Sprintf(format, args...)} }
 
 // Identity returns what a later start of the same run is verified against.
-func (c Cluster) Identity(api API) report.Identity {
+func (c Cluster) Identity(api API) journal.Identity {
 	id := c.Earlier
 	if api.Verified {
 		id.API = api.endpoint

@@ -7,7 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
 const atlas = "atlas.k8s.local"
@@ -28,7 +28,7 @@ func TestAnotherAccountOrStateStoreIsRefused(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		store   string
-		earlier report.Identity
+		earlier journal.Identity
 		change  func(*cloud.Observation)
 		want    string
 	}{

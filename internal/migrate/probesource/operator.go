@@ -22,9 +22,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Operator is the operator's machine, which reaches the API as kubectl does.
@@ -47,7 +47,7 @@ const (
 // NewOperator probes the kubeconfig's server and each address once, and returns a vantage point for those that answer. The
 // others are reported as not measured: that an operator's machine cannot reach a private address is no outage. It fails if
 // none answers. Addresses have to present serverName; every is the pause between two probes of a path.
-func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string, addresses []probe.Target, every time.Duration) (Operator, []report.Unmeasured, error) {
+func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string, addresses []probe.Target, every time.Duration) (Operator, []journal.Unmeasured, error) {
 	targets := append([]probe.Target{{Path: Kubeconfig}}, addresses...)
 	configs := []*rest.Config{kubeconfig}
 	for _, t := range addresses {
@@ -67,7 +67,7 @@ func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string
 	cfg := probe.Config{Interval: every, Send: func(ctx context.Context, t probe.Target) error {
 		return probers[slices.Index(targets, t)].Probe(ctx)
 	}}
-	var missing []report.Unmeasured
+	var missing []journal.Unmeasured
 	for i, t := range targets {
 		if errs[i] == nil {
 			cfg.Targets = append(cfg.Targets, t)
@@ -77,7 +77,7 @@ func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string
 		if u, err := url.Parse(at); err == nil && u.Host != "" {
 			at = u.Host
 		}
-		missing = append(missing, report.Unmeasured{Vantage: fmt.Sprintf("operator, %s at %s", t.Path, at), Why: errs[i].Error()})
+		missing = append(missing, journal.Unmeasured{Vantage: fmt.Sprintf("operator, %s at %s", t.Path, at), Why: errs[i].Error()})
 	}
 	if len(cfg.Targets) == 0 {
 		return Operator{}, missing, fmt.Errorf("the API server is unreachable from this machine: %w", errs[0])

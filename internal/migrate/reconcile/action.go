@@ -12,7 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // checkLock reads the lock, and ends the run if it is no longer this process's. Renewal alone would notice that up to 40 s
@@ -38,8 +37,8 @@ func (d *driver) announce(ctx context.Context, s plan.Planned, a Action) error {
 }
 
 func (d *driver) writeIntent(s plan.Planned, a Action) error {
-	e := journal.Entry{Kind: journal.Intent, Step: report.StepKey(s), Action: a.ID}
-	if err := d.write(e, report.Intent{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces, Manual: a.Person}); err != nil {
+	e := journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s), Action: a.ID}
+	if err := d.write(e, journal.IntentDetail{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces, Manual: a.Person}); err != nil {
 		return err
 	}
 	d.Progress.Acting(a)
@@ -55,7 +54,7 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
 		return err
 	}
 	output := &outputLog{progress: d.Progress}
-	var out report.Outcome
+	var out journal.OutcomeDetail
 	failure := ""
 	if failed := d.do(ctx, a, output); failed != nil {
 		out.Error = failed.Error()
@@ -72,7 +71,7 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
 	if cause := context.Cause(d.alive); cause != nil {
 		return cause
 	}
-	e := journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Action: a.ID, Result: resultDone}
+	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: resultDone}
 	if failure != "" || err != nil || ctx.Err() != nil {
 		e.Result = cmp.Or(turn.Ended, EndedStopped)
 		if ctx.Err() != nil {
@@ -98,7 +97,7 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
 }
 
 // withEvidence says why an action did not succeed, and what its Abort found.
-func withEvidence(a Action, failure string, out report.Outcome) string {
+func withEvidence(a Action, failure string, out journal.OutcomeDetail) string {
 	if failure == out.Error {
 		failure = a.What + ": " + failure
 	}

@@ -8,14 +8,14 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Release is the stored approval of one step on one leg. A run that is rolled back and goes forward again needs new ones.
 type Release struct {
 	Leg  int    `json:"leg"`
-	Step string `json:"step"` // its [report.StepKey]
+	Step string `json:"step"` // its [journal.StepKey]
 	Request
 }
 
@@ -40,7 +40,7 @@ func (c Control) Approval(leg int, s plan.Planned) (Approval, bool) {
 // Approve approves a step. An earlier approval of it stays as it is.
 func (c *Control) Approve(leg int, s plan.Planned, w Request) {
 	if !slices.ContainsFunc(c.Released, isFor(leg, s)) {
-		c.Released = append(c.Released, Release{Leg: leg, Step: report.StepKey(s), Request: w})
+		c.Released = append(c.Released, Release{Leg: leg, Step: journal.StepKey(s), Request: w})
 	}
 }
 
@@ -50,7 +50,7 @@ func (c *Control) Withdraw(leg int, s plan.Planned) {
 }
 
 func isFor(leg int, s plan.Planned) func(Release) bool {
-	return func(r Release) bool { return r.Leg == leg && r.Step == report.StepKey(s) }
+	return func(r Release) bool { return r.Leg == leg && r.Step == journal.StepKey(s) }
 }
 
 // Holding reports whether the run waits for approval: every step before the next one is done, and that one is not approved.
@@ -137,7 +137,7 @@ func ReleaseNext(ctx context.Context, s store.Store, st Status, w Request) (stri
 	}
 	next, _ := st.Next()
 	err := UpdateControl(ctx, s, st.Cluster, st.Run, func(c *Control) { c.Approve(st.Leg.Number, next, w) })
-	return report.StepKey(next), true, err
+	return journal.StepKey(next), true, err
 }
 
 // ApproveCommand returns the command that approves a step. args identify the cluster. The command names the step, so that

@@ -8,7 +8,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func TestAnApprovalWithdrawnDuringTheChecksBeforeItsStepStopsTheRun(t *testing.T) {
@@ -16,11 +15,11 @@ func TestAnApprovalWithdrawnDuringTheChecksBeforeItsStepStopsTheRun(t *testing.T
 		s := newScene()
 		s.release(t)
 		s.cfg.StepGates = func(step plan.Planned) []Gate {
-			return []Gate{{Name: "slow", Check: func(context.Context) (report.Verdict, string) {
+			return []Gate{{Name: "slow", Check: func(context.Context) (journal.Verdict, string) {
 				if step.Irreversible {
 					s.say(t, func(c *Control) { c.Withdraw(1, step) })
 				}
-				return report.Pass, ""
+				return journal.Pass, ""
 			}}}
 		}
 		if r := s.run(t); r.Ended != EndedHolding || r.Reached != len(s.plan.Steps)-1 {

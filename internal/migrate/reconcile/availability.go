@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 const (
@@ -91,7 +91,7 @@ func (d *driver) baseline(ctx context.Context, w *measurement) error {
 	before := d.meter.Take()
 	d.tolerance = make(map[string]time.Duration)
 	for _, v := range d.Vantages {
-		best, ok := report.BestPath(before, v.Name())
+		best, ok := probe.BestPath(before, v.Name())
 		switch {
 		case w.failure(v.Name()) != nil:
 			return stopf("cannot probe the API from %s: %v", v.Name(), w.failure(v.Name()))
@@ -113,14 +113,14 @@ func (d *driver) baselineComplete(w *measurement) bool {
 		if w.failure(v.Name()) != nil {
 			return true
 		}
-		if best, ok := report.BestPath(recent, v.Name()); !ok || best.Sent < baselineProbes {
+		if best, ok := probe.BestPath(recent, v.Name()); !ok || best.Sent < baselineProbes {
 			return false
 		}
 	}
 	return true
 }
 
-func longestGap(a report.Availability) time.Duration {
+func longestGap(a probe.Availability) time.Duration {
 	return time.Duration(a.Longest * float64(time.Millisecond))
 }
 
@@ -136,7 +136,7 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 		}
 		gates = append(gates, Gate{
 			Name: "the API stayed available from " + v.Name(), Within: availabilityTimeout,
-			Check: func(context.Context) (report.Verdict, string) {
+			Check: func(context.Context) (journal.Verdict, string) {
 				return judgeAvailability(v.Name(), d.meter.Recent(), d.meter.Failing(), d.tolerance[v.Name()])
 			},
 		})
@@ -145,14 +145,14 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 }
 
 // judgeAvailability judges what one vantage point measured.
-func judgeAvailability(vantage string, recent, failing []report.Availability, tolerance time.Duration) (report.Verdict, string) {
+func judgeAvailability(vantage string, recent, failing []probe.Availability, tolerance time.Duration) (journal.Verdict, string) {
 	fails := make(map[probe.Path]bool)
 	for _, f := range failing {
 		if f.Vantage == vantage {
 			fails[f.Path] = true
 		}
 	}
-	var works []report.Availability
+	var works []probe.Availability
 	sent := 0
 	for _, a := range recent {
 		if a.Vantage != vantage {
@@ -163,15 +163,15 @@ func judgeAvailability(vantage string, recent, failing []report.Availability, to
 			works = append(works, a)
 		}
 	}
-	best, ok := report.BestPath(works, vantage)
+	best, ok := probe.BestPath(works, vantage)
 	switch {
 	case sent == 0:
-		return report.Unknown, "no probe was sent"
+		return journal.Unknown, "no probe was sent"
 	case !ok:
-		return report.Fail, "the API is unreachable now"
+		return journal.Fail, "the API is unreachable now"
 	case longestGap(best) > tolerance:
-		return report.Fail, fmt.Sprintf("even the best path, %s, had no answer for %s; the limit is %s", best.Path, humanize.Duration(longestGap(best)), humanize.Duration(tolerance))
+		return journal.Fail, fmt.Sprintf("even the best path, %s, had no answer for %s; the limit is %s", best.Path, humanize.Duration(longestGap(best)), humanize.Duration(tolerance))
 	}
-	return report.Pass, fmt.Sprintf("%s: %s sent, %s failed, longest gap %s (limit %s)",
+	return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed, longest gap %s (limit %s)",
 		best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestGap(best)), humanize.Duration(tolerance))
 }

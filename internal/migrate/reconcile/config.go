@@ -8,8 +8,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // Config configures a run.
@@ -29,11 +30,11 @@ type Config struct {
 	// Default: the cluster's name.
 	Called string
 	// Identity and Flags are recorded in the journal for the next start; see [Record.Starts].
-	Identity report.Identity
-	Flags    []report.Flag
+	Identity journal.Identity
+	Flags    []journal.Flag
 
 	// Direction is forward along the plan, back, or abort. Default forward.
-	Direction report.Direction
+	Direction journal.Direction
 	// To is the step that a rollback returns to; 0 is the state before the plan.
 	To int
 
@@ -53,7 +54,7 @@ type Config struct {
 	// measured nor checked.
 	Vantages []Vantage
 	// Unmeasured are the vantage points that could not be had, for the journal.
-	Unmeasured []report.Unmeasured
+	Unmeasured []journal.Unmeasured
 
 	// Progress receives events as they happen. Default none.
 	Progress Progress
@@ -72,7 +73,7 @@ type Progress interface {
 	Acting(a Action)
 	Said(line string)
 	// Gate is called with every gate's result; node is empty for the whole cluster.
-	Gate(node string, g report.Gate)
+	Gate(node string, g journal.GateResult)
 	// Outcome is called when an action ends; failure is empty if it succeeded.
 	Outcome(a Action, failure string)
 	// Waiting is called when the run starts to wait for a person: for what, in one line, and how
@@ -81,14 +82,14 @@ type Progress interface {
 	// Note is called with any other line worth showing.
 	Note(text string)
 	// Measured is called every second with the totals so far.
-	Measured([]report.Availability)
+	Measured([]probe.Availability)
 }
 
 // Leg is a stretch of a migration in one direction.
 type Leg struct {
 	Number    int
-	Direction report.Direction
-	After     int            // see [report.Begun]
+	Direction journal.Direction
+	After     int            // see [journal.BegunDetail]
 	Steps     []plan.Planned // in order
 	Done      int            // how many of them are done
 }
@@ -166,7 +167,7 @@ func (c *Config) validate() error {
 	need(c.Executor == nil, "executor")
 	need(c.Owner == "", "owner")
 	if c.Direction == "" {
-		c.Direction = report.Forward
+		c.Direction = journal.Forward
 	}
 	if c.Plan.ID != "" {
 		if err := c.Plan.Usable("plan " + RunID(c.Plan)); err != nil {
@@ -176,7 +177,7 @@ func (c *Config) validate() error {
 	if c.Plan.Refused != nil {
 		errs = append(errs, &RefusedError{Why: "the file has no steps, because the planner refused: " + c.Plan.Refused.Why})
 	}
-	if c.Direction == report.Back && (c.To < 0 || c.To > len(c.Plan.Steps)) {
+	if c.Direction == journal.Back && (c.To < 0 || c.To > len(c.Plan.Steps)) {
 		errs = append(errs, fmt.Errorf("reconcile: no step %d; the plan has steps 1 to %d, and 0 is the state before step 1", c.To, len(c.Plan.Steps)))
 	}
 	if c.Called == "" {
@@ -194,16 +195,16 @@ func (c *Config) validate() error {
 // noProgress discards events.
 type noProgress struct{}
 
-func (noProgress) Started(Leg)                    {}
-func (noProgress) Looked(World)                   {}
-func (noProgress) Step(plan.Planned)              {}
-func (noProgress) Acting(Action)                  {}
-func (noProgress) Said(string)                    {}
-func (noProgress) Gate(string, report.Gate)       {}
-func (noProgress) Outcome(Action, string)         {}
-func (noProgress) Waiting(string, string)         {}
-func (noProgress) Note(string)                    {}
-func (noProgress) Measured([]report.Availability) {}
+func (noProgress) Started(Leg)                     {}
+func (noProgress) Looked(World)                    {}
+func (noProgress) Step(plan.Planned)               {}
+func (noProgress) Acting(Action)                   {}
+func (noProgress) Said(string)                     {}
+func (noProgress) Gate(string, journal.GateResult) {}
+func (noProgress) Outcome(Action, string)          {}
+func (noProgress) Waiting(string, string)          {}
+func (noProgress) Note(string)                     {}
+func (noProgress) Measured([]probe.Availability)   {}
 
 // sleep waits for d; false means that ctx ended first.
 func sleep(ctx context.Context, d time.Duration) bool {

@@ -14,9 +14,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -116,7 +116,7 @@ func TestAnAbortTakesBridgesDownAndEndsTheRun(t *testing.T) {
 					if r.Ended != EndedStopped {
 						t.Fatalf("ended %+v", r)
 					}
-					s.cfg.Direction = report.Abort
+					s.cfg.Direction = journal.Abort
 					r = s.run(t)
 				}
 				if r.Ended != EndedAborted {
@@ -125,7 +125,7 @@ func TestAnAbortTakesBridgesDownAndEndsTheRun(t *testing.T) {
 				if is := s.backend.t.state(); is.Kept || is.PolicyBridge || is.Live != plan.Set(plan.Gossip) {
 					t.Errorf("the cluster is %v", is)
 				}
-				s.cfg.Direction = report.Forward
+				s.cfg.Direction = journal.Forward
 				if _, err := Run(t.Context(), s.cfg); !isRefused(err) {
 					t.Errorf("going on after an abort: %v; want a refusal", err)
 				}
@@ -142,14 +142,14 @@ func TestAnAbortIsRefusedWhereABridgeIsNeeded(t *testing.T) {
 		s.release(t)
 		s.stopBefore(8)
 		s.run(t)
-		s.cfg.Direction, s.cfg.Gates = report.Abort, nil
+		s.cfg.Direction, s.cfg.Gates = journal.Abort, nil
 		if _, err := Run(t.Context(), s.cfg); !isRefused(err) || !strings.Contains(err.Error(), "no worker needs the policy") {
 			t.Errorf("%v; want a refusal that says what needs the bridge", err)
 		}
 		if is := s.backend.t.state(); !is.Kept || !is.PolicyBridge {
 			t.Errorf("a bridge that is needed was taken down: %v", is)
 		}
-		s.cfg.Direction = report.Back
+		s.cfg.Direction = journal.Back
 		if r := s.run(t); r.Ended != EndedReturned {
 			t.Errorf("the way back ended %+v", r)
 		}
@@ -162,15 +162,15 @@ func TestARollbackThatIsKilledResumes(t *testing.T) {
 		s.release(t)
 		s.stopBefore(9)
 		s.run(t)
-		s.cfg.Direction, s.cfg.Gates = report.Back, nil
+		s.cfg.Direction, s.cfg.Gates = journal.Back, nil
 		s.migrate(t, 25)
 		time.Sleep(3 * time.Minute)
 		s.executor.fuse, s.cfg.Store = &killtest.Fuse{}, s.store
-		s.cfg.Direction = report.Forward
+		s.cfg.Direction = journal.Forward
 		if _, err := Run(t.Context(), s.cfg); !isRefused(err) {
 			t.Errorf("forward in the middle of a way back: %v; want a refusal", err)
 		}
-		s.cfg.Direction = report.Back
+		s.cfg.Direction = journal.Back
 		if r := s.run(t); r.Ended != EndedReturned {
 			t.Errorf("ended %+v", r)
 		}
@@ -189,7 +189,7 @@ func TestAPlanContinuesForwardAfterAPartialRollback(t *testing.T) {
 		s.release(t)
 		s.stopBefore(9)
 		s.run(t)
-		s.cfg.Direction, s.cfg.To, s.cfg.Gates = report.Back, 5, nil
+		s.cfg.Direction, s.cfg.To, s.cfg.Gates = journal.Back, 5, nil
 		if r := s.run(t); r.Ended != EndedReturned {
 			t.Fatalf("ended %+v", r)
 		}
@@ -199,7 +199,7 @@ func TestAPlanContinuesForwardAfterAPartialRollback(t *testing.T) {
 		if r := s.run(t); r.Ended != EndedNothing {
 			t.Errorf("back again ended %+v", r)
 		}
-		s.cfg.Direction = report.Forward
+		s.cfg.Direction = journal.Forward
 		if r := s.run(t); r.Ended != EndedDone {
 			t.Errorf("forward again ended %+v", r)
 		}
@@ -251,7 +251,7 @@ func TestADryRunChangesNothingAndSaysWhatWouldBeDone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if g := p.Steps[0].Actions[0].Gates[0]; g.Verdict != report.Pass {
+		if g := p.Steps[0].Actions[0].Gates[0]; g.Verdict != journal.Pass {
 			t.Errorf("in shadow the gate answers %+v", g)
 		}
 		s.backend.t.Edits++
@@ -305,7 +305,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 				s.executor.hook = func(step string, a *Action) {
 					do := a.Do
 					if do == nil {
-						a.Gates = append(a.Gates, answers("takes a while", 0, func() (report.Verdict, string) { sleep(t.Context(), 10*time.Second); return report.Pass, "" }))
+						a.Gates = append(a.Gates, answers("takes a while", 0, func() (journal.Verdict, string) { sleep(t.Context(), 10*time.Second); return journal.Pass, "" }))
 						return
 					}
 					a.Do = func(ctx context.Context, say func(string)) error {
@@ -328,7 +328,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 				}
 				var sent int
 				for _, e := range s.record(t).Entries {
-					var o report.Outcome
+					var o journal.OutcomeDetail
 					if err := detail(e, &o); err == nil {
 						for _, a := range o.Availability {
 							sent += a.Sent

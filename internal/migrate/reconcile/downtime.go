@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 const (
@@ -47,7 +48,7 @@ func (d *driver) recoveryGate(vantage string) Gate {
 	checked := false
 	return Gate{
 		Name: "the API is reachable again from " + vantage, Within: recoveryTimeout,
-		Check: func(context.Context) (report.Verdict, string) {
+		Check: func(context.Context) (journal.Verdict, string) {
 			if !checked {
 				d.meter.ResetStreaks(vantage)
 				checked = true
@@ -56,22 +57,22 @@ func (d *driver) recoveryGate(vantage string) Gate {
 				return d.explainNoRecovery(vantage, streak)
 			}
 			d.meter.EndDowntime(vantage)
-			best, _ := report.BestPath(d.meter.Recent(), vantage)
-			return report.Pass, fmt.Sprintf("%s: %s sent, %s failed, announced downtime lasted %s",
+			best, _ := probe.BestPath(d.meter.Recent(), vantage)
+			return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed, announced downtime lasted %s",
 				best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestGap(best)))
 		},
 	}
 }
 
 // explainNoRecovery returns the verdict on a vantage point that has had only streak successful probes in a row.
-func (d *driver) explainNoRecovery(vantage string, streak int) (report.Verdict, string) {
+func (d *driver) explainNoRecovery(vantage string, streak int) (journal.Verdict, string) {
 	progress := fmt.Sprintf("%d of %d probes in a row have succeeded", streak, recoveryProbes)
 	for _, path := range d.meter.Failing() {
 		if path.Vantage == vantage {
-			return report.Fail, fmt.Sprintf("%s; %s: %s", progress, path.Path, path.LastErr)
+			return journal.Fail, fmt.Sprintf("%s; %s: %s", progress, path.Path, path.LastErr)
 		}
 	}
-	return report.Unknown, progress
+	return journal.Unknown, progress
 }
 
 // awaitRecovery waits for the end of announced downtime that an earlier process began, so that the baseline is not measured

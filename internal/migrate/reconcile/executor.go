@@ -8,8 +8,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Executor carries out a plan's steps on one kind of cluster: the lab, one managed
@@ -37,7 +37,7 @@ type Verifier interface {
 // UnverifiedAction is an action that was begun and whose gates have not all passed.
 type UnverifiedAction struct {
 	ID string
-	report.Intent
+	journal.IntentDetail
 }
 
 // PreflightChecker is an executor that may lack what some steps need, such as a binary. It
@@ -69,15 +69,15 @@ type World struct {
 	States []plan.State
 	// Nodes are the living machines; nil where the executor sees none. Replacements
 	// are found by comparing two observations.
-	Nodes []report.Machine
+	Nodes []journal.Machine
 }
 
 // Living lists the living machines of observed groups.
-func Living(groups []cloud.Group) []report.Machine {
-	all := []report.Machine{}
+func Living(groups []cloud.Group) []journal.Machine {
+	all := []journal.Machine{}
 	for _, g := range groups {
 		for _, i := range g.Living() {
-			all = append(all, report.Machine{Group: g.Name, Name: i.ID})
+			all = append(all, journal.Machine{Group: g.Name, Name: i.ID})
 		}
 	}
 	return all
@@ -138,31 +138,31 @@ type Gate struct {
 	// Every is the interval between checks. Default one second.
 	Every time.Duration
 	// Check checks once. It changes nothing. The reason is evidence.
-	Check func(ctx context.Context) (verdict report.Verdict, reason string)
+	Check func(ctx context.Context) (verdict journal.Verdict, reason string)
 }
 
 // Await checks until the gate passes or times out. An unknown verdict after a
 // failure does not replace it: the gate still fails, with both reasons. A check that
 // the timeout cut short does not replace the reason why an earlier one was unknown.
-func (g Gate) Await(ctx context.Context) report.Gate {
+func (g Gate) Await(ctx context.Context) journal.GateResult {
 	began := time.Now()
 	every := cmp.Or(g.Every, time.Second)
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(g.Within, singleCheckTimeout))
 	defer cancel()
 	failure := "" // reason of the last definite failure
-	var answer report.Gate
+	var answer journal.GateResult
 	for {
 		verdict, reason := g.Check(ctx)
 		switch {
-		case verdict == report.Fail:
+		case verdict == journal.Fail:
 			failure = reason
-		case verdict == report.Unknown && failure != "":
-			verdict, reason = report.Fail, fmt.Sprintf("%s; the last attempt could not be evaluated: %s", failure, reason)
-		case verdict == report.Unknown && ctx.Err() != nil && answer.Reason != "":
+		case verdict == journal.Unknown && failure != "":
+			verdict, reason = journal.Fail, fmt.Sprintf("%s; the last attempt could not be evaluated: %s", failure, reason)
+		case verdict == journal.Unknown && ctx.Err() != nil && answer.Reason != "":
 			reason = answer.Reason
 		}
-		answer = report.Gate{Name: g.Name, Verdict: verdict, Reason: reason, Took: time.Since(began)}
-		if verdict == report.Pass {
+		answer = journal.GateResult{Name: g.Name, Verdict: verdict, Reason: reason, Took: time.Since(began)}
+		if verdict == journal.Pass {
 			return answer
 		}
 		if time.Since(began)+every > g.Within || !sleep(ctx, every) {

@@ -14,8 +14,8 @@ import (
 	"sync"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -290,11 +290,11 @@ func (m *fakeExecutor) Verify(ctx context.Context, s plan.Planned, begun []Unver
 // decorate gives actions what each has.
 func (m *fakeExecutor) decorate(step string, all []Action) {
 	for i := range all {
-		all[i].Gates = append(all[i].Gates, Gate{Name: "it is so", Check: func(context.Context) (report.Verdict, string) {
+		all[i].Gates = append(all[i].Gates, Gate{Name: "it is so", Check: func(context.Context) (journal.Verdict, string) {
 			if err := m.fuse.Dead(); err != nil {
-				return report.Unknown, err.Error()
+				return journal.Unknown, err.Error()
 			}
-			return report.Pass, "seen"
+			return journal.Pass, "seen"
 		}})
 		id := all[i].ID
 		all[i].Abort = func(context.Context) (string, error) {

@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -34,14 +34,14 @@ func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
 			s.cfg.Store = faulty{s.store, slow, slow + 3, new(int)}
 			gates, actions := 0, 0
 			s.executor.hook = func(_ string, a *Action) {
-				a.Gates = append(a.Gates, answers("by chance", 0, func() (report.Verdict, string) {
+				a.Gates = append(a.Gates, answers("by chance", 0, func() (journal.Verdict, string) {
 					gates++
 					for _, n := range bad {
 						if n == gates {
-							return report.Unknown, "by chance"
+							return journal.Unknown, "by chance"
 						}
 					}
-					return report.Pass, "by chance"
+					return journal.Pass, "by chance"
 				}))
 				if do := a.Do; do != nil {
 					a.Do = func(ctx context.Context, say func(string)) error {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // during breaks the actions of one step.
@@ -23,8 +22,8 @@ func (s *scene) during(step string, f func(a *Action)) {
 }
 
 // answers is a gate that answers as a function says.
-func answers(name string, within time.Duration, f func() (report.Verdict, string)) Gate {
-	return Gate{Name: name, Within: within, Check: func(context.Context) (report.Verdict, string) { return f() }}
+func answers(name string, within time.Duration, f func() (journal.Verdict, string)) Gate {
+	return Gate{Name: name, Within: within, Check: func(context.Context) (journal.Verdict, string) { return f() }}
 }
 
 // The rows of the fault table that are the driver's to survive, or to stop at.
@@ -41,7 +40,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("canary", func(a *Action) {
 					a.Do = func(context.Context, func(string)) error { return nil }
-					a.Gates = []Gate{answers("the canary is a node", 5*time.Minute, func() (report.Verdict, string) { return report.Fail, "no node after 5 min" })}
+					a.Gates = []Gate{answers("the canary is a node", 5*time.Minute, func() (journal.Verdict, string) { return journal.Fail, "no node after 5 min" })}
 				})
 			},
 			ended: EndedStopped, why: `check "the canary is a node" failed: no node after 5 min`,
@@ -55,7 +54,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			name: "a canary that joins by the old path stops the roll",
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("canary", func(a *Action) {
-					a.Gates = append(a.Gates, answers("it joined through the load balancer", time.Minute, func() (report.Verdict, string) { return report.Fail, "it asked a gossip seed" }))
+					a.Gates = append(a.Gates, answers("it joined through the load balancer", time.Minute, func() (journal.Verdict, string) { return journal.Fail, "it asked a gossip seed" }))
 				})
 			},
 			ended: EndedStopped, why: "it asked a gossip seed",
@@ -70,11 +69,11 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("roll-workers", func(a *Action) {
 					began := time.Now()
-					a.Gates = append(a.Gates, answers("the API answers", time.Minute, func() (report.Verdict, string) {
+					a.Gates = append(a.Gates, answers("the API answers", time.Minute, func() (journal.Verdict, string) {
 						if time.Since(began) < 20*time.Second {
-							return report.Unknown, "connection refused"
+							return journal.Unknown, "connection refused"
 						}
-						return report.Pass, "200 OK"
+						return journal.Pass, "200 OK"
 					}))
 				})
 			},
@@ -84,7 +83,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			name: "an API that does not come back is unknown, and unknown stops",
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("roll-workers", func(a *Action) {
-					a.Gates = append(a.Gates, answers("the API answers", time.Minute, func() (report.Verdict, string) { return report.Unknown, "connection refused" }))
+					a.Gates = append(a.Gates, answers("the API answers", time.Minute, func() (journal.Verdict, string) { return journal.Unknown, "connection refused" }))
 				})
 			},
 			ended: EndedStopped, why: "could not be evaluated: connection refused (after 1 min)",
@@ -153,9 +152,9 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			name: "a cluster that cannot be seen stops",
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("canary", func(a *Action) {
-					a.Gates = append(a.Gates, answers("blinds the executor", 0, func() (report.Verdict, string) {
+					a.Gates = append(a.Gates, answers("blinds the executor", 0, func() (journal.Verdict, string) {
 						s.executor.lookErr = errors.New("503 Service Unavailable")
-						return report.Pass, "from now on"
+						return journal.Pass, "from now on"
 					}))
 				})
 			},
@@ -251,16 +250,16 @@ func TestGatesThatStoppedARunAreCheckedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.release(t)
-		verdict := report.Fail
+		verdict := journal.Fail
 		s.during("canary", func(a *Action) {
-			a.Gates = append(a.Gates, answers("it joined through the load balancer", 0, func() (report.Verdict, string) { return verdict, "it says so" }))
+			a.Gates = append(a.Gates, answers("it joined through the load balancer", 0, func() (journal.Verdict, string) { return verdict, "it says so" }))
 		})
 		for range 2 { // the world shows the canary done, and its gate has not passed
 			if r := s.run(t); r.Ended != EndedStopped || !strings.Contains(r.Why, "joined through") {
 				t.Fatalf("ended %+v; want stopped by the gate", r)
 			}
 		}
-		verdict = report.Pass
+		verdict = journal.Pass
 		if r := s.run(t); r.Ended != EndedDone {
 			t.Errorf("then it ended %+v", r)
 		}
@@ -273,8 +272,8 @@ func needsHeld(t *testing.T, s *scene) {
 	t.Helper()
 	passed := map[string]bool{}
 	for _, e := range s.record(t).Entries {
-		var asked report.Asked
-		if e.Kind == journal.Gate && e.Action == "" && e.Result == string(report.Pass) {
+		var asked journal.Asked
+		if e.Kind == journal.Gate && e.Action == "" && e.Result == string(journal.Pass) {
 			if err := detail(e, &asked); err != nil {
 				t.Fatal(err)
 			}
@@ -284,7 +283,7 @@ func needsHeld(t *testing.T, s *scene) {
 			continue
 		}
 		for _, step := range s.plan.Steps {
-			if report.StepKey(step) != e.Step {
+			if journal.StepKey(step) != e.Step {
 				continue
 			}
 			for _, need := range step.Gates {

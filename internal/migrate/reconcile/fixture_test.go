@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func held(t testing.TB, s store.Store) lock.State {
@@ -26,19 +26,19 @@ func isRefused(err error) bool {
 
 // stopBefore lets the run stop once it has come to a step of the plan.
 func (s *scene) stopBefore(n int) {
-	s.cfg.Gates = []Gate{{Name: "far enough", Check: func(ctx context.Context) (report.Verdict, string) {
+	s.cfg.Gates = []Gate{{Name: "far enough", Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := Read(ctx, s.store, "atlas.k8s.local", RunID(s.plan))
 		if err != nil {
-			return report.Unknown, err.Error()
+			return journal.Unknown, err.Error()
 		}
 		p, err := replay(s.plan, r.Entries)
 		if err != nil {
-			return report.Unknown, err.Error()
+			return journal.Unknown, err.Error()
 		}
 		if len(p.completed) >= n-1 {
-			return report.Fail, "the test stops here"
+			return journal.Fail, "the test stops here"
 		}
-		return report.Pass, "not there yet"
+		return journal.Pass, "not there yet"
 	}}}
 }
 

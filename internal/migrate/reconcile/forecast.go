@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // forecast works out which instances the remaining steps replace. An executor knows only which are outdated now, and most
@@ -14,12 +14,12 @@ import (
 type forecast struct {
 	updated map[cluster.Role]bool // an earlier step updates the role's launch templates
 	rolled  map[cluster.Role]bool // an earlier step replaces all outdated instances of the role
-	listed  []report.Machine      // by earlier steps
+	listed  []journal.Machine     // by earlier steps
 }
 
 // next returns the running instances that the next step replaces, and how many it replaces in all. running is nil if the
 // executor sees no instances; actions are the step's as of now.
-func (f *forecast) next(pl plan.Plan, s plan.Planned, running []report.Machine, actions []Action) (instances []report.Machine, total int) {
+func (f *forecast) next(pl plan.Plan, s plan.Planned, running []journal.Machine, actions []Action) (instances []journal.Machine, total int) {
 	if f.updated == nil {
 		f.updated, f.rolled = map[cluster.Role]bool{}, map[cluster.Role]bool{}
 	}
@@ -38,18 +38,18 @@ func (f *forecast) next(pl plan.Plan, s plan.Planned, running []report.Machine, 
 		return nil, 0
 	}
 	for _, a := range actions {
-		if m := (report.Machine{Group: a.Group, Name: a.Node}); a.Node != "" && !slices.Contains(instances, m) {
+		if m := (journal.Machine{Group: a.Group, Name: a.Node}); a.Node != "" && !slices.Contains(instances, m) {
 			instances = append(instances, m)
 		}
 	}
 	// Without an update ahead the executor's answer is complete, unless the operator picks the instances.
 	known := !f.updated[role] && (len(instances) > 0 || s.Back || pl.Problem.Via != plan.Terraform)
 	if f.updated[role] && running != nil && replacesAll(pl, role) {
-		instances = slices.DeleteFunc(slices.Clone(running), func(m report.Machine) bool { return !hasRole(pl.Problem, m.Group, role) })
+		instances = slices.DeleteFunc(slices.Clone(running), func(m journal.Machine) bool { return !hasRole(pl.Problem, m.Group, role) })
 		known = !f.rolled[role] // a second replacement is of instances that the first one launches
 	}
 	// The roll takes a group's canary by the lowest ID.
-	slices.SortFunc(instances, func(a, b report.Machine) int {
+	slices.SortFunc(instances, func(a, b journal.Machine) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Name, b.Name))
 	})
 	instances = f.claim(instances, s.ID == plan.StepCanary)
@@ -61,8 +61,8 @@ func (f *forecast) next(pl plan.Plan, s plan.Planned, running []report.Machine, 
 }
 
 // claim returns the instances that no earlier step replaces; for a canary, only the first of each group.
-func (f *forecast) claim(instances []report.Machine, canary bool) (claimed []report.Machine) {
-	taken, hasCanary := make(map[report.Machine]bool, len(f.listed)), map[string]bool{}
+func (f *forecast) claim(instances []journal.Machine, canary bool) (claimed []journal.Machine) {
+	taken, hasCanary := make(map[journal.Machine]bool, len(f.listed)), map[string]bool{}
 	for _, m := range f.listed {
 		taken[m] = true
 	}

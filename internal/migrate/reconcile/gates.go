@@ -7,7 +7,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // gatesOf returns an action's own gates followed by those common to all actions.
@@ -25,11 +24,11 @@ func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates
 			return "", nil // interrupted, which says nothing about the gate
 		}
 		d.Progress.Gate(a.Node, answer)
-		e := journal.Entry{Kind: journal.Gate, Step: report.StepKey(s), Action: a.ID, Result: string(answer.Verdict)}
-		if err := d.write(e, report.Asked{Name: answer.Name, Reason: answer.Reason, Took: answer.Took}); err != nil {
+		e := journal.Entry{Kind: journal.Gate, Step: journal.StepKey(s), Action: a.ID, Result: string(answer.Verdict)}
+		if err := d.write(e, journal.Asked{Name: answer.Name, Reason: answer.Reason, Took: answer.Took}); err != nil {
 			return "", err
 		}
-		if answer.Verdict != report.Pass {
+		if answer.Verdict != journal.Pass {
 			return describeFailure(answer), nil
 		}
 	}
@@ -37,8 +36,8 @@ func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates
 }
 
 // describeFailure says why a check did not pass.
-func describeFailure(g report.Gate) string {
-	if g.Verdict == report.Fail {
+func describeFailure(g journal.GateResult) string {
+	if g.Verdict == journal.Fail {
 		return fmt.Sprintf("check %q failed: %s", g.Name, g.Reason)
 	}
 	return fmt.Sprintf("check %q could not be evaluated: %s", g.Name, g.Reason)
@@ -46,7 +45,7 @@ func describeFailure(g report.Gate) string {
 
 // stepGates returns the caller's further checks before a step.
 func (d *driver) stepGates(s plan.Planned) []Gate {
-	if d.StepGates == nil || d.at.leg.Direction != report.Forward {
+	if d.StepGates == nil || d.at.leg.Direction != journal.Forward {
 		return nil
 	}
 	return d.StepGates(s)
@@ -55,9 +54,9 @@ func (d *driver) stepGates(s plan.Planned) []Gate {
 // explained returns a gate that says what it waits for, at most once a minute and only what is new.
 func (d *driver) explained(g Gate) Gate {
 	check, last, told := g.Check, time.Now(), ""
-	g.Check = func(ctx context.Context) (report.Verdict, string) {
+	g.Check = func(ctx context.Context) (journal.Verdict, string) {
 		verdict, reason := check(ctx)
-		if verdict != report.Pass && reason != told && time.Since(last) >= time.Minute {
+		if verdict != journal.Pass && reason != told && time.Since(last) >= time.Minute {
 			d.Progress.Said(fmt.Sprintf("waiting for check %q: %s", g.Name, reason))
 			last, told = time.Now(), reason
 		}

@@ -6,18 +6,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
 func TestACheckThatItsTimeoutCutsShortDoesNotHideTheReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := Gate{Within: 63 * time.Second, Every: 5 * time.Second, Check: func(ctx context.Context) (report.Verdict, string) {
+		g := Gate{Within: 63 * time.Second, Every: 5 * time.Second, Check: func(ctx context.Context) (journal.Verdict, string) {
 			if !sleep(ctx, 7*time.Second) {
-				return report.Unknown, "context deadline exceeded"
+				return journal.Unknown, "context deadline exceeded"
 			}
-			return report.Unknown, "the launch template cannot be read"
+			return journal.Unknown, "the launch template cannot be read"
 		}}
-		if got := g.Await(t.Context()); got.Verdict != report.Unknown || got.Reason != "the launch template cannot be read (after 1 min 3 s)" {
+		if got := g.Await(t.Context()); got.Verdict != journal.Unknown || got.Reason != "the launch template cannot be read (after 1 min 3 s)" {
 			t.Errorf("got %+v", got)
 		}
 	})

@@ -8,25 +8,25 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // chooseLeg returns the leg to follow: the one in progress, or a new one.
-func (d *driver) chooseLeg(ctx context.Context, to report.Direction, after int) (report.Begun, error) {
-	b := report.Begun{
+func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int) (journal.BegunDetail, error) {
+	b := journal.BegunDetail{
 		Plan: d.Plan.ID, Program: d.Program, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags,
 		Leg: d.at.leg.Number, Direction: d.at.leg.Direction, After: d.at.leg.After, Steps: d.at.leg.Steps,
 	}
-	if b.Direction == report.Forward {
+	if b.Direction == journal.Forward {
 		b.Steps = nil
 	}
-	if to == report.Forward {
+	if to == journal.Forward {
 		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.Called, d.at.stepsDone()); err != nil {
 			return b, err
 		}
 	}
-	if b.Leg > 0 && b.Direction == to && !d.at.legDone() && (to != report.Back || b.After == after) {
+	if b.Leg > 0 && b.Direction == to && !d.at.legDone() && (to != journal.Back || b.After == after) {
 		return b, nil
 	}
 	if err := d.checkDirection(to); err != nil {
@@ -38,7 +38,7 @@ func (d *driver) chooseLeg(ctx context.Context, to report.Direction, after int) 
 	b.Leg, b.Direction, b.After, b.Steps = b.Leg+1, to, 0, nil
 	var err error
 	switch to {
-	case report.Forward:
+	case journal.Forward:
 		b.After = d.at.reached
 		if changed := plan.Changed(d.at.facts, d.world.Facts); len(changed) > 0 {
 			return b, &RefusedError{
@@ -49,10 +49,10 @@ func (d *driver) chooseLeg(ctx context.Context, to report.Direction, after int) 
 		if b.Leg == 1 {
 			err = d.beginPlan(ctx)
 		}
-	case report.Back:
+	case journal.Back:
 		b.After = after
 		b.Steps, err = d.rollbackSteps(ctx, after)
-	case report.Abort:
+	case journal.Abort:
 		b.Steps, err = d.abortSteps()
 	}
 	b.Facts, b.Nodes = d.world.Facts, d.world.Nodes
@@ -60,21 +60,21 @@ func (d *driver) chooseLeg(ctx context.Context, to report.Direction, after int) 
 }
 
 // checkDirection refuses a change of direction that makes no sense.
-func (d *driver) checkDirection(to report.Direction) error {
+func (d *driver) checkDirection(to journal.Direction) error {
 	leg, over := d.at.leg, d.at.over()
 	again := "make a new plan: " + d.Plan.Problem.Again(d.Called)
 	switch {
-	case to != report.Forward && leg.Number == 0:
+	case to != journal.Forward && leg.Number == 0:
 		return &RefusedError{Why: "the plan has not been started"}
-	case to != report.Forward:
+	case to != journal.Forward:
 		return nil
 	case over == EndedAborted:
 		return &RefusedError{Why: "the run was aborted", Next: again}
 	case over == EndedReturned:
 		return &RefusedError{Why: "the run was rolled back", Next: again}
-	case leg.Direction == report.Back && !d.at.legDone():
+	case leg.Direction == journal.Back && !d.at.legDone():
 		return &RefusedError{Why: "a rollback to " + DescribeTarget(leg.After) + " is unfinished", Next: fmt.Sprintf("resume it with: muster reconcile rollback %s --to %d --yes", d.Called, leg.After)}
-	case leg.Direction == report.Abort:
+	case leg.Direction == journal.Abort:
 		return &RefusedError{Why: "an abort is unfinished", Next: "resume it with: muster reconcile abort " + d.Called + " --yes"}
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Meter aggregates the samples of all vantage points. The zero value is ready to
@@ -33,8 +32,8 @@ type route struct {
 }
 
 type track struct {
-	taken, recent report.Availability // before the last Take, without Course; since then
-	last          time.Time           // when the last probe began
+	taken, recent probe.Availability // before the last Take, without Course; since then
+	last          time.Time          // when the last probe began
 	lastGood      time.Time
 	failing       bool
 	streak        int       // successful probes in a row, since the last ResetStreaks
@@ -109,16 +108,16 @@ func (m *Meter) visit(vantage string, f func(*track)) {
 	}
 }
 
-func emptyFigures(r route) report.Availability {
-	return report.Availability{Path: r.path, Vantage: r.vantage}
+func emptyFigures(r route) probe.Availability {
+	return probe.Availability{Path: r.path, Vantage: r.vantage}
 }
 
 // Take returns the figures since the last Take, with Course, for the journal. Paths
 // without a probe since then are omitted.
-func (m *Meter) Take() []report.Availability {
+func (m *Meter) Take() []probe.Availability {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var all []report.Availability
+	var all []probe.Availability
 	for r, t := range m.tracks {
 		if t.recent.Sent > 0 {
 			all = append(all, t.recent)
@@ -130,8 +129,8 @@ func (m *Meter) Take() []report.Availability {
 }
 
 // Recent returns what Take would, without Course and without resetting it.
-func (m *Meter) Recent() []report.Availability {
-	return m.each(func(t *track) report.Availability {
+func (m *Meter) Recent() []probe.Availability {
+	return m.each(func(t *track) probe.Availability {
 		recent := t.recent
 		recent.Course = nil
 		return recent
@@ -139,12 +138,12 @@ func (m *Meter) Recent() []report.Availability {
 }
 
 // Total returns the figures since the beginning, without Course.
-func (m *Meter) Total() []report.Availability {
+func (m *Meter) Total() []probe.Availability {
 	return m.each((*track).total)
 }
 
 // each returns of's figures for every path, omitting those without probes.
-func (m *Meter) each(of func(*track) report.Availability) (all []report.Availability) {
+func (m *Meter) each(of func(*track) probe.Availability) (all []probe.Availability) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range m.tracks {
@@ -156,7 +155,7 @@ func (m *Meter) each(of func(*track) report.Availability) (all []report.Availabi
 }
 
 // total returns the figures since the beginning, without Course.
-func (t *track) total() report.Availability {
+func (t *track) total() probe.Availability {
 	sum := t.taken
 	recent := t.recent
 	recent.Course = nil
@@ -165,10 +164,10 @@ func (t *track) total() report.Availability {
 }
 
 // Failing returns the total figures of the paths whose last probe failed.
-func (m *Meter) Failing() []report.Availability {
+func (m *Meter) Failing() []probe.Availability {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var all []report.Availability
+	var all []probe.Availability
 	for _, t := range m.tracks {
 		if t.failing {
 			all = append(all, t.total())
@@ -177,8 +176,8 @@ func (m *Meter) Failing() []report.Availability {
 	return sorted(all)
 }
 
-func sorted(all []report.Availability) []report.Availability {
-	slices.SortFunc(all, func(a, b report.Availability) int {
+func sorted(all []probe.Availability) []probe.Availability {
+	slices.SortFunc(all, func(a, b probe.Availability) int {
 		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Vantage, b.Vantage))
 	})
 	return all

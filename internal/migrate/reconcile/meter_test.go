@@ -8,7 +8,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 var epoch = time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
@@ -20,7 +19,7 @@ func TestMeterFiguresMatchTheTally(t *testing.T) {
 		var (
 			meter Meter
 			tally probe.Tally
-			taken = map[probe.Path]report.Availability{}
+			taken = map[probe.Path]probe.Availability{}
 			now   = epoch
 		)
 		take := func() {
@@ -44,11 +43,11 @@ func TestMeterFiguresMatchTheTally(t *testing.T) {
 			}
 		}
 		take()
-		var want, sums, total []report.Availability
+		var want, sums, total []probe.Availability
 		for _, f := range tally.Figures() {
-			want = append(want, report.Availability{Path: f.Path, Vantage: "operator", Sent: f.Sent, Failed: f.Failed, Longest: f.LongestM, LastErr: f.LastErr})
+			want = append(want, probe.Availability{Path: f.Path, Vantage: "operator", Sent: f.Sent, Failed: f.Failed, Longest: f.LongestM, LastErr: f.LastErr})
 			sum := taken[f.Path]
-			var cells report.Cell
+			var cells probe.Cell
 			for i, c := range sum.Course {
 				cells.Sent += c.Sent
 				cells.Failed += c.Failed
@@ -84,7 +83,7 @@ func TestTimeWithoutMeasurementIsNotAGap(t *testing.T) {
 	} {
 		m.Add("operator", probe.ByName, s)
 	}
-	want := []report.Availability{{Path: probe.ByName, Vantage: "operator", Sent: 6, Failed: 2, Longest: 2000, LastErr: "refused"}}
+	want := []probe.Availability{{Path: probe.ByName, Vantage: "operator", Sent: 6, Failed: 2, Longest: 2000, LastErr: "refused"}}
 	if diff := cmp.Diff(want, m.Total()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -100,7 +99,7 @@ func TestMeterReportsPathsThatFailNow(t *testing.T) {
 		m.Add("operator", probe.ByName, s)
 	}
 	m.Add("worker a", probe.ByName, probe.Sample{Path: probe.ByName, Began: epoch})
-	want := []report.Availability{{Path: probe.ByName, Vantage: "operator", Sent: 3, Failed: 2, Longest: 2000, LastErr: "refused"}}
+	want := []probe.Availability{{Path: probe.ByName, Vantage: "operator", Sent: 3, Failed: 2, Longest: 2000, LastErr: "refused"}}
 	if diff := cmp.Diff(want, m.Failing()); diff != "" {
 		t.Errorf("failing (-want +got):\n%s", diff)
 	}

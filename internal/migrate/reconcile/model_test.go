@@ -13,7 +13,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // ofAnotherModel returns a plan as a muster with another model would have sealed it.
@@ -46,7 +45,7 @@ func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		detail, err := json.Marshal(report.Begun{Plan: foreign.ID, Program: "1.4.0", Leg: 1, Direction: report.Forward})
+		detail, err := json.Marshal(journal.BegunDetail{Plan: foreign.ID, Program: "1.4.0", Leg: 1, Direction: journal.Forward})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +59,7 @@ func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 		const want = "cluster model 0123456789ab"
 		cfg := s.cfg
 		cfg.Plan = foreign
-		for name, direction := range map[string]report.Direction{"forward": report.Forward, "back": report.Back, "abort": report.Abort} {
+		for name, direction := range map[string]journal.Direction{"forward": journal.Forward, "back": journal.Back, "abort": journal.Abort} {
 			cfg.Direction = direction
 			var fault *plan.FileError
 			if _, err := Run(t.Context(), cfg); !errors.As(err, &fault) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "finish the run with muster 1.4.0") {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
 // byAPerson makes the step expose one that a person carries out. The function
@@ -18,11 +18,11 @@ func (s *scene) byAPerson(t *testing.T) func() {
 	var done atomic.Bool
 	s.during("expose", func(a *Action) {
 		a.Person, a.Do = true, nil
-		a.Gates = []Gate{answers("exposed", 0, func() (report.Verdict, string) {
+		a.Gates = []Gate{answers("exposed", 0, func() (journal.Verdict, string) {
 			if done.Load() {
-				return report.Pass, "it is there"
+				return journal.Pass, "it is there"
 			}
-			return report.Fail, "there is none; type kops update cluster"
+			return journal.Fail, "there is none; type kops update cluster"
 		})}
 	})
 	return func() {
@@ -65,7 +65,7 @@ func TestAnActionThatOnlyAPersonCanConfirmEndsTheRun(t *testing.T) {
 				s.during("expose", func(a *Action) {
 					hook("expose", a)
 					a.Confirm = "--confirmed expose"
-					a.Gates = []Gate{answers("it is done", 0, func() (report.Verdict, string) { return report.Unknown, "nobody has said so" })}
+					a.Gates = []Gate{answers("it is done", 0, func() (journal.Verdict, string) { return journal.Unknown, "nobody has said so" })}
 				})
 				want := Result{
 					Ended: EndedHolding, Step: "1 of 14, add port 3988 to the NLB", StepNumber: 1, StepID: "expose", Reached: 1, CanRollBack: true,

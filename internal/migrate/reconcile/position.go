@@ -7,7 +7,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // position is a run's progress, derived from its plan and journal.
@@ -22,7 +21,7 @@ type position struct {
 	// was made, whichever was last.
 	facts []plan.Fact
 	// nodes are the machines living then; nil if none were observed.
-	nodes []report.Machine
+	nodes []journal.Machine
 	// original holds the IDs of the machines that ran when the first leg began; nil if none were observed.
 	original map[string]bool
 	// failedBefore holds the subjects of what failed validation then.
@@ -60,7 +59,7 @@ func (p *position) apply(f plan.File, e journal.Entry) error {
 	case e.Kind == journal.Begun:
 		return p.begin(f, e)
 	case e.Kind == journal.Ended:
-		var d report.Ended
+		var d journal.EndedDetail
 		err := detail(e, &d)
 		p.ended, p.why = e.Result, d.Why
 		return err
@@ -83,7 +82,7 @@ func (p *position) apply(f plan.File, e journal.Entry) error {
 	case e.Kind == journal.Outcome && e.Result == resultDone:
 		p.closeAction(e.Action)
 	case e.Kind == journal.Note && e.Result == resultTerminating:
-		var d report.NoteDetail
+		var d journal.NoteDetail
 		err := detail(e, &d)
 		p.terminating = with(p.terminating, d.Instance)
 		return err
@@ -107,7 +106,7 @@ func (p *position) closeAction(action string) {
 
 // begin applies the begin entry of a run.
 func (p *position) begin(f plan.File, e journal.Entry) error {
-	var d report.Begun
+	var d journal.BegunDetail
 	if err := detail(e, &d); err != nil {
 		return err
 	}
@@ -122,7 +121,7 @@ func (p *position) begin(f plan.File, e journal.Entry) error {
 		return fmt.Errorf("entry %d names step %d, but the plan has %d steps", e.Seq, d.After, len(f.Steps))
 	}
 	p.leg = Leg{Number: d.Leg, Direction: d.Direction, After: d.After, Steps: d.Steps}
-	if d.Direction == report.Forward {
+	if d.Direction == journal.Forward {
 		p.leg.Steps = f.StepsToRun()[d.After:]
 	}
 	p.begun, p.open = false, nil
@@ -149,14 +148,14 @@ func (p *position) expect(e journal.Entry) error {
 	if p.leg.Done >= len(p.leg.Steps) {
 		return fmt.Errorf("entry %d is about step %q, but all steps were done by then", e.Seq, e.Step)
 	}
-	if want := report.StepKey(p.leg.Steps[p.leg.Done]); e.Step != want {
+	if want := journal.StepKey(p.leg.Steps[p.leg.Done]); e.Step != want {
 		return fmt.Errorf("entry %d is about step %q, but the next step was %q", e.Seq, e.Step, want)
 	}
 	return nil
 }
 
 func (p *position) beginStep(s plan.Planned) {
-	if p.leg.Direction == report.Forward {
+	if p.leg.Direction == journal.Forward {
 		p.reached = s.Number
 	}
 	if s.Bridge && !slices.ContainsFunc(p.bridges, func(b plan.Planned) bool { return b.ID == s.ID }) {
@@ -166,7 +165,7 @@ func (p *position) beginStep(s plan.Planned) {
 
 // finish applies the end of a step.
 func (p *position) finish(e journal.Entry) error {
-	var d report.Outcome
+	var d journal.OutcomeDetail
 	if err := detail(e, &d); err != nil {
 		return err
 	}
@@ -187,17 +186,17 @@ func (p *position) finish(e journal.Entry) error {
 }
 
 // difference returns the machines in all that are not in others, in a new slice.
-func difference(all, others []report.Machine) []report.Machine {
-	in := make(map[report.Machine]bool, len(others))
+func difference(all, others []journal.Machine) []journal.Machine {
+	in := make(map[journal.Machine]bool, len(others))
 	for _, n := range others {
 		in[n] = true
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(n report.Machine) bool { return in[n] })
+	return slices.DeleteFunc(slices.Clone(all), func(n journal.Machine) bool { return in[n] })
 }
 
 // updateReached lowers reached once a rollback is complete.
 func (p *position) updateReached() {
-	if p.leg.Direction == report.Back && p.legDone() {
+	if p.leg.Direction == journal.Back && p.legDone() {
 		p.reached = p.leg.After
 	}
 }
@@ -210,9 +209,9 @@ func (p *position) over() string {
 	switch {
 	case !p.legDone():
 		return ""
-	case p.leg.Direction == report.Forward:
+	case p.leg.Direction == journal.Forward:
 		return EndedDone
-	case p.leg.Direction == report.Abort:
+	case p.leg.Direction == journal.Abort:
 		return EndedAborted
 	case p.leg.After == 0:
 		return EndedReturned
@@ -222,7 +221,7 @@ func (p *position) over() string {
 
 // stepsDone returns how many of the plan's steps are completed and not undone.
 func (p *position) stepsDone() int {
-	if p.leg.Direction == report.Forward {
+	if p.leg.Direction == journal.Forward {
 		return p.leg.After + p.leg.Done
 	}
 	return p.reached

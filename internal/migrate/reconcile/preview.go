@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Preview is what a run would do now: a dry run.
@@ -19,7 +19,7 @@ type Preview struct {
 	// Over says why nothing is left to do; empty if something is.
 	Over string `json:"over,omitempty"`
 	// Direction is that of the leg that would be taken.
-	Direction report.Direction `json:"direction"`
+	Direction journal.Direction `json:"direction"`
 	// Steps are the remaining ones, in order.
 	Steps []PreviewStep `json:"steps"`
 	// Control holds people's requests, which a run applies before anything else.
@@ -27,9 +27,9 @@ type Preview struct {
 	// Lacks is what is missing for the run to begin, one line each.
 	Lacks []string `json:"lacks,omitempty"`
 	// Failing is what fails cluster validation before the migration has begun.
-	Failing []report.Failure `json:"failing,omitempty"`
+	Failing []journal.Failure `json:"failing,omitempty"`
 	// Checks must pass now for the next step to start. Only shadow mode evaluates more than the step's preconditions.
-	Checks []report.Gate `json:"checks,omitempty"`
+	Checks []journal.GateResult `json:"checks,omitempty"`
 	// Refused is why the run would not begin; empty if it would.
 	Refused string `json:"refused,omitempty"`
 	// Changed lists facts that differ from what was expected, one line each.
@@ -67,8 +67,8 @@ type PreviewStep struct {
 	// SpecDiff is the change to the spec, as lines of text. The caller of [DryRun] sets it.
 	SpecDiff []string `json:"specDiff,omitempty"`
 	// Replaces counts the nodes that the step replaces, and Instances are those of them that exist now.
-	Replaces  int              `json:"replaces,omitempty"`
-	Instances []report.Machine `json:"instances,omitempty"`
+	Replaces  int               `json:"replaces,omitempty"`
+	Instances []journal.Machine `json:"instances,omitempty"`
 }
 
 // PreviewAction is an action that would be carried out.
@@ -88,7 +88,7 @@ type PreviewAction struct {
 
 // PreviewGate is a check that follows an action.
 type PreviewGate struct {
-	report.Gate
+	journal.GateResult
 	// NotYet means that the check does not pass because its action has not run, which is no failure.
 	NotYet bool `json:"notYet,omitempty"`
 	// Custom means that the check is the operator's own. It must pass now as well, and is among [Preview.Checks].
@@ -149,7 +149,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	p.Lacks, p.Failing = d.lacks(begun), d.validate(ctx)
 	if begun.Leg != d.at.leg.Number {
 		d.at.leg = Leg{Number: begun.Leg, Direction: begun.Direction, After: begun.After, Steps: begun.Steps}
-		if begun.Direction == report.Forward {
+		if begun.Direction == journal.Forward {
 			d.at.leg.Steps = d.Plan.StepsToRun()[begun.After:]
 		}
 		d.at.begun, d.at.facts = false, d.world.Facts
@@ -180,7 +180,7 @@ func (d *driver) previewLeg(ctx context.Context, p *Preview, shadow bool) error 
 	}
 	if p.Steps[0].Begun = d.at.begun; !d.at.begun {
 		for _, n := range p.Steps[0].Needs {
-			p.Checks = append(p.Checks, report.Gate{Name: n.Says, Verdict: verdicts[n.Holds]})
+			p.Checks = append(p.Checks, journal.GateResult{Name: n.Says, Verdict: verdicts[n.Holds]})
 		}
 		if shadow {
 			p.Checks = append(p.Checks, evaluate(ctx, d.stepGates(next), true)...)
@@ -193,9 +193,9 @@ func (d *driver) previewLeg(ctx context.Context, p *Preview, shadow bool) error 
 }
 
 // evaluate checks each gate once in shadow mode, and otherwise only names it.
-func evaluate(ctx context.Context, gates []Gate, shadow bool) (results []report.Gate) {
+func evaluate(ctx context.Context, gates []Gate, shadow bool) (results []journal.GateResult) {
 	for _, g := range gates {
-		result := report.Gate{Name: g.Name}
+		result := journal.GateResult{Name: g.Name}
 		if shadow {
 			g.Within = 0
 			result = g.Await(ctx)
@@ -209,7 +209,7 @@ func evaluate(ctx context.Context, gates []Gate, shadow bool) (results []report.
 type previewer struct {
 	*driver
 	shadow   bool
-	custom   []report.Gate // the results of the operator's own checks
+	custom   []journal.GateResult // the results of the operator's own checks
 	forecast forecast
 }
 
@@ -257,10 +257,10 @@ func (v *previewer) action(ctx context.Context, a Action) PreviewAction {
 	p := PreviewAction{ID: a.ID, What: a.What, Group: a.Group, Node: a.Node, Writes: a.Writes, Commands: a.Commands, Gates: []PreviewGate{}}
 	for _, g := range evaluate(ctx, a.Gates, v.shadow) {
 		// A step that has to be confirmed is unknown until then.
-		p.Gates = append(p.Gates, PreviewGate{Gate: g, NotYet: g.Verdict == report.Fail || g.Verdict == report.Unknown && a.Confirm != ""})
+		p.Gates = append(p.Gates, PreviewGate{GateResult: g, NotYet: g.Verdict == journal.Fail || g.Verdict == journal.Unknown && a.Confirm != ""})
 	}
 	for _, g := range v.custom {
-		p.Gates = append(p.Gates, PreviewGate{Gate: g, Custom: true})
+		p.Gates = append(p.Gates, PreviewGate{GateResult: g, Custom: true})
 	}
 	return p
 }
@@ -281,13 +281,13 @@ func (v *previewer) plannedCommands(s plan.Planned) []string {
 }
 
 // lacks returns what the executor lacks for the rest of a leg.
-func (d *driver) lacks(b report.Begun) []string {
+func (d *driver) lacks(b journal.BegunDetail) []string {
 	e, ok := d.Executor.(PreflightChecker)
 	if !ok {
 		return nil
 	}
 	left := b.Steps
-	if b.Direction == report.Forward {
+	if b.Direction == journal.Forward {
 		left = d.Plan.Steps[b.After:]
 	}
 	if b.Leg == d.at.leg.Number {

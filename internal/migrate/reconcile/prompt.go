@@ -9,7 +9,6 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // ApprovalPrompt is what an operator needs to know to approve a step. It follows from the plan and the journal alone.
@@ -41,7 +40,7 @@ type PassedCheck struct {
 // approvalNote is the detail of the note that a run waits for approval. It keeps the executor's advice for commands that
 // cannot observe the cluster.
 type approvalNote struct {
-	report.NoteDetail
+	journal.NoteDetail
 	Advice []string `json:"advice,omitempty"`
 }
 
@@ -94,7 +93,7 @@ func checkFirst(p plan.Problem, s plan.Planned) []string {
 func journaledAdvice(entries []journal.Entry, s plan.Planned) []string {
 	for _, e := range slices.Backward(entries) {
 		var note approvalNote
-		if e.Kind != journal.Note || e.Result != EndedHolding || e.Step != report.StepKey(s) || detail(e, &note) != nil {
+		if e.Kind != journal.Note || e.Result != EndedHolding || e.Step != journal.StepKey(s) || detail(e, &note) != nil {
 			continue
 		}
 		for i, line := range note.Advice {

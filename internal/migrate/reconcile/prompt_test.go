@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 type advisingExecutor struct{ Executor }
@@ -25,7 +25,7 @@ func (s *scene) addCheck(names map[string]string) {
 	s.executor.hook = func(step string, a *Action) {
 		a.Gates = nil
 		if name, ok := names[step]; ok {
-			a.Gates = []Gate{answers(name, 0, func() (report.Verdict, string) { return report.Pass, "" })}
+			a.Gates = []Gate{answers(name, 0, func() (journal.Verdict, string) { return journal.Pass, "" })}
 		}
 	}
 }
@@ -116,7 +116,7 @@ func TestAStopSaysWhatStateTheClusterIsIn(t *testing.T) {
 				s := newScene()
 				s.release(t)
 				s.during(step, func(a *Action) {
-					a.Gates = []Gate{answers("it works", 0, func() (report.Verdict, string) { return report.Fail, "no" })}
+					a.Gates = []Gate{answers("it works", 0, func() (journal.Verdict, string) { return journal.Fail, "no" })}
 				})
 				r := s.run(t)
 				if diff := cmp.Diff(want, r.State); diff != "" {
@@ -126,7 +126,7 @@ func TestAStopSaysWhatStateTheClusterIsIn(t *testing.T) {
 				if r.StepID != step || r.StepNumber != number {
 					t.Errorf("stopped in step %d (%s), want %d (%s)", r.StepNumber, r.StepID, number, step)
 				}
-				s.cfg.Direction = report.Back
+				s.cfg.Direction = journal.Back
 				p, err := DryRun(t.Context(), s.cfg, false)
 				if err != nil || r.CanRollBack != (p.Refused == "") {
 					t.Errorf("the stop offers a rollback: %v; its dry run is refused: %q, %v", r.CanRollBack, p.Refused, err)

@@ -1,8 +1,8 @@
 package reconcile
 
 import (
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // redactedProgress removes secrets from the text that a run shows, as the journal does from what it stores.
@@ -18,7 +18,7 @@ func (p redactedProgress) Outcome(a Action, failure string) {
 	p.Progress.Outcome(a, redact.Text(failure))
 }
 
-func (p redactedProgress) Gate(node string, g report.Gate) {
+func (p redactedProgress) Gate(node string, g journal.GateResult) {
 	g.Reason = redact.Text(g.Reason)
 	p.Progress.Gate(node, g)
 }

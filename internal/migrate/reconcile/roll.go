@@ -10,7 +10,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
@@ -65,7 +64,7 @@ func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller,
 	}
 	j := roll.Journal{Original: d.at.original, FailedBefore: d.at.failedBefore, Terminating: maps.Clone(d.at.terminating)}
 	for _, e := range d.at.open {
-		var i report.Intent
+		var i journal.IntentDetail
 		if err := detail(e, &i); err != nil {
 			return nil, nil, err
 		}
@@ -97,8 +96,8 @@ func (d *driver) performRoll(ctx context.Context, s plan.Planned, a Action) erro
 	if cause := context.Cause(d.alive); cause != nil {
 		return cause
 	}
-	e := journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Action: a.ID, Result: resultDone}
-	var out report.Outcome
+	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: resultDone}
+	var out journal.OutcomeDetail
 	stopped, _ := errors.AsType[stop](err)
 	switch {
 	case err == nil:
@@ -118,7 +117,7 @@ func (d *driver) performRoll(ctx context.Context, s plan.Planned, a Action) erro
 		err = stopped
 	}
 	for _, unfinished := range sup.begun {
-		if err := d.write(journal.Entry{Kind: journal.Outcome, Step: e.Step, Action: unfinished.ID, Result: e.Result}, report.Outcome{}); err != nil {
+		if err := d.write(journal.Entry{Kind: journal.Outcome, Step: e.Step, Action: unfinished.ID, Result: e.Result}, journal.OutcomeDetail{}); err != nil {
 			return err
 		}
 	}
@@ -139,7 +138,7 @@ func (s *supervisor) action(r roll.Replacement) Action {
 func (s *supervisor) Orders(ctx context.Context) (roll.Orders, error) {
 	d := s.d
 	c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
-	return roll.Orders{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.at.leg.Direction != report.Abort}, err
+	return roll.Orders{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.at.leg.Direction != journal.Abort}, err
 }
 
 func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock(ctx) }
@@ -154,8 +153,8 @@ func (s *supervisor) Begin(r roll.Replacement) error {
 
 func (s *supervisor) Terminating(id, reason string) error {
 	what := "terminating " + id + ": " + reason
-	e := journal.Entry{Kind: journal.Note, Step: report.StepKey(s.step), Action: RollID, Result: resultTerminating}
-	if err := s.d.write(e, report.NoteDetail{What: what, Instance: id}); err != nil {
+	e := journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Action: RollID, Result: resultTerminating}
+	if err := s.d.write(e, journal.NoteDetail{What: what, Instance: id}); err != nil {
 		return err
 	}
 	s.d.Progress.Note(what)
@@ -164,7 +163,7 @@ func (s *supervisor) Terminating(id, reason string) error {
 
 func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll.Progress) error {
 	d := s.d
-	validated := Gate{Name: ValidationGate, Check: func(context.Context) (report.Verdict, string) { return report.Pass, p.String() }}
+	validated := Gate{Name: ValidationGate, Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, p.String() }}
 	first := s.action(done[0])
 	first.Gates = []Gate{validated}
 	if err := s.checkGates(ctx, first); err != nil {
@@ -172,8 +171,8 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 	}
 	for _, r := range done {
 		a := s.action(r)
-		e := journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s.step), Action: a.ID, Result: resultDone}
-		if err := d.write(e, report.Outcome{Availability: d.meter.Take()}); err != nil {
+		e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s.step), Action: a.ID, Result: resultDone}
+		if err := d.write(e, journal.OutcomeDetail{Availability: d.meter.Take()}); err != nil {
 			return err
 		}
 		s.begun = slices.DeleteFunc(s.begun, func(b Action) bool { return b.ID == a.ID })

@@ -13,7 +13,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Run carries out a plan, or resumes where an earlier run of it ended or died. It
@@ -116,13 +115,13 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 	}
 	result, err := d.runLeg(ctx)
 	for err == nil && result.Ended == abortRequested {
-		if begun, err = d.chooseLeg(ctx, report.Abort, 0); err != nil {
+		if begun, err = d.chooseLeg(ctx, journal.Abort, 0); err != nil {
 			if refused := new(RefusedError); errors.As(err, &refused) {
 				return d.end(ctx, Result{Ended: EndedStopped, Why: refused.Why, Changed: refused.Changed}, nil)
 			}
 			break
 		}
-		if begun, err = d.tidied(ctx, begun, report.Abort, 0); err != nil {
+		if begun, err = d.tidied(ctx, begun, journal.Abort, 0); err != nil {
 			break
 		}
 		if err = d.begin(ctx, begun); err == nil {
@@ -147,13 +146,13 @@ func (d *driver) open(ctx context.Context) (err error) {
 func (d *driver) nothingLeft() (Result, bool) {
 	over := d.at.over()
 	switch {
-	case d.Direction == report.Forward && over == EndedDone:
+	case d.Direction == journal.Forward && over == EndedDone:
 		return Result{Ended: EndedNothing, Why: "all steps of the plan are done"}, true
-	case d.Direction == report.Forward && len(d.Plan.Steps) == 0:
+	case d.Direction == journal.Forward && len(d.Plan.Steps) == 0:
 		return Result{Ended: EndedNothing, Why: "the plan has no steps"}, true
-	case d.Direction == report.Abort && (over == EndedAborted || over == EndedReturned):
+	case d.Direction == journal.Abort && (over == EndedAborted || over == EndedReturned):
 		return Result{Ended: EndedNothing, Why: "the run " + DescribeOver(over)}, true
-	case d.Direction == report.Back && d.at.leg.Number > 0 && d.at.reached <= d.To && !d.at.begun && d.at.legDone():
+	case d.Direction == journal.Back && d.at.leg.Number > 0 && d.at.reached <= d.To && !d.at.begun && d.at.legDone():
 		return Result{Ended: EndedNothing, Why: "the cluster is already in " + DescribeTarget(d.at.reached)}, true
 	}
 	return Result{}, false
@@ -165,13 +164,13 @@ func DescribeOver(over string) string {
 }
 
 // legNames name the directions of a run.
-var legNames = map[report.Direction]string{report.Forward: "migration", report.Back: "rollback", report.Abort: "abort"}
+var legNames = map[journal.Direction]string{journal.Forward: "migration", journal.Back: "rollback", journal.Abort: "abort"}
 
 // describeModes returns "gossip -> None".
 func describeModes(p plan.Problem) string { return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To) }
 
 // begin journals that a leg begins or is resumed.
-func (d *driver) begin(ctx context.Context, b report.Begun) error {
+func (d *driver) begin(ctx context.Context, b journal.BegunDetail) error {
 	if b.Leg == d.at.leg.Number {
 		b.Facts, b.Nodes = nil, nil // those of the leg's first entry apply
 	}
@@ -179,7 +178,7 @@ func (d *driver) begin(ctx context.Context, b report.Begun) error {
 		return err
 	}
 	d.Progress.Started(d.at.leg)
-	if b.Direction == report.Abort {
+	if b.Direction == journal.Abort {
 		return UpdateControl(ctx, d.Store, d.cluster, d.id, func(c *Control) { c.Abort = nil })
 	}
 	return nil
@@ -218,13 +217,13 @@ func (d *driver) end(ctx context.Context, r Result, err error) (Result, error) {
 	if next, ok := d.next(); ok {
 		r.Step = fmt.Sprintf("%d of %d, %s", next.Number, d.stepCount(), next.Title)
 		r.StepNumber, r.StepID = next.Number, next.ID
-		r.CanRollBack = d.at.leg.Direction == report.Forward && canRollBack(d.Plan, d.at.reached)
+		r.CanRollBack = d.at.leg.Direction == journal.Forward && canRollBack(d.Plan, d.at.reached)
 		if r.Ended == EndedStopped {
 			r.State = d.describeCluster(next)
 		}
 	}
 	r.Reached = d.at.reached
-	e := report.Ended{Why: r.Why, Availability: d.meter.Take()}
+	e := journal.EndedDetail{Why: r.Why, Availability: d.meter.Take()}
 	if len(r.Changed) > 0 {
 		e.Why += ": " + strings.Join(r.Changed, "; ")
 	}

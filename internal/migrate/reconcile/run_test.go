@@ -10,8 +10,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -65,7 +65,7 @@ func (s *scene) release(t testing.TB) {
 	err := UpdateControl(context.Background(), s.store, "atlas.k8s.local", RunID(s.plan), func(c *Control) {
 		for leg := 1; leg < 9; leg++ {
 			for _, step := range s.plan.Steps {
-				c.Released = append(c.Released, Release{Leg: leg, Step: report.StepKey(step), Request: Request{By: "ann"}})
+				c.Released = append(c.Released, Release{Leg: leg, Step: journal.StepKey(step), Request: Request{By: "ann"}})
 			}
 		}
 	})
@@ -159,7 +159,7 @@ func TestARollbackFromAnyStepRestoresTheInitialState(t *testing.T) {
 					t.Fatalf("ended %+v", r)
 				}
 				s.cfg.Gates = nil
-				s.cfg.Direction, s.cfg.To = report.Back, 0
+				s.cfg.Direction, s.cfg.To = journal.Back, 0
 				if r := s.run(t); r.Ended != EndedReturned {
 					t.Fatalf("way back ended %+v", r)
 				}
@@ -170,7 +170,7 @@ func TestARollbackFromAnyStepRestoresTheInitialState(t *testing.T) {
 				if p := s.position(t); p.over() != EndedReturned {
 					t.Errorf("over: %q", p.over())
 				}
-				s.cfg.Direction = report.Forward
+				s.cfg.Direction = journal.Forward
 				if _, err := Run(t.Context(), s.cfg); !isRefused(err) {
 					t.Errorf("going on after a rollback: %v; want a refusal", err)
 				}

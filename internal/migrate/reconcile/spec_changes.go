@@ -1,6 +1,6 @@
 package reconcile
 
-import "github.com/muster-dev/muster/internal/migrate/report"
+import "github.com/muster-dev/muster/internal/migrate/journal"
 
 // SpecChangeNotice tells an operator that a run has edited the spec. called identifies the cluster in commands.
 func SpecChangeNotice(called string) string {
@@ -12,7 +12,7 @@ func SpecChangeNotice(called string) string {
 // they may differ during any step that edits the spec.
 func (d *driver) checkSpecChangesKept() error {
 	lost := d.Plan.Problem.LostSpecChanges(d.at.completed, d.world.States)
-	if len(lost) == 0 || d.at.leg.Direction != report.Forward {
+	if len(lost) == 0 || d.at.leg.Direction != journal.Forward {
 		return nil
 	}
 	why := "the spec was reverted, perhaps by kops replace; muster reconcile spec-changes " + d.Called + " prints the changes that it needs"

@@ -1,18 +1,15 @@
 package reconcile
 
-import (
-	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/report"
-)
+import "github.com/muster-dev/muster/internal/migrate/journal"
 
 // Starts returns the record of each time that the run was started or resumed, oldest first.
-func (r Record) Starts() ([]report.Begun, error) {
-	var all []report.Begun
+func (r Record) Starts() ([]journal.BegunDetail, error) {
+	var all []journal.BegunDetail
 	for _, e := range r.Entries {
 		if e.Kind != journal.Begun {
 			continue
 		}
-		var b report.Begun
+		var b journal.BegunDetail
 		if err := detail(e, &b); err != nil {
 			return nil, err
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 const yes = cloud.Yes
@@ -28,9 +27,9 @@ func (d *driver) runLeg(ctx context.Context) (Result, error) {
 		}
 	}
 	switch d.at.leg.Direction {
-	case report.Back:
+	case journal.Back:
 		return Result{Ended: EndedReturned}, nil
-	case report.Abort:
+	case journal.Abort:
 		return Result{Ended: EndedAborted}, nil
 	default:
 		return Result{Ended: EndedDone}, nil
@@ -145,7 +144,7 @@ func (d *driver) unverified(ctx context.Context, s plan.Planned, left []Action) 
 	isLeft := func(id string) bool { return slices.ContainsFunc(left, func(a Action) bool { return a.ID == id }) }
 	for _, e := range d.at.open {
 		b := UnverifiedAction{ID: e.Action}
-		if err := detail(e, &b.Intent); err != nil {
+		if err := detail(e, &b.IntentDetail); err != nil {
 			return nil, err
 		}
 		// A roll continues the replacements that were begun.
@@ -189,7 +188,7 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	if expected := d.downtime(s); !expected.IsZero() {
 		d.Progress.Note("API downtime: " + expected.Description)
 	}
-	return d.write(journal.Entry{Kind: journal.Intent, Step: report.StepKey(s)}, report.Intent{What: s.Title})
+	return d.write(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s)}, journal.IntentDetail{What: s.Title})
 }
 
 // needWithin is how long a need may take to hold, such as until a control-plane node
@@ -210,10 +209,10 @@ func (d *driver) needs(s plan.Planned) ([]Gate, error) {
 	gates := make([]Gate, len(needs))
 	for i, n := range needs {
 		fresh := true
-		gates[i] = Gate{Name: n.Says, Within: needWithin, Every: retryInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+		gates[i] = Gate{Name: n.Says, Within: needWithin, Every: retryInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 			if !fresh {
 				if err := d.look(ctx); err != nil {
-					return report.Unknown, err.Error()
+					return journal.Unknown, err.Error()
 				}
 			}
 			fresh = false
@@ -224,14 +223,14 @@ func (d *driver) needs(s plan.Planned) ([]Gate, error) {
 }
 
 // need evaluates one need of a step against the last observation.
-func (d *driver) need(s plan.Planned, i int) (report.Verdict, string) {
+func (d *driver) need(s plan.Planned, i int) (journal.Verdict, string) {
 	states, err := d.states()
 	if err != nil {
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	}
 	needs, err := d.Plan.Problem.Needs(s.ID, states)
 	if err != nil || i >= len(needs) {
-		return report.Unknown, fmt.Sprint(err)
+		return journal.Unknown, fmt.Sprint(err)
 	}
 	seen := make([]string, len(states))
 	for i, s := range states {
@@ -240,16 +239,16 @@ func (d *driver) need(s plan.Planned, i int) (report.Verdict, string) {
 	return verdicts[needs[i].Holds], strings.Join(seen, ", or ")
 }
 
-var verdicts = map[cloud.Answer]report.Verdict{cloud.Yes: report.Pass, cloud.No: report.Fail, cloud.Unknown: report.Unknown}
+var verdicts = map[cloud.Answer]journal.Verdict{cloud.Yes: journal.Pass, cloud.No: journal.Fail, cloud.Unknown: journal.Unknown}
 
 // finishStep journals that a step is done, and the facts observed then.
 func (d *driver) finishStep(s plan.Planned) error {
 	if s.EditsSpec() && d.Plan.Problem.Via != plan.Lab {
 		d.Progress.Note(SpecChangeNotice(d.Called))
 	}
-	o := report.Outcome{Facts: d.world.Facts}
+	o := journal.OutcomeDetail{Facts: d.world.Facts}
 	if d.at.nodes != nil && d.world.Nodes != nil {
 		o.Gone, o.Born = difference(d.at.nodes, d.world.Nodes), difference(d.world.Nodes, d.at.nodes)
 	}
-	return d.write(journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Result: resultDone}, o)
+	return d.write(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Result: resultDone}, o)
 }

@@ -5,16 +5,16 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func TestAStepGateStopsTheRunButNeitherAnAbortNorARollback(t *testing.T) {
 	for _, tt := range []struct {
 		before int
-		leave  report.Direction
+		leave  journal.Direction
 		want   string
-	}{{1, report.Abort, EndedAborted}, {8, report.Back, EndedReturned}} {
+	}{{1, journal.Abort, EndedAborted}, {8, journal.Back, EndedReturned}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newScene()
 			s.release(t)
@@ -22,7 +22,7 @@ func TestAStepGateStopsTheRunButNeitherAnAbortNorARollback(t *testing.T) {
 				if step.Number != tt.before && !step.Back {
 					return nil
 				}
-				return []Gate{answers("hosts", 0, func() (report.Verdict, string) { return report.Fail, "no boothook" })}
+				return []Gate{answers("hosts", 0, func() (journal.Verdict, string) { return journal.Fail, "no boothook" })}
 			}
 			if r := s.run(t); r.Ended != EndedStopped || !strings.Contains(r.Why, "no boothook") || s.position(t).reached != tt.before-1 {
 				t.Fatalf("ended %+v; want a stop before step %d", r, tt.before)

@@ -9,7 +9,6 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // NodeCount counts nodes by role.
@@ -68,10 +67,10 @@ func summarize(f plan.File, leg Leg, entries []journal.Entry) summary {
 	sum := summary{passed: []PassedCheck{}, unfinished: map[string]bool{}}
 	current := false
 	for _, e := range entries {
-		if b := (report.Begun{}); e.Kind == journal.Begun && detail(e, &b) == nil {
+		if b := (journal.BegunDetail{}); e.Kind == journal.Begun && detail(e, &b) == nil {
 			current = b.Leg == leg.Number
 		}
-		if i := slices.IndexFunc(leg.Steps, func(s plan.Planned) bool { return report.StepKey(s) == e.Step }); current && i >= 0 {
+		if i := slices.IndexFunc(leg.Steps, func(s plan.Planned) bool { return journal.StepKey(s) == e.Step }); current && i >= 0 {
 			sum.add(f.Problem, leg.Steps[i], e)
 		}
 	}
@@ -80,9 +79,9 @@ func summarize(f plan.File, leg Leg, entries []journal.Entry) summary {
 
 func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
 	var (
-		intent  report.Intent
-		check   report.Asked
-		outcome report.Outcome
+		intent  journal.IntentDetail
+		check   journal.Asked
+		outcome journal.OutcomeDetail
 	)
 	done := e.Kind == journal.Outcome && e.Result == resultDone
 	switch {
@@ -90,7 +89,7 @@ func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
 		sum.unfinished[e.Action], sum.passed = true, sum.passed[:0]
 	case e.Kind == journal.Gate && e.Action != "" && detail(e, &check) == nil:
 		sum.passed = slices.DeleteFunc(sum.passed, func(c PassedCheck) bool { return c.Name == check.Name })
-		if e.Result == string(report.Pass) {
+		if e.Result == string(journal.Pass) {
 			sum.passed = append(sum.passed, PassedCheck{Name: check.Name, Step: s.Number, At: e.Time})
 		}
 	case done && sum.unfinished[e.Action]:
@@ -98,7 +97,7 @@ func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
 		sum.count(s, 1)
 	case done && e.Action == "" && detail(e, &outcome) == nil:
 		// Where the operator replaces the nodes, only the end of the step tells which are gone.
-		gone := slices.DeleteFunc(outcome.Gone, func(m report.Machine) bool { return !hasRole(p, m.Group, rolledRole(s.ID)) })
+		gone := slices.DeleteFunc(outcome.Gone, func(m journal.Machine) bool { return !hasRole(p, m.Group, rolledRole(s.ID)) })
 		if sum.counted == 0 {
 			sum.count(s, len(gone))
 		}
@@ -129,7 +128,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 	}
 	var nodes, temporary []string
 	for _, e := range d.at.open {
-		if i := (report.Intent{}); detail(e, &i) == nil && i.Replaces > 0 && i.Node != "" {
+		if i := (journal.IntentDetail{}); detail(e, &i) == nil && i.Replaces > 0 && i.Node != "" {
 			nodes = append(nodes, i.Node)
 		}
 	}

@@ -8,12 +8,11 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // tidied tidies up before a new leg begins, and returns that leg from what is seen
 // then.
-func (d *driver) tidied(ctx context.Context, b report.Begun, to report.Direction, after int) (report.Begun, error) {
+func (d *driver) tidied(ctx context.Context, b journal.BegunDetail, to journal.Direction, after int) (journal.BegunDetail, error) {
 	if b.Leg == d.at.leg.Number {
 		return b, nil
 	}
@@ -66,8 +65,8 @@ func (d *driver) abandon(ctx context.Context, s plan.Planned, a Action, cleanUp 
 	if err != nil {
 		return fmt.Errorf("clean up after %s: %w", a.What, err)
 	}
-	e := journal.Entry{Kind: journal.Outcome, Step: report.StepKey(s), Action: a.ID, Result: EndedStopped}
-	return d.write(e, report.Outcome{Error: "left unfinished because of a rollback or an abort", Evidence: evidence})
+	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: EndedStopped}
+	return d.write(e, journal.OutcomeDetail{Error: "left unfinished because of a rollback or an abort", Evidence: evidence})
 }
 
 // halfDoneActions returns a step's actions, those that are left and those that are done
@@ -79,7 +78,7 @@ func (d *driver) halfDoneActions(ctx context.Context, s plan.Planned) ([]Action,
 		return actions, err
 	}
 	for _, e := range d.at.open {
-		var i report.Intent
+		var i journal.IntentDetail
 		if err := detail(e, &i); err != nil {
 			return nil, err
 		}

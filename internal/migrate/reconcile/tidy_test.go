@@ -11,7 +11,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -36,11 +35,11 @@ func killedDuring(t *testing.T, step string) *scene {
 func TestAnotherDirectionTidiesUpAfterWhatAKilledRunHasBegun(t *testing.T) {
 	for name, test := range map[string]struct {
 		step, action string
-		to           report.Direction
+		to           journal.Direction
 		ended        string
 	}{
-		"a way back": {"roll-workers", "nodes-a-1", report.Back, EndedReturned},
-		"an abort":   {"keep-dns-controller", "keep-dns-controller", report.Abort, EndedAborted},
+		"a way back": {"roll-workers", "nodes-a-1", journal.Back, EndedReturned},
+		"an abort":   {"keep-dns-controller", "keep-dns-controller", journal.Abort, EndedAborted},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -69,14 +68,14 @@ func TestAnotherDirectionTidiesUpAfterWhatAKilledRunHasBegun(t *testing.T) {
 func TestNoLegBeginsWhileNothingTidiesUpAfterTheOneBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := killedDuring(t, "roll-workers")
-		s.cfg.Direction = report.Back
+		s.cfg.Direction = journal.Back
 		s.during("roll-workers", func(a *Action) {
 			a.Abort = func(context.Context) (string, error) { return "", errors.New("the API does not answer") }
 		})
 		if _, err := Run(t.Context(), s.cfg); err == nil || !strings.Contains(err.Error(), "clean up after replace nodes-a-1: the API does not answer") {
 			t.Errorf("%v; want what could not be tidied up", err)
 		}
-		if p := s.position(t); p.leg.Direction != report.Forward || len(p.open) != 1 {
+		if p := s.position(t); p.leg.Direction != journal.Forward || len(p.open) != 1 {
 			t.Errorf("leg %s with %d open actions; want the one that died, to be tidied up the next time", p.leg.Direction, len(p.open))
 		}
 	})

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/testing/transcript"
 )
 
@@ -23,12 +23,12 @@ func TestTranscripts(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newScene()
 			story.Play(t, map[string]transcript.Command{
-				"run":      s.told(t, report.Forward),
-				"rollback": s.told(t, report.Back),
-				"abort":    s.told(t, report.Abort),
+				"run":      s.told(t, journal.Forward),
+				"rollback": s.told(t, journal.Back),
+				"abort":    s.told(t, journal.Abort),
 				"gate": func(args string) (string, error) {
 					step, verdict, _ := strings.Cut(args, " ")
-					gate := answers("the node works", time.Minute, func() (report.Verdict, string) { return report.Verdict(verdict), "says the story" })
+					gate := answers("the node works", time.Minute, func() (journal.Verdict, string) { return journal.Verdict(verdict), "says the story" })
 					s.during(step, func(a *Action) { a.Gates = append(a.Gates, gate) })
 					return "", nil
 				},
@@ -48,7 +48,7 @@ func TestTranscripts(t *testing.T) {
 }
 
 // told returns the command that runs in a direction.
-func (s *scene) told(t *testing.T, direction report.Direction) transcript.Command {
+func (s *scene) told(t *testing.T, direction journal.Direction) transcript.Command {
 	return func(string) (string, error) {
 		before := len(s.backend.t.Trace)
 		s.cfg.Direction = direction

@@ -3,20 +3,20 @@ package reconcile
 import (
 	"context"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
 // Validator is an [Executor] whose rolls validate the cluster.
 type Validator interface {
 	// Validate returns what fails validation now. It changes nothing.
-	Validate(ctx context.Context) ([]report.Failure, error)
+	Validate(ctx context.Context) ([]journal.Failure, error)
 }
 
 // FailureAdvice follows a list of validation failures that were there before the migration.
 const FailureAdvice = "such failures can stop the replacement of nodes; fix them first, or exempt a pod with --ignore-pod NAMESPACE/NAME"
 
 // validate returns what fails validation before a migration begins, and nothing once it has begun.
-func (d *driver) validate(ctx context.Context) []report.Failure {
+func (d *driver) validate(ctx context.Context) []journal.Failure {
 	v, ok := d.Executor.(Validator)
 	if !ok || d.at.leg.Number > 0 {
 		return nil

@@ -9,7 +9,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // checkControl applies people's requests before a step and before each action. It
@@ -30,7 +29,7 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 		if err != nil {
 			return false, stopBlind(ctx, err)
 		}
-		if c.Abort != nil && d.at.leg.Direction != report.Abort {
+		if c.Abort != nil && d.at.leg.Direction != journal.Abort {
 			if err := d.writeNote(s, "abort", "abort requested "+c.Abort.String()); err != nil {
 				return false, err
 			}
@@ -55,13 +54,13 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 
 // announceWait journals what the run waits for, and reports that if the process is going to wait.
 func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, how string) error {
-	note := approvalNote{NoteDetail: report.NoteDetail{What: why}}
+	note := approvalNote{NoteDetail: journal.NoteDetail{What: why}}
 	if adviser, ok := d.Executor.(ApprovalAdviser); ok && ended == EndedHolding {
 		ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 		defer cancel()
 		note.Advice = adviser.AdviseApproval(ctx, s)
 	}
-	if err := d.write(journal.Entry{Kind: journal.Note, Step: report.StepKey(s), Result: ended}, note); err != nil || !d.Wait {
+	if err := d.write(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: ended}, note); err != nil || !d.Wait {
 		return err
 	}
 	if p := d.prompt(ended); p != nil {
@@ -123,7 +122,7 @@ func (d *driver) noteContinuation(c Control, s plan.Planned, waited bool) error 
 
 // writeNote journals a person's request.
 func (d *driver) writeNote(s plan.Planned, result, what string) error {
-	return d.write(journal.Entry{Kind: journal.Note, Step: report.StepKey(s), Result: result}, report.NoteDetail{What: what})
+	return d.write(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: result}, journal.NoteDetail{What: what})
 }
 
 // awaitPerson reports that an action is a person's to do and, with Config.Wait,
@@ -156,6 +155,6 @@ func (d *driver) awaitPerson(ctx context.Context, s plan.Planned, a Action, miss
 func allPass(ctx context.Context, gates []Gate) bool {
 	return !slices.ContainsFunc(gates, func(g Gate) bool {
 		g.Within = 0
-		return g.Await(ctx).Verdict != report.Pass
+		return g.Await(ctx).Verdict != journal.Pass
 	})
 }

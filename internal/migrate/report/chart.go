@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/page"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // Size of a row of a chart, in pixels; the page scales its width.
@@ -62,7 +64,7 @@ func (m Migration) stepBand(p *page.Page) {
 		from := span.fraction(s.Began)
 		share := max(span.fraction(s.Ended)-from, .002)
 		label := ""
-		if share > minLabelShare && s.Direction == Forward {
+		if share > minLabelShare && s.Direction == journal.Forward {
 			label = fmt.Sprint(s.Number)
 		}
 		p.Put("<span style=\"left:%s%%;width:%s%%\" title=\"%s\">%s</span>", coord(100*from), coord(100*share), "step "+s.label()+": "+s.Title, label)
@@ -71,11 +73,11 @@ func (m Migration) stepBand(p *page.Page) {
 }
 
 // pathRow draws one path from one vantage point.
-func (m Migration) pathRow(p *page.Page, name string, a Availability) {
+func (m Migration) pathRow(p *page.Page, name string, a probe.Availability) {
 	span := m.span()
 	label := fmt.Sprintf("%s from %s: %s sent, %s failed, longest gap %s", name, a.Vantage, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest))
 	p.Put("<div class=\"lane\"><span>%s</span><div class=\"track\"><svg role=\"img\" aria-label=\"%s\" viewBox=\"0 0 %d %d\" preserveAspectRatio=\"none\">\n", a.Vantage, label, rowWidth, rowHeight)
-	for _, r := range a.barRuns() {
+	for _, r := range barRuns(a) {
 		r.draw(p, span)
 	}
 	p.Put("</svg></div></div>\n")
@@ -115,10 +117,10 @@ type barRun struct {
 }
 
 // barRuns joins adjacent cells without failures, so that a quiet hour is one bar.
-func (a Availability) barRuns() (all []barRun) {
+func barRuns(a probe.Availability) (all []barRun) {
 	for _, c := range a.Course {
 		from := time.Unix(c.At, 0)
-		cell := barRun{from, from.Add(CellTime), c.Sent, c.Failed}
+		cell := barRun{from, from.Add(probe.CellTime), c.Sent, c.Failed}
 		if n := len(all); n > 0 && all[n-1].failed == 0 && c.Failed == 0 && all[n-1].until.Equal(from) {
 			all[n-1].until = cell.until
 			all[n-1].sent += c.Sent

@@ -6,28 +6,30 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // Downtime is the announced API downtime of a step that was begun, and what was measured during that step.
 type Downtime struct {
 	plan.Downtime
-	Direction Direction `json:"direction"`
-	Step      int       `json:"step"` // its number among those of its direction
+	Direction journal.Direction `json:"direction"`
+	Step      int               `json:"step"` // its number among those of its direction
 	// Measured has, for each vantage point, the path with the shortest gap. It is empty if nothing was measured.
-	Measured []Availability `json:"measured"`
+	Measured []probe.Availability `json:"measured"`
 }
 
 // recordDowntime attributes measurements to the step at index i of the report, if it has announced downtime.
-func (b *builder) recordDowntime(i int, measured []Availability) {
+func (b *builder) recordDowntime(i int, measured []probe.Availability) {
 	if b.file.Problem.Downtime(b.m.Steps[i].ID).IsZero() {
 		return
 	}
 	for _, a := range measured {
 		a.Course = nil
 		paths := b.duringDowntime[i]
-		if at := slices.IndexFunc(paths, func(p Availability) bool { return p.Vantage == a.Vantage && p.Path == a.Path }); at >= 0 {
+		if at := slices.IndexFunc(paths, func(p probe.Availability) bool { return p.Vantage == a.Vantage && p.Path == a.Path }); at >= 0 {
 			paths[at].Add(a)
 		} else {
 			b.duringDowntime[i] = append(paths, a)
@@ -42,14 +44,14 @@ func (b *builder) downtimes() (all []Downtime) {
 		if announced.IsZero() || len(s.Actions) == 0 {
 			continue
 		}
-		d := Downtime{Downtime: announced, Direction: s.Direction, Step: s.Number, Measured: []Availability{}}
+		d := Downtime{Downtime: announced, Direction: s.Direction, Step: s.Number, Measured: []probe.Availability{}}
 		var vantages []string
 		for _, a := range b.duringDowntime[i] {
 			vantages = append(vantages, a.Vantage)
 		}
 		slices.Sort(vantages)
 		for _, v := range slices.Compact(vantages) {
-			best, _ := BestPath(b.duringDowntime[i], v)
+			best, _ := probe.BestPath(b.duringDowntime[i], v)
 			d.Measured = append(d.Measured, best)
 		}
 		all = append(all, d)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 )
@@ -23,7 +24,7 @@ func (m Migration) probes() (sent, failed int, longest float64) {
 }
 
 // byPath groups the measurements, which are sorted by path.
-func (m Migration) byPath() (split [][]Availability) {
+func (m Migration) byPath() (split [][]probe.Availability) {
 	for i, a := range m.Availability {
 		if i == 0 || a.Path != m.Availability[i-1].Path {
 			split = append(split, nil)
@@ -40,8 +41,8 @@ var pathNames = map[probe.Path]string{
 }
 
 // describePath returns the name of a path and its totals over all vantage points.
-func describePath(paths []Availability) (name, figures string) {
-	var sum Availability
+func describePath(paths []probe.Availability) (name, figures string) {
+	var sum probe.Availability
 	for _, a := range paths {
 		a.Course = nil
 		sum.Add(a)
@@ -53,7 +54,7 @@ func describePath(paths []Availability) (name, figures string) {
 	return name, fmt.Sprintf("from %s, %s sent, %s failed, longest gap %s", humanize.Count(len(paths), "probe source"), humanize.Thousands(sum.Sent), humanize.Thousands(sum.Failed), FormatGap(sum.Longest))
 }
 
-// lastProbe returns when the newest recorded probe was sent, to within [CellTime]; zero if that is not recorded.
+// lastProbe returns when the newest recorded probe was sent, to within [probe.CellTime]; zero if that is not recorded.
 func (m Migration) lastProbe() (last time.Time) {
 	for _, a := range m.Availability {
 		if n := len(a.Course); n > 0 && a.Course[n-1].At > last.Unix() {
@@ -95,20 +96,20 @@ func (m Migration) Route(arrow string) string {
 // statusText returns the verdict if there is one, and otherwise the state. A rollback or an abort is not shown as a failure.
 func (m Migration) statusText() string {
 	switch {
-	case m.State == StateDone && m.Verdict == Pass:
-		return string(Pass)
-	case m.State == StateStopped:
-		return string(Fail)
+	case m.State == journal.StateDone && m.Verdict == journal.Pass:
+		return string(journal.Pass)
+	case m.State == journal.StateStopped:
+		return string(journal.Fail)
 	}
 	return m.State.String()
 }
 
 // statusColour returns the class of the tag that has the statusText.
 func (m Migration) statusColour() string {
-	if text := m.statusText(); text == string(Pass) || text == string(Fail) {
+	if text := m.statusText(); text == string(journal.Pass) || text == string(journal.Fail) {
 		return text
 	}
-	return string(Unknown)
+	return string(journal.Unknown)
 }
 
 // verdictLines returns the state and what it means, a sentence or two a line.
@@ -117,7 +118,7 @@ func (m Migration) verdictLines() []string {
 	if detail := m.Detail(); detail != "" {
 		lines = append(lines, "At "+strings.TrimSuffix(detail, ".")+".")
 	}
-	if m.Status == StepDone && m.Verdict != Pass {
+	if m.Status == StepDone && m.Verdict != journal.Pass {
 		lines = append(lines, "The result is unknown: "+m.Why+".")
 	}
 	if m.State.Final() && slices.ContainsFunc(m.Bridges, func(b Bridge) bool { return b.Down.IsZero() }) {
@@ -137,7 +138,7 @@ func (m Migration) stepStatus(s MigrationStep) string {
 		return s.Status
 	case m.State.Active() && s.Ended.Equal(m.lastStepEntry()):
 		return "in progress"
-	case s.Status == StepStopped && m.State == StateStopped:
+	case s.Status == StepStopped && m.State == journal.StateStopped:
 		return s.Status
 	}
 	return "unfinished"
@@ -159,7 +160,7 @@ func (m Migration) gates() (passed, all int) {
 
 func (m Migration) planned() (n int) {
 	for _, s := range m.Steps {
-		if s.Direction == Forward {
+		if s.Direction == journal.Forward {
 			n++
 		}
 	}
@@ -168,7 +169,7 @@ func (m Migration) planned() (n int) {
 
 func (m Migration) done() (n int) {
 	for _, s := range m.Steps {
-		if s.Direction == Forward && s.Status == StepDone {
+		if s.Direction == journal.Forward && s.Status == StepDone {
 			n++
 		}
 	}
@@ -195,14 +196,14 @@ func (m Migration) replaced() string {
 
 // label identifies a step for people: one of the plan by its number, others by direction and number.
 func (s MigrationStep) label() string {
-	if s.Direction == Forward {
+	if s.Direction == journal.Forward {
 		return fmt.Sprint(s.Number)
 	}
 	return fmt.Sprintf("%s %d", s.Direction.Label(), s.Number)
 }
 
 // key identifies the step in a journal's entries.
-func (s MigrationStep) key() string { return StepKey(plan.Planned{Number: s.Number, ID: s.ID}) }
+func (s MigrationStep) key() string { return journal.StepKey(plan.Planned{Number: s.Number, ID: s.ID}) }
 
 // gates counts the results of the step's gates, and those that passed.
 func (s MigrationStep) gates() (passed, all int) {
@@ -211,7 +212,7 @@ func (s MigrationStep) gates() (passed, all int) {
 		answers = append(answers, a.Gates...)
 	}
 	for _, g := range answers {
-		if g.Verdict == Pass {
+		if g.Verdict == journal.Pass {
 			passed++
 		}
 	}
@@ -302,24 +303,13 @@ func (p Permission) summary() string {
 	}
 }
 
-// Label returns the direction in words.
-func (d Direction) Label() string {
-	switch d {
-	case Forward:
-		return "migration"
-	case Back:
-		return "rollback"
-	}
-	return string(d)
-}
-
 // DescribeResult returns the result of a journal entry in words.
 func DescribeResult(result string) string {
 	switch result {
 	case "holding": // for approval or for a manual step
 		return "waiting"
 	case "returned":
-		return StateRolledBack.String()
+		return journal.StateRolledBack.String()
 	}
 	return result
 }

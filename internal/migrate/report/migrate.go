@@ -5,24 +5,28 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // Migrate makes the report of a plan from the entries of its journal, oldest first. It fails if an entry belongs to
 // another plan or cannot be decoded.
 func Migrate(f plan.File, entries []journal.Entry) (Migration, error) {
-	b := builder{file: f, facts: f.Observed, routes: map[pathKey]int{}, duringDowntime: map[int][]Availability{}}
+	b := builder{file: f, facts: f.Observed, routes: map[pathKey]int{}, duringDowntime: map[int][]probe.Availability{}}
 	b.m = Migration{
 		Format: MigrationFormat, Cluster: f.Problem.Cluster, From: string(f.Problem.From), To: string(f.Problem.To),
 		Via: string(f.Problem.Via), Plan: f.ID,
-		Runs: []Run{}, Steps: []MigrationStep{}, Availability: []Availability{}, Permissions: []Permission{}, Bridges: []Bridge{}, Rollback: []Rollback{}, Said: []Command{},
+		Runs: []Run{}, Steps: []MigrationStep{}, Availability: []probe.Availability{}, Permissions: []Permission{}, Bridges: []Bridge{}, Rollback: []Rollback{}, Said: []Command{},
 		Journal: JournalRef{Entries: len(entries)},
 	}
 	b.m.Replacements.Nodes = []Node{}
-	b.appendSteps(Forward, f.StepsToRun())
+	b.appendSteps(journal.Forward, f.StepsToRun())
 	for _, e := range entries {
 		if err := b.add(e); err != nil {
 			return Migration{}, fmt.Errorf("journal entry %d (%s): %w", e.Seq, e.Kind, err)
@@ -35,8 +39,17 @@ func Migrate(f plan.File, entries []journal.Entry) (Migration, error) {
 	return b.m, nil
 }
 
+// FromRecord returns the report of a run, with its state.
+func FromRecord(r reconcile.Record, l lock.State, now time.Time) (Migration, error) {
+	m, err := Migrate(r.Plan, r.Entries)
+	if err == nil {
+		m.RunState, err = r.State(l, now)
+	}
+	return m, err
+}
+
 // appendSteps appends steps to the report.
-func (b *builder) appendSteps(d Direction, steps []plan.Planned) {
+func (b *builder) appendSteps(d journal.Direction, steps []plan.Planned) {
 	for _, s := range steps {
 		b.m.Steps = append(b.m.Steps, MigrationStep{Direction: d, Number: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Status: StepAhead, Hold: s.Hold, Irreversible: s.Irreversible, Actions: []MigrationAction{}})
 	}
@@ -46,12 +59,12 @@ func (b *builder) appendSteps(d Direction, steps []plan.Planned) {
 type builder struct {
 	file   plan.File
 	m      Migration
-	facts  []plan.Fact     // the latest facts
-	routes map[pathKey]int // indexes into m.Availability
-	leg    Begun           // the current leg
-	first  int             // index of its first step in m.Steps
+	facts  []plan.Fact         // the latest facts
+	routes map[pathKey]int     // indexes into m.Availability
+	leg    journal.BegunDetail // the current leg
+	first  int                 // index of its first step in m.Steps
 
-	duringDowntime map[int][]Availability // by index in m.Steps
+	duringDowntime map[int][]probe.Availability // by index in m.Steps
 }
 
 type pathKey struct {
@@ -88,7 +101,7 @@ func decodeDetail[D any](e journal.Entry, take func(journal.Entry, D) error) err
 	return take(e, detail)
 }
 
-func (b *builder) begun(e journal.Entry, d Begun) error {
+func (b *builder) begun(e journal.Entry, d journal.BegunDetail) error {
 	if d.Plan != b.file.ID {
 		return fmt.Errorf("it belongs to plan %.12s, not to plan %.12s", d.Plan, b.file.ID)
 	}
@@ -101,7 +114,7 @@ func (b *builder) begun(e journal.Entry, d Begun) error {
 		return nil
 	}
 	b.leg, b.first = d, 0
-	if d.Direction != Forward {
+	if d.Direction != journal.Forward {
 		b.first = len(b.m.Steps)
 		b.appendSteps(d.Direction, d.Steps)
 	}
@@ -142,7 +155,7 @@ func (b *builder) step(e journal.Entry) (*MigrationStep, error) {
 // as the former has begun, the bridge may be up.
 func (b *builder) trackBridge(s *MigrationStep, e journal.Entry) {
 	steps := b.file.Steps
-	if b.leg.Direction != Forward {
+	if b.leg.Direction != journal.Forward {
 		steps = b.leg.Steps
 	}
 	isUp := func(id string) func(Bridge) bool {
@@ -177,7 +190,7 @@ func (b *builder) action(e journal.Entry) (*MigrationAction, *MigrationStep, err
 	return a, s, nil
 }
 
-func (b *builder) intent(e journal.Entry, d Intent) error {
+func (b *builder) intent(e journal.Entry, d journal.IntentDetail) error {
 	if e.Action == "" {
 		_, err := b.step(e)
 		return err
@@ -192,7 +205,7 @@ func (b *builder) intent(e journal.Entry, d Intent) error {
 	return nil
 }
 
-func (b *builder) outcome(e journal.Entry, d Outcome) error {
+func (b *builder) outcome(e journal.Entry, d journal.OutcomeDetail) error {
 	b.addAvailability(d.Availability)
 	if d.Facts != nil {
 		b.facts = d.Facts
@@ -232,7 +245,7 @@ func (b *builder) outcome(e journal.Entry, d Outcome) error {
 // countExchanged counts machines that were replaced by something other than an action: for each group the smaller of
 // how many went and how many came, without those that actions have counted. A group that shrinks loses machines without
 // replacement.
-func (b *builder) countExchanged(e journal.Entry, d Outcome) {
+func (b *builder) countExchanged(e journal.Entry, d journal.OutcomeDetail) {
 	born := map[string]int{}
 	for _, n := range d.Born {
 		born[n.Group]++
@@ -257,18 +270,18 @@ func (b *builder) countExchanged(e journal.Entry, d Outcome) {
 // completeStep is called for each step that is done. After the last one of a rollback, the plan's steps that it
 // covered are marked as taken back.
 func (b *builder) completeStep(at *MigrationStep) {
-	if b.leg.Direction != Back || at != &b.m.Steps[len(b.m.Steps)-1] {
+	if b.leg.Direction != journal.Back || at != &b.m.Steps[len(b.m.Steps)-1] {
 		return
 	}
 	for i := range b.m.Steps {
-		if s := &b.m.Steps[i]; s.Direction == Forward && s.Number > b.leg.After && s.Status != StepAhead {
+		if s := &b.m.Steps[i]; s.Direction == journal.Forward && s.Number > b.leg.After && s.Status != StepAhead {
 			s.Status = StepTakenBack
 		}
 	}
 }
 
-func (b *builder) gateAnswered(e journal.Entry, d Asked) error {
-	answer := GateAnswer{Gate{Name: d.Name, Verdict: Verdict(e.Result), Reason: d.Reason, Took: d.Took}, e.Time}
+func (b *builder) gateAnswered(e journal.Entry, d journal.Asked) error {
+	answer := GateAnswer{journal.GateResult{Name: d.Name, Verdict: journal.Verdict(e.Result), Reason: d.Reason, Took: d.Took}, e.Time}
 	if e.Action == "" {
 		s, err := b.step(e)
 		if err == nil {
@@ -283,7 +296,7 @@ func (b *builder) gateAnswered(e journal.Entry, d Asked) error {
 	return err
 }
 
-func (b *builder) commanded(e journal.Entry, d NoteDetail) error {
+func (b *builder) commanded(e journal.Entry, d journal.NoteDetail) error {
 	if d.Instance != "" {
 		a, _, err := b.action(e)
 		if err == nil {
@@ -295,7 +308,7 @@ func (b *builder) commanded(e journal.Entry, d NoteDetail) error {
 	return nil
 }
 
-func (b *builder) ended(e journal.Entry, d Ended) error {
+func (b *builder) ended(e journal.Entry, d journal.EndedDetail) error {
 	b.addAvailability(d.Availability)
 	if n := len(b.m.Runs); n > 0 {
 		b.m.Runs[n-1].Result, b.m.Runs[n-1].Why = e.Result, d.Why
@@ -303,14 +316,14 @@ func (b *builder) ended(e journal.Entry, d Ended) error {
 	return nil
 }
 
-func (b *builder) addAvailability(all []Availability) {
+func (b *builder) addAvailability(all []probe.Availability) {
 	for _, a := range all {
 		r := pathKey{a.Vantage, string(a.Path)}
 		i, ok := b.routes[r]
 		if !ok {
 			i = len(b.m.Availability)
 			b.routes[r] = i
-			b.m.Availability = append(b.m.Availability, Availability{Path: a.Path, Vantage: a.Vantage})
+			b.m.Availability = append(b.m.Availability, probe.Availability{Path: a.Path, Vantage: a.Vantage})
 		}
 		b.m.Availability[i].Add(a)
 	}
@@ -319,10 +332,10 @@ func (b *builder) addAvailability(all []Availability) {
 // finish computes the status, the verdict and the totals.
 func (b *builder) finish(entries []journal.Entry) {
 	m := &b.m
-	slices.SortFunc(m.Availability, func(a, b Availability) int {
+	slices.SortFunc(m.Availability, func(a, b probe.Availability) int {
 		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Vantage, b.Vantage))
 	})
-	m.Status, m.Verdict = StepAhead, Unknown
+	m.Status, m.Verdict = StepAhead, journal.Unknown
 	if len(entries) > 0 {
 		m.Began, m.Ended = entries[0].Time, entries[len(entries)-1].Time
 		m.Took = m.Ended.Sub(m.Began)
@@ -331,7 +344,7 @@ func (b *builder) finish(entries []journal.Entry) {
 	}
 	done := 0
 	for _, s := range m.Steps {
-		if s.Status == StepDone && s.Direction == Forward {
+		if s.Status == StepDone && s.Direction == journal.Forward {
 			done = max(done, s.Number)
 		}
 	}
@@ -339,15 +352,15 @@ func (b *builder) finish(entries []journal.Entry) {
 		m.Status, m.Why = m.Runs[n-1].Result, m.Runs[n-1].Why
 		switch m.Status {
 		case StepDone:
-			m.Verdict = Pass
+			m.Verdict = journal.Pass
 		case "holding", "paused", "interrupted":
 		default:
-			m.Verdict = Fail
+			m.Verdict = journal.Fail
 		}
 	}
 	for _, s := range m.Steps {
-		if m.Verdict == Pass && s.Direction == Forward && s.Status != StepDone {
-			m.Verdict, m.Why = Unknown, fmt.Sprintf("the run ended without an error, but the journal does not record step %d (%s) as done", s.Number, s.ID)
+		if m.Verdict == journal.Pass && s.Direction == journal.Forward && s.Status != StepDone {
+			m.Verdict, m.Why = journal.Unknown, fmt.Sprintf("the run ended without an error, but the journal does not record step %d (%s) as done", s.Number, s.ID)
 		}
 	}
 	for _, w := range b.file.Back {
@@ -358,7 +371,7 @@ func (b *builder) finish(entries []journal.Entry) {
 		for _, id := range w.Steps {
 			r.Titles = append(r.Titles, b.file.Problem.RollbackTitle(id))
 		}
-		if i := slices.IndexFunc(m.Steps, func(s MigrationStep) bool { return s.Direction == Forward && s.Number == w.After }); i >= 0 {
+		if i := slices.IndexFunc(m.Steps, func(s MigrationStep) bool { return s.Direction == journal.Forward && s.Number == w.After }); i >= 0 {
 			r.At = m.Steps[i].Ended
 		}
 		m.Rollback = append(m.Rollback, r)

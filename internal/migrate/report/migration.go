@@ -1,9 +1,16 @@
+// Package report defines the evidence of migrations, and formats it as JSON, text and HTML: what was
+// done, what was measured, which rules held. It does not measure anything, and does not decide whether a gate passes.
+//
+// The package is pure: what it renders depends only on its values. Evidence contains no secrets, but may contain
+// consoles of machines, so output is escaped or stripped of control characters.
 package report
 
 import (
 	"time"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // MigrationFormat is the format of a migration's report.
@@ -20,9 +27,9 @@ type Migration struct {
 	Plan    string `json:"plan"` // the plan's ID
 	// Verdict is pass if every step was done and all its gates passed; fail if the run was stopped, aborted or taken
 	// back; unknown while there is more to come.
-	Verdict Verdict `json:"verdict"`
-	// RunState is zero in the result of [Migrate], since the journal alone does not decide it. Package reconcile sets it.
-	RunState
+	Verdict journal.Verdict `json:"verdict"`
+	// RunState is zero in the result of [Migrate], since the journal alone does not decide it. [FromRecord] sets it.
+	journal.RunState
 	// Status is how the last process ended, or "under way". It is kept for readers of the JSON; views show the state.
 	Status string `json:"status"`
 	Why    string `json:"why,omitempty"`
@@ -31,19 +38,19 @@ type Migration struct {
 	Ended time.Time     `json:"ended"` // time of the last entry
 	Took  time.Duration `json:"tookNs"`
 
-	Runs         []Run           `json:"runs"`
-	Steps        []MigrationStep `json:"steps"`
-	Replacements Replaced        `json:"replacements"`
-	Availability []Availability  `json:"availability"`
+	Runs         []Run                `json:"runs"`
+	Steps        []MigrationStep      `json:"steps"`
+	Replacements Replaced             `json:"replacements"`
+	Availability []probe.Availability `json:"availability"`
 	// Downtime is the API downtime that the plan announced, as measured.
 	Downtime []Downtime `json:"downtime,omitempty"`
 	// Unmeasured are the vantage points that did not measure.
-	Unmeasured  []Unmeasured `json:"unmeasured,omitempty"`
-	Permissions []Permission `json:"permissions"`
-	Bridges     []Bridge     `json:"bridges"`
-	Rollback    []Rollback   `json:"rollback"` // for each step of the plan that is done
-	Said        []Command    `json:"said"`
-	Journal     JournalRef   `json:"journal"`
+	Unmeasured  []journal.Unmeasured `json:"unmeasured,omitempty"`
+	Permissions []Permission         `json:"permissions"`
+	Bridges     []Bridge             `json:"bridges"`
+	Rollback    []Rollback           `json:"rollback"` // for each step of the plan that is done
+	Said        []Command            `json:"said"`
+	Journal     JournalRef           `json:"journal"`
 }
 
 // The statuses of a step.
@@ -57,12 +64,12 @@ const (
 
 // Run is the part of a migration that one process carried out, until it ended or was killed.
 type Run struct {
-	Direction Direction `json:"direction"`
-	By        string    `json:"by"`
-	Token     uint64    `json:"token"`
-	Program   string    `json:"program,omitempty"` // muster's version
-	Began     time.Time `json:"began"`
-	Ended     time.Time `json:"ended"`
+	Direction journal.Direction `json:"direction"`
+	By        string            `json:"by"`
+	Token     uint64            `json:"token"`
+	Program   string            `json:"program,omitempty"` // muster's version
+	Began     time.Time         `json:"began"`
+	Ended     time.Time         `json:"ended"`
 	// Result is how it ended; empty if it was killed or is still running.
 	Result string `json:"result,omitempty"`
 	Why    string `json:"why,omitempty"`
@@ -70,18 +77,18 @@ type Run struct {
 
 // MigrationStep is a step as carried out: one of the plan, or of a rollback or an abort. Those come after the plan's.
 type MigrationStep struct {
-	Direction    Direction     `json:"direction"`
-	Number       int           `json:"number"` // among those of its direction
-	ID           string        `json:"id"`
-	Title        string        `json:"title"`
-	Why          string        `json:"why,omitempty"`
-	Status       string        `json:"status"`
-	Hold         bool          `json:"hold,omitempty"`
-	Irreversible bool          `json:"irreversible,omitempty"`
-	By           []string      `json:"by,omitempty"`
-	Began        time.Time     `json:"began,omitzero"`
-	Ended        time.Time     `json:"ended,omitzero"`
-	Took         time.Duration `json:"tookNs"`
+	Direction    journal.Direction `json:"direction"`
+	Number       int               `json:"number"` // among those of its direction
+	ID           string            `json:"id"`
+	Title        string            `json:"title"`
+	Why          string            `json:"why,omitempty"`
+	Status       string            `json:"status"`
+	Hold         bool              `json:"hold,omitempty"`
+	Irreversible bool              `json:"irreversible,omitempty"`
+	By           []string          `json:"by,omitempty"`
+	Began        time.Time         `json:"began,omitzero"`
+	Ended        time.Time         `json:"ended,omitzero"`
+	Took         time.Duration     `json:"tookNs"`
 	// Needs are the results of the gates before it.
 	Needs   []GateAnswer      `json:"needs,omitempty"`
 	Actions []MigrationAction `json:"actions"`
@@ -108,7 +115,7 @@ type MigrationAction struct {
 
 // GateAnswer is the result of a gate at a time.
 type GateAnswer struct {
-	Gate
+	journal.GateResult
 	At time.Time `json:"at"`
 }
 
@@ -168,12 +175,33 @@ type Command struct {
 	By   string    `json:"by"`
 	What string    `json:"what"`
 	// Direction and Step identify the step; Step is empty for the run as a whole.
-	Direction Direction `json:"direction,omitempty"`
-	Step      string    `json:"step,omitempty"`
+	Direction journal.Direction `json:"direction,omitempty"`
+	Step      string            `json:"step,omitempty"`
 }
 
 // JournalRef identifies the journal that a report was made from.
 type JournalRef struct {
 	Entries int    `json:"entries"`
 	Head    string `json:"head"` // SHA-256 of the last entry as stored
+}
+
+// ReplacedOnTheWay counts the nodes replaced on the last leg of a direction, by group. A leg back begins with its
+// first step.
+func (m Migration) ReplacedOnTheWay(d journal.Direction) map[string]int {
+	count := map[string]int{}
+	for i := len(m.Steps) - 1; i >= 0; i-- {
+		s := m.Steps[i]
+		if s.Direction != d || s.Status == StepTakenBack {
+			continue
+		}
+		for _, a := range s.Actions {
+			if a.Replaces > 0 && a.Result == StepDone {
+				count[a.Group] += a.Replaces
+			}
+		}
+		if d != journal.Forward && s.Number == 1 {
+			break
+		}
+	}
+	return count
 }

@@ -40,34 +40,34 @@ func (d *journalWriter) write(kind journal.Kind, step, action, result string, de
 }
 
 func (d *journalWriter) begun() *journalWriter {
-	return d.leg(Begun{Leg: 1, Direction: Forward})
+	return d.leg(journal.BegunDetail{Leg: 1, Direction: journal.Forward})
 }
 
-func (d *journalWriter) leg(b Begun) *journalWriter {
+func (d *journalWriter) leg(b journal.BegunDetail) *journalWriter {
 	d.token++
-	b.Plan, b.Program, b.Unmeasured = planned().ID, "1.0.0", []Unmeasured{{Vantage: "workers", Why: "no --probe-image"}}
+	b.Plan, b.Program, b.Unmeasured = planned().ID, "1.0.0", []journal.Unmeasured{{Vantage: "workers", Why: "no --probe-image"}}
 	return d.write(journal.Begun, "", "", "", b)
 }
 
-func (d *journalWriter) action(step, node string, verdict Verdict) *journalWriter {
+func (d *journalWriter) action(step, node string, verdict journal.Verdict) *journalWriter {
 	result := "done"
-	if verdict != Pass {
+	if verdict != journal.Pass {
 		result = "failed"
 	}
-	d.write(journal.Intent, step, node, "", Intent{What: "replace", Group: "nodes-a", Node: node, Canary: node == "i-1", Replaces: 1})
-	d.write(journal.Gate, step, node, string(verdict), Asked{Name: "joined", Reason: "Node Ready"})
-	return d.write(journal.Outcome, step, node, result, Outcome{Said: []string{"terminated " + node}, Availability: []Availability{
-		{Path: probe.LoadBalancer, Vantage: "operator", Sent: 10, Failed: 1, Longest: 40, Course: []Cell{{At: epoch.Unix() + int64(len(d.entries))*60, Sent: 10, Failed: 1}}},
-		{Path: probe.ByName, Vantage: "operator", Sent: 5, Course: []Cell{{At: epoch.Unix() + int64(len(d.entries))*60, Sent: 5}}},
+	d.write(journal.Intent, step, node, "", journal.IntentDetail{What: "replace", Group: "nodes-a", Node: node, Canary: node == "i-1", Replaces: 1})
+	d.write(journal.Gate, step, node, string(verdict), journal.Asked{Name: "joined", Reason: "Node Ready"})
+	return d.write(journal.Outcome, step, node, result, journal.OutcomeDetail{Said: []string{"terminated " + node}, Availability: []probe.Availability{
+		{Path: probe.LoadBalancer, Vantage: "operator", Sent: 10, Failed: 1, Longest: 40, Course: []probe.Cell{{At: epoch.Unix() + int64(len(d.entries))*60, Sent: 10, Failed: 1}}},
+		{Path: probe.ByName, Vantage: "operator", Sent: 5, Course: []probe.Cell{{At: epoch.Unix() + int64(len(d.entries))*60, Sent: 5}}},
 	}})
 }
 
 func (d *journalWriter) done(step string) *journalWriter {
-	return d.write(journal.Outcome, step, "", "done", Outcome{Facts: []plan.Fact{{Subject: "nodes.atlas", What: "permissions", Value: "bbbb", Says: []string{"ec2:DescribeInstanceTypes on *", "ecr:GetAuthorizationToken on *"}}}})
+	return d.write(journal.Outcome, step, "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: "nodes.atlas", What: "permissions", Value: "bbbb", Says: []string{"ec2:DescribeInstanceTypes on *", "ecr:GetAuthorizationToken on *"}}}})
 }
 
 func (d *journalWriter) ended(result, why string) *journalWriter {
-	return d.write(journal.Ended, "", "", result, Ended{Why: why})
+	return d.write(journal.Ended, "", "", result, journal.EndedDetail{Why: why})
 }
 
 // The steps, as entries name them.
@@ -90,7 +90,7 @@ func planned() plan.File {
 
 func TestMigrate(t *testing.T) {
 	type want struct {
-		Verdict  Verdict
+		Verdict  journal.Verdict
 		Status   string
 		Steps    []string
 		Replaced int
@@ -103,55 +103,57 @@ func TestMigrate(t *testing.T) {
 		want  want
 	}{
 		"nothing has happened": {
-			func(*journalWriter) {}, want{Unknown, StepAhead, []string{StepAhead, StepAhead}, 0, 0, 0, 0},
+			func(*journalWriter) {}, want{journal.Unknown, StepAhead, []string{StepAhead, StepAhead}, 0, 0, 0, 0},
 		},
 		"everything is done": {
 			func(d *journalWriter) {
-				d.begun().action(roll, "i-1", Pass).action(roll, "i-2", Pass).done(roll).done(narrow).ended("done", "")
+				d.begun().action(roll, "i-1", journal.Pass).action(roll, "i-2", journal.Pass).done(roll).done(narrow).ended("done", "")
 			},
-			want{Pass, "done", []string{StepDone, StepDone}, 2, 1, 1, 2},
+			want{journal.Pass, "done", []string{StepDone, StepDone}, 2, 1, 1, 2},
 		},
 		"a run that ended well without a word of the last step is no pass": {
-			func(d *journalWriter) { d.begun().action(roll, "i-1", Pass).done(roll).ended("done", "") },
-			want{Unknown, "done", []string{StepDone, StepAhead}, 1, 1, 1, 1},
+			func(d *journalWriter) { d.begun().action(roll, "i-1", journal.Pass).done(roll).ended("done", "") },
+			want{journal.Unknown, "done", []string{StepDone, StepAhead}, 1, 1, 1, 1},
 		},
 		"a gate stopped it": {
-			func(d *journalWriter) { d.begun().action(roll, "i-1", Unknown).ended("stopped", "gate joined") },
-			want{Fail, "stopped", []string{StepStopped, StepAhead}, 0, 1, 1, 0},
+			func(d *journalWriter) { d.begun().action(roll, "i-1", journal.Unknown).ended("stopped", "gate joined") },
+			want{journal.Fail, "stopped", []string{StepStopped, StepAhead}, 0, 1, 1, 0},
 		},
 		"killed between intent and outcome": {
-			func(d *journalWriter) { d.begun().write(journal.Intent, roll, "i-1", "", Intent{What: "replace"}) },
-			want{Unknown, StepUnderWay, []string{StepUnderWay, StepAhead}, 0, 1, 1, 0},
+			func(d *journalWriter) {
+				d.begun().write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: "replace"})
+			},
+			want{journal.Unknown, StepUnderWay, []string{StepUnderWay, StepAhead}, 0, 1, 1, 0},
 		},
 		"killed, and gone on with": {
 			func(d *journalWriter) {
-				d.begun().write(journal.Intent, roll, "i-1", "", Intent{What: "replace"})
-				d.begun().action(roll, "i-1", Pass).done(roll).done(narrow).ended("done", "")
+				d.begun().write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: "replace"})
+				d.begun().action(roll, "i-1", journal.Pass).done(roll).done(narrow).ended("done", "")
 			},
-			want{Pass, "done", []string{StepDone, StepDone}, 1, 2, 2, 2},
+			want{journal.Pass, "done", []string{StepDone, StepDone}, 1, 2, 2, 2},
 		},
 		"waiting for a person": {
 			func(d *journalWriter) {
-				d.begun().action(roll, "i-1", Pass).done(roll).ended("holding", "narrow waits for you")
+				d.begun().action(roll, "i-1", journal.Pass).done(roll).ended("holding", "narrow waits for you")
 			},
-			want{Unknown, "holding", []string{StepDone, StepAhead}, 1, 1, 1, 1},
+			want{journal.Unknown, "holding", []string{StepDone, StepAhead}, 1, 1, 1, 1},
 		},
 		"a way back follows the plan's steps": {
 			func(d *journalWriter) {
-				d.begun().action(roll, "i-1", Pass).done(roll).ended("aborted", "")
-				d.leg(Begun{Leg: 2, Direction: Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
-				d.action(restore, "i-2", Pass).done(restore).ended("returned", "")
+				d.begun().action(roll, "i-1", journal.Pass).done(roll).ended("aborted", "")
+				d.leg(journal.BegunDetail{Leg: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
+				d.action(restore, "i-2", journal.Pass).done(restore).ended("returned", "")
 			},
-			want{Fail, "returned", []string{StepTakenBack, StepAhead, StepDone}, 2, 1, 2, 0},
+			want{journal.Fail, "returned", []string{StepTakenBack, StepAhead, StepDone}, 2, 1, 2, 0},
 		},
 		"after a way back it goes forward again": {
 			func(d *journalWriter) {
-				d.begun().action(roll, "i-1", Pass).done(roll).action(narrow, "role", Fail).ended("stopped", "")
-				d.leg(Begun{Leg: 2, Direction: Back, After: 1, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
-				d.action(restore, "i-2", Pass).done(restore).ended("returned", "")
-				d.leg(Begun{Leg: 3, Direction: Forward, After: 1}).done(narrow).ended("done", "")
+				d.begun().action(roll, "i-1", journal.Pass).done(roll).action(narrow, "role", journal.Fail).ended("stopped", "")
+				d.leg(journal.BegunDetail{Leg: 2, Direction: journal.Back, After: 1, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
+				d.action(restore, "i-2", journal.Pass).done(restore).ended("returned", "")
+				d.leg(journal.BegunDetail{Leg: 3, Direction: journal.Forward, After: 1}).done(narrow).ended("done", "")
 			},
-			want{Pass, "done", []string{StepDone, StepDone, StepDone}, 2, 1, 3, 2},
+			want{journal.Pass, "done", []string{StepDone, StepDone, StepDone}, 2, 1, 3, 2},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -177,7 +179,7 @@ func TestMigrate(t *testing.T) {
 
 func TestMigrateSumsUp(t *testing.T) {
 	d := &journalWriter{t: t, by: "ada@host"}
-	d.begun().action(roll, "i-1", Pass).action(roll, "i-2", Pass).action(roll, "i-3", Pass).done(roll).done(narrow).ended("done", "")
+	d.begun().action(roll, "i-1", journal.Pass).action(roll, "i-2", journal.Pass).action(roll, "i-3", journal.Pass).done(roll).done(narrow).ended("done", "")
 	m, err := Migrate(planned(), d.entries)
 	if err != nil {
 		t.Fatal(err)
@@ -193,7 +195,7 @@ func TestMigrateSumsUp(t *testing.T) {
 	}}, m.Permissions); diff != "" {
 		t.Errorf("permissions (-want +got):\n%s", diff)
 	}
-	for i, want := range []Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 30, Failed: 3, Longest: 40}, {Path: probe.ByName, Vantage: "operator", Sent: 15}} {
+	for i, want := range []probe.Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 30, Failed: 3, Longest: 40}, {Path: probe.ByName, Vantage: "operator", Sent: 15}} {
 		got := m.Availability[i]
 		if len(got.Course) != 3 {
 			t.Errorf("%s: a course of %d cells; want 3", got.Path, len(got.Course))
@@ -203,7 +205,7 @@ func TestMigrateSumsUp(t *testing.T) {
 			t.Errorf("availability (-want +got):\n%s", diff)
 		}
 	}
-	m.RunState = RunState{State: StateDone, Progress: "2 of 2 steps done"}
+	m.RunState = journal.RunState{State: journal.StateDone, Progress: "2 of 2 steps done"}
 	text := m.Text()
 	for _, want := range []string{"PASS  atlas.k8s.local   gossip -> None", "2 of 2 steps", "3 nodes replaced, each worker up to 2 times", "45 probes, 3 failed, longest gap 40 ms", "not measured from workers: no --probe-image", "nodes.atlas  changed: 2 permissions before, 2 now; 1 removed, 1 added\n    - ec2:DescribeInstances on *\n    + ecr:GetAuthorizationToken on *\n", "ROLLBACK after step 2\n  not possible: deleted\n"} {
 		if !strings.Contains(text, want) {
@@ -234,18 +236,18 @@ func TestMigrateSumsUp(t *testing.T) {
 // What a person asked for is not shown as a failure, and what is not over not as unknown.
 func TestTheVerdictInWords(t *testing.T) {
 	for status, tt := range map[string]struct {
-		state State
+		state journal.State
 		want  string
 	}{
-		"done":        {StateDone, "PASS  atlas.k8s.local"},
-		"stopped":     {StateStopped, "FAIL  atlas.k8s.local"},
-		"returned":    {StateRolledBack, "ROLLED BACK  atlas.k8s.local"},
-		"aborted":     {StateAborted, "ABORTED  atlas.k8s.local"},
-		"holding":     {StateAwaitingApproval, "WAITING FOR APPROVAL  atlas.k8s.local"},
-		"interrupted": {StateInterrupted, "INTERRUPTED  atlas.k8s.local"},
+		"done":        {journal.StateDone, "PASS  atlas.k8s.local"},
+		"stopped":     {journal.StateStopped, "FAIL  atlas.k8s.local"},
+		"returned":    {journal.StateRolledBack, "ROLLED BACK  atlas.k8s.local"},
+		"aborted":     {journal.StateAborted, "ABORTED  atlas.k8s.local"},
+		"holding":     {journal.StateAwaitingApproval, "WAITING FOR APPROVAL  atlas.k8s.local"},
+		"interrupted": {journal.StateInterrupted, "INTERRUPTED  atlas.k8s.local"},
 	} {
 		d := &journalWriter{t: t, by: "ada@host"}
-		d.begun().action(roll, "i-1", Pass).done(roll)
+		d.begun().action(roll, "i-1", journal.Pass).done(roll)
 		if status == "done" {
 			d.done(narrow)
 		}
@@ -275,18 +277,18 @@ func TestMigrateSaysHowLongBridgesWereUp(t *testing.T) {
 		want  []Bridge
 	}{
 		"its gates were asked, and nothing was done": {func(d *journalWriter) {
-			d.write(journal.Gate, "1 publish", "", "fail", Asked{Name: "balancer"})
+			d.write(journal.Gate, "1 publish", "", "fail", journal.Asked{Name: "balancer"})
 		}, []Bridge{}},
 		"killed while it was put up": {func(d *journalWriter) {
-			d.write(journal.Intent, "1 publish", "", "", Intent{})
+			d.write(journal.Intent, "1 publish", "", "", journal.IntentDetail{})
 		}, []Bridge{having(up, func(b *Bridge) { b.Up = at(2) })}},
 		"taken down by the plan": {func(d *journalWriter) {
-			d.write(journal.Intent, "1 publish", "", "", Intent{}).done("1 publish")
-			d.write(journal.Intent, "2 withdraw", "", "", Intent{}).done("2 withdraw")
+			d.write(journal.Intent, "1 publish", "", "", journal.IntentDetail{}).done("1 publish")
+			d.write(journal.Intent, "2 withdraw", "", "", journal.IntentDetail{}).done("2 withdraw")
 		}, []Bridge{having(up, func(b *Bridge) { b.Up, b.Down, b.TakenDown = at(2), at(5), "2 withdraw" })}},
 		"taken down by an abort": {func(d *journalWriter) {
-			d.write(journal.Intent, "1 publish", "", "", Intent{})
-			d.leg(Begun{Leg: 2, Direction: Abort, Steps: []plan.Planned{{Number: 1, ID: "withdraw"}}}).done("1 withdraw")
+			d.write(journal.Intent, "1 publish", "", "", journal.IntentDetail{})
+			d.leg(journal.BegunDetail{Leg: 2, Direction: journal.Abort, Steps: []plan.Planned{{Number: 1, ID: "withdraw"}}}).done("1 withdraw")
 		}, []Bridge{having(up, func(b *Bridge) { b.Up, b.Down, b.TakenDown = at(2), at(4), "1 withdraw" })}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -311,18 +313,18 @@ func having(b Bridge, change func(*Bridge)) Bridge {
 // A resumed run shows only what was replaced on its leg.
 func TestReplacedOnTheWay(t *testing.T) {
 	d := &journalWriter{t: t, by: "ada@host"}
-	d.begun().action(roll, "i-1", Pass).action(roll, "i-2", Fail).ended("stopped", "")
+	d.begun().action(roll, "i-1", journal.Pass).action(roll, "i-2", journal.Fail).ended("stopped", "")
 	forward := func() map[string]int {
 		m, err := Migrate(planned(), d.entries)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return m.ReplacedOnTheWay(Forward)
+		return m.ReplacedOnTheWay(journal.Forward)
 	}
 	if diff := cmp.Diff(map[string]int{"nodes-a": 1}, forward()); diff != "" {
 		t.Errorf("on the way forward (-want +got):\n%s", diff)
 	}
-	d.leg(Begun{Leg: 2, Direction: Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers"}}}).action(restore, "i-1", Pass).done(restore)
+	d.leg(journal.BegunDetail{Leg: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers"}}}).action(restore, "i-1", journal.Pass).done(restore)
 	if diff := cmp.Diff(map[string]int{}, forward()); diff != "" {
 		t.Errorf("forward, once all is taken back (-want +got):\n%s", diff)
 	}
@@ -330,7 +332,7 @@ func TestReplacedOnTheWay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(map[string]int{"nodes-a": 1}, m.ReplacedOnTheWay(Back)); diff != "" {
+	if diff := cmp.Diff(map[string]int{"nodes-a": 1}, m.ReplacedOnTheWay(journal.Back)); diff != "" {
 		t.Errorf("on the way back (-want +got):\n%s", diff)
 	}
 }
@@ -387,14 +389,14 @@ func TestTheHTMLPageIsClosedToWhatItShows(t *testing.T) {
 		d := &journalWriter{t: t, by: s}
 		f := planned()
 		f.Problem.Cluster, f.ID = s, s
-		d.write(journal.Begun, "", "", "", Begun{Plan: s, Leg: 1, Direction: Forward, Program: s, Unmeasured: []Unmeasured{{s, s}}})
-		d.write(journal.Gate, roll, "", "pass", Asked{Name: s, Reason: s})
-		d.write(journal.Intent, roll, "i-1", "", Intent{What: s, Group: s, Node: s, Replaces: 1})
-		d.write(journal.Gate, roll, "i-1", "fail", Asked{Name: s, Reason: s})
-		d.write(journal.Outcome, roll, "i-1", "done", Outcome{Error: s, Said: []string{s}, Evidence: s, Availability: []Availability{{Path: probe.Path(s), Vantage: s, Sent: 1, Failed: 1, LastErr: s, Course: []Cell{{At: epoch.Unix(), Sent: 1, Failed: 1}}}}})
-		d.write(journal.Outcome, roll, "", "done", Outcome{Facts: []plan.Fact{{Subject: s, What: "permissions", Value: s, Says: []string{s}}}})
-		d.write(journal.Note, "", "", "", NoteDetail{What: s})
-		d.write(journal.Ended, "", "", "stopped", Ended{Why: s})
+		d.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: s, Leg: 1, Direction: journal.Forward, Program: s, Unmeasured: []journal.Unmeasured{{s, s}}})
+		d.write(journal.Gate, roll, "", "pass", journal.Asked{Name: s, Reason: s})
+		d.write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: s, Group: s, Node: s, Replaces: 1})
+		d.write(journal.Gate, roll, "i-1", "fail", journal.Asked{Name: s, Reason: s})
+		d.write(journal.Outcome, roll, "i-1", "done", journal.OutcomeDetail{Error: s, Said: []string{s}, Evidence: s, Availability: []probe.Availability{{Path: probe.Path(s), Vantage: s, Sent: 1, Failed: 1, LastErr: s, Course: []probe.Cell{{At: epoch.Unix(), Sent: 1, Failed: 1}}}}})
+		d.write(journal.Outcome, roll, "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: s, What: "permissions", Value: s, Says: []string{s}}}})
+		d.write(journal.Note, "", "", "", journal.NoteDetail{What: s})
+		d.write(journal.Ended, "", "", "stopped", journal.EndedDetail{Why: s})
 		m, err := Migrate(f, d.entries)
 		if err != nil {
 			t.Fatal(err)
@@ -417,8 +419,8 @@ func TestTheHTMLPageIsClosedToWhatItShows(t *testing.T) {
 
 func TestTheTextHoldsNothingThatSteersATerminal(t *testing.T) {
 	d := &journalWriter{t: t, by: "ada"}
-	d.begun().write(journal.Intent, roll, "i-1", "", Intent{What: "replace"})
-	d.write(journal.Outcome, roll, "i-1", "failed", Outcome{Error: "\x1b[2Jgone", Evidence: "console:\r\n\x07beep"})
+	d.begun().write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: "replace"})
+	d.write(journal.Outcome, roll, "i-1", "failed", journal.OutcomeDetail{Error: "\x1b[2Jgone", Evidence: "console:\r\n\x07beep"})
 	m, err := Migrate(planned(), d.entries)
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
 // Text renders the report for a terminal, with the verdict first. Control characters are removed, because evidence
@@ -89,7 +90,7 @@ func (m Migration) problems(b *strings.Builder) {
 			if a.Error != "" {
 				fmt.Fprintf(b, "\n  step %s, %s: %s\n", s.label(), a.What, a.Error)
 			}
-			if n := len(a.Gates); n > 0 && a.Gates[n-1].Verdict != Pass {
+			if n := len(a.Gates); n > 0 && a.Gates[n-1].Verdict != journal.Pass {
 				fmt.Fprintf(b, "\n  step %s, %s: check %q: %s: %s\n", s.label(), a.What, a.Gates[n-1].Name, a.Gates[n-1].Verdict, a.Gates[n-1].Reason)
 			}
 			if a.Evidence != "" {

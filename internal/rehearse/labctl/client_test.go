@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
 )
 
@@ -38,11 +38,11 @@ func TestASlowLabIsNotAMissingOne(t *testing.T) {
 
 func TestAGateNamesTheStallThatKeptItFromPassing(t *testing.T) {
 	stalls := stall.History{{Began: time.Now().Add(-30 * time.Second), Lasts: 25 * time.Second}}
-	passed, failed := gateResult{report.Pass, "ready"}, gateResult{report.Fail, "not ready"}
+	passed, failed := gateResult{journal.Pass, "ready"}, gateResult{journal.Fail, "not ready"}
 	if passed.given(stalls, time.Minute) != passed || failed.given(nil, time.Minute) != failed {
 		t.Error("a pass, or a failure without a stall, was changed")
 	}
-	if got, want := failed.given(stalls, time.Minute), (gateResult{report.Unknown, "not ready; this machine stalled for 25 s of 1 min"}); got != want {
+	if got, want := failed.given(stalls, time.Minute), (gateResult{journal.Unknown, "not ready; this machine stalled for 25 s of 1 min"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
 	"github.com/muster-dev/muster/internal/rehearse/labgate"
@@ -129,17 +129,17 @@ func (s *supervisor) handleOperations(ctx context.Context, mux *http.ServeMux) {
 }
 
 type gateResult struct {
-	Verdict report.Verdict `json:"verdict"`
-	Reason  string         `json:"reason"`
+	Verdict journal.Verdict `json:"verdict"`
+	Reason  string          `json:"reason"`
 }
 
 // given returns the result as unknown, with the reason, if stalls have kept the gate from passing within its time.
 func (a gateResult) given(stalls stall.History, within time.Duration) gateResult {
 	now := time.Now()
-	if a.Verdict == report.Pass || !stalls.ExplainsTimeout(now.Add(-within), now) {
+	if a.Verdict == journal.Pass || !stalls.ExplainsTimeout(now.Add(-within), now) {
 		return a
 	}
-	return gateResult{report.Unknown, a.Reason + "; " + stalls.Describe(now.Add(-within), now)}
+	return gateResult{journal.Unknown, a.Reason + "; " + stalls.Describe(now.Add(-within), now)}
 }
 
 // operationTimeout bounds an operation. The longest creates a machine and waits for its daemon.
@@ -157,10 +157,10 @@ func (c Client) Operate(ctx context.Context, o Operation, group, node string) er
 func (c Client) Gate(cluster string, kind labgate.Kind, node string) (reconcile.Gate, error) {
 	gate, err := labgate.Of(nil, cluster, kind, node)
 	query := url.Values{"kind": {string(kind)}, "node": {node}}
-	gate.Check = func(ctx context.Context) (report.Verdict, string) {
+	gate.Check = func(ctx context.Context) (journal.Verdict, string) {
 		var a gateResult
 		if err := c.call(ctx, operationTimeout, http.MethodGet, "/gate?"+query.Encode(), nil, &a); err != nil {
-			a = gateResult{report.Unknown, err.Error()}
+			a = gateResult{journal.Unknown, err.Error()}
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				a = a.given(c.stalls(context.WithoutCancel(ctx)), gate.Within)
 			}

@@ -6,9 +6,9 @@ import (
 	"os"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
@@ -95,7 +95,7 @@ func (e *Executor) proven(ctx context.Context, v view) bool {
 		return false
 	}
 	verdict, _ := gate.Check(ctx)
-	return verdict == report.Pass
+	return verdict == journal.Pass
 }
 
 // view is an observation of the lab.

@@ -15,9 +15,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
@@ -74,9 +74,9 @@ func (f *fakeLab) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	case "GET /gate":
 		f.told = append(f.told, "gate "+q.Get("kind")+" "+q.Get("node"))
-		say = map[string]string{"verdict": string(report.Pass), "reason": "as asked"}
+		say = map[string]string{"verdict": string(journal.Pass), "reason": "as asked"}
 		if q.Get("kind") == f.fails {
-			say = map[string]report.Verdict{"verdict": report.Fail}
+			say = map[string]journal.Verdict{"verdict": journal.Fail}
 		}
 	case "GET /tail":
 		say = "no route to host"
@@ -275,7 +275,7 @@ func TestWhatWasDoneAndNotProvenIsProvenFirst(t *testing.T) {
 	var begun []reconcile.UnverifiedAction
 	for _, id := range []string{"join blue-1-g2", "join red-1-g2", "leave blue-2", "replace cp-1"} {
 		_, node, _ := strings.Cut(id, " ")
-		begun = append(begun, reconcile.UnverifiedAction{ID: id, Intent: report.Intent{What: "it", Node: node, Replaces: 1}})
+		begun = append(begun, reconcile.UnverifiedAction{ID: id, IntentDetail: journal.IntentDetail{What: "it", Node: node, Replaces: 1}})
 	}
 	actions, err := e.Verify(t.Context(), plan.Planned{ID: "roll-workers"}, begun)
 	if err != nil {
@@ -376,7 +376,7 @@ func TestAGateIsAskedWhereTheLabIs(t *testing.T) {
 	}
 	f.told = nil
 	for _, g := range actions[0].Gates {
-		if verdict, reason := g.Check(t.Context()); verdict != report.Pass || reason != "as asked" {
+		if verdict, reason := g.Check(t.Context()); verdict != journal.Pass || reason != "as asked" {
 			t.Errorf("%s: %s, %s", g.Name, verdict, reason)
 		}
 		if g.Name == "" || g.Within == 0 {

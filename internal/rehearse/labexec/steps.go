@@ -7,9 +7,9 @@ import (
 	"maps"
 	"time"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/rehearse/labgate"
@@ -172,7 +172,7 @@ func (l *layout) publish(ctx context.Context, _ func(string)) error {
 		return err
 	}
 	up.Within /= 3
-	if err := l.lab.Operate(ctx, labctl.PublishBalancer, "", ""); err != nil || up.Await(ctx).Verdict == report.Pass {
+	if err := l.lab.Operate(ctx, labctl.PublishBalancer, "", ""); err != nil || up.Await(ctx).Verdict == journal.Pass {
 		return err
 	}
 	return l.lab.Operate(ctx, labctl.PublishBalancer, "", "")

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
@@ -59,16 +60,16 @@ const (
 	shortTimeout = 10 * time.Second
 )
 
-func pass(format string, args ...any) (report.Verdict, string) {
-	return report.Pass, fmt.Sprintf(format, args...)
+func pass(format string, args ...any) (journal.Verdict, string) {
+	return journal.Pass, fmt.Sprintf(format, args...)
 }
 
-func fail(format string, args ...any) (report.Verdict, string) {
-	return report.Fail, fmt.Sprintf(format, args...)
+func fail(format string, args ...any) (journal.Verdict, string) {
+	return journal.Fail, fmt.Sprintf(format, args...)
 }
 
 // unknown is the verdict if the observation itself failed.
-func unknown(err error) (report.Verdict, string) { return report.Unknown, err.Error() }
+func unknown(err error) (journal.Verdict, string) { return journal.Unknown, err.Error() }
 
 // nodeReport returns the status of the node program on a node: the agent's where
 // both run, since it is the one that stays.
@@ -83,7 +84,7 @@ func (g gates) nodeReport(ctx context.Context, name string) (node.Report, error)
 // serves: a control-plane node's worker-facing service answers and its daemon
 // reports no problem.
 func (g gates) serves(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: n.Name + " accepts requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: n.Name + " accepts requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		at := netip.AddrPortFrom(g.current(n).Addr, node.DiscoveryPort)
 		if err := g.world.Call(ctx, n.Name, at, enrol.ServerName(g.cluster), "/healthz"); err != nil {
 			return fail("%v", err)
@@ -118,7 +119,7 @@ func (g gates) current(n lab.Node) lab.Node {
 // healthy: every API server is ready and every control-plane node knows every
 // other, so that none is away when the next is touched.
 func (g gates) healthy() reconcile.Gate {
-	return reconcile.Gate{Name: "the control plane is healthy", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "the control plane is healthy", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		nodes := g.world.Layout().ControlPlane()
 		for _, n := range nodes {
 			if err := g.world.Call(ctx, n.Name, netip.AddrPortFrom(n.Addr, lab.APIPort), g.apiName(), "/readyz"); err != nil {
@@ -157,7 +158,7 @@ func serving(r node.Report, addr netip.AddrPort) bool {
 // proven: the API and the worker-facing service answer a worker on every address
 // that it will be given, each individually.
 func (g gates) proven(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: n.Name + " can reach the API and the bootstrap port at every address", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: n.Name + " can reach the API and the bootstrap port at every address", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		layout := g.world.Layout()
 		hosts := []netip.Addr{}
 		if layout.LoadBalancer.IsValid() {
@@ -181,7 +182,7 @@ func (g gates) proven(n lab.Node) reconcile.Gate {
 
 // balanced: the worker-facing service answers a worker through the load balancer.
 func (g gates) balanced() reconcile.Gate {
-	return reconcile.Gate{Name: "the load balancer forwards requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "the load balancer forwards requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		layout := g.world.Layout()
 		from, at := layout.Workers()[0].Name, netip.AddrPortFrom(layout.LoadBalancer, node.DiscoveryPort)
 		if err := g.world.Call(ctx, from, at, enrol.ServerName(g.cluster), "/healthz"); err != nil {
@@ -198,7 +199,7 @@ func (g gates) bridged(want bool) reconcile.Gate {
 	if !want {
 		name = "the gossip record of the API no longer includes the load balancer"
 	}
-	return reconcile.Gate{Name: name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		layout, asked := g.world.Layout(), 0
 		for _, n := range layout.Nodes {
 			found, err := GossipOn(g.world, n.Name)
@@ -232,7 +233,7 @@ func servesAddr(r node.Report, addr netip.Addr) bool {
 
 // joined: a worker of kOps's has booted, and its kubelet runs.
 func (g gates) joined(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: n.Name + " has booted", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: n.Name + " has booted", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
 		waits, err := g.world.Boot(n.Name)
 		switch {
 		case err != nil:
@@ -246,7 +247,7 @@ func (g gates) joined(n lab.Node) reconcile.Gate {
 
 // ownsHosts: the agent has taken over the hosts block.
 func (g gates) ownsHosts(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "/etc/hosts no longer depends on gossip on " + n.Name, Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "/etc/hosts no longer depends on gossip on " + n.Name, Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := g.world.Report(ctx, n.Name, lab.Agent)
 		if err != nil {
 			return unknown(err)
@@ -260,7 +261,7 @@ func (g gates) ownsHosts(n lab.Node) reconcile.Gate {
 
 // noFailures is the verdict on whether the last provenProbes probes of a node
 // succeeded on each of the paths.
-func (g gates) noFailures(n lab.Node, paths []probe.Path) (report.Verdict, string) {
+func (g gates) noFailures(n lab.Node, paths []probe.Path) (journal.Verdict, string) {
 	o, err := g.world.Observe(n.Name)
 	if err != nil {
 		return unknown(err)
@@ -275,7 +276,7 @@ func (g gates) noFailures(n lab.Node, paths []probe.Path) (report.Verdict, strin
 
 // nodeReady: the API reports the worker's Node as ready.
 func (g gates) nodeReady(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "Node " + n.Name + " is Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "Node " + n.Name + " is Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		ready, err := g.world.NodesReady(ctx)
 		if err != nil {
 			return unknown(err)
@@ -293,7 +294,7 @@ func (g gates) gossipGone(nodes []lab.Node) reconcile.Gate {
 	if len(nodes) == 1 {
 		what = "no gossip on " + nodes[0].Name
 	}
-	return reconcile.Gate{Name: what, Within: shortTimeout, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: what, Within: shortTimeout, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
 		for _, n := range nodes {
 			found, err := GossipOn(g.world, n.Name)
 			if err != nil {
@@ -308,8 +309,8 @@ func (g gates) gossipGone(nodes []lab.Node) reconcile.Gate {
 }
 
 // GossipOn returns the gossip processes and ports on a node.
-func GossipOn(w World, name string) (report.Gossip, error) {
-	g := report.Gossip{Processes: []string{}, Ports: []string{}}
+func GossipOn(w World, name string) (evidence.Gossip, error) {
+	g := evidence.Gossip{Processes: []string{}, Ports: []string{}}
 	running, err := w.Running(name)
 	if err != nil {
 		return g, err
@@ -327,7 +328,7 @@ func GossipOn(w World, name string) (report.Gossip, error) {
 
 // held: an API server answers at each held address. A holder first waits for any predecessor's lease to end.
 func (g gates) held() reconcile.Gate {
-	return reconcile.Gate{Name: "the API responds at every floating IP", Within: gateTimeout + time.Minute, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "the API responds at every floating IP", Within: gateTimeout + time.Minute, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		nodes := g.world.Layout().ControlPlane()
 		for _, n := range nodes {
 			if err := g.world.Call(ctx, nodes[0].Name, netip.AddrPortFrom(n.Held, lab.APIPort), g.apiName(), "/readyz"); err != nil {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
@@ -85,50 +85,50 @@ func TestGates(t *testing.T) {
 		name  string
 		gate  func(gates, lab.Node) reconcile.Gate
 		spoil func(*world)
-		want  report.Verdict
+		want  journal.Verdict
 	}{
-		{"proven passes when every address answers", gates.proven, nil, report.Pass},
-		{"proven fails when one does not", gates.proven, func(w *world) { w.callErr = broken }, report.Fail},
-		{"the balancer's gate passes when it answers", func(g gates, _ lab.Node) reconcile.Gate { return g.balanced() }, nil, report.Pass},
-		{"the balancer's gate fails when it does not", func(g gates, _ lab.Node) reconcile.Gate { return g.balanced() }, func(w *world) { w.callErr = broken }, report.Fail},
-		{"a bridge that no peer serves is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(true) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, report.Fail},
-		{"a bridge that nobody could hear of is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(true) }, nil, report.Fail},
-		{"a bridge that is down is down", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(false) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, report.Pass},
+		{"proven passes when every address answers", gates.proven, nil, journal.Pass},
+		{"proven fails when one does not", gates.proven, func(w *world) { w.callErr = broken }, journal.Fail},
+		{"the balancer's gate passes when it answers", func(g gates, _ lab.Node) reconcile.Gate { return g.balanced() }, nil, journal.Pass},
+		{"the balancer's gate fails when it does not", func(g gates, _ lab.Node) reconcile.Gate { return g.balanced() }, func(w *world) { w.callErr = broken }, journal.Fail},
+		{"a bridge that no peer serves is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(true) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, journal.Fail},
+		{"a bridge that nobody could hear of is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(true) }, nil, journal.Fail},
+		{"a bridge that is down is down", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(false) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, journal.Pass},
 		{"a bridge that a peer still serves is not down", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(false) }, func(w *world) {
 			w.running["a-1"] = []lab.Running{gossip}
 			s := &w.agent.Services[0].Serving
 			*s = append(*s, endpoint.Endpoint{Addr: netip.AddrPortFrom(w.layout.LoadBalancer, lab.APIPort)})
-		}, report.Fail},
-		{"an agent that serves all is ready", gates.daemonReady, nil, report.Pass},
-		{"an agent that waits for the hosts block is ready", gates.daemonReady, func(w *world) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, report.Pass},
-		{"an agent with another problem is not", gates.daemonReady, func(w *world) { w.agent.Problems = []string{"not enrolled yet"} }, report.Fail},
-		{"an agent that lacks a server is not", gates.daemonReady, func(w *world) { w.agent.Services[0].Serving = w.agent.Services[0].Serving[:1] }, report.Fail},
-		{"an agent that reports no service at all is not", gates.daemonReady, func(w *world) { w.agent.Services = nil }, report.Fail},
-		{"an agent that does not answer is unknown", gates.daemonReady, func(w *world) { w.agentErr = broken }, report.Unknown},
-		{"hosts handed over", gates.ownsHosts, nil, report.Pass},
-		{"hosts still waited for", gates.ownsHosts, func(w *world) { w.agent.Hosts = "waiting for the lock" }, report.Fail},
-		{"hosts not to be seen", gates.ownsHosts, func(w *world) { w.agentErr = broken }, report.Unknown},
-		{"paths proven", gates.allPathsWork, nil, report.Pass},
-		{"one probe short of proof", gates.allPathsWork, func(w *world) { w.observation.Streak[probe.LocalBalancer]-- }, report.Fail},
-		{"paths not to be seen", gates.allPathsWork, func(w *world) { w.observeErr = broken }, report.Unknown},
-		{"every worker steady", func(g gates, _ lab.Node) reconcile.Gate { return g.allWorkersWork() }, nil, report.Pass},
-		{"no worker is not every worker", func(g gates, _ lab.Node) reconcile.Gate { return g.allWorkersWork() }, func(w *world) { w.layout.Nodes = w.layout.ControlPlane() }, report.Fail},
-		{"a boot that is over", gates.joined, nil, report.Pass},
-		{"a boot that waits", gates.joined, func(w *world) { w.waits = "it finds no seed" }, report.Fail},
-		{"node ready", gates.nodeReady, nil, report.Pass},
-		{"node not ready", gates.nodeReady, func(w *world) { w.ready = nil }, report.Fail},
-		{"nodes not to be listed", gates.nodeReady, func(w *world) { w.nodesErr = broken }, report.Unknown},
-		{"no gossip", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, nil, report.Pass},
-		{"a gossip process", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, report.Fail},
-		{"a gossip port under another name", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.running["a-1"] = []lab.Running{hidden} }, report.Fail},
-		{"processes not to be seen", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.runningErr = broken }, report.Unknown},
-		{"control plane healthy", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, nil, report.Pass},
-		{"an API server that is not ready", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.callErr = broken }, report.Fail},
-		{"a control-plane node that does not know its fellow", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.agent.Services[0].Serving = w.agent.Services[0].Serving[1:] }, report.Fail},
-		{"a control-plane daemon that does not answer", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.agentErr = broken }, report.Unknown},
-		{"the worker-facing service", gates.serves, nil, report.Pass},
-		{"the worker-facing service beside a program that owns the hosts block", gates.serves, func(w *world) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, report.Pass},
-		{"the worker-facing service with a problem", gates.serves, func(w *world) { w.agent.Problems = []string{"x"} }, report.Fail},
+		}, journal.Fail},
+		{"an agent that serves all is ready", gates.daemonReady, nil, journal.Pass},
+		{"an agent that waits for the hosts block is ready", gates.daemonReady, func(w *world) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, journal.Pass},
+		{"an agent with another problem is not", gates.daemonReady, func(w *world) { w.agent.Problems = []string{"not enrolled yet"} }, journal.Fail},
+		{"an agent that lacks a server is not", gates.daemonReady, func(w *world) { w.agent.Services[0].Serving = w.agent.Services[0].Serving[:1] }, journal.Fail},
+		{"an agent that reports no service at all is not", gates.daemonReady, func(w *world) { w.agent.Services = nil }, journal.Fail},
+		{"an agent that does not answer is unknown", gates.daemonReady, func(w *world) { w.agentErr = broken }, journal.Unknown},
+		{"hosts handed over", gates.ownsHosts, nil, journal.Pass},
+		{"hosts still waited for", gates.ownsHosts, func(w *world) { w.agent.Hosts = "waiting for the lock" }, journal.Fail},
+		{"hosts not to be seen", gates.ownsHosts, func(w *world) { w.agentErr = broken }, journal.Unknown},
+		{"paths proven", gates.allPathsWork, nil, journal.Pass},
+		{"one probe short of proof", gates.allPathsWork, func(w *world) { w.observation.Streak[probe.LocalBalancer]-- }, journal.Fail},
+		{"paths not to be seen", gates.allPathsWork, func(w *world) { w.observeErr = broken }, journal.Unknown},
+		{"every worker steady", func(g gates, _ lab.Node) reconcile.Gate { return g.allWorkersWork() }, nil, journal.Pass},
+		{"no worker is not every worker", func(g gates, _ lab.Node) reconcile.Gate { return g.allWorkersWork() }, func(w *world) { w.layout.Nodes = w.layout.ControlPlane() }, journal.Fail},
+		{"a boot that is over", gates.joined, nil, journal.Pass},
+		{"a boot that waits", gates.joined, func(w *world) { w.waits = "it finds no seed" }, journal.Fail},
+		{"node ready", gates.nodeReady, nil, journal.Pass},
+		{"node not ready", gates.nodeReady, func(w *world) { w.ready = nil }, journal.Fail},
+		{"nodes not to be listed", gates.nodeReady, func(w *world) { w.nodesErr = broken }, journal.Unknown},
+		{"no gossip", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, nil, journal.Pass},
+		{"a gossip process", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, journal.Fail},
+		{"a gossip port under another name", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.running["a-1"] = []lab.Running{hidden} }, journal.Fail},
+		{"processes not to be seen", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.runningErr = broken }, journal.Unknown},
+		{"control plane healthy", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, nil, journal.Pass},
+		{"an API server that is not ready", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.callErr = broken }, journal.Fail},
+		{"a control-plane node that does not know its fellow", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.agent.Services[0].Serving = w.agent.Services[0].Serving[1:] }, journal.Fail},
+		{"a control-plane daemon that does not answer", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.agentErr = broken }, journal.Unknown},
+		{"the worker-facing service", gates.serves, nil, journal.Pass},
+		{"the worker-facing service beside a program that owns the hosts block", gates.serves, func(w *world) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, journal.Pass},
+		{"the worker-facing service with a problem", gates.serves, func(w *world) { w.agent.Problems = []string{"x"} }, journal.Fail},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := healthy(t)
@@ -153,17 +153,17 @@ func TestGossipIsGoneOnlyWithEveryProcessAndPort(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		running lab.Running
-		want    report.Verdict
+		want    journal.Verdict
 	}{
-		{"nothing at all", lab.Running{Program: lab.Kubelet}, report.Pass},
-		{"an agent and its balancer", listener(lab.Agent, "tcp", 6444), report.Pass},
-		{"a peer that listens nowhere", lab.Running{Program: lab.Peer}, report.Fail},
-		{"a peer on ports of its own", listener(lab.Peer, "tcp", 13999), report.Fail},
-		{"Muster's own overlay", listener(lab.Agent, "udp", node.OverlayPort), report.Fail},
-		{"dns-controller's memberlist", listener(lab.Stranger, "udp", 3993), report.Fail},
-		{"dns-controller's mesh", listener(lab.Stranger, "tcp", 3998), report.Fail},
-		{"protokube's mesh", listener(lab.Stranger, "tcp", 3999), report.Fail},
-		{"protokube's memberlist", listener(lab.Stranger, "tcp", 4000), report.Fail},
+		{"nothing at all", lab.Running{Program: lab.Kubelet}, journal.Pass},
+		{"an agent and its balancer", listener(lab.Agent, "tcp", 6444), journal.Pass},
+		{"a peer that listens nowhere", lab.Running{Program: lab.Peer}, journal.Fail},
+		{"a peer on ports of its own", listener(lab.Peer, "tcp", 13999), journal.Fail},
+		{"Muster's own overlay", listener(lab.Agent, "udp", node.OverlayPort), journal.Fail},
+		{"dns-controller's memberlist", listener(lab.Stranger, "udp", 3993), journal.Fail},
+		{"dns-controller's mesh", listener(lab.Stranger, "tcp", 3998), journal.Fail},
+		{"protokube's mesh", listener(lab.Stranger, "tcp", 3999), journal.Fail},
+		{"protokube's memberlist", listener(lab.Stranger, "tcp", 4000), journal.Fail},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := healthy(t)
@@ -177,10 +177,10 @@ func TestGossipIsGoneOnlyWithEveryProcessAndPort(t *testing.T) {
 }
 
 func TestAGateIsPolledUntilItPassesOrTimesOut(t *testing.T) {
-	for _, verdict := range []report.Verdict{report.Fail, report.Unknown} {
+	for _, verdict := range []journal.Verdict{journal.Fail, journal.Unknown} {
 		t.Run(string(verdict)+" at the end stops", func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := reconcile.Gate{Name: "g", Within: 5 * time.Second, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) { return verdict, "because" }}
+				g := reconcile.Gate{Name: "g", Within: 5 * time.Second, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) { return verdict, "because" }}
 				began := time.Now()
 				if got := g.Await(t.Context()); got.Verdict != verdict {
 					t.Errorf("got %+v; want %s", got, verdict)
@@ -194,16 +194,16 @@ func TestAGateIsPolledUntilItPassesOrTimesOut(t *testing.T) {
 	t.Run("a look that the deadline cuts short hides no failure", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			looks := 0
-			g := reconcile.Gate{Name: "g", Within: 5 * time.Second, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+			g := reconcile.Gate{Name: "g", Within: 5 * time.Second, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 				if looks++; looks == 1 {
-					return report.Fail, "it finds no seed"
+					return journal.Fail, "it finds no seed"
 				}
 				<-ctx.Done()
-				return report.Unknown, ctx.Err().Error()
+				return journal.Unknown, ctx.Err().Error()
 			}}
 			r := g.Await(t.Context())
 			want := "it finds no seed; the last attempt could not be evaluated: context deadline exceeded (after 5 s)"
-			if r.Verdict != report.Fail || r.Reason != want {
+			if r.Verdict != journal.Fail || r.Reason != want {
 				t.Errorf("got %s, %q; want fail, %q", r.Verdict, r.Reason, want)
 			}
 		})
@@ -211,13 +211,13 @@ func TestAGateIsPolledUntilItPassesOrTimesOut(t *testing.T) {
 	t.Run("a late pass is a pass", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			g := reconcile.Gate{Name: "g", Within: 5 * time.Second, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) {
+			g := reconcile.Gate{Name: "g", Within: 5 * time.Second, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
 				if time.Since(began) < 3*time.Second {
-					return report.Fail, "not yet"
+					return journal.Fail, "not yet"
 				}
-				return report.Pass, "now"
+				return journal.Pass, "now"
 			}}
-			if r := g.Await(t.Context()); r.Verdict != report.Pass || r.Took < 3*time.Second {
+			if r := g.Await(t.Context()); r.Verdict != journal.Pass || r.Took < 3*time.Second {
 				t.Errorf("got %+v", r)
 			}
 		})

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
@@ -84,7 +84,7 @@ func Of(w World, cluster string, kind Kind, node string) (reconcile.Gate, error)
 // daemonReady: the worker's node program, agent or peer, reports no problem and
 // serves every control-plane node.
 func (g gates) daemonReady(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "Muster's daemon is ready on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "Muster's daemon is ready on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := g.nodeReport(ctx, n.Name)
 		if err != nil {
 			return unknown(err)
@@ -104,7 +104,7 @@ func (g gates) daemonReady(n lab.Node) reconcile.Gate {
 // allPathsWork: the worker's last provenProbes calls of the API succeeded, by name
 // and, where it has one, through its local balancer.
 func (g gates) allPathsWork(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: n.Name + " can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: n.Name + " can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
 		running, err := g.world.Programs(n.Name)
 		if err != nil {
 			return unknown(err)
@@ -120,7 +120,7 @@ func (g gates) allPathsWork(n lab.Node) reconcile.Gate {
 // allWorkersWork: allPathsWork holds for every worker but those that were stranded before anything was done, which a
 // plan may be there to replace.
 func (g gates) allWorkersWork() reconcile.Gate {
-	return reconcile.Gate{Name: "every worker can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "every worker can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		workers, working := g.world.Layout().Workers(), 0
 		if len(workers) == 0 {
 			return fail("there are no workers")
@@ -129,7 +129,7 @@ func (g gates) allWorkersWork() reconcile.Gate {
 			if o, err := g.world.Observe(n.Name); err == nil && o.Stranded {
 				continue
 			}
-			if v, reason := g.allPathsWork(n).Check(ctx); v != report.Pass {
+			if v, reason := g.allPathsWork(n).Check(ctx); v != journal.Pass {
 				return v, n.Name + ": " + reason
 			}
 			working++
@@ -143,7 +143,7 @@ func (g gates) allWorkersWork() reconcile.Gate {
 
 // nodeGone: the API no longer lists the worker as ready.
 func (g gates) nodeGone(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "Node " + n.Name + " is no longer Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "Node " + n.Name + " is no longer Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		ready, err := g.world.NodesReady(ctx)
 		if err != nil {
 			return unknown(err)
@@ -157,7 +157,7 @@ func (g gates) nodeGone(n lab.Node) reconcile.Gate {
 
 // gossips: a gossip program runs on the node and reports no problem.
 func (g gates) gossips(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: "gossip runs on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "gossip runs on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := g.world.Report(ctx, n.Name, lab.Peer)
 		if err != nil {
 			return unknown(err)
@@ -171,14 +171,14 @@ func (g gates) gossips(n lab.Node) reconcile.Gate {
 
 // allQuiet: nothing gossips on any node.
 func (g gates) allQuiet() reconcile.Gate {
-	return reconcile.Gate{Name: "no gossip on any node", Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "no gossip on any node", Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		return g.gossipGone(g.world.Layout().Nodes).Check(ctx)
 	}}
 }
 
 // workersQuiet: nothing gossips on any worker.
 func (g gates) workersQuiet() reconcile.Gate {
-	return reconcile.Gate{Name: "no gossip on any worker", Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "no gossip on any worker", Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		return g.gossipGone(g.world.Layout().Workers()).Check(ctx)
 	}}
 }

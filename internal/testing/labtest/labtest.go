@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
@@ -156,12 +156,12 @@ type Follower struct {
 func (f *Follower) Started(l reconcile.Leg) {
 	f.T.Logf("leg %d, %s, %d steps", l.Number, l.Direction, len(l.Steps))
 }
-func (f *Follower) Looked(reconcile.World)         {}
-func (f *Follower) Acting(reconcile.Action)        {}
-func (f *Follower) Said(line string)               { f.T.Log(line) }
-func (f *Follower) Waiting(what, how string)       { f.T.Logf("waits: %s; %s", what, how) }
-func (f *Follower) Note(text string)               { f.T.Log(text) }
-func (f *Follower) Measured([]report.Availability) {}
+func (f *Follower) Looked(reconcile.World)        {}
+func (f *Follower) Acting(reconcile.Action)       {}
+func (f *Follower) Said(line string)              { f.T.Log(line) }
+func (f *Follower) Waiting(what, how string)      { f.T.Logf("waits: %s; %s", what, how) }
+func (f *Follower) Note(text string)              { f.T.Log(text) }
+func (f *Follower) Measured([]probe.Availability) {}
 
 func (f *Follower) Step(s plan.Planned) {
 	f.T.Logf("step %d: %s", s.Number, s.Title)
@@ -170,8 +170,8 @@ func (f *Follower) Step(s plan.Planned) {
 	}
 }
 
-func (f *Follower) Gate(node string, g report.Gate) {
-	if g.Verdict != report.Pass {
+func (f *Follower) Gate(node string, g journal.GateResult) {
+	if g.Verdict != journal.Pass {
 		f.T.Logf("%s: %s: %s: %s", node, g.Name, g.Verdict, g.Reason)
 	}
 }

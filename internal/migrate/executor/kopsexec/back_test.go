@@ -13,10 +13,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
@@ -24,19 +24,19 @@ import (
 
 // until stops a run once so many steps of the plan are over.
 func (s *scene) until(f plan.File, steps int) []reconcile.Gate {
-	return []reconcile.Gate{{Name: "far enough", Check: func(ctx context.Context) (report.Verdict, string) {
+	return []reconcile.Gate{{Name: "far enough", Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := reconcile.Current(ctx, s.store, s.name)
 		if err != nil {
-			return report.Unknown, err.Error()
+			return journal.Unknown, err.Error()
 		}
 		st, err := r.Status(lock.State{})
 		if err != nil {
-			return report.Unknown, err.Error()
+			return journal.Unknown, err.Error()
 		}
 		if st.Leg.Done >= steps {
-			return report.Fail, "the test stops here"
+			return journal.Fail, "the test stops here"
 		}
-		return report.Pass, "not there yet"
+		return journal.Pass, "not there yet"
 	}}}
 }
 
@@ -237,7 +237,7 @@ func goesBack(t *testing.T, after int, begin func(*testing.T) (*scene, kopstest.
 		t.Fatalf("forward %d: ended %+v\n%s", after, r, told)
 	}
 	what := fmt.Sprintf("back from after step %d, %s", after, f.Steps[after-1].ID)
-	r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil)
+	r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
 	if r.Ended != reconcile.EndedReturned {
 		t.Errorf("%s: ended %+v\n%s", what, r, told)
 		return

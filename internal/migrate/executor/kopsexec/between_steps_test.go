@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -29,7 +30,7 @@ func (s *scene) runUpTo(f plan.File, stepID string) {
 		if step.ID != stepID {
 			return nil
 		}
-		return []reconcile.Gate{{Name: "the test goes on", Check: func(context.Context) (report.Verdict, string) { return report.Fail, "" }}}
+		return []reconcile.Gate{{Name: "the test goes on", Check: func(context.Context) (journal.Verdict, string) { return journal.Fail, "" }}}
 	}
 	if r, told := s.reconcileOnce(f, reconcile.Config{StepGates: stopBefore}, nil); r.StepID != stepID {
 		s.t.Fatalf("%+v; want a stop before %s\n%s", r, stepID, told)
@@ -95,7 +96,7 @@ func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 		if got, want := p.Headline(f).String(), f.Headline().String(); got != want {
 			t.Errorf("the dry run's headline is %q, and the plan's %q", got, want)
 		}
-		named := map[string][]report.Machine{}
+		named := map[string][]journal.Machine{}
 		for _, step := range p.Steps {
 			if len(step.Commands)+len(step.Changes) == 0 && step.ID != plan.StepSetNone {
 				t.Errorf("step %s has neither commands nor changes", step.ID)
@@ -113,15 +114,15 @@ func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		replaced := map[string][]report.Machine{}
+		replaced := map[string][]journal.Machine{}
 		for _, step := range m.Steps {
 			for _, a := range step.Actions {
 				if a.Replaces > 0 {
-					replaced[step.ID] = append(replaced[step.ID], report.Machine{Group: a.Group, Name: a.Node})
+					replaced[step.ID] = append(replaced[step.ID], journal.Machine{Group: a.Group, Name: a.Node})
 				}
 			}
 		}
-		inAnyOrder := cmpopts.SortSlices(func(a, b report.Machine) bool { return a.Name < b.Name })
+		inAnyOrder := cmpopts.SortSlices(func(a, b journal.Machine) bool { return a.Name < b.Name })
 		if diff := cmp.Diff(replaced, named, inAnyOrder); diff != "" {
 			t.Errorf("instances by step (-replaced +named):\n%s", diff)
 		}

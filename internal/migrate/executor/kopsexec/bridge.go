@@ -7,9 +7,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Earlier releases published a temporary gossip record. No plan does so any more; this file withdraws one that a run of theirs has left.
@@ -41,14 +41,14 @@ func (e *Executor) withdraw(ctx context.Context, w world, s plan.Planned) ([]rec
 	}
 	return []reconcile.Action{{
 		ID: "withdraw", What: s.Title, Do: e.withdrawRecord,
-		Gates: []reconcile.Gate{{Name: "the state store lists no temporary gossip record", Check: func(ctx context.Context) (report.Verdict, string) {
+		Gates: []reconcile.Gate{{Name: "the state store lists no temporary gossip record", Check: func(ctx context.Context) (journal.Verdict, string) {
 			switch now, err := e.readBridge(ctx); {
 			case err != nil:
-				return report.Unknown, err.Error()
+				return journal.Unknown, err.Error()
 			case now.left():
-				return report.Fail, "dns-controller has not been restarted to overwrite the record"
+				return journal.Fail, "dns-controller has not been restarted to overwrite the record"
 			}
-			return report.Pass, "no record is left to remove"
+			return journal.Pass, "no record is left to remove"
 		}}},
 	}}, nil
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
@@ -132,7 +132,7 @@ func TestElsewhereACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing
 			s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
 			return true
 		}
-		s.carry(f, reconcile.Config{Direction: report.Back}, reconcile.EndedReturned)
+		s.carry(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedReturned)
 		if _, gossiping := s.site.Census(); gossiping != 3 || len(s.kube.Nodes()) != 3 || s.see().Version != f.KopsVersion() {
 			t.Errorf("%d machines as before, nodes %s, kOps %s", gossiping, s.kube.Nodes(), s.see().Version)
 		}

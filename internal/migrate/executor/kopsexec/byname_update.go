@@ -12,9 +12,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // stepsByName returns the layouts that differ outside AWS, where kOps updates all groups at once.
@@ -32,7 +32,7 @@ func (e *Executor) stepsByName() map[string]layout {
 func (e *Executor) nameBalancer(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	serves := func(w world) (bool, string) {
 		_, made := w.Cloud.APIBalancer()
-		if v, _ := e.inAllStates(w, func(s plan.State) bool { return s.Network && s.API }); v != report.Pass || !made {
+		if v, _ := e.inAllStates(w, func(s plan.State) bool { return s.Network && s.API }); v != journal.Pass || !made {
 			return false, "no load balancer serves the API yet; " + strings.Join(s.How, "; ")
 		}
 		return true, "kOps can write its addresses into the workers' configuration"
@@ -76,7 +76,7 @@ func (e *Executor) restoreAll(_ context.Context, w world, s plan.Planned) ([]rec
 
 // wholeUpdate completes an update after which rendered has to hold; nothing if that is done. mode names its DNS mode.
 func (e *Executor) wholeUpdate(w world, s plan.Planned, mode string, rendered func(plan.State) bool, update reconcile.Action) []reconcile.Action {
-	if v, _ := e.inAllStates(w, rendered); v == report.Pass && e.done(s.ID) && !w.begun {
+	if v, _ := e.inAllStates(w, rendered); v == journal.Pass && e.done(s.ID) && !w.begun {
 		return nil
 	}
 	runKops := update.Do
@@ -89,7 +89,7 @@ func (e *Executor) wholeUpdate(w world, s plan.Planned, mode string, rendered fu
 	update.Gates = []reconcile.Gate{
 		e.verdictGate("every instance group is configured for "+mode, time.Minute,
 			e.stateCheck(rendered, "the boot configurations match", "an instance group is configured for another DNS mode")),
-		e.verdictGate("the audit finds nothing that keeps a new node from joining", 5*time.Minute, func(ctx context.Context, w world) (report.Verdict, string) {
+		e.verdictGate("the audit finds nothing that keeps a new node from joining", 5*time.Minute, func(ctx context.Context, w world) (journal.Verdict, string) {
 			return w.NoLinkBroken(ctx)
 		}),
 	}

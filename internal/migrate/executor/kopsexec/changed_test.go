@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
@@ -19,16 +19,16 @@ func TestALaunchTemplateVersionMadeWhileARollIsStoppedIsNamedAtTheResume(t *test
 		s, p := fakeScene(t, nil, "")
 		f := s.plan(cluster.None)
 		s.release(f)
-		stopWithinCanary := reconcile.Gate{Name: "not yet", Check: func(ctx context.Context) (report.Verdict, string) {
+		stopWithinCanary := reconcile.Gate{Name: "not yet", Check: func(ctx context.Context) (journal.Verdict, string) {
 			r, err := reconcile.Current(ctx, s.store, f.Problem.Cluster)
 			if err != nil {
-				return report.Unknown, err.Error()
+				return journal.Unknown, err.Error()
 			}
 			at, _ := r.Status(lock.State{})
 			if next, _ := at.Next(); at.Begun && next.ID == plan.StepCanary {
-				return report.Fail, "the step has begun"
+				return journal.Fail, "the step has begun"
 			}
-			return report.Pass, ""
+			return journal.Pass, ""
 		}}
 		if r, told := s.leg(f, reconcile.Config{Gates: []reconcile.Gate{stopWithinCanary}}, nil); !strings.Contains(r.Why, "the step has begun") {
 			t.Fatalf("%+v\n%s", r, told)

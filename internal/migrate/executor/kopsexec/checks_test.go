@@ -12,15 +12,15 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // verdicts evaluates each check of some steps once, by name.
-func verdicts(t *testing.T, e *kopsexec.Executor, steps []plan.Planned) map[string]report.Verdict {
+func verdicts(t *testing.T, e *kopsexec.Executor, steps []plan.Planned) map[string]journal.Verdict {
 	t.Helper()
-	all := map[string]report.Verdict{}
+	all := map[string]journal.Verdict{}
 	for _, s := range steps {
 		checks, err := e.AllChecks(t.Context(), s)
 		if err != nil {
@@ -41,7 +41,7 @@ func verdicts(t *testing.T, e *kopsexec.Executor, steps []plan.Planned) map[stri
 func wantPassing(t *testing.T, e *kopsexec.Executor, f plan.File, want ...string) {
 	t.Helper()
 	all := verdicts(t, e, f.Steps)
-	passing := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return all[name] != report.Pass })
+	passing := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return all[name] != journal.Pass })
 	if diff := cmp.Diff(slices.Sorted(slices.Values(want)), passing); diff != "" || len(passing) == len(all) {
 		t.Errorf("the checks that pass before the migration (-want +got):\n%s\nall: %v", diff, all)
 	}
@@ -136,7 +136,7 @@ func TestWhatIsUnreadableIsNotReportedAsDeleted(t *testing.T) {
 		checks := []reconcile.Gate{lastCheck(plan.StepRemovePolicy), lastCheck(plan.StepScrub)}
 		denied = true
 		for _, c := range checks {
-			if verdict, reason := c.Check(t.Context()); verdict != report.Unknown {
+			if verdict, reason := c.Check(t.Context()); verdict != journal.Unknown {
 				t.Errorf("%q is %s: %s; want unknown", c.Name, verdict, reason)
 			}
 		}

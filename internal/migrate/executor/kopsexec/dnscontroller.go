@@ -15,9 +15,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
@@ -71,17 +71,17 @@ func (e *Executor) keepDNSController(ctx context.Context, w world, s plan.Planne
 }
 
 func (e *Executor) dnsControllerGate() reconcile.Gate {
-	return reconcile.Gate{Name: "dns-controller is available and protected from pruning", Within: rescheduleWithin, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: "dns-controller is available and protected from pruning", Within: rescheduleWithin, Every: e.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {
 		status, err := e.dnsController(ctx)
 		switch {
 		case err != nil:
-			return report.Unknown, humanize.Line(err.Error())
+			return journal.Unknown, humanize.Line(err.Error())
 		case !status.Kept():
-			return report.Fail, e.lostDNSController(status).Error()
+			return journal.Fail, e.lostDNSController(status).Error()
 		case !status.Available:
-			return report.Fail, dnsControllerUnavailable
+			return journal.Fail, dnsControllerUnavailable
 		}
-		return report.Pass, "its Deployment has an available pod, and none of its objects has the label by which kOps prunes"
+		return journal.Pass, "its Deployment has an available pod, and none of its objects has the label by which kOps prunes"
 	}}
 }
 
@@ -179,16 +179,16 @@ func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Pla
 	if w.Controller() == cloud.No {
 		return e.removeDNSController(ctx, w, s)
 	}
-	released := func(ctx context.Context) (report.Verdict, string) {
+	released := func(ctx context.Context) (journal.Verdict, string) {
 		switch status, err := e.dnsController(ctx); {
 		case err != nil:
-			return report.Unknown, humanize.Line(err.Error())
+			return journal.Unknown, humanize.Line(err.Error())
 		case status.Marked():
-			return report.Fail, "its objects still have the annotation " + dnscontroller.Annotation
+			return journal.Fail, "its objects still have the annotation " + dnscontroller.Annotation
 		}
-		return report.Pass, "none of its objects has the annotation " + dnscontroller.Annotation
+		return journal.Pass, "none of its objects has the annotation " + dnscontroller.Annotation
 	}
-	if v, _ := released(ctx); v == report.Pass && !w.begun {
+	if v, _ := released(ctx); v == journal.Pass && !w.begun {
 		return nil, nil
 	}
 	return []reconcile.Action{{
@@ -205,7 +205,7 @@ func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Pla
 
 // removeDNSController returns the deletion of a dns-controller that was kept, and the wait until kOps has pruned one that was not.
 func (e *Executor) removeDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := e.dnsControllerGone(ctx, w); v == report.Pass && !w.begun {
+	if v, _ := e.dnsControllerGone(ctx, w); v == journal.Pass && !w.begun {
 		return nil, nil
 	}
 	a := reconcile.Action{
@@ -223,27 +223,27 @@ func (e *Executor) removeDNSController(ctx context.Context, w world, s plan.Plan
 	return []reconcile.Action{a}, nil
 }
 
-func (e *Executor) dnsControllerGone(ctx context.Context, w world) (report.Verdict, string) {
-	if v, why := e.inAllStates(w, func(s plan.State) bool { return !s.Controller }); v != report.Pass {
+func (e *Executor) dnsControllerGone(ctx context.Context, w world) (journal.Verdict, string) {
+	if v, why := e.inAllStates(w, func(s plan.State) bool { return !s.Controller }); v != journal.Pass {
 		return v, cmp.Or(why, "the add-on's manifest in the state store still deploys it")
 	}
 	if e.Kube == nil {
-		return report.Unknown, errNoKube.Error()
+		return journal.Unknown, errNoKube.Error()
 	}
 	if e.Problem.CanKeepDNSController() {
 		switch status, err := e.dnsController(ctx); {
 		case err != nil:
-			return report.Unknown, humanize.Line(err.Error())
+			return journal.Unknown, humanize.Line(err.Error())
 		case status.Marked():
-			return report.Fail, "the objects that Muster protected from pruning still exist"
+			return journal.Fail, "the objects that Muster protected from pruning still exist"
 		}
 	}
 	pods, err := e.Kube.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "k8s-app=dns-controller"})
 	if err != nil {
-		return report.Unknown, humanize.Line(err.Error())
+		return journal.Unknown, humanize.Line(err.Error())
 	}
 	if slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return p.DeletionTimestamp == nil }) {
-		return report.Fail, "its pod is still running"
+		return journal.Fail, "its pod is still running"
 	}
-	return report.Pass, "it has no running pod, and its add-on in the state store deploys nothing"
+	return journal.Pass, "it has no running pod, and its add-on in the state store deploys nothing"
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
@@ -76,14 +76,14 @@ func (e *Executor) thenUnpinDNSController(replace layout) layout {
 func (e *Executor) unpinDNSController() reconcile.Action {
 	return reconcile.Action{
 		ID: "dns-controller", What: "let dns-controller run on any control-plane node", Do: e.placeDNSController,
-		Gates: []reconcile.Gate{{Name: "dns-controller is not pinned to a node", Within: time.Minute, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
+		Gates: []reconcile.Gate{{Name: "dns-controller is not pinned to a node", Within: time.Minute, Every: e.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {
 			switch pinned, err := dnscontroller.PinnedTo(ctx, e.Kube); {
 			case err != nil:
-				return report.Unknown, err.Error()
+				return journal.Unknown, err.Error()
 			case pinned != "":
-				return report.Fail, "it is pinned to " + pinned
+				return journal.Fail, "it is pinned to " + pinned
 			}
-			return report.Pass, "no node selector names a host"
+			return journal.Pass, "no node selector names a host"
 		}}},
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -132,7 +133,7 @@ func (s *outageScene) mustEnd(f plan.File, c reconcile.Config, want string) reco
 }
 
 // checkReportedDowntime checks that the report has the outage, from both vantage points, in each of some directions.
-func (s *outageScene) checkReportedDowntime(directions ...report.Direction) {
+func (s *outageScene) checkReportedDowntime(directions ...journal.Direction) {
 	s.t.Helper()
 	record, err := reconcile.Current(s.t.Context(), s.store, s.name)
 	if err != nil {
@@ -170,8 +171,8 @@ func TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping(t *testing
 		if r := s.mustEnd(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepClosePorts))}, reconcile.EndedStopped); !strings.Contains(r.Why, "the test stops here") {
 			t.Fatal(r.Why)
 		}
-		s.mustEnd(f, reconcile.Config{Direction: report.Back}, reconcile.EndedReturned)
-		s.checkReportedDowntime(report.Forward, report.Back)
+		s.mustEnd(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedReturned)
+		s.checkReportedDowntime(journal.Forward, journal.Back)
 	})
 }
 
@@ -186,7 +187,7 @@ func TestPlanWithoutAnnouncementDoesNotStopOnUnavoidableDowntime(t *testing.T) {
 		f = plan.Seal(f.Plan, f.Observed)
 		s.release(f)
 		s.mustEnd(f, reconcile.Config{}, reconcile.EndedDone)
-		s.checkReportedDowntime(report.Forward)
+		s.checkReportedDowntime(journal.Forward)
 	})
 }
 

@@ -15,12 +15,12 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-func (s *scene) dryRun(f plan.File, d report.Direction, e reconcile.Executor) reconcile.Preview {
+func (s *scene) dryRun(f plan.File, d journal.Direction, e reconcile.Executor) reconcile.Preview {
 	s.t.Helper()
 	p, err := reconcile.DryRun(s.t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: d, Executor: e}, false)
 	if err != nil || len(p.Steps) == 0 {
@@ -70,8 +70,8 @@ func TestADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 		f := s.plan(cluster.None)
 		s.release(f)
 		for _, c := range []reconcile.Config{
-			{Direction: report.Forward, Gates: s.until(f, numberOf(f, plan.StepRollControlPlane))},
-			{Direction: report.Back},
+			{Direction: journal.Forward, Gates: s.until(f, numberOf(f, plan.StepRollControlPlane))},
+			{Direction: journal.Back},
 		} {
 			commands, instances := announced(s.dryRun(f, c.Direction, s.executor(f, nil)))
 			*ran = nil
@@ -95,7 +95,7 @@ func TestElsewhereADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 		for _, m := range reconcile.Living(s.see().Cloud.Groups) {
 			all = append(all, m.Name)
 		}
-		commands, instances := announced(s.dryRun(f, report.Forward, s.executor(f, nil)))
+		commands, instances := announced(s.dryRun(f, journal.Forward, s.executor(f, nil)))
 		s.carry(f, reconcile.Config{}, reconcile.EndedDone)
 		s.checkArrived(len(all))
 		if slices.Sort(all); !slices.Equal(instances, all) {
@@ -140,7 +140,7 @@ func TestADryRunNamesTheResourcesThatEachStepChanges(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		f := s.plan(cluster.None)
 		s.release(f)
-		for _, step := range s.dryRun(f, report.Forward, s.executor(f, nil)).Steps {
+		for _, step := range s.dryRun(f, journal.Forward, s.executor(f, nil)).Steps {
 			var want, got []string
 			for _, c := range step.Changes {
 				switch name := fmt.Sprintf("%s %s %s", c.Verb, c.Kind, c.Name); c.Kind {

@@ -11,9 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func TestAWSFromGossipToNone(t *testing.T) {
@@ -75,7 +75,7 @@ func TestAWSFromNoneBackToGossip(t *testing.T) {
 		t.Fatalf("forward: %+v, %v\n%s", result, err, forth)
 	}
 	back := &story{t: t}
-	result, err = reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: back, Executor: s.executor(f, nil), Direction: report.Back})
+	result, err = reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: back, Executor: s.executor(f, nil), Direction: journal.Back})
 	if err != nil || result.Ended != reconcile.EndedReturned {
 		t.Fatalf("back: %+v, %v\n%s", result, err, back)
 	}

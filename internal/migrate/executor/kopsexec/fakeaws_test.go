@@ -16,9 +16,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -105,7 +105,7 @@ func (s *scene) release(f plan.File) {
 	err := reconcile.UpdateControl(s.t.Context(), s.store, s.name, reconcile.RunID(f), func(c *reconcile.Control) {
 		for leg := 1; leg < 9; leg++ {
 			for _, step := range f.Steps {
-				c.Released = append(c.Released, reconcile.Release{Leg: leg, Step: report.StepKey(step), Request: reconcile.Request{By: "test"}})
+				c.Released = append(c.Released, reconcile.Release{Leg: leg, Step: journal.StepKey(step), Request: reconcile.Request{By: "test"}})
 			}
 		}
 	})

@@ -19,8 +19,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // untouched checks that a group is what it was before a canary.
@@ -93,7 +93,7 @@ func TestAWSAnEmptyListOfAddressesStopsBeforeAnyNode(t *testing.T) {
 	if err := actions[0].Do(t.Context(), func(string) {}); err != nil {
 		t.Fatal(err)
 	}
-	if v, why := actions[0].Gates[0].Check(t.Context()); v != report.Fail || !strings.Contains(why, "the launch template of nodes-a has no addresses (boot path: name)") {
+	if v, why := actions[0].Gates[0].Check(t.Context()); v != journal.Fail || !strings.Contains(why, "the launch template of nodes-a has no addresses (boot path: name)") {
 		t.Errorf("the gate says %s: %s", v, why)
 	}
 }

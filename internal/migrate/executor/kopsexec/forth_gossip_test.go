@@ -11,9 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // givenUp carries a plan out as far as one of its steps and aborts it.
@@ -24,7 +24,7 @@ func (s *scene) givenUp(a plan.Options, after string) {
 	if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, after))}, nil); r.Ended != reconcile.EndedDone && !strings.Contains(r.Why, "the test stops here") {
 		s.t.Fatalf("to %s: %+v\n%s", a.To, r, told)
 	}
-	if r, told := s.leg(f, reconcile.Config{Direction: report.Abort}, nil); r.Ended != reconcile.EndedAborted {
+	if r, told := s.leg(f, reconcile.Config{Direction: journal.Abort}, nil); r.Ended != reconcile.EndedAborted {
 		s.t.Fatalf("abort: %+v\n%s", r, told)
 	}
 }
@@ -114,7 +114,7 @@ func TestALegThatLacksAKopsIsNotBegun(t *testing.T) {
 		f := s.toCanaries()
 		entries := len(s.journal())
 		without := s.executor(f, func(c *kopsexec.Config) { c.Kops, c.Before = nil, nil })
-		for direction, want := range map[report.Direction]string{report.Forward: "no kops binary is set", report.Back: "pass it with --kops-before"} {
+		for direction, want := range map[journal.Direction]string{journal.Forward: "no kops binary is set", journal.Back: "pass it with --kops-before"} {
 			c := reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: direction, Executor: without}
 			_, err := reconcile.Run(t.Context(), c)
 			if lacks := new(reconcile.MissingError); !errors.As(err, &lacks) || !strings.Contains(err.Error(), want) {

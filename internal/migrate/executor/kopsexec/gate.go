@@ -8,28 +8,28 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // boolGate is a gate on an observation, which is unknown if observing fails.
 func (e *Executor) boolGate(name string, within time.Duration, check func(world) (ok bool, reason string)) reconcile.Gate {
-	return e.verdictGate(name, within, func(_ context.Context, w world) (report.Verdict, string) {
+	return e.verdictGate(name, within, func(_ context.Context, w world) (journal.Verdict, string) {
 		ok, reason := check(w)
 		if ok {
-			return report.Pass, reason
+			return journal.Pass, reason
 		}
-		return report.Fail, reason
+		return journal.Fail, reason
 	})
 }
 
 // verdictGate is [Executor.boolGate] for a check that may itself be unknown.
-func (e *Executor) verdictGate(name string, within time.Duration, check func(context.Context, world) (report.Verdict, string)) reconcile.Gate {
-	return reconcile.Gate{Name: name, Within: within, Every: e.Poll, Check: func(ctx context.Context) (report.Verdict, string) {
+func (e *Executor) verdictGate(name string, within time.Duration, check func(context.Context, world) (journal.Verdict, string)) reconcile.Gate {
+	return reconcile.Gate{Name: name, Within: within, Every: e.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {
 		seen, bridged, err := e.observe(ctx)
 		if err != nil {
-			return report.Unknown, err.Error()
+			return journal.Unknown, err.Error()
 		}
 		return check(ctx, world{Cluster: seen, bridged: bridged})
 	}}
@@ -43,10 +43,10 @@ func (e *Executor) personAction(id, what, checkName string, check func(world) (b
 
 // inAllStates evaluates a condition in every state that the cluster may be in: true in
 // all is a pass, false in all a fail, anything else unknown. Only unknown has a reason.
-func (e *Executor) inAllStates(w world, ask func(plan.State) bool) (report.Verdict, string) {
+func (e *Executor) inAllStates(w world, ask func(plan.State) bool) (journal.Verdict, string) {
 	p, _, err := e.withoutPolicy(w.Cluster).Problem(e.Problem.Options())
 	if err != nil {
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	}
 	yes := 0
 	for _, s := range p.Starts {
@@ -56,20 +56,20 @@ func (e *Executor) inAllStates(w world, ask func(plan.State) bool) (report.Verdi
 	}
 	switch yes {
 	case len(p.Starts):
-		return report.Pass, ""
+		return journal.Pass, ""
 	case 0:
-		return report.Fail, ""
+		return journal.Fail, ""
 	}
-	return report.Unknown, assumed(p)
+	return journal.Unknown, assumed(p)
 }
 
 // stateCheck returns [Executor.inAllStates] as a check, with the reasons for a pass and for a failure.
-func (e *Executor) stateCheck(ask func(plan.State) bool, passed, failed string) func(context.Context, world) (report.Verdict, string) {
-	return func(_ context.Context, w world) (report.Verdict, string) {
+func (e *Executor) stateCheck(ask func(plan.State) bool, passed, failed string) func(context.Context, world) (journal.Verdict, string) {
+	return func(_ context.Context, w world) (journal.Verdict, string) {
 		switch v, why := e.inAllStates(w, ask); v {
-		case report.Pass:
+		case journal.Pass:
 			return v, passed
-		case report.Fail:
+		case journal.Fail:
 			return v, failed
 		default:
 			return v, why

@@ -12,9 +12,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // A group that Karpenter manages goes through the same steps as any other. Two rules, for both directions, are added to them:
@@ -197,17 +197,17 @@ func (e *Executor) nodeClassGate() reconcile.Gate {
 
 // karpenterGate is a gate that passes if problem finds nothing in any group.
 func (e *Executor) karpenterGate(name string, problem func(karpenterGroup) string) reconcile.Gate {
-	return e.verdictGate(name, karpenterTimeout, func(ctx context.Context, w world) (report.Verdict, string) {
+	return e.verdictGate(name, karpenterTimeout, func(ctx context.Context, w world) (journal.Verdict, string) {
 		groups, err := e.karpenterGroups(ctx, w)
 		if err != nil {
-			return report.Unknown, humanize.Line(err.Error())
+			return journal.Unknown, humanize.Line(err.Error())
 		}
 		for _, g := range groups {
 			if why := problem(g); why != "" {
-				return report.Fail, why
+				return journal.Fail, why
 			}
 		}
-		return report.Pass, "in " + humanize.Count(len(groups), "instance group")
+		return journal.Pass, "in " + humanize.Count(len(groups), "instance group")
 	})
 }
 

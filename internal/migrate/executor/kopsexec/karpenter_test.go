@@ -15,9 +15,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
@@ -137,7 +137,7 @@ func TestAKarpenterCanaryThatDoesNotJoinCostsNoNode(t *testing.T) {
 				if claims := fmt.Sprint(k.list(karpenter.NodeClaimsPath)); strings.Count(claims, "name:own-") != nodes || strings.Contains(claims, "muster-") {
 					t.Errorf("NodeClaims %s, want the original ones alone", claims)
 				}
-				k.want(reconcile.EndedReturned, f, reconcile.Config{Direction: report.Back})
+				k.want(reconcile.EndedReturned, f, reconcile.Config{Direction: journal.Back})
 				k.wantSettled(nodes)
 			})
 		})
@@ -182,10 +182,10 @@ func (k *fakeKarpenter) interruptAt(f plan.File, n int) {
 func TestKarpenterIsRestoredAfterAnInterruption(t *testing.T) {
 	// The changes of a run, by their number.
 	const paused, beforeNodeClass, surged, halfResumed = 1, 2, 4, 6
-	ends := map[report.Direction]string{report.Forward: reconcile.EndedDone, report.Back: reconcile.EndedReturned}
-	for direction, changes := range map[report.Direction][]int{
-		report.Forward: {beforeNodeClass, surged, halfResumed},
-		report.Back:    {paused, beforeNodeClass, surged, halfResumed},
+	ends := map[journal.Direction]string{journal.Forward: reconcile.EndedDone, journal.Back: reconcile.EndedReturned}
+	for direction, changes := range map[journal.Direction][]int{
+		journal.Forward: {beforeNodeClass, surged, halfResumed},
+		journal.Back:    {paused, beforeNodeClass, surged, halfResumed},
 	} {
 		for _, n := range changes {
 			t.Run(fmt.Sprint(direction, " after change ", n), func(t *testing.T) {
@@ -197,7 +197,7 @@ func TestKarpenterIsRestoredAfterAnInterruption(t *testing.T) {
 					k.want(ends[direction], f, reconcile.Config{Direction: direction})
 					k.wantSettled(1)
 					after := [][]jsonObject{k.list(karpenter.NodeClassesPath), k.list(karpenter.NodePoolsPath)}
-					if diff := cmp.Diff(before, after); direction == report.Back && diff != "" {
+					if diff := cmp.Diff(before, after); direction == journal.Back && diff != "" {
 						t.Errorf("(-before +after):\n%s", diff)
 					}
 				})

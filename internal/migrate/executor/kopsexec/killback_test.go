@@ -14,9 +14,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -64,7 +64,7 @@ func killedAndBack(t *testing.T, at int) (back int) {
 	}
 	last := r.Entries[len(r.Entries)-1]
 	what := fmt.Sprintf("killed at %d, after the %s of %s %s", at, last.Kind, last.Step, last.Action)
-	result, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil)
+	result, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
 	if result.Ended != reconcile.EndedReturned && result.Ended != reconcile.EndedNothing {
 		t.Errorf("%s: ended %+v\n%s", what, result, told)
 		return 1

@@ -11,9 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // gossipPorts are the ports that only gossip uses. 3988 (kops-controller) and the
@@ -25,7 +25,7 @@ var gossipPorts = []int{3993, 3998, 3999, 4000}
 func (e *Executor) narrow(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	narrowed := e.stateCheck(func(s plan.State) bool { return !s.Lookup },
 		"the role lacks a permission that such a worker needs", "the role still allows listing instances and reading the state store")
-	if v, _ := narrowed(ctx, w); v == report.Pass && !w.begun {
+	if v, _ := narrowed(ctx, w); v == journal.Pass && !w.begun {
 		return nil, nil
 	}
 	a := e.update(s, e.verdictGate("the workers' IAM role does not allow a gossip worker to boot", time.Minute, narrowed), e.everyRoleJoins())
@@ -74,48 +74,48 @@ func (e *Executor) requireReplaced(ctx context.Context, roles ...cluster.Role) e
 const reopenedNotice = "your next kops update cluster opens these ports again, in any DNS mode; that is harmless, because no node listens on them"
 
 // portsClosed judges by all rules whether workers can reach none of gossip's ports of the control plane.
-func portsClosed(w world) (report.Verdict, string) {
+func portsClosed(w world) (journal.Verdict, string) {
 	for _, port := range gossipPorts {
 		for _, protocol := range []string{"tcp", "udp"} {
 			switch w.Cloud.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, protocol, port) {
 			case cloud.Yes:
-				return report.Fail, fmt.Sprintf("workers are allowed to reach %s port %d of the control plane", strings.ToUpper(protocol), port)
+				return journal.Fail, fmt.Sprintf("workers are allowed to reach %s port %d of the control plane", strings.ToUpper(protocol), port)
 			case cloud.Unknown:
-				return report.Unknown, "some network rules are unreadable"
+				return journal.Unknown, "some network rules are unreadable"
 			}
 		}
 	}
-	return report.Pass, "no rule allows workers to reach the control plane's gossip ports"
+	return journal.Pass, "no rule allows workers to reach the control plane's gossip ports"
 }
 
 // ownPortsClosed judges the rules that a run closes, and says what others leave open. Those are no reason to stop: kOps lets
 // workers reach every port for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and a company's security groups are
 // not the cluster's to change.
-func (e *Executor) ownPortsClosed(ctx context.Context, w world) (report.Verdict, string) {
+func (e *Executor) ownPortsClosed(ctx context.Context, w world) (journal.Verdict, string) {
 	switch open, err := e.Infrastructure.Closable(ctx, gossipPorts); {
 	case err != nil:
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	case len(open) > 0:
-		return report.Fail, "still open: " + strings.Join(open, ", ")
+		return journal.Fail, "still open: " + strings.Join(open, ", ")
 	}
 	v, why := portsClosed(w)
 	switch v {
-	case report.Fail:
+	case journal.Fail:
 		why += " through a rule that Muster does not change (one for all protocols, or in another security group); no node listens on that port"
-	case report.Unknown:
+	case journal.Unknown:
 		why = "it is unknown whether other rules leave the ports open to some workers; no node listens on them"
 	}
-	return report.Pass, why
+	return journal.Pass, why
 }
 
 func (e *Executor) closePorts(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := portsClosed(w); (v == report.Pass || e.done(s.ID)) && !w.begun {
+	if v, _ := portsClosed(w); (v == journal.Pass || e.done(s.ID)) && !w.begun {
 		return nil, nil
 	}
 	if e.Infrastructure == nil {
 		return []reconcile.Action{e.personAction("ports", s.Title, "workers are not allowed to reach the control plane's gossip ports", func(w world) (bool, string) {
 			v, why := portsClosed(w)
-			return v == report.Pass, why
+			return v == journal.Pass, why
 		})}, nil
 	}
 	return []reconcile.Action{{
@@ -210,13 +210,13 @@ func (e *Executor) scrub(_ context.Context, w world, _ plan.Planned) (all []reco
 }
 
 func (e *Executor) noOldVersions(group string, within time.Duration) reconcile.Gate {
-	return e.verdictGate("the launch template of "+group+" has no old versions", within, func(_ context.Context, w world) (report.Verdict, string) {
+	return e.verdictGate("the launch template of "+group+" has no old versions", within, func(_ context.Context, w world) (journal.Verdict, string) {
 		switch g, _ := w.group(group); {
 		case g.Template.ID == "":
-			return report.Unknown, "the launch template could not be read"
+			return journal.Unknown, "the launch template could not be read"
 		case g.Template.Older > 0:
-			return report.Fail, "it has " + humanize.Count(g.Template.Older, "old version")
+			return journal.Fail, "it has " + humanize.Count(g.Template.Older, "old version")
 		}
-		return report.Pass, "only the current version exists"
+		return journal.Pass, "only the current version exists"
 	})
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // unhold returns the end of a way back: the DaemonSet, the role by which nodes read the EndpointSlice and the policy go. An
@@ -67,7 +67,7 @@ func (e *Executor) needsHolders(ctx context.Context) (string, error) {
 	if e.Overlay == nil || len(own) == 0 {
 		return "cannot connect to the cluster's gossip mesh", nil
 	}
-	if v, why := e.Overlay.Includes(ctx, e.gossipNames(), own); v != report.Pass {
+	if v, why := e.Overlay.Includes(ctx, e.gossipNames(), own); v != journal.Pass {
 		return fmt.Sprintf("dns-controller has not published the control plane's own addresses, %v: %s", own, why), nil
 	}
 	return "", nil
@@ -115,12 +115,12 @@ func (e *Executor) holding(ctx context.Context, w world) (string, error) {
 	return "DaemonSet " + holders + " still exists", nil
 }
 
-func (e *Executor) unheld(ctx context.Context, w world) (report.Verdict, string) {
+func (e *Executor) unheld(ctx context.Context, w world) (journal.Verdict, string) {
 	switch left, err := e.holding(ctx, w); {
 	case err != nil:
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	case left != "":
-		return report.Fail, left
+		return journal.Fail, left
 	}
-	return report.Pass, "found neither DaemonSet " + holders + " nor the policy " + e.holdPolicy()
+	return journal.Pass, "found neither DaemonSet " + holders + " nor the policy " + e.holdPolicy()
 }

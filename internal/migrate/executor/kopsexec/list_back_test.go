@@ -12,9 +12,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // roleKeeper keeps roles and bindings as far as who has applied them: an API server lists each in managedFields (Kubernetes's
@@ -64,7 +64,7 @@ func TestTheWayBackFromAList(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, h := listScene(t)
 			before := s.remains(h.FakeAWS)
-			r, told := s.leg(s.alongTo(step), reconcile.Config{Direction: report.Back}, nil)
+			r, told := s.leg(s.alongTo(step), reconcile.Config{Direction: journal.Back}, nil)
 			if r.Ended != reconcile.EndedReturned || h.daemonSet(t.Context()) || len(s.roles.writers) > 0 {
 				t.Fatalf("back from %s: %+v; DaemonSet left: %v; roles left: %v\n%s", step, r, h.daemonSet(t.Context()), s.roles.writers, told)
 			}
@@ -79,11 +79,11 @@ func TestAddressesAreHeldUntilTheOverlayHasTheNodesOwn(t *testing.T) {
 		s.roles.writers["roles/muster-agent"] = []string{"kubectl"}
 		s.overlay.stale = true
 		f := s.alongTo("add-agent")
-		if r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil); !strings.Contains(r.Why, "dns-controller has not published") || !h.daemonSet(t.Context()) {
+		if r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil); !strings.Contains(r.Why, "dns-controller has not published") || !h.daemonSet(t.Context()) {
 			t.Fatalf("%+v; want a stop, with the DaemonSet\n%s", r, told)
 		}
 		s.overlay.stale = false
-		if r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil); r.Ended != reconcile.EndedReturned || h.daemonSet(t.Context()) {
+		if r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned || h.daemonSet(t.Context()) {
 			t.Fatalf("%+v; want the end, without the DaemonSet\n%s", r, told)
 		}
 		if left := slices.Collect(maps.Keys(s.roles.writers)); !slices.Equal(left, []string{"roles/muster-agent"}) {
@@ -96,7 +96,7 @@ func TestAWayBackToTheMiddleOfAListKeepsItsHolders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, h := listScene(t)
 		f := s.alongTo("add-agent")
-		if r, told := s.leg(f, reconcile.Config{Direction: report.Back, To: numberOf(f, "serve")}, nil); r.Ended != reconcile.EndedReturned || !h.daemonSet(t.Context()) {
+		if r, told := s.leg(f, reconcile.Config{Direction: journal.Back, To: numberOf(f, "serve")}, nil); r.Ended != reconcile.EndedReturned || !h.daemonSet(t.Context()) {
 			t.Fatalf("%+v; want the end, with the DaemonSet\n%s", r, told)
 		}
 	})

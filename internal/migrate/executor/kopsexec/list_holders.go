@@ -16,10 +16,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // holders names the DaemonSet that holds the addresses while the plan runs. It needs no new template, so it works on the
@@ -70,7 +70,7 @@ func (e *Executor) startHolders(ctx context.Context, w world, _ plan.Planned) ([
 	if err != nil && !errors.Is(err, errNoKube) { // a dry run may do without
 		return nil, err
 	}
-	if v, _ := e.addressesHeld(ctx, w); there && v == report.Pass && !w.begun {
+	if v, _ := e.addressesHeld(ctx, w); there && v == journal.Pass && !w.begun {
 		return nil, nil
 	}
 	return []reconcile.Action{{
@@ -99,24 +99,24 @@ func (e *Executor) startHolders(ctx context.Context, w world, _ plan.Planned) ([
 }
 
 // addressesHeld judges by the cloud's word whether each group has its address.
-func (e *Executor) addressesHeld(ctx context.Context, w world) (report.Verdict, string) {
+func (e *Executor) addressesHeld(ctx context.Context, w world) (journal.Verdict, string) {
 	r, err := e.reserved(ctx)
 	if err != nil {
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	}
 	var says []string
 	for _, g := range w.groups(cluster.RoleControlPlane) {
 		addr, living := r[g.Name].Addr, g.Living()
 		if !addr.IsValid() {
-			return report.Fail, "no floating IP is reserved for " + g.Name
+			return journal.Fail, "no floating IP is reserved for " + g.Name
 		}
 		at := slices.IndexFunc(living, func(i cloud.Instance) bool { return slices.Contains(i.Held, addr) })
 		if at < 0 {
-			return report.Fail, fmt.Sprintf("no node of %s has %s", g.Name, addr)
+			return journal.Fail, fmt.Sprintf("no node of %s has %s", g.Name, addr)
 		}
 		says = append(says, fmt.Sprintf("%s has %s", living[at].ID, addr))
 	}
-	return report.Pass, strings.Join(says, ", ")
+	return journal.Pass, strings.Join(says, ", ")
 }
 
 // problem says that a control-plane node lacks its group's address; empty if it has it, or there is none.

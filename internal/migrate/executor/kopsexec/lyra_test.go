@@ -15,9 +15,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 )
@@ -164,7 +164,7 @@ func follow(t *testing.T, e *kopsexec.Executor, step plan.Planned, after func(id
 		}
 		for _, g := range a.Gates {
 			if o.trouble == "" {
-				if v, why := await(ctx, g); v != report.Pass {
+				if v, why := await(ctx, g); v != journal.Pass {
 					o.trouble = g.Name + ": " + string(v) + ": " + why
 				}
 			}
@@ -214,10 +214,10 @@ func (f *follower) Log(line string) {
 	f.said = append(f.said, line)
 }
 
-func await(ctx context.Context, g reconcile.Gate) (v report.Verdict, why string) {
+func await(ctx context.Context, g reconcile.Gate) (v journal.Verdict, why string) {
 	began := time.Now()
 	for {
-		if v, why = g.Check(ctx); v == report.Pass || time.Since(began) > g.Within {
+		if v, why = g.Check(ctx); v == journal.Pass || time.Since(began) > g.Within {
 			return v, why
 		}
 		time.Sleep(20 * time.Millisecond)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // manifestEdit changes the manifest of an instance group. It is idempotent.
@@ -53,14 +53,14 @@ func (e *Executor) editManifests(ctx context.Context, w world, s plan.Planned, c
 			}
 			return nil
 		},
-		Gates: []reconcile.Gate{e.verdictGate(checkName, time.Minute, func(ctx context.Context, w world) (report.Verdict, string) {
+		Gates: []reconcile.Gate{e.verdictGate(checkName, time.Minute, func(ctx context.Context, w world) (journal.Verdict, string) {
 			switch left, err := e.unedited(ctx, w, edit); {
 			case err != nil:
-				return report.Unknown, err.Error()
+				return journal.Unknown, err.Error()
 			case len(left) > 0:
-				return report.Fail, store.Where(e.Store, left[0].Key) + " still needs the change"
+				return journal.Fail, store.Where(e.Store, left[0].Key) + " still needs the change"
 			}
-			return report.Pass, "confirmed in the state store"
+			return journal.Pass, "confirmed in the state store"
 		})},
 	}}, nil
 }

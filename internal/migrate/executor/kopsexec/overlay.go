@@ -15,13 +15,13 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/portforward"
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
 // Overlay reads the cluster's gossip mesh.
 type Overlay interface {
 	// Includes asks peers whether each name resolves to the addresses, and possibly to further ones.
-	Includes(ctx context.Context, names []string, addrs []netip.Addr) (report.Verdict, string)
+	Includes(ctx context.Context, names []string, addrs []netip.Addr) (journal.Verdict, string)
 }
 
 // gossipNames returns the names that workers resolve through gossip.
@@ -80,29 +80,29 @@ func includes(texts []string, addrs []netip.Addr) bool {
 }
 
 // Includes implements [Overlay]. It passes only if every peer answers and has the records.
-func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr) (report.Verdict, string) {
+func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr) (journal.Verdict, string) {
 	sides, err := g.sides(ctx)
 	if err != nil {
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	}
 	views, silent, err := gossip.Look(ctx, sides, peerTimeout)
 	if err != nil {
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	}
 	for _, v := range views {
 		for _, name := range names {
 			key := legacy.Key{Zone: legacy.Zone, Type: legacy.TypeA, Name: name}.String()
 			at := slices.IndexFunc(v.State, func(e legacy.Entry) bool { return e.Key == key && !e.Record.Tombstone })
 			if at < 0 {
-				return report.Fail, fmt.Sprintf("gossip peer %s has no record of %s", v.Addr, name)
+				return journal.Fail, fmt.Sprintf("gossip peer %s has no record of %s", v.Addr, name)
 			}
 			if !includes(strings.Split(v.State[at].Record.Value, ","), addrs) {
-				return report.Fail, fmt.Sprintf("gossip peer %s resolves %s to %s", v.Addr, name, v.State[at].Record.Value)
+				return journal.Fail, fmt.Sprintf("gossip peer %s resolves %s to %s", v.Addr, name, v.State[at].Record.Value)
 			}
 		}
 	}
 	if len(silent) > 0 {
-		return report.Unknown, fmt.Sprintf("found the records on %s, but %s did not answer", humanize.Count(len(views), "gossip peer"), silent[0].Addr)
+		return journal.Unknown, fmt.Sprintf("found the records on %s, but %s did not answer", humanize.Count(len(views), "gossip peer"), silent[0].Addr)
 	}
-	return report.Pass, "found the records on " + humanize.Count(len(views), "gossip peer")
+	return journal.Pass, "found the records on " + humanize.Count(len(views), "gossip peer")
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // policyName is the name of the temporary IAM policy, the same in every role.
@@ -57,7 +57,7 @@ func (e *Executor) policyHolders(seen *observe.Cluster) (workers, controlPlane b
 func (e *Executor) rolesNeedingPolicy(w world) (map[string]cluster.Role, error) {
 	roles := map[string]cluster.Role{}
 	noneGossips, _ := e.inAllStates(w, func(s plan.State) bool { return !(s.Live | s.Templates).Has(plan.Gossip) })
-	if noneGossips != report.Pass && !e.Problem.OwnRoles {
+	if noneGossips != journal.Pass && !e.Problem.OwnRoles {
 		r, seen := w.Cloud.WorkersRole(w.Spec)
 		if !seen {
 			return nil, errors.New("the workers' IAM role could not be read")
@@ -165,15 +165,15 @@ func (e *Executor) removePolicy(_ context.Context, w world, s plan.Planned) ([]r
 	}}, nil
 }
 
-func (e *Executor) policyRemoved(_ context.Context, w world) (report.Verdict, string) {
+func (e *Executor) policyRemoved(_ context.Context, w world) (journal.Verdict, string) {
 	if w.bridged {
-		return report.Fail, e.policyName() + " is still in " + strings.Join(e.rolesWithPolicy(w.Cloud), ", ")
+		return journal.Fail, e.policyName() + " is still in " + strings.Join(e.rolesWithPolicy(w.Cloud), ", ")
 	}
 	for _, gap := range w.Cloud.Gaps {
 		unlisted := func(r cloud.Role) bool { return r.Name == gap.Subject && r.Policies == nil }
 		if gap.What == cloud.GapPermissions && slices.ContainsFunc(w.Cloud.Roles, unlisted) {
-			return report.Unknown, gap.String()
+			return journal.Unknown, gap.String()
 		}
 	}
-	return report.Pass, e.policyName() + " was not found"
+	return journal.Pass, e.policyName() + " was not found"
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // useDebian11 gives every instance group an image whose cloud-init rewrites /etc/hosts.
@@ -52,7 +52,7 @@ func TestARollbackRemovesTheBoothookAndReplacesOnlyTheCanary(t *testing.T) {
 		if !s.group("nodes-a").Template.Boot.PreservesHosts {
 			t.Fatal("the canary has no boothook")
 		}
-		r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil)
+		r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
 		if r.Ended != reconcile.EndedReturned || !maps.Equal(replacedBy(told), want) {
 			t.Fatalf("%+v, replaced %v; want %v\n%s", r, replacedBy(told), want, told)
 		}

@@ -12,10 +12,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
@@ -63,15 +63,15 @@ func (e *Executor) prove(ctx context.Context, w world, s plan.Planned) ([]reconc
 		ID: "prove", What: s.Title, Limit: 10 * time.Minute,
 		Do:    func(ctx context.Context, say func(string)) error { return e.proveGroups(ctx, addrs, ports, say) },
 		Abort: func(ctx context.Context) (string, error) { return "", e.removeProbes(ctx) },
-		Gates: []reconcile.Gate{e.verdictGate("workers have reached every address of "+e.front(), time.Minute, func(ctx context.Context, w world) (report.Verdict, string) {
+		Gates: []reconcile.Gate{e.verdictGate("workers have reached every address of "+e.front(), time.Minute, func(ctx context.Context, w world) (journal.Verdict, string) {
 			ok, err := e.proven(ctx, w.Cluster)
 			switch {
 			case err != nil:
-				return report.Unknown, err.Error()
+				return journal.Unknown, err.Error()
 			case !ok:
-				return report.Fail, "no successful probe of the current addresses is recorded"
+				return journal.Fail, "no successful probe of the current addresses is recorded"
 			}
-			return report.Pass, fmt.Sprintf("%s at %s", portList(ports), joinAddrs(addrs))
+			return journal.Pass, fmt.Sprintf("%s at %s", portList(ports), joinAddrs(addrs))
 		})},
 	}}, nil
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // updateTimeout bounds one kops update, which may wait for a load balancer.
@@ -101,7 +101,7 @@ func plannedArgs(s plan.Planned) ([]string, error) {
 
 // updateWorkers returns the update that renders the workers' new templates.
 func (e *Executor) updateWorkers(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := workersRendered(ctx, w); v == report.Pass && e.done(s.ID) && !w.begun {
+	if v, _ := workersRendered(ctx, w); v == journal.Pass && e.done(s.ID) && !w.begun {
 		return nil, nil
 	}
 	rendered := e.verdictGate("the workers' launch templates have IP addresses for the API", time.Minute, workersRendered)
@@ -110,33 +110,33 @@ func (e *Executor) updateWorkers(ctx context.Context, w world, s plan.Planned) (
 
 // workersRendered judges whether each group of workers would boot without gossip, from
 // a list of addresses.
-func workersRendered(_ context.Context, w world) (report.Verdict, string) {
+func workersRendered(_ context.Context, w world) (journal.Verdict, string) {
 	for _, g := range w.groups(cluster.RoleNode) {
 		switch path := bootconfig.Path(g.Template.Boot); path {
 		case cloud.BootAddresses:
 		case cloud.BootUnknown:
-			return report.Unknown, "the user data of " + g.Name + " could not be read"
+			return journal.Unknown, "the user data of " + g.Name + " could not be read"
 		default:
-			return report.Fail, fmt.Sprintf("the launch template of %s has no addresses (boot path: %s)", g.Name, path)
+			return journal.Fail, fmt.Sprintf("the launch template of %s has no addresses (boot path: %s)", g.Name, path)
 		}
 		if len(g.Template.Boot.APIServerIPs) == 0 {
-			return report.Fail, "the launch template of " + g.Name + " has no address for the API server"
+			return journal.Fail, "the launch template of " + g.Name + " has no address for the API server"
 		}
 		config, known := w.Configs[g.Name]
 		switch {
 		case w.Spec.UsesNoneDNS() && !known:
-			return report.Unknown, "the node configuration of " + g.Name + " could not be read"
+			return journal.Unknown, "the node configuration of " + g.Name + " could not be read"
 		case w.Spec.UsesNoneDNS() && config.Gossip:
-			return report.Fail, "the node configuration of " + g.Name + " still uses gossip"
+			return journal.Fail, "the node configuration of " + g.Name + " still uses gossip"
 		}
 	}
-	return report.Pass, "new workers do not need gossip to find the API"
+	return journal.Pass, "new workers do not need gossip to find the API"
 }
 
 // everyRoleJoins is the check after each update. It covers every instance group, because kOps rewrites all IAM roles whichever groups
 // an update is limited to.
 func (e *Executor) everyRoleJoins() reconcile.Gate {
-	return e.verdictGate("a new node would join", 5*time.Minute, func(ctx context.Context, w world) (report.Verdict, string) { return w.NewNodesJoin(ctx) })
+	return e.verdictGate("a new node would join", 5*time.Minute, func(ctx context.Context, w world) (journal.Verdict, string) { return w.NewNodesJoin(ctx) })
 }
 
 // updateControlPlane returns the update that renders the control plane's launch templates.
@@ -145,8 +145,8 @@ func (e *Executor) updateControlPlane(ctx context.Context, w world, s plan.Plann
 	if none {
 		name += " and do not use gossip"
 	}
-	rendered := func(_ context.Context, w world) (report.Verdict, string) { return controlPlaneRendered(w, none) }
-	if v, _ := rendered(ctx, w); v == report.Pass && e.done(s.ID) && !w.begun {
+	rendered := func(_ context.Context, w world) (journal.Verdict, string) { return controlPlaneRendered(w, none) }
+	if v, _ := rendered(ctx, w); v == journal.Pass && e.done(s.ID) && !w.begun {
 		return nil, nil
 	}
 	return []reconcile.Action{e.update(s, e.verdictGate(name, time.Minute, rendered), e.everyRoleJoins())}, nil
@@ -154,17 +154,17 @@ func (e *Executor) updateControlPlane(ctx context.Context, w world, s plan.Plann
 
 // controlPlaneRendered judges whether kOps 1.36 has rendered the control plane's launch templates, and with none also
 // whether they are without gossip.
-func controlPlaneRendered(w world, none bool) (report.Verdict, string) {
+func controlPlaneRendered(w world, none bool) (journal.Verdict, string) {
 	groups, old := w.groups(cluster.RoleControlPlane), plan.OldNodeupGroups(w.Spec, w.Cloud)
 	for _, g := range groups {
 		config, known := w.Configs[g.Name]
 		switch {
 		case !known:
-			return report.Unknown, "the node configuration of " + g.Name + " could not be read"
+			return journal.Unknown, "the node configuration of " + g.Name + " could not be read"
 		case config.Gossip && none:
-			return report.Fail, "the node configuration of " + g.Name + " still uses gossip"
+			return journal.Fail, "the node configuration of " + g.Name + " still uses gossip"
 		case g.Template.Boot == nil:
-			return report.Unknown, "the user data of " + g.Name + " could not be read"
+			return journal.Unknown, "the user data of " + g.Name + " could not be read"
 		}
 		// OldNodeupGroups leaves out the groups that have their own instance profile.
 		if r, err := cluster.ParseRelease(cmp.Or(g.Template.Boot.KopsVersion, w.Version)); err == nil && r < cluster.Release136 {
@@ -172,9 +172,9 @@ func controlPlaneRendered(w world, none bool) (report.Verdict, string) {
 		}
 	}
 	if len(old) > 0 {
-		return report.Fail, "the launch template of " + old[0].Name + " does not run nodeup of kOps 1.36"
+		return journal.Fail, "the launch template of " + old[0].Name + " does not run nodeup of kOps 1.36"
 	}
-	return report.Pass, "in " + humanize.Count(len(groups), "instance group")
+	return journal.Pass, "in " + humanize.Count(len(groups), "instance group")
 }
 
 // restore returns the update of a rollback: the kOps that created the cluster applies
@@ -203,7 +203,7 @@ func (e *Executor) restore(role cluster.Role) layout {
 				return nil
 			},
 			Gates: []reconcile.Gate{
-				e.verdictGate(check, time.Minute, func(_ context.Context, w world) (report.Verdict, string) { return e.restored(w, role) }),
+				e.verdictGate(check, time.Minute, func(_ context.Context, w world) (journal.Verdict, string) { return e.restored(w, role) }),
 				e.everyRoleJoins(),
 			},
 		}}, nil

@@ -8,9 +8,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 const notRestored = "the original launch templates are not restored yet"
@@ -36,9 +36,9 @@ func rollbackReason(g cloud.Group, i cloud.Instance) string {
 
 // restored judges whether a role's templates are the original ones, and says which
 // instances will be replaced and which stay.
-func (e *Executor) restored(w world, role cluster.Role) (report.Verdict, string) {
+func (e *Executor) restored(w world, role cluster.Role) (journal.Verdict, string) {
 	v, why := e.inAllStates(w, func(s plan.State) bool { return e.Problem.Restored(s, role) })
-	if v != report.Pass {
+	if v != journal.Pass {
 		return v, cmp.Or(why, "they still have the migration's configuration")
 	}
 	var says []string
@@ -53,16 +53,16 @@ func (e *Executor) restored(w world, role cluster.Role) (report.Verdict, string)
 		}
 	}
 	if len(says) == 0 {
-		return report.Pass, "every node matches its instance group's launch template"
+		return journal.Pass, "every node matches its instance group's launch template"
 	}
-	return report.Pass, strings.Join(says, "; ")
+	return journal.Pass, strings.Join(says, "; ")
 }
 
 // requireRestored refuses to replace nodes while a role's templates are not the
 // original ones: the new nodes would be of the kind to be replaced. The actions
 // returned with the error are those to be expected.
 func (e *Executor) requireRestored(w world, role cluster.Role) (expected []reconcile.Action, err error) {
-	if v, _ := e.restored(w, role); v == report.Pass {
+	if v, _ := e.restored(w, role); v == journal.Pass {
 		return nil, nil
 	}
 	var stay []string

@@ -12,10 +12,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // replaceDNSType writes the cluster's spec as kops replace does: with a new generation.
@@ -33,17 +33,17 @@ func (s *scene) replaceDNSType(value string) {
 
 // onceAt returns a gate that calls do once: before a step begins, or else after an action of it.
 func (s *scene) onceAt(step string, begun bool, do func()) []reconcile.Gate {
-	return []reconcile.Gate{{Name: "meanwhile", Check: func(ctx context.Context) (report.Verdict, string) {
+	return []reconcile.Gate{{Name: "meanwhile", Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := reconcile.Current(ctx, s.store, s.name)
 		if err != nil {
-			return report.Unknown, err.Error()
+			return journal.Unknown, err.Error()
 		}
 		at, _ := r.Status(lock.State{})
 		if next, _ := at.Next(); at.Begun == begun && next.ID == step && do != nil {
 			do()
 			do = nil
 		}
-		return report.Pass, ""
+		return journal.Pass, ""
 	}}}
 }
 
@@ -66,7 +66,7 @@ func TestARunStopsIfTheSpecIsRevertedDuringAnotherEditOfIt(t *testing.T) {
 		if !strings.Contains(told.String(), "note the spec was changed; if you keep it in git") {
 			t.Errorf("set-none has no notice\n%s", told)
 		}
-		if r, told = s.leg(f, reconcile.Config{Direction: report.Back}, nil); r.Ended != reconcile.EndedReturned {
+		if r, told = s.leg(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned {
 			t.Errorf("rollback: %+v\n%s", r, told)
 		}
 	})
@@ -116,17 +116,17 @@ func TestTheAuditFindsNoRevertedSpecDuringAMigrationOrItsRollback(t *testing.T) 
 		s.useDebian11()
 		f := s.plan(cluster.None)
 		s.release(f)
-		noAlarm := reconcile.Gate{Name: "the audit has no MU740", Check: func(context.Context) (report.Verdict, string) {
+		noAlarm := reconcile.Gate{Name: "the audit has no MU740", Check: func(context.Context) (journal.Verdict, string) {
 			if s.auditFindsRevert() {
-				return report.Fail, "it has"
+				return journal.Fail, "it has"
 			}
-			return report.Pass, ""
+			return journal.Pass, ""
 		}}
 		r, told := s.leg(f, reconcile.Config{Gates: append(s.until(f, numberOf(f, plan.StepUpdateControlPlane)), noAlarm)}, nil)
 		if !strings.Contains(r.Why, "the test stops here") {
 			t.Fatalf("%+v\n%s", r, told)
 		}
-		r, told = s.leg(f, reconcile.Config{Direction: report.Back, Gates: []reconcile.Gate{noAlarm}}, nil)
+		r, told = s.leg(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{noAlarm}}, nil)
 		if r.Ended != reconcile.EndedReturned || s.auditFindsRevert() {
 			t.Errorf("%+v\n%s", r, told)
 		}

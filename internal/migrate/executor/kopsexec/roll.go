@@ -12,9 +12,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
@@ -184,14 +184,14 @@ func (e *Executor) manualReplacement(g cloud.Group, why string) reconcile.Action
 var _ reconcile.Validator = (*Executor)(nil)
 
 // Validate implements [reconcile.Validator].
-func (e *Executor) Validate(ctx context.Context) (failures []report.Failure, err error) {
+func (e *Executor) Validate(ctx context.Context) (failures []journal.Failure, err error) {
 	if e.Kube == nil {
 		return nil, nil // a dry run reports that as missing
 	}
 	s, err := (&rollCluster{Executor: e}).Observe(ctx)
 	for _, f := range s.Validate() {
-		failures = append(failures, report.Failure(f))
+		failures = append(failures, journal.Failure(f))
 	}
-	slices.SortFunc(failures, func(a, b report.Failure) int { return strings.Compare(a.Subject, b.Subject) })
+	slices.SortFunc(failures, func(a, b journal.Failure) int { return strings.Compare(a.Subject, b.Subject) })
 	return failures, err
 }

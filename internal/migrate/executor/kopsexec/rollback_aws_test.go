@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 func TestAWSTheWayBackFromAfterTheCanariesReplacesThemAlone(t *testing.T) {
@@ -22,7 +22,7 @@ func TestAWSTheWayBackFromAfterTheCanariesReplacesThemAlone(t *testing.T) {
 	}
 	want, shown := canaries(s.see().Cloud), s.previewBack(f)
 	back := &story{t: t}
-	result, err = reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: back, Executor: s.executor(f, nil), Direction: report.Back})
+	result, err = reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: back, Executor: s.executor(f, nil), Direction: journal.Back})
 	if err != nil || result.Ended != reconcile.EndedReturned || len(want) != 1 {
 		t.Fatalf("back: %+v, %v from %v\n%s", result, err, want, back)
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
@@ -36,7 +36,7 @@ func (s *scene) toCanaries() plan.File {
 // previewBack is what a rollback would do, without --yes.
 func (s *scene) previewBack(f plan.File) reconcile.Preview {
 	s.t.Helper()
-	p, err := reconcile.DryRun(s.t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: report.Back, Executor: s.executor(f, nil)}, false)
+	p, err := reconcile.DryRun(s.t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: journal.Back, Executor: s.executor(f, nil)}, false)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestARollbackAfterTheCanariesReplacesOnlyThem(t *testing.T) {
 		before := s.remains(p)
 		f := s.toCanaries()
 		want, shown := canaries(s.see().Cloud), s.previewBack(f)
-		r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil)
+		r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
 		if r.Ended != reconcile.EndedReturned || len(want) != 1 {
 			t.Fatalf("back: %+v from %v\n%s", r, want, told)
 		}
@@ -130,7 +130,7 @@ func TestARollbackReplacesInstancesItCannotCompare(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil)
+		r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
 		if r.Ended != reconcile.EndedReturned {
 			t.Fatalf("back: %+v\n%s", r, told)
 		}
@@ -153,7 +153,7 @@ func TestARollbackByAnotherKopsReplacesEveryWorker(t *testing.T) {
 			}
 			return find(version)
 		}
-		r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil)
+		r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
 		if r.Ended != reconcile.EndedReturned || len(replacedBy(told)) != 2 {
 			t.Errorf("back: %+v, replaced %v, want both workers\n%s", r, replacedBy(told), fmt.Sprint(told))
 		}

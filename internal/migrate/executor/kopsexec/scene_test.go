@@ -20,11 +20,12 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -251,13 +252,13 @@ func (p *story) String() string {
 	return strings.Join(p.lines, "\n")
 }
 
-func (p *story) Started(reconcile.Leg)          {}
-func (p *story) Looked(reconcile.World)         {}
-func (p *story) Said(line string)               { p.add("    %s", line) }
-func (p *story) Note(text string)               { p.add("note %s", text) }
-func (p *story) Waiting(what, how string)       { p.add("waiting: %s; %s", what, how) }
-func (p *story) Measured([]report.Availability) {}
-func (p *story) Gate(node string, g report.Gate) {
+func (p *story) Started(reconcile.Leg)         {}
+func (p *story) Looked(reconcile.World)        {}
+func (p *story) Said(line string)              { p.add("    %s", line) }
+func (p *story) Note(text string)              { p.add("note %s", text) }
+func (p *story) Waiting(what, how string)      { p.add("waiting: %s; %s", what, how) }
+func (p *story) Measured([]probe.Availability) {}
+func (p *story) Gate(node string, g journal.GateResult) {
 	p.add("  gate %s: %s: %s", g.Name, g.Verdict, g.Reason)
 }
 
@@ -294,13 +295,13 @@ type fakeOverlay struct {
 }
 
 // Includes is asked for the control plane's own addresses, which dns-controller publishes.
-func (o *fakeOverlay) Includes(context.Context, []string, []netip.Addr) (report.Verdict, string) {
+func (o *fakeOverlay) Includes(context.Context, []string, []netip.Addr) (journal.Verdict, string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.stale {
-		return report.Fail, "it has other addresses"
+		return journal.Fail, "it has other addresses"
 	}
-	return report.Pass, "it does"
+	return journal.Pass, "it does"
 }
 
 // generations counts the living instances of each generation.

@@ -13,10 +13,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -202,14 +202,14 @@ func TestAnAbortTakesBridgesDown(t *testing.T) {
 				t.Fatalf("forward: %+v\n%s", r, told)
 			}
 			if after == 6 { // the role was narrowed, and workers of before need the bridge
-				_, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: report.Abort, Executor: s.executor(f, nil)})
+				_, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: journal.Abort, Executor: s.executor(f, nil)})
 				var refused *reconcile.RefusedError
 				if !errors.As(err, &refused) || !strings.Contains(refused.Next, "muster reconcile rollback") {
 					t.Errorf("after step %d: %v", after, err)
 				}
 				return
 			}
-			r, told := s.leg(f, reconcile.Config{Direction: report.Abort}, nil)
+			r, told := s.leg(f, reconcile.Config{Direction: journal.Abort}, nil)
 			if r.Ended != reconcile.EndedAborted {
 				t.Errorf("abort after step %d: %+v\n%s", after, r, told)
 			}

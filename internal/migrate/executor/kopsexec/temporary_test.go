@@ -17,9 +17,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // runToEndOf carries out a new plan to None up to the end of one step, and gives kOps's channels time to apply what changed.
@@ -127,7 +127,7 @@ func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
 				if now := s.remains(p); now.Born != stopped.Born || fmt.Sprint(now.Groups) != fmt.Sprint(stopped.Groups) {
 					t.Errorf("the run went on\n%s", told)
 				}
-				if r, told = s.leg(f, reconcile.Config{Direction: report.Back}, nil); r.Ended != reconcile.EndedReturned {
+				if r, told = s.leg(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned {
 					t.Fatalf("rollback: %+v\n%s", r, told)
 				}
 				time.Sleep(time.Minute)
@@ -187,7 +187,7 @@ func TestARunThatAnEarlierReleaseLeftWithItsRecordPublishedIsRolledBack(t *testi
 		if err != nil || !strings.Contains(r.Why, "the test stops here") || len(s.dnsController().Missing) != 4 {
 			t.Fatalf("%+v, %v, dns-controller %+v; want it pruned", r, err, s.dnsController())
 		}
-		r, told := s.leg(f, reconcile.Config{Direction: report.Back}, nil)
+		r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
 		if r.Ended != reconcile.EndedReturned || s.kube.Restarts("dns-controller") != 1 {
 			t.Fatalf("%+v; dns-controller was restarted %d times, want once\n%s", r, s.kube.Restarts("dns-controller"), told)
 		}
@@ -219,7 +219,7 @@ func TestARollbackRunsDNSControllerOnAControlPlaneNodeThatGossips(t *testing.T) 
 		s, _ := fakeScene(t, nil, "")
 		f := s.runToEndOf(plan.StepRollControlPlane)
 		mixed := 0
-		placed := reconcile.Gate{Name: "dns-controller can publish", Check: func(ctx context.Context) (report.Verdict, string) {
+		placed := reconcile.Gate{Name: "dns-controller can publish", Check: func(ctx context.Context) (journal.Verdict, string) {
 			pinned, err := dnscontroller.PinnedTo(ctx, s.kube.Client(t))
 			byGeneration := map[cloud.Generation][]string{}
 			for _, i := range s.group("control-plane-a").Living() {
@@ -229,11 +229,11 @@ func TestARollbackRunsDNSControllerOnAControlPlaneNodeThatGossips(t *testing.T) 
 				mixed++
 			}
 			if err != nil || slices.Contains(byGeneration[cloud.GenerationNew], pinned) != (len(byGeneration) > 1) {
-				return report.Fail, fmt.Sprintf("it is pinned to %q among %v, %v", pinned, byGeneration, err)
+				return journal.Fail, fmt.Sprintf("it is pinned to %q among %v, %v", pinned, byGeneration, err)
 			}
-			return report.Pass, ""
+			return journal.Pass, ""
 		}}
-		if r, told := s.leg(f, reconcile.Config{Direction: report.Back, Gates: []reconcile.Gate{placed}}, nil); r.Ended != reconcile.EndedReturned || mixed != 2 {
+		if r, told := s.leg(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{placed}}, nil); r.Ended != reconcile.EndedReturned || mixed != 2 {
 			t.Errorf("%+v; checked %d times in a mixed control plane, want 2\n%s", r, mixed, told)
 		}
 	})

@@ -23,9 +23,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 )
@@ -238,7 +238,7 @@ func TestADryRunNamesTheCommandsOfATerraformStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTerraformScene(t)
 		s.plans(map[string]string{listenerAddress: "create"})
-		expose := s.dryRun(s.file, report.Forward, s.newProcess()).Steps[0]
+		expose := s.dryRun(s.file, journal.Forward, s.newProcess()).Steps[0]
 		if len(expose.Commands) != 3 || len(expose.Changes) == 0 || len(s.generated) > 0 || s.calls() != "" {
 			t.Fatalf("the dry run has %+v, and ran kops %q", expose, s.generated)
 		}
@@ -318,7 +318,7 @@ func TestARollbackRestoresWhatAFailedApplyMayHaveChanged(t *testing.T) {
 		}
 		s.calls()
 		told := &story{t: t}
-		result, err := reconcile.Run(t.Context(), reconcile.Config{Plan: s.file, Store: s.store, Executor: s.newProcess(), Owner: "test", Direction: report.Back, Progress: told})
+		result, err := reconcile.Run(t.Context(), reconcile.Config{Plan: s.file, Store: s.store, Executor: s.newProcess(), Owner: "test", Direction: journal.Back, Progress: told})
 		if calls := s.calls(); result.Ended != reconcile.EndedReturned || calls != "plan show apply" || !strings.HasPrefix(s.generated[len(s.generated)-1], "1.35.2") {
 			t.Errorf("the rollback ran %q, and ended %s: %s, %v\n%s", calls, result.Ended, result.Why, err, told)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
@@ -110,7 +111,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m.Verdict != report.Pass || len(m.Runs) != len(ended) {
+		if m.Verdict != journal.Pass || len(m.Runs) != len(ended) {
 			t.Errorf("%s (%s) after %d runs; want pass after %d: %q\n%s", m.Verdict, m.Why, len(m.Runs), len(ended), ended, m.Text())
 		}
 		// One worker is the canary, one goes with the autoscaler, and two more and
@@ -141,7 +142,7 @@ var rolls = map[string][]string{
 func (w *world) renew(names []string) {
 	for _, name := range names {
 		old, only := strings.CutPrefix(name, "-")
-		i := slices.IndexFunc(w.nodes, func(n report.Machine) bool { return n.Name == old })
+		i := slices.IndexFunc(w.nodes, func(n journal.Machine) bool { return n.Name == old })
 		if only {
 			w.nodes = slices.Delete(w.nodes, i, i+1)
 		} else {
@@ -151,11 +152,11 @@ func (w *world) renew(names []string) {
 }
 
 // machines are three control-plane nodes and four workers, in groups of a plan.
-func machines(p plan.Problem) (all []report.Machine) {
+func machines(p plan.Problem) (all []journal.Machine) {
 	add := func(role cluster.Role, prefix string, n int) {
 		i := slices.IndexFunc(p.Groups, func(g plan.Group) bool { return g.Role == role })
 		for k := 1; k <= n; k++ {
-			all = append(all, report.Machine{Group: p.Groups[i].Name, Name: fmt.Sprint(prefix, k)})
+			all = append(all, journal.Machine{Group: p.Groups[i].Name, Name: fmt.Sprint(prefix, k)})
 		}
 	}
 	add(cluster.RoleControlPlane, "c", 3)

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // Plans of earlier releases have lists of targets that leave resources out.
@@ -41,7 +41,7 @@ func TestADryRunHasTheCommandsThatTheRunPrints(t *testing.T) {
 		}
 		for _, a := range s.Actions {
 			for _, g := range a.Gates {
-				if g.Verdict == report.Pass {
+				if g.Verdict == journal.Pass {
 					t.Errorf("step %s: %q passes on an untouched cluster", s.ID, g.Name)
 				}
 			}
@@ -54,11 +54,11 @@ func TestAConfirmedStepIsNotAskedForAgain(t *testing.T) {
 	prove := step(t, pl, plan.StepProve)
 	var first, second script
 	_, verdict, _, err := perform(t.Context(), New(Config{Problem: pl.Problem}), prove, first.say)
-	if err != nil || verdict != report.Unknown || !strings.Contains(first.text(), strings.Join(prove.How, "\n  ")) {
+	if err != nil || verdict != journal.Unknown || !strings.Contains(first.text(), strings.Join(prove.How, "\n  ")) {
 		t.Errorf("%s, %v; want the step's commands:\n%s", verdict, err, first.text())
 	}
 	_, verdict, _, err = perform(t.Context(), New(Config{Problem: pl.Problem, Confirmed: []string{prove.ID}}), prove, second.say)
-	if err != nil || verdict != report.Pass || second.text() != "" {
+	if err != nil || verdict != journal.Pass || second.text() != "" {
 		t.Errorf("once confirmed: %s, %v; want a pass without commands:\n%s", verdict, err, second.text())
 	}
 }
@@ -80,7 +80,7 @@ func TestAnApplyThatFailedHalfWayIsWaitedFor(t *testing.T) {
 		var said script
 		e := New(Config{Problem: pl.Problem, Look: w.look, NodesJoin: nodesJoin, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "nowhere"} }})
 		_, verdict, reason, err := perform(t.Context(), e, step(t, pl, plan.StepUpdateControlPlane), said.say)
-		if err != nil || verdict != report.Pass || time.Now().Before(complete) {
+		if err != nil || verdict != journal.Pass || time.Now().Before(complete) {
 			t.Errorf("%s at %v: %s, %v; want a pass at %v", verdict, time.Now(), reason, err, complete)
 		}
 		for _, want := range []string{"a new node would join (kops-channels.yaml is missing)", "do not apply "} {

@@ -26,9 +26,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
@@ -100,7 +100,7 @@ func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 // Actions implements [reconcile.Executor]: one action per step, which waits for it.
 func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
 	if !e.cfg.Problem.Observable(s.ID) || s.ID == plan.StepClosePorts && slices.Contains(e.cfg.Confirmed, s.ID) {
-		if e.passed[report.StepKey(s)] {
+		if e.passed[journal.StepKey(s)] {
 			return nil, nil
 		}
 		return []reconcile.Action{e.unobservable(s)}, nil
@@ -115,7 +115,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	}
 	a := e.action(s)
 	a.Do = func(ctx context.Context, say func(string)) error { return e.waitApplied(ctx, s, say) }
-	a.Gates = []reconcile.Gate{{Name: "the step is applied", Check: func(ctx context.Context) (report.Verdict, string) { return e.checkShown(ctx, s) }}}
+	a.Gates = []reconcile.Gate{{Name: "the step is applied", Check: func(ctx context.Context) (journal.Verdict, string) { return e.checkShown(ctx, s) }}}
 	return []reconcile.Action{a}, nil
 }
 
@@ -140,19 +140,19 @@ func (e *Executor) unobservable(s plan.Planned) reconcile.Action {
 	case ok:
 	case slices.Contains(e.cfg.Confirmed, s.ID):
 		a.Do = func(context.Context, func(string)) error { return nil } // the operator has run its commands
-		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (report.Verdict, string) {
-			return report.Pass, "with --confirmed " + s.ID + "; Muster has not verified the result"
+		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (journal.Verdict, string) {
+			return journal.Pass, "with --confirmed " + s.ID + "; Muster has not verified the result"
 		}}
 	default:
 		a.Person, a.Confirm = true, "--confirmed "+s.ID
-		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (report.Verdict, string) {
-			return report.Unknown, "Muster cannot see the result of this step, and you have not confirmed it yet"
+		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (journal.Verdict, string) {
+			return journal.Unknown, "Muster cannot see the result of this step, and you have not confirmed it yet"
 		}}
 	}
 	check := gate.Check
-	gate.Check = func(ctx context.Context) (report.Verdict, string) {
+	gate.Check = func(ctx context.Context) (journal.Verdict, string) {
 		verdict, reason := check(ctx)
-		e.passed[report.StepKey(s)] = verdict == report.Pass
+		e.passed[journal.StepKey(s)] = verdict == journal.Pass
 		return verdict, reason
 	}
 	a.Gates = []reconcile.Gate{gate}
@@ -261,24 +261,24 @@ func (e *Executor) missing(ctx context.Context, s plan.Planned) (string, error) 
 
 // checkShown is the gate after a step: it must be done in every state that the cluster
 // may be in.
-func (e *Executor) checkShown(ctx context.Context, s plan.Planned) (report.Verdict, string) {
+func (e *Executor) checkShown(ctx context.Context, s plan.Planned) (journal.Verdict, string) {
 	w, err := e.Look(ctx)
 	if err != nil {
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	}
 	if slices.Contains(applySteps, s.ID) && plan.AnyUnresolved(w.States) {
-		return report.Fail, e.unresolved().Error()
+		return journal.Fail, e.unresolved().Error()
 	}
 	left, done, err := e.remaining(ctx, s, w)
 	switch {
 	case err != nil:
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	case done == cloud.Yes:
-		return report.Pass, "the state store and the cloud show nothing left to apply"
+		return journal.Pass, "the state store and the cloud show nothing left to apply"
 	case done == cloud.No:
-		return report.Fail, "still missing: " + strings.Join(left, "; ")
+		return journal.Fail, "still missing: " + strings.Join(left, "; ")
 	default:
-		return report.Unknown, "could not observe whether " + strings.Join(left, "; ")
+		return journal.Unknown, "could not observe whether " + strings.Join(left, "; ")
 	}
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // found is a plan via Terraform for the example cluster.
@@ -40,7 +40,7 @@ func found(t *testing.T) plan.Plan {
 type world struct {
 	mu     sync.Mutex // guards what follows
 	states []plan.State
-	nodes  []report.Machine
+	nodes  []journal.Machine
 	err    error
 	looks  int
 }
@@ -49,7 +49,7 @@ func (w *world) look(context.Context) (reconcile.World, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.looks++
-	return reconcile.World{States: append([]plan.State(nil), w.states...), Nodes: append([]report.Machine(nil), w.nodes...)}, w.err
+	return reconcile.World{States: append([]plan.State(nil), w.states...), Nodes: append([]journal.Machine(nil), w.nodes...)}, w.err
 }
 
 // change does what a person does.
@@ -101,16 +101,16 @@ func (s *script) say(line string) { s.lines = append(s.lines, line) }
 func (s *script) text() string    { return strings.Join(s.lines, "\n") }
 
 // perform carries actions out as the driver does, without a journal.
-func perform(ctx context.Context, e *Executor, s plan.Planned, say func(string)) (acted int, verdict report.Verdict, reason string, err error) {
+func perform(ctx context.Context, e *Executor, s plan.Planned, say func(string)) (acted int, verdict journal.Verdict, reason string, err error) {
 	actions, err := e.Actions(ctx, s)
-	verdict = report.Pass
+	verdict = journal.Pass
 	for _, a := range actions {
 		acted++
 		if err := a.Do(ctx, say); err != nil {
-			return acted, report.Fail, "", err
+			return acted, journal.Fail, "", err
 		}
 		for _, g := range a.Gates {
-			if verdict, reason = g.Check(ctx); verdict != report.Pass {
+			if verdict, reason = g.Check(ctx); verdict != journal.Pass {
 				return acted, verdict, reason, nil
 			}
 		}
@@ -129,7 +129,7 @@ func TestAWholePlanIsCarriedOutByAPerson(t *testing.T) {
 			}
 			var said script
 			acted, verdict, reason, err := perform(t.Context(), e, s, said.say)
-			if err != nil || verdict != report.Pass || acted != 1 {
+			if err != nil || verdict != journal.Pass || acted != 1 {
 				t.Fatalf("step %s: %d actions, %s: %s, %v", s.ID, acted, verdict, reason, err)
 			}
 			for _, h := range s.How {
@@ -167,7 +167,7 @@ func TestTerraformIsNeverApplied(t *testing.T) {
 		}
 		// Started again, it waits for the same step and goes on once it is applied.
 		w.change(each(effects["expose"]))
-		if acted, verdict, _, err := perform(t.Context(), e, step(t, pl, "expose"), said.say); acted != 0 || verdict != report.Pass || err != nil {
+		if acted, verdict, _, err := perform(t.Context(), e, step(t, pl, "expose"), said.say); acted != 0 || verdict != journal.Pass || err != nil {
 			t.Errorf("once applied: %d actions, %s, %v; want none left", acted, verdict, err)
 		}
 	})
@@ -183,7 +183,7 @@ func TestPortsThatOtherRulesKeepOpenAreLeftOnTheOperatorsWord(t *testing.T) {
 			t.Errorf("got %v after\n%s\nwant a stop, and the way on", err, said.text())
 		}
 		e := New(Config{Problem: pl.Problem, Look: w.look, Confirmed: []string{"close-ports", "expose"}})
-		if _, verdict, reason, err := perform(t.Context(), e, step(t, pl, "close-ports"), said.say); err != nil || verdict != report.Pass || !strings.Contains(reason, "Muster has not verified the result") {
+		if _, verdict, reason, err := perform(t.Context(), e, step(t, pl, "close-ports"), said.say); err != nil || verdict != journal.Pass || !strings.Contains(reason, "Muster has not verified the result") {
 			t.Errorf("once it is confirmed: %s, %s, %v", verdict, reason, err)
 		}
 		if _, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), said.say); err == nil {
@@ -201,7 +201,7 @@ func TestWhatStopsOrDelaysAStep(t *testing.T) {
 		after  map[time.Duration]func(w *world)
 		step   string
 		err    string // part of it
-		gate   report.Verdict
+		gate   journal.Verdict
 		reason string // part of it
 		said   string // part of it
 		took   time.Duration
@@ -228,10 +228,10 @@ func TestWhatStopsOrDelaysAStep(t *testing.T) {
 				10 * time.Minute: func(w *world) { w.err = errors.New("throttled") },
 				30 * time.Minute: func(w *world) { w.err = nil; each(effects["update-workers"])(w) },
 			},
-			step: "update-workers", gate: report.Pass, said: "a successful observation of the cluster; the last attempt failed: throttled", took: 30 * time.Minute,
+			step: "update-workers", gate: journal.Pass, said: "a successful observation of the cluster; the last attempt failed: throttled", took: 30 * time.Minute,
 		},
 		"what no look shows stops without the operator's word": {
-			step: "prove", gate: report.Unknown, reason: "you have not confirmed it yet",
+			step: "prove", gate: journal.Unknown, reason: "you have not confirmed it yet",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -276,14 +276,14 @@ func TestTheGateObservesAgain(t *testing.T) {
 	for name, tt := range map[string]struct {
 		states []plan.State
 		err    error
-		want   report.Verdict
+		want   journal.Verdict
 	}{
-		"applied":                   {[]plan.State{after}, nil, report.Pass},
-		"taken back meanwhile":      {[]plan.State{before}, nil, report.Fail},
-		"seen in one of two ways":   {[]plan.State{before, after}, nil, report.Unknown},
-		"out of sight":              {nil, errors.New("denied"), report.Unknown},
-		"nothing is known of it":    {nil, nil, report.Unknown},
-		"applied, with empty lists": {[]plan.State{dead}, nil, report.Fail},
+		"applied":                   {[]plan.State{after}, nil, journal.Pass},
+		"taken back meanwhile":      {[]plan.State{before}, nil, journal.Fail},
+		"seen in one of two ways":   {[]plan.State{before, after}, nil, journal.Unknown},
+		"out of sight":              {nil, errors.New("denied"), journal.Unknown},
+		"nothing is known of it":    {nil, nil, journal.Unknown},
+		"applied, with empty lists": {[]plan.State{dead}, nil, journal.Fail},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := &world{states: []plan.State{before}}
@@ -316,7 +316,7 @@ func TestAnInterruptedWaitEndsAtOnce(t *testing.T) {
 // A step that no look shows may have a gate of its own.
 func TestAGateReplacesTheOperatorsConfirmation(t *testing.T) {
 	pl := found(t)
-	gate := reconcile.Gate{Name: "both ports answer from a worker", Check: func(context.Context) (report.Verdict, string) { return report.Pass, "seen" }}
+	gate := reconcile.Gate{Name: "both ports answer from a worker", Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, "seen" }}
 	e := New(Config{Problem: pl.Problem, Look: (&world{}).look, Show: map[string]reconcile.Gate{"prove": gate}})
 	actions, err := e.Actions(t.Context(), step(t, pl, "prove"))
 	if err != nil || len(actions) != 1 {
@@ -341,7 +341,7 @@ func TestALookThatHangsIsAbandonedAndRepeated(t *testing.T) {
 		}
 		began := time.Now()
 		_, verdict, reason, err := perform(t.Context(), New(Config{Problem: pl.Problem, Look: look}), step(t, pl, "expose"), func(string) {})
-		if err != nil || verdict != report.Pass {
+		if err != nil || verdict != journal.Pass {
 			t.Errorf("%s: %s, %v; want the step seen", verdict, reason, err)
 		}
 		if took := time.Since(began); took > 10*time.Minute || looks < 5 {

@@ -14,9 +14,9 @@ import (
 	"unicode"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
 )
 
@@ -50,12 +50,12 @@ func Exec(text string) (reconcile.Gate, error) {
 	if _, err := exec.LookPath(argv[0]); err != nil {
 		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
 	}
-	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: func(ctx context.Context) (report.Verdict, string) {
+	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: func(ctx context.Context) (journal.Verdict, string) {
 		return runCommand(ctx, argv)
 	}}, nil
 }
 
-func runCommand(ctx context.Context, argv []string) (report.Verdict, string) {
+func runCommand(ctx context.Context, argv []string) (journal.Verdict, string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	cmd := exec.Command(argv[0], argv[1:]...)
@@ -65,13 +65,13 @@ func runCommand(ctx context.Context, argv []string) (report.Verdict, string) {
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return report.Unknown, evidence(fmt.Sprintf("the command did not finish within %s", humanize.Duration(checkTimeout)), out.last)
+		return journal.Unknown, evidence(fmt.Sprintf("the command did not finish within %s", humanize.Duration(checkTimeout)), out.last)
 	case err == nil:
-		return report.Pass, evidence("exit code 0", out.last)
+		return journal.Pass, evidence("exit code 0", out.last)
 	case errors.As(err, &exit) && exit.ExitCode() == 1:
-		return report.Fail, evidence("exit code 1", out.last)
+		return journal.Fail, evidence("exit code 1", out.last)
 	default:
-		return report.Unknown, evidence(err.Error(), out.last)
+		return journal.Unknown, evidence(err.Error(), out.last)
 	}
 }
 

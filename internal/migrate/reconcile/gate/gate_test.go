@@ -9,21 +9,21 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
 func TestACommandAnswersByItsExitCode(t *testing.T) {
 	for _, tt := range []struct {
 		name, text string
-		want       report.Verdict
+		want       journal.Verdict
 		says       string
 	}{
-		{"0 is a pass", `ok=sh -c "echo all well"`, report.Pass, "exit code 0: all well"},
-		{"1 is a fail", `no=sh -c "echo too many errors; exit 1"`, report.Fail, "exit code 1: too many errors"},
-		{"2 is unknown", `bad=sh -c "exit 2"`, report.Unknown, "exit status 2"},
-		{"a signal is unknown", `killed=sh -c "kill -9 $$"`, report.Unknown, "signal: killed"},
-		{"no shell looks at it", `plain=echo $HOME '; rm -rf x'`, report.Pass, "exit code 0: $HOME ; rm -rf x"},
+		{"0 is a pass", `ok=sh -c "echo all well"`, journal.Pass, "exit code 0: all well"},
+		{"1 is a fail", `no=sh -c "echo too many errors; exit 1"`, journal.Fail, "exit code 1: too many errors"},
+		{"2 is unknown", `bad=sh -c "exit 2"`, journal.Unknown, "exit status 2"},
+		{"a signal is unknown", `killed=sh -c "kill -9 $$"`, journal.Unknown, "signal: killed"},
+		{"no shell looks at it", `plain=echo $HOME '; rm -rf x'`, journal.Pass, "exit code 0: $HOME ; rm -rf x"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			g, err := Exec(tt.text)
@@ -84,19 +84,19 @@ func TestAQueryIsComparedWithItsCondition(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name, condition, answer string
-		want                    report.Verdict
+		want                    journal.Verdict
 	}{
-		{"below the limit", "< 0.5", vector("0.2"), report.Pass},
-		{"at the limit", "< 0.5", vector("0.5"), report.Fail},
-		{"one of many over it", "<= 1", vector("0", "1", "2"), report.Fail},
-		{"all at least that", ">= 1", vector("1", "2"), report.Pass},
-		{"a scalar", "== 3", `{"status":"success","data":{"resultType":"scalar","result":[1,"3"]}}`, report.Pass},
-		{"no series", "< 1", vector(), report.Unknown},
-		{"not a number fails", "< 1", vector("NaN"), report.Fail},
-		{"a matrix", "< 1", `{"status":"success","data":{"resultType":"matrix","result":[]}}`, report.Unknown},
-		{"a query that is wrong", "< 1", `{"status":"error","error":"parse error"}`, report.Unknown},
-		{"something else", "< 1", `<html>`, report.Unknown},
-		{"a sample that is none", "< 1", `{"status":"success","data":{"resultType":"vector","result":[{"value":[1]}]}}`, report.Unknown},
+		{"below the limit", "< 0.5", vector("0.2"), journal.Pass},
+		{"at the limit", "< 0.5", vector("0.5"), journal.Fail},
+		{"one of many over it", "<= 1", vector("0", "1", "2"), journal.Fail},
+		{"all at least that", ">= 1", vector("1", "2"), journal.Pass},
+		{"a scalar", "== 3", `{"status":"success","data":{"resultType":"scalar","result":[1,"3"]}}`, journal.Pass},
+		{"no series", "< 1", vector(), journal.Unknown},
+		{"not a number fails", "< 1", vector("NaN"), journal.Fail},
+		{"a matrix", "< 1", `{"status":"success","data":{"resultType":"matrix","result":[]}}`, journal.Unknown},
+		{"a query that is wrong", "< 1", `{"status":"error","error":"parse error"}`, journal.Unknown},
+		{"something else", "< 1", `<html>`, journal.Unknown},
+		{"a sample that is none", "< 1", `{"status":"success","data":{"resultType":"vector","result":[{"value":[1]}]}}`, journal.Unknown},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -126,7 +126,7 @@ func TestAServerThatIsAwayIsUnknown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if v, says := g.Check(t.Context()); v != report.Unknown || strings.Contains(says, "secret") {
+	if v, says := g.Check(t.Context()); v != journal.Unknown || strings.Contains(says, "secret") {
 		t.Errorf("%s, %q; want unknown and no secret", v, says)
 	}
 }

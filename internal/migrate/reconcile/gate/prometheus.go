@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/redact"
-	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // maxResponse bounds a response body, in bytes.
@@ -83,25 +83,25 @@ type query struct {
 	holds     func(float64) bool
 }
 
-func (q query) check(ctx context.Context) (report.Verdict, string) {
+func (q query) check(ctx context.Context) (journal.Verdict, string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	values, err := q.run(ctx)
 	if err != nil {
-		return report.Unknown, err.Error()
+		return journal.Unknown, err.Error()
 	}
 	if len(values) == 0 {
-		return report.Unknown, "the query returned no samples; does the metric exist?"
+		return journal.Unknown, "the query returned no samples; does the metric exist?"
 	}
 	for _, v := range values {
 		if !q.holds(v) { // NaN satisfies no condition but !=
-			return report.Fail, fmt.Sprintf("%v is not %s", v, q.condition)
+			return journal.Fail, fmt.Sprintf("%v is not %s", v, q.condition)
 		}
 	}
 	if len(values) > 1 {
-		return report.Pass, fmt.Sprintf("all %d samples are %s", len(values), q.condition)
+		return journal.Pass, fmt.Sprintf("all %d samples are %s", len(values), q.condition)
 	}
-	return report.Pass, fmt.Sprintf("%v is %s", values[0], q.condition)
+	return journal.Pass, fmt.Sprintf("%v is %s", values[0], q.condition)
 }
 
 // run runs the query once and returns the values of its samples.

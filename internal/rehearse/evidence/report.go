@@ -1,44 +1,24 @@
-// Package report defines the evidence of rehearsals and migrations, and formats it as JSON, text and HTML: what was
-// done, what was measured, which rules held. It does not measure anything, and does not decide whether a gate passes.
-//
-// The package is pure: what it renders depends only on its values. Evidence contains no secrets, but may contain
-// consoles of machines, so output is escaped or stripped of control characters.
-package report
+// Package evidence defines the result of a rehearsal: what was done, what was measured, and which rules held. It measures
+// nothing and renders nothing.
+package evidence
 
 import (
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
 )
 
-// Verdict is the result of a gate or of a whole rehearsal.
-type Verdict string
-
-// Only Pass lets a run continue: Unknown is not a pass.
-const (
-	Pass    Verdict = "pass"
-	Fail    Verdict = "fail"
-	Unknown Verdict = "unknown"
-)
-
-// Gate is one condition with its result.
-type Gate struct {
-	Name    string        `json:"name"`
-	Verdict Verdict       `json:"verdict"`
-	Reason  string        `json:"reason,omitempty"`
-	Took    time.Duration `json:"tookNs"`
-}
-
 // Action is one change to one node, or to the cluster as a whole.
 type Action struct {
-	Node  string        `json:"node,omitempty"`
-	What  string        `json:"what"`
-	Error string        `json:"error,omitempty"`
-	Gates []Gate        `json:"gates"`
-	Took  time.Duration `json:"tookNs"`
+	Node  string               `json:"node,omitempty"`
+	What  string               `json:"what"`
+	Error string               `json:"error,omitempty"`
+	Gates []journal.GateResult `json:"gates"`
+	Took  time.Duration        `json:"tookNs"`
 }
 
 // Step is one numbered step of a plan.
@@ -116,28 +96,28 @@ type Probes struct {
 
 // Rehearsal is the evidence of one cluster's rehearsal.
 type Rehearsal struct {
-	File     string        `json:"file"`
-	Cluster  string        `json:"cluster"`
-	From     string        `json:"from"`
-	To       string        `json:"to"`
-	Overlay  string        `json:"overlay,omitempty"` // the gossip overlay; empty if none
-	Verdict  Verdict       `json:"verdict"`
-	Refused  string        `json:"refused,omitempty"` // why it was not rehearsed
-	Assumed  []string      `json:"assumed,omitempty"` // what was taken for granted
-	Probes   Probes        `json:"probes"`
-	Lost     int           `json:"lostPaths"` // workers that had no working path at some time
-	Workers  int           `json:"workers"`
-	Gossip   int           `json:"workersGossiping"` // at the end
-	Rules    []Rule        `json:"rules"`
-	Fault    *Fault        `json:"fault,omitempty"`
-	Steps    []Step        `json:"steps"`
-	Nodes    int           `json:"nodes"`
-	Procs    int           `json:"processes"`
-	API      string        `json:"apiServer"`
-	PerNode  []Worker      `json:"perWorker"`
-	Programs []Program     `json:"programs"`
-	Took     time.Duration `json:"tookNs"`
-	Dir      string        `json:"dir,omitempty"` // where logs and samples are kept
+	File     string          `json:"file"`
+	Cluster  string          `json:"cluster"`
+	From     string          `json:"from"`
+	To       string          `json:"to"`
+	Overlay  string          `json:"overlay,omitempty"` // the gossip overlay; empty if none
+	Verdict  journal.Verdict `json:"verdict"`
+	Refused  string          `json:"refused,omitempty"` // why it was not rehearsed
+	Assumed  []string        `json:"assumed,omitempty"` // what was taken for granted
+	Probes   Probes          `json:"probes"`
+	Lost     int             `json:"lostPaths"` // workers that had no working path at some time
+	Workers  int             `json:"workers"`
+	Gossip   int             `json:"workersGossiping"` // at the end
+	Rules    []Rule          `json:"rules"`
+	Fault    *Fault          `json:"fault,omitempty"`
+	Steps    []Step          `json:"steps"`
+	Nodes    int             `json:"nodes"`
+	Procs    int             `json:"processes"`
+	API      string          `json:"apiServer"`
+	PerNode  []Worker        `json:"perWorker"`
+	Programs []Program       `json:"programs"`
+	Took     time.Duration   `json:"tookNs"`
+	Dir      string          `json:"dir,omitempty"` // where logs and samples are kept
 
 	Scale *Scale `json:"scaledDown,omitempty"` // nil if the cluster was rehearsed at its own size
 
@@ -149,45 +129,47 @@ type Rehearsal struct {
 }
 
 // Failed reports whether the cluster was rehearsed and a rule was broken.
-func (r Rehearsal) Failed() bool { return r.Verdict != Pass && r.Refused == "" && r.Inconclusive == "" }
+func (r Rehearsal) Failed() bool {
+	return r.Verdict != journal.Pass && r.Refused == "" && r.Inconclusive == ""
+}
 
 // New returns a rehearsal without evidence. Its verdict is Fail until something else is known.
 func New(file, cluster, to string) Rehearsal {
 	return Rehearsal{
-		File: file, Cluster: cluster, To: to, Verdict: Fail,
+		File: file, Cluster: cluster, To: to, Verdict: journal.Fail,
 		Rules: []Rule{}, Steps: []Step{}, PerNode: []Worker{}, Programs: []Program{},
 	}
 }
 
 // Result is the evidence of one or more rehearsals, the object at the end of the output of `muster rehearse -o json`.
 type Result struct {
-	Verdict    Verdict     `json:"verdict"`
-	Probes     Probes      `json:"probes"`
-	Lost       int         `json:"lostPaths"`
-	Workers    int         `json:"workers"`
-	Gossip     int         `json:"workersGossiping"`
-	Rehearsals []Rehearsal `json:"rehearsals"`
+	Verdict    journal.Verdict `json:"verdict"`
+	Probes     Probes          `json:"probes"`
+	Lost       int             `json:"lostPaths"`
+	Workers    int             `json:"workers"`
+	Gossip     int             `json:"workersGossiping"`
+	Rehearsals []Rehearsal     `json:"rehearsals"`
 	// Inconclusive says that some rehearsal was inconclusive, and that none failed otherwise.
 	Inconclusive bool `json:"inconclusive,omitempty"`
 }
 
 // Combine sums up rehearsals. It passes only if there is at least one and all passed. A refused one has not passed.
 func Combine(all []Rehearsal) Result {
-	r := Result{Verdict: Pass, Rehearsals: all}
+	r := Result{Verdict: journal.Pass, Rehearsals: all}
 	for _, one := range all {
 		r.Probes.Sent += one.Probes.Sent
 		r.Probes.Failed += one.Probes.Failed
 		r.Lost += one.Lost
 		r.Workers += one.Workers
 		r.Gossip += one.Gossip
-		if one.Verdict != Pass {
-			r.Verdict = Fail
+		if one.Verdict != journal.Pass {
+			r.Verdict = journal.Fail
 		}
 		r.Inconclusive = r.Inconclusive || one.Inconclusive != ""
 	}
 	r.Inconclusive = r.Inconclusive && !slices.ContainsFunc(all, Rehearsal.Failed)
 	if len(all) == 0 {
-		r.Verdict = Fail
+		r.Verdict = journal.Fail
 	}
 	return r
 }

@@ -1,10 +1,11 @@
-package report
+package journal
 
 import (
 	"fmt"
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // This file defines the details of a journal's entries. Package reconcile writes them; a migration's report is made
@@ -20,8 +21,37 @@ const (
 	Abort   Direction = "abort"   // no further: only bridges are removed
 )
 
-// Begun is the detail of an entry that begins or resumes a run.
-type Begun struct {
+// Label returns the direction in words.
+func (d Direction) Label() string {
+	switch d {
+	case Forward:
+		return "migration"
+	case Back:
+		return "rollback"
+	}
+	return string(d)
+}
+
+// Verdict is the result of a gate or of a whole rehearsal.
+type Verdict string
+
+// Only Pass lets a run continue: Unknown is not a pass.
+const (
+	Pass    Verdict = "pass"
+	Fail    Verdict = "fail"
+	Unknown Verdict = "unknown"
+)
+
+// GateResult is one condition with its result.
+type GateResult struct {
+	Name    string        `json:"name"`
+	Verdict Verdict       `json:"verdict"`
+	Reason  string        `json:"reason,omitempty"`
+	Took    time.Duration `json:"tookNs"`
+}
+
+// BegunDetail is the detail of an entry that begins or resumes a run.
+type BegunDetail struct {
 	Plan    string `json:"plan"`    // the plan's full ID
 	Program string `json:"program"` // muster's version
 	// Leg counts from 1 and grows with each change of direction; a run that resumes after a stop continues its leg.
@@ -87,8 +117,8 @@ type Unmeasured struct {
 	Why     string `json:"why"`
 }
 
-// Intent is the detail of an intent.
-type Intent struct {
+// IntentDetail is the detail of an intent.
+type IntentDetail struct {
 	What     string `json:"what"`
 	Group    string `json:"group,omitempty"`
 	Node     string `json:"node,omitempty"`
@@ -98,15 +128,15 @@ type Intent struct {
 	Manual bool `json:"manual,omitempty"`
 }
 
-// Outcome is the detail of an outcome: of an action, or, in an entry without action, of a whole step.
-type Outcome struct {
+// OutcomeDetail is the detail of an outcome: of an action, or, in an entry without action, of a whole step.
+type OutcomeDetail struct {
 	Error string `json:"error,omitempty"`
 	// Said are the action's messages, one line each.
 	Said []string `json:"said,omitempty"`
 	// Evidence is what was collected after a failure, such as a machine's console.
 	Evidence string `json:"evidence,omitempty"`
 	// Availability is what was measured since the previous outcome.
-	Availability []Availability `json:"availability,omitempty"`
+	Availability []probe.Availability `json:"availability,omitempty"`
 	// Facts are the state of the cluster after a step; nil in the outcome of an action.
 	Facts []plan.Fact `json:"facts,omitempty"`
 	// Gone and Born are the machines that went and came since the previous step, whatever the cause; of a step only.
@@ -128,31 +158,10 @@ type NoteDetail struct {
 	Instance string `json:"instance,omitempty"`
 }
 
-// Ended is the detail of an entry that ends a run. The entry's result is done, returned (by a way back), stopped,
+// EndedDetail is the detail of an entry that ends a run. The entry's result is done, returned (by a way back), stopped,
 // holding, paused, aborted or interrupted.
-type Ended struct {
+type EndedDetail struct {
 	Why string `json:"why,omitempty"`
 	// Availability is what was measured since the last outcome.
-	Availability []Availability `json:"availability,omitempty"`
-}
-
-// ReplacedOnTheWay counts the nodes replaced on the last leg of a direction, by group. A leg back begins with its
-// first step.
-func (m Migration) ReplacedOnTheWay(d Direction) map[string]int {
-	count := map[string]int{}
-	for i := len(m.Steps) - 1; i >= 0; i-- {
-		s := m.Steps[i]
-		if s.Direction != d || s.Status == StepTakenBack {
-			continue
-		}
-		for _, a := range s.Actions {
-			if a.Replaces > 0 && a.Result == StepDone {
-				count[a.Group] += a.Replaces
-			}
-		}
-		if d != Forward && s.Number == 1 {
-			break
-		}
-	}
-	return count
+	Availability []probe.Availability `json:"availability,omitempty"`
 }

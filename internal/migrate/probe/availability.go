@@ -1,17 +1,15 @@
-package report
+package probe
 
 import (
 	"time"
-
-	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // Availability is what one vantage point measured on one path to the API.
 type Availability struct {
-	Path    probe.Path `json:"path"`
-	Vantage string     `json:"vantage"`
-	Sent    int        `json:"sent"`
-	Failed  int        `json:"failed"`
+	Path    Path   `json:"path"`
+	Vantage string `json:"vantage"`
+	Sent    int    `json:"sent"`
+	Failed  int    `json:"failed"`
 	// Longest is the longest time without a response, in milliseconds.
 	Longest float64 `json:"longestGapMs"`
 	LastErr string  `json:"lastError,omitempty"`
@@ -31,7 +29,7 @@ type Cell struct {
 
 // Count adds a sample; samples come roughly in order of time. gap is how long the path had been without a response by
 // then; 0 if it had not.
-func (a *Availability) Count(s probe.Sample, gap time.Duration) {
+func (a *Availability) Count(s Sample, gap time.Duration) {
 	a.Sent++
 	a.Longest = max(a.Longest, float64(gap.Microseconds())/1000)
 	cell := Cell{At: s.Began.Truncate(CellTime).Unix(), Sent: 1}

@@ -1,4 +1,4 @@
-package report
+package evidence
 
 // Scale describes how a large cluster was scaled down for its rehearsal.
 type Scale struct {
