@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // deadline reports what the next kOps releases do to the cluster.
@@ -30,12 +31,12 @@ func deadline(in Input, r *Report) {
 	}
 	release, _ = in.Applied()
 	if in.gossips() {
-		d := cluster.Deadline()
+		d := kops.Deadline()
 		text := fmt.Sprintf("the DNS mode is %s (kOps %s), which kOps %s does not support", in.Topology(), in.nameRelease(release), d.Refused)
 		r.addFinding("MU101", in.Spec.Name, "%s", text)
 	}
-	if in.Topology() == cluster.Gossip && release < cluster.Release136 && in.Spec.Topology(cluster.Release136) == cluster.Hybrid {
-		r.addFinding("MU102", in.Spec.Name, "the DNS mode is gossip with kOps %s, and an update with kOps %s would change it to hybrid", in.nameRelease(release), cluster.Release136)
+	if in.Topology() == cluster.Gossip && release < kops.Release136 && in.Spec.Topology(kops.Release136) == cluster.Hybrid {
+		r.addFinding("MU102", in.Spec.Name, "the DNS mode is gossip with kOps %s, and an update with kOps %s would change it to hybrid", in.nameRelease(release), kops.Release136)
 	}
 }
 
@@ -54,7 +55,7 @@ func migration(in Input, r *Report) {
 		return // Muster does not migrate from hosted DNS
 	}
 	release, _ := in.release()
-	for _, f := range spec.Refusals(cluster.None, max(cluster.Release136, release)) {
+	for _, f := range spec.Refusals(cluster.None, max(kops.Release136, release)) {
 		switch f.Code {
 		case cluster.CodeNoLoadBalancer:
 			r.addFinding("MU602", spec.Name, "%s", f.Why)
@@ -81,7 +82,7 @@ func migration(in Input, r *Report) {
 	if in.Manifest.Terraform {
 		r.addFinding("MU606", spec.Name, "spec.target.terraform is set")
 	}
-	for _, f := range spec.Refusals(cluster.Gossip, cluster.Release136) {
+	for _, f := range spec.Refusals(cluster.Gossip, kops.Release136) {
 		if f.Code == cluster.CodeWorkersStripped && in.gossips() {
 			r.addFinding("MU608", spec.Name, "%s", f.Why)
 		}

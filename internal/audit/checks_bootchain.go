@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/addons"
-	kopscloud "github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	kopscloud "github.com/muster-dev/muster/internal/kops"
 )
 
 const (

@@ -11,10 +11,11 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // checkImages finds the instance groups whose next instance would not boot under kOps 1.36 or 1.37. Bastions run no nodeup.
-func checkImages(in Input, r *Report) { in.checkImagesUpTo(cluster.Release137, r) }
+func checkImages(in Input, r *Report) { in.checkImagesUpTo(kops.Release137, r) }
 
 // readyImages adds the images that the release cannot boot.
 func (in Input) readyImages(out *Readiness) {
@@ -26,7 +27,7 @@ func (in Input) readyImages(out *Readiness) {
 	out.NotChecked = append(out.NotChecked, r.NotChecked...)
 }
 
-func (in Input) checkImagesUpTo(last cluster.Release, r *Report) {
+func (in Input) checkImagesUpTo(last kops.Release, r *Report) {
 	var doubts []cloud.Gap // which gapLines merges by image
 	for _, g := range in.Spec.Groups {
 		if g.Role == cluster.RoleBastion {
@@ -49,7 +50,7 @@ func (in Input) checkImagesUpTo(last cluster.Release, r *Report) {
 type imageCheck struct {
 	in     Input
 	report *Report
-	last   cluster.Release // the last release to check for
+	last   kops.Release // the last release to check for
 	group  cluster.Group
 	os     identifiedOS
 }
@@ -96,7 +97,7 @@ func (c imageCheck) reportDeprecatedAMI() bool {
 
 func (c imageCheck) reportUnsupportedOS() bool {
 	switch {
-	case !c.os.SupportedBy(cluster.Release136) && (!c.os.SupportedBy(c.last) || c.in.progress() != cluster.None):
+	case !c.os.SupportedBy(kops.Release136) && (!c.os.SupportedBy(c.last) || c.in.progress() != cluster.None):
 		c.addFinding(c.changeImage(), "kOps 1.36 cannot boot %s (%s)", c.os.OS, c.os.source)
 	case !c.os.SupportedBy(c.last):
 		c.addFinding(c.changeImage(), "kOps 1.37 cannot boot %s (%s)", c.os.OS, c.os.source).Blocks = ToKops137
@@ -111,17 +112,17 @@ func (c imageCheck) reportUnsupportedOS() bool {
 func (c imageCheck) reportOldGlibc() bool {
 	_, applied, known := majorMinor(c.in.Version)
 	if !known {
-		applied = int(cluster.AssumedRelease)
+		applied = int(kops.AssumedRelease)
 	}
-	if !c.lacksGlibc() || c.installsContainerd21(cluster.Release(applied)) {
+	if !c.lacksGlibc() || c.installsContainerd21(kops.Release(applied)) {
 		return false
 	}
 	const text = "kOps %s installs containerd 2.1 or later, which needs a newer glibc than %s has (%s)"
 	switch {
-	case c.installsContainerd21(cluster.Release136):
-		c.addFinding(c.changeImage(), text, cluster.Release136, c.os.OS, c.os.source)
-	case c.last >= cluster.Release137:
-		c.addFinding(c.changeImage(), text, cluster.Release137, c.os.OS, c.os.source).Blocks = ToKops137
+	case c.installsContainerd21(kops.Release136):
+		c.addFinding(c.changeImage(), text, kops.Release136, c.os.OS, c.os.source)
+	case c.last >= kops.Release137:
+		c.addFinding(c.changeImage(), text, kops.Release137, c.os.OS, c.os.source).Blocks = ToKops137
 	default:
 		return false
 	}
@@ -135,11 +136,11 @@ func (c imageCheck) lacksGlibc() bool {
 
 // installsContainerd21 reports whether a release up to 1.36 gives the group containerd 2.1 or later. That is the default from
 // kOps 1.34 and Kubernetes 1.32 on (v1.34.0:pkg/model/components/containerd.go).
-func (c imageCheck) installsContainerd21(r cluster.Release) bool {
+func (c imageCheck) installsContainerd21(r kops.Release) bool {
 	if major, minor, pinned := majorMinor(c.containerd("version").Text()); pinned {
 		return major > 2 || major == 2 && minor >= 1
 	}
-	return r >= cluster.Release134 && c.in.kubernetesMinor() >= 32
+	return r >= kops.Release134 && c.in.kubernetesMinor() >= 32
 }
 
 // containerd returns a field of the group's spec.containerd, or else of the cluster's.
@@ -182,7 +183,7 @@ func (c imageCheck) changeImage() string {
 	if !known { // the upgrade path assumes the kOps that was released for the cluster's Kubernetes
 		applied, known = c.in.Spec.KubernetesMinor()
 	}
-	if known && applied < int(cluster.Release137) && !upgrade.RecommendedOS().SupportedBy(cluster.Release(applied)) {
+	if known && applied < int(kops.Release137) && !upgrade.RecommendedOS().SupportedBy(kops.Release(applied)) {
 		return fmt.Sprintf("change spec.image during the upgrade to kOps 1.36; the upgrade path of muster audit cluster %s shows at which stage", c.in.Spec.Name)
 	}
 	if c.group.Karpenter { // up to 1.35 kOps does not choose its AMI (v1.35.2:docs/operations/karpenter.md:66)
@@ -199,7 +200,7 @@ func (c imageCheck) changeImage() string {
 
 func (c imageCheck) currentKops() string {
 	if _, minor, known := majorMinor(c.in.Version); known {
-		return "kOps " + cluster.Release(minor).String()
+		return "kOps " + kops.Release(minor).String()
 	}
 	return "the cluster's current kOps"
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -125,7 +126,7 @@ func TestReadyForAsksOnlyWhatItsReleaseCannotBoot(t *testing.T) {
 	} {
 		in := healthy()
 		in.Spec.KubernetesVersion, in.Spec.Groups[1].Image = "1.31.9", image
-		for i, release := range []cluster.Release{cluster.Release136, cluster.Release137} {
+		for i, release := range []kops.Release{kops.Release136, kops.Release137} {
 			why := ReadyFor(in, Run(in, nil), release).InTheWay
 			if boots := !strings.Contains(strings.Join(why, "\n"), "MU707"); boots != want[i] {
 				t.Errorf("%s, kOps %s: %q; want that it boots: %v", image, release, why, want[i])

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Karpenter is what was read about the instance groups that Karpenter manages.
@@ -188,7 +189,7 @@ func expectKarpenter(in Input, r *Report, groups []string) {
 	names := strings.Join(groups, ", ")
 	r.expect("Karpenter", "Muster updates the EC2NodeClasses of %s, and drains their nodes, also those with karpenter.sh/do-not-disrupt. "+
 		"Drift and consolidation are paused meanwhile. Suspend any GitOps sync of Karpenter's objects first.", names)
-	if release, _ := in.release(); release >= cluster.Release136 || !in.hasKarpenterAddon() {
+	if release, _ := in.release(); release >= kops.Release136 || !in.hasKarpenterAddon() {
 		return
 	}
 	var static strings.Builder

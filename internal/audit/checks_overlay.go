@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // gossipPorts are the default ports of dns-controller (3993, 3998) and protokube
@@ -273,7 +274,7 @@ func staticAddresses(in Input, r *Report) {
 // configurations. A node whose configuration is not known counts.
 func supplyChain(in Input, r *Report) {
 	release, _ := in.release()
-	if !in.gossips() || release >= cluster.Release137 {
+	if !in.gossips() || release >= kops.Release137 {
 		return
 	}
 	if in.Cloud == nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // TooOld is the finding of a cluster that has a [Report.UpgradePath].
@@ -68,7 +69,7 @@ func (in Input) systemsByGroup() map[string]upgrade.OS {
 // versions names the cluster's versions, as far as they are known.
 func (in Input) versions() string {
 	var known []string
-	if r, err := cluster.ParseAnyRelease(in.Version); err == nil {
+	if r, err := kops.ParseAnyRelease(in.Version); err == nil {
 		known = append(known, "kOps "+r.String())
 	}
 	if minor, ok := in.appliedSpec().KubernetesMinor(); ok {

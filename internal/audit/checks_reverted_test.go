@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // dnsTypeReverted has the spec say gossip, and the workers' node configuration None.
@@ -30,7 +31,7 @@ func TestAMigratedClusterWhoseSpecSaysGossipIsBlocked(t *testing.T) {
 	if r.Topology != cluster.None || f.Severity != Critical || !f.IsBlocker() || !strings.Contains(f.Next, "kops edit cluster --name atlas.k8s.local --set spec.topology.dns.type=None.") {
 		t.Errorf("%s: %+v", r.Topology, f)
 	}
-	for _, release := range []cluster.Release{cluster.Release136, cluster.Release137} {
+	for _, release := range []kops.Release{kops.Release136, kops.Release137} {
 		if got := ReadyFor(in, r, release); got.Ready || got.Plan != "" || len(got.InTheWay) != 1 || !strings.HasPrefix(got.InTheWay[0], specReverted) {
 			t.Errorf("%s: %+v", release, got)
 		}

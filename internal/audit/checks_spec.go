@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // The findings about differences between releases of kOps.
@@ -19,16 +20,16 @@ const (
 func specDifferences(in Input, r *Report) {
 	var first []upgrade.Problem
 	if in.progress() != cluster.None {
-		first = in.problems(cluster.Release136)
+		first = in.problems(kops.Release136)
 		in.reportProblems(r, first, in.nextStage(moves))
-		in.describeUpgrade(r, first, cluster.Release136)
+		in.describeUpgrade(r, first, kops.Release136)
 	}
-	later := slices.DeleteFunc(in.problems(cluster.Release137), func(p upgrade.Problem) bool { return slices.ContainsFunc(first, p.Same) })
+	later := slices.DeleteFunc(in.problems(kops.Release137), func(p upgrade.Problem) bool { return slices.ContainsFunc(first, p.Same) })
 	in.reportProblems(r, later, ToKops137)
 }
 
 // problems returns what the spec runs into under a release; nothing if there is no manifest.
-func (in Input) problems(release cluster.Release) []upgrade.Problem {
+func (in Input) problems(release kops.Release) []upgrade.Problem {
 	if !in.Manifest.Spec.Cluster.IsSet() {
 		return nil
 	}
@@ -53,7 +54,7 @@ func (in Input) fixOf(p upgrade.Problem) string {
 }
 
 // describeUpgrade adds what an upgrade to a release changes without blocking, and what the spec does not tell.
-func (in Input) describeUpgrade(r *Report, problems []upgrade.Problem, release cluster.Release) {
+func (in Input) describeUpgrade(r *Report, problems []upgrade.Problem, release kops.Release) {
 	current, _ := in.release()
 	if current >= release || !in.Manifest.Spec.Cluster.IsSet() {
 		return
@@ -81,7 +82,7 @@ func (in Input) readySpec(out *Readiness) {
 	for _, f := range r.Findings {
 		out.block("%s %s; %s", f.ID, f.Observed, f.Next)
 	}
-	if slices.ContainsFunc(in.problems(cluster.Release136), func(p upgrade.Problem) bool { return p.Kind.Blocks() }) {
+	if slices.ContainsFunc(in.problems(kops.Release136), func(p upgrade.Problem) bool { return p.Kind.Blocks() }) {
 		out.Plan = "" // there is none before the spec is fixed
 	}
 	in.describeUpgrade(&r, problems, out.Release)

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // withFields gives the cluster a manifest with some fields, in YAML's flow style.
@@ -63,17 +64,17 @@ func TestADifferenceBlocksTheFirstReleaseThatHasIt(t *testing.T) {
 func TestReadyForNamesWhatTheReleaseRefusesOnce(t *testing.T) {
 	for _, tt := range []struct {
 		fields  string
-		release cluster.Release
+		release kops.Release
 		want    string // in the only blocker; empty if the cluster is ready
 	}{
-		{"containerd: {" + containerd17 + "}", cluster.Release136, ""},
-		{"containerd: {" + containerd17 + "}", cluster.Release137, "kops edit cluster --name " + name + " --unset=spec.containerd.version --unset=spec.containerd.runc"},
-		{"networking: {kopeio: {}}", cluster.Release137, "spec.networking.kopeio"},
-		{"etcdClusters: [{image: etcd}]", cluster.Release137, "spec.etcdClusters[0].image"},
-		{fileAddon, cluster.Release136, "spec.addons[0].manifest"},
-		{fileAddon, cluster.Release137, "spec.addons[0].manifest"},
-		{"assets: {fileRepository: 's3://files'}", cluster.Release136, "spec.assets.fileRepository"},
-		{"assets: {fileRepository: 's3://files'}", cluster.Release137, ""},
+		{"containerd: {" + containerd17 + "}", kops.Release136, ""},
+		{"containerd: {" + containerd17 + "}", kops.Release137, "kops edit cluster --name " + name + " --unset=spec.containerd.version --unset=spec.containerd.runc"},
+		{"networking: {kopeio: {}}", kops.Release137, "spec.networking.kopeio"},
+		{"etcdClusters: [{image: etcd}]", kops.Release137, "spec.etcdClusters[0].image"},
+		{fileAddon, kops.Release136, "spec.addons[0].manifest"},
+		{fileAddon, kops.Release137, "spec.addons[0].manifest"},
+		{"assets: {fileRepository: 's3://files'}", kops.Release136, "spec.assets.fileRepository"},
+		{"assets: {fileRepository: 's3://files'}", kops.Release137, ""},
 	} {
 		in := healthy()
 		withFields(t, tt.fields)(&in)
@@ -106,7 +107,7 @@ func TestPermissionsThat137RemovesAreExpectedAndDoNotBlock(t *testing.T) {
 	} {
 		in := healthy()
 		withFields(t, fields)(&in)
-		got := ReadyFor(in, Run(in, nil), cluster.Release137)
+		got := ReadyFor(in, Run(in, nil), kops.Release137)
 		removed := slices.DeleteFunc(got.Expect, func(e Expectation) bool { return e.Topic != "IAM permissions" })
 		if !got.Ready || !slices.EqualFunc(removed, want, func(e Expectation, want string) bool { return strings.Contains(e.Text, want) }) {
 			t.Errorf("%s: ready %t, expect %v; want ready and %q", fields, got.Ready, removed, want)

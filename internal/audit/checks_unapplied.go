@@ -134,16 +134,16 @@ func (in Input) appliedKubernetesVersion(want string) (applied string) {
 // cluster's kOps supports, and only if that update does not start the migration.
 func (in Input) applyOrRevert(want, applied string) string {
 	revert := fmt.Sprintf("revert it: kops edit cluster --name %s --set spec.kubernetesVersion=%s", in.Spec.Name, applied)
-	kops := versionNumbers(cmp.Or(in.templatesVersion(), in.Version))
+	last := versionNumbers(cmp.Or(in.templatesVersion(), in.Version))
 	to, from := versionNumbers(want), versionNumbers(applied)
-	if !isOlderVersion(applied, want) || to[1] > kops[1] || to[1] > from[1]+1 || in.noneIsAhead() {
+	if !isOlderVersion(applied, want) || to[1] > last[1] || to[1] > from[1]+1 || in.noneIsAhead() {
 		return revert
 	}
 	apply := "kops reconcile cluster --name " + in.Spec.Name + " --yes"
 	switch {
 	case in.Manifest.Spec.UsesTerraform(): // which kops reconcile refuses
 		return fmt.Sprintf("apply it first, with %s and Terraform, the control plane before the workers; or %s", in.lastKops(), revert)
-	case kops[1] < 31: // which added kops reconcile
+	case last[1] < 31: // which added kops reconcile
 		apply = in.updateCommands() + " && kops rolling-update cluster --name " + in.Spec.Name + " --yes"
 	}
 	return fmt.Sprintf("apply it first, with %s: %s; or %s", in.lastKops(), apply, revert)

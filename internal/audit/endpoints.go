@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // serverAddr returns the host of a server's URL if it is an address.
@@ -78,8 +79,8 @@ type server struct {
 // node never tries its second server, so the first one decides; since 1.37 it tries
 // them in turn, so one that works is enough, though a dead first one delays the node.
 func (c *chain) addresses() {
-	release, err := cluster.ParseRelease(c.boot.KopsVersion)
-	firstOnly := (err != nil || release < cluster.Release137) && !c.boot.Listed // all addresses of one name are tried
+	release, err := kops.ParseRelease(c.boot.KopsVersion)
+	firstOnly := (err != nil || release < kops.Release137) && !c.boot.Listed // all addresses of one name are tried
 	urls := bootconfig.Servers(&c.boot)
 	servers := make([]server, len(urls))
 	for i, text := range urls {

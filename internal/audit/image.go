@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // identifiedOS is the operating system of an image, as far as anything tells.
@@ -53,7 +54,7 @@ const (
 	silentName   = "its name does not identify the operating system"
 )
 
-func supports(os upgrade.OS) bool { return os.SupportedBy(cluster.Release136) }
+func supports(os upgrade.OS) bool { return os.SupportedBy(kops.Release136) }
 
 // osOfLaunchTemplate identifies the system that an instance launched now would have.
 func (in Input) osOfLaunchTemplate(g cloud.Group) identifiedOS {
@@ -127,7 +128,7 @@ func (in Input) kubernetesMinor() int {
 	if _, minor, ok := majorMinor(path.Base(in.Spec.KubernetesVersion)); ok {
 		return minor
 	}
-	return int(cluster.Release136)
+	return int(kops.Release136)
 }
 
 // majorMinor reads the beginning of a version such as v1.34.2.

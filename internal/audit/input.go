@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Input is everything that an audit evaluates. Only Spec is required; any other
@@ -127,17 +128,17 @@ type Workload struct {
 
 // release returns the release whose rules apply: the one that last updated the
 // cluster. If that is not known it is the nearest known one, and without a version
-// [cluster.AssumedRelease].
-func (in Input) release() (r cluster.Release, known bool) {
-	if r, err := cluster.ParseRelease(in.Version); err == nil {
+// [kops.AssumedRelease].
+func (in Input) release() (r kops.Release, known bool) {
+	if r, err := kops.ParseRelease(in.Version); err == nil {
 		return r, true
 	}
 	var minor int
 	if _, err := fmt.Sscanf(strings.TrimPrefix(in.Version, "v"), "1.%d", &minor); err != nil {
-		return cluster.AssumedRelease, false
+		return kops.AssumedRelease, false
 	}
-	all := cluster.Releases()
-	return min(max(cluster.Release(minor), all[0]), all[len(all)-1]), false
+	all := kops.Releases()
+	return min(max(kops.Release(minor), all[0]), all[len(all)-1]), false
 }
 
 // gossipPort returns the port of protokube's primary overlay.

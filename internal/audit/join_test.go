@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func TestWouldANewWorkerJoin(t *testing.T) {
@@ -303,15 +304,15 @@ func TestReadyForSaysWhatTheReleaseMakesOfTheCluster(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		change  change
-		release cluster.Release
+		release kops.Release
 		want    string
 	}{
-		{"a network load balancer", gossiping, cluster.Release136, "hybrid; to get there safely"},
-		{"a classic load balancer", classical, cluster.Release136, "still gossip, because hybrid and None need an NLB"},
-		{"no load balancer", both(gossiping, func(in *Input) { in.Spec.API.LoadBalancer = nil }), cluster.Release136, "still gossip, because the cluster has no load balancer"},
-		{"gossip for 1.37", classical, cluster.Release137, "unchanged, because kOps refuses the cluster"},
-		{"None for 1.37", func(*Input) {}, cluster.Release137, "still None"},
-		{"None that no update has applied", both(gossiping, ahead), cluster.Release136, "None, as in the spec; the update would start the migration"},
+		{"a network load balancer", gossiping, kops.Release136, "hybrid; to get there safely"},
+		{"a classic load balancer", classical, kops.Release136, "still gossip, because hybrid and None need an NLB"},
+		{"no load balancer", both(gossiping, func(in *Input) { in.Spec.API.LoadBalancer = nil }), kops.Release136, "still gossip, because the cluster has no load balancer"},
+		{"gossip for 1.37", classical, kops.Release137, "unchanged, because kOps refuses the cluster"},
+		{"None for 1.37", func(*Input) {}, kops.Release137, "still None"},
+		{"None that no update has applied", both(gossiping, ahead), kops.Release136, "None, as in the spec; the update would start the migration"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			in := healthy()
@@ -327,31 +328,31 @@ func TestReadyFor(t *testing.T) {
 	tests := []struct {
 		name    string
 		change  change
-		release cluster.Release
+		release kops.Release
 		want    bool
 	}{
-		{"None under 1.36 for 1.37", func(*Input) {}, cluster.Release137, true},
-		{"gossip with a network load balancer for 1.36", gossiping, cluster.Release136, false},
-		{"hybrid for 1.36", hybrid, cluster.Release136, true},
-		{"gossip with a classic load balancer for 1.36", classical, cluster.Release136, true},
-		{"gossip for 1.37", gossiping, cluster.Release137, false},
-		{"hybrid for 1.37", hybrid, cluster.Release137, false},
-		{"gossip without a load balancer for 1.36 on AWS", both(gossiping, func(in *Input) { in.Spec.API.LoadBalancer = nil }), cluster.Release136, true},
+		{"None under 1.36 for 1.37", func(*Input) {}, kops.Release137, true},
+		{"gossip with a network load balancer for 1.36", gossiping, kops.Release136, false},
+		{"hybrid for 1.36", hybrid, kops.Release136, true},
+		{"gossip with a classic load balancer for 1.36", classical, kops.Release136, true},
+		{"gossip for 1.37", gossiping, kops.Release137, false},
+		{"hybrid for 1.37", hybrid, kops.Release137, false},
+		{"gossip without a load balancer for 1.36 on AWS", both(gossiping, func(in *Input) { in.Spec.API.LoadBalancer = nil }), kops.Release136, true},
 		{"gossip without a load balancer for 1.36 elsewhere", both(gossiping, func(in *Input) {
 			in.Spec.API.LoadBalancer, in.Spec.Cloud, nodes(in).Template.Boot.Credentials = nil, cluster.Hetzner, []string{"HCLOUD_TOKEN"}
-		}), cluster.Release136, false},
-		{"a load balancer whose addresses are not found", both(gossiping, func(in *Input) { in.Cloud.LoadBalancers[0].Addresses = nil }), cluster.Release136, false},
-		{"a load balancer that is not there yet", both(gossiping, func(in *Input) { in.Cloud.LoadBalancers = nil }), cluster.Release136, false},
-		{"gossip fields for 1.37", func(in *Input) { in.Spec.Gossip = &cluster.GossipConfig{} }, cluster.Release137, false},
-		{"None that no update has applied for 1.37", both(hybrid, ahead), cluster.Release137, false},
-		{"older nodes for 1.37", old, cluster.Release137, false},
+		}), kops.Release136, false},
+		{"a load balancer whose addresses are not found", both(gossiping, func(in *Input) { in.Cloud.LoadBalancers[0].Addresses = nil }), kops.Release136, false},
+		{"a load balancer that is not there yet", both(gossiping, func(in *Input) { in.Cloud.LoadBalancers = nil }), kops.Release136, false},
+		{"gossip fields for 1.37", func(in *Input) { in.Spec.Gossip = &cluster.GossipConfig{} }, kops.Release137, false},
+		{"None that no update has applied for 1.37", both(hybrid, ahead), kops.Release137, false},
+		{"older nodes for 1.37", old, kops.Release137, false},
 		{"instances that could not be read for 1.37", func(in *Input) {
 			in.Cloud.Gaps = []cloud.Gap{{What: "instances", Subject: workers, Why: "denied"}}
 			nodes(in).Instances = nil
-		}, cluster.Release137, false},
-		{"a worker that would not join", func(in *Input) { nodes(in).Template.Boot.CA = "" }, cluster.Release137, false},
-		{"the cloud was not read", func(in *Input) { in.Cloud = nil }, cluster.Release137, false},
-		{"back to where it came from", func(in *Input) { in.Version = "1.37.0" }, cluster.Release136, false},
+		}, kops.Release137, false},
+		{"a worker that would not join", func(in *Input) { nodes(in).Template.Boot.CA = "" }, kops.Release137, false},
+		{"the cloud was not read", func(in *Input) { in.Cloud = nil }, kops.Release137, false},
+		{"back to where it came from", func(in *Input) { in.Version = "1.37.0" }, kops.Release136, false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // chain evaluates the links of one boot.
@@ -148,7 +149,7 @@ func (c *chain) network() {
 // instances of the cluster as seeds, since 1.36 only control-plane nodes.
 func (in Input) meshDialsWorkers() cloud.Answer {
 	release, known := in.release()
-	if g := in.Spec.Gossip; known && release >= cluster.Release136 || g != nil && g.Protocol == cluster.ProtocolMemberlist {
+	if g := in.Spec.Gossip; known && release >= kops.Release136 || g != nil && g.Protocol == cluster.ProtocolMemberlist {
 		return cloud.No
 	}
 	answer := in.Cloud.Network.Allows(partyControl, partyWorkers, "tcp", in.gossipPort())

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Stage is a step on a cluster's way that a finding can block.
@@ -84,7 +85,7 @@ func (in Input) goneAfter(t cluster.Topology) cluster.Topology {
 	if slices.Index(order, in.progress()) >= slices.Index(order, t) {
 		return Stays
 	}
-	if in.Spec.UsesNoneDNS() || in.Spec.Topology(cluster.Release136) == cluster.Gossip {
+	if in.Spec.UsesNoneDNS() || in.Spec.Topology(kops.Release136) == cluster.Gossip {
 		return cluster.None // it will not pass through hybrid
 	}
 	return t

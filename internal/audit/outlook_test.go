@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // reached turns a cluster into what it is after kOps has moved it to a topology: nodes
@@ -74,7 +75,7 @@ func TestFindingsAreGoneAfterTheirTopology(t *testing.T) {
 					t.Errorf("said to be gone after hybrid; there in hybrid: %v, in none: %v", hybrid, none)
 				case f.GoneAfter == cluster.None && none:
 					t.Error("said to be gone after none, and there in it")
-				case f.GoneAfter == cluster.None && r.Topology != cluster.None && in.Spec.Topology(cluster.Release136) == cluster.Hybrid && !hybrid:
+				case f.GoneAfter == cluster.None && r.Topology != cluster.None && in.Spec.Topology(kops.Release136) == cluster.Hybrid && !hybrid:
 					t.Error("said to be gone after none, and gone in hybrid")
 				case id == TooOld, id == specReverted: // no migration starts while it is there
 				case f.GoneAfter == Stays && strings.HasPrefix(id, "MU71"): // only checked while a run is ahead
@@ -167,7 +168,7 @@ func TestWhatBlocksAnUpgradeMakesItNotReady(t *testing.T) {
 		in := healthy()
 		c.with(&in)
 		r := Run(in, nil)
-		ready := ReadyFor(in, r, cluster.Release137).Ready
+		ready := ReadyFor(in, r, kops.Release137).Ready
 		for _, f := range r.Findings {
 			if f.ID == id && f.Blocks != Nothing && ready {
 				t.Errorf("%s blocks %s, and kOps 1.37 can be used", id, f.Blocks)

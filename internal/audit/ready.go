@@ -7,12 +7,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Readiness says whether a kOps release can update the cluster.
 type Readiness struct {
-	Release cluster.Release `json:"release"`
-	Ready   bool            `json:"ready"`
+	Release kops.Release `json:"release"`
+	Ready   bool         `json:"ready"`
 	// Becomes describes the cluster after an update by the release.
 	Becomes string `json:"becomes"`
 	// Plan is the topology to which a plan leads where a plain update by the release loses
@@ -32,26 +33,26 @@ type Readiness struct {
 
 // ReadyFor evaluates whether anything breaks if kOps of the given release, 1.36 or
 // 1.37, updates the cluster now. r is the report on the same input.
-func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
+func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 	out := Readiness{Release: release, InTheWay: []string{}, Unknown: []string{}}
 	if readyIfReverted(r, &out) {
 		return out
 	}
 	target := in.Spec.Topology(release)
-	if release >= cluster.Release137 && target == cluster.Gossip {
+	if release >= kops.Release137 && target == cluster.Gossip {
 		target = cluster.None // so that only other refusals are added below
-		out.block("the DNS mode is %s, which kOps %s does not support; migrate to None with kOps %s first", ModeName(in.Topology()), release, cluster.Release136)
+		out.block("the DNS mode is %s, which kOps %s does not support; migrate to None with kOps %s first", ModeName(in.Topology()), release, kops.Release136)
 		out.Plan = cluster.None
 	}
-	leaves := release == cluster.Release136 && target == cluster.Hybrid && in.Topology() == cluster.Gossip
+	leaves := release == kops.Release136 && target == cluster.Hybrid && in.Topology() == cluster.Gossip
 	switch cut := in.Spec.CutOffByUpdate(in.Topology()); {
-	case in.noneIsAhead() && release == cluster.Release136:
+	case in.noneIsAhead() && release == kops.Release136:
 		out.Plan = target
 		out.block("the spec has DNS mode None, which was never applied; kops update cluster would start the migration, and nodes that use gossip would lose the API (MU104)")
 	case leaves && in.Spec.Cloud.NarrowsAtOnce() && !in.Spec.WorkersBringRoles():
 		out.Plan = target
 		out.block("kops update cluster removes IAM permissions that gossip workers still need; a new gossip worker would not join, and a rebooted one would stop updating /etc/hosts (MU102)")
-	case release == cluster.Release136 && cut != "":
+	case release == kops.Release136 && cut != "":
 		out.block("%s", cut)
 		if leaves {
 			out.Plan = target
@@ -62,13 +63,13 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 		out.InTheWay, out.Plan, out.UpgradePath = append(why, out.InTheWay...), "", path
 		out.Becomes = "unknown until the blockers are fixed"
 	}
-	if in.noneIsAhead() && release >= cluster.Release137 {
-		out.block("the spec has DNS mode None, which was never applied; finish the migration with kOps %s first", cluster.Release136)
+	if in.noneIsAhead() && release >= kops.Release137 {
+		out.block("the spec has DNS mode None, which was never applied; finish the migration with kOps %s first", kops.Release136)
 	}
 	if current, known := in.release(); known && current > release {
 		out.block("kOps %s has already updated the cluster", current)
 	}
-	if before := in.TopologyBefore136(); before != "" && release == cluster.Release136 {
+	if before := in.TopologyBefore136(); before != "" && release == kops.Release136 {
 		out.Unknown = append(out.Unknown, fmt.Sprintf("the kOps version that last updated the cluster: if it is older than 1.36, the DNS mode is %s and the update changes it; pass --kops-version", before))
 	}
 	for _, f := range in.Spec.Refusals(target, release) {
@@ -103,15 +104,15 @@ func ReadyFor(in Input, r Report, release cluster.Release) Readiness {
 
 // outOfReach returns the versions of the cluster from which neither the release nor a plan can start, and the upgrade path
 // if they are too old.
-func (in Input) outOfReach(r Report, release cluster.Release) (why []string, path *upgrade.Path) {
-	if own, err := cluster.ParseAnyRelease(in.Version); err == nil && own > cluster.Release137 {
-		_, err := cluster.ParseRelease(in.Version)
+func (in Input) outOfReach(r Report, release kops.Release) (why []string, path *upgrade.Path) {
+	if own, err := kops.ParseAnyRelease(in.Version); err == nil && own > kops.Release137 {
+		_, err := kops.ParseRelease(in.Version)
 		return []string{err.Error()}, nil
 	}
 	if i := slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == TooOld }); i >= 0 {
 		return []string{r.Findings[i].Summary(r.Cluster)}, nil // the audit prints the path
 	}
-	oldest := upgrade.OldestKubernetes(release)
+	oldest := kops.OldestKubernetes(release)
 	if path = in.pathTo(upgrade.Versions{Kubernetes: oldest}); path != nil {
 		why = []string{fmt.Sprintf("the cluster has %s, and kOps %s needs at least Kubernetes 1.%d; %s", in.versions(), release, oldest, path.Summary())}
 	}
@@ -119,12 +120,12 @@ func (in Input) outOfReach(r Report, release cluster.Release) (why []string, pat
 }
 
 // becomes describes the cluster after an update by the release.
-func (in Input) becomes(target cluster.Topology, release cluster.Release, needsPlan bool) string {
+func (in Input) becomes(target cluster.Topology, release kops.Release, needsPlan bool) string {
 	was, mode := in.Topology(), ModeName(target)
 	switch lb := in.Spec.API.LoadBalancer; {
 	case in.noneIsAhead():
 		return fmt.Sprintf("%s, as in the spec; the update would start the migration, so use muster plan --to none", mode)
-	case release >= cluster.Release137 && was != target:
+	case release >= kops.Release137 && was != target:
 		return "unchanged, because kOps refuses the cluster"
 	case was != target && len(in.Spec.Refusals(target, release)) > 0:
 		return fmt.Sprintf("%s, in which nodes would lose the API with this spec", mode)
@@ -166,7 +167,7 @@ func (in Input) readyCloud(out *Readiness, target cluster.Topology) {
 			out.block("the load balancer's addresses cannot be found, so workers would get a name that they cannot resolve")
 		}
 	}
-	if out.Release >= cluster.Release137 {
+	if out.Release >= kops.Release137 {
 		if why, missing := in.instancesUnread(); missing {
 			out.Unknown = append(out.Unknown, "whether outdated nodes are left: "+why)
 		}
@@ -178,7 +179,7 @@ func (in Input) readyCloud(out *Readiness, target cluster.Topology) {
 				machines = g.Existing()
 			}
 			if moved && slices.ContainsFunc(machines, func(i cloud.Instance) bool { return i.Generation != cloud.GenerationNew }) {
-				out.block("%s still has outdated nodes; replace them with kOps %s first", g.Name, cluster.Release136)
+				out.block("%s still has outdated nodes; replace them with kOps %s first", g.Name, kops.Release136)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // kOps 1.37 removes IAM permissions at once, while the nodes of 1.36 run until they are replaced. That loses no node:
@@ -18,8 +19,8 @@ import (
 // So it is something to expect, and no blocker.
 
 // describeRemovedPermissions compares the roles that kOps 1.37 writes with those of the live nodes.
-func (in Input) describeRemovedPermissions(r *Report, release cluster.Release) {
-	if current, _ := in.release(); in.Spec.Cloud != cluster.AWS || release < cluster.Release137 || current >= cluster.Release137 {
+func (in Input) describeRemovedPermissions(r *Report, release kops.Release) {
+	if current, _ := in.release(); in.Spec.Cloud != cluster.AWS || release < kops.Release137 || current >= kops.Release137 {
 		return
 	}
 	for _, role := range []struct {
@@ -43,12 +44,12 @@ func (in Input) describeRemovedPermissions(r *Report, release cluster.Release) {
 // removedBy137 returns the permissions that kOps 1.36 grants a role for the programs of a node, and 1.37 does not. Add-ons are
 // left out: the update replaces them together with the role.
 func (in Input) removedBy137(role cluster.Role) []iam.Need {
-	terms := iam.Terms{Role: role, Topology: cluster.None, Release: cluster.Release137, Spec: in.Manifest.Permissions}
+	terms := iam.Terms{Role: role, Topology: cluster.None, Release: kops.Release137, Spec: in.Manifest.Permissions}
 	var kept []string
 	for _, n := range iam.Needs(terms) {
 		kept = append(kept, n.Actions...)
 	}
-	terms.Release = cluster.Release136
+	terms.Release = kops.Release136
 	return slices.DeleteFunc(iam.Needs(terms), func(n iam.Need) bool {
 		removed := slices.ContainsFunc(n.Actions, func(action string) bool { return !slices.Contains(kept, action) })
 		return !removed || n.Caller != "nodeup" && n.Caller != "etcd-manager"

@@ -4,23 +4,23 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func TestReadyForKnowsTheVersionsThatNothingStartsFrom(t *testing.T) {
-	kops := func(v string) change { return func(in *Input) { in.Version = v } }
+	version := func(v string) change { return func(in *Input) { in.Version = v } }
 	kubernetes := func(v string) change { return func(in *Input) { in.Spec.KubernetesVersion = v } }
 	for name, tt := range map[string]struct {
 		change  change
-		release cluster.Release
+		release kops.Release
 		want    string // is in the way; empty if nothing is
 	}{
-		"a kOps of which plan knows nothing": {both(gossiping, kops("1.30.4"), kubernetes("1.30.2")), cluster.Release136, "first to kOps 1.35.2 with Kubernetes 1.31.14"},
-		"the same without a Kubernetes":      {both(gossiping, kops("1.30.4")), cluster.Release136, "known only from a spec.kubernetesVersion"},
-		"a kOps newer than all":              {kops("1.38.0"), cluster.Release136, "use a newer muster"},
-		"Kubernetes 1.30 for 1.36":           {both(gossiping, kubernetes("v1.30.9")), cluster.Release136, "first to kOps 1.35.2 with Kubernetes 1.31.14"},
-		"Kubernetes 1.31 for 1.36":           {kubernetes("1.31.0"), cluster.Release136, ""},
-		"Kubernetes 1.31 for 1.37":           {kubernetes("1.31.0"), cluster.Release137, "first to kOps 1.36.2 with Kubernetes 1.32.13"},
+		"a kOps of which plan knows nothing": {both(gossiping, version("1.30.4"), kubernetes("1.30.2")), kops.Release136, "first to kOps 1.35.2 with Kubernetes 1.31.14"},
+		"the same without a Kubernetes":      {both(gossiping, version("1.30.4")), kops.Release136, "known only from a spec.kubernetesVersion"},
+		"a kOps newer than all":              {version("1.38.0"), kops.Release136, "use a newer muster"},
+		"Kubernetes 1.30 for 1.36":           {both(gossiping, kubernetes("v1.30.9")), kops.Release136, "first to kOps 1.35.2 with Kubernetes 1.31.14"},
+		"Kubernetes 1.31 for 1.36":           {kubernetes("1.31.0"), kops.Release136, ""},
+		"Kubernetes 1.31 for 1.37":           {kubernetes("1.31.0"), kops.Release137, "first to kOps 1.36.2 with Kubernetes 1.32.13"},
 	} {
 		in := healthy()
 		tt.change(&in)
@@ -34,7 +34,7 @@ func TestReadyForKnowsTheVersionsThatNothingStartsFrom(t *testing.T) {
 func TestAnOldKopsWithoutGossipBlocksNothingButIsNotKnownToBeReady(t *testing.T) {
 	in := healthy()
 	in.Version, in.Spec.KubernetesVersion = "1.33.0", "1.33.1"
-	if got := ReadyFor(in, Run(in, nil), cluster.Release136); got.Ready || len(got.InTheWay) != 0 || len(got.Unknown) != 1 {
+	if got := ReadyFor(in, Run(in, nil), kops.Release136); got.Ready || len(got.InTheWay) != 0 || len(got.Unknown) != 1 {
 		t.Errorf("got %+v; want no blocker, and one reason why it is unknown", got)
 	}
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const debian11 = "136693071363/debian-11-amd64-20250703-2162"
@@ -109,7 +109,7 @@ func TestAnUnrecognizedImageIsListedAsUnknown(t *testing.T) {
 func TestAPlainUpdateIsNotReadyWhereCloudInitRewritesTheHostsFile(t *testing.T) {
 	in := healthy()
 	both(gossiping, image(debian11))(&in)
-	blockers := ReadyFor(in, Run(in, nil), cluster.Release136).InTheWay
+	blockers := ReadyFor(in, Run(in, nil), kops.Release136).InTheWay
 	if !slices.ContainsFunc(blockers, func(s string) bool { return strings.Contains(s, "MU506") }) {
 		t.Errorf("blockers: %q; want MU506", blockers)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Successor is what is known about the next instance of an instance group.
@@ -33,7 +34,7 @@ func (in Input) Successor(g cloud.Group) (s Successor) {
 	if g.Template.Boot != nil {
 		version = cmp.Or(g.Template.Boot.KopsVersion, version)
 	}
-	nodeup, err := cluster.ParseRelease(version)
+	nodeup, err := kops.ParseRelease(version)
 	switch unusable := in.Inspection.Images[g.Template.Image].Unusable; {
 	case unusable != "":
 		s.Problems = append(s.Problems, fmt.Sprintf("image: %s %s", g.Template.Image, unusable))

@@ -7,14 +7,15 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Applied returns the release whose rules the cluster's nodes follow, and what says so;
 // from is empty if nothing does. kOps writes kops-version.txt before it changes anything
 // else, so after half an update the workers' templates know better.
-func (in Input) Applied() (r cluster.Release, from string) {
+func (in Input) Applied() (r kops.Release, from string) {
 	if version := in.templatesVersion(); version != "" {
-		if r, err := cluster.ParseRelease(version); err == nil {
+		if r, err := kops.ParseRelease(version); err == nil {
 			return r, "launch templates of kOps " + version
 		}
 	}
@@ -70,7 +71,7 @@ func (in Input) Topology() cluster.Topology {
 // where nothing says which one did and 1.36 would make another of it; otherwise "".
 func (in Input) TopologyBefore136() cluster.Topology {
 	_, from := in.Applied()
-	if t := in.Spec.Topology(cluster.Release135); from == "" && in.Version == "" && !in.noneIsAhead() && t != in.Spec.Topology(cluster.Release136) {
+	if t := in.Spec.Topology(kops.Release135); from == "" && in.Version == "" && !in.noneIsAhead() && t != in.Spec.Topology(kops.Release136) {
 		return t
 	}
 	return ""
@@ -87,7 +88,7 @@ func (in Input) assumed() []string {
 	}
 	text := "kOps " + r.String() + " last updated the cluster"
 	if in.TopologyBefore136() != "" {
-		text += " (with kOps " + cluster.Release136.String() + " the DNS mode would be " + ModeName(in.Spec.Topology(cluster.Release136)) + ")"
+		text += " (with kOps " + kops.Release136.String() + " the DNS mode would be " + ModeName(in.Spec.Topology(kops.Release136)) + ")"
 	}
 	return []string{text + "; if not, pass --kops-version"}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // certificate evaluates whether kops-controller's certificate has the name that the
@@ -112,8 +113,8 @@ func (c *chain) bareAddress(want string) {
 		if g.Role != cluster.RoleControlPlane || g.Template.Boot == nil {
 			continue
 		}
-		r, err := cluster.ParseRelease(g.Template.Boot.KopsVersion)
-		if err == nil && r >= cluster.Release136 {
+		r, err := kops.ParseRelease(g.Template.Boot.KopsVersion)
+		if err == nil && r >= kops.Release136 {
 			for _, i := range g.Living() {
 				generations = append(generations, i.Generation)
 			}
@@ -203,7 +204,7 @@ func (c *chain) noRole(name string) {
 // terms returns the terms of the boot path, which may be older than the topology.
 func (c *chain) terms(held []policy.Policy) iam.Terms {
 	release, _ := c.in.release()
-	if r, err := cluster.ParseRelease(c.boot.KopsVersion); err == nil {
+	if r, err := kops.ParseRelease(c.boot.KopsVersion); err == nil {
 		release = r
 	}
 	t := iam.Terms{

@@ -8,22 +8,22 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
-// LinkRelease is the link of a verdict on a release of kOps that is not one of [cluster.Releases]. It is always [Undecided].
+// LinkRelease is the link of a verdict on a release of kOps that is not one of [kops.Releases]. It is always [Undecided].
 const LinkRelease = "kops-release"
 
 // isUnknownRelease reports whether a version names a release of kOps whose rules are not known.
 func isUnknownRelease(version string) bool {
-	r, err := cluster.ParseAnyRelease(version)
+	r, err := kops.ParseAnyRelease(version)
 	return err == nil && !r.Known()
 }
 
 // unknownReleaseDetail says why nothing is known about the nodes of a version.
 func unknownReleaseDetail(version string) string {
-	return fmt.Sprintf("Muster knows what nodes of kOps %s to %s need, but not those of %s", cluster.Release134, cluster.Release137, humanize.Short(version))
+	return fmt.Sprintf("Muster knows what nodes of kOps %s to %s need, but not those of %s", kops.Release134, kops.Release137, humanize.Short(version))
 }
 
 // doubtRelease makes the verdict unknown if the rules of a version are not known, because the links were evaluated by those of
@@ -63,21 +63,21 @@ func unknownNeeds(in Input, r *Report, role cloud.Role, terms iam.Terms) {
 }
 
 func (in Input) unknownReleaseAdvice() string {
-	if nearest, _ := in.release(); nearest == cluster.Release134 {
+	if nearest, _ := in.release(); nearest == kops.Release134 {
 		return "audit the cluster again when kOps " + nearest.String() + " or later has updated it"
 	}
 	return "use a newer version of Muster"
 }
 
 // nameRelease returns the release that a text should name where the rules of applied stand in for those of an older kOps.
-func (in Input) nameRelease(applied cluster.Release) string {
-	r, err := cluster.ParseAnyRelease(in.Version)
+func (in Input) nameRelease(applied kops.Release) string {
+	r, err := kops.ParseAnyRelease(in.Version)
 	minor, ok := in.Spec.KubernetesMinor()
 	switch {
-	case err == nil && r < cluster.Release134:
+	case err == nil && r < kops.Release134:
 		return r.String()
-	case err != nil && ok && minor < upgrade.OldestKubernetes(applied):
-		return "before " + cluster.Release136.String()
+	case err != nil && ok && minor < kops.OldestKubernetes(applied):
+		return "before " + kops.Release136.String()
 	}
 	return applied.String()
 }

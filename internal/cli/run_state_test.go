@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/fleet/web"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -146,7 +147,7 @@ func examplePlan(t *testing.T) plan.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := plan.Find(t.Context(), plan.FromSpec(spec, cluster.Release135, plan.Options{}))
+	found, err := plan.Find(t.Context(), plan.FromSpec(spec, kops.Release135, plan.Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}

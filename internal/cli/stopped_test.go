@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -53,7 +54,7 @@ func begun(ts *testscript.TestScript, manifest, state, by string, ask plan.Optio
 	ctx := context.Background()
 	c, err := cluster.Parse(manifest, []byte(ts.ReadFile(manifest)))
 	ts.Check(err)
-	found, err := plan.Find(ctx, plan.FromSpec(c, cluster.Release135, ask))
+	found, err := plan.Find(ctx, plan.FromSpec(c, kops.Release135, ask))
 	ts.Check(err)
 	file := plan.Seal(found, nil)
 	data, err := file.JSON()

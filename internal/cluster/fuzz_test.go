@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -92,7 +93,7 @@ func checkCluster(t *testing.T, c *Cluster) {
 			t.Errorf("%q does not own %q", c.Name, name)
 		}
 	}
-	for _, r := range Releases() {
+	for _, r := range kops.Releases() {
 		for _, target := range Topologies() {
 			for _, refusal := range c.Refusals(target, r) {
 				if strings.Contains(refusal.String(), "\n") {

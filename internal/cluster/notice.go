@@ -1,18 +1,22 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/muster-dev/muster/internal/kops"
+)
 
 // GossipNotice returns a warning about when kOps drops support for the cluster, given the release that last updated it
 // (0 if unknown, or too old). It is empty for clusters that do not gossip.
-func (c *Cluster) GossipNotice(r Release) string {
+func (c *Cluster) GossipNotice(r kops.Release) string {
 	if c.UsesNoneDNS() || !IsGossipName(c.Name) {
 		return ""
 	}
-	d := Deadline()
+	d := kops.Deadline()
 	common := fmt.Sprintf("%s uses gossip, which is deprecated since kOps %s and not supported by kOps %s; migrate with kOps %s", c.Name, d.DeprecatedSince, d.Refused, d.Bridge)
 	switch {
 	case r == 0:
-		return fmt.Sprintf("%s. Its kOps version is unknown or older than %s: run muster plan for the steps", common, Release134)
+		return fmt.Sprintf("%s. Its kOps version is unknown or older than %s: run muster plan for the steps", common, kops.Release134)
 	case r < d.Bridge:
 		return fmt.Sprintf("%s. It is on kOps %s, and a plain kops update with %s can cut nodes off from the API: run muster plan for the steps", common, r, d.Bridge)
 	case r == d.Bridge:

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // anyCluster draws any combination of what the rules look at.
@@ -32,7 +34,9 @@ func anyCluster(t *rapid.T) *Cluster {
 	return c
 }
 
-func anyRelease(t *rapid.T) Release { return rapid.SampledFrom(Releases()).Draw(t, "release") }
+func anyRelease(t *rapid.T) kops.Release {
+	return rapid.SampledFrom(kops.Releases()).Draw(t, "release")
+}
 
 func TestNoneWinsOverEverythingElse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -78,7 +82,7 @@ func TestATopologyAgreesWithThePredicates(t *testing.T) {
 		if !slices.Contains(Topologies(), topology) {
 			t.Fatalf("unknown topology %q", topology)
 		}
-		if topology == Hybrid && r != Release136 {
+		if topology == Hybrid && r != kops.Release136 {
 			t.Fatalf("hybrid under %s", r)
 		}
 		if topology == Hybrid && (c.API.LoadBalancer == nil || !c.UsesLoadBalancerForKopsController(r)) {
@@ -88,7 +92,7 @@ func TestATopologyAgreesWithThePredicates(t *testing.T) {
 			t.Fatalf("topology %s, None %v", topology, c.UsesNoneDNS())
 		}
 		gossips := topology == Gossip || topology == Hybrid
-		if r != Release137 && gossips != c.UsesLegacyGossip(r) {
+		if r != kops.Release137 && gossips != c.UsesLegacyGossip(r) {
 			t.Fatalf("topology %s, gossip %v", topology, c.UsesLegacyGossip(r))
 		}
 		if topology == Private && !c.UsesPrivateDNS(r) || topology == Public && !c.UsesPublicDNS(r) {

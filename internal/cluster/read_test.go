@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -282,8 +283,8 @@ func TestTheExampleIsAGossipClusterThatKops136MakesHybrid(t *testing.T) {
 		Name:               c.Name,
 		ControlPlaneGroups: len(c.GroupsOf(RoleControlPlane)), ControlPlanes: c.Size(RoleControlPlane),
 		WorkerGroups: len(c.GroupsOf(RoleNode)), Workers: c.Size(RoleNode),
-		Topology134: c.Topology(Release134), Topology135: c.Topology(Release135), Topology136: c.Topology(Release136),
-		RefusalsTo136None: len(c.Refusals(None, Release136)), RefusalsTo137None: len(c.Refusals(None, Release137)),
+		Topology134: c.Topology(kops.Release134), Topology135: c.Topology(kops.Release135), Topology136: c.Topology(kops.Release136),
+		RefusalsTo136None: len(c.Refusals(None, kops.Release136)), RefusalsTo137None: len(c.Refusals(None, kops.Release137)),
 		NetworkCIDR: c.NetworkCIDRs[0].String(), SecondGroupsControlPlaneZone: c.GroupsOf(RoleControlPlane)[1].Subnets[0],
 	}
 	want := shape{
@@ -320,7 +321,7 @@ func TestSampleSpecsParse(t *testing.T) {
 				t.Fatal(err)
 			}
 			checkCluster(t, c)
-			if got, want := [2]Topology{c.Topology(Release135), c.Topology(Release136)}, wants[name]; got != want {
+			if got, want := [2]Topology{c.Topology(kops.Release135), c.Topology(kops.Release136)}, wants[name]; got != want {
 				t.Errorf("topologies under 1.35 and 1.36: got %v, want %v", got, want)
 			}
 		})

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Code names a reason for a [Refusal]. Codes are stable: scripts match them.
@@ -74,7 +76,7 @@ func (f Refusal) String() string { return f.Path + ": " + f.Why + "; " + f.Next 
 //
 // It says nothing about the order of changes: a spec may qualify for None while changing it directly would strand the
 // workers that gossip today. Package plan answers that.
-func (c *Cluster) Refusals(target Topology, r Release) []Refusal {
+func (c *Cluster) Refusals(target Topology, r kops.Release) []Refusal {
 	var all []Refusal
 	all = append(all, c.refusedTopology(target, r)...)
 	all = append(all, c.refusedName(target)...)
@@ -88,7 +90,7 @@ func (c *Cluster) Refusals(target Topology, r Release) []Refusal {
 const dnsTypePath = "spec.topology.dns.type"
 
 // refusedTopology checks that the release supports the topology on this cloud.
-func (c *Cluster) refusedTopology(target Topology, r Release) []Refusal {
+func (c *Cluster) refusedTopology(target Topology, r kops.Release) []Refusal {
 	gossips := target == Gossip || target == Hybrid
 	known := rulesOf(r)
 	f := Refusal{Path: dnsTypePath}
@@ -100,11 +102,11 @@ func (c *Cluster) refusedTopology(target Topology, r Release) []Refusal {
 	case gossips && !known.gossip:
 		f.Code = CodeReleaseWithoutGossip
 		f.Why = fmt.Sprintf("kOps %s refuses gossip clusters", r)
-		f.Next = fmt.Sprintf("migrate the cluster to None with kOps %s before you use this release", Release136)
+		f.Next = fmt.Sprintf("migrate the cluster to None with kOps %s before you use this release", kops.Release136)
 	case target == Hybrid && !known.hybrid:
 		f.Code = CodeReleaseWithoutHybrid
 		f.Why = fmt.Sprintf("kOps %s does not support hybrid", r)
-		f.Next = fmt.Sprintf("use kOps %s, the only release that does", Release136)
+		f.Next = fmt.Sprintf("use kOps %s, the only release that does", kops.Release136)
 	case !Supports(c.Cloud, target, r):
 		f.Code = CodeCloudTopology
 		f.Why = fmt.Sprintf("kOps does not support the DNS mode %s on %q", target.Display(), string(c.Cloud))
@@ -123,7 +125,7 @@ func (c *Cluster) refusedTopology(target Topology, r Release) []Refusal {
 	return []Refusal{f}
 }
 
-func (c *Cluster) supported(r Release) []Topology {
+func (c *Cluster) supported(r kops.Release) []Topology {
 	return slices.DeleteFunc(Topologies(), func(t Topology) bool { return !Supports(c.Cloud, t, r) })
 }
 
@@ -154,7 +156,7 @@ func (c *Cluster) refusedName(target Topology) []Refusal {
 
 // refusedGossipFields: 1.37 refuses the fields whatever the topology, and even
 // when they are empty objects.
-func (c *Cluster) refusedGossipFields(r Release) []Refusal {
+func (c *Cluster) refusedGossipFields(r kops.Release) []Refusal {
 	if rulesOf(r).gossip {
 		return nil
 	}
@@ -183,7 +185,7 @@ func (c *Cluster) refusedGossipFields(r Release) []Refusal {
 var withoutSpec = []Cloud{Hetzner, OpenStack}
 
 // refusedBalancer checks that the API's load balancer can carry the nodes' traffic.
-func (c *Cluster) refusedBalancer(target Topology, r Release) []Refusal {
+func (c *Cluster) refusedBalancer(target Topology, r kops.Release) []Refusal {
 	lb := c.API.LoadBalancer
 	forNodes := target == None || target == Hybrid
 	if lb == nil {

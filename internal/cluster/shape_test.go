@@ -3,6 +3,8 @@ package cluster
 import (
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func TestWhatKopsIgnoresOrCannotReadIsNamed(t *testing.T) {
@@ -40,7 +42,7 @@ func TestWhatKopsIgnoresOrCannotReadIsNamed(t *testing.T) {
 
 func TestANoneWhereKopsDoesNotLookIsNotBelieved(t *testing.T) {
 	c := mustParse(t, docs(clusterDoc+"  networking: {topology: {dns: {type: None}}}\n", controlPlaneDoc, nodesDoc))
-	if got := c.Topology(Release135); got != Gossip || len(c.Unknown) != 1 {
+	if got := c.Topology(kops.Release135); got != Gossip || len(c.Unknown) != 1 {
 		t.Errorf("the cluster is %s with the unknown fields %v; want gossip, and the field named", got, c.Unknown)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Topology is how the nodes of a cluster find its API.
@@ -46,7 +47,7 @@ func (t Topology) Display() string {
 // the nodes do, and why 1.37 refuses the spec. On GCE with a load balancer, the
 // workers of kOps 1.35 boot through it but gossip afterwards; that is gossip
 // too.
-func (c *Cluster) Topology(r Release) Topology {
+func (c *Cluster) Topology(r kops.Release) Topology {
 	switch {
 	case c.UsesNoneDNS():
 		return None
@@ -67,37 +68,37 @@ func (c *Cluster) UsesNoneDNS() bool { return c.DNSType == DNSNone }
 
 // UsesLegacyGossip reports whether kOps of the given release treats the cluster as a gossip cluster, hybrid included.
 // kOps 1.37 no longer has this test.
-func (c *Cluster) UsesLegacyGossip(r Release) bool {
+func (c *Cluster) UsesLegacyGossip(r kops.Release) bool {
 	return rulesOf(r).gossip && !c.UsesNoneDNS() && IsGossipName(c.Name)
 }
 
 // PublishesDNSRecords reports whether kOps of the given release writes the
 // cluster's names to hosted DNS. Up to 1.36 no gossip name ever gets there.
-func (c *Cluster) PublishesDNSRecords(r Release) bool {
+func (c *Cluster) PublishesDNSRecords(r kops.Release) bool {
 	return !c.UsesNoneDNS() && !c.UsesLegacyGossip(r)
 }
 
 // UsesPublicDNS is kOps's test of the same name, true also when the spec names
 // no DNS type. Up to 1.35 it holds for gossip clusters too. So it does in 1.37,
 // but a gossip cluster does not get that far there.
-func (c *Cluster) UsesPublicDNS(r Release) bool {
+func (c *Cluster) UsesPublicDNS(r kops.Release) bool {
 	return (c.DNSType == DNSPublic || c.DNSType == "") && c.hostedTestApplies(r)
 }
 
 // UsesPrivateDNS is kOps's test of the same name, with the same exception for
 // gossip clusters as [Cluster.UsesPublicDNS].
-func (c *Cluster) UsesPrivateDNS(r Release) bool {
+func (c *Cluster) UsesPrivateDNS(r kops.Release) bool {
 	return c.DNSType == DNSPrivate && c.hostedTestApplies(r)
 }
 
-func (c *Cluster) hostedTestApplies(r Release) bool {
+func (c *Cluster) hostedTestApplies(r kops.Release) bool {
 	return rulesOf(r).hostedMatchesGossip || !c.UsesLegacyGossip(r)
 }
 
 // UsesLoadBalancerForKopsController reports whether nodes reach kops-controller
 // through the load balancer of the API. With None it is always true, even when
 // the spec asks for no load balancer: see [CodeNoLoadBalancer].
-func (c *Cluster) UsesLoadBalancerForKopsController(r Release) bool {
+func (c *Cluster) UsesLoadBalancerForKopsController(r kops.Release) bool {
 	return c.UsesNoneDNS() || c.UsesLegacyGossip(r) && rulesOf(r).behindBalancer(c)
 }
 
@@ -110,7 +111,7 @@ func (c *Cluster) AddressesForWorkers() bool {
 
 // UseKopsControllerForNodeConfig reports whether workers get their
 // configuration from kops-controller, instead of reading the state store.
-func (c *Cluster) UseKopsControllerForNodeConfig(r Release) bool {
+func (c *Cluster) UseKopsControllerForNodeConfig(r kops.Release) bool {
 	return !c.UsesLegacyGossip(r) ||
 		c.UsesLoadBalancerForKopsController(r) ||
 		slices.Contains(rulesOf(r).servedAnyway, c.Cloud)
@@ -118,7 +119,7 @@ func (c *Cluster) UseKopsControllerForNodeConfig(r Release) bool {
 
 // Supports reports whether kOps of the given release validates a cluster of
 // this topology on this cloud. An unknown cloud supports nothing.
-func Supports(cloud Cloud, t Topology, r Release) bool {
+func Supports(cloud Cloud, t Topology, r kops.Release) bool {
 	switch t {
 	case Gossip:
 		return rulesOf(r).gossip && slices.Contains(cloudTopologies(cloud), Gossip)

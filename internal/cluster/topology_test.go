@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -31,7 +33,7 @@ type answers struct {
 	BalancerForController, ConfigByAPI bool
 }
 
-func answersOf(c *Cluster, r Release) answers {
+func answersOf(c *Cluster, r kops.Release) answers {
 	return answers{
 		Topology:              c.Topology(r),
 		NoneDNS:               c.UsesNoneDNS(),
@@ -103,10 +105,10 @@ func TestPredicatesAnswerAsEachKopsRelease(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			want := map[Release]answers{
-				Release134: tt.to35, Release135: tt.to35, Release136: tt.at36, Release137: tt.at37,
+			want := map[kops.Release]answers{
+				kops.Release134: tt.to35, kops.Release135: tt.to35, kops.Release136: tt.at36, kops.Release137: tt.at37,
 			}
-			for _, r := range Releases() {
+			for _, r := range kops.Releases() {
 				if diff := cmp.Diff(want[r], answersOf(tt.cluster, r)); diff != "" {
 					t.Errorf("under %s (-want +got):\n%s", r, diff)
 				}
@@ -135,11 +137,11 @@ func TestCloudsSupportTheTopologiesOfTheKopsMatrix(t *testing.T) {
 		for _, topology := range row {
 			in[topology] = true
 		}
-		for _, r := range Releases() {
+		for _, r := range kops.Releases() {
 			want := map[Topology]bool{
 				None: in[None], Public: in[Public], Private: in[Private],
-				Gossip: in[Gossip] && r != Release137,
-				Hybrid: in[Gossip] && r == Release136,
+				Gossip: in[Gossip] && r != kops.Release137,
+				Hybrid: in[Gossip] && r == kops.Release136,
 			}
 			for _, topology := range Topologies() {
 				if got := Supports(cloud, topology, r); got != want[topology] {
@@ -148,7 +150,7 @@ func TestCloudsSupportTheTopologiesOfTheKopsMatrix(t *testing.T) {
 			}
 		}
 	}
-	if Supports(AWS, "mesh", Release136) {
+	if Supports(AWS, "mesh", kops.Release136) {
 		t.Error("an unknown topology is supported")
 	}
 }
@@ -169,14 +171,14 @@ func TestTopologiesAreReadByName(t *testing.T) {
 func TestReleasesAreReadFromKopsVersions(t *testing.T) {
 	tests := []struct {
 		name, version string
-		want          Release // 0 for an error
+		want          kops.Release // 0 for an error
 	}{
-		{"a release line", "1.36", Release136},
-		{"a release", "1.35.2", Release135},
-		{"a release with its v", "v1.34.3", Release134},
-		{"a later pre-release", "1.37.0-beta.1", Release137},
-		{"the first alpha of 1.37 still has gossip", "v1.37.0-alpha.1", Release136},
-		{"another alpha of 1.37", "1.37.0-alpha.10", Release137},
+		{"a release line", "1.36", kops.Release136},
+		{"a release", "1.35.2", kops.Release135},
+		{"a release with its v", "v1.34.3", kops.Release134},
+		{"a later pre-release", "1.37.0-beta.1", kops.Release137},
+		{"the first alpha of 1.37 still has gossip", "v1.37.0-alpha.1", kops.Release136},
+		{"another alpha of 1.37", "1.37.0-alpha.10", kops.Release137},
 		{"an older release", "1.33.1", 0},
 		{"a release that is not out", "1.38.0", 0},
 		{"another major version", "2.36.0", 0},
@@ -188,7 +190,7 @@ func TestReleasesAreReadFromKopsVersions(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			got, err := ParseRelease(tt.version)
+			got, err := kops.ParseRelease(tt.version)
 			if got != tt.want || (err == nil) != (tt.want != 0) {
 				t.Errorf("ParseRelease(%q) = %v, %v; want %v", tt.version, got, err, tt.want)
 			}
@@ -198,7 +200,7 @@ func TestReleasesAreReadFromKopsVersions(t *testing.T) {
 
 func TestUnknownReleasesFollowTheirNearestNeighbour(t *testing.T) {
 	c := spec(gossipName, DNSPrivate, AWS, network)
-	for r, neighbour := range map[Release]Release{0: Release134, 29: Release134, 38: Release137, -1: Release134} {
+	for r, neighbour := range map[kops.Release]kops.Release{0: kops.Release134, 29: kops.Release134, 38: kops.Release137, -1: kops.Release134} {
 		if got, want := answersOf(c, r), answersOf(c, neighbour); got != want {
 			t.Errorf("%s answers %+v, %s %+v", r, got, neighbour, want)
 		}
@@ -206,8 +208,8 @@ func TestUnknownReleasesFollowTheirNearestNeighbour(t *testing.T) {
 }
 
 func TestTheDeadlineAgreesWithTheRules(t *testing.T) {
-	d := Deadline()
-	for _, r := range Releases() {
+	d := kops.Deadline()
+	for _, r := range kops.Releases() {
 		if got, want := rulesOf(r).hybrid, r == d.Bridge; got != want {
 			t.Errorf("%s knows hybrid: %v, but the bridge is %s", r, got, d.Bridge)
 		}

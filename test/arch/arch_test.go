@@ -195,7 +195,7 @@ func TestNothingOfOursUsesTemplates(t *testing.T) {
 
 func TestPurePackagesDoNoIO(t *testing.T) {
 	pure := []string{
-		"cluster", "cluster/spec", "cluster/upgrade", "cluster/manifest", "disk/plaintext", "cluster/cloud/kops",
+		"cluster", "cluster/spec", "cluster/upgrade", "cluster/manifest", "disk/plaintext", "kops",
 		"node/record", "node/endpoint", "node/identity", "humanize",
 		"audit", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/draw", "migrate/roll/limit", "migrate/page", "migrate/kopshook",
 		"migrate/specchange",

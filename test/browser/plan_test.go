@@ -9,6 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/draw"
 )
@@ -25,7 +26,7 @@ func found(t *testing.T) plan.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := plan.Find(t.Context(), plan.FromSpec(spec, cluster.Release135, plan.Options{To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer}))
+	f, err := plan.Find(t.Context(), plan.FromSpec(spec, kops.Release135, plan.Options{To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer}))
 	if err != nil {
 		t.Fatal(err)
 	}

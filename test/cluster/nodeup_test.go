@@ -24,6 +24,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
@@ -188,12 +189,12 @@ func (c *controller) Close() { c.server.Close() }
 // startController serves what kops-controller of a release does: /healthz from 1.36 on, /bootstrap always
 // (v1.36.2:cmd/kops-controller/pkg/server/server.go, and the same in v1.35.1).
 func (s *site) startController(at netip.AddrPort, version string) (*controller, error) {
-	release, err := cluster.ParseRelease(version)
+	release, err := kops.ParseRelease(version)
 	if err != nil {
 		return nil, err
 	}
 	mux := http.NewServeMux()
-	if release >= cluster.Release136 {
+	if release >= kops.Release136 {
 		mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") })
 	}
 	mux.HandleFunc("/bootstrap", s.bootstrap)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -37,7 +38,7 @@ func TestCrossingAndBack(t *testing.T) {
 					if sent, failed, what := s.site.probed(); failed > 0 {
 						t.Errorf("%d of %d probes of workers failed: %s", failed, sent, strings.Join(what, "; "))
 					}
-					if topology := s.observe().Spec.Topology(cluster.Release135); topology != cluster.Gossip {
+					if topology := s.observe().Spec.Topology(kops.Release135); topology != cluster.Gossip {
 						t.Errorf("the spec asks for %s", topology)
 					}
 					return

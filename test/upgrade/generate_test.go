@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -116,9 +117,9 @@ type files map[string]string
 
 // filesFor returns the cluster as a release meets it. It gossips under kOps 1.35 and has DNS type None under 1.37. kOps 1.36
 // meets both during a migration, and gets each for half of the specs.
-func (s spec) filesFor(release cluster.Release) files {
+func (s spec) filesFor(release kops.Release) files {
 	c := merge(s.objects["cluster"].(object), nil)
-	if release == cluster.Release137 || release == cluster.Release136 && random(0, s.variants)%2 == 0 {
+	if release == kops.Release137 || release == kops.Release136 && random(0, s.variants)%2 == 0 {
 		c["topology"] = object{"dns": object{"type": "None"}}
 	}
 	etcdPatch, _ := s.objects["etcd"].(object)

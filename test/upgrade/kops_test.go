@@ -11,18 +11,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // kops runs the real binaries against the fake.
-type kops struct {
+type kopsBinary struct {
 	dir  string // has kops-1.35 and so on
 	env  []string
 	fake *fake
 }
 
-func newKops(t *testing.T) kops {
+func newKops(t *testing.T) kopsBinary {
 	t.Helper()
 	dir := fixture.Env(t, "KOPS_BINARIES")
 	f, home := newFake(t), t.TempDir()
@@ -30,7 +30,7 @@ func newKops(t *testing.T) kops {
 	if err := os.WriteFile(trusted, f.caPEM, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return kops{dir: dir, fake: f, env: []string{
+	return kopsBinary{dir: dir, fake: f, env: []string{
 		"HOME=" + home, "TMPDIR=" + home, "KOPS_STATE_STORE=s3://state", "KOPS_FEATURE_FLAGS=-ImageDigest",
 		"AWS_ENDPOINT_URL=" + f.url, "AWS_REGION=us-east-1", "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_EC2_METADATA_DISABLED=true",
 		"S3_ENDPOINT=" + f.url, "S3_ACCESS_KEY_ID=test", "S3_SECRET_ACCESS_KEY=test",
@@ -44,7 +44,7 @@ var notAVerdict = regexp.MustCompile(`operation error|dial tcp|proxyconnect|x509
 
 // run runs kOps on a cluster and returns the cluster as it is afterwards, and the error that kOps ended with, if any. err is
 // a failure of the test's own setup.
-func (k kops) run(ctx context.Context, release cluster.Release, before files, args ...string) (after files, refusal string, err error) {
+func (k kopsBinary) run(ctx context.Context, release kops.Release, before files, args ...string) (after files, refusal string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(k.dir, "kops-"+release.String()), args...)
@@ -89,7 +89,7 @@ func (l *taskLog) Write(p []byte) (int, error) {
 }
 
 // preview returns why a release refuses to update a cluster; empty if it would.
-func (k kops) preview(ctx context.Context, release cluster.Release, f files) (refusal string, err error) {
+func (k kopsBinary) preview(ctx context.Context, release kops.Release, f files) (refusal string, err error) {
 	_, refusal, err = k.run(ctx, release, f, "update", "cluster", "--name", clusterName)
 	return refusal, err
 }

@@ -10,15 +10,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // TestRecordRealVerdicts asks the binaries about every spec, and fails where they contradict the record. With REFUSALS=missing
 // it asks only what the record lacks, so that it can be interrupted and resumed.
 func TestRecordRealVerdicts(t *testing.T) {
 	k, r, specs, used := newKops(t), readRecord(t), generate(t), map[string]bool{}
-	for _, release := range append([]cluster.Release{cluster.Release135}, judged...) {
+	for _, release := range append([]kops.Release{kops.Release135}, judged...) {
 		for _, s := range specs {
 			key := keyOf(s, release)
 			if r[key] == "" || !used[key] && os.Getenv("REFUSALS") != "missing" {
@@ -26,14 +26,14 @@ func TestRecordRealVerdicts(t *testing.T) {
 			}
 			used[key] = true
 		}
-		specs = slices.DeleteFunc(specs, func(s spec) bool { return r[keyOf(s, cluster.Release135)] != accepted })
+		specs = slices.DeleteFunc(specs, func(s spec) bool { return r[keyOf(s, kops.Release135)] != accepted })
 	}
 	maps.DeleteFunc(r, func(key string, _ verdict) bool { return !used[key] })
 	r.write(t)
 }
 
 // ask records a binary's verdict.
-func (r record) ask(t *testing.T, k kops, s spec, release cluster.Release) {
+func (r record) ask(t *testing.T, k kopsBinary, s spec, release kops.Release) {
 	t.Helper()
 	refusal, err := k.preview(t.Context(), release, s.filesFor(release))
 	if len(s.variants) == 0 && (err != nil || refusal != "") {
@@ -74,7 +74,7 @@ func TestPrintedCommandsFixTheSpec(t *testing.T) {
 	fmt.Printf("refusals: %d printed commands tried\n", len(tried))
 }
 
-func (k kops) checkFix(t *testing.T, f files, release cluster.Release, command string) {
+func (k kopsBinary) checkFix(t *testing.T, f files, release kops.Release, command string) {
 	t.Helper()
 	edited, refusal, err := k.run(t.Context(), release-1, f, strings.Fields(strings.ReplaceAll(command, "'", ""))[1:]...)
 	if err != nil || refusal != "" {

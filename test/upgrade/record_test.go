@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const recordFile = "testdata/verdicts.txt"
@@ -32,7 +32,7 @@ func refusedIf(condition bool) verdict {
 type record map[string]verdict
 
 // keyOf names a spec, as a release meets it, and the release.
-func keyOf(s spec, release cluster.Release) string {
+func keyOf(s spec, release kops.Release) string {
 	return fmt.Sprintf("%.8x %s", sha256.Sum256(s.filesFor(release).manifest()), release)
 }
 

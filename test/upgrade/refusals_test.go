@@ -7,14 +7,15 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
-var judged = []cluster.Release{cluster.Release136, cluster.Release137}
+var judged = []kops.Release{kops.Release136, kops.Release137}
 
 func TestMusterAgreesWithKopsOnRefusal(t *testing.T) {
 	r, seen := readRecord(t), map[string]bool{}
 	specs := slices.DeleteFunc(generate(t), func(s spec) bool {
-		key := keyOf(s, cluster.Release135)
+		key := keyOf(s, kops.Release135)
 		if r[key] == "" {
 			t.Errorf("%s: no verdict of kOps 1.35; run make test-refusals REFUSALS=missing", s)
 		}
@@ -41,13 +42,13 @@ func TestMusterAgreesWithKopsOnRefusal(t *testing.T) {
 }
 
 // refusalsOf returns why, according to Muster, a release refuses to update a cluster.
-func refusalsOf(t *testing.T, f files, release cluster.Release) (reasons []string) {
+func refusalsOf(t *testing.T, f files, release kops.Release) (reasons []string) {
 	t.Helper()
 	c, err := cluster.Parse("generated.yaml", f.manifest())
 	if err != nil {
 		t.Fatalf("%v\n%s", err, f.manifest())
 	}
-	if minor, _ := c.KubernetesMinor(); !upgrade.Runs(release, minor) {
+	if minor, _ := c.KubernetesMinor(); !kops.Runs(release, minor) {
 		reasons = append(reasons, "Kubernetes "+c.KubernetesVersion)
 	}
 	for _, refusal := range c.Refusals(c.Topology(release), release) {
@@ -63,7 +64,7 @@ func refusalsOf(t *testing.T, f files, release cluster.Release) (reasons []strin
 	return reasons
 }
 
-func problemsOf(t *testing.T, f files, release cluster.Release) []upgrade.Problem {
+func problemsOf(t *testing.T, f files, release kops.Release) []upgrade.Problem {
 	t.Helper()
 	s, err := upgrade.ParseSpec(f.manifest())
 	if err != nil {

@@ -10,13 +10,14 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // decision is a topology and the reasons for it.
 type decision struct {
 	topology string
 	why      string
-	release  cluster.Release
+	release  kops.Release
 	known    bool // whether release is known
 }
 
@@ -42,7 +43,7 @@ func decide(f Facts) decision {
 	}
 	d.why = strings.Join(reasons, ", ")
 	if before := in.TopologyBefore136(); before != "" {
-		d.why += fmt.Sprintf("; %s with kOps %s, %s with kOps %s", before, cluster.Release135, f.Spec.Topology(cluster.Release136), cluster.Release136)
+		d.why += fmt.Sprintf("; %s with kOps %s, %s with kOps %s", before, kops.Release135, f.Spec.Topology(kops.Release136), kops.Release136)
 		d.topology = unknown
 	}
 	return d
@@ -65,7 +66,7 @@ func deadline(spec *cluster.Cluster) string {
 	if spec.UsesNoneDNS() || !cluster.IsGossipName(spec.Name) {
 		return ""
 	}
-	d := cluster.Deadline()
+	d := kops.Deadline()
 	return fmt.Sprintf("kOps %s does not support gossip; only kOps %s can migrate the cluster", d.Refused, d.Bridge)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const assign = "ec2:AssignPrivateIpAddresses"
@@ -39,7 +40,7 @@ func TestAHoldersPermissionIsNeededWithEachOfItsConditions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	terms := Terms{Role: cluster.RoleControlPlane, Topology: cluster.None, Release: cluster.Release136, Cluster: "a.k8s.local", Spec: spec}
+	terms := Terms{Role: cluster.RoleControlPlane, Topology: cluster.None, Release: kops.Release136, Cluster: "a.k8s.local", Spec: spec}
 	hold := func(n Need) bool { return slices.Contains(n.Actions, assign) }
 	c := Compare([]policy.Policy{holderPolicy()}, terms)
 	if len(c.Holdings) != 1 || c.Holdings[0].Standing != Needed || c.Holdings[0].Caller != "muster-agent hold" || slices.ContainsFunc(c.Missing, hold) {

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // CompareRole compares what a role of any cloud has with what it needs: policy documents on AWS, roles bound on
@@ -172,10 +173,10 @@ func secret(name string, t Terms) Holding {
 		if controlPlane(t) {
 			h.Standing, h.Caller, h.Why = Needed, "nodeup, etcd-manager", "reads the state store and writes backups"
 		}
-	case controlPlane(t) && strings.HasPrefix(name, "OS_"), controlPlane(t) && t.Release < cluster.Release137:
+	case controlPlane(t) && strings.HasPrefix(name, "OS_"), controlPlane(t) && t.Release < kops.Release137:
 		h.Standing, h.Caller, h.Why = Needed, "cloud-controller-manager, etcd-manager", "looks up volumes, load balancers and servers"
 	case controlPlane(t):
-		h.Why = fmt.Sprintf("kOps %s no longer exports it to control-plane nodes; add-ons have it as a Secret", cluster.Release137)
+		h.Why = fmt.Sprintf("kOps %s no longer exports it to control-plane nodes; add-ons have it as a Secret", kops.Release137)
 	case t.Topology == cluster.Gossip:
 		h.Standing, h.Caller, h.Why = Wider, "protokube", "lists servers as gossip seeds, but the token has full access to the project"
 	default:

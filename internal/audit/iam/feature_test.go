@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func specOf(t *testing.T, yaml string) Spec {
@@ -54,7 +55,7 @@ func TestAFeatureKeepsItsPermissions(t *testing.T) {
 			}
 			on, off := specOf(t, text), specOf(t, "{nodeTerminationHandler: {enabled: false}}")
 			for _, role := range tt.roles {
-				for release := OldestRelease; release <= cluster.Release137; release++ {
+				for release := OldestRelease; release <= kops.Release137; release++ {
 					terms := Terms{Role: role, Topology: cluster.None, Release: release, Cluster: "a.k8s.local", Spec: on}
 					name := fmt.Sprintf("%s, %s, kOps %s", text, role, release)
 					if _, ok := about(tt.action, Needs(terms)); !ok && !slices.Contains([]string{"ecr:BatchImportUpstreamImage"}, tt.action) {
@@ -103,7 +104,7 @@ items:
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("ReadSpec (-want +got):\n%s", diff)
 	}
-	terms := termsOf(cluster.RoleControlPlane, cluster.None, cluster.Release136)
+	terms := termsOf(cluster.RoleControlPlane, cluster.None, kops.Release136)
 	terms.Spec = got
 	for _, n := range Needs(terms) {
 		if all := strings.Join(n.Resources, " "); n.Name == "KeepEtcdBackups" && all != "arn:aws-test:s3:::backups/main/* arn:aws-test:s3:::"+terms.Backups+"/backups/etcd/cilium/*" {
@@ -117,7 +118,7 @@ items:
 
 // TestNobodyIsToldToTakeAwayWhatSomebodyAdded: what kOps never grants, or did not write, is unknown and not unneeded.
 func TestNobodyIsToldToTakeAwayWhatSomebodyAdded(t *testing.T) {
-	terms := termsOf(cluster.RoleNode, cluster.None, cluster.Release136)
+	terms := termsOf(cluster.RoleNode, cluster.None, kops.Release136)
 	document := func(action, resource string) string {
 		return `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"` + action + `","Resource":"` + resource + `"}}`
 	}
@@ -150,12 +151,12 @@ func TestARoleServesItsOldestNodes(t *testing.T) {
 	role := cloud.Role{Name: "nodes.a.k8s.local", Roles: []cluster.Role{cluster.RoleNode}}
 	old := cloud.Instance{ID: "i-1", State: "running", Boot: &cloud.BootConfig{ConfigBase: "s3://store/a.k8s.local/", KopsVersion: "1.35.2"}}
 	group := cloud.Group{Role: cluster.RoleNode, Template: cloud.Template{Permissions: role.Name, Boot: &cloud.BootConfig{Servers: []string{"https://10.0.0.1:3988/"}, KopsVersion: "1.36.2"}}}
-	facts := Facts{Cluster: "a.k8s.local", Topology: cluster.Hybrid, Release: cluster.Release136, Seen: &cloud.Observation{Groups: []cloud.Group{group}}}
-	if got := facts.Terms(role); got.Topology != cluster.Hybrid || got.Release != cluster.Release136 || got.Role != cluster.RoleNode {
+	facts := Facts{Cluster: "a.k8s.local", Topology: cluster.Hybrid, Release: kops.Release136, Seen: &cloud.Observation{Groups: []cloud.Group{group}}}
+	if got := facts.Terms(role); got.Topology != cluster.Hybrid || got.Release != kops.Release136 || got.Role != cluster.RoleNode {
 		t.Errorf("after the roll: %+v", got)
 	}
 	facts.Seen.Groups[0].Instances = []cloud.Instance{old}
-	if got := facts.Terms(role); got.Topology != cluster.Gossip || got.Release != cluster.Release135 || got.State != "store/a.k8s.local" {
+	if got := facts.Terms(role); got.Topology != cluster.Gossip || got.Release != kops.Release135 || got.State != "store/a.k8s.local" {
 		t.Errorf("with an old worker: %+v", got)
 	}
 }
@@ -166,7 +167,7 @@ func TestARenderedPolicyIsOneThatAWSTakes(t *testing.T) {
 	everything := Spec{Read: true}.With(Registry, RegistryCache, AmazonVPC, IPv6, WarmPools, WarmServers, Nvidia, Encryption, Termination, Snapshots, Balancers, WAFv2, Shield, ManagedGroups)
 	for _, role := range []cluster.Role{cluster.RoleNode, cluster.RoleControlPlane, cluster.RoleAPIServer} {
 		for _, topology := range []cluster.Topology{cluster.Gossip, cluster.None, cluster.Public} {
-			for release := OldestRelease; release <= cluster.Release137; release++ {
+			for release := OldestRelease; release <= kops.Release137; release++ {
 				terms := termsOf(role, topology, release)
 				if terms.Spec = everything; terms.Check() != nil {
 					continue

@@ -8,13 +8,14 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Terms say whose permissions are meant.
 type Terms struct {
 	Role     cluster.Role // ControlPlane, Node or APIServer
 	Topology cluster.Topology
-	Release  cluster.Release // of the kOps that configured the nodes
+	Release  kops.Release // of the kOps that configured the nodes
 
 	// Cluster, Partition, Region and the two paths are filled into ARNs. Empty means any: good for comparing but not
 	// for rendering.
@@ -30,15 +31,15 @@ type Terms struct {
 }
 
 // OldestRelease is the first release of kOps whose permissions are in the table.
-const OldestRelease cluster.Release = 30
+const OldestRelease kops.Release = 30
 
-// ParseRelease reads a kOps version like [cluster.ParseRelease], back to [OldestRelease].
-func ParseRelease(version string) (cluster.Release, error) {
-	var minor cluster.Release
-	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "1.%d", &minor); err == nil && OldestRelease <= minor && minor < cluster.Release134 {
+// ParseRelease reads a kOps version like [kops.ParseRelease], back to [OldestRelease].
+func ParseRelease(version string) (kops.Release, error) {
+	var minor kops.Release
+	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "1.%d", &minor); err == nil && OldestRelease <= minor && minor < kops.Release134 {
 		return minor, nil
 	}
-	return cluster.ParseRelease(version)
+	return kops.ParseRelease(version)
 }
 
 // Check returns an error for terms without a table of needs.
@@ -48,10 +49,10 @@ func (t Terms) Check() error {
 		return fmt.Errorf("no permissions are known for role %q; use %s, %s or %s", t.Role, cluster.RoleControlPlane, cluster.RoleNode, cluster.RoleAPIServer)
 	case !slices.Contains([]cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private}, t.Topology):
 		return fmt.Errorf("no permissions are known for DNS mode %q; use %s, %s, %s, %s or %s", t.Topology, cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private)
-	case t.Topology == cluster.Hybrid && t.Release != cluster.Release136:
-		return fmt.Errorf("kOps %s has no DNS mode hybrid; only kOps %s has it", t.Release, cluster.Release136)
-	case t.Topology == cluster.Gossip && t.Release >= cluster.Release137:
-		return fmt.Errorf("kOps %s does not support gossip; kOps %s is the last release that does", t.Release, cluster.Release136)
+	case t.Topology == cluster.Hybrid && t.Release != kops.Release136:
+		return fmt.Errorf("kOps %s has no DNS mode hybrid; only kOps %s has it", t.Release, kops.Release136)
+	case t.Topology == cluster.Gossip && t.Release >= kops.Release137:
+		return fmt.Errorf("kOps %s does not support gossip; kOps %s is the last release that does", t.Release, kops.Release136)
 	}
 	return nil
 }
@@ -125,7 +126,7 @@ func (t Terms) need(r row, names names) Need {
 type row struct {
 	roles      []cluster.Role
 	topologies []cluster.Topology // empty: all
-	from, to   cluster.Release    // both inclusive; zero: no bound
+	from, to   kops.Release       // both inclusive; zero: no bound
 	with       []Feature          // one of them is on; empty: none is asked
 	addOn      bool               // only if add-ons have no roles of their own
 	idle       bool               // kOps grants it, and nothing that it installs calls it

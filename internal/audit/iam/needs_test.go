@@ -9,10 +9,11 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // termsOf are the terms of kOps's own test clusters.
-func termsOf(role cluster.Role, topology cluster.Topology, release cluster.Release) Terms {
+func termsOf(role cluster.Role, topology cluster.Topology, release kops.Release) Terms {
 	return Terms{
 		Role: role, Topology: topology, Release: release, Cluster: "minimal.k8s.local", Partition: "aws-test", Region: "us-test-1",
 		State:   "placeholder-read-bucket/clusters.example.com/minimal.k8s.local",
@@ -22,10 +23,10 @@ func termsOf(role cluster.Role, topology cluster.Topology, release cluster.Relea
 }
 
 func TestNeedsAgainstWhatKopsGrants(t *testing.T) {
-	none := termsOf(cluster.RoleControlPlane, cluster.None, cluster.Release136)
+	none := termsOf(cluster.RoleControlPlane, cluster.None, kops.Release136)
 	none.Cluster, none.Spec = "minimal.example.com", none.Spec.With(Registry)
 	none.State, none.Backups = "placeholder-read-bucket/tests/minimal.example.com", "placeholder-write-bucket/tests/minimal.example.com"
-	irsa := termsOf(cluster.RoleControlPlane, cluster.Gossip, cluster.Release136)
+	irsa := termsOf(cluster.RoleControlPlane, cluster.Gossip, kops.Release136)
 	irsa.Spec.ServiceAccounts = true
 	registry := func(t Terms) Terms { t.Spec = t.Spec.With(Registry); return t }
 	tests := []struct {
@@ -33,13 +34,13 @@ func TestNeedsAgainstWhatKopsGrants(t *testing.T) {
 		terms         Terms
 		equal         bool // else narrower
 	}{
-		{"1.36 gossip worker needs less of the state store", "1.36-gossip-worker", termsOf(cluster.RoleNode, cluster.Gossip, cluster.Release136), false},
-		{"1.35 gossip worker needs what the 1.36 one does", "1.35-gossip-worker", termsOf(cluster.RoleNode, cluster.Gossip, cluster.Release135), false},
-		{"1.36 hybrid worker", "1.36-hybrid-worker", registry(termsOf(cluster.RoleNode, cluster.Hybrid, cluster.Release136)), true},
-		{"1.36 None worker", "1.36-none-worker", registry(termsOf(cluster.RoleNode, cluster.None, cluster.Release136)), true},
-		{"1.37 None worker", "1.37-none-worker", registry(termsOf(cluster.RoleNode, cluster.None, cluster.Release137)), true},
-		{"1.35 None worker needs what the 1.36 one does", "1.35-none-worker", registry(termsOf(cluster.RoleNode, cluster.None, cluster.Release135)), false},
-		{"1.36 control plane", "1.36-gossip-control-plane", termsOf(cluster.RoleControlPlane, cluster.Gossip, cluster.Release136), true},
+		{"1.36 gossip worker needs less of the state store", "1.36-gossip-worker", termsOf(cluster.RoleNode, cluster.Gossip, kops.Release136), false},
+		{"1.35 gossip worker needs what the 1.36 one does", "1.35-gossip-worker", termsOf(cluster.RoleNode, cluster.Gossip, kops.Release135), false},
+		{"1.36 hybrid worker", "1.36-hybrid-worker", registry(termsOf(cluster.RoleNode, cluster.Hybrid, kops.Release136)), true},
+		{"1.36 None worker", "1.36-none-worker", registry(termsOf(cluster.RoleNode, cluster.None, kops.Release136)), true},
+		{"1.37 None worker", "1.37-none-worker", registry(termsOf(cluster.RoleNode, cluster.None, kops.Release137)), true},
+		{"1.35 None worker needs what the 1.36 one does", "1.35-none-worker", registry(termsOf(cluster.RoleNode, cluster.None, kops.Release135)), false},
+		{"1.36 control plane", "1.36-gossip-control-plane", termsOf(cluster.RoleControlPlane, cluster.Gossip, kops.Release136), true},
 		{"1.36 control plane of None", "1.36-none-control-plane", none, true},
 		{"1.36 control plane whose add-ons have roles", "1.36-gossip-irsa-control-plane", irsa, true},
 	}
@@ -62,7 +63,7 @@ func TestNeedsAgainstWhatKopsGrants(t *testing.T) {
 }
 
 func TestAWorkerOf137NeedsNothing(t *testing.T) {
-	if got := Needs(termsOf(cluster.RoleNode, cluster.None, cluster.Release137)); len(got) != 0 {
+	if got := Needs(termsOf(cluster.RoleNode, cluster.None, kops.Release137)); len(got) != 0 {
 		t.Errorf("Needs = %v; want none", got)
 	}
 }
@@ -73,10 +74,10 @@ func TestTermsThatMeanNothingAreRefused(t *testing.T) {
 		terms Terms
 		want  string
 	}{
-		{"bastion", termsOf(cluster.RoleBastion, cluster.None, cluster.Release136), `does not know the permissions of role "Bastion"`},
-		{"no topology", termsOf(cluster.RoleNode, "", cluster.Release136), `does not know the permissions for DNS mode ""`},
-		{"hybrid before 1.36", termsOf(cluster.RoleNode, cluster.Hybrid, cluster.Release135), "kOps 1.35 has no DNS mode hybrid"},
-		{"gossip after 1.36", termsOf(cluster.RoleNode, cluster.Gossip, cluster.Release137), "kOps 1.37 does not support gossip"},
+		{"bastion", termsOf(cluster.RoleBastion, cluster.None, kops.Release136), `does not know the permissions of role "Bastion"`},
+		{"no topology", termsOf(cluster.RoleNode, "", kops.Release136), `does not know the permissions for DNS mode ""`},
+		{"hybrid before 1.36", termsOf(cluster.RoleNode, cluster.Hybrid, kops.Release135), "kOps 1.35 has no DNS mode hybrid"},
+		{"gossip after 1.36", termsOf(cluster.RoleNode, cluster.Gossip, kops.Release137), "kOps 1.37 does not support gossip"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -108,7 +109,7 @@ func standings(c Comparison) map[string]Standing {
 }
 
 func TestCompareHeldWithNeeded(t *testing.T) {
-	terms := termsOf(cluster.RoleNode, cluster.Hybrid, cluster.Release136)
+	terms := termsOf(cluster.RoleNode, cluster.Hybrid, kops.Release136)
 	got := Compare(readFixture(t, "1.35-gossip-worker"), terms)
 	want := map[string]Standing{
 		"autoscaling:DescribeAutoScalingInstances": Excess, "ec2:DescribeInstances": Excess, "ec2:DescribeInstanceTypes": Needed,
@@ -140,7 +141,7 @@ func TestCompareHeldWithNeeded(t *testing.T) {
 }
 
 func TestCompareKnowsDenials(t *testing.T) {
-	terms := termsOf(cluster.RoleNode, cluster.None, cluster.Release137)
+	terms := termsOf(cluster.RoleNode, cluster.None, kops.Release137)
 	held := policyOf(statementOf(policy.Allow, []string{"s3:GetObject"}, []string{"*"}), statementOf(policy.Deny, []string{"s3:*"}, []string{"*"}))
 	if got := Compare(held, terms); !got.Clean() {
 		t.Errorf("Compare = %+v; what is denied is not held", got)
@@ -148,7 +149,7 @@ func TestCompareKnowsDenials(t *testing.T) {
 }
 
 func TestCompareWithoutNamesTakesAny(t *testing.T) {
-	terms := Terms{Role: cluster.RoleControlPlane, Topology: cluster.Gossip, Release: cluster.Release136}
+	terms := Terms{Role: cluster.RoleControlPlane, Topology: cluster.Gossip, Release: kops.Release136}
 	got := Compare(readFixture(t, "1.36-gossip-control-plane"), terms)
 	for _, h := range got.Holdings {
 		if h.Standing != Needed {

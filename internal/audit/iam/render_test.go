@@ -9,10 +9,11 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func TestRenderedJSONIsThePolicy(t *testing.T) {
-	terms := termsOf(cluster.RoleControlPlane, cluster.None, cluster.Release136)
+	terms := termsOf(cluster.RoleControlPlane, cluster.None, kops.Release136)
 	want := PolicyOf(Needs(terms))
 	data, err := JSON(want)
 	if err != nil {

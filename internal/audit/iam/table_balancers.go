@@ -2,7 +2,7 @@ package iam
 
 import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // balancerRows are what the AWS load balancer controller calls (lines 989-1106).
@@ -16,7 +16,7 @@ var balancerRows = []row{
 		"elasticloadbalancing:DescribeTargetGroupAttributes", "elasticloadbalancing:DescribeTargetGroups", "elasticloadbalancing:DescribeTargetHealth"),
 	controllerRow(Balancers, "KnowMoreOfBalancers", nil,
 		"ec2:GetSecurityGroupsForVpc", "elasticloadbalancing:DescribeCapacityReservation", "elasticloadbalancing:DescribeListenerAttributes",
-		"elasticloadbalancing:DescribeTrustStores").since(cluster.Release134),
+		"elasticloadbalancing:DescribeTrustStores").since(kops.Release134),
 	controllerRow(Balancers, "ChangeIngresses", own,
 		"ec2:AuthorizeSecurityGroupIngress", "ec2:DeleteSecurityGroup", "ec2:RevokeSecurityGroupIngress",
 		"elasticloadbalancing:AddListenerCertificates", "elasticloadbalancing:AddTags", "elasticloadbalancing:DeleteListener",
@@ -26,10 +26,10 @@ var balancerRows = []row{
 		"elasticloadbalancing:RegisterTargets", "elasticloadbalancing:RemoveListenerCertificates", "elasticloadbalancing:RemoveTags",
 		"elasticloadbalancing:SetIpAddressType", "elasticloadbalancing:SetSecurityGroups", "elasticloadbalancing:SetSubnets"),
 	controllerRow(Balancers, "ChangeMoreOfIngresses", own,
-		"elasticloadbalancing:ModifyCapacityReservation", "elasticloadbalancing:ModifyListenerAttributes").since(cluster.Release134),
+		"elasticloadbalancing:ModifyCapacityReservation", "elasticloadbalancing:ModifyListenerAttributes").since(kops.Release134),
 	// Only with the cluster's tag in 1.34.
-	controllerRow(Balancers, "OrderRules", own, "elasticloadbalancing:SetRulePriorities").only(cluster.Release134),
-	controllerRow(Balancers, "OrderRules", nil, "elasticloadbalancing:SetRulePriorities").since(cluster.Release135),
+	controllerRow(Balancers, "OrderRules", own, "elasticloadbalancing:SetRulePriorities").only(kops.Release134),
+	controllerRow(Balancers, "OrderRules", nil, "elasticloadbalancing:SetRulePriorities").since(kops.Release135),
 	controllerRow(Balancers, "MakeIngresses", ownNew,
 		"ec2:CreateSecurityGroup", "elasticloadbalancing:CreateListener", "elasticloadbalancing:CreateLoadBalancer", "elasticloadbalancing:CreateRule",
 		"elasticloadbalancing:CreateTargetGroup"),
@@ -49,12 +49,12 @@ func controllerRow(f Feature, name string, conditions []policy.Condition, action
 	}}
 }
 
-func (r row) since(first cluster.Release) row {
+func (r row) since(first kops.Release) row {
 	r.from = first
 	return r
 }
 
-func (r row) only(release cluster.Release) row {
+func (r row) only(release kops.Release) row {
 	r.from, r.to = release, release
 	return r
 }

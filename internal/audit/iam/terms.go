@@ -6,13 +6,14 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Facts are what is known of a cluster whose roles are judged.
 type Facts struct {
 	Cluster  string
 	Topology cluster.Topology // under Release
-	Release  cluster.Release  // of the kOps that last updated the cluster
+	Release  kops.Release     // of the kOps that last updated the cluster
 	Spec     Spec
 	Seen     *cloud.Observation // nil if it was not looked at
 }
@@ -40,8 +41,8 @@ func (f Facts) Terms(role cloud.Role) Terms {
 	}
 	switch {
 	case t.Topology == cluster.Gossip: // 1.37 has none
-		t.Release = min(t.Release, cluster.Release136)
-	case t.Topology == cluster.Hybrid && t.Release != cluster.Release136: // no worker gossips
+		t.Release = min(t.Release, kops.Release136)
+	case t.Topology == cluster.Hybrid && t.Release != kops.Release136: // no worker gossips
 		t.Topology = cluster.None
 	}
 	if held, err := PoliciesOf(role); err == nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
@@ -154,7 +155,7 @@ Exit codes:
 
 // check validates the flags and reads the file of accepted findings, before anything is
 // looked at.
-func (o auditOptions) check(ctx context.Context, s console.Streams) (accepted []audit.Acceptance, ready cluster.Release, err error) {
+func (o auditOptions) check(ctx context.Context, s console.Streams) (accepted []audit.Acceptance, ready kops.Release, err error) {
 	if err := console.CheckOutput(o.output, "table", "json", "sarif", "markdown"); err != nil {
 		return nil, 0, err
 	}
@@ -164,7 +165,7 @@ func (o auditOptions) check(ctx context.Context, s console.Streams) (accepted []
 	switch o.readyFor {
 	case "":
 	case "1.36", "1.37":
-		ready, _ = cluster.ParseRelease(o.readyFor)
+		ready, _ = kops.ParseRelease(o.readyFor)
 		if o.output != "" && o.output != "table" && o.output != "json" {
 			return nil, 0, console.Usagef("--ready-for with -o %q; want table or json", o.output)
 		}
@@ -172,7 +173,7 @@ func (o auditOptions) check(ctx context.Context, s console.Streams) (accepted []
 		return nil, 0, console.Usagef("--ready-for %q; want 1.36 or 1.37", o.readyFor)
 	}
 	if o.version != "" {
-		if _, err := cluster.ParseAnyRelease(o.version); err != nil {
+		if _, err := kops.ParseAnyRelease(o.version); err != nil {
 			return nil, 0, console.Usagef("--kops-version: %w", err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 )
@@ -20,7 +21,7 @@ type readiness struct {
 }
 
 // findKops returns the binary of --kops; nil without the flag.
-func (o auditOptions) findKops(ctx context.Context, release cluster.Release) (*kopsbin.Kops, error) {
+func (o auditOptions) findKops(ctx context.Context, release kops.Release) (*kopsbin.Kops, error) {
 	switch {
 	case o.kops == "":
 		return nil, nil
@@ -60,7 +61,7 @@ func (r *readiness) askKops(ctx context.Context, kops *kopsbin.Kops, in audit.In
 // planDespiteRefusal returns the plan to suggest after a refusal: kOps 1.37 refuses gossip, which a plan fixes, whereas a plan
 // cannot start with a spec that kOps 1.36 refuses.
 func (r *readiness) planDespiteRefusal() cluster.Topology {
-	if r.Release == cluster.Release136 {
+	if r.Release == kops.Release136 {
 		return ""
 	}
 	return r.Plan

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // NewGet returns muster get.
@@ -94,7 +95,7 @@ func getClusters(ctx context.Context, s console.Streams, f statestore.Flags, out
 	}
 	header := []string{"NAME", "CLOUD", "ZONES", "KOPS", "DNS MODE"}
 	if output == "wide" {
-		header = append(header, "KUBERNETES", "LOAD BALANCER", "CONTROL PLANE", "NODES", "READY FOR "+cluster.Deadline().Refused.String(), "REPLACES", "TIME", "BLOCKER")
+		header = append(header, "KUBERNETES", "LOAD BALANCER", "CONTROL PLANE", "NODES", "READY FOR "+kops.Deadline().Refused.String(), "REPLACES", "TIME", "BLOCKER")
 		outlooks, err := outlooksOf(ctx, st, f.Name)
 		if err != nil {
 			return err
@@ -188,7 +189,7 @@ func topologyOf(c *store.Cluster, parsed *cluster.Cluster) string {
 	if r, ok, err := c.Release(); ok && err == nil {
 		return string(parsed.Topology(r))
 	}
-	was, is := parsed.Topology(cluster.Release135), parsed.Topology(cluster.Release136)
+	was, is := parsed.Topology(kops.Release135), parsed.Topology(kops.Release136)
 	if was == is {
 		return string(is)
 	}

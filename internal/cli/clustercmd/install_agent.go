@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 )
 
@@ -59,7 +60,7 @@ func (o *installOptions) checkAgentFits(stored *store.Cluster, c *cluster.Cluste
 	if err != nil {
 		return err
 	}
-	if err := workersGetAddresses(c, cmp.Or(r, cluster.Release136)); err != nil {
+	if err := workersGetAddresses(c, cmp.Or(r, kops.Release136)); err != nil {
 		return err
 	}
 	for _, g := range c.Groups {
@@ -80,7 +81,7 @@ func (o *installOptions) checkAgentFits(stored *store.Cluster, c *cluster.Cluste
 }
 
 // workersGetAddresses refuses clusters whose workers get no addresses from kOps.
-func workersGetAddresses(c *cluster.Cluster, r cluster.Release) error {
+func workersGetAddresses(c *cluster.Cluster, r kops.Release) error {
 	switch t := c.Topology(r); t {
 	case cluster.None, cluster.Hybrid:
 		return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 )
 
@@ -51,7 +52,7 @@ func runInstallPeer(ctx context.Context, s console.Streams, o installOptions, co
 type peerRollout struct {
 	stored  *store.Cluster
 	cluster *cluster.Cluster
-	release cluster.Release
+	release kops.Release
 }
 
 func newPeerRollout(stored *store.Cluster, c *cluster.Cluster) (peerRollout, error) {
@@ -66,19 +67,19 @@ func newPeerRollout(stored *store.Cluster, c *cluster.Cluster) (peerRollout, err
 }
 
 // oldestProtokube is the first release of kOps whose protokube's flags muster-peer knows.
-const oldestProtokube cluster.Release = 28
+const oldestProtokube kops.Release = 28
 
 // protokubeRelease returns the release that last updated a cluster, which may be older than those that muster migrates.
-func protokubeRelease(c *store.Cluster) (cluster.Release, error) {
-	var r cluster.Release
-	if _, err := fmt.Sscanf(strings.TrimPrefix(c.KopsVersion, "v"), "1.%d", &r); err == nil && r < cluster.Release134 {
+func protokubeRelease(c *store.Cluster) (kops.Release, error) {
+	var r kops.Release
+	if _, err := fmt.Sscanf(strings.TrimPrefix(c.KopsVersion, "v"), "1.%d", &r); err == nil && r < kops.Release134 {
 		if r < oldestProtokube {
 			return 0, console.Usagef("kOps %s last updated %s; muster-peer supports the protokube of kOps %s and later, so upgrade the cluster first", r, c.Name, oldestProtokube)
 		}
 		return r, nil
 	}
 	r, _, err := c.Release()
-	return cmp.Or(r, cluster.AssumedRelease), err
+	return cmp.Or(r, kops.AssumedRelease), err
 }
 
 // unfit returns why a group's nodes cannot have muster-peer, or nil. Which nodes run protokube is in nodeup/pkg/model/protokube.go of kOps.

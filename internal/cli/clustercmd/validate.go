@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // NewValidate returns muster validate.
@@ -130,7 +131,7 @@ func specFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
 		})
 	}
 	if !ok {
-		r = cluster.Release136
+		r = kops.Release136
 	}
 	for _, f := range parsed.Refusals(parsed.Topology(r), r) {
 		all = append(all, finding{Code: string(f.Code), Refused: !f.KopsAccepts, Where: f.Path, Why: f.Why, Next: f.Next})
@@ -200,7 +201,7 @@ func completedFindings(st store.Store, c *store.Cluster, parsed *cluster.Cluster
 	}
 	r, ok, _ := c.Release()
 	if !ok {
-		r = cluster.Release136
+		r = kops.Release136
 	}
 	if is, was := parsed.Topology(r), built.Topology(r); is != was {
 		return []finding{{

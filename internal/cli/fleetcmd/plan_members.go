@@ -11,10 +11,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/fleet/wave"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -125,11 +125,11 @@ func planLab(ctx context.Context, s console.Streams, dir string, ask plan.Option
 		return m, err
 	}
 	ask.Via = plan.Lab
-	found, err := plan.Find(ctx, plan.FromSpec(manifest.Spec, cluster.AssumedRelease, ask))
+	found, err := plan.Find(ctx, plan.FromSpec(manifest.Spec, kops.AssumedRelease, ask))
 	if err != nil {
 		return m, err
 	}
 	m.Name, m.State = lab.Cluster, "file://"+labctl.StoreDir(m.Lab)
-	m.Plan = seal(found, plan.ManifestFacts(m.Name, manifest.Data, cluster.AssumedRelease.String()))
+	m.Plan = seal(found, plan.ManifestFacts(m.Name, manifest.Data, kops.AssumedRelease.String()))
 	return m, os.MkdirAll(labctl.StoreDir(m.Lab), 0o755)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/disk/secretfile"
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/visit"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // gossipFlags are what all gossip commands share.
@@ -46,7 +47,7 @@ func NewGossip(s console.Streams) *cobra.Command {
 member of either mesh, so no node depends on it. A migration does not require
 you to run these commands.
 
-Gossip is deprecated: kOps ` + cluster.Deadline().Refused.String() + ` does not support it.
+Gossip is deprecated: kOps ` + kops.Deadline().Refused.String() + ` does not support it.
 
 ` + console.ExitCodes,
 	}
@@ -238,7 +239,7 @@ func printDeprecation(s console.Streams, o gossipFlags) {
 	if file == "" {
 		file = "cluster.yaml"
 	}
-	d := cluster.Deadline()
+	d := kops.Deadline()
 	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s does not support it, so migrate with kOps %s\nnext: muster rehearse -f %s --to none\n", d.Refused, d.Bridge, console.Quote(file))
 }
 

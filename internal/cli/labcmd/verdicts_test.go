@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
@@ -58,10 +59,10 @@ func compareVerdicts(t *testing.T, m console.Manifest, version string) {
 			t.Errorf("audit takes %q for granted, the rehearsal %q", said, assumed)
 		}
 	}
-	if ready := audit.ReadyFor(in, audited, cluster.Release137); len(ready.InTheWay) == 0 && len(found.Steps) > 0 {
+	if ready := audit.ReadyFor(in, audited, kops.Release137); len(ready.InTheWay) == 0 && len(found.Steps) > 0 {
 		t.Errorf("nothing is in the way of 1.37, and the plan has %d steps", len(found.Steps))
 	}
-	ready := audit.ReadyFor(in, audited, cluster.Release136)
+	ready := audit.ReadyFor(in, audited, kops.Release136)
 	if ready.Plan != "" {
 		if refused := planTo(ready.Plan).Refused; refused != nil {
 			t.Errorf("audit sends to a plan to %s, and there is none: %s", ready.Plan, refused.Why)

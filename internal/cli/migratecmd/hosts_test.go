@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -54,7 +55,7 @@ func withWorkerLog(t *testing.T, log string) liveCluster {
 	return liveCluster{
 		flags: executorFlags{kubeconfig: kubeconfig}, called: name, store: st, spec: seen.Spec,
 		provider: &exposed{seen: cloud.Observation{Cluster: name, Cloud: cluster.AWS, Groups: []cloud.Group{workers}}},
-		problem:  plan.FromSpec(seen.Spec, cluster.Release135, plan.Options{}),
+		problem:  plan.FromSpec(seen.Spec, kops.Release135, plan.Options{}),
 	}
 }
 

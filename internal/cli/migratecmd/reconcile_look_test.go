@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -71,7 +72,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 		}}
 	}
 	look := func(w *exposed) (done cloud.Answer, err error) {
-		problem := plan.FromSpec(spec, cluster.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
+		problem := plan.FromSpec(spec, kops.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
 		r := watcher{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &kopsexec.Asked{Controllers: w}}
 		seen, err := r.look(t.Context())
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
@@ -54,12 +54,12 @@ type Release string
 
 // AddTo gives a command the flag.
 func (r *Release) AddTo(cmd *cobra.Command) {
-	cmd.Flags().StringVar((*string)(r), "kops-version", "", "`release` of kOps that last updated the manifest's cluster (default "+cluster.AssumedRelease.String()+")")
+	cmd.Flags().StringVar((*string)(r), "kops-version", "", "`release` of kOps that last updated the manifest's cluster (default "+kops.AssumedRelease.String()+")")
 }
 
 // Problem states what to plan for a manifest, and which facts that rests on.
 func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, _ []plan.Fact, err error) {
-	release := cluster.AssumedRelease
+	release := kops.AssumedRelease
 	if r != "" {
 		if release, err = r.parse(m.Spec, ask); err != nil {
 			return plan.Problem{}, nil, console.Usagef("--kops-version: %w", err)
@@ -71,15 +71,15 @@ func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, 
 
 // parse accepts a release that is too old for a plan, so that the refusal can name the upgrade path, unless that release
 // cannot have configured the cluster.
-func (r Release) parse(c *cluster.Cluster, ask plan.Options) (cluster.Release, error) {
-	release, err := cluster.ParseAnyRelease(string(r))
-	if err != nil || release >= cluster.Release134 || !ask.LeavesGossip(c.Topology(release)) {
-		return cluster.ParseRelease(string(r))
+func (r Release) parse(c *cluster.Cluster, ask plan.Options) (kops.Release, error) {
+	release, err := kops.ParseAnyRelease(string(r))
+	if err != nil || release >= kops.Release134 || !ask.LeavesGossip(c.Topology(release)) {
+		return kops.ParseRelease(string(r))
 	}
 	switch minor, ok := c.KubernetesMinor(); {
 	case !ok:
 		return 0, fmt.Errorf("kOps %s is too old for a plan, and the manifest has no spec.kubernetesVersion from which to find the upgrade path", release)
-	case !upgrade.Runs(release, minor):
+	case !kops.Runs(release, minor):
 		return 0, fmt.Errorf("kOps %s does not run the manifest's Kubernetes 1.%d; give the version in kops-version.txt of the state store", release, minor)
 	}
 	return release, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/redact"
@@ -38,7 +39,7 @@ func (p Proposal) Check() (*cluster.Cluster, error) {
 	}
 	r, ok, unknown := p.Now.Release()
 	if !ok {
-		r = cluster.Release136
+		r = kops.Release136
 	}
 	if unknown == nil { // a kOps that muster does not know may have fields that it does not know
 		if err := p.refuseUnknown(now); err != nil {
@@ -56,9 +57,9 @@ func (p Proposal) Check() (*cluster.Cluster, error) {
 			// A group may be without its list for a while: muster install and uninstall go one by one.
 			return slices.Contains(before, f) || f.Code == cluster.CodeNoLoadBalancer && was.UsesNoneDNS() && was.WorkersListed()
 		}
-		gossiped = was.UsesLegacyGossip(cluster.Release136)
+		gossiped = was.UsesLegacyGossip(kops.Release136)
 	}
-	if now.UsesLegacyGossip(cluster.Release136) && !gossiped {
+	if now.UsesLegacyGossip(kops.Release136) && !gossiped {
 		return nil, refusedGossip(now.Name)
 	}
 	for _, f := range now.Refusals(now.Topology(r), r) {
@@ -87,7 +88,7 @@ func (p Proposal) refuseUnknown(now *cluster.Cluster) error {
 }
 
 func refusedGossip(name string) error {
-	return console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", name, cluster.Deadline().Refused)
+	return console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", name, kops.Deadline().Refused)
 }
 
 // show writes what would change as a diff.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Ports of the control plane that workers use beside the API's.
@@ -72,6 +73,6 @@ func (i Instance) LaunchedWith(g Group) string {
 }
 
 func before136(version string) bool {
-	release, err := cluster.ParseRelease(version)
-	return err != nil || release < cluster.Release136
+	release, err := kops.ParseRelease(version)
+	return err != nil || release < kops.Release136
 }

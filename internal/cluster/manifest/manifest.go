@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // maxSubnets is how many subnets the network is divided into.
@@ -117,7 +118,7 @@ func (c Config) validate() error {
 	add := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if c.Cloud == "" {
 		add("no cloud; give one, such as aws")
-	} else if !cluster.Supports(c.Cloud, cluster.None, cluster.Release136) {
+	} else if !cluster.Supports(c.Cloud, cluster.None, kops.Release136) {
 		add("cloud %q is not one that kOps knows", c.Cloud)
 	}
 	if c.KubernetesVersion == "" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/manifest"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 var clouds = []cluster.Cloud{
@@ -88,7 +89,7 @@ func TestEveryCloudGetsANoneClusterUnderAnyName(t *testing.T) {
 				if c.Name != name || c.Cloud != cloud || c.Size(cluster.RoleControlPlane) != 3 || c.Size(cluster.RoleNode) != 5 {
 					t.Errorf("got %+v", c)
 				}
-				for _, r := range cluster.Releases() {
+				for _, r := range kops.Releases() {
 					if c.Topology(r) != cluster.None {
 						t.Errorf("kOps %s takes it for %s", r, c.Topology(r))
 					}

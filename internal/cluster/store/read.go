@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // concurrentReads bounds the objects of one cluster that are read at a time.
@@ -208,11 +209,11 @@ func (c *Cluster) Parse() (*cluster.Cluster, error) {
 }
 
 // Release returns the release line of the kOps that last updated the cluster. ok is false if none has.
-func (c *Cluster) Release() (r cluster.Release, ok bool, err error) {
+func (c *Cluster) Release() (r kops.Release, ok bool, err error) {
 	if c.KopsVersion == "" {
 		return 0, false, nil
 	}
-	r, err = cluster.ParseRelease(c.KopsVersion)
+	r, err = kops.ParseRelease(c.KopsVersion)
 	if err != nil {
 		return 0, false, &cluster.SpecError{File: strings.TrimSuffix(c.where, "/") + "/" + Layout(c.Name).KopsVersion(), Line: 1, Msg: err.Error()}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -90,7 +91,7 @@ func TestAClusterIsReadWithItsGroupsAndVersion(t *testing.T) {
 	if err != nil || parsed.Name != "atlas.k8s.local" || len(parsed.Groups) != 2 {
 		t.Errorf("parsed %+v, %v", parsed, err)
 	}
-	if r, ok, err := c.Release(); r != cluster.Release136 || !ok || err != nil {
+	if r, ok, err := c.Release(); r != kops.Release136 || !ok || err != nil {
 		t.Errorf("release %v, %v, %v", r, ok, err)
 	}
 	if o, ok := c.Group("nodes"); !ok || string(o.Data) != nodes || o.Version == "" {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Kind is what a release of kOps does with a spec that has a [Problem].
@@ -30,7 +30,7 @@ type Problem struct {
 	// ID names the difference, such as file-addon.
 	ID string
 	// Since is the release that introduced the difference.
-	Since cluster.Release
+	Since kops.Release
 	Kind  Kind
 	// Group is the instance group that has the fields; empty for the Cluster object.
 	Group string
@@ -101,7 +101,7 @@ func (s Spec) UpdateCommands(name string) []string {
 //
 // It leaves out the DNS mode and the Kubernetes version, which [cluster.Cluster.Refusals] and [Runs]
 // judge, and operating systems, which [OS.SupportedBy] does.
-func Check(s Spec, release cluster.Release) []Problem {
+func Check(s Spec, release kops.Release) []Problem {
 	var all []Problem
 	for _, d := range differences {
 		if release < d.since || d.last != 0 && release > d.last {
@@ -122,8 +122,8 @@ func Check(s Spec, release cluster.Release) []Problem {
 // difference is a row of the table.
 type difference struct {
 	id    string
-	since cluster.Release
-	last  cluster.Release // the last release that has it; 0 if all later ones do
+	since kops.Release
+	last  kops.Release // the last release that has it; 0 if all later ones do
 	kind  Kind
 	find  func(subject) []match
 	why   string // continues "kOps 1.36 "
@@ -133,7 +133,7 @@ type difference struct {
 	source string
 }
 
-func (d difference) problem(m match, release cluster.Release) Problem {
+func (d difference) problem(m match, release kops.Release) Problem {
 	p := Problem{
 		ID: d.id, Since: d.since, Kind: d.kind, Group: m.group, Why: "kOps " + release.String() + " " + d.why, Fix: d.fix + m.detail,
 		Edit: m.edit, Roll: d.roll, Source: d.source,

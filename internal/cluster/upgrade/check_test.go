@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // specWith returns a spec of one instance group, with the given fields before the defaults.
@@ -92,7 +92,7 @@ func TestCheckFindsEachDifferenceAndNotItsNearMisses(t *testing.T) {
 	general := []string{"packages", "inotify", "components-1.37", "azure-addons", "gce-ssh-user"}
 	found := map[string]bool{}
 	for _, c := range checkCases {
-		for release, want := range map[cluster.Release]string{cluster.Release134: "", cluster.Release136: c.under136, cluster.Release137: c.under137} {
+		for release, want := range map[kops.Release]string{kops.Release134: "", kops.Release136: c.under136, kops.Release137: c.under137} {
 			var ids []string
 			for _, p := range Check(specWith(t, c.cluster, c.group), release) {
 				found[p.ID] = true
@@ -117,7 +117,7 @@ func TestCheckFindsEachDifferenceAndNotItsNearMisses(t *testing.T) {
 
 func firstBlocker(t *testing.T, clusterFields, groupFields string) Problem {
 	t.Helper()
-	problems := Check(specWith(t, clusterFields, groupFields), cluster.Release136)
+	problems := Check(specWith(t, clusterFields, groupFields), kops.Release136)
 	at := slices.IndexFunc(problems, func(p Problem) bool { return p.Kind.Blocks() })
 	if at < 0 {
 		t.Fatalf("cluster {%s}, group {%s}: no blocker", clusterFields, groupFields)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func groupWithoutZones(s subject) (all []match) {
@@ -57,7 +58,7 @@ func unsupportedFileRepository(s subject) []match {
 		return m.when(m.IsSet())
 	}
 	cloud, objectStore := map[string]cluster.Cloud{"s3": cluster.AWS, "gs": cluster.GCE, "azureblob": cluster.Azure}[u.Scheme]
-	supported := u.Scheme == "http" || u.Scheme == "https" || objectStore && s.on(cloud) && s.release >= cluster.Release137
+	supported := u.Scheme == "http" || u.Scheme == "https" || objectStore && s.on(cloud) && s.release >= kops.Release137
 	return m.when(!supported)
 }
 

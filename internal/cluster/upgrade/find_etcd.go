@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // commonEtcd35 is a version of etcd 3.5 that every kOps from 1.34.0 on has.
@@ -13,8 +13,8 @@ const commonEtcd35 = "3.5.21"
 
 // bundledEtcd returns the newest patch of each minor version of etcd that a release has. It takes the older patches too
 // (v1.36.2 and v1.37.0:pkg/model/components/etcd.go:32).
-func bundledEtcd(release cluster.Release) []semver {
-	if release >= cluster.Release137 {
+func bundledEtcd(release kops.Release) []semver {
+	if release >= kops.Release137 {
 		return []semver{{3, 5, 35}, {3, 6, 16}, {3, 7, 3}}
 	}
 	return []semver{{3, 5, 31}, {3, 6, 12}}
@@ -22,7 +22,7 @@ func bundledEtcd(release cluster.Release) []semver {
 
 // bringsEtcd reports whether an etcd cluster runs from an image of the user's, and may so have any version.
 func (s subject) bringsEtcd(etcd match) bool {
-	return s.release >= cluster.Release137 && etcd.At("image").Text() != ""
+	return s.release >= kops.Release137 && etcd.At("image").Text() != ""
 }
 
 func etcdBefore35(s subject, etcd match) []match {

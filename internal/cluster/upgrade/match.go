@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // subject is a spec, and the release that is to update it.
 type subject struct {
 	Spec
-	release cluster.Release
+	release kops.Release
 }
 
 // match is a field to which a difference applies.

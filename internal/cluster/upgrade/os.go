@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // OS is an operating system, as precise as nodeup tells them apart.
@@ -33,9 +34,9 @@ const (
 // osSupport is what is known about one operating system.
 type osSupport struct {
 	os          OS
-	first, last cluster.Release // of the releases whose nodeup runs on it; last is 0 if 1.37 still does
-	oldGlibc    bool            // its glibc is older than 2.34
-	cgroupV1    bool            // it boots with cgroup v1 unless the image was changed
+	first, last kops.Release // of the releases whose nodeup runs on it; last is 0 if 1.37 still does
+	oldGlibc    bool         // its glibc is older than 2.34
+	cgroupV1    bool         // it boots with cgroup v1 unless the image was changed
 }
 
 // operatingSystems has every system that nodeup of kOps 1.18 to 1.37 accepts. On any other, nodeup exits with "unsupported
@@ -90,16 +91,16 @@ func (os OS) support() osSupport {
 }
 
 // Releases returns the first and the last of kOps 1.18 to 1.37 whose nodeup runs on the system; ok is false if none does.
-func (os OS) Releases() (first, last cluster.Release, ok bool) {
+func (os OS) Releases() (first, last kops.Release, ok bool) {
 	s := os.support()
 	if s.first != 0 && s.last == 0 {
-		s.last = cluster.Release137
+		s.last = kops.Release137
 	}
 	return s.first, s.last, s.first != 0
 }
 
 // SupportedBy reports whether nodeup of the latest patch of a release, from 1.18 to 1.37, runs on the system.
-func (os OS) SupportedBy(r cluster.Release) bool {
+func (os OS) SupportedBy(r kops.Release) bool {
 	first, last, ok := os.Releases()
 	return ok && first <= r && r <= last
 }

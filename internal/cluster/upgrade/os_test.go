@@ -3,7 +3,7 @@ package upgrade
 import (
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func TestOSOfRecognisesImagesOfEveryCloud(t *testing.T) {
@@ -69,12 +69,12 @@ func TestOSOfDoesNotGuess(t *testing.T) {
 func TestSupportEndsWhereNodeupRefuses(t *testing.T) {
 	for _, tc := range []struct {
 		os          OS
-		first, last cluster.Release
+		first, last kops.Release
 	}{
 		{OS{Ubuntu, "18.04"}, 18, 27}, {OS{Ubuntu, "20.04"}, 18, 35}, {OS{Ubuntu, "24.04"}, 29, 37}, {OS{Debian, "10"}, 18, 35},
 		{OS{AmazonLinux, "2"}, 18, 35}, {OS{AmazonLinux, "2027"}, 37, 37}, {OS{Flatcar, ""}, 18, 37}, {OS{Ubuntu, "25.04"}, 0, 0},
 	} {
-		for r := cluster.Release(18); r <= cluster.Release137; r++ {
+		for r := kops.Release(18); r <= kops.Release137; r++ {
 			if got, want := tc.os.SupportedBy(r), tc.first <= r && r <= tc.last; got != want {
 				t.Errorf("%s supported by kOps %s: %v, want %v", tc.os, r, got, want)
 			}

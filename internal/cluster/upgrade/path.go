@@ -6,6 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Start is where an upgrade path begins.
@@ -20,13 +21,13 @@ type Start struct {
 
 // Versions are a release of kOps and a minor version of Kubernetes.
 type Versions struct {
-	Kops       cluster.Release
+	Kops       kops.Release
 	Kubernetes int
 }
 
 // MigrationMinimum returns the oldest versions from which a migration can start.
 func MigrationMinimum() Versions {
-	return Versions{Kops: cluster.Release134, Kubernetes: OldestKubernetes(cluster.Release136)}
+	return Versions{Kops: kops.Release134, Kubernetes: kops.OldestKubernetes(kops.Release136)}
 }
 
 // Path is the sequence of upgrades that takes a cluster to newer versions.
@@ -58,7 +59,7 @@ func (s Stage) String() string {
 func (p *Path) Summary() string {
 	switch len(p.Stages) {
 	case 0:
-		return fmt.Sprintf("an upgrade path is known only from a spec.kubernetesVersion of 1.%d or later", OldestKubernetes(OldestKops))
+		return fmt.Sprintf("an upgrade path is known only from a spec.kubernetesVersion of 1.%d or later", kops.OldestKubernetes(kops.OldestKops))
 	case 1:
 		return fmt.Sprintf("upgrade first to %s", p.Stages[0])
 	}
@@ -71,11 +72,11 @@ func (p *Path) Summary() string {
 // the way, so a stage for kOps alone is needed only if Kubernetes is new enough already.
 func FindPath(start Start, goal Versions) *Path {
 	minor, ok := start.Cluster.KubernetesMinor()
-	release, err := cluster.ParseAnyRelease(start.KopsVersion)
+	release, err := kops.ParseAnyRelease(start.KopsVersion)
 	if (!ok || minor >= goal.Kubernetes) && (err != nil || release >= goal.Kops) {
 		return nil
 	}
-	if !ok || minor < OldestKubernetes(OldestKops) {
+	if !ok || minor < kops.OldestKubernetes(kops.OldestKops) {
 		return &Path{Stages: []Stage{}}
 	}
 	from, assumed := startingVersions(release, minor)
@@ -90,18 +91,18 @@ func FindPath(start Start, goal Versions) *Path {
 }
 
 // startingVersions returns the versions that a path starts from, and what that assumes. release is 0 if it is not known.
-func startingVersions(release cluster.Release, minor int) (_ Versions, assumed []string) {
-	matching := Versions{Kops: max(cluster.Release(minor), OldestKops), Kubernetes: minor}
+func startingVersions(release kops.Release, minor int) (_ Versions, assumed []string) {
+	matching := Versions{Kops: max(kops.Release(minor), kops.OldestKops), Kubernetes: minor}
 	switch {
 	case release == 0:
 		return matching, []string{fmt.Sprintf("kOps %s last updated the cluster. If it was a newer kOps, do not downgrade; pass --kops-version to get the upgrade path from there", matching.Kops)}
-	case minor+1 < OldestKubernetes(min(release, cluster.Release137)):
+	case minor+1 < kops.OldestKubernetes(min(release, kops.Release137)):
 		return matching, []string{fmt.Sprintf("the nodes run Kubernetes 1.%d, as in the spec. kOps %s does not run that, so the path starts from kOps %s, and its first update needs --allow-kops-downgrade", minor, release, matching.Kops)}
 	case minor > int(release):
 		assumed = append(assumed, fmt.Sprintf("the nodes run Kubernetes 1.%d, as in the spec, although kOps %s refuses that. If kubectl version shows an older one, put that into the spec and audit again", minor, release))
 	}
-	if release < OldestKops {
-		assumed = append(assumed, fmt.Sprintf("nothing has to change between kOps %s and %s; check that in kOps's release notes", release, OldestKops))
+	if release < kops.OldestKops {
+		assumed = append(assumed, fmt.Sprintf("nothing has to change between kOps %s and %s; check that in kOps's release notes", release, kops.OldestKops))
 	}
 	return Versions{Kops: release, Kubernetes: minor}, assumed
 }
@@ -115,10 +116,10 @@ func (s Start) next(from, goal Versions) Versions {
 	if minor < goal.Kubernetes {
 		minor++
 	}
-	release := max(cluster.Release(minor), OldestKops)
+	release := max(kops.Release(minor), kops.OldestKops)
 	switch {
-	case minor >= MigrationMinimum().Kubernetes && from.Kops < cluster.Release134:
-		release = max(release, cluster.Release135)
+	case minor >= MigrationMinimum().Kubernetes && from.Kops < kops.Release134:
+		release = max(release, kops.Release135)
 	case minor == 30, minor >= 28 && s.Spec.Cluster.At("networking", "flannel").IsSet():
 		// kOps 1.28 to 1.31 refuse Flannel with Kubernetes 1.28 and later (v1.31.0:pkg/apis/kops/validation/validation.go:1146),
 		// and 1.32 accepts it again.
@@ -134,7 +135,7 @@ func (s Start) stage(from, to Versions, first []Prerequisite) Stage {
 		ControlPlaneFirst: to.Kubernetes >= 31,
 	}
 	if to.Kubernetes != from.Kubernetes {
-		stage.KubernetesVersion = fmt.Sprintf("1.%d.%d", to.Kubernetes, kubernetesPatches[to.Kubernetes])
+		stage.KubernetesVersion = fmt.Sprintf("1.%d.%d", to.Kubernetes, kops.RecommendedPatch(to.Kubernetes))
 		stage.Commands = []string{s.editCommand(to.Kops, stage.KubernetesVersion)}
 	}
 	stage.Commands = append(stage.Commands, s.applyCommands(stage.ControlPlaneFirst)...)
@@ -142,8 +143,8 @@ func (s Start) stage(from, to Versions, first []Prerequisite) Stage {
 }
 
 // kopsPatch returns the latest known version of a release, or the cluster's own if that is newer: kOps refuses to go back.
-func (s Start) kopsPatch(r cluster.Release) string {
+func (s Start) kopsPatch(r kops.Release) string {
 	var own int
 	_, _ = fmt.Sscanf(strings.TrimPrefix(s.KopsVersion, "v"), r.String()+".%d", &own) // stays 0 for another release
-	return fmt.Sprintf("%s.%d", r, max(own, releaseLines[r].patch))
+	return fmt.Sprintf("%s.%d", r, max(own, kops.LatestPatch(r)))
 }

@@ -2,12 +2,13 @@ package upgrade
 
 import (
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // pathChange is a change in kOps 1.19 to 1.35, or in their Kubernetes versions, that some clusters have to prepare for.
 type pathChange struct {
 	// kops and kubernetes are the versions from which the change is in effect; it needs both. 0 is any version.
-	kops       cluster.Release
+	kops       kops.Release
 	kubernetes int
 	// once: the change matters only in the stage that brings it. Otherwise it matters for as long as the condition holds.
 	once bool

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Prerequisite is something to do before a stage.
@@ -44,7 +44,7 @@ func (c *checklist) takeDue(from, to Versions, last bool) []Prerequisite {
 }
 
 // recentDifferences returns what [Check] knows to block the releases after from, up to to.
-func (c *checklist) recentDifferences(from, to cluster.Release) (due []Prerequisite) {
+func (c *checklist) recentDifferences(from, to kops.Release) (due []Prerequisite) {
 	for _, p := range Check(c.start.Spec, to) {
 		if p.Kind.Blocks() && p.Since > from {
 			due = append(due, Prerequisite{Text: fmt.Sprintf("%s; %s.", p, p.Fix), Source: p.Source})
@@ -55,10 +55,10 @@ func (c *checklist) recentDifferences(from, to cluster.Release) (due []Prerequis
 
 // replaceImages returns the images to replace, with kOps from, because kOps to cannot boot them. The last stage also leaves the
 // systems that the migration's kOps cannot boot, which saves replacing every node once more.
-func (c *checklist) replaceImages(from cluster.Release, stage Versions, last bool) (due []Prerequisite) {
+func (c *checklist) replaceImages(from kops.Release, stage Versions, last bool) (due []Prerequisite) {
 	to := stage.Kops
 	if last {
-		to = max(to, cluster.Release136)
+		to = max(to, kops.Release136)
 	}
 	boots := func(os OS) bool {
 		_, until, known := os.Releases()
@@ -77,7 +77,7 @@ func (c *checklist) replaceImages(from cluster.Release, stage Versions, last boo
 		groups[os] = append(groups[os], name)
 	}
 	for _, os := range dropped {
-		successor := c.successor(os, max(from, OldestKops))
+		successor := c.successor(os, max(from, kops.OldestKops))
 		for _, name := range groups[os] {
 			c.systems[name] = successor
 		}
@@ -98,12 +98,12 @@ func (c *checklist) replaceImages(from cluster.Release, stage Versions, last boo
 func (c *checklist) installsContainerd21(v Versions) bool {
 	containerd := c.start.Spec.Cluster.At("containerd")
 	chosen := containerd.At("version").IsSet() || containerd.At("packages").IsSet() || containerd.At("skipInstall").IsTrue()
-	return !chosen && v.Kops >= cluster.Release134 && v.Kubernetes >= 32
+	return !chosen && v.Kops >= kops.Release134 && v.Kubernetes >= 32
 }
 
 // successor returns the newest system that a release can boot in place of another: of the same distribution if there is one
 // that the migration's kOps supports too, else Ubuntu, which is kOps's default.
-func (c *checklist) successor(old OS, r cluster.Release) OS {
+func (c *checklist) successor(old OS, r kops.Release) OS {
 	for _, os := range []OS{{AmazonLinux, "2023"}, {Debian, "12"}, {RHEL, "9"}, {Ubuntu, "24.04"}, {Ubuntu, "22.04"}} {
 		// v1.36.2:docs/releases/1.28-NOTES.md:37, fixed in 1.29
 		breaksCNI := os == OS{Ubuntu, "22.04"} && r < 29 && c.start.Spec.Cluster.At("networking", "amazonvpc").IsSet()
@@ -126,8 +126,8 @@ func nameGroups(names []string, all int) string {
 
 // skippedCilium warns of a stage in which kOps skips a minor version of Cilium. No path avoids that: no release of kOps has
 // Cilium 1.14 or 1.17.
-func (c *checklist) skippedCilium(from, to cluster.Release) []Prerequisite {
-	was, will := releaseLines[from].cilium, releaseLines[to].cilium
+func (c *checklist) skippedCilium(from, to kops.Release) []Prerequisite {
+	was, will := kops.DefaultCilium(from), kops.DefaultCilium(to)
 	if !c.start.Spec.Cluster.At("networking", "cilium").IsSet() || was == 0 || will <= was+1 {
 		return nil
 	}

@@ -3,12 +3,12 @@ package upgrade
 import (
 	"fmt"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // editCommand returns the command that sets the Kubernetes version. Before kOps 1.27, --set is missing or behind a feature flag
 // (v1.26.6:cmd/kops/edit_cluster.go).
-func (s Start) editCommand(r cluster.Release, version string) string {
+func (s Start) editCommand(r kops.Release, version string) string {
 	if r < 27 {
 		return fmt.Sprintf("kops edit cluster --name %s   # set kubernetesVersion: %s", s.Cluster.Name, version)
 	}

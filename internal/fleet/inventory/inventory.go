@@ -23,8 +23,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/audit/probe"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -202,5 +202,5 @@ func (t *taker) audit(ctx context.Context, in audit.Input, row *Row) {
 	if r.UpgradePath != nil {
 		row.UpgradeStages = len(r.UpgradePath.Stages)
 	}
-	row.Readiness = new(audit.ReadyFor(in, r, cluster.Deadline().Refused))
+	row.Readiness = new(audit.ReadyFor(in, r, kops.Deadline().Refused))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Standing is where a cluster stands on its way to the kOps that refuses gossip.
@@ -33,7 +34,7 @@ func (s Standing) String() string {
 	case CanGo:
 		return "ready to migrate"
 	case Ready:
-		return "ready for kOps " + cluster.Deadline().Refused.String()
+		return "ready for kOps " + kops.Deadline().Refused.String()
 	case Unread:
 		return "unreadable"
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -64,7 +64,7 @@ func prefixed(prefix, text string) string {
 
 // putNow says where the cluster is, what comes next, and what to type.
 func (it item) putNow(p *page.Page, args string) {
-	fine := map[kind]string{canGo: "There is a plan, and no blocker.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", cluster.Deadline().Refused)}[it.kind]
+	fine := map[kind]string{canGo: "There is a plan, and no blocker.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.Deadline().Refused)}[it.kind]
 	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.badge(), cmp.Or(it.detail, fine))
 	lines := [][2]string{{"Migration", costText(it.Cost)}}
 	if r := it.run; it.underWay() {

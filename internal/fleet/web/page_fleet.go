@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -31,7 +31,7 @@ func (v view) fleetPage() string {
 	if len(stores) == 1 {
 		where = v.items[0].Store
 	}
-	verdict := fmt.Sprintf("%d of %s ready for kOps %s", counts[ready], humanize.Count(len(v.items), "cluster"), cluster.Deadline().Refused)
+	verdict := fmt.Sprintf("%d of %s ready for kOps %s", counts[ready], humanize.Count(len(v.items), "cluster"), kops.Deadline().Refused)
 	if !slices.ContainsFunc(v.items, func(it item) bool { return !it.lab }) {
 		verdict = fmt.Sprintf("%d of %s migrated", counts[crossed], humanize.Count(len(v.items), "lab"))
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/visit"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/weave"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/hosts"
@@ -255,7 +256,7 @@ func TestThreePeersInProtokubesPlace(t *testing.T) {
 
 func TestEveryCloudOnWhichKopsSupportsGossipIsThere(t *testing.T) {
 	for _, c := range []cluster.Cloud{cluster.AWS, cluster.Azure, cluster.DigitalOcean, cluster.GCE, cluster.Hetzner, cluster.Linode, cluster.Metal, cluster.OpenStack, cluster.Scaleway} {
-		if _, ok := clouds()[c]; ok != cluster.Supports(c, cluster.Gossip, cluster.Release136) {
+		if _, ok := clouds()[c]; ok != cluster.Supports(c, cluster.Gossip, kops.Release136) {
 			t.Errorf("%s: can be asked is %v; want what kOps gossips on", c, ok)
 		}
 	}

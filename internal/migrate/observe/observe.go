@@ -24,6 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
@@ -223,14 +224,14 @@ func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 	in := c.Audit()
 	release, from := in.Applied()
 	if c.Version != "" {
-		last, err := cluster.ParseAnyRelease(c.Version)
-		if last > cluster.Release137 || !ask.LeavesGossip(in.Topology()) {
-			_, err = cluster.ParseRelease(c.Version)
+		last, err := kops.ParseAnyRelease(c.Version)
+		if last > kops.Release137 || !ask.LeavesGossip(in.Topology()) {
+			_, err = kops.ParseRelease(c.Version)
 		}
 		if err != nil {
 			return plan.Problem{}, nil, fmt.Errorf("%w: %w", err, cloud.ErrUsage)
 		}
-		if last >= cluster.Deadline().Refused {
+		if last >= kops.Deadline().Refused {
 			release = last // it refuses gossip clusters, whatever their nodes were made by
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // ByHand returns why muster reconcile cannot carry out plans for the problem, because of what the cloud shows and of how kOps

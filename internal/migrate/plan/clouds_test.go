@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
@@ -41,7 +42,7 @@ func vegaOn(t *testing.T, c cluster.Cloud, edit ...string) *cluster.Cluster {
 
 func find(t *testing.T, c *cluster.Cluster, o plan.Options) plan.Plan {
 	t.Helper()
-	found, err := plan.Find(t.Context(), plan.FromSpec(c, cluster.Release135, o))
+	found, err := plan.Find(t.Context(), plan.FromSpec(c, kops.Release135, o))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +52,7 @@ func find(t *testing.T, c *cluster.Cluster, o plan.Options) plan.Plan {
 // On Azure the provider of Terraform would reimage every live machine.
 func TestTerraformOnAzureLeavesLiveMachinesAlone(t *testing.T) {
 	c := vegaOn(t, cluster.Azure, "  api:", "  cloudConfig: {azure: {resourceGroupName: shared}}\n  api:")
-	found, err := plan.Find(t.Context(), plan.FromSpec(c, cluster.Release136, plan.Options{Via: plan.Terraform}))
+	found, err := plan.Find(t.Context(), plan.FromSpec(c, kops.Release136, plan.Options{Via: plan.Terraform}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +127,7 @@ func TestWhatWasNotSeenStopsAPlan(t *testing.T) {
 		}}
 	}
 	c := vegaOn(t, cluster.Scaleway)
-	p, err := plan.FromObservation(c, cluster.Release135, plan.Stored{}, observed(), plan.Options{})
+	p, err := plan.FromObservation(c, kops.Release135, plan.Stored{}, observed(), plan.Options{})
 	if err != nil || len(p.Groups) != 2 || p.Groups[1].Role != cluster.RoleNode {
 		t.Errorf("a group whose role the spec has: %+v, %v", p.Groups, err)
 	}
@@ -140,7 +141,7 @@ func TestWhatWasNotSeenStopsAPlan(t *testing.T) {
 	} {
 		o := observed()
 		change(o)
-		if _, err := plan.FromObservation(c, cluster.Release135, plan.Stored{}, o, plan.Options{}); err == nil || !strings.Contains(err.Error(), says) {
+		if _, err := plan.FromObservation(c, kops.Release135, plan.Stored{}, o, plan.Options{}); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("got %v, want an error that says %q", err, says)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // The control plane's part of the model. Its nodes also launch from a launch template, have an IAM role that kOps rewrites, and

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // An earlier release ended a plan to hybrid with launch templates of kOps 1.35 under a role of kOps 1.36.
@@ -39,7 +40,7 @@ spec: {role: APIServer, minSize: 1, maxSize: 1, subnets: [a]}
 apiVersion: kops.k8s.io/v1alpha2
 kind: InstanceGroup
 metadata: {name: nodes}`)
-	p := FromSpec(c, cluster.Release135, Options{})
+	p := FromSpec(c, kops.Release135, Options{})
 	for _, id := range []string{StepUpdateControlPlane, StepRestoreControlPlane} {
 		if how := p.commands(id); !strings.Contains(how[0], "--instance-group-roles=control-plane,apiserver ") {
 			t.Errorf("%s: %q", id, how)

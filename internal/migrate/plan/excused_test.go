@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Nobody could see whether something is broken. If it is not, the plan must not break it.
@@ -47,7 +47,7 @@ func TestAFailedHealthCheckIsBrokenOnlyWhereItSaysSomething(t *testing.T) {
 		o.Groups[1].Template.Boot = bootAddresses
 		o.LoadBalancers[0].Listeners = append(o.LoadBalancers[0].Listeners,
 			cloud.Listener{Port: cloud.ConfigPort, Check: "HTTPS /healthz", Targets: []cloud.Target{{ID: "m1", Health: cloud.TargetUnhealthy}}})
-		p, err := FromObservation(lyraSpec(t), cluster.Release136, stored, o, Options{})
+		p, err := FromObservation(lyraSpec(t), kops.Release136, stored, o, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -89,7 +90,7 @@ func TestTheHeadlineOfEachManifestAgreesWithItsSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkHeadline(t, Seal(mustFind(t, new(FromSpec(c, cluster.Release135, Options{CreateBalancer: true}))), nil))
+		checkHeadline(t, Seal(mustFind(t, new(FromSpec(c, kops.Release135, Options{CreateBalancer: true}))), nil))
 	}
 }
 

@@ -1,6 +1,9 @@
 package plan
 
-import "github.com/muster-dev/muster/internal/cluster"
+import (
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
+)
 
 // sideEffects returns what every update of kOps 1.36 does, whichever groups it is
 // told to update: its filter limits templates and nothing else.
@@ -97,7 +100,7 @@ func (p *Problem) terraformFirstPass() Step {
 
 // updateHazards returns what speaks against an update by kOps 1.36 of a spec as it is, beyond what states show.
 func updateHazards(c *cluster.Cluster, from cluster.Topology) (all []string) {
-	for _, f := range c.Refusals(c.Topology(cluster.Release136), cluster.Release136) {
+	for _, f := range c.Refusals(c.Topology(kops.Release136), kops.Release136) {
 		if f.KopsAccepts {
 			all = append(all, f.String())
 		}

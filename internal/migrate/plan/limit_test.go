@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
@@ -14,7 +15,7 @@ import (
 func planLarge(t *testing.T, rollingUpdate string, o Options) Plan {
 	t.Helper()
 	c := lyraSpec(t, "minSize: 2, maxSize: 4", "minSize: 300, maxSize: 400, rollingUpdate: {"+rollingUpdate+"}")
-	return mustFind(t, new(FromSpec(c, cluster.Release135, o)))
+	return mustFind(t, new(FromSpec(c, kops.Release135, o)))
 }
 
 func TestPlanSaysTheLimitThatApplies(t *testing.T) {

@@ -8,10 +8,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
-	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
@@ -24,7 +23,7 @@ type Options struct {
 	CreateBalancer bool // implied where the spec has a load balancer
 	// MaxAway limits the workers that are away at once in all groups together. Default: the spec's rollingUpdate.
 	MaxAway limit.Amount
-	// Assumed: nothing says which release configured the cluster, so that it is [cluster.AssumedRelease].
+	// Assumed: nothing says which release configured the cluster, so that it is [kops.AssumedRelease].
 	Assumed bool
 	// Nodes holds what a running node shows of cloud-init, by instance group.
 	Nodes map[string]cloudinit.Evidence
@@ -54,7 +53,7 @@ func (a Options) LeavesGossip(from cluster.Topology) bool {
 }
 
 // problem returns the part of the problem that follows from spec and options alone.
-func (a Options) problem(c *cluster.Cluster, r cluster.Release) Problem {
+func (a Options) problem(c *cluster.Cluster, r kops.Release) Problem {
 	p := Problem{
 		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.Topology(r),
 		To: a.To, Via: a.Via, Endpoints: a.Endpoints, NoBridge: a.NoBridge,
@@ -85,10 +84,10 @@ func (a Options) problem(c *cluster.Cluster, r cluster.Release) Problem {
 // blockers returns why no order of steps can work: parts of the spec that the one
 // release that can migrate refuses, or a release r that cannot have produced the
 // cluster.
-func (p *Problem) blockers(c *cluster.Cluster, r cluster.Release) (all []string) {
+func (p *Problem) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	gossips := func(t cluster.Topology) bool { return t == cluster.Gossip || t == cluster.Hybrid }
-	switch bridge := cluster.Deadline().Bridge; {
-	case r < cluster.Deadline().Refused:
+	switch bridge := kops.Deadline().Bridge; {
+	case r < kops.Deadline().Refused:
 	case gossips(p.From):
 		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster", c.Name, r, bridge)}
 	case gossips(p.To):
@@ -101,11 +100,11 @@ func (p *Problem) blockers(c *cluster.Cluster, r cluster.Release) (all []string)
 	if why := p.cloudBlocker(c); why != "" {
 		all = append(all, why)
 	}
-	oldest := upgrade.OldestKubernetes(cluster.Release136)
+	oldest := kops.OldestKubernetes(kops.Release136)
 	if minor, ok := c.KubernetesMinor(); ok && minor < oldest && p.From != p.To && p.Via != Lab && !p.Options().LeavesGossip(p.From) {
-		all = append(all, fmt.Sprintf("kOps %s needs at least Kubernetes 1.%d; muster audit cluster --ready-for %[1]s prints the upgrade path", cluster.Release136, oldest))
+		all = append(all, fmt.Sprintf("kOps %s needs at least Kubernetes 1.%d; muster audit cluster --ready-for %[1]s prints the upgrade path", kops.Release136, oldest))
 	}
-	for _, f := range c.Refusals(p.To, cluster.Release136) {
+	for _, f := range c.Refusals(p.To, kops.Release136) {
 		switch f.Code {
 		case cluster.CodeNoLoadBalancer, cluster.CodeLoadBalancerClass, cluster.CodeBecomesHybrid, cluster.CodeWorkersStripped:
 			continue // the search decides these more precisely
@@ -117,7 +116,7 @@ func (p *Problem) blockers(c *cluster.Cluster, r cluster.Release) (all []string)
 
 // FromSpec returns the problem of a cluster that is assumed to be as its spec says:
 // for the lab, and for a first estimate.
-func FromSpec(c *cluster.Cluster, r cluster.Release, a Options) Problem {
+func FromSpec(c *cluster.Cluster, r kops.Release, a Options) Problem {
 	p := a.problem(c, r)
 	lb := c.API.LoadBalancer
 	s := State{
@@ -127,7 +126,7 @@ func FromSpec(c *cluster.Cluster, r cluster.Release, a Options) Problem {
 		Lookup:  p.From == cluster.Gossip, Controller: !c.UsesNoneDNS(), Quiet: c.UsesNoneDNS(), Ports: !c.UsesNoneDNS(),
 	}
 	s.API, s.Config = s.Network, s.Network && p.From != cluster.Gossip
-	s.ControlPlaneOldNodeup = p.rewritesRoles() && r <= cluster.Release135 && kopsManagesControlPlaneRole(c)
+	s.ControlPlaneOldNodeup = p.rewritesRoles() && r <= kops.Release135 && kopsManagesControlPlaneRole(c)
 	class := map[cluster.Topology]Class{cluster.Hybrid: Hybrid, cluster.None: None}[p.From]
 	if p.wholeUpdates() {
 		s.Config, s.Ports = s.Network, false
@@ -135,7 +134,7 @@ func FromSpec(c *cluster.Cluster, r cluster.Release, a Options) Problem {
 		if class == Gossip && lb != nil && c.UseKopsControllerForNodeConfig(r) {
 			class, s.Lookup = Hybrid, false
 		}
-		if p.From == cluster.Gossip && r < cluster.Release136 {
+		if p.From == cluster.Gossip && r < kops.Release136 {
 			p.Blocked = append(p.Blocked, p.healthzBlockers()...)
 		}
 	}
@@ -182,7 +181,7 @@ type branch struct {
 
 // FromObservation returns the problem of a cluster as it was observed. What could
 // not be observed becomes several starts.
-func FromObservation(c *cluster.Cluster, r cluster.Release, stored Stored, o *cloud.Observation, a Options) (Problem, error) {
+func FromObservation(c *cluster.Cluster, r kops.Release, stored Stored, o *cloud.Observation, a Options) (Problem, error) {
 	p := a.problem(c, r)
 	w := &observer{p: &p, spec: c, o: o, stored: stored}
 	w.state.None = c.UsesNoneDNS()

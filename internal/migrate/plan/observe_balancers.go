@@ -8,7 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // balancers records which load balancers there are, and what answers through the one that nodes go by.

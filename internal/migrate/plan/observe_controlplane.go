@@ -7,6 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // OldNodeupGroups returns the control-plane and API-server groups that an update by kOps 1.36 can leave unable to launch a node: kOps
@@ -27,7 +28,7 @@ func mayRunOldNodeup(b *cloud.BootConfig) bool {
 		return true
 	}
 	r, err := iam.ParseRelease(b.KopsVersion)
-	return err != nil || r <= cluster.Release135
+	return err != nil || r <= kops.Release135
 }
 
 // controlPlanePermissions records whether the control plane's IAM roles allow what its launch templates need.

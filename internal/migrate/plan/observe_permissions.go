@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // permissions records whether workers may discover seeds.
@@ -56,7 +57,7 @@ func (w *observer) asksForRandomness() cloud.Answer {
 				answer = cloud.Unknown
 				continue
 			}
-			if r, err := iam.ParseRelease(b.KopsVersion); err == nil && r <= cluster.Release135 {
+			if r, err := iam.ParseRelease(b.KopsVersion); err == nil && r <= kops.Release135 {
 				return cloud.Yes
 			}
 		}

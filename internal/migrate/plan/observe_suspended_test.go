@@ -3,14 +3,14 @@ package plan
 import (
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func TestTheRestOfAMigrationIsRefusedIfAGroupReplacesNoInstance(t *testing.T) {
 	o, stored := lyraSeen()
 	o.Groups[0].Suspended = []string{"Launch"}
-	p, err := FromObservation(lyraSpec(t), cluster.Release135, stored, o, Options{})
+	p, err := FromObservation(lyraSpec(t), kops.Release135, stored, o, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -18,7 +18,7 @@ func TestTheRestOfAMigrationIsRefusedIfAGroupReplacesNoInstance(t *testing.T) {
 
 	stored.Rendered = map[string]bool{"masters": true, "nodes": true}
 	o.Groups[0].Instances[0].Generation, o.Groups[1].Template.Boot = cloud.GenerationOld, bootAddresses
-	if p, err = FromObservation(lyraSpec(t, asNone...), cluster.Release136, stored, o, Options{}); err != nil {
+	if p, err = FromObservation(lyraSpec(t, asNone...), kops.Release136, stored, o, Options{}); err != nil {
 		t.Fatal(err)
 	}
 	wantBlocked(t, p, "of masters has Launch suspended")

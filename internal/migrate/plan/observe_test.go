@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const lyra = `apiVersion: kops.k8s.io/v1alpha2
@@ -249,7 +250,7 @@ func TestFromObservation(t *testing.T) {
 			if test.change != nil {
 				test.change(o, &stored)
 			}
-			p, err := FromObservation(lyraSpec(t, test.spec...), cluster.Release135, stored, o, Options{})
+			p, err := FromObservation(lyraSpec(t, test.spec...), kops.Release135, stored, o, Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -285,14 +286,14 @@ func TestFromObservation(t *testing.T) {
 func TestAReleaseWithoutGossipHasNoPlanForIt(t *testing.T) {
 	for name, test := range map[string]struct {
 		spec []string
-		r    cluster.Release
+		r    kops.Release
 		ask  Options
 		want string // prefix of the reason; empty for a plan
 	}{
-		"a cluster that gossips":           {nil, cluster.Release137, Options{}, "lyra.k8s.local uses gossip, and kOps 1.37 refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version 1.36), and return to kOps 1.36 if a newer version has updated the cluster"},
-		"a cluster that is to gossip":      {asNone, cluster.Release137, Options{To: cluster.Gossip}, "kOps 1.37 refuses gossip and hybrid clusters; you need kOps 1.36 to change the DNS mode to gossip"},
-		"a cluster that is none and stays": {asNone, cluster.Release137, Options{}, ""},
-		"the release before":               {nil, cluster.Release136, Options{}, ""},
+		"a cluster that gossips":           {nil, kops.Release137, Options{}, "lyra.k8s.local uses gossip, and kOps 1.37 refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version 1.36), and return to kOps 1.36 if a newer version has updated the cluster"},
+		"a cluster that is to gossip":      {asNone, kops.Release137, Options{To: cluster.Gossip}, "kOps 1.37 refuses gossip and hybrid clusters; you need kOps 1.36 to change the DNS mode to gossip"},
+		"a cluster that is none and stays": {asNone, kops.Release137, Options{}, ""},
+		"the release before":               {nil, kops.Release136, Options{}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			pl, err := Find(t.Context(), FromSpec(lyraSpec(t, test.spec...), test.r, test.ask))
@@ -313,7 +314,7 @@ func TestAReleaseWithoutGossipHasNoPlanForIt(t *testing.T) {
 func TestWhatCannotBePlannedForSaysWhy(t *testing.T) {
 	o, stored := lyraSeen()
 	o.Groups[0].Instances = nil
-	if _, err := FromObservation(lyraSpec(t), cluster.Release135, stored, o, Options{}); err == nil || !strings.Contains(err.Error(), "no control-plane node was found") {
+	if _, err := FromObservation(lyraSpec(t), kops.Release135, stored, o, Options{}); err == nil || !strings.Contains(err.Error(), "no control-plane node was found") {
 		t.Errorf("error %v, want that no control-plane node was found", err)
 	}
 
@@ -326,12 +327,12 @@ func TestWhatCannotBePlannedForSaysWhy(t *testing.T) {
 		o.Groups = append(o.Groups, g)
 	}
 	o.Gaps = []cloud.Gap{{What: "boot configuration", Subject: "nodesx", Why: "denied"}}
-	if p, err := FromObservation(lyraSpec(t), cluster.Release135, Stored{}, o, Options{}); err == nil && len(p.Starts) > maxStarts {
+	if p, err := FromObservation(lyraSpec(t), kops.Release135, Stored{}, o, Options{}); err == nil && len(p.Starts) > maxStarts {
 		t.Errorf("%d starts without an error", len(p.Starts))
 	}
 
 	spec := lyraSpec(t, "metadata: {name: nodes}", "metadata: {name: extra}\nspec: {role: APIServer, minSize: 1, maxSize: 1, subnets: [a]}\n---\napiVersion: kops.k8s.io/v1alpha2\nkind: InstanceGroup\nmetadata: {name: nodes}")
-	pl, err := Find(t.Context(), FromSpec(spec, cluster.Release135, Options{}))
+	pl, err := Find(t.Context(), FromSpec(spec, kops.Release135, Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -344,7 +345,7 @@ func TestWhatCannotBePlannedForSaysWhy(t *testing.T) {
 func TestNoneWorksWithoutALoadBalancerInTheSpecWhereKopsNeedsNone(t *testing.T) {
 	for on, want := range map[string]bool{"hetzner": true, "openstack": true, "digitalocean": false} {
 		c := lyraSpec(t, "  api: {loadBalancer: {class: Network, type: Public}}\n", "", "cloudProvider: aws", "cloudProvider: "+on, asNone[0], asNone[1])
-		if s := FromSpec(c, cluster.Release136, Options{}).Starts[0].State; s.Network != want || s.API != want || s.Config != want {
+		if s := FromSpec(c, kops.Release136, Options{}).Starts[0].State; s.Network != want || s.API != want || s.Config != want {
 			t.Errorf("%s: workers reach the API: %t, want %t (%s)", on, s.Network, want, s)
 		}
 	}

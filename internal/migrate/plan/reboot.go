@@ -7,8 +7,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // The model of reboots. A reboot is not a first boot: the kubelet is enabled and its certificates are on disk, so the node

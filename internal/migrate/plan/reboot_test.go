@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const debian11 = "136693071363/debian-11-amd64-20250703-2162"
@@ -25,7 +26,7 @@ func imageSpec(image string) *cluster.Cluster {
 	}
 }
 
-func planForImage(t *testing.T, image string, r cluster.Release, a Options) Plan {
+func planForImage(t *testing.T, image string, r kops.Release, a Options) Plan {
 	t.Helper()
 	p := FromSpec(imageSpec(image), r, a)
 	return mustPlan(t, &p)
@@ -33,17 +34,17 @@ func planForImage(t *testing.T, image string, r cluster.Release, a Options) Plan
 
 func TestTheHostsBlockIsPreservedWithoutReplacingANodeTwice(t *testing.T) {
 	for _, tt := range []struct {
-		release cluster.Release
+		release kops.Release
 		ask     Options
 		groups  string
 	}{
-		{cluster.Release135, Options{}, "cp blue"},
-		{cluster.Release135, Options{Via: Terraform}, "cp blue"},
-		{cluster.Release135, Options{To: cluster.Hybrid}, "blue"},
-		{cluster.Release135, Options{Endpoints: Addresses}, "cp"},
-		{cluster.Release136, Options{}, "cp blue"}, // from hybrid
-		{cluster.Release136, Options{To: cluster.Hybrid}, ""},
-		{cluster.Release135, Options{Via: Lab}, ""},
+		{kops.Release135, Options{}, "cp blue"},
+		{kops.Release135, Options{Via: Terraform}, "cp blue"},
+		{kops.Release135, Options{To: cluster.Hybrid}, "blue"},
+		{kops.Release135, Options{Endpoints: Addresses}, "cp"},
+		{kops.Release136, Options{}, "cp blue"}, // from hybrid
+		{kops.Release136, Options{To: cluster.Hybrid}, ""},
+		{kops.Release135, Options{Via: Lab}, ""},
 	} {
 		t.Run(fmt.Sprint(tt.release, tt.ask.To, tt.ask.Via, tt.ask.Endpoints), func(t *testing.T) {
 			pl, plain := planForImage(t, debian11, tt.release, tt.ask), planForImage(t, "", tt.release, tt.ask)
@@ -81,7 +82,7 @@ func checkRollbacksRemoveTheBoothook(t *testing.T, pl, plain Plan, at int) {
 }
 
 func TestCounterexamplesTellARebootFromAFirstBoot(t *testing.T) {
-	pl := planForImage(t, debian11, cluster.Release135, Options{})
+	pl := planForImage(t, debian11, kops.Release135, Options{})
 	for order, want := range map[string]string{
 		"without preserve-hosts":            "reboots: cloud-init rewrites /etc/hosts",
 		"reconcile twice":                   "the autoscaler adds a worker with gossip: its IAM role lacks permissions",
@@ -109,10 +110,10 @@ func TestTemplatesWithoutTheBoothookAreUpdatedAgainBeforeTheRoll(t *testing.T) {
 }
 
 func TestAnUnknownImageIsAStatedRiskThatNodesSettle(t *testing.T) {
-	if risks := planForImage(t, "", cluster.Release135, Options{}).Certificate.Risks; len(risks) > 0 {
+	if risks := planForImage(t, "", kops.Release135, Options{}).Certificate.Risks; len(risks) > 0 {
 		t.Errorf("with a stock image: %q", risks)
 	}
-	pl := planForImage(t, "ami-0123", cluster.Release135, Options{To: cluster.Hybrid})
+	pl := planForImage(t, "ami-0123", kops.Release135, Options{To: cluster.Hybrid})
 	if text := Seal(pl, nil).Text(); !strings.Contains(text, "\nRISKS\n- cloud-init is assumed not to rewrite /etc/hosts in blue;") {
 		t.Errorf("no risk in:\n%s", text)
 	}
@@ -137,7 +138,7 @@ func TestAnUnknownImageIsAStatedRiskThatNodesSettle(t *testing.T) {
 }
 
 func TestAPlanOfAnEarlierReleaseIsCheckedByTheImage(t *testing.T) {
-	p := FromSpec(imageSpec(debian11), cluster.Release135, Options{})
+	p := FromSpec(imageSpec(debian11), kops.Release135, Options{})
 	p.PreserveHosts = nil
 	if unprotected, _ := p.CheckHosts(imageSpec(debian11), nil); len(unprotected) != 2 {
 		t.Errorf("unprotected: %q; want cp and blue", unprotected)
@@ -146,8 +147,8 @@ func TestAPlanOfAnEarlierReleaseIsCheckedByTheImage(t *testing.T) {
 
 func TestALaterObservationKeepsThePlansChoiceOfGroups(t *testing.T) {
 	kept := cloudinit.Evidence{Hosts: cloudinit.Kept}
-	p := FromSpec(imageSpec(debian11), cluster.Release135, Options{Nodes: map[string]cloudinit.Evidence{"cp": kept, "blue": kept}})
-	if later := FromSpec(imageSpec(debian11), cluster.Release135, p.Options()); len(p.PreserveHosts) > 0 || later.origin() != p.origin() {
+	p := FromSpec(imageSpec(debian11), kops.Release135, Options{Nodes: map[string]cloudinit.Evidence{"cp": kept, "blue": kept}})
+	if later := FromSpec(imageSpec(debian11), kops.Release135, p.Options()); len(p.PreserveHosts) > 0 || later.origin() != p.origin() {
 		t.Errorf("preserved in %q; later %+v", p.PreserveHosts, later.origin())
 	}
 }
@@ -157,8 +158,8 @@ func TestTheHostsBlockIsPreservedWhereKopsUpdatesAllRolesAtOnce(t *testing.T) {
 		t.Run(string(on), func(t *testing.T) {
 			c := imageSpec("ubuntu-24.04")
 			c.Cloud, c.API.LoadBalancer.Class = on, ""
-			p := FromSpec(c, cluster.Release135, Options{Nodes: map[string]cloudinit.Evidence{"blue": {Hosts: cloudinit.Rewritten}}})
-			without := FromSpec(c, cluster.Release135, Options{})
+			p := FromSpec(c, kops.Release135, Options{Nodes: map[string]cloudinit.Evidence{"blue": {Hosts: cloudinit.Rewritten}}})
+			without := FromSpec(c, kops.Release135, Options{})
 			pl, plain := mustPlan(t, &p), mustPlan(t, &without)
 			at := slices.Index(ids(pl), StepPreserveHosts)
 			if at < 0 || len(pl.Steps) != len(plain.Steps)+1 || pl.Replaced != plain.Replaced {
@@ -171,7 +172,7 @@ func TestTheHostsBlockIsPreservedWhereKopsUpdatesAllRolesAtOnce(t *testing.T) {
 
 // The run was killed between two instance groups, so the cluster still shows the boothook as missing.
 func TestARollbackRemovesABoothookThatOnlySomeGroupsGot(t *testing.T) {
-	pl := planForImage(t, debian11, cluster.Release135, Options{})
+	pl := planForImage(t, debian11, kops.Release135, Options{})
 	at := slices.Index(ids(pl), StepPreserveHosts)
 	seen, err := pl.Problem.stateAfter(pl.Steps[:at])
 	if err != nil {

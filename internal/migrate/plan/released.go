@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // releasedModel is the fingerprint of the model of releases 4a151cb and 6817821. This model has all of its steps and packs its states
@@ -14,9 +14,9 @@ const releasedModel = "bfd0e6dac3f1"
 
 // completeReleasedStarts adds to the starts of such a plan what its model did not record.
 func (f *File) completeReleasedStarts() {
-	r, err := cluster.ParseRelease(f.KopsVersion())
+	r, err := kops.ParseRelease(f.KopsVersion())
 	for i := range f.Problem.Starts {
-		f.Problem.Starts[i].State.ControlPlaneOldNodeup = f.Problem.Via == Kops && f.Problem.rewritesRoles() && (err != nil || r <= cluster.Release135)
+		f.Problem.Starts[i].State.ControlPlaneOldNodeup = f.Problem.Via == Kops && f.Problem.rewritesRoles() && (err != nil || r <= kops.Release135)
 	}
 }
 

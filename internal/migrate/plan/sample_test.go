@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -22,13 +23,13 @@ func readSample(t *testing.T, name string) sample {
 }
 
 // spec reads the sample's cluster and groups out of its state store.
-func (s sample) spec(t *testing.T) (*cluster.Cluster, cluster.Release) {
+func (s sample) spec(t *testing.T) (*cluster.Cluster, kops.Release) {
 	t.Helper()
 	c, err := cluster.Parse("sample", []byte(s.Manifest()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := cluster.ParseRelease(s.KopsVersion())
+	r, err := kops.ParseRelease(s.KopsVersion())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const lyraBalancer = "api: {loadBalancer: {class: Network, type: Public}}"
@@ -34,15 +34,15 @@ func TestThePlanRefusesAListThatItsFirstStepWouldRefuse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := lyraSpec(t, append(tt.edit, lyraBalancer, tt.cluster)...)
-			wantBlocked(t, FromSpec(c, cluster.Release135, Options{Endpoints: Addresses}), tt.want)
-			wantBlocked(t, FromSpec(c, cluster.Release135, Options{CreateBalancer: true}), "")
+			wantBlocked(t, FromSpec(c, kops.Release135, Options{Endpoints: Addresses}), tt.want)
+			wantBlocked(t, FromSpec(c, kops.Release135, Options{CreateBalancer: true}), "")
 		})
 	}
 }
 
 func TestAListThatWouldBeRefusedIsNotOffered(t *testing.T) {
 	c := lyraSpec(t, lyraBalancer, "networking: {amazonvpc: {}}")
-	found, err := Find(t.Context(), FromSpec(c, cluster.Release135, Options{}))
+	found, err := Find(t.Context(), FromSpec(c, kops.Release135, Options{}))
 	if err != nil || found.Refused == nil {
 		t.Fatalf("got %+v, %v; want a refusal", found.Refused, err)
 	}
@@ -57,7 +57,7 @@ func TestAListNeedsTagsOnTheControlPlanesInterfaces(t *testing.T) {
 		o.LoadBalancers = nil
 		i := &o.Groups[0].Instances[0]
 		i.Generation, i.Boot = cloud.GenerationOld, &cloud.BootConfig{ConfigBase: bootGossip.ConfigBase, KopsVersion: version}
-		p, err := FromObservation(lyraSpec(t, lyraBalancer, ""), cluster.Release135, stored, o, Options{Endpoints: Addresses})
+		p, err := FromObservation(lyraSpec(t, lyraBalancer, ""), kops.Release135, stored, o, Options{Endpoints: Addresses})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +66,7 @@ func TestAListNeedsTagsOnTheControlPlanesInterfaces(t *testing.T) {
 }
 
 func TestAListBesideALoadBalancerIsLeftToTheOperator(t *testing.T) {
-	if why := FromSpec(lyraSpec(t), cluster.Release135, Options{Endpoints: Addresses}).ByHand(); !strings.Contains(why, "leave out --endpoints list") {
+	if why := FromSpec(lyraSpec(t), kops.Release135, Options{Endpoints: Addresses}).ByHand(); !strings.Contains(why, "leave out --endpoints list") {
 		t.Errorf("the plan does not say that a run refuses it: %q", why)
 	}
 }
@@ -75,7 +75,7 @@ func TestABoothookIsNotPlannedBesideAStartupScript(t *testing.T) {
 	for setting, want := range map[string]bool{"true": true, "false": false} {
 		c := lyraSpec(t, "cloudProvider: aws", "cloudProvider: gce\n  cloudConfig: {gceUseStartupScript: "+setting+"}", "role: Node,",
 			"role: Node, additionalUserData: [{name: a, type: text/cloud-config, content: 'manage_etc_hosts: true'}],")
-		blocked := FromSpec(c, cluster.Release135, Options{}).Blocked
+		blocked := FromSpec(c, kops.Release135, Options{}).Blocked
 		if got := slices.ContainsFunc(blocked, func(why string) bool { return strings.Contains(why, "gceUseStartupScript") }); got != want {
 			t.Errorf("with %s: blocked by %q", setting, blocked)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // kOps looks up the load balancer's addresses in the cluster's VPC. With Terraform it does not know the ID of a VPC that it made
@@ -47,7 +48,7 @@ func (d *Dir) Cluster() (*cluster.Cluster, error) {
 	switch r, version, err := d.release(); {
 	case err != nil:
 		return nil, err
-	case r != cluster.Release136:
+	case r != kops.Release136:
 		return nil, fmt.Errorf("%s was written by kOps %s; Muster patches only files that kOps 1.36 generated", d.Path, version)
 	}
 	spec, err := d.spec()
@@ -57,7 +58,7 @@ func (d *Dir) Cluster() (*cluster.Cluster, error) {
 	if spec.Cloud != cluster.AWS {
 		return nil, fmt.Errorf("%s is on %s; the patch is needed only on AWS", spec.Name, spec.Cloud)
 	}
-	if t := spec.Topology(cluster.Release136); t != cluster.None && t != cluster.Hybrid {
+	if t := spec.Topology(kops.Release136); t != cluster.None && t != cluster.Hybrid {
 		return nil, fmt.Errorf("the DNS mode of %s is %s, so its workers do not need the load balancer's addresses", spec.Name, t)
 	}
 	return spec, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // group is an instance group and what its instances boot with.
@@ -34,13 +35,13 @@ func (d *Dir) groups() (all []group, err error) {
 }
 
 // release returns the release and the version of the kOps that generated the directory.
-func (d *Dir) release() (r cluster.Release, version string, err error) {
+func (d *Dir) release() (r kops.Release, version string, err error) {
 	name, err := d.object(kopsVersion)
 	if err != nil {
 		return r, "", err
 	}
 	version = strings.TrimSpace(string(d.files[name]))
-	if r, err = cluster.ParseRelease(version); err != nil {
+	if r, err = kops.ParseRelease(version); err != nil {
 		return r, "", fmt.Errorf("%s: %w", d.Join(name), err)
 	}
 	return r, version, nil

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // maxFile bounds the size of a file, in bytes: kubernetes.tf of a large cluster has

@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
@@ -35,7 +36,7 @@ func (f *fakeLab) replace(workers int) {
 func problem(on cluster.Cloud, lb *cluster.LoadBalancer, ask plan.Options) plan.Problem {
 	return plan.FromSpec(&cluster.Cluster{Name: "a.k8s.local", Cloud: on, API: cluster.API{LoadBalancer: lb}, Groups: []cluster.Group{
 		{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 1}, {Name: "blue", Role: cluster.RoleNode, MinSize: 2},
-	}}, cluster.Release135, ask)
+	}}, kops.Release135, ask)
 }
 
 var network = &cluster.LoadBalancer{Class: cluster.LoadBalancerNetwork}
@@ -84,7 +85,7 @@ func TestAStandInFollowsAPlanThatPreservesTheHostsBlock(t *testing.T) {
 	spec := &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, API: cluster.API{LoadBalancer: network}, Groups: []cluster.Group{
 		{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 1}, {Name: "blue", Role: cluster.RoleNode, MinSize: 2, Image: "debian-11-amd64-1"},
 	}}
-	with, without := plan.FromSpec(spec, cluster.Release135, plan.Options{}), problem(cluster.AWS, network, plan.Options{})
+	with, without := plan.FromSpec(spec, kops.Release135, plan.Options{}), problem(cluster.AWS, network, plan.Options{})
 	if got, want := follow(t, with), follow(t, without)+1; got != want {
 		t.Errorf("%d steps; want %d", got, want)
 	}

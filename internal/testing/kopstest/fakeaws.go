@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // FakeAWS is a fake AWS with one cluster, kept as an object in a store, for tests that
@@ -293,8 +294,8 @@ func (i FakeInstance) servesHealth() bool {
 	if err != nil {
 		return false
 	}
-	release, err := cluster.ParseRelease(boot.KopsVersion)
-	return err == nil && release >= cluster.Release136
+	release, err := kops.ParseRelease(boot.KopsVersion)
+	return err == nil && release >= kops.Release136
 }
 
 func (s *FakeState) targets(b FakeBalancer, port int) []cloud.Target {

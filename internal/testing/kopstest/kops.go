@@ -57,6 +57,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
@@ -203,11 +204,11 @@ func (k *run) mayUpdate(ctx context.Context, downgrade bool) error {
 	if err != nil {
 		return err
 	}
-	was, err := cluster.ParseRelease(strings.TrimSpace(string(last.Data)))
+	was, err := kops.ParseRelease(strings.TrimSpace(string(last.Data)))
 	if err != nil {
 		return err
 	}
-	if is, err := cluster.ParseRelease(k.Version); err != nil || is < was {
+	if is, err := kops.ParseRelease(k.Version); err != nil || is < was {
 		return errors.Join(err, errors.New("kops version older than last used to update the cluster"))
 	}
 	return nil

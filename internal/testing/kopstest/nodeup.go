@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/iamtest"
 )
 
@@ -61,7 +62,7 @@ func UserData(g cloud.Group, i cloud.Instance) *cloud.BootConfig {
 // AuthorizeBoot returns the error of the first call to AWS that an instance needs to boot, and that its role does not allow.
 func AuthorizeBoot(o *cloud.Observation, g cloud.Group, boot *cloud.BootConfig) error {
 	var calls []iamtest.Call
-	if release, err := cluster.ParseRelease(boot.KopsVersion); err == nil && release < cluster.Release136 {
+	if release, err := kops.ParseRelease(boot.KopsVersion); err == nil && release < kops.Release136 {
 		calls = append(calls, iamtest.Call{Action: "kms:GenerateRandom", Resource: "*"}) // v1.35.1:upup/pkg/fi/nodeup/command.go:109
 	}
 	if len(boot.Servers) == 0 {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -58,11 +59,11 @@ func Plan(t *testing.T, manifest string) plan.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	result, err := plan.Find(t.Context(), plan.FromSpec(spec, cluster.Release135, plan.Options{Via: plan.Lab}))
+	result, err := plan.Find(t.Context(), plan.FromSpec(spec, kops.Release135, plan.Options{Via: plan.Lab}))
 	if err != nil || result.Refused != nil {
 		t.Fatalf("no plan: %v, %v", err, result.Refused)
 	}
-	return plan.Seal(result, plan.SpecFacts(spec.Name, data, cluster.Release135.String()))
+	return plan.Seal(result, plan.SpecFacts(spec.Name, data, kops.Release135.String()))
 }
 
 // Measured is the sum of what all probers of a lab measured, including those of removed workers.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/kops"
 	"github.com/muster-dev/muster/internal/cluster/cloud/open"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func TestRegionComesFromTheZones(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/describe"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/testing/awstest"
@@ -120,7 +121,7 @@ func sayAll(t *testing.T, c *observe.Cluster) string {
 	in := c.Audit()
 	in.Now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	found := audit.Run(in, nil)
-	fmt.Fprintln(&b, "audit: in the way of kOps 1.37:", len(audit.ReadyFor(in, found, cluster.Release137).InTheWay) > 0)
+	fmt.Fprintln(&b, "audit: in the way of kOps 1.37:", len(audit.ReadyFor(in, found, kops.Release137).InTheWay) > 0)
 	for _, g := range found.Groups {
 		fmt.Fprintf(&b, "  %s: %v\n", g.Name, g.Joinable)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
@@ -63,7 +64,7 @@ func TestElsewhereMachinesOfAGroupThatTheSpecLacksAreAGap(t *testing.T) {
 		}
 		in := s.see().Audit()
 		in.Now = time.Now()
-		if r := audit.ReadyFor(in, audit.Run(in, nil), cluster.Release137); !strings.Contains(strings.Join(r.Unknown, "\n"), says) {
+		if r := audit.ReadyFor(in, audit.Run(in, nil), kops.Release137); !strings.Contains(strings.Join(r.Unknown, "\n"), says) {
 			t.Errorf("audit: %+v", r)
 		}
 	})

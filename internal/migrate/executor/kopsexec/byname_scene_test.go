@@ -27,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/scaleway"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -254,7 +255,7 @@ func (s *elsewhere) checkArrived(deleted int) {
 func (s *elsewhere) inTheWayOf137() []string {
 	in := s.see().Audit()
 	in.Now = time.Now()
-	return audit.ReadyFor(in, audit.Run(in, nil), cluster.Release137).InTheWay
+	return audit.ReadyFor(in, audit.Run(in, nil), kops.Release137).InTheWay
 }
 
 func (s *elsewhere) checkRefused(says string) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -106,7 +107,7 @@ func (e *Executor) lastKops(ctx context.Context, w world, say func(string), args
 		return e.keepOutput(ctx, k.Run(ctx, args, say))
 	}
 	return fmt.Errorf("kOps %s last updated the cluster, and another version would configure new instances differently; "+
-		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, cluster.Deadline().Bridge)
+		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, kops.Deadline().Bridge)
 }
 
 // lastKopsBinary returns the kOps that last updated the cluster; nil if it is not at hand.

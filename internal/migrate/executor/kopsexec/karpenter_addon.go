@@ -9,10 +9,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
@@ -52,8 +52,8 @@ func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.P
 }
 
 func generatesKarpenterObjects(kopsVersion string) bool {
-	release, err := cluster.ParseRelease(kopsVersion)
-	return err != nil || release >= cluster.Release136
+	release, err := kops.ParseRelease(kopsVersion)
+	return err != nil || release >= kops.Release136
 }
 
 func (e *Executor) keepGenerated(ctx context.Context, s plan.Planned, say func(string)) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -90,9 +91,9 @@ func (e *Executor) policy(w world, role cluster.Role) (string, error) {
 		return "", errors.New("no launch template contains the location of the state store")
 	}
 	partition := iam.PartitionOfCluster(w.Spec, w.Cloud.Roles)
-	before := iam.Terms{Role: role, Topology: cluster.Gossip, Release: cluster.Release135, Cluster: e.Problem.Cluster, Partition: partition, State: state}
+	before := iam.Terms{Role: role, Topology: cluster.Gossip, Release: kops.Release135, Cluster: e.Problem.Cluster, Partition: partition, State: state}
 	after := before
-	after.Topology, after.Release = cluster.None, cluster.Release136
+	after.Topology, after.Release = cluster.None, kops.Release136
 	kept := iam.Needs(after)
 	needs := slices.DeleteFunc(iam.Needs(before), func(n iam.Need) bool {
 		return n.Caller != "nodeup" && !n.Boot || slices.ContainsFunc(kept, func(k iam.Need) bool { return k.Name == n.Name })

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -167,7 +168,7 @@ func controlPlaneRendered(w world, none bool) (journal.Verdict, string) {
 			return journal.Unknown, "the user data of " + g.Name + " could not be read"
 		}
 		// OldNodeupGroups leaves out the groups that have their own instance profile.
-		if r, err := cluster.ParseRelease(cmp.Or(g.Template.Boot.KopsVersion, w.Version)); err == nil && r < cluster.Release136 {
+		if r, err := kops.ParseRelease(cmp.Or(g.Template.Boot.KopsVersion, w.Version)); err == nil && r < kops.Release136 {
 			old = append(old, g)
 		}
 	}

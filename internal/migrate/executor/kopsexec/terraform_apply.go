@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
@@ -65,7 +66,7 @@ func (e *Executor) generate(ctx context.Context, s plan.Planned, log func(string
 	if err := e.keepOutput(ctx, k.Run(ctx, args, withoutApplyHint(log))); err != nil {
 		return nil, err
 	}
-	if release, _ := cluster.ParseRelease(k.Version); release == cluster.Release136 {
+	if release, _ := kops.ParseRelease(k.Version); release == kops.Release136 {
 		if err := e.patch(ctx, log); err != nil {
 			return nil, fmt.Errorf("write the load balancer's addresses to %s: %w; do not apply these files", e.Terraform.Dir, err)
 		}
@@ -91,7 +92,7 @@ func (e *Executor) patch(ctx context.Context, log func(string)) error {
 	if err != nil {
 		return err
 	}
-	if t := seen.Spec.Topology(cluster.Release136); t != cluster.None && t != cluster.Hybrid {
+	if t := seen.Spec.Topology(kops.Release136); t != cluster.None && t != cluster.Hybrid {
 		return nil
 	}
 	lb, err := terraform.BalancerOf(seen.Cloud)

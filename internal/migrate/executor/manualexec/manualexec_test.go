@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -29,7 +30,7 @@ func found(t *testing.T) plan.Plan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := plan.Find(t.Context(), plan.FromSpec(c, cluster.Release135, plan.Options{Via: plan.Terraform}))
+	pl, err := plan.Find(t.Context(), plan.FromSpec(c, kops.Release135, plan.Options{Via: plan.Terraform}))
 	if err != nil || pl.Refused != nil || len(pl.Steps) == 0 {
 		t.Fatalf("no plan: %v, %v", err, pl.Refused)
 	}

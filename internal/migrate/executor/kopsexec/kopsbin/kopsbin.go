@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
 )
@@ -42,7 +43,7 @@ type Kops struct {
 // Find finds the binary: the given path, then $KOPS, then kops in PATH. Its
 // version must be of the release that plans are made for. Errors say what to do.
 func Find(ctx context.Context, given, state string) (*Kops, error) {
-	release := cluster.Deadline().Bridge
+	release := kops.Deadline().Bridge
 	path, from := given, "--kops"
 	if path == "" {
 		path, from = os.Getenv("KOPS"), "$KOPS"
@@ -65,7 +66,7 @@ func Find(ctx context.Context, given, state string) (*Kops, error) {
 }
 
 // FindRelease finds the given binary, which must be of a release.
-func FindRelease(ctx context.Context, given, state string, release cluster.Release) (*Kops, error) {
+func FindRelease(ctx context.Context, given, state string, release kops.Release) (*Kops, error) {
 	found, err := exec.LookPath(given)
 	if err != nil {
 		return nil, fmt.Errorf("no kops at %s; install kOps %s", given, release)
@@ -100,15 +101,15 @@ func FindBefore(ctx context.Context, given, state string, p plan.Problem, spec *
 // the one that had updated the cluster when the plan was made or, if the plan leads to
 // gossip, those that render gossip from the spec. Releases that render hybrid from it
 // would narrow the workers' role first of all.
-func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]cluster.Release, error) {
+func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]kops.Release, error) {
 	if p.To != cluster.Gossip {
-		r, err := cluster.ParseRelease(cmp.Or(version, cluster.Release135.String()))
-		return []cluster.Release{r}, err
+		r, err := kops.ParseRelease(cmp.Or(version, kops.Release135.String()))
+		return []kops.Release{r}, err
 	}
 	gossiping := *spec
 	gossiping.DNSType = cluster.DNSPrivate
-	will := slices.DeleteFunc(cluster.Releases(), func(r cluster.Release) bool {
-		return r > cluster.Deadline().Bridge || gossiping.Topology(r) != cluster.Gossip
+	will := slices.DeleteFunc(kops.Releases(), func(r kops.Release) bool {
+		return r > kops.Deadline().Bridge || gossiping.Topology(r) != cluster.Gossip
 	})
 	if len(will) == 0 {
 		return nil, fmt.Errorf("no kOps release configures gossip for the spec of %s", spec.Name)
@@ -116,7 +117,7 @@ func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]c
 	return will, nil
 }
 
-func joinOr(all []cluster.Release) string {
+func joinOr(all []kops.Release) string {
 	names := make([]string, len(all))
 	for i, r := range all {
 		names[i] = r.String()
@@ -125,7 +126,7 @@ func joinOr(all []cluster.Release) string {
 }
 
 // openKops runs a binary to get its version.
-func openKops(ctx context.Context, found, state string) (*Kops, cluster.Release, error) {
+func openKops(ctx context.Context, found, state string) (*Kops, kops.Release, error) {
 	k := &Kops{Path: found, State: state}
 	k.Start = func(ctx context.Context, args []string, out io.Writer) error { return k.process(ctx, args, out, out) }
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -135,7 +136,7 @@ func openKops(ctx context.Context, found, state string) (*Kops, cluster.Release,
 		return nil, 0, fmt.Errorf("%s version: %w; is it kops?", found, err)
 	}
 	k.Version = strings.TrimPrefix(strings.TrimSpace(out.String()), "v")
-	is, err := cluster.ParseRelease(k.Version)
+	is, err := kops.ParseRelease(k.Version)
 	if err != nil {
 		return nil, 0, fmt.Errorf("%s version prints %.40q; is it kops?", found, k.Version)
 	}

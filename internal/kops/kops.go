@@ -1,13 +1,11 @@
-// Package kops says how kOps 1.36 makes and replaces machines on each cloud, where that decides what a migration can do: one
-// table, with the place in kOps's source, or in that of a Terraform provider, that each fact was read from.
+// Package kops describes what kOps does: its ports and DNS names, its releases and their features, and how it creates and
+// replaces machines on each cloud. A fact cites the place in kOps's source, or in a Terraform provider's, that it was read from.
 //
-// It is pure, and knows nothing about a cluster.
+// It is pure, and knows nothing about a cluster, so every package may import it.
 package kops
 
 import (
 	"time"
-
-	"github.com/muster-dev/muster/internal/cluster"
 )
 
 // Facts are how kOps works on one cloud.
@@ -74,20 +72,20 @@ const (
 //     (scaleway/cloud.go:603); GCE's managers are OPPORTUNISTIC, and so are Auto Scaling groups.
 //   - Poll: Hetzner allows a project 3,600 requests an hour (Hetzner Cloud API reference, "Rate Limiting"), and new nodes
 //     need its cloud controller, which shares them. An observation takes 3 requests or more, and a fleet migrates 3 clusters.
-var table = map[cluster.Cloud]Facts{
-	cluster.AWS:          {Groups: true, Versions: true, NoHairpin: true, Machines: "aws_autoscaling_group", Applied: Kept},
-	cluster.GCE:          {Groups: true, Versions: true, Whole: true, ReusesNames: true, Machines: "google_compute_instance_group_manager", Applied: Kept},
-	cluster.Azure:        {Groups: true, Whole: true, UpdatesAll: true, Public: true, Admits: time.Minute, Machines: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
-	cluster.DigitalOcean: {Whole: true, UpdatesAll: true, Addressed: true, Public: true, Admits: 6 * time.Minute, Machines: "digitalocean_droplet", Applied: Replaced},
-	cluster.Hetzner:      {Whole: true, UpdatesAll: true, Addressed: true, Always: true, Machines: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
-	cluster.OpenStack:    {Whole: true, UpdatesAll: true, Direct: true},
-	cluster.Scaleway:     {Whole: true, UpdatesAll: true, ReusesNames: true, Addressed: true, Public: true, Machines: "scaleway_instance_server", Applied: Loses},
+var table = map[string]Facts{
+	"aws":          {Groups: true, Versions: true, NoHairpin: true, Machines: "aws_autoscaling_group", Applied: Kept},
+	"gce":          {Groups: true, Versions: true, Whole: true, ReusesNames: true, Machines: "google_compute_instance_group_manager", Applied: Kept},
+	"azure":        {Groups: true, Whole: true, UpdatesAll: true, Public: true, Admits: time.Minute, Machines: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
+	"digitalocean": {Whole: true, UpdatesAll: true, Addressed: true, Public: true, Admits: 6 * time.Minute, Machines: "digitalocean_droplet", Applied: Replaced},
+	"hetzner":      {Whole: true, UpdatesAll: true, Addressed: true, Always: true, Machines: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
+	"openstack":    {Whole: true, UpdatesAll: true, Direct: true},
+	"scaleway":     {Whole: true, UpdatesAll: true, ReusesNames: true, Addressed: true, Public: true, Machines: "scaleway_instance_server", Applied: Loses},
 }
 
 // On returns the facts of a cloud. A cluster without a cloud, as in a lab, is taken for one on AWS.
-func On(c cluster.Cloud) Facts {
-	if f, ok := table[c]; ok || c != "" {
+func On[Cloud ~string](c Cloud) Facts {
+	if f, ok := table[string(c)]; ok || c != "" {
 		return f
 	}
-	return table[cluster.AWS]
+	return table["aws"]
 }

@@ -1,9 +1,8 @@
-package upgrade
+package kops
 
-import "github.com/muster-dev/muster/internal/cluster"
 
 // OldestKops is the first release of kOps for which an upgrade path is known.
-const OldestKops cluster.Release = 18
+const OldestKops Release = 18
 
 // releaseLine is what the latest patch of a release of kOps runs.
 type releaseLine struct {
@@ -16,7 +15,7 @@ type releaseLine struct {
 
 // releaseLines has every release from [OldestKops] on. kOps has no check against skipping its own releases, only one against
 // going back, for which there is --allow-kops-downgrade.
-var releaseLines = map[cluster.Release]releaseLine{
+var releaseLines = map[Release]releaseLine{
 	18: {3, 9, 0},
 	19: {3, 11, 8},
 	20: {3, 13, 9},
@@ -47,8 +46,17 @@ var kubernetesPatches = map[int]int{
 }
 
 // OldestKubernetes returns the minor version of Kubernetes below which a release updates no cluster; 0 if it is not known.
-func OldestKubernetes(r cluster.Release) int { return releaseLines[r].oldestKubernetes }
+func OldestKubernetes(r Release) int { return releaseLines[r].oldestKubernetes }
+
+// LatestPatch returns the number of the last patch of a release.
+func LatestPatch(r Release) int { return releaseLines[r].patch }
+
+// DefaultCilium returns the minor version of the Cilium that a release installs; 0 if it depends on Kubernetes.
+func DefaultCilium(r Release) int { return releaseLines[r].cilium }
+
+// RecommendedPatch returns the patch of Kubernetes 1.minor that kOps recommends; 0 if it is not known.
+func RecommendedPatch(minor int) int { return kubernetesPatches[minor] }
 
 // Runs reports whether a release of kOps updates clusters of Kubernetes 1.minor. Every release refuses a minor version above
 // its own (v1.36.2:upup/pkg/fi/cloudup/apply_cluster.go:985).
-func Runs(r cluster.Release, minor int) bool { return OldestKubernetes(r) <= minor && minor <= int(r) }
+func Runs(r Release, minor int) bool { return OldestKubernetes(r) <= minor && minor <= int(r) }

@@ -1,0 +1,118 @@
+package kops
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/humanize"
+)
+
+// Release is a release line of kOps; the number is the minor version. A value
+// below Release134 follows the rules of 1.34, one above Release137 those of
+// 1.37.
+type Release int
+
+// The release lines whose rules are known. 1.37 means the release itself: its
+// first alpha still carried gossip and counts as 1.36. The rules of 1.34 and
+// 1.35 are those of 1.34.3 and 1.35.1 and later.
+const (
+	Release134 Release = 34
+	Release135 Release = 35
+	Release136 Release = 36
+	Release137 Release = 37
+)
+
+// AssumedRelease is the release that is taken for granted where nothing says which one configured a cluster. Of those that
+// gossip clusters have it is the one under which most nodes gossip, so that no verdict is greener than the facts.
+const AssumedRelease = Release135
+
+// Releases returns the known release lines, oldest first.
+func Releases() []Release {
+	return []Release{Release134, Release135, Release136, Release137}
+}
+
+// String returns "1.36" and the like.
+func (r Release) String() string { return "1." + strconv.Itoa(int(r)) }
+
+// MarshalText writes what String returns, so that JSON has "1.36".
+func (r Release) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
+
+// Known reports whether the release is one of [Releases].
+func (r Release) Known() bool { return Release134 <= r && r <= Release137 }
+
+// ParseRelease is [ParseAnyRelease] for callers that depend on the rules of the release: one that is not known is an error,
+// since guessing them would be worse.
+func ParseRelease(version string) (Release, error) {
+	r, err := ParseAnyRelease(version)
+	if err != nil || r.Known() {
+		return r, err
+	}
+	next := "use a newer muster"
+	if r < Release134 {
+		next = "muster audit cluster prints the upgrade path of a gossip cluster"
+	}
+	return 0, fmt.Errorf("kOps version %q is outside the releases that muster knows, %s to %s; %s", humanize.Short(version), Release134, Release137, next)
+}
+
+// ParseAnyRelease reads a kOps version such as "1.21", "v1.36.2" or "1.37.0-beta.1".
+func ParseAnyRelease(version string) (Release, error) {
+	text := strings.TrimPrefix(version, "v")
+	number, pre, _ := strings.Cut(text, "-")
+	parts := strings.Split(number, ".")
+	if len(parts) < 2 || len(parts) > 3 || parts[0] != "1" {
+		return 0, fmt.Errorf("kOps version %q is not of the form 1.36 or 1.36.2", humanize.Short(version))
+	}
+	for _, p := range parts {
+		if _, err := strconv.ParseUint(p, 10, 16); err != nil {
+			return 0, fmt.Errorf("kOps version %q is not of the form 1.36 or 1.36.2", humanize.Short(version))
+		}
+	}
+	minor, _ := strconv.Atoi(parts[1])
+	r := Release(minor)
+	if r == Release137 && pre == "alpha.1" {
+		return Release136, nil
+	}
+	return r, nil
+}
+
+// GossipDeadline is how long kOps supports gossip.
+type GossipDeadline struct {
+	// DeprecatedSince is the version from which kOps calls gossip deprecated.
+	DeprecatedSince string
+	// Bridge is the only release line that runs hybrid clusters, and the last
+	// that runs gossip.
+	Bridge Release
+	// Refused is the first release line that refuses gossip clusters.
+	Refused Release
+	// Announced is what the release notes said over time, oldest first. They contradict each other; Refused is what the
+	// code does.
+	Announced []Announcement
+}
+
+// Announcement is what the notes of one kOps version say about gossip. Empty
+// means that they do not say.
+type Announcement struct {
+	// Notes is the version whose release notes say so.
+	Notes string
+	// RefusesNew is the version that accepts no new gossip clusters.
+	RefusesNew string
+	// ForcesMigration is the version that existing clusters cannot enter.
+	ForcesMigration string
+	// Removed is the version without gossip.
+	Removed string
+}
+
+// Deadline returns kOps's deadline for gossip clusters.
+func Deadline() GossipDeadline {
+	return GossipDeadline{
+		DeprecatedSince: "1.29",
+		Bridge:          Release136,
+		Refused:         Release137,
+		Announced: []Announcement{
+			{Notes: "1.35", RefusesNew: "1.36", Removed: "1.37"},
+			{Notes: "1.36.2", RefusesNew: "1.37", ForcesMigration: "1.38"},
+			{Notes: "1.37", Removed: "1.37"},
+		},
+	}
+}
