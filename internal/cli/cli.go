@@ -4,7 +4,7 @@
 //
 // It has no commands but version. Those are in the packages below it whose names end in
 // cmd, in groups that do not import one another; what several groups share is below
-// them, in statestore, planflags and console. None of it decides anything about
+// them, in statestore, cmdflags and console. None of it decides anything about
 // clusters: commands read flags, call the packages that do the work, and print.
 package cli
 

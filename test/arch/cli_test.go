@@ -64,7 +64,7 @@ func TestWhatTheCommandLineMayImport(t *testing.T) {
 		{"labcmd", "migratecmd", false},
 		{"labcmd", ".", false},
 		{"statestore", "console", true},
-		{"statestore", "planflags", false},
+		{"statestore", "cmdflags", false},
 		{"statestore", "labcmd", false},
 		{"console", "statestore", false},
 		{"console", ".", false},

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cli/auditflags"
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -31,7 +31,7 @@ type auditOptions struct {
 	kops     string
 	strict   bool
 	kube     kube.Config
-	more     auditflags.Flags
+	more     cmdflags.Audit
 }
 
 // NewAudit returns muster audit.

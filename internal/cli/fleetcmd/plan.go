@@ -9,8 +9,8 @@ import (
 	"github.com/google/renameio/v2/maybe"
 	"github.com/spf13/cobra"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/humanize"
@@ -57,7 +57,7 @@ exits with code 3. If it leaves out all clusters, it exits with code 4.
 	f.IntVar(&o.waves.Budget.NodesAway, "max-nodes-away", 0, "how many nodes may be replaced at once in all clusters together (default: no limit)")
 	f.StringVar((*string)(&o.waves.Budget.Hours), "hours", "", "maintenance `window`, such as 'Mon-Fri 09:00-17:00 Europe/Berlin' (default: always)")
 	f.IntVar(&o.waves.Tolerate, "tolerate", 0, "how many clusters of a wave may fail without halting the fleet; none of the first wave may")
-	planflags.AddMaxAway(cmd, &o.ask.MaxAway)
+	cmdflags.AddMaxAway(cmd, &o.ask.MaxAway)
 	f.BoolVar(&o.ask.NoBridge, "no-bridge", false, "plan without temporary changes, as for muster plan cluster")
 	f.BoolVar(&o.ask.CreateBalancer, "create-balancer", false, "let a plan create a load balancer for a cluster that has none")
 	f.StringVarP(&o.output, "output", "o", "text", "text or yaml on standard output, or a `file` to write: NAME.yaml")

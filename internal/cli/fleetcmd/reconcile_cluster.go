@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cli/gateflags"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/wave"
@@ -29,7 +29,7 @@ import (
 
 // clusterFlags say how each cluster is moved: by a muster reconcile of its own, so that what befalls one befalls no other.
 type clusterFlags struct {
-	gates      gateflags.Flags
+	gates      cmdflags.Gates
 	passed     pflag.FlagSet // handed to muster reconcile cluster as they are
 	kops       string
 	kubeconfig string

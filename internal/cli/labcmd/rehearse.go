@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -29,8 +29,8 @@ type rehearseOptions struct {
 	files   []string
 	to      string
 	plan    string
-	means   planflags.Flags
-	release planflags.Release
+	means   cmdflags.Plan
+	release cmdflags.Release
 	overlay string
 	fault   string
 	netns   bool

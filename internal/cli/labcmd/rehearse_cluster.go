@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cli/auditflags"
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -20,7 +20,7 @@ func newRehearseCluster(s console.Streams) *cobra.Command {
 	var (
 		o     rehearseOptions
 		flags statestore.Flags
-		more  auditflags.Flags
+		more  cmdflags.Audit
 	)
 	cmd := &cobra.Command{
 		Use:   "cluster NAME",
@@ -58,7 +58,7 @@ all kept.
 	return cmd
 }
 
-func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, flags statestore.Flags, more auditflags.Flags) error {
+func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, flags statestore.Flags, more cmdflags.Audit) error {
 	ask, err := o.ask()
 	if err != nil {
 		return err

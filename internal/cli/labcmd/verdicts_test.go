@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -38,7 +38,7 @@ func compareVerdictsOn(t *testing.T, file string) {
 
 func compareVerdicts(t *testing.T, m console.Manifest, version string) {
 	planTo := func(to cluster.Topology) plan.Plan {
-		o := rehearseOptions{release: planflags.Release(version)}
+		o := rehearseOptions{release: cmdflags.Release(version)}
 		found, err := o.planOf(t.Context(), console.Streams{}, m, plan.Options{To: to})
 		if err != nil {
 			t.Fatal(err)

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cli/planflags"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -24,7 +24,7 @@ import (
 // planOptions are the flags of both forms of muster plan.
 type planOptions struct {
 	to          string
-	means       planflags.Flags
+	means       cmdflags.Plan
 	output      string
 	clusterArgs string // the arguments that name the same cluster in another command
 	upgrade     audit.Upgrade
@@ -42,7 +42,7 @@ func NewPlan(s console.Streams) *cobra.Command {
 	var (
 		o       planOptions
 		files   []string
-		release planflags.Release
+		release cmdflags.Release
 	)
 	cmd := &cobra.Command{
 		Use:   "plan -f MANIFEST | plan cluster NAME",

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cli/gateflags"
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/preview"
@@ -24,7 +24,7 @@ type reconcileOptions struct {
 	wait    bool
 	output  string
 	verbose bool
-	gates   gateflags.Flags
+	gates   cmdflags.Gates
 	missing error // what --yes would need and a dry run does not
 
 	apiWorks bool          // the kubeconfig leads to the cluster, and its API answers

@@ -32,7 +32,7 @@ type API struct {
 	// Expires is when its credentials expire; see [kube.Client.Expiry].
 	Expires time.Time
 
-	endpoint string // see [report.Identity.API]
+	endpoint string // see [journal.Identity.API]
 }
 
 // SelectContext returns the context that leads to the cluster. One that is given is the only candidate. Otherwise the

@@ -1,6 +1,4 @@
-// Package planflags has the flags that muster plan and muster rehearse share, about what
-// a plan is for. It finds no plan.
-package planflags
+package cmdflags
 
 import (
 	"fmt"
@@ -15,15 +13,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
-// Flags say how a plan may reach its topology.
-type Flags struct {
+// Plan holds the flags that say how a plan may reach its topology.
+type Plan struct {
 	via, endpoints           string
 	noBridge, createBalancer bool
 	maxAway                  limit.Amount
 }
 
 // AddTo gives a command the flags.
-func (f *Flags) AddTo(cmd *cobra.Command) {
+func (f *Plan) AddTo(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.via, "via", "kops", "tool that applies the changes: kops, terraform or lab")
 	set.StringVar(&f.endpoints, "endpoints", string(plan.Balancer), "how workers reach the API: load-balancer, or list (the control plane's floating IPs, in each worker's hosts file)")
@@ -35,7 +33,7 @@ func (f *Flags) AddTo(cmd *cobra.Command) {
 }
 
 // Ask checks the flags, and returns what they ask of a plan to a topology.
-func (f *Flags) Ask(to cluster.Topology) (plan.Options, error) {
+func (f *Plan) Ask(to cluster.Topology) (plan.Options, error) {
 	a := plan.Options{
 		To: to, Via: plan.Executor(f.via), Endpoints: plan.Endpoints(f.endpoints),
 		NoBridge: f.noBridge, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,

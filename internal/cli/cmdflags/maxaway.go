@@ -1,4 +1,4 @@
-package planflags
+package cmdflags
 
 import (
 	"github.com/spf13/cobra"

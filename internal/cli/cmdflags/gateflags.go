@@ -1,6 +1,4 @@
-// Package gateflags has the flags for an operator's own gates, which muster reconcile and
-// muster fleet reconcile share. It asks no gate.
-package gateflags
+package cmdflags
 
 import (
 	"cmp"
@@ -17,15 +15,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
-// Flags describe gates.
-type Flags struct {
+// Gates are the flags for an operator's own gates.
+type Gates struct {
 	execs      []string
 	prometheus []string
 	within     time.Duration
 }
 
 // AddTo gives a command the flags.
-func (o *Flags) AddTo(cmd *cobra.Command) {
+func (o *Gates) AddTo(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringArrayVar(&o.execs, "gate-exec", nil, "`NAME=COMMAND`: a custom check, run without a shell; exit code 0 passes, 1 fails, anything else is unknown; repeatable")
 	f.StringArrayVar(&o.prometheus, "gate-prometheus", nil, "`NAME=URL|QUERY|CONDITION`: a custom check, such as 'errors=http://prom:9090|sum(rate(errors[1m]))|< 0.5'; repeatable")
@@ -33,7 +31,7 @@ func (o *Flags) AddTo(cmd *cobra.Command) {
 }
 
 // For returns the gates of a cluster, whose name takes the place of {cluster}.
-func (o *Flags) For(cluster string) (all []reconcile.Gate, err error) {
+func (o *Gates) For(cluster string) (all []reconcile.Gate, err error) {
 	if o.within < 0 {
 		return nil, console.Usagef("--gate-timeout %v; want a duration such as 90s or 15m", o.within)
 	}
@@ -58,7 +56,7 @@ func (o *Flags) For(cluster string) (all []reconcile.Gate, err error) {
 }
 
 // Args returns the flags as arguments of another command.
-func (o *Flags) Args() (args []string) {
+func (o *Gates) Args() (args []string) {
 	for _, text := range o.execs {
 		args = append(args, "--gate-exec="+text)
 	}
@@ -75,7 +73,7 @@ func (o *Flags) Args() (args []string) {
 var userInfo = regexp.MustCompile(`://[^/\s|]*@`)
 
 // WithSecret returns the name of a gate whose command or URL contains a secret; false if there is none.
-func (o *Flags) WithSecret() (string, bool) {
+func (o *Gates) WithSecret() (string, bool) {
 	texts := slices.Clone(o.execs)
 	for _, text := range o.prometheus {
 		nameAndURL, _, _ := strings.Cut(text, "|") // in a query, token="x" is a label

@@ -1,6 +1,4 @@
-// Package auditflags has the flags that muster audit and muster rehearse share, about what
-// neither state store nor cloud tells of a cluster, and gathers that. It judges nothing.
-package auditflags
+package cmdflags
 
 import (
 	"context"
@@ -14,15 +12,15 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 )
 
-// Flags say what else an audit looks at.
-type Flags struct {
+// Audit holds the flags that say what else an audit looks at.
+type Audit struct {
 	NoProbes bool
 	Gossip   string   // a file
 	Hosts    []string // INSTANCE=FILE
 }
 
 // AddTo gives a command the flags.
-func (f *Flags) AddTo(cmd *cobra.Command) {
+func (f *Audit) AddTo(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.BoolVar(&f.NoProbes, "no-probes", false, "skip the DNS lookups and TLS handshakes from this machine")
 	set.StringVar(&f.Gossip, "gossip", "", "`file` with the output of muster gossip inspect -o json, or - for standard input")
@@ -34,7 +32,7 @@ const probesTimeout = 10 * time.Second
 
 // Probe adds what names and servers answer from here, unless the flags forbid it. It fails
 // only if ctx ends.
-func (f Flags) Probe(ctx context.Context, s console.Streams, in *audit.Input) error {
+func (f Audit) Probe(ctx context.Context, s console.Streams, in *audit.Input) error {
 	if in.Cloud == nil || f.NoProbes {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package auditflags
+package cmdflags
 
 import (
 	"fmt"
@@ -88,7 +88,7 @@ func TestAHostsFileSaysTheSameHoweverItWasSaved(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		n, err := Flags{Hosts: []string{"i-1=" + file}}.ReadNodeFiles(t.Context(), console.Streams{})
+		n, err := Audit{Hosts: []string{"i-1=" + file}}.ReadNodeFiles(t.Context(), console.Streams{})
 		if err == nil {
 			err = n.AddTo(&in)
 		}

@@ -1,4 +1,4 @@
-package auditflags
+package cmdflags
 
 import (
 	"net/netip"

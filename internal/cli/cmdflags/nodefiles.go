@@ -1,4 +1,4 @@
-package auditflags
+package cmdflags
 
 import (
 	"bytes"
@@ -26,7 +26,7 @@ type NodeFiles struct {
 }
 
 // ReadNodeFiles reads the files that the flags name.
-func (f Flags) ReadNodeFiles(ctx context.Context, s console.Streams) (n NodeFiles, err error) {
+func (f Audit) ReadNodeFiles(ctx context.Context, s console.Streams) (n NodeFiles, err error) {
 	if f.Gossip != "" {
 		data, err := s.ReadText(ctx, f.Gossip)
 		if err != nil {

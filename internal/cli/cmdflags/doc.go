@@ -1,0 +1,2 @@
+// Package cmdflags has the flags that several groups of commands share, and reads the input that they name.
+package cmdflags
