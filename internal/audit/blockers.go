@@ -107,7 +107,7 @@ func planEffects(in Input, r *Report) {
 		r.expect("API downtime", "none")
 	}
 	r.expect("Nodes replaced", "%s, workers first", humanize.Thousands(in.Plan.Replaced))
-	if release, _ := in.Applied(); release < kops.Release136 {
+	if release, _ := in.Applied(); release.Has(kops.WorkersAlwaysGossip) {
 		r.expect("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; a dry run of muster reconcile lists them", kops.Release136)
 	}
 }

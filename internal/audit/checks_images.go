@@ -121,7 +121,7 @@ func (c imageCheck) reportOldGlibc() bool {
 	switch {
 	case c.installsContainerd21(kops.Release136):
 		c.addFinding(c.changeImage(), text, kops.Release136, c.os.OS, c.os.source)
-	case c.last >= kops.Release137:
+	case c.last.Has(kops.RequiresContainerd21):
 		c.addFinding(c.changeImage(), text, kops.Release137, c.os.OS, c.os.source).Blocks = ToKops137
 	default:
 		return false
@@ -140,7 +140,7 @@ func (c imageCheck) installsContainerd21(r kops.Release) bool {
 	if major, minor, pinned := majorMinor(c.containerd("version").Text()); pinned {
 		return major > 2 || major == 2 && minor >= 1
 	}
-	return r >= kops.Release134 && c.in.kubernetesMinor() >= 32
+	return r.Has(kops.DefaultsToContainerd21) && c.in.kubernetesMinor() >= 32
 }
 
 // containerd returns a field of the group's spec.containerd, or else of the cluster's.
@@ -183,7 +183,7 @@ func (c imageCheck) changeImage() string {
 	if !known { // the upgrade path assumes the kOps that was released for the cluster's Kubernetes
 		applied, known = c.in.Spec.KubernetesMinor()
 	}
-	if known && applied < int(kops.Release137) && !upgrade.RecommendedOS().SupportedBy(kops.Release(applied)) {
+	if known && kops.Release(applied).Has(kops.Gossip) && !upgrade.RecommendedOS().SupportedBy(kops.Release(applied)) {
 		return fmt.Sprintf("change spec.image during the upgrade to kOps 1.36; the upgrade path of muster audit cluster %s shows at which stage", c.in.Spec.Name)
 	}
 	if c.group.Karpenter { // up to 1.35 kOps does not choose its AMI (v1.35.2:docs/operations/karpenter.md:66)

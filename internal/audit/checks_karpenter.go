@@ -189,7 +189,7 @@ func expectKarpenter(in Input, r *Report, groups []string) {
 	names := strings.Join(groups, ", ")
 	r.expect("Karpenter", "Muster updates the EC2NodeClasses of %s, and drains their nodes, also those with karpenter.sh/do-not-disrupt. "+
 		"Drift and consolidation are paused meanwhile. Suspend any GitOps sync of Karpenter's objects first.", names)
-	if release, _ := in.release(); release >= kops.Release136 || !in.hasKarpenterAddon() {
+	if release, _ := in.release(); release.Has(kops.KarpenterObjects) || !in.hasKarpenterAddon() {
 		return
 	}
 	var static strings.Builder

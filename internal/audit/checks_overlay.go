@@ -15,10 +15,6 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// gossipPorts are the default ports of dns-controller (3993, 3998) and protokube
-// (3999, 4000).
-var gossipPorts = []int{3993, 3998, 3999, 4000}
-
 // overlay reports weaknesses of the gossip overlay, and what is wrong in it.
 func overlay(in Input, r *Report) {
 	if in.gossips() {
@@ -51,7 +47,7 @@ func apiNames(in Input, r *Report) {
 		if slices.ContainsFunc(file.API, in.mayServe) {
 			continue
 		}
-		name := "api.internal." + in.Spec.Name
+		name := kops.APIInternalPrefix + in.Spec.Name
 		seen := "/etc/hosts has no address for " + name
 		if len(file.API) > 0 {
 			seen = fmt.Sprintf("/etc/hosts has only %v for %s, and no API server has such an address", file.API, name)
@@ -102,10 +98,10 @@ func ports(in Input, r *Report) {
 	}
 	// Gossiping workers write to the overlay by design: closing dns-controller's ports
 	// to them would not keep them out.
-	if open := openPorts(in, partyWorkers, gossipPorts); len(open) > 0 && in.Topology() == cluster.Hybrid && !in.workersGossip() {
+	if open := openPorts(in, partyWorkers, kops.GossipPorts()); len(open) > 0 && in.Topology() == cluster.Hybrid && !in.workersGossip() {
 		r.addFinding("MU313", in.Spec.Name, "the control plane's gossip ports %s are open to workers", portList(open))
 	}
-	if open := openPorts(in, cloud.PartyWorld, gossipPorts); len(open) > 0 {
+	if open := openPorts(in, cloud.PartyWorld, kops.GossipPorts()); len(open) > 0 {
 		f := r.addFinding("MU314", in.Spec.Name, "the control plane's ports %s are open to every address", portList(open))
 		if !in.gossips() {
 			f.Severity = Medium
@@ -115,8 +111,8 @@ func ports(in Input, r *Report) {
 
 // exposure reports whether everybody reaches kops-controller.
 func exposure(in Input, r *Report) {
-	if in.Cloud != nil && in.Cloud.Network.Allows(cloud.PartyWorld, partyControl, "tcp", portConfig) == cloud.Yes {
-		r.addFinding("MU315", in.Spec.Name, "the control plane's port %d (kops-controller) is open to every address", portConfig)
+	if in.Cloud != nil && in.Cloud.Network.Allows(cloud.PartyWorld, partyControl, "tcp", kops.ControllerPort) == cloud.Yes {
+		r.addFinding("MU315", in.Spec.Name, "the control plane's port %d (kops-controller) is open to every address", kops.ControllerPort)
 	}
 }
 
@@ -274,7 +270,7 @@ func staticAddresses(in Input, r *Report) {
 // configurations. A node whose configuration is not known counts.
 func supplyChain(in Input, r *Report) {
 	release, _ := in.release()
-	if !in.gossips() || release >= kops.Release137 {
+	if !in.gossips() || !release.Has(kops.Gossip) {
 		return
 	}
 	if in.Cloud == nil {
@@ -338,7 +334,7 @@ func unhealthyListeners(in Input, r *Report) {
 					why = ": " + l.Targets[0].Reason
 				}
 				f := r.addFinding("MU505", lb.Name, "none of %d targets of port %d is healthy%s", len(l.Targets), l.Port, why)
-				if r.blocksIfBroken(in, f, LinkAPI, LinkController); lb.Class == classic || l.Port != portAPI && l.Port != portConfig {
+				if r.blocksIfBroken(in, f, LinkAPI, LinkController); lb.Class == classic || l.Port != kops.APIPort && l.Port != kops.ControllerPort {
 					f.Blocks = Nothing // nodes do not use it
 				}
 			}

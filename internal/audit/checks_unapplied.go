@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // LastUpdate is what the last `kops update cluster` wrote to the state store, and how much of it the control plane runs.
@@ -143,7 +144,7 @@ func (in Input) applyOrRevert(want, applied string) string {
 	switch {
 	case in.Manifest.Spec.UsesTerraform(): // which kops reconcile refuses
 		return fmt.Sprintf("apply it first, with %s and Terraform, the control plane before the workers; or %s", in.lastKops(), revert)
-	case last[1] < 31: // which added kops reconcile
+	case !kops.Release(last[1]).Has(kops.ReconcileCommand):
 		apply = in.updateCommands() + " && kops rolling-update cluster --name " + in.Spec.Name + " --yes"
 	}
 	return fmt.Sprintf("apply it first, with %s: %s; or %s", in.lastKops(), apply, revert)

@@ -60,7 +60,7 @@ func (c *chain) seeds() {
 // overlayLacksAPI reports whether the overlay was seen, and leads a node that gossips to no API server.
 func (in Input) overlayLacksAPI() bool {
 	for name, addrs := range in.Overlay {
-		if strings.EqualFold(strings.TrimSuffix(name, "."), "api.internal."+in.Spec.Name) && slices.ContainsFunc(addrs, in.mayServe) {
+		if strings.EqualFold(strings.TrimSuffix(name, "."), kops.APIInternalPrefix+in.Spec.Name) && slices.ContainsFunc(addrs, in.mayServe) {
 			return false
 		}
 	}
@@ -80,7 +80,7 @@ type server struct {
 // them in turn, so one that works is enough, though a dead first one delays the node.
 func (c *chain) addresses() {
 	release, err := kops.ParseRelease(c.boot.KopsVersion)
-	firstOnly := (err != nil || release < kops.Release137) && !c.boot.Listed // all addresses of one name are tried
+	firstOnly := (err != nil || !release.Has(kops.TriesAllConfigServers)) && !c.boot.Listed // all addresses of one name are tried
 	urls := bootconfig.Servers(&c.boot)
 	servers := make([]server, len(urls))
 	for i, text := range urls {
@@ -240,5 +240,5 @@ func (c *chain) configPort() int {
 			}
 		}
 	}
-	return portConfig
+	return kops.ControllerPort
 }

@@ -146,7 +146,7 @@ func (in Input) gossipPort() int {
 	if g := in.Spec.Gossip; g != nil && g.Listen.Port() != 0 {
 		return int(g.Listen.Port())
 	}
-	return portGossip
+	return kops.ProtokubeWeavePort
 }
 
 // gap returns the reason if a part of the observation is missing.
@@ -248,9 +248,6 @@ func (in Input) balancerAddrs() (addrs []netip.Addr, known bool) {
 
 const (
 	classic      = "classic"
-	portAPI      = 443
-	portConfig   = 3988 // kops-controller
-	portGossip   = 3999 // protokube, by default
 	addonDNS     = "dns-controller.addons.k8s.io"
 	partyWorkers = cloud.PartyWorkers
 	partyControl = cloud.PartyControlPlane

@@ -105,14 +105,14 @@ func (c *chain) network() {
 	var hops []hop
 	switch {
 	case c.path == cloud.BootGossip:
-		hops = []hop{{partyWorkers, partyControl, c.in.gossipPort()}, {partyWorkers, partyControl, portAPI}, {partyWorkers, partyControl, portConfig}}
+		hops = []hop{{partyWorkers, partyControl, c.in.gossipPort()}, {partyWorkers, partyControl, kops.APIPort}, {partyWorkers, partyControl, kops.ControllerPort}}
 	case c.direct:
-		hops = []hop{{partyWorkers, partyControl, portAPI}, {partyWorkers, partyControl, portConfig}}
+		hops = []hop{{partyWorkers, partyControl, kops.APIPort}, {partyWorkers, partyControl, kops.ControllerPort}}
 	default:
-		hops = []hop{{partyWorkers, partyLB, portAPI}, {partyWorkers, partyLB, portConfig}, {partyLB, partyControl, portAPI}, {partyLB, partyControl, portConfig}}
+		hops = []hop{{partyWorkers, partyLB, kops.APIPort}, {partyWorkers, partyLB, kops.ControllerPort}, {partyLB, partyControl, kops.APIPort}, {partyLB, partyControl, kops.ControllerPort}}
 	}
 	if c.live { // it has its certificates, and does not call kops-controller
-		hops = slices.DeleteFunc(hops, func(h hop) bool { return h.port == portConfig })
+		hops = slices.DeleteFunc(hops, func(h hop) bool { return h.port == kops.ControllerPort })
 	}
 	if c.in.Cloud == nil {
 		c.add(LinkNetwork, Undecided, "the cloud was not read")
@@ -149,7 +149,7 @@ func (c *chain) network() {
 // instances of the cluster as seeds, since 1.36 only control-plane nodes.
 func (in Input) meshDialsWorkers() cloud.Answer {
 	release, known := in.release()
-	if g := in.Spec.Gossip; known && release >= kops.Release136 || g != nil && g.Protocol == cluster.ProtocolMemberlist {
+	if g := in.Spec.Gossip; known && release.Has(kops.ControlPlaneSeedsOnly) || g != nil && g.Protocol == cluster.ProtocolMemberlist {
 		return cloud.No
 	}
 	answer := in.Cloud.Network.Allows(partyControl, partyWorkers, "tcp", in.gossipPort())
@@ -178,7 +178,7 @@ func (c *chain) targets() {
 		}
 		return
 	}
-	c.target(LinkAPI, portAPI, balancers)
+	c.target(LinkAPI, kops.APIPort, balancers)
 	if !c.live {
 		c.target(LinkController, c.configPort(), balancers)
 	}
@@ -230,7 +230,7 @@ func EndsTLS(on cluster.Cloud, l cloud.Listener) bool {
 // do not gossip end TLS, whatever the spec says of them.
 func (in Input) ListenersThatEndTLS() (lines []string) {
 	for _, lb := range in.Cloud.LoadBalancers {
-		for _, port := range []int{portAPI, portConfig} {
+		for _, port := range []int{kops.APIPort, kops.ControllerPort} {
 			if l, ok := lb.Listener(port); ok && lb.Class != classic && !lb.Aside && EndsTLS(in.Spec.Cloud, l) {
 				lines = append(lines, fmt.Sprintf("port %d of %s terminates TLS with a certificate that nodes reject; change it to a TCP listener", port, lb.Name))
 			}

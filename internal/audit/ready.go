@@ -39,20 +39,20 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 		return out
 	}
 	target := in.Spec.Topology(release)
-	if release >= kops.Release137 && target == cluster.Gossip {
+	if !release.Has(kops.Gossip) && target == cluster.Gossip {
 		target = cluster.None // so that only other refusals are added below
 		out.block("the DNS mode is %s, which kOps %s does not support; migrate to None with kOps %s first", ModeName(in.Topology()), release, kops.Release136)
 		out.Plan = cluster.None
 	}
-	leaves := release == kops.Release136 && target == cluster.Hybrid && in.Topology() == cluster.Gossip
+	leaves := release.Has(kops.Hybrid) && target == cluster.Hybrid && in.Topology() == cluster.Gossip
 	switch cut := in.Spec.CutOffByUpdate(in.Topology()); {
-	case in.noneIsAhead() && release == kops.Release136:
+	case in.noneIsAhead() && release.Has(kops.Hybrid):
 		out.Plan = target
 		out.block("the spec has DNS mode None, which was never applied; kops update cluster would start the migration, and nodes that use gossip would lose the API (MU104)")
 	case leaves && in.Spec.Cloud.NarrowsAtOnce() && !in.Spec.WorkersBringRoles():
 		out.Plan = target
 		out.block("kops update cluster removes IAM permissions that gossip workers still need; a new gossip worker would not join, and a rebooted one would stop updating /etc/hosts (MU102)")
-	case release == kops.Release136 && cut != "":
+	case release.Has(kops.Hybrid) && cut != "":
 		out.block("%s", cut)
 		if leaves {
 			out.Plan = target
@@ -63,13 +63,13 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 		out.InTheWay, out.Plan, out.UpgradePath = append(why, out.InTheWay...), "", path
 		out.Becomes = "unknown until the blockers are fixed"
 	}
-	if in.noneIsAhead() && release >= kops.Release137 {
+	if in.noneIsAhead() && !release.Has(kops.Gossip) {
 		out.block("the spec has DNS mode None, which was never applied; finish the migration with kOps %s first", kops.Release136)
 	}
 	if current, known := in.release(); known && current > release {
 		out.block("kOps %s has already updated the cluster", current)
 	}
-	if before := in.TopologyBefore136(); before != "" && release == kops.Release136 {
+	if before := in.TopologyBefore136(); before != "" && release.Has(kops.Hybrid) {
 		out.Unknown = append(out.Unknown, fmt.Sprintf("the kOps version that last updated the cluster: if it is older than 1.36, the DNS mode is %s and the update changes it; pass --kops-version", before))
 	}
 	for _, f := range in.Spec.Refusals(target, release) {
@@ -105,7 +105,7 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 // outOfReach returns the versions of the cluster from which neither the release nor a plan can start, and the upgrade path
 // if they are too old.
 func (in Input) outOfReach(r Report, release kops.Release) (why []string, path *upgrade.Path) {
-	if own, err := kops.ParseAnyRelease(in.Version); err == nil && own > kops.Release137 {
+	if own, err := kops.ParseAnyRelease(in.Version); err == nil && own.TooNew() {
 		_, err := kops.ParseRelease(in.Version)
 		return []string{err.Error()}, nil
 	}
@@ -125,7 +125,7 @@ func (in Input) becomes(target cluster.Topology, release kops.Release, needsPlan
 	switch lb := in.Spec.API.LoadBalancer; {
 	case in.noneIsAhead():
 		return fmt.Sprintf("%s, as in the spec; the update would start the migration, so use muster plan --to none", mode)
-	case release >= kops.Release137 && was != target:
+	case !release.Has(kops.Gossip) && was != target:
 		return "unchanged, because kOps refuses the cluster"
 	case was != target && len(in.Spec.Refusals(target, release)) > 0:
 		return fmt.Sprintf("%s, in which nodes would lose the API with this spec", mode)
@@ -167,7 +167,7 @@ func (in Input) readyCloud(out *Readiness, target cluster.Topology) {
 			out.block("the load balancer's addresses cannot be found, so workers would get a name that they cannot resolve")
 		}
 	}
-	if out.Release >= kops.Release137 {
+	if !out.Release.Has(kops.Gossip) {
 		if why, missing := in.instancesUnread(); missing {
 			out.Unknown = append(out.Unknown, "whether outdated nodes are left: "+why)
 		}

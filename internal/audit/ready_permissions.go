@@ -20,7 +20,7 @@ import (
 
 // describeRemovedPermissions compares the roles that kOps 1.37 writes with those of the live nodes.
 func (in Input) describeRemovedPermissions(r *Report, release kops.Release) {
-	if current, _ := in.release(); in.Spec.Cloud != cluster.AWS || release < kops.Release137 || current >= kops.Release137 {
+	if current, _ := in.release(); in.Spec.Cloud != cluster.AWS || release.Has(kops.NodeupPermissionsOf136) || !current.Has(kops.NodeupPermissionsOf136) {
 		return
 	}
 	for _, role := range []struct {

@@ -44,7 +44,7 @@ func (c *chain) certificate() {
 		return
 	}
 	// It is issued for one name (kOps 1.36.2, nodeup/pkg/model/kops_controller.go).
-	if own := "kops-controller.internal." + c.in.Spec.Name; c.boot.TLSServerName != "" && !strings.EqualFold(want, own) {
+	if own := kops.ControllerPrefix + c.in.Spec.Name; c.boot.TLSServerName != "" && !strings.EqualFold(want, own) {
 		c.add(LinkCertificate, Broken, "kOps issues kops-controller's certificate for %s, but the node expects %s", own, want)
 		return
 	}
@@ -94,7 +94,7 @@ func (c *chain) probedAt(u *url.URL) (at string, ok bool) {
 		}
 	}
 	for _, host := range hosts {
-		at = net.JoinHostPort(host, cmp.Or(u.Port(), strconv.Itoa(portAPI)))
+		at = net.JoinHostPort(host, cmp.Or(u.Port(), strconv.Itoa(kops.APIPort)))
 		if _, ok := c.in.Probes.TLSNames[at]; ok {
 			return at, true
 		}
@@ -114,7 +114,7 @@ func (c *chain) bareAddress(want string) {
 			continue
 		}
 		r, err := kops.ParseRelease(g.Template.Boot.KopsVersion)
-		if err == nil && r >= kops.Release136 {
+		if err == nil && r.Has(kops.CertsWithoutBalancerIPs) {
 			for _, i := range g.Living() {
 				generations = append(generations, i.Generation)
 			}

@@ -63,7 +63,7 @@ func unknownNeeds(in Input, r *Report, role cloud.Role, terms iam.Terms) {
 }
 
 func (in Input) unknownReleaseAdvice() string {
-	if nearest, _ := in.release(); nearest == kops.Release134 {
+	if nearest, _ := in.release(); nearest == kops.Releases()[0] {
 		return "audit the cluster again when kOps " + nearest.String() + " or later has updated it"
 	}
 	return "use a newer version of Muster"
@@ -74,7 +74,7 @@ func (in Input) nameRelease(applied kops.Release) string {
 	r, err := kops.ParseAnyRelease(in.Version)
 	minor, ok := in.Spec.KubernetesMinor()
 	switch {
-	case err == nil && r < kops.Release134:
+	case err == nil && r.TooOld():
 		return r.String()
 	case err != nil && ok && minor < kops.OldestKubernetes(applied):
 		return "before " + kops.Release136.String()

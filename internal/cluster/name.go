@@ -1,17 +1,14 @@
 package cluster
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/muster-dev/muster/internal/kops"
+)
 
 // gossipSuffix ends the name of a gossip cluster. The dot belongs to it: a
 // cluster called just "k8s.local" is not one.
 const gossipSuffix = ".k8s.local"
-
-// The three names that belong to a cluster, without its own name.
-const (
-	apiPrefix            = "api."
-	apiInternalPrefix    = "api.internal."
-	kopsControllerPrefix = "kops-controller.internal."
-)
 
 // IsGossipName reports whether kOps up to 1.36 takes a cluster of this name for
 // a gossip cluster, unless its DNS type is None. One trailing dot is ignored.
@@ -23,9 +20,9 @@ func IsGossipName(name string) bool {
 // kops-controller.internal under the cluster's name, in this order.
 func (c *Cluster) Names() []string {
 	return []string{
-		apiPrefix + c.Name,
-		apiInternalPrefix + c.Name,
-		kopsControllerPrefix + c.Name,
+		kops.APIPrefix + c.Name,
+		kops.APIInternalPrefix + c.Name,
+		kops.ControllerPrefix + c.Name,
 	}
 }
 
@@ -38,7 +35,7 @@ func OwnsName(cluster, name string) bool {
 	if cluster == "" {
 		return false
 	}
-	for _, prefix := range [...]string{apiPrefix, apiInternalPrefix, kopsControllerPrefix} {
+	for _, prefix := range [...]string{kops.APIPrefix, kops.APIInternalPrefix, kops.ControllerPrefix} {
 		// The lengths are compared in bytes, so that a Kelvin sign does not
 		// fold to a k: it has three.
 		if len(name) == len(prefix)+len(cluster) &&

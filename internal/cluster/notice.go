@@ -17,9 +17,9 @@ func (c *Cluster) GossipNotice(r kops.Release) string {
 	switch {
 	case r == 0:
 		return fmt.Sprintf("%s. Its kOps version is unknown or older than %s: run muster plan for the steps", common, kops.Release134)
-	case r < d.Bridge:
+	case r.Has(kops.WorkersAlwaysGossip):
 		return fmt.Sprintf("%s. It is on kOps %s, and a plain kops update with %s can cut nodes off from the API: run muster plan for the steps", common, r, d.Bridge)
-	case r == d.Bridge:
+	case r.Has(kops.Hybrid):
 		return fmt.Sprintf("%s. It is on kOps %s: migrate it to None before you use a newer kOps; run muster plan for the steps", common, r)
 	default:
 		return fmt.Sprintf("%s. kOps %s has already updated it: go back to kOps %s, and run muster plan for the steps", common, r, d.Bridge)

@@ -99,11 +99,11 @@ func (c *Cluster) refusedTopology(target Topology, r kops.Release) []Refusal {
 		f.Code = CodeCloudTopology
 		f.Why = fmt.Sprintf("DNS mode %q is unknown", string(target))
 		f.Next = "choose one of " + join(Topologies())
-	case gossips && !known.gossip:
+	case gossips && !r.Has(kops.Gossip):
 		f.Code = CodeReleaseWithoutGossip
 		f.Why = fmt.Sprintf("kOps %s refuses gossip clusters", r)
 		f.Next = fmt.Sprintf("migrate the cluster to None with kOps %s before you use this release", kops.Release136)
-	case target == Hybrid && !known.hybrid:
+	case target == Hybrid && !r.Has(kops.Hybrid):
 		f.Code = CodeReleaseWithoutHybrid
 		f.Why = fmt.Sprintf("kOps %s does not support hybrid", r)
 		f.Next = fmt.Sprintf("use kOps %s, the only release that does", kops.Release136)
@@ -111,7 +111,7 @@ func (c *Cluster) refusedTopology(target Topology, r kops.Release) []Refusal {
 		f.Code = CodeCloudTopology
 		f.Why = fmt.Sprintf("kOps does not support the DNS mode %s on %q", target.Display(), string(c.Cloud))
 		f.Next = "choose one of " + join(c.supported(r))
-	case target == Gossip && known.hybrid && c.hasBalancerForNodes():
+	case target == Gossip && r.Has(kops.Hybrid) && c.hasBalancerForNodes():
 		f.Code, f.KopsAccepts, f.Path = CodeBecomesHybrid, true, "spec.api.loadBalancer"
 		f.Why = fmt.Sprintf("kOps %s switches a gossip cluster with this load balancer to hybrid", r)
 		f.Next = "migrate to hybrid"
@@ -157,7 +157,7 @@ func (c *Cluster) refusedName(target Topology) []Refusal {
 // refusedGossipFields: 1.37 refuses the fields whatever the topology, and even
 // when they are empty objects.
 func (c *Cluster) refusedGossipFields(r kops.Release) []Refusal {
-	if rulesOf(r).gossip {
+	if r.Has(kops.Gossip) {
 		return nil
 	}
 	var all []Refusal
@@ -204,7 +204,7 @@ func (c *Cluster) refusedBalancer(target Topology, r kops.Release) []Refusal {
 		return nil
 	}
 	var all []Refusal
-	network := forNodes || !rulesOf(r).classic
+	network := forNodes || !r.Has(kops.ClassicLoadBalancer)
 	if network && lb.Class != LoadBalancerNetwork {
 		f := Refusal{
 			Code:        CodeLoadBalancerClass,

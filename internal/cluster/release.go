@@ -4,21 +4,6 @@ import "github.com/muster-dev/muster/internal/kops"
 
 // rules are the differences between release lines.
 type rules struct {
-	// gossip: the release runs gossip clusters; else it refuses their topology
-	// and their configuration fields.
-	gossip bool
-
-	// hybrid: workers of a gossip cluster with a suitable load balancer do not
-	// gossip.
-	hybrid bool
-
-	// hostedMatchesGossip: the tests for public and private DNS look at the DNS
-	// type alone, and so hold for gossip clusters too.
-	hostedMatchesGossip bool
-
-	// classic: AWS clusters may have a classic load balancer.
-	classic bool
-
 	// behindBalancer: which gossip clusters put kops-controller behind the
 	// load balancer of the API.
 	behindBalancer func(*Cluster) bool
@@ -35,19 +20,13 @@ type rules struct {
 // rulesOf returns the rules of a release line.
 func rulesOf(r kops.Release) rules {
 	switch {
-	case r <= kops.Release135:
+	case r.Has(kops.WorkersAlwaysGossip):
 		return rules{
-			gossip:              true,
-			hostedMatchesGossip: true,
-			classic:             true,
-			behindBalancer:      func(c *Cluster) bool { return c.Cloud == GCE && c.API.LoadBalancer != nil },
-			servedAnyway:        []Cloud{DigitalOcean, Hetzner, Scaleway},
+			behindBalancer: func(c *Cluster) bool { return c.Cloud == GCE && c.API.LoadBalancer != nil },
+			servedAnyway:   []Cloud{DigitalOcean, Hetzner, Scaleway},
 		}
-	case r == kops.Release136:
+	case r.Has(kops.Hybrid):
 		return rules{
-			gossip:         true,
-			hybrid:         true,
-			classic:        true,
 			behindBalancer: (*Cluster).hasBalancerForNodes,
 			stripped:       []Cloud{Azure, DigitalOcean, GCE, Hetzner, OpenStack, Scaleway},
 		}

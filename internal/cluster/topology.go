@@ -51,7 +51,7 @@ func (c *Cluster) Topology(r kops.Release) Topology {
 	switch {
 	case c.UsesNoneDNS():
 		return None
-	case IsGossipName(c.Name) && rulesOf(r).hybrid && c.UsesLoadBalancerForKopsController(r):
+	case IsGossipName(c.Name) && r.Has(kops.Hybrid) && c.UsesLoadBalancerForKopsController(r):
 		return Hybrid
 	case IsGossipName(c.Name):
 		return Gossip
@@ -69,7 +69,7 @@ func (c *Cluster) UsesNoneDNS() bool { return c.DNSType == DNSNone }
 // UsesLegacyGossip reports whether kOps of the given release treats the cluster as a gossip cluster, hybrid included.
 // kOps 1.37 no longer has this test.
 func (c *Cluster) UsesLegacyGossip(r kops.Release) bool {
-	return rulesOf(r).gossip && !c.UsesNoneDNS() && IsGossipName(c.Name)
+	return r.Has(kops.Gossip) && !c.UsesNoneDNS() && IsGossipName(c.Name)
 }
 
 // PublishesDNSRecords reports whether kOps of the given release writes the
@@ -92,7 +92,7 @@ func (c *Cluster) UsesPrivateDNS(r kops.Release) bool {
 }
 
 func (c *Cluster) hostedTestApplies(r kops.Release) bool {
-	return rulesOf(r).hostedMatchesGossip || !c.UsesLegacyGossip(r)
+	return r.Has(kops.GossipIsHostedDNS) || !c.UsesLegacyGossip(r)
 }
 
 // UsesLoadBalancerForKopsController reports whether nodes reach kops-controller
@@ -122,9 +122,9 @@ func (c *Cluster) UseKopsControllerForNodeConfig(r kops.Release) bool {
 func Supports(cloud Cloud, t Topology, r kops.Release) bool {
 	switch t {
 	case Gossip:
-		return rulesOf(r).gossip && slices.Contains(cloudTopologies(cloud), Gossip)
+		return r.Has(kops.Gossip) && slices.Contains(cloudTopologies(cloud), Gossip)
 	case Hybrid:
-		return rulesOf(r).hybrid && slices.Contains(cloudTopologies(cloud), Gossip)
+		return r.Has(kops.Hybrid) && slices.Contains(cloudTopologies(cloud), Gossip)
 	default:
 		return slices.Contains(cloudTopologies(cloud), t)
 	}

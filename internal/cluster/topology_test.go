@@ -210,10 +210,10 @@ func TestUnknownReleasesFollowTheirNearestNeighbour(t *testing.T) {
 func TestTheDeadlineAgreesWithTheRules(t *testing.T) {
 	d := kops.Deadline()
 	for _, r := range kops.Releases() {
-		if got, want := rulesOf(r).hybrid, r == d.Bridge; got != want {
+		if got, want := r.Has(kops.Hybrid), r == d.Bridge; got != want {
 			t.Errorf("%s knows hybrid: %v, but the bridge is %s", r, got, d.Bridge)
 		}
-		if got, want := !rulesOf(r).gossip, r >= d.Refused; got != want {
+		if got, want := !r.Has(kops.Gossip), r >= d.Refused; got != want {
 			t.Errorf("%s refuses gossip: %v, but the first to refuse is %s", r, got, d.Refused)
 		}
 	}

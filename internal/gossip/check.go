@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // handshakeTimeout bounds the connection and TLS handshake with one server.
@@ -19,7 +21,7 @@ const handshakeTimeout = 5 * time.Second
 // CheckPort returns the port of the servers of a cluster's name: 3988 for kops-controller, 443 for the API.
 func CheckPort(name string) uint16 {
 	if strings.HasPrefix(strings.ToLower(name), "kops-controller.") {
-		return 3988
+		return kops.ControllerPort
 	}
 	return 443
 }

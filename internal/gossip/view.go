@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Overlay is one of kOps's two gossip overlays.
@@ -23,17 +24,17 @@ const (
 // Port returns protokube's port. dns-controller uses 3998 in weave and 3993 in kops-memberlist.
 func (o Overlay) Port() uint16 {
 	if o == Memberlist {
-		return 4000
+		return kops.ProtokubeMemberlistPort
 	}
-	return 3999
+	return kops.ProtokubeWeavePort
 }
 
 // OverlayOfPort returns the overlay that kOps runs on a port, or "".
 func OverlayOfPort(port uint16) Overlay {
 	switch port {
-	case 3998, 3999:
+	case kops.DNSControllerWeavePort, kops.ProtokubeWeavePort:
 		return Weave
-	case 3993, 4000:
+	case kops.DNSControllerMemberlistPort, kops.ProtokubeMemberlistPort:
 		return Memberlist
 	}
 	return ""

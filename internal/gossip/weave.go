@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/weave"
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // refreshLeaf bounds how long a weave leaf can miss a change. Only a new connection gets the full state; afterwards a
@@ -122,7 +123,7 @@ func weaveAddrs(all []weave.Peer, loopback bool) map[wire.Name]netip.AddrPort {
 				continue
 			}
 			if !l.Outbound {
-				a = netip.AddrPortFrom(a.Addr(), weave.DefaultPort)
+				a = netip.AddrPortFrom(a.Addr(), kops.ProtokubeWeavePort)
 			}
 			peerAddrs[l.Name], dialed[l.Name] = a, l.Outbound
 		}

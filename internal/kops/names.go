@@ -6,6 +6,13 @@ import (
 	"strings"
 )
 
+// The prefixes that precede a cluster's name in its DNS names.
+const (
+	APIPrefix         = "api."
+	APIInternalPrefix = "api.internal."
+	ControllerPrefix  = "kops-controller.internal."
+)
+
 // Truncate shortens a name to 32 characters with a hash of all of it, as kOps does (pkg/truncate/truncate.go). The result
 // may have two dashes in a row, which AWS takes.
 func Truncate(name string) string {

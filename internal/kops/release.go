@@ -38,8 +38,14 @@ func (r Release) String() string { return "1." + strconv.Itoa(int(r)) }
 // MarshalText writes what String returns, so that JSON has "1.36".
 func (r Release) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
+// TooOld reports whether the release is older than all of [Releases].
+func (r Release) TooOld() bool { return r < Release134 }
+
+// TooNew reports whether the release is newer than all of [Releases].
+func (r Release) TooNew() bool { return r > Release137 }
+
 // Known reports whether the release is one of [Releases].
-func (r Release) Known() bool { return Release134 <= r && r <= Release137 }
+func (r Release) Known() bool { return !r.TooOld() && !r.TooNew() }
 
 // ParseRelease is [ParseAnyRelease] for callers that depend on the rules of the release: one that is not known is an error,
 // since guessing them would be worse.
@@ -49,7 +55,7 @@ func ParseRelease(version string) (Release, error) {
 		return r, err
 	}
 	next := "use a newer muster"
-	if r < Release134 {
+	if r.TooOld() {
 		next = "muster audit cluster prints the upgrade path of a gossip cluster"
 	}
 	return 0, fmt.Errorf("kOps version %q is outside the releases that muster knows, %s to %s; %s", humanize.Short(version), Release134, Release137, next)
@@ -107,8 +113,8 @@ type Announcement struct {
 func Deadline() GossipDeadline {
 	return GossipDeadline{
 		DeprecatedSince: "1.29",
-		Bridge:          Release136,
-		Refused:         Release137,
+		Bridge:          Gossip.Last(),
+		Refused:         Gossip.Last() + 1,
 		Announced: []Announcement{
 			{Notes: "1.35", RefusesNew: "1.36", Removed: "1.37"},
 			{Notes: "1.36.2", RefusesNew: "1.37", ForcesMigration: "1.38"},

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
@@ -23,7 +23,7 @@ func TestBrokenClustersIncludeOneWhoseClockIsAhead(t *testing.T) {
 	ca.Ahead = 3 * time.Hour
 	lb, _ := s.observe().Cloud.APIBalancer()
 	for _, addr := range lb.Addresses {
-		l, err := net.Listen("tcp", netip.AddrPortFrom(addr, cloud.ConfigPort).String())
+		l, err := net.Listen("tcp", netip.AddrPortFrom(addr, kops.ControllerPort).String())
 		if err != nil {
 			t.Fatal(err)
 		}

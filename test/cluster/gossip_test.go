@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
 	"github.com/muster-dev/muster/internal/testing/portforwardtest"
 	"github.com/muster-dev/muster/internal/testing/porttest"
@@ -89,7 +89,7 @@ func (o *overlay) forward(w http.ResponseWriter, r *http.Request) {
 	}
 	node := pod[at+1:]
 	portforwardtest.Forward(w, r, func(port string) (net.Conn, error) {
-		if port == strconv.Itoa(cloud.ConfigPort) && o.controllers != nil {
+		if port == strconv.Itoa(kops.ControllerPort) && o.controllers != nil {
 			return o.controllers(node)
 		}
 		if o.at[node][port] == "" {

@@ -31,6 +31,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/testing/addresstest"
@@ -227,7 +228,7 @@ func (l *listSite) deliver(m *machine, i cloud.Instance) error {
 	if shell(fmt.Sprintf("ip address show dev eth0 | grep -F %s/32", i.Held[0])) != nil {
 		return fmt.Errorf("%s is not on the interface of %s yet", i.Held[0], i.ID)
 	}
-	for _, port := range []uint16{443, cloud.ConfigPort} {
+	for _, port := range []uint16{443, kops.ControllerPort} {
 		r, err := startRelay(netip.AddrPortFrom(i.Held[0], port))
 		if err != nil {
 			return err

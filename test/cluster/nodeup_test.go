@@ -94,7 +94,7 @@ func (s *site) nodeup(ctx context.Context, seen *cloud.Observation, g cloud.Grou
 		}
 	}
 	controller := "kops-controller.internal." + s.cluster
-	if _, err := bootstrap(ctx, fmt.Sprintf("https://%s:%d/", controller, cloud.ConfigPort), "", i.ID, roots, lookUp(names)); err != nil {
+	if _, err := bootstrap(ctx, fmt.Sprintf("https://%s:%d/", controller, kops.ControllerPort), "", i.ID, roots, lookUp(names)); err != nil {
 		return nil, fmt.Errorf("certificates: %w", err)
 	}
 	w := newWorker(probe.Config{

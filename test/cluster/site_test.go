@@ -19,6 +19,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/testca"
@@ -136,7 +137,7 @@ func (s *site) controlPlane(there map[netip.AddrPort]bool) error {
 			if boot == nil {
 				return fmt.Errorf("what %s boots with could not be read", i.ID)
 			}
-			api, config := netip.AddrPortFrom(i.Addr, 443), netip.AddrPortFrom(i.Addr, cloud.ConfigPort)
+			api, config := netip.AddrPortFrom(i.Addr, 443), netip.AddrPortFrom(i.Addr, kops.ControllerPort)
 			there[api], there[config] = true, true
 			if err := s.forward(api, s.api); err != nil {
 				return err
@@ -227,5 +228,5 @@ func (s *site) dialController(id string) (net.Conn, error) {
 	s.mu.Lock()
 	at := s.instance(id).Addr
 	s.mu.Unlock()
-	return net.DialTimeout("tcp", netip.AddrPortFrom(at, cloud.ConfigPort).String(), 5*time.Second)
+	return net.DialTimeout("tcp", netip.AddrPortFrom(at, kops.ControllerPort).String(), 5*time.Second)
 }

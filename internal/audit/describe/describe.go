@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Facts are the input of [Describe]. Only Spec is required.
@@ -341,7 +342,7 @@ func service(port int) string {
 	switch port {
 	case 443, 8443, 6443:
 		return "API"
-	case 3988:
+	case kops.ControllerPort:
 		return "kops-controller"
 	}
 	return ""
@@ -386,7 +387,7 @@ func (d *Description) setAttention(f Facts) {
 			if l.Targets >= 0 && l.Healthy == 0 {
 				add("load balancer %s: no healthy target behind port %d", lb.Name, l.Port)
 			}
-			if l.EndsTLS && lb.Class != "classic" && (l.Port == 443 || l.Port == 3988) {
+			if l.EndsTLS && lb.Class != "classic" && (l.Port == 443 || l.Port == kops.ControllerPort) {
 				add("load balancer %s: port %d terminates TLS with a certificate that nodes reject, so no worker can join through it", lb.Name, l.Port)
 			}
 		}

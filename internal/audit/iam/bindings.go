@@ -173,7 +173,7 @@ func secret(name string, t Terms) Holding {
 		if controlPlane(t) {
 			h.Standing, h.Caller, h.Why = Needed, "nodeup, etcd-manager", "reads the state store and writes backups"
 		}
-	case controlPlane(t) && strings.HasPrefix(name, "OS_"), controlPlane(t) && t.Release < kops.Release137:
+	case controlPlane(t) && strings.HasPrefix(name, "OS_"), controlPlane(t) && t.Release.Has(kops.ExportsCloudCredentials):
 		h.Standing, h.Caller, h.Why = Needed, "cloud-controller-manager, etcd-manager", "looks up volumes, load balancers and servers"
 	case controlPlane(t):
 		h.Why = fmt.Sprintf("kOps %s no longer exports it to control-plane nodes; add-ons have it as a Secret", kops.Release137)

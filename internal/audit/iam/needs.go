@@ -36,7 +36,7 @@ const OldestRelease kops.Release = 30
 // ParseRelease reads a kOps version like [kops.ParseRelease], back to [OldestRelease].
 func ParseRelease(version string) (kops.Release, error) {
 	var minor kops.Release
-	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "1.%d", &minor); err == nil && OldestRelease <= minor && minor < kops.Release134 {
+	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "1.%d", &minor); err == nil && OldestRelease <= minor && minor.TooOld() {
 		return minor, nil
 	}
 	return kops.ParseRelease(version)
@@ -49,9 +49,9 @@ func (t Terms) Check() error {
 		return fmt.Errorf("no permissions are known for role %q; use %s, %s or %s", t.Role, cluster.RoleControlPlane, cluster.RoleNode, cluster.RoleAPIServer)
 	case !slices.Contains([]cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private}, t.Topology):
 		return fmt.Errorf("no permissions are known for DNS mode %q; use %s, %s, %s, %s or %s", t.Topology, cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private)
-	case t.Topology == cluster.Hybrid && t.Release != kops.Release136:
+	case t.Topology == cluster.Hybrid && !t.Release.Has(kops.Hybrid):
 		return fmt.Errorf("kOps %s has no DNS mode hybrid; only kOps %s has it", t.Release, kops.Release136)
-	case t.Topology == cluster.Gossip && t.Release >= kops.Release137:
+	case t.Topology == cluster.Gossip && !t.Release.Has(kops.Gossip):
 		return fmt.Errorf("kOps %s does not support gossip; kOps %s is the last release that does", t.Release, kops.Release136)
 	}
 	return nil

@@ -41,8 +41,8 @@ func (f Facts) Terms(role cloud.Role) Terms {
 	}
 	switch {
 	case t.Topology == cluster.Gossip: // 1.37 has none
-		t.Release = min(t.Release, kops.Release136)
-	case t.Topology == cluster.Hybrid && t.Release != kops.Release136: // no worker gossips
+		t.Release = min(t.Release, kops.Gossip.Last())
+	case t.Topology == cluster.Hybrid && !t.Release.Has(kops.Hybrid): // no worker gossips
 		t.Topology = cluster.None
 	}
 	if held, err := PoliciesOf(role); err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // server is a server whose certificate is read.
@@ -20,7 +21,7 @@ type server struct {
 }
 
 // The ports of the API and of kops-controller.
-var ports = []int{443, 3988}
+var ports = []int{443, kops.ControllerPort}
 
 // questions returns the names to resolve and the servers to connect to, without
 // duplicates, sorted: the servers of all boot configurations, and both ports of the

@@ -23,6 +23,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -278,7 +279,7 @@ func (p pod) mentions(text string) bool {
 
 // names returns the names of the cluster that the pod's configuration contains.
 func (p pod) names(cluster string, configs map[configRef]string) (names []string) {
-	for _, short := range []string{"api.internal.", "kops-controller.internal."} {
+	for _, short := range []string{kops.APIInternalPrefix, kops.ControllerPrefix} {
 		name := short + cluster
 		if p.mentions(name) || p.Spec.HostNetwork && slices.ContainsFunc(p.configs(), func(c string) bool {
 			return strings.Contains(configs[configRef{p.Metadata.Namespace, c}], name)

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // printDescription prints a description as text. Only the table of counts has column headings: sentences go into the last
@@ -93,7 +94,7 @@ func listenerRows(lb describe.LoadBalancer) (rows [][]string) {
 		}
 		rows = append(rows, []string{strconv.Itoa(l.Port), l.What, health})
 	}
-	for _, required := range []describe.Listener{{Port: 443, What: "API"}, {Port: 3988, What: "kops-controller"}} {
+	for _, required := range []describe.Listener{{Port: 443, What: "API"}, {Port: kops.ControllerPort, What: "kops-controller"}} {
 		if !slices.ContainsFunc(lb.Listeners, func(l describe.Listener) bool { return l.What == required.What }) {
 			rows = append(rows, []string{strconv.Itoa(required.Port), required.What, "no listener"})
 		}

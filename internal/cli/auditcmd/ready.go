@@ -24,7 +24,7 @@ func printReadiness(s console.Streams, r readiness, o auditOptions) {
 	switch {
 	case r.Ready:
 		fmt.Fprintf(s.Out, "Ready for kOps %s.\n", r.Release)
-	case r.Plan != "" && r.Release == kops.Release136:
+	case r.Plan != "" && r.Release.Has(kops.Hybrid):
 		fmt.Fprintf(s.Out, "Not ready for kOps %s: kops update cluster is not safe without a plan.\n", r.Release)
 	default:
 		fmt.Fprintf(s.Out, "Not ready for kOps %s.\n", r.Release)

@@ -61,7 +61,7 @@ func (r *readiness) askKops(ctx context.Context, kops *kopsbin.Kops, in audit.In
 // planDespiteRefusal returns the plan to suggest after a refusal: kOps 1.37 refuses gossip, which a plan fixes, whereas a plan
 // cannot start with a spec that kOps 1.36 refuses.
 func (r *readiness) planDespiteRefusal() cluster.Topology {
-	if r.Release == kops.Release136 {
+	if r.Release.Has(kops.Hybrid) {
 		return ""
 	}
 	return r.Plan

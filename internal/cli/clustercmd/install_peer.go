@@ -66,15 +66,12 @@ func newPeerRollout(stored *store.Cluster, c *cluster.Cluster) (peerRollout, err
 	return peerRollout{stored, c, release}, nil
 }
 
-// oldestProtokube is the first release of kOps whose protokube's flags muster-peer knows.
-const oldestProtokube kops.Release = 28
-
 // protokubeRelease returns the release that last updated a cluster, which may be older than those that muster migrates.
 func protokubeRelease(c *store.Cluster) (kops.Release, error) {
 	var r kops.Release
-	if _, err := fmt.Sscanf(strings.TrimPrefix(c.KopsVersion, "v"), "1.%d", &r); err == nil && r < kops.Release134 {
-		if r < oldestProtokube {
-			return 0, console.Usagef("kOps %s last updated %s; muster-peer supports the protokube of kOps %s and later, so upgrade the cluster first", r, c.Name, oldestProtokube)
+	if _, err := fmt.Sscanf(strings.TrimPrefix(c.KopsVersion, "v"), "1.%d", &r); err == nil && r.TooOld() {
+		if !r.Has(kops.PeerCompatibleFlags) {
+			return 0, console.Usagef("kOps %s last updated %s; muster-peer supports the protokube of kOps %s and later, so upgrade the cluster first", r, c.Name, kops.PeerCompatibleFlags.First())
 		}
 		return r, nil
 	}

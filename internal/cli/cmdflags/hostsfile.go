@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
@@ -83,7 +84,7 @@ func checkOrigin(text []byte, id string, in *audit.Input) error {
 			if other := named[host]; err == nil && addr.IsLoopback() && other != "" && other != id {
 				return console.Usagef("--hosts %s: the file has the hostname %s, which belongs to instance %s; copy each node's own /etc/hosts", id, name, other)
 			}
-			of, ok := strings.CutPrefix(strings.TrimSuffix(name, "."), "api.internal.")
+			of, ok := strings.CutPrefix(strings.TrimSuffix(name, "."), kops.APIInternalPrefix)
 			switch {
 			case ok && of == in.Spec.Name:
 				ours = true

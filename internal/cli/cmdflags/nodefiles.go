@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 var errNoPeers = errors.New("the cluster name or the list of peers is missing")
@@ -97,7 +98,7 @@ func (n NodeFiles) AddTo(in *audit.Input) error {
 		if in.Hosts == nil {
 			in.Hosts = make(map[string]audit.HostsFile)
 		}
-		in.Hosts[id] = readHosts(n.hosts[id], "api.internal."+in.Spec.Name)
+		in.Hosts[id] = readHosts(n.hosts[id], kops.APIInternalPrefix+in.Spec.Name)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, 
 // cannot have configured the cluster.
 func (r Release) parse(c *cluster.Cluster, ask plan.Options) (kops.Release, error) {
 	release, err := kops.ParseAnyRelease(string(r))
-	if err != nil || release >= kops.Release134 || !ask.LeavesGossip(c.Topology(release)) {
+	if err != nil || !release.TooOld() || !ask.LeavesGossip(c.Topology(release)) {
 		return kops.ParseRelease(string(r))
 	}
 	switch minor, ok := c.KubernetesMinor(); {

@@ -67,7 +67,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 			}},
 			LoadBalancers: []cloud.LoadBalancer{{Name: "api", Class: "network", Listeners: []cloud.Listener{
 				{Port: 443, Check: "TCP", Targets: []cloud.Target{{ID: "i-1", Port: 443, Health: cloud.TargetHealthy}}},
-				{Port: cloud.ConfigPort, Check: "HTTPS /healthz", Targets: []cloud.Target{{ID: "i-1", Port: cloud.ConfigPort, Health: cloud.TargetUnhealthy}}},
+				{Port: kops.ControllerPort, Check: "HTTPS /healthz", Targets: []cloud.Target{{ID: "i-1", Port: kops.ControllerPort, Health: cloud.TargetUnhealthy}}},
 			}}},
 		}}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -37,7 +38,7 @@ func (r liveCluster) vantages(ctx context.Context, w io.Writer, seen *cloud.Obse
 	return append([]reconcile.Vantage{operator}, workers...), append(missing, noWorkers...)
 }
 
-func (r liveCluster) apiName() string { return "api.internal." + r.spec.Name }
+func (r liveCluster) apiName() string { return kops.APIInternalPrefix + r.spec.Name }
 
 func (r liveCluster) observeCloud(ctx context.Context) (*cloud.Observation, error) {
 	ctx, cancel := context.WithTimeout(ctx, statestore.CloudTimeout)

@@ -8,12 +8,6 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// Ports of the control plane that workers use beside the API's.
-const (
-	ConfigPort     = 3988 // kops-controller, which gives nodes their configuration
-	CiliumEtcdPort = 4003 // the etcd of Cilium, where it has one of its own
-)
-
 // Serving returns how many targets get traffic and answer it. While none is healthy a network load balancer sends to all
 // ("fails open": AWS, "Health checks for Network Load Balancer target groups"), and those count that answered when they were
 // asked directly.
@@ -36,7 +30,7 @@ func (t Target) Works() bool { return t.Health == TargetHealthy || t.Answers }
 // /healthz, which it serves from kOps 1.36 on (v1.35.2:cmd/kops-controller/pkg/server/server.go:123). What counts is the
 // kOps that the node was born with, not the one that touched the cluster last.
 func (o *Observation) Unheard(l Listener, t Target) bool {
-	if l.Port != ConfigPort || !strings.HasSuffix(l.Check, "/healthz") || t.Health != TargetUnhealthy {
+	if l.Port != kops.ControllerPort || !strings.HasSuffix(l.Check, "/healthz") || t.Health != TargetUnhealthy {
 		return false
 	}
 	for _, g := range o.Groups {
@@ -74,5 +68,5 @@ func (i Instance) LaunchedWith(g Group) string {
 
 func before136(version string) bool {
 	release, err := kops.ParseRelease(version)
-	return err != nil || release < kops.Release136
+	return err != nil || !release.Has(kops.ControllerHealthz)
 }

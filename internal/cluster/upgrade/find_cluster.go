@@ -58,7 +58,7 @@ func unsupportedFileRepository(s subject) []match {
 		return m.when(m.IsSet())
 	}
 	cloud, objectStore := map[string]cluster.Cloud{"s3": cluster.AWS, "gs": cluster.GCE, "azureblob": cluster.Azure}[u.Scheme]
-	supported := u.Scheme == "http" || u.Scheme == "https" || objectStore && s.on(cloud) && s.release >= kops.Release137
+	supported := u.Scheme == "http" || u.Scheme == "https" || objectStore && s.on(cloud) && s.release.Has(kops.ObjectStoreRepository)
 	return m.when(!supported)
 }
 

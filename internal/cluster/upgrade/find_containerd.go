@@ -15,7 +15,7 @@ import (
 // on Kubernetes (v1.36.2:pkg/model/components/containerd.go:49), and kOps 1.37 runs nothing older, whatever is pinned today.
 func (s subject) usesContainerd2(version match) bool {
 	switch {
-	case s.release >= kops.Release137:
+	case s.release.Has(kops.RequiresContainerd21):
 		return true
 	case version.Text() != "":
 		return parseSemver(version.Text()).atLeast(2, 0)
@@ -69,7 +69,7 @@ func (s subject) bringsContainerd(g Group) bool {
 
 func containerdOfImage(s subject, g Group) []match {
 	generates, forContainerd2 := s.generatesConfig(g)
-	needsImageVolumes := s.release >= kops.Release137 && g.isControlPlane()
+	needsImageVolumes := s.release.Has(kops.ImageVolumes) && g.isControlPlane()
 	return g.in("image").when(s.bringsContainerd(g) && (generates && forContainerd2 || needsImageVolumes))
 }
 

@@ -11,18 +11,9 @@ import (
 // commonEtcd35 is a version of etcd 3.5 that every kOps from 1.34.0 on has.
 const commonEtcd35 = "3.5.21"
 
-// bundledEtcd returns the newest patch of each minor version of etcd that a release has. It takes the older patches too
-// (v1.36.2 and v1.37.0:pkg/model/components/etcd.go:32).
-func bundledEtcd(release kops.Release) []semver {
-	if release >= kops.Release137 {
-		return []semver{{3, 5, 35}, {3, 6, 16}, {3, 7, 3}}
-	}
-	return []semver{{3, 5, 31}, {3, 6, 12}}
-}
-
 // bringsEtcd reports whether an etcd cluster runs from an image of the user's, and may so have any version.
 func (s subject) bringsEtcd(etcd match) bool {
-	return s.release >= kops.Release137 && etcd.At("image").Text() != ""
+	return s.release.Has(kops.CustomEtcdImage) && etcd.At("image").Text() != ""
 }
 
 func etcdBefore35(s subject, etcd match) []match {
@@ -32,8 +23,8 @@ func etcdBefore35(s subject, etcd match) []match {
 
 func etcdNotBundled(s subject, etcd match) []match {
 	m := etcd.at("version")
-	v, bundled := parseSemver(m.Text()), bundledEtcd(s.release)
-	has := func(newest semver) bool { return v[0] == newest[0] && v[1] == newest[1] && v[2] <= newest[2] }
+	v, bundled := parseSemver(m.Text()), kops.BundledEtcd(s.release)
+	has := func(newest [3]int) bool { return v[0] == newest[0] && v[1] == newest[1] && v[2] <= newest[2] }
 	if !v.atLeast(3, 5) || s.bringsEtcd(etcd) || slices.ContainsFunc(bundled, has) {
 		return nil
 	}

@@ -118,7 +118,7 @@ func (s Start) next(from, goal Versions) Versions {
 	}
 	release := max(kops.Release(minor), kops.OldestKops)
 	switch {
-	case minor >= MigrationMinimum().Kubernetes && from.Kops < kops.Release134:
+	case minor >= MigrationMinimum().Kubernetes && from.Kops.TooOld():
 		release = max(release, kops.Release135)
 	case minor == 30, minor >= 28 && s.Spec.Cluster.At("networking", "flannel").IsSet():
 		// kOps 1.28 to 1.31 refuse Flannel with Kubernetes 1.28 and later (v1.31.0:pkg/apis/kops/validation/validation.go:1146),

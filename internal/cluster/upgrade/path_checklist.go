@@ -98,7 +98,7 @@ func (c *checklist) replaceImages(from kops.Release, stage Versions, last bool) 
 func (c *checklist) installsContainerd21(v Versions) bool {
 	containerd := c.start.Spec.Cluster.At("containerd")
 	chosen := containerd.At("version").IsSet() || containerd.At("packages").IsSet() || containerd.At("skipInstall").IsTrue()
-	return !chosen && v.Kops >= kops.Release134 && v.Kubernetes >= 32
+	return !chosen && v.Kops.Has(kops.DefaultsToContainerd21) && v.Kubernetes >= 32
 }
 
 // successor returns the newest system that a release can boot in place of another: of the same distribution if there is one

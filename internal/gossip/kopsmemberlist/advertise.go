@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/muster-dev/muster/internal/gossip/uplink"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // advertised returns the address at which others are told to reach this member. The default route need not lead to them: on Hetzner it
@@ -29,7 +30,7 @@ func (c Config) advertised(seeds []netip.AddrPort) netip.Addr {
 
 // sourceTo returns the address from which this machine reaches another, or the zero value if it has no route there. It sends nothing.
 func sourceTo(to netip.Addr) netip.Addr {
-	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, DefaultPort)))
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, kops.ProtokubeMemberlistPort)))
 	if err != nil {
 		return netip.Addr{}
 	}

@@ -13,9 +13,6 @@ import (
 	"github.com/muster-dev/muster/internal/node/overlay/upstream"
 )
 
-// DefaultPort is protokube's port, TCP and UDP.
-const DefaultPort = 4000
-
 // kOps's configuration.
 const (
 	gossipInterval = 200 * time.Millisecond

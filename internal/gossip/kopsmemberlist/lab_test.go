@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/fabrictest"
 )
 
@@ -48,9 +49,9 @@ func (lab *lab) close() {
 // addrOf is the address of the nth member: both families.
 func addrOf(n int) netip.AddrPort {
 	if n%2 == 1 {
-		return netip.AddrPortFrom(netip.AddrFrom16([16]byte{0xfd, 14: byte(n >> 8), 15: byte(n)}), DefaultPort)
+		return netip.AddrPortFrom(netip.AddrFrom16([16]byte{0xfd, 14: byte(n >> 8), 15: byte(n)}), kops.ProtokubeMemberlistPort)
 	}
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(n >> 8), byte(n)}), DefaultPort)
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(n >> 8), byte(n)}), kops.ProtokubeMemberlistPort)
 }
 
 func seeds(at ...netip.AddrPort) func(context.Context) ([]netip.AddrPort, error) {

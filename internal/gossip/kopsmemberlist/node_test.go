@@ -17,6 +17,7 @@ import (
 	hashicorp "github.com/hashicorp/memberlist"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func TestMembersMeetAndAChangeReachesAllAtOnce(t *testing.T) {
@@ -117,7 +118,7 @@ func TestAMemberThatComesJustAfterAWriteIsToldOfIt(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			// One side's view of a join: upstream tells p of the newcomer, whom
 			// nobody has given the state.
-			self := hashicorp.Node{Name: q.cfg.NodeName, Addr: net.IP(addrOf(2 + i).Addr().AsSlice()), Port: DefaultPort, PMax: 5}
+			self := hashicorp.Node{Name: q.cfg.NodeName, Addr: net.IP(addrOf(2 + i).Addr().AsSlice()), Port: kops.ProtokubeMemberlistPort, PMax: 5}
 			events{first.Node}.NotifyJoin(&self)
 			lab.until(time.Second, "the newcomer holds it", func() bool { return q.holds(apiKey, value) })
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
 	"github.com/muster-dev/muster/internal/gossip/seeds"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node"
 )
 
@@ -103,7 +104,7 @@ func (c Config) withDefaults() Config {
 	}
 	if len(c.Names) == 0 && c.Cluster != "" {
 		// The name that every node needs comes first.
-		c.Names = []string{"api.internal." + c.Cluster, "api." + c.Cluster, "kops-controller.internal." + c.Cluster}
+		c.Names = []string{kops.APIInternalPrefix + c.Cluster, kops.APIPrefix + c.Cluster, kops.ControllerPrefix + c.Cluster}
 		c.Others = true
 	}
 	return c

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/disk/secretfile"
 	"github.com/muster-dev/muster/internal/gossip/seeds"
 	"github.com/muster-dev/muster/internal/gossip/uplink"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node"
 )
 
@@ -133,10 +134,10 @@ func (p *commandLine) flagSet() *flag.FlagSet {
 	f.BoolVar(&p.containerized, "containerized", false, "")
 	f.BoolVar(&p.gossip, "gossip", true, "")
 	f.StringVar((*string)(&p.cfg.Primary.Protocol), "gossip-protocol", string(cluster.ProtocolMesh), "")
-	f.StringVar(&p.listen, "gossip-listen", "0.0.0.0:3999", "")
+	f.StringVar(&p.listen, "gossip-listen", fmt.Sprint("0.0.0.0:", kops.ProtokubeWeavePort), "")
 	f.StringVar(&p.secret, "gossip-secret", "", "")
 	f.StringVar((*string)(&p.cfg.Secondary.Protocol), "gossip-protocol-secondary", string(cluster.ProtocolMemberlist), "")
-	f.StringVar(&p.listenSecondary, "gossip-listen-secondary", "0.0.0.0:4000", "")
+	f.StringVar(&p.listenSecondary, "gossip-listen-secondary", fmt.Sprint("0.0.0.0:", kops.ProtokubeMemberlistPort), "")
 	f.StringVar(&p.secretSecondary, "gossip-secret-secondary", "", "")
 
 	f.StringVar(&p.secretFile, "gossip-secret-file", "", "")
@@ -379,7 +380,7 @@ func (c Config) publication(text string) (p Publication, err error) {
 // defaultPort returns the port of a name's servers in kOps, and the path of their readiness check.
 func defaultPort(name string) (port uint16, path string) {
 	if strings.HasPrefix(name, "kops-controller.internal") {
-		return 3988, "/healthz"
+		return kops.ControllerPort, "/healthz"
 	}
 	return 443, "/readyz"
 }

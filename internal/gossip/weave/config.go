@@ -10,9 +10,6 @@ import (
 	"time"
 )
 
-// DefaultPort is protokube's port.
-const DefaultPort = 3999
-
 // Config configures a peer.
 type Config struct {
 	// NodeName is the peer's name. It must be unique in the mesh: two live peers of one name cannot both take part.
@@ -33,7 +30,7 @@ type Config struct {
 	// encrypted, but open to anybody.
 	Secret []byte
 
-	// Seeds returns addresses of possible peers; port 0 means the port of Listen, or DefaultPort for a leaf. It is
+	// Seeds returns addresses of possible peers; port 0 means the port of Listen, or kops.ProtokubeWeavePort for a leaf. It is
 	// called at the start, then every hour, or every minute after an error or while there is no connection, and has
 	// 30 seconds to return. An empty result is ignored. A leaf needs it; a full participant without it waits for
 	// others to dial.

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/gossip/weave/mesh"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -105,7 +106,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.started.Swap(true) {
 		return errors.New("run mesh peer: already started")
 	}
-	addr := netip.AddrPortFrom(netip.Addr{}, DefaultPort)
+	addr := netip.AddrPortFrom(netip.Addr{}, kops.ProtokubeWeavePort)
 	var listener net.Listener
 	if !n.cfg.Leaf {
 		var err error

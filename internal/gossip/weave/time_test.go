@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // inFakeTime runs a node over pipes until the test function returns.
@@ -46,7 +47,7 @@ func startPiped(t *testing.T, ctx context.Context, network *pipeNet, cfg Config)
 }
 
 func pipeAddr(i int) netip.AddrPort {
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), DefaultPort)
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), kops.ProtokubeWeavePort)
 }
 
 func connectPiped(t *testing.T, network *pipeNet, to netip.AddrPort, own wire.Features) *rawPeer {

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -76,7 +77,7 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 	for _, e := range group.Spec.UserData {
 		switch {
 		case e.isOurs():
-		case strings.Contains(e.Content, "kops-controller.internal."+c.Cluster):
+		case strings.Contains(e.Content, kops.ControllerPrefix+c.Cluster):
 			return manifest, e.Name, nil
 		case e.Name == bootName:
 			return nil, "", fmt.Errorf("spec.additionalUserData has an entry %s that muster did not write; rename it", bootName)

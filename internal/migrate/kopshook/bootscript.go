@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
@@ -65,13 +66,13 @@ done
 
 // bootScript returns the boothook. Both names are on each line, so that neither is there without the other.
 func (c Config) bootScript() string {
-	api, controller := "api.internal."+c.Cluster, "kops-controller.internal."+c.Cluster
+	api, controller := kops.APIInternalPrefix+c.Cluster, kops.ControllerPrefix+c.Cluster
 	var entries strings.Builder
 	for _, a := range c.Servers {
 		fmt.Fprintf(&entries, "%s\t%s %s\n", a, api, controller)
 	}
 	return strings.NewReplacer(
 		"@mark@", bootMark, "@entries@", entries.String(), "@controller@", controller,
-		"@port@", strconv.Itoa(kopsControllerPort), "@begin@", hosts.GuardBegin, "@end@", hosts.GuardEnd,
+		"@port@", strconv.Itoa(kops.ControllerPort), "@begin@", hosts.GuardBegin, "@end@", hosts.GuardEnd,
 	).Replace(bootTemplate)
 }

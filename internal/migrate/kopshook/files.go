@@ -6,6 +6,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -19,12 +21,6 @@ const (
 	kubeconfigPath = "/var/lib/kubelet/kubeconfig"
 	// localBalancer is the listen address of the agent's balancer on the node.
 	localBalancer = "127.0.0.1:7443"
-)
-
-// The ports of kOps's services.
-const (
-	apiPort            = 443
-	kopsControllerPort = 3988
 )
 
 // nodeConfig returns the agent's configuration. The node's name is left out, since it
@@ -48,7 +44,7 @@ services:
   addresses: %[7]s
   adoptPort: %[8]d
   check: /healthz
-`, c.Cluster, caPath, addrPorts(c.Servers, apiPort), apiPort, localBalancer, kubeconfigPath, addrPorts(c.Servers, kopsControllerPort), kopsControllerPort)
+`, c.Cluster, caPath, addrPorts(c.Servers, kops.APIPort), kops.APIPort, localBalancer, kubeconfigPath, addrPorts(c.Servers, kops.ControllerPort), kops.ControllerPort)
 	if c.Held {
 		text += fmt.Sprintf("endpointSlice:\n  standby: true\n  certificate: %s\n  key: %[1]s\n", kubeconfigPath)
 	}

@@ -225,13 +225,13 @@ func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 	release, from := in.Applied()
 	if c.Version != "" {
 		last, err := kops.ParseAnyRelease(c.Version)
-		if last > kops.Release137 || !ask.LeavesGossip(in.Topology()) {
+		if last.TooNew() || !ask.LeavesGossip(in.Topology()) {
 			_, err = kops.ParseRelease(c.Version)
 		}
 		if err != nil {
 			return plan.Problem{}, nil, fmt.Errorf("%w: %w", err, cloud.ErrUsage)
 		}
-		if last >= kops.Deadline().Refused {
+		if !last.Has(kops.Gossip) {
 			release = last // it refuses gossip clusters, whatever their nodes were made by
 		}
 	}

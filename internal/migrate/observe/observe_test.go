@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -57,7 +58,7 @@ func lyra(t *testing.T, version string, edit ...string) *observe.Cluster {
 		Cluster: spec.Name, Cloud: cluster.AWS,
 		Groups: []cloud.Group{group("masters", cluster.RoleControlPlane), group("nodes", cluster.RoleNode)},
 		LoadBalancers: []cloud.LoadBalancer{{Name: "api", Class: "network", Listeners: []cloud.Listener{
-			{Port: 443, Targets: healthy}, {Port: cloud.ConfigPort, Targets: healthy},
+			{Port: 443, Targets: healthy}, {Port: kops.ControllerPort, Targets: healthy},
 		}}},
 	}}
 }
@@ -108,7 +109,7 @@ func TestPort3988AloneIsNotEnoughForCiliumWithAnEtcdOfItsOwn(t *testing.T) {
 		t.Error("port 4003 is missing, and nothing would expose it")
 	}
 	lb := &c.Cloud.LoadBalancers[0]
-	lb.Listeners = append(lb.Listeners, cloud.Listener{Port: cloud.CiliumEtcdPort, Targets: lb.Listeners[0].Targets})
+	lb.Listeners = append(lb.Listeners, cloud.Listener{Port: kops.CiliumEtcdPort, Targets: lb.Listeners[0].Targets})
 	if !served(c) {
 		t.Error("something is to be exposed although both ports are served")
 	}

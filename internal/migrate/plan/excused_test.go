@@ -46,7 +46,7 @@ func TestAFailedHealthCheckIsBrokenOnlyWhereItSaysSomething(t *testing.T) {
 		o.Groups[0].Template.Boot = &cloud.BootConfig{ConfigBase: bootGossip.ConfigBase, KopsVersion: version}
 		o.Groups[1].Template.Boot = bootAddresses
 		o.LoadBalancers[0].Listeners = append(o.LoadBalancers[0].Listeners,
-			cloud.Listener{Port: cloud.ConfigPort, Check: "HTTPS /healthz", Targets: []cloud.Target{{ID: "m1", Health: cloud.TargetUnhealthy}}})
+			cloud.Listener{Port: kops.ControllerPort, Check: "HTTPS /healthz", Targets: []cloud.Target{{ID: "m1", Health: cloud.TargetUnhealthy}}})
 		p, err := FromObservation(lyraSpec(t), kops.Release136, stored, o, Options{})
 		if err != nil {
 			t.Fatal(err)

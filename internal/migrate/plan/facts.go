@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Fact is one observation that a plan rests on. Value is for people, Digest for
@@ -97,7 +98,7 @@ func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *c
 	}
 	all = append(all,
 		fact(name, "dns-controller", string(stored.Controller)),
-		fact(name, "gossip ports open to workers", string(o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", 3999))))
+		fact(name, "gossip ports open to workers", string(o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", kops.ProtokubeWeavePort))))
 	return all
 }
 

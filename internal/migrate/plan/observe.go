@@ -87,7 +87,7 @@ func (a Options) problem(c *cluster.Cluster, r kops.Release) Problem {
 func (p *Problem) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	gossips := func(t cluster.Topology) bool { return t == cluster.Gossip || t == cluster.Hybrid }
 	switch bridge := kops.Deadline().Bridge; {
-	case r < kops.Deadline().Refused:
+	case r.Has(kops.Gossip):
 	case gossips(p.From):
 		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster", c.Name, r, bridge)}
 	case gossips(p.To):
@@ -126,7 +126,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a Options) Problem {
 		Lookup:  p.From == cluster.Gossip, Controller: !c.UsesNoneDNS(), Quiet: c.UsesNoneDNS(), Ports: !c.UsesNoneDNS(),
 	}
 	s.API, s.Config = s.Network, s.Network && p.From != cluster.Gossip
-	s.ControlPlaneOldNodeup = p.rewritesRoles() && r <= kops.Release135 && kopsManagesControlPlaneRole(c)
+	s.ControlPlaneOldNodeup = p.rewritesRoles() && r.Has(kops.OldNodeup) && kopsManagesControlPlaneRole(c)
 	class := map[cluster.Topology]Class{cluster.Hybrid: Hybrid, cluster.None: None}[p.From]
 	if p.wholeUpdates() {
 		s.Config, s.Ports = s.Network, false
@@ -134,7 +134,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a Options) Problem {
 		if class == Gossip && lb != nil && c.UseKopsControllerForNodeConfig(r) {
 			class, s.Lookup = Hybrid, false
 		}
-		if p.From == cluster.Gossip && r < kops.Release136 {
+		if p.From == cluster.Gossip && !r.Has(kops.ControllerHealthz) {
 			p.Blocked = append(p.Blocked, p.healthzBlockers()...)
 		}
 	}
@@ -203,7 +203,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored Stored, o *cloud
 	w.controlPlanePermissions()
 	w.controller()
 	w.list(c)
-	w.state.Ports = !w.state.None || o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", 3999) != cloud.No
+	w.state.Ports = !w.state.None || o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", kops.ProtokubeWeavePort) != cloud.No
 	if w.state.None && !w.state.Old && w.state.Members.gossiping() == 0 && (w.state.Live == Set(None) || w.state.Live == Set(List)) {
 		w.state.Ports = false // kOps's own rules keep them open for good; the migration is complete
 	}

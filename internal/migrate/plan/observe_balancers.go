@@ -32,10 +32,10 @@ func (w *observer) balancers(c *cluster.Cluster) {
 		}
 		w.state.Network = true
 		w.answers(lb, []int{443}, func(s *State, yes bool) { s.API = yes })
-		ports := []int{cloud.ConfigPort}
+		ports := []int{kops.ControllerPort}
 		if w.stored.CiliumEtcd && c.Cloud == cluster.AWS {
 			// One step exposes both, as kOps does (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go:191).
-			ports = append(ports, cloud.CiliumEtcdPort)
+			ports = append(ports, kops.CiliumEtcdPort)
 		}
 		w.answers(lb, ports, func(s *State, yes bool) { s.Config = yes })
 	}

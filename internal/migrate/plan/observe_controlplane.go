@@ -28,7 +28,7 @@ func mayRunOldNodeup(b *cloud.BootConfig) bool {
 		return true
 	}
 	r, err := iam.ParseRelease(b.KopsVersion)
-	return err != nil || r <= kops.Release135
+	return err != nil || r.Has(kops.OldNodeup)
 }
 
 // controlPlanePermissions records whether the control plane's IAM roles allow what its launch templates need.

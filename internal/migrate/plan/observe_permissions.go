@@ -57,7 +57,7 @@ func (w *observer) asksForRandomness() cloud.Answer {
 				answer = cloud.Unknown
 				continue
 			}
-			if r, err := iam.ParseRelease(b.KopsVersion); err == nil && r <= kops.Release135 {
+			if r, err := iam.ParseRelease(b.KopsVersion); err == nil && r.Has(kops.OldNodeup) {
 				return cloud.Yes
 			}
 		}

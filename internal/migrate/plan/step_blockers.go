@@ -6,6 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // ListBlockers returns why the control plane cannot have floating IPs, or its workers a list of them. o is nil for a problem that
@@ -47,7 +48,7 @@ func untaggedInterfaces(c *cluster.Cluster, o *cloud.Observation) (all []string)
 			continue
 		}
 		for _, i := range g.Living() {
-			if version := i.LaunchedWith(g); !tagsInterfaces(version) {
+			if version := i.LaunchedWith(g); !kops.TagsInterfaces(version) {
 				all = append(all, fmt.Sprintf("kOps %s launched %s of %s without tags on its network interface, so it would be denied its floating IP "+
 					"(to fix that, update the cluster with kOps 1.34.2 or a later 1.34 or 1.35, and run: kops rolling-update cluster --name %s --instance-group %[3]s --yes)",
 					version, i.ID, g.Name, c.Name))
@@ -55,16 +56,6 @@ func untaggedInterfaces(c *cluster.Cluster, o *cloud.Observation) (all []string)
 		}
 	}
 	return all
-}
-
-// tagsInterfaces reports whether the launch templates of a kOps version tag network interfaces
-// (v1.34.2:upup/pkg/fi/cloudup/awstasks/launchtemplate_target_api.go:125). An unknown version is left to the check of the step serve.
-func tagsInterfaces(version string) bool {
-	var minor, patch int
-	if _, err := fmt.Sscanf(version, "1.%d.%d", &minor, &patch); err != nil {
-		return true
-	}
-	return minor > 34 || minor == 34 && patch >= 2
 }
 
 // ListAdvice follows the reasons of [ListBlockers].

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 )
@@ -115,7 +114,7 @@ func (p *Problem) proveCommands(w Workspace) []string {
 	if p.Endpoints == Addresses {
 		ports = []int{443}
 	} else if len(ports) == 0 {
-		ports = []int{443, cloud.ConfigPort}
+		ports = []int{443, kops.ControllerPort}
 	}
 	addresses := []string{"ADDRESS"}
 	lines := []string{"# Run this for one NODE of each worker instance group, and for each private ADDRESS at which workers will reach the API."}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -44,10 +45,10 @@ func (p *Problem) closePortsCommands(w Workspace) (lines []string) {
 	rule := func(verb, protocol, ports string) {
 		lines = append(lines, fmt.Sprintf("%s ec2 %s-security-group-ingress --group-id $MASTERS --source-group $NODES --protocol %s --port %s", w.aws(), verb, protocol, ports))
 	}
-	for _, r := range []struct{ protocol, low, high string }{{"tcp", "2382", "4000"}, {"udp", "1", "65535"}} {
+	for _, r := range []struct{ protocol, low, high string }{{"tcp", "2382", strconv.Itoa(kops.ProtokubeMemberlistPort)}, {"udp", "1", "65535"}} {
 		rule("authorize", r.protocol, r.low+"-3992")
 		rule("authorize", r.protocol, "3994-3997")
-		if r.high != "4000" {
+		if r.high != strconv.Itoa(kops.ProtokubeMemberlistPort) {
 			rule("authorize", r.protocol, "4001-"+r.high)
 		}
 		rule("revoke", r.protocol, r.low+"-"+r.high)

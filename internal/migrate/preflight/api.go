@@ -16,6 +16,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 )
 
@@ -107,7 +108,7 @@ func (c Cluster) recognizes(client *kube.Client) bool {
 // otherName returns the name of the cluster that kOps exported a context for, if that is another one. kOps sets
 // tls-server-name (v1.36.2:pkg/kubeconfig/create_kubecfg.go, BuildKubecfg).
 func (c Cluster) otherName(client *kube.Client) string {
-	if name, ok := strings.CutPrefix(client.Rest.ServerName, "api.internal."); ok && name != c.Name {
+	if name, ok := strings.CutPrefix(client.Rest.ServerName, kops.APIInternalPrefix); ok && name != c.Name {
 		return name
 	}
 	return ""

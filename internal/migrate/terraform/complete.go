@@ -48,7 +48,7 @@ func (d *Dir) Cluster() (*cluster.Cluster, error) {
 	switch r, version, err := d.release(); {
 	case err != nil:
 		return nil, err
-	case r != kops.Release136:
+	case !r.Has(kops.Hybrid):
 		return nil, fmt.Errorf("%s was written by kOps %s; Muster patches only files that kOps 1.36 generated", d.Path, version)
 	}
 	spec, err := d.spec()

@@ -9,9 +9,12 @@ import (
 	"io"
 	"net"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // kOps's YAML has its keys in order, and lists without indentation. It is edited as
@@ -30,9 +33,6 @@ var (
 	assets           = regexp.MustCompile(`(?m)^Assets:\n`)
 	protokube        = regexp.MustCompile(`(?m)^  - [0-9a-f]{64}@[^\s,]+/protokube(?:,\S+)?\n`)
 )
-
-// controllerPort is kops-controller's.
-const controllerPort = "3988"
 
 // editBoot changes the boot configuration inside user-data.
 func editBoot(script []byte, edit func(string) (string, error)) ([]byte, error) {
@@ -94,7 +94,7 @@ func withServers(boot, cluster string, addresses []string) (string, error) {
 	}
 	urls := make([]string, len(addresses))
 	for i, a := range addresses {
-		urls[i] = "https://" + net.JoinHostPort(a, controllerPort) + "/"
+		urls[i] = "https://" + net.JoinHostPort(a, strconv.Itoa(kops.ControllerPort)) + "/"
 	}
 	boot = bootAddresses.ReplaceAllLiteralString(boot, "")
 	boot = bootServers.ReplaceAllLiteralString(boot, "  servers:\n"+list("  ", urls)+"  tlsServerName: kops-controller.internal."+cluster+"\n")

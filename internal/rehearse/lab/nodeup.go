@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
@@ -79,7 +80,7 @@ func (l *Lab) nodeupAddresses(ctx context.Context, m *machine, bootID int, u use
 	if err := l.Call(ctx, m.Name, u.server, u.serverName, "/healthz"); err != nil {
 		return fmt.Errorf("nodeup cannot get its configuration from %s: %w", u.server, err)
 	}
-	names := []string{"api.internal." + l.cfg.Cluster.Name, "kops-controller.internal." + l.cfg.Cluster.Name}
+	names := []string{kops.APIInternalPrefix + l.cfg.Cluster.Name, kops.ControllerPrefix + l.cfg.Cluster.Name}
 	entry := hosts.Entry{Addr: u.api, Names: names}
 	if err := m.duringBoot(bootID, func() error { return m.rewriteHosts(entry) }); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
@@ -225,7 +226,7 @@ func (m *machine) listeners(processes map[Program]*proc.Process) ([]proc.Socket,
 }
 
 // gossipPorts are the ports of overlays: Muster's own and kOps's four.
-var gossipPorts = []uint16{node.OverlayPort, 3993, 3998, 3999, 4000}
+var gossipPorts = []uint16{node.OverlayPort, kops.DNSControllerMemberlistPort, kops.DNSControllerWeavePort, kops.ProtokubeWeavePort, kops.ProtokubeMemberlistPort}
 
 // Gossips reports whether r is a gossip program or listens on a gossip port. Peer is one whatever protocol it speaks.
 func (r Running) Gossips() bool { return r.Program == Peer || len(r.GossipSockets()) > 0 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
@@ -67,7 +68,7 @@ func protocols(c *cluster.Cluster) (primary, secondary cluster.GossipProtocol) {
 }
 
 // protokube's ports. The lab uses them whatever the spec says, because each node has its own address.
-var protokubePorts = map[cluster.GossipProtocol]uint16{cluster.ProtocolMesh: 3999, cluster.ProtocolMemberlist: 4000}
+var protokubePorts = map[cluster.GossipProtocol]uint16{cluster.ProtocolMesh: kops.ProtokubeWeavePort, cluster.ProtocolMemberlist: kops.ProtokubeMemberlistPort}
 
 // splitOffset is added to the ports of peers that are split off.
 const splitOffset = 10000

@@ -15,6 +15,7 @@ import (
 	"os"
 	"strconv"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -80,7 +81,7 @@ func (l *Lab) apiServer() Program {
 }
 
 // apiName is the name in the API servers' certificates.
-func (l *Lab) apiName() string { return "api.internal." + l.cfg.Cluster.Name }
+func (l *Lab) apiName() string { return kops.APIInternalPrefix + l.cfg.Cluster.Name }
 
 // writeBalancer writes the load balancer's settings, and waits until they are in effect.
 func (l *Lab) writeBalancer(ctx context.Context) error {
@@ -127,7 +128,7 @@ func (l *Lab) writeBalancer(ctx context.Context) error {
 func (l *Lab) issueServer(m *machine) error {
 	name := l.cfg.Cluster.Name
 	id := identity.Identity{Cluster: name, Role: identity.ControlPlane, Node: m.Name}
-	return l.issue(m.path("apiserver"), id, enrol.IssueOptions{DNSNames: []string{"api.internal." + name, "api." + name, "kops-controller.internal." + name}})
+	return l.issue(m.path("apiserver"), id, enrol.IssueOptions{DNSNames: []string{kops.APIInternalPrefix + name, kops.APIPrefix + name, kops.ControllerPrefix + name}})
 }
 
 // issueKubelet issues the certificate of a worker's kubelet stand-in: a node's, which may register itself only.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -141,7 +142,7 @@ func (g gates) healthy() reconcile.Gate {
 	}}
 }
 
-func (g gates) apiName() string { return "api.internal." + g.cluster }
+func (g gates) apiName() string { return kops.APIInternalPrefix + g.cluster }
 
 func serving(r node.Report, addr netip.AddrPort) bool {
 	if len(r.Services) == 0 {

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Site is a golden cluster that lives: a state store, the cloud's API, and a kOps that changes both. What it knows of kOps is
@@ -242,7 +243,7 @@ func (s *Site) Inside() *cloud.Observation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	up := []cloud.Target{{Health: cloud.TargetHealthy}}
-	lb := cloud.LoadBalancer{Listeners: []cloud.Listener{{Port: 443, Targets: up}, {Port: cloud.ConfigPort, Targets: up}}}
+	lb := cloud.LoadBalancer{Listeners: []cloud.Listener{{Port: 443, Targets: up}, {Port: kops.ControllerPort, Targets: up}}}
 	for _, a := range s.addresses() {
 		lb.Addresses = append(lb.Addresses, netip.MustParseAddr(a))
 	}

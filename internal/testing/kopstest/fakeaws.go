@@ -236,7 +236,7 @@ func (p FakeAWS) Observe(ctx context.Context) (*cloud.Observation, error) {
 		lb := cloud.LoadBalancer{ID: "arn:" + b.Name, Name: b.Name, Class: b.Class, Scheme: "public", DNSName: b.Name + ".example.net", Addresses: b.Addrs, Aside: b.External}
 		for _, port := range b.Ports {
 			check := "TCP"
-			if port == cloud.ConfigPort { // v1.36.2:pkg/model/awsmodel/api_loadbalancer.go
+			if port == kops.ControllerPort { // v1.36.2:pkg/model/awsmodel/api_loadbalancer.go
 				check = "HTTPS /healthz"
 			}
 			lb.Listeners = append(lb.Listeners, cloud.Listener{Port: port, Protocol: "TCP", Check: check, Targets: s.targets(b, port)})

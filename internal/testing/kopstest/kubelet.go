@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
@@ -190,7 +191,7 @@ func ask(o *cloud.Observation, host string, port int) int {
 		case !ok || !slices.ContainsFunc(lb.Addresses, func(a netip.Addr) bool { return a.String() == host }):
 		case l.Healthy() > 0:
 			return http.StatusOK
-		case port == cloud.ConfigPort && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.Health == cloud.TargetUnhealthy }):
+		case port == kops.ControllerPort && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.Health == cloud.TargetUnhealthy }):
 			return http.StatusNotFound
 		}
 	}

@@ -119,7 +119,7 @@ func reachConfigServer(o *cloud.Observation, boot *cloud.BootConfig) error {
 	if boot.Listed { // a boothook has written the name into /etc/hosts
 		hosts = boot.APIServerIPs
 	}
-	if !slices.ContainsFunc(hosts, func(host string) bool { return ask(o, host, cloud.ConfigPort) != 0 }) {
+	if !slices.ContainsFunc(hosts, func(host string) bool { return ask(o, host, kops.ControllerPort) != 0 }) {
 		return fmt.Errorf("request to kops-controller failed: %s does not resolve or answer", server.Host)
 	}
 	return nil

@@ -28,8 +28,8 @@ type service struct {
 }
 
 var (
-	kopsController = service{name: "kops-controller", port: 3988, check: types.ProtocolEnumHttps, path: "/healthz"}
-	ciliumEtcd     = service{name: "etcd-cilium", port: 4003, check: types.ProtocolEnumTcp}
+	kopsController = service{name: "kops-controller", port: kops.ControllerPort, check: types.ProtocolEnumHttps, path: "/healthz"}
+	ciliumEtcd     = service{name: "etcd-cilium", port: kops.CiliumEtcdPort, check: types.ProtocolEnumTcp}
 )
 
 // Expose adds what workers need beside the API to the API's load balancer, as kOps 1.36 does: target groups attached to the

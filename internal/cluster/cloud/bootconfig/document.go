@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // document is the fields of kOps's boot YAML that decide discovery.
@@ -90,7 +91,7 @@ func (d document) clusterName() string {
 	}
 	for _, server := range d.ConfigServer.Servers {
 		if u, err := url.Parse(server); err == nil {
-			if name, ok := strings.CutPrefix(u.Hostname(), "kops-controller.internal."); ok {
+			if name, ok := strings.CutPrefix(u.Hostname(), kops.ControllerPrefix); ok {
 				return name
 			}
 		}

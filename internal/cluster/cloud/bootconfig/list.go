@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // addList adds the addresses that Muster's boothook writes into the hosts file. Where kOps has any, nodeup writes over them.
@@ -15,7 +16,7 @@ func addList(b *cloud.BootConfig, boothook string) {
 	}
 	for line := range strings.Lines(boothook) {
 		words := strings.Fields(line)
-		if !slices.Contains(words, "api.internal."+b.Cluster) || !slices.Contains(words, "kops-controller.internal."+b.Cluster) {
+		if !slices.Contains(words, kops.APIInternalPrefix+b.Cluster) || !slices.Contains(words, kops.ControllerPrefix+b.Cluster) {
 			continue
 		}
 		if addr, err := netip.ParseAddr(words[0]); err == nil {
@@ -33,7 +34,7 @@ func Servers(b *cloud.BootConfig) (urls []string) {
 	}
 	for _, text := range b.APIServerIPs {
 		if addr, err := netip.ParseAddr(text); err == nil {
-			urls = append(urls, "https://"+netip.AddrPortFrom(addr, cloud.ConfigPort).String()+"/")
+			urls = append(urls, "https://"+netip.AddrPortFrom(addr, kops.ControllerPort).String()+"/")
 		}
 	}
 	return urls

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
@@ -108,7 +109,7 @@ func (e *Executor) expose(_ context.Context, w world, s plan.Planned) ([]reconci
 // zones only, where an address is silent while its zone's control-plane node is away. Workers of the new way still use it.
 func (e *Executor) exposeAgain(ctx context.Context, w world, say func(string)) error {
 	lb, _ := w.balancer()
-	if _, exposed := lb.Listener(cloud.ConfigPort); !exposed || e.Infrastructure == nil {
+	if _, exposed := lb.Listener(kops.ControllerPort); !exposed || e.Infrastructure == nil {
 		return nil
 	}
 	want, err := exposureOf(w.Manifest, lb.ID)
@@ -122,9 +123,9 @@ func (e *Executor) exposeAgain(ctx context.Context, w world, say func(string)) e
 // exposedPorts returns the ports that workers use on a load balancer beside the API's.
 func exposedPorts(want cloud.Exposure) []int {
 	if want.CiliumEtcd {
-		return []int{cloud.ConfigPort, cloud.CiliumEtcdPort}
+		return []int{kops.ControllerPort, kops.CiliumEtcdPort}
 	}
-	return []int{cloud.ConfigPort}
+	return []int{kops.ControllerPort}
 }
 
 // exposureOf reads what a load balancer is to serve, and through which security groups, from the spec's documents.

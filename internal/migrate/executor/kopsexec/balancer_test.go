@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 )
 
@@ -61,7 +62,7 @@ func TestAKopsControllerOfBeforeAnswersThroughTheLoadBalancer(t *testing.T) {
 			Groups:        []cloud.Group{{Role: cluster.RoleControlPlane, Instances: []cloud.Instance{{State: "running"}, {State: "running"}}}},
 			LoadBalancers: []cloud.LoadBalancer{{Name: "api", Class: "network", Listeners: []cloud.Listener{{Port: 3988, Targets: tt.targets}}}},
 		}}}
-		if got, why := w.behindBalancer([]int{cloud.ConfigPort}); got != tt.want {
+		if got, why := w.behindBalancer([]int{kops.ControllerPort}); got != tt.want {
 			t.Errorf("%s: got %v (%s), want %v", name, got, why, tt.want)
 		}
 	}

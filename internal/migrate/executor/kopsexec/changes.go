@@ -98,7 +98,7 @@ func (e *Executor) exposeChanges(w world) (all []reconcile.Change, err error) {
 			continue
 		}
 		service := "kops-controller"
-		if port == cloud.CiliumEtcdPort {
+		if port == kops.CiliumEtcdPort {
 			service = "etcd-cilium"
 		}
 		all = append(all,
@@ -220,7 +220,7 @@ func (e *Executor) portChanges(ctx context.Context) (all []reconcile.Change, err
 	if e.Infrastructure == nil {
 		return nil, nil
 	}
-	rules, err := e.Infrastructure.Closable(ctx, gossipPorts)
+	rules, err := e.Infrastructure.Closable(ctx, kops.GossipPorts())
 	for _, rule := range rules {
 		all = append(all, newChange(reconcile.Update, "security group rule", rule, "remove the gossip ports"))
 	}

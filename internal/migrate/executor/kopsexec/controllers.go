@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/portforward"
 )
@@ -59,7 +60,7 @@ func (m *answerMemory) mark(ctx context.Context, c Controllers, o *cloud.Observa
 	var asked []netip.Addr
 	unheard := func(visit func(t *cloud.Target, at netip.Addr)) {
 		for _, lb := range o.LoadBalancers {
-			l, ok := lb.Listener(cloud.ConfigPort)
+			l, ok := lb.Listener(kops.ControllerPort)
 			if !ok {
 				continue
 			}
@@ -174,10 +175,10 @@ func (f Forwarded) Answering(ctx context.Context, nodes []netip.Addr) ([]netip.A
 func (f Forwarded) ask(ctx context.Context, gateway *portforward.Gateway, node netip.Addr, roots *x509.CertPool) error {
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
-	name := "kops-controller.internal." + f.Cluster
+	name := kops.ControllerPrefix + f.Cluster
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return gateway.Dial(ctx, netip.AddrPortFrom(node, cloud.ConfigPort))
+			return gateway.Dial(ctx, netip.AddrPortFrom(node, kops.ControllerPort))
 		},
 		TLSClientConfig:   &tls.Config{RootCAs: roots, ServerName: name, MinVersion: tls.VersionTLS12},
 		DisableKeepAlives: true,

@@ -53,7 +53,7 @@ func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.P
 
 func generatesKarpenterObjects(kopsVersion string) bool {
 	release, err := kops.ParseRelease(kopsVersion)
-	return err != nil || release >= kops.Release136
+	return err != nil || release.Has(kops.KarpenterObjects)
 }
 
 func (e *Executor) keepGenerated(ctx context.Context, s plan.Planned, say func(string)) error {

@@ -11,14 +11,11 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
-
-// gossipPorts are the ports that only gossip uses. 3988 (kops-controller) and the
-// etcd ports in this range are not among them.
-var gossipPorts = []int{3993, 3998, 3999, 4000}
 
 // narrow returns the update that removes the permissions that only gossip needed from
 // the workers' role.
@@ -75,7 +72,7 @@ const reopenedNotice = "your next kops update cluster opens these ports again, i
 
 // portsClosed judges by all rules whether workers can reach none of gossip's ports of the control plane.
 func portsClosed(w world) (journal.Verdict, string) {
-	for _, port := range gossipPorts {
+	for _, port := range kops.GossipPorts() {
 		for _, protocol := range []string{"tcp", "udp"} {
 			switch w.Cloud.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, protocol, port) {
 			case cloud.Yes:
@@ -92,7 +89,7 @@ func portsClosed(w world) (journal.Verdict, string) {
 // workers reach every port for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and a company's security groups are
 // not the cluster's to change.
 func (e *Executor) ownPortsClosed(ctx context.Context, w world) (journal.Verdict, string) {
-	switch open, err := e.Infrastructure.Closable(ctx, gossipPorts); {
+	switch open, err := e.Infrastructure.Closable(ctx, kops.GossipPorts()); {
 	case err != nil:
 		return journal.Unknown, err.Error()
 	case len(open) > 0:
@@ -124,7 +121,7 @@ func (e *Executor) closePorts(_ context.Context, w world, s plan.Planned) ([]rec
 			if err := e.requireReplaced(ctx, cluster.RoleNode, cluster.RoleControlPlane); err != nil {
 				return err
 			}
-			rules, err := e.Infrastructure.ClosePorts(ctx, gossipPorts)
+			rules, err := e.Infrastructure.ClosePorts(ctx, kops.GossipPorts())
 			for _, r := range rules {
 				say("removed the gossip ports from the rule " + r + "; its other ports stay open")
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/portforward"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -26,7 +27,7 @@ type Overlay interface {
 
 // gossipNames returns the names that workers resolve through gossip.
 func (e *Executor) gossipNames() []string {
-	return []string{"api.internal." + e.Problem.Cluster, "kops-controller.internal." + e.Problem.Cluster}
+	return []string{kops.APIInternalPrefix + e.Problem.Cluster, kops.ControllerPrefix + e.Problem.Cluster}
 }
 
 // Gossip reaches the cluster's gossip through its API server: a leaf on the operator's

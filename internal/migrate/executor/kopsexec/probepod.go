@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -206,7 +206,7 @@ func probePod(name, node, image string, addr netip.Addr, ports []int) *corev1.Po
 	}
 	for _, port := range ports {
 		probe := corev1.Probe{PeriodSeconds: 2, TimeoutSeconds: 5}
-		if port == cloud.ConfigPort { // /healthz needs no authentication
+		if port == kops.ControllerPort { // /healthz needs no authentication
 			probe.HTTPGet = &corev1.HTTPGetAction{Host: addr.String(), Port: intstr.FromInt(port), Path: "/healthz", Scheme: corev1.URISchemeHTTPS}
 		} else {
 			probe.TCPSocket = &corev1.TCPSocketAction{Host: addr.String(), Port: intstr.FromInt(port)}

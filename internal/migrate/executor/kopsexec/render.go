@@ -168,7 +168,7 @@ func controlPlaneRendered(w world, none bool) (journal.Verdict, string) {
 			return journal.Unknown, "the user data of " + g.Name + " could not be read"
 		}
 		// OldNodeupGroups leaves out the groups that have their own instance profile.
-		if r, err := kops.ParseRelease(cmp.Or(g.Template.Boot.KopsVersion, w.Version)); err == nil && r < kops.Release136 {
+		if r, err := kops.ParseRelease(cmp.Or(g.Template.Boot.KopsVersion, w.Version)); err == nil && r.Has(kops.OldNodeup) {
 			old = append(old, g)
 		}
 	}

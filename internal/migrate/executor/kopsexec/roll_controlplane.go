@@ -101,7 +101,7 @@ func targetProblem(w world, i cloud.Instance) string {
 			continue
 		}
 		for _, l := range lb.Listeners {
-			if l.Port != 443 && l.Port != 3988 || other && lb.Class == "classic" && l.Targets != nil && len(l.Targets) == 0 {
+			if l.Port != 443 && l.Port != kops.ControllerPort || other && lb.Class == "classic" && l.Targets != nil && len(l.Targets) == 0 {
 				continue
 			}
 			at := slices.IndexFunc(l.Targets, func(t cloud.Target) bool { return t.ID == i.ID || t.ID == i.Name })

@@ -66,7 +66,7 @@ func (e *Executor) generate(ctx context.Context, s plan.Planned, log func(string
 	if err := e.keepOutput(ctx, k.Run(ctx, args, withoutApplyHint(log))); err != nil {
 		return nil, err
 	}
-	if release, _ := kops.ParseRelease(k.Version); release == kops.Release136 {
+	if release, _ := kops.ParseRelease(k.Version); release.Has(kops.Hybrid) {
 		if err := e.patch(ctx, log); err != nil {
 			return nil, fmt.Errorf("write the load balancer's addresses to %s: %w; do not apply these files", e.Terraform.Dir, err)
 		}
