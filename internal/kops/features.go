@@ -18,7 +18,6 @@ var (
 	Gossip              = until(Release136)               // runs gossip clusters; later releases refuse them and their spec fields
 	Hybrid              = Feature{Release136, Release136} // workers behind a suitable load balancer do not gossip; Muster migrates with it
 	WorkersAlwaysGossip = until(Release135)               // the DNS mode hybrid does not exist yet
-	GossipIsHostedDNS   = until(Release135)               // the tests for public and private DNS also hold for gossip clusters
 	ClassicLoadBalancer = until(Release136)               // AWS clusters may have a classic load balancer
 
 	// Nodes.

@@ -91,22 +91,6 @@ type GossipDeadline struct {
 	Bridge Release
 	// Refused is the first release line that refuses gossip clusters.
 	Refused Release
-	// Announced is what the release notes said over time, oldest first. They contradict each other; Refused is what the
-	// code does.
-	Announced []Announcement
-}
-
-// Announcement is what the notes of one kOps version say about gossip. Empty
-// means that they do not say.
-type Announcement struct {
-	// Notes is the version whose release notes say so.
-	Notes string
-	// RefusesNew is the version that accepts no new gossip clusters.
-	RefusesNew string
-	// ForcesMigration is the version that existing clusters cannot enter.
-	ForcesMigration string
-	// Removed is the version without gossip.
-	Removed string
 }
 
 // Deadline returns kOps's deadline for gossip clusters.
@@ -115,10 +99,5 @@ func Deadline() GossipDeadline {
 		DeprecatedSince: "1.29",
 		Bridge:          Gossip.Last(),
 		Refused:         Gossip.Last() + 1,
-		Announced: []Announcement{
-			{Notes: "1.35", RefusesNew: "1.36", Removed: "1.37"},
-			{Notes: "1.36.2", RefusesNew: "1.37", ForcesMigration: "1.38"},
-			{Notes: "1.37", Removed: "1.37"},
-		},
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/muster-dev/muster/internal/humanize"
@@ -36,17 +35,6 @@ func OrNotSet(value string) string {
 		return "not set"
 	}
 	return value
-}
-
-// Duration formats d as the value of a flag, without units that are zero, such as 1h and not 1h0m0s.
-func Duration(d time.Duration) string {
-	text := d.String()
-	for _, part := range []string{"m0s", "h0m"} {
-		if strings.HasSuffix(text, part) {
-			text = text[:len(text)-2]
-		}
-	}
-	return text
 }
 
 // Next lists the commands to type next, a line each.

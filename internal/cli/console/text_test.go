@@ -3,7 +3,6 @@ package console
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -32,14 +31,6 @@ func TestFold(t *testing.T) {
 	for _, tt := range tests {
 		if diff := cmp.Diff(tt.want, fold(tt.text, 8)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", tt.name, diff)
-		}
-	}
-}
-
-func TestDuration(t *testing.T) {
-	for d, want := range map[time.Duration]string{0: "0s", 10 * time.Second: "10s", time.Minute: "1m", time.Hour: "1h", 90 * time.Minute: "1h30m", time.Hour + time.Second: "1h0m1s"} {
-		if got := Duration(d); got != want {
-			t.Errorf("Duration(%v) = %q; want %q", d, got, want)
 		}
 	}
 }

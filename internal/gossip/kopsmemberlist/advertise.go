@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/muster-dev/muster/internal/gossip/uplink"
+	"github.com/muster-dev/muster/internal/gossip/netaddr"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -40,7 +40,7 @@ func sourceTo(to netip.Addr) netip.Addr {
 
 // homeAddr returns the address to advertise: one of this machine in its network. Others cannot reach those of bridges for containers.
 func homeAddr() (netip.Addr, error) {
-	home, err := uplink.Addrs()
+	home, err := netaddr.Uplink()
 	if a := pickAddr(home); err == nil && a.IsValid() {
 		return a, nil
 	}

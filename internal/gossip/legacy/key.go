@@ -18,7 +18,6 @@ const Zone = "local"
 const (
 	TypeA    = "A"
 	TypeAAAA = "AAAA"
-	TypeNS   = "NS"
 )
 
 // The zone marker. kOps's dns-controller publishes nothing before it sees this record, so a replacement of protokube

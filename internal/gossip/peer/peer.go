@@ -9,9 +9,9 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/gossip/netaddr"
 	"github.com/muster-dev/muster/internal/gossip/protokube"
 	"github.com/muster-dev/muster/internal/gossip/protokube/takeover"
-	"github.com/muster-dev/muster/internal/gossip/seeds"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/daemon"
@@ -60,7 +60,7 @@ func seedsOf(cfg node.Overlay) func(context.Context) ([]netip.AddrPort, error) {
 		if cfg.SeedsFile == "" {
 			return all, nil
 		}
-		found, err := seeds.File(cfg.SeedsFile)
+		found, err := netaddr.ReadSeeds(cfg.SeedsFile)
 		if err != nil {
 			err = fmt.Errorf("seedsFile: %w", err)
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/gossip/netaddr"
 	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
-	"github.com/muster-dev/muster/internal/gossip/seeds"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node"
 )
@@ -158,7 +158,7 @@ func (c Config) checkFiles() error {
 		errs = append(errs, fmt.Errorf("--hosts-file %s: not a regular file", c.HostsFile))
 	}
 	if c.SeedsFile != "" {
-		if _, err := seeds.File(c.SeedsFile); err != nil {
+		if _, err := netaddr.ReadSeeds(c.SeedsFile); err != nil {
 			errs = append(errs, fmt.Errorf("--seeds-file: %w", err))
 		}
 	}

@@ -15,8 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/disk/secretfile"
-	"github.com/muster-dev/muster/internal/gossip/seeds"
-	"github.com/muster-dev/muster/internal/gossip/uplink"
+	"github.com/muster-dev/muster/internal/gossip/netaddr"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node"
 )
@@ -145,7 +144,7 @@ func (p *commandLine) flagSet() *flag.FlagSet {
 	f.StringVar(&p.cfg.Node, "node-name", "", "")
 	f.StringVar(&p.cfg.Cluster, "cluster", "", "")
 	f.Func("seeds", "", commaSeparated(func(text string) error {
-		addr, err := seeds.Parse(text)
+		addr, err := netaddr.ParseSeed(text)
 		p.cfg.Seeds = append(p.cfg.Seeds, addr)
 		return err
 	}))
@@ -191,7 +190,7 @@ func commaSeparated(add func(string) error) func(string) error {
 // parseArgs parses a command line, and queries the cloud for what it leaves open. For --help the error is
 // flag.ErrHelp.
 func parseArgs(ctx context.Context, args []string, clouds Clouds) (Config, error) {
-	return parseArgsAt(ctx, args, clouds, uplink.Addrs)
+	return parseArgsAt(ctx, args, clouds, netaddr.Uplink)
 }
 
 // parseArgsAt is parseArgs for a machine whose addresses, with their networks, home returns.
@@ -363,7 +362,7 @@ func (c Config) publication(text string) (p Publication, err error) {
 	name, rest, found := strings.Cut(text, "=")
 	where, path, _ := strings.Cut(rest, "/")
 	p = Publication{Name: c.fullName(name), Path: "/" + path}
-	p.Addr, err = seeds.Parse(where)
+	p.Addr, err = netaddr.ParseSeed(where)
 	if !found || name == "" || err != nil || p.Addr.Addr().Zone() != "" {
 		return p, fmt.Errorf("--publish %q: want NAME=ADDRESS[:PORT][/PATH]", text)
 	}

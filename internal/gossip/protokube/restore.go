@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/gossip/uplink"
+	"github.com/muster-dev/muster/internal/gossip/netaddr"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
@@ -20,7 +20,7 @@ const restoreTimeout = time.Second
 // configureStart is parseArgs for a daemon that is about to start. It first restores a lost hosts block, because the cloud may take a
 // minute to answer, or not answer at all.
 func configureStart(ctx context.Context, args []string, clouds Clouds, stderr io.Writer) (Config, error) {
-	p, err := parseFlags(args, uplink.Addrs)
+	p, err := parseFlags(args, netaddr.Uplink)
 	if err != nil {
 		return Config{}, err
 	}

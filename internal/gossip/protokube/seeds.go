@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-dev/muster/internal/gossip/seeds"
+	"github.com/muster-dev/muster/internal/gossip/netaddr"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
@@ -72,7 +72,7 @@ func (c Config) controlPlaneSeeds(ctx context.Context) ([]netip.AddrPort, error)
 	if c.SeedsFile == "" {
 		return slices.Clone(c.Seeds), nil
 	}
-	found, err := seeds.File(c.SeedsFile)
+	found, err := netaddr.ReadSeeds(c.SeedsFile)
 	if err != nil {
 		err = fmt.Errorf("--seeds-file: %w", err)
 	}

@@ -75,9 +75,6 @@ func (m *Mesh) Heard(key string) (Heard, bool) {
 	return h, ok
 }
 
-// Links returns the number of connections.
-func (m *Mesh) Links() int { return len(m.links) }
-
 // Name returns our own name.
 func (m *Mesh) Name() wire.Name { return m.table.self.name }
 

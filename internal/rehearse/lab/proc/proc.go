@@ -105,9 +105,6 @@ func (p *Process) Path() string { return p.spec.Path }
 // PID returns the process id. It is meaningful until [Process.Exited] closes.
 func (p *Process) PID() int { return p.pid }
 
-// LogFile returns the path of the log file, or "".
-func (p *Process) LogFile() string { return p.spec.LogFile }
-
 // Exited returns a channel that is closed when the process has ended and been reaped.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 

@@ -1,6 +1,6 @@
-// Package seeds parses the seed addresses of an overlay, from flags and from a file that is maintained externally. It
-// discovers none.
-package seeds
+// Package netaddr reads the addresses that a gossip member starts with: its seeds, from flags and from a file that is maintained
+// externally, and its own. It discovers no seeds.
+package netaddr
 
 import (
 	"fmt"
@@ -13,8 +13,8 @@ import (
 // maxFile bounds a seed file, in bytes: enough for thousands of addresses.
 const maxFile = 1 << 20
 
-// Parse reads one address with or without a port; port 0 in the result means none.
-func Parse(text string) (netip.AddrPort, error) {
+// ParseSeed reads one address with or without a port; port 0 in the result means none.
+func ParseSeed(text string) (netip.AddrPort, error) {
 	if addr, err := netip.ParseAddr(text); err == nil {
 		return netip.AddrPortFrom(addr, 0), nil
 	}
@@ -25,9 +25,9 @@ func Parse(text string) (netip.AddrPort, error) {
 	return addr, nil
 }
 
-// File reads the addresses in a file, one per line; # begins a comment. An error names the file and the line; the seeds
+// ReadSeeds reads the addresses in a file, one per line; # begins a comment. An error names the file and the line; the seeds
 // before it are returned too, since some are better than none.
-func File(path string) (all []netip.AddrPort, err error) {
+func ReadSeeds(path string) (all []netip.AddrPort, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func File(path string) (all []netip.AddrPort, err error) {
 		if text = strings.TrimSpace(text); text == "" {
 			continue
 		}
-		addr, err := Parse(text)
+		addr, err := ParseSeed(text)
 		if err != nil {
 			return all, fmt.Errorf("%s:%d: %w", path, number, err)
 		}

@@ -1,8 +1,4 @@
-// Package uplink finds the addresses at which a machine is in its network, as opposed to those of bridges for containers: those of the
-// interface that its default route leads through.
-//
-// It does not say which addresses others can reach. On systems other than Linux, and without a default route, it knows nothing.
-package uplink
+package netaddr
 
 import (
 	"fmt"
@@ -14,9 +10,9 @@ import (
 	"strings"
 )
 
-// Addrs returns the addresses of the interface with the default route, with their networks: of IPv4's first, then of IPv6's. Loopback and
-// link-local addresses are left out. There may be none.
-func Addrs() ([]netip.Prefix, error) {
+// Uplink returns the addresses of the interface with the default route, with their networks: of IPv4's first, then of IPv6's. Loopback and
+// link-local addresses are left out. There may be none, as on systems other than Linux.
+func Uplink() ([]netip.Prefix, error) {
 	v4, err4 := os.ReadFile("/proc/net/route")
 	v6, err6 := os.ReadFile("/proc/net/ipv6_route")
 	if err4 != nil && err6 != nil {

@@ -1,4 +1,4 @@
-package seeds_test
+package netaddr_test
 
 import (
 	"net/netip"
@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/gossip/seeds"
+	"github.com/muster-dev/muster/internal/gossip/netaddr"
 )
 
 func TestFile(t *testing.T) {
@@ -30,7 +30,7 @@ func TestFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			var got []string
-			all, err := seeds.File(path)
+			all, err := netaddr.ReadSeeds(path)
 			for _, a := range all {
 				got = append(got, a.String())
 			}
@@ -42,7 +42,7 @@ func TestFile(t *testing.T) {
 			}
 		})
 	}
-	if _, err := seeds.File(filepath.Join(t.TempDir(), "none")); !os.IsNotExist(err) {
+	if _, err := netaddr.ReadSeeds(filepath.Join(t.TempDir(), "none")); !os.IsNotExist(err) {
 		t.Errorf("a missing file gave %v", err)
 	}
 }
@@ -52,7 +52,7 @@ func FuzzParse(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		a, err := seeds.Parse(s)
+		a, err := netaddr.ParseSeed(s)
 		if err == nil && !a.Addr().IsValid() {
 			t.Errorf("%q gave %v", s, a)
 		}

@@ -1,4 +1,4 @@
-package uplink
+package netaddr
 
 import (
 	"net"
