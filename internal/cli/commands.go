@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/gossipcmd"
 	"github.com/muster-dev/muster/internal/cli/labcmd"
 	"github.com/muster-dev/muster/internal/cli/migratecmd"
+	"github.com/muster-dev/muster/internal/cli/plancmd"
 	"github.com/muster-dev/muster/internal/kube"
 )
 
@@ -21,7 +22,7 @@ import (
 func groups(s console.Streams) []group {
 	return []group{
 		{"Migrate a cluster", []*cobra.Command{
-			auditcmd.NewAudit(s), migratecmd.NewPlan(s), labcmd.NewRehearse(s), migratecmd.NewReconcile(s),
+			auditcmd.NewAudit(s), plancmd.NewPlan(s), labcmd.NewRehearse(s), migratecmd.NewReconcile(s),
 			migratecmd.NewReport(s), migratecmd.NewJournal(s), migratecmd.NewTerraform(s), migratecmd.NewPatch(s),
 		}},
 		{"Migrate and monitor many clusters", []*cobra.Command{fleetcmd.NewFleet(s), fleetcmd.NewWeb(s)}},

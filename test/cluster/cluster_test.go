@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
@@ -104,7 +105,7 @@ func TestClusterMigratesWithoutALostProbe(t *testing.T) {
 	began := time.Now()
 	result, err := labtest.Drive(t, t.Context(), reconcile.Config{
 		Plan: file, Store: &mem.Store{Name: "cluster"}, Executor: executor, Owner: "test",
-		Vantages: []reconcile.Vantage{labexec.Workers{Lab: client}}, Progress: follower,
+		Vantages: []probe.Vantage{labexec.Workers{Lab: client}}, Progress: follower,
 	})
 	if err != nil || result.Ended != reconcile.EndedDone {
 		t.Fatalf("the run ended %+v, %v", result, err)

@@ -295,5 +295,5 @@ func warnUnknownWorker(s console.Streams, dir, worker string) {
 			advice = "did you mean " + name + "?"
 		}
 	}
-	fmt.Fprintf(s.Err, console.WarningPrefix+"this control-plane node has no token of worker %s (it knows only its own tokens, until a day after they expire); %s\n", worker, advice)
+	console.Warnf(s.Err, "this control-plane node has no token of worker %s (it knows only its own tokens, until a day after they expire); %s", worker, advice)
 }

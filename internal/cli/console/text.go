@@ -1,6 +1,8 @@
 package console
 
 import (
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -103,4 +105,9 @@ func FoldText(text string) string {
 		b.WriteString(line + "\n")
 	}
 	return b.String()
+}
+
+// Warnf prints a warning on a line of its own.
+func Warnf(w io.Writer, format string, args ...any) {
+	fmt.Fprintln(w, WarningPrefix+fmt.Sprintf(format, args...))
 }

@@ -3,40 +3,15 @@ package migratecmd
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloudinit"
-	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
-
-// inspectNodes reads from running nodes whether cloud-init rewrites /etc/hosts. A kubeconfig that was named must be usable;
-// the default one need not exist.
-func inspectNodes(ctx context.Context, seen *observe.Cluster, via kube.Config) error {
-	api, err := kube.Open(via)
-	if err != nil {
-		if via == (kube.Config{}) {
-			return nil
-		}
-		return err
-	}
-	defer api.Close()
-	seen.InspectNodes(ctx, api)
-	return nil
-}
-
-// hostsUnknown reports whether the spec leaves it open for any instance group whether cloud-init rewrites /etc/hosts.
-func hostsUnknown(c *cluster.Cluster) bool {
-	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool {
-		return g.Role != cluster.RoleBastion && !g.PreservesHosts && c.HostsAtBoot(g, cloudinit.Evidence{}).Hosts == cloudinit.Unknown
-	})
-}
 
 // hostsCheckTimeout bounds the one attempt of [liveCluster.hostsGates], which observes the cluster and reads logs.
 const hostsCheckTimeout = 3 * time.Minute
@@ -61,7 +36,7 @@ func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Ve
 		err = seen.Look(ctx, r.provider)
 	}
 	if err == nil {
-		err = inspectNodes(ctx, seen, r.via())
+		err = statestore.InspectNodes(ctx, seen, r.via())
 	}
 	switch {
 	case err != nil:

@@ -24,6 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/probesource"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
@@ -119,7 +120,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 		if err != nil {
 			return console.UsageError{Err: err}
 		}
-		cfg.Executor, cfg.Vantages = executor, []reconcile.Vantage{labexec.Workers{Lab: lab}}
+		cfg.Executor, cfg.Vantages = executor, []probe.Vantage{labexec.Workers{Lab: lab}}
 		return nil
 	}
 	seen, err := stored(ctx, st, o.Name)

@@ -44,7 +44,7 @@ const (
 	commandFlag = "gate-exec"
 )
 
-// add remembers the flags that addTo gives to a command.
+// add remembers the flags that AddTo gives to a command.
 func (m *flagMemory) add(cmd *cobra.Command, addTo func(*cobra.Command), oneDirection bool) {
 	had := make(map[string]bool)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { had[f.Name] = true })
@@ -77,7 +77,7 @@ func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error 
 		case len(values) == 0:
 			f.lost = from.Direction == d
 		case f.isPath() && f.kind() != "directory" && isMissing(values[0]): // a directory may be written later
-			warnf(w, "the run had --%s %s, which does not exist on this machine; using the default", f.Name, console.Cell(values[0]))
+			console.Warnf(w, "the run had --%s %s, which does not exist on this machine; using the default", f.Name, console.Cell(values[0]))
 		default:
 			if err := f.set(values); err != nil {
 				return console.Usagef("--%s from the run's journal: %w; pass the flag again", f.Name, err)

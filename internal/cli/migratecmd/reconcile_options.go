@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
+	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/preview"
@@ -73,7 +74,7 @@ func (o *reconcileOptions) restoreFlags(w io.Writer, d journal.Direction) ([]rec
 		return nil, err
 	}
 	if err := o.flags.checkComplete(); err != nil && o.isDry() {
-		warnf(w, "%v", err)
+		console.Warnf(w, "%v", err)
 	} else if err != nil {
 		return nil, err
 	}

@@ -40,11 +40,11 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 	switch {
 	case api.Err == nil:
 	case o.operatorApplies(cfg.Plan.Problem.Via): // the API is only measured and read
-		warnf(w, "%v", api.Err)
+		console.Warnf(w, "%v", api.Err)
 	case o.isDry():
 		o.missing = api.Err
 	case o.past.canDoWithout(api, *cfg):
-		warnf(w, "%v", api.Err)
+		console.Warnf(w, "%v", api.Err)
 	default:
 		return console.UsageError{Err: api.Err}
 	}
@@ -52,7 +52,7 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 		fmt.Fprintln(w, describeTarget(api, cfg.Identity))
 	}
 	if api.Err == nil && expiresWithin(api.Expires, left) {
-		warnf(w, "the credentials of context %q expire in %s, and the remaining steps take about %s without waiting for approval. "+
+		console.Warnf(w, "the credentials of context %q expire in %s, and the remaining steps take about %s without waiting for approval. "+
 			"Renew them first: %s=%dh", o.context, roundMinutes(time.Until(api.Expires)), roundMinutes(left), c.Export, adminHours(left))
 	}
 	warnOfCloudSession(ctx, w, provider, left)
@@ -89,9 +89,9 @@ func warnOfCloudSession(ctx context.Context, w io.Writer, provider cloud.Provide
 	const advice = "They are read only once. Use credentials that renew themselves: AWS_PROFILE with SSO, role_arn or credential_process."
 	switch expires, temporary := session.Session(ctx); {
 	case expiresWithin(expires, left):
-		warnf(w, "the AWS credentials expire in %s, and the remaining steps take about %s. %s", roundMinutes(time.Until(expires)), roundMinutes(left), advice)
+		console.Warnf(w, "the AWS credentials expire in %s, and the remaining steps take about %s. %s", roundMinutes(time.Until(expires)), roundMinutes(left), advice)
 	case temporary && expires.IsZero() && left > shortestSession/2:
-		warnf(w, "the AWS credentials are temporary and do not say when they expire, and the remaining steps take about %s. %s", roundMinutes(left), advice)
+		console.Warnf(w, "the AWS credentials are temporary and do not say when they expire, and the remaining steps take about %s. %s", roundMinutes(left), advice)
 	}
 }
 
@@ -105,10 +105,6 @@ func roundMinutes(d time.Duration) string {
 		return humanize.Minutes(0)
 	}
 	return humanize.Duration(d.Truncate(time.Minute))
-}
-
-func warnf(w io.Writer, format string, args ...any) {
-	fmt.Fprintln(w, console.WarningPrefix+fmt.Sprintf(format, args...))
 }
 
 // unobservable is a cloud whose account could not be verified. Nothing may be done with it, even if it starts to answer.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/preview"
@@ -92,7 +93,7 @@ func (d dryRun) print(w io.Writer, width int) {
 		fmt.Fprintln(w)
 		d.printStep(w, s, i == 0)
 	}
-	printUpgrade(w, width, d.upgrade)
+	statestore.PrintUpgrade(w, width, d.upgrade)
 	fmt.Fprintln(w)
 	d.printReadiness(w)
 	verdict, _ := d.verdict()

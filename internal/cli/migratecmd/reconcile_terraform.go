@@ -95,7 +95,7 @@ func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg r
 		return t, nil
 	}
 	if t.Unusable = t.Preflight(ctx, cfg.Plan.Problem, o.isDry()); errors.Is(t.Unusable, kopsexec.ErrNotInitialized) {
-		warnf(w, "%v", t.Unusable)
+		console.Warnf(w, "%v", t.Unusable)
 		t.Unusable = nil
 	}
 	return t, ctx.Err()

@@ -8,11 +8,11 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -27,7 +27,7 @@ func (o *reconcileOptions) beginsMigration(cfg reconcile.Config) bool {
 // checkUpgrade repeats the checks of muster plan, whose findings may have changed since and which a plan of an earlier release
 // has not had. It sets o.upgrade. Unless the run is dry, a blocker is a refusal.
 func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *reconcile.Config, seen *observe.Cluster) error {
-	if err := inspect(ctx, seen, kube.Config{Kubeconfig: o.kubeconfig, Context: o.context}, o.apiWorks); err != nil {
+	if err := statestore.InspectUpgrade(ctx, seen, kube.Config{Kubeconfig: o.kubeconfig, Context: o.context}, o.apiWorks); err != nil {
 		return err
 	}
 	in := seen.Audit()
@@ -42,7 +42,7 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 	case len(o.upgrade.Blockers) > 0:
 		return console.Refusef("%s", o.describeBlockers())
 	}
-	printUpgrade(w, console.PageWidth, o.upgrade)
+	statestore.PrintUpgrade(w, console.PageWidth, o.upgrade)
 	return nil
 }
 
@@ -53,17 +53,4 @@ func (o *reconcileOptions) describeBlockers() string {
 		lines[i] = f.Summary(o.Name)
 	}
 	return "the migration cannot start, and nothing was changed: " + strings.Join(lines, "\n  ")
-}
-
-// inspect reads what the checks of the upgrade need; from the API only if it is known to be the cluster's.
-func inspect(ctx context.Context, seen *observe.Cluster, via kube.Config, verified bool) error {
-	if !verified {
-		return seen.Inspect(ctx, nil)
-	}
-	api, err := kube.Open(via)
-	if err != nil {
-		return err
-	}
-	defer api.Close()
-	return workloads.Inspect(ctx, seen, api)
 }

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -18,24 +19,23 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/probesource"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // vantages returns the places to measure from, and those that cannot measure, with reasons. It warns if the operator's
 // machine is one of the latter.
-func (r liveCluster) vantages(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]reconcile.Vantage, []journal.Unmeasured) {
+func (r liveCluster) vantages(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]probe.Vantage, []journal.Unmeasured) {
 	api, err := kube.Open(r.via())
 	if err != nil {
-		warnf(w, "API availability is not measured, so the run will not stop at downtime: there is no usable kubeconfig")
+		console.Warnf(w, "API availability is not measured, so the run will not stop at downtime: there is no usable kubeconfig")
 		return nil, []journal.Unmeasured{{Vantage: "operator", Why: err.Error()}, {Vantage: "workers", Why: err.Error()}}
 	}
 	workers, noWorkers := r.workerVantages(api.Rest, seen)
 	operator, missing, err := probesource.NewOperator(ctx, api.Rest, r.apiName(), balancerTargets(seen), r.flags.probeEvery)
 	if err != nil {
-		warnf(w, "API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
+		console.Warnf(w, "API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
 		return workers, slices.Concat(missing, []journal.Unmeasured{{Vantage: "operator", Why: err.Error()}}, noWorkers)
 	}
-	return append([]reconcile.Vantage{operator}, workers...), append(missing, noWorkers...)
+	return append([]probe.Vantage{operator}, workers...), append(missing, noWorkers...)
 }
 
 func (r liveCluster) apiName() string { return kops.APIInternalPrefix + r.spec.Name }
@@ -47,7 +47,7 @@ func (r liveCluster) observeCloud(ctx context.Context) (*cloud.Observation, erro
 }
 
 // workerVantages returns one for each group that has workers: a run does not begin until each has measured.
-func (r liveCluster) workerVantages(config *rest.Config, seen *cloud.Observation) (all []reconcile.Vantage, missing []journal.Unmeasured) {
+func (r liveCluster) workerVantages(config *rest.Config, seen *cloud.Observation) (all []probe.Vantage, missing []journal.Unmeasured) {
 	if r.flags.probeImage == "" {
 		return nil, []journal.Unmeasured{{Vantage: "workers", Why: "no --probe-image was given"}}
 	}

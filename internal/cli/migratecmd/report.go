@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/renameio/v2/maybe"
@@ -83,7 +84,7 @@ func (o *reportOptions) format() (format, file string, err error) {
 	if slices.Contains([]string{"text", "json", "html"}, o.output) {
 		return o.output, "", nil
 	}
-	if f := planFormats[filepath.Ext(o.output)]; f == "json" || f == "html" {
+	if f := strings.TrimPrefix(filepath.Ext(o.output), "."); f == "json" || f == "html" {
 		return f, o.output, nil
 	}
 	return "", "", console.Usagef("-o %q; want text, json, html, or a file that ends in .json or .html", o.output)

@@ -140,9 +140,9 @@ func (p Proposal) warnIfLocked(ctx context.Context, w io.Writer) {
 	defer cancel()
 	switch l, err := lock.Inspect(ctx, p.Store, reconcile.LockKey(p.Now.Name)); {
 	case err != nil:
-		fmt.Fprintf(w, console.WarningPrefix+"cannot tell whether a migration of %s is running: %v\n", p.Now.Name, err)
+		console.Warnf(w, "cannot tell whether a migration of %s is running: %v", p.Now.Name, err)
 	case l.Held(time.Now()):
-		fmt.Fprintf(w, console.WarningPrefix+"a migration of %s is running, locked by %s; it will stop if the spec changes unexpectedly\n", p.Now.Name, console.Cell(l.String()))
+		console.Warnf(w, "a migration of %s is running, locked by %s; it will stop if the spec changes unexpectedly", p.Now.Name, console.Cell(l.String()))
 	}
 }
 

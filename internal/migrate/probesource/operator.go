@@ -24,13 +24,12 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // Operator is the operator's machine, which reaches the API as kubectl does.
 type Operator struct{ cfg probe.Config }
 
-var _ reconcile.Vantage = Operator{}
+var _ probe.Vantage = Operator{}
 
 // Kubeconfig is the path from the operator's machine to the server in the kubeconfig.
 const Kubeconfig probe.Path = "kubeconfig"
@@ -98,7 +97,7 @@ func tryPath(ctx context.Context, config *rest.Config) (kube.Prober, error) {
 }
 
 // Name implements [reconcile.Vantage].
-func (o Operator) Name() string { return reconcile.OperatorVantage }
+func (o Operator) Name() string { return probe.OperatorVantage }
 
 // Watch implements [reconcile.Vantage].
 func (o Operator) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {

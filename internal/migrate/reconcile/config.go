@@ -52,7 +52,7 @@ type Config struct {
 
 	// Vantages measure throughout the run. Without any, availability is neither
 	// measured nor checked.
-	Vantages []Vantage
+	Vantages []probe.Vantage
 	// Unmeasured are the vantage points that could not be had, for the journal.
 	Unmeasured []journal.Unmeasured
 

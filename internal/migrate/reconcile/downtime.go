@@ -27,9 +27,9 @@ const (
 func (d *driver) downtime(s plan.Planned) plan.Downtime { return d.Plan.Problem.Downtime(s.ID) }
 
 // expectsDowntime reports whether a vantage point is expected to lose the API during a step.
-func (d *driver) expectsDowntime(s plan.Planned, v Vantage) bool {
+func (d *driver) expectsDowntime(s plan.Planned, v probe.Vantage) bool {
 	expected := d.downtime(s)
-	return !expected.IsZero() && (!expected.ExternalOnly || v.Name() == OperatorVantage)
+	return !expected.IsZero() && (!expected.ExternalOnly || v.Name() == probe.OperatorVantage)
 }
 
 // DowntimeNotice returns the announcement of a step's API downtime, to be appended to a sentence about the step; empty if

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // Run carries out a plan, or resumes where an earlier run of it ended or died. It
@@ -82,7 +83,7 @@ type driver struct {
 	journal   *journal.Journal
 	at        position
 	world     World // as last observed
-	meter     Meter
+	meter     probe.Meter
 	tolerance map[string]time.Duration // tolerated gap by vantage point, from the baseline
 }
 

@@ -9,13 +9,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // heard notes what is passed on.
-func heard() (*reconcile.VantageGroup, *[]string) {
+func heard() (*probe.VantageGroup, *[]string) {
 	var all []string
-	return &reconcile.VantageGroup{Sink: func(p probe.Path, s probe.Sample) { all = append(all, fmt.Sprintf("%s %s", p, s.Err)) }}, &all
+	return &probe.VantageGroup{Sink: func(p probe.Path, s probe.Sample) { all = append(all, fmt.Sprintf("%s %s", p, s.Err)) }}, &all
 }
 
 func TestAWorkersFileIsFollowed(t *testing.T) {

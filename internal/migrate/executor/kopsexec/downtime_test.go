@@ -115,8 +115,8 @@ func (s *outageScene) reconcile(ctx context.Context, f plan.File, c reconcile.Co
 	told := &story{t: s.t}
 	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", told
 	c.Executor = s.executor(f, func(c *kopsexec.Config) { c.Machines, c.Kube = s, kubetest.ClientBy(s.t, "", s) })
-	c.Vantages = []reconcile.Vantage{
-		fakeProber{name: reconcile.OperatorVantage, fails: s.outage.active},
+	c.Vantages = []probe.Vantage{
+		fakeProber{name: probe.OperatorVantage, fails: s.outage.active},
 		fakeProber{name: "workers", fails: s.outage.active, unreadable: func() bool { return s.outage.activeOrEndedWithin(time.Minute) }},
 	}
 	r, err := reconcile.Run(ctx, c)
@@ -238,19 +238,19 @@ func TestControlPlaneIsReplacedInOneRunWhereNodesAreNotDeregistered(t *testing.T
 		s.carry(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, reconcile.EndedStopped)
 		outage, probes := apiOutage{length: 3 * time.Minute}, 0
 		s.deleting = func() bool { outage.begin(); return true }
-		operator := fakeProber{name: reconcile.OperatorVantage, fails: func() bool { probes++; return outage.active() && probes%3 == 0 }}
-		s.carry(f, reconcile.Config{Vantages: []reconcile.Vantage{operator}}, reconcile.EndedDone)
+		operator := fakeProber{name: probe.OperatorVantage, fails: func() bool { probes++; return outage.active() && probes%3 == 0 }}
+		s.carry(f, reconcile.Config{Vantages: []probe.Vantage{operator}}, reconcile.EndedDone)
 	})
 }
 
 func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
-	for vantage, want := range map[string]string{reconcile.OperatorVantage: reconcile.EndedDone, "workers": reconcile.EndedStopped} {
+	for vantage, want := range map[string]string{probe.OperatorVantage: reconcile.EndedDone, "workers": reconcile.EndedStopped} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := listScene(t)
 			f := s.alongTo(plan.StepRemoveDNSController)
 			outage := apiOutage{length: time.Minute}
 			time.AfterFunc(12*time.Second, outage.begin) // after the baseline
-			r, told := s.leg(f, reconcile.Config{Vantages: []reconcile.Vantage{fakeProber{name: vantage, fails: outage.active}}}, nil)
+			r, told := s.leg(f, reconcile.Config{Vantages: []probe.Vantage{fakeProber{name: vantage, fails: outage.active}}}, nil)
 			if r.Ended != want || want == reconcile.EndedStopped && !strings.Contains(r.Step, "replace 3 control-plane nodes") {
 				t.Errorf("with downtime for %s: %+v, want %s\n%s", vantage, r, want, told)
 			}
@@ -273,8 +273,8 @@ func TestRunAsksForANewKubeconfigWhenTheClassicLoadBalancerIsReplaced(t *testing
 		if r.Ended != reconcile.EndedHolding || !strings.Contains(r.Why, "kops export kubeconfig --name lyra.k8s.local") || !makesBalancer(s, aws)(r) {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		operator := fakeProber{name: reconcile.OperatorVantage, fails: func() bool { return false }}
-		if r, told := s.leg(f, reconcile.Config{Vantages: []reconcile.Vantage{operator}}, nil); r.Ended != reconcile.EndedDone {
+		operator := fakeProber{name: probe.OperatorVantage, fails: func() bool { return false }}
+		if r, told := s.leg(f, reconcile.Config{Vantages: []probe.Vantage{operator}}, nil); r.Ended != reconcile.EndedDone {
 			t.Errorf("%+v\n%s", r, told)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -64,7 +65,7 @@ func TestANewAPIServerGetsNoConnectionsBeforeItIsReady(t *testing.T) {
 					r, err := reconcile.Run(t.Context(), reconcile.Config{
 						Plan: f, Store: s.store, Owner: "test", Progress: told,
 						Executor: s.executor(f, func(c *kopsexec.Config) { c.Machines, c.JoinWithin, c.Poll = s, 5*time.Minute, 20*time.Second }),
-						Vantages: []reconcile.Vantage{fakeProber{name: reconcile.OperatorVantage, fails: s.connectionsHang}},
+						Vantages: []probe.Vantage{fakeProber{name: probe.OperatorVantage, fails: s.connectionsHang}},
 					})
 					if err != nil || r.Ended != want {
 						t.Fatalf("%+v, %v; want %s\n%s", r, err, want, told)

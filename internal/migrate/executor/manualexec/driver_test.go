@@ -59,7 +59,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 					})
 				}
 			}
-			r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: file, Store: &st, Executor: e, Owner: "ada@laptop", Program: "1.0.0", Vantages: []reconcile.Vantage{ticking{}}})
+			r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: file, Store: &st, Executor: e, Owner: "ada@laptop", Program: "1.0.0", Vantages: []probe.Vantage{ticking{}}})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,7 +1,8 @@
-package migratecmd
+package plancmd
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -9,6 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
@@ -56,7 +59,7 @@ muster reconcile refuses to start the plan.
 				return err
 			}
 			if via != (kube.Config{}) || hostsUnknown(seen.Spec) {
-				if err := inspectNodes(cmd.Context(), seen, via); err != nil {
+				if err := statestore.InspectNodes(cmd.Context(), seen, via); err != nil {
 					return err
 				}
 			}
@@ -86,7 +89,7 @@ muster reconcile refuses to start the plan.
 func inspectForPlan(ctx context.Context, seen *observe.Cluster, via kube.Config) error {
 	c := preflight.Cluster{Name: seen.Spec.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud}
 	api, err := c.SelectContext(ctx, via, "")
-	return inspect(ctx, seen, api.Config, err == nil && api.Verified && api.Err == nil)
+	return statestore.InspectUpgrade(ctx, seen, api.Config, err == nil && api.Verified && api.Err == nil)
 }
 
 // warnOfBlockers names the audit's blockers that leave a plan possible, such as a node that would not join today. A plan's
@@ -96,7 +99,14 @@ func warnOfBlockers(s console.Streams, in audit.Input) {
 	r := audit.Run(in, nil)
 	for _, f := range r.Findings {
 		if f.IsBlocker() && f.ID != audit.NoLoadBalancer || f.ID == "MU506" && r.DropsHosts(f.Subject) {
-			warnf(s.Err, "%s: %s (%s); see muster explain %s", f.Subject, f.Title, f.Observed, f.ID)
+			console.Warnf(s.Err, "%s: %s (%s); see muster explain %s", f.Subject, f.Title, f.Observed, f.ID)
 		}
 	}
+}
+
+// hostsUnknown reports whether the spec leaves it open for any instance group whether cloud-init rewrites /etc/hosts.
+func hostsUnknown(c *cluster.Cluster) bool {
+	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool {
+		return g.Role != cluster.RoleBastion && !g.PreservesHosts && c.HostsAtBoot(g, cloudinit.Evidence{}).Hosts == cloudinit.Unknown
+	})
 }

@@ -1,12 +1,10 @@
-package reconcile
+package probe
 
 import (
 	"cmp"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 // Meter aggregates the samples of all vantage points. The zero value is ready to
@@ -28,12 +26,12 @@ const maxProbeInterval = 30 * time.Second
 // route is a path from one vantage point.
 type route struct {
 	vantage string
-	path    probe.Path
+	path    Path
 }
 
 type track struct {
-	taken, recent probe.Availability // before the last Take, without Course; since then
-	last          time.Time          // when the last probe began
+	taken, recent Availability // before the last Take, without Course; since then
+	last          time.Time    // when the last probe began
 	lastGood      time.Time
 	failing       bool
 	streak        int       // successful probes in a row, since the last ResetStreaks
@@ -41,7 +39,7 @@ type track struct {
 }
 
 // Add records a sample of a vantage point.
-func (m *Meter) Add(vantage string, path probe.Path, s probe.Sample) {
+func (m *Meter) Add(vantage string, path Path, s Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := route{vantage, path}
@@ -108,16 +106,16 @@ func (m *Meter) visit(vantage string, f func(*track)) {
 	}
 }
 
-func emptyFigures(r route) probe.Availability {
-	return probe.Availability{Path: r.path, Vantage: r.vantage}
+func emptyFigures(r route) Availability {
+	return Availability{Path: r.path, Vantage: r.vantage}
 }
 
 // Take returns the figures since the last Take, with Course, for the journal. Paths
 // without a probe since then are omitted.
-func (m *Meter) Take() []probe.Availability {
+func (m *Meter) Take() []Availability {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var all []probe.Availability
+	var all []Availability
 	for r, t := range m.tracks {
 		if t.recent.Sent > 0 {
 			all = append(all, t.recent)
@@ -129,8 +127,8 @@ func (m *Meter) Take() []probe.Availability {
 }
 
 // Recent returns what Take would, without Course and without resetting it.
-func (m *Meter) Recent() []probe.Availability {
-	return m.each(func(t *track) probe.Availability {
+func (m *Meter) Recent() []Availability {
+	return m.each(func(t *track) Availability {
 		recent := t.recent
 		recent.Course = nil
 		return recent
@@ -138,12 +136,12 @@ func (m *Meter) Recent() []probe.Availability {
 }
 
 // Total returns the figures since the beginning, without Course.
-func (m *Meter) Total() []probe.Availability {
+func (m *Meter) Total() []Availability {
 	return m.each((*track).total)
 }
 
 // each returns of's figures for every path, omitting those without probes.
-func (m *Meter) each(of func(*track) probe.Availability) (all []probe.Availability) {
+func (m *Meter) each(of func(*track) Availability) (all []Availability) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range m.tracks {
@@ -155,7 +153,7 @@ func (m *Meter) each(of func(*track) probe.Availability) (all []probe.Availabili
 }
 
 // total returns the figures since the beginning, without Course.
-func (t *track) total() probe.Availability {
+func (t *track) total() Availability {
 	sum := t.taken
 	recent := t.recent
 	recent.Course = nil
@@ -164,10 +162,10 @@ func (t *track) total() probe.Availability {
 }
 
 // Failing returns the total figures of the paths whose last probe failed.
-func (m *Meter) Failing() []probe.Availability {
+func (m *Meter) Failing() []Availability {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var all []probe.Availability
+	var all []Availability
 	for _, t := range m.tracks {
 		if t.failing {
 			all = append(all, t.total())
@@ -176,8 +174,8 @@ func (m *Meter) Failing() []probe.Availability {
 	return sorted(all)
 }
 
-func sorted(all []probe.Availability) []probe.Availability {
-	slices.SortFunc(all, func(a, b probe.Availability) int {
+func sorted(all []Availability) []Availability {
+	slices.SortFunc(all, func(a, b Availability) int {
 		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Vantage, b.Vantage))
 	})
 	return all

@@ -1,4 +1,4 @@
-package reconcile
+package probe
 
 import (
 	"testing"
@@ -6,8 +6,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
-
-	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 var epoch = time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
@@ -18,8 +16,8 @@ func TestMeterFiguresMatchTheTally(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var (
 			meter Meter
-			tally probe.Tally
-			taken = map[probe.Path]probe.Availability{}
+			tally Tally
+			taken = map[Path]Availability{}
 			now   = epoch
 		)
 		take := func() {
@@ -32,7 +30,7 @@ func TestMeterFiguresMatchTheTally(t *testing.T) {
 		}
 		for range rapid.IntRange(1, 60).Draw(t, "samples") {
 			now = now.Add(time.Duration(rapid.IntRange(1, 450).Draw(t, "pause")) * time.Millisecond)
-			s := probe.Sample{Path: rapid.SampledFrom([]probe.Path{probe.ByName, probe.LoadBalancer}).Draw(t, "path"), Began: now}
+			s := Sample{Path: rapid.SampledFrom([]Path{ByName, LoadBalancer}).Draw(t, "path"), Began: now}
 			if rapid.Bool().Draw(t, "fails") {
 				s.Err = "refused"
 			}
@@ -43,11 +41,11 @@ func TestMeterFiguresMatchTheTally(t *testing.T) {
 			}
 		}
 		take()
-		var want, sums, total []probe.Availability
+		var want, sums, total []Availability
 		for _, f := range tally.Figures() {
-			want = append(want, probe.Availability{Path: f.Path, Vantage: "operator", Sent: f.Sent, Failed: f.Failed, Longest: f.LongestM, LastErr: f.LastErr})
+			want = append(want, Availability{Path: f.Path, Vantage: "operator", Sent: f.Sent, Failed: f.Failed, Longest: f.LongestM, LastErr: f.LastErr})
 			sum := taken[f.Path]
-			var cells probe.Cell
+			var cells Cell
 			for i, c := range sum.Course {
 				cells.Sent += c.Sent
 				cells.Failed += c.Failed
@@ -73,7 +71,7 @@ func TestMeterFiguresMatchTheTally(t *testing.T) {
 
 func TestTimeWithoutMeasurementIsNotAGap(t *testing.T) {
 	var m Meter
-	for _, s := range []probe.Sample{
+	for _, s := range []Sample{
 		{Began: epoch},
 		{Began: epoch.Add(time.Second)},
 		{Began: epoch.Add(time.Hour), Err: "refused"}, // the laptop slept
@@ -81,9 +79,9 @@ func TestTimeWithoutMeasurementIsNotAGap(t *testing.T) {
 		{Began: epoch.Add(time.Hour + 2*time.Second), Err: "refused"},
 		{Began: epoch.Add(time.Hour + 3*time.Second)},
 	} {
-		m.Add("operator", probe.ByName, s)
+		m.Add("operator", ByName, s)
 	}
-	want := []probe.Availability{{Path: probe.ByName, Vantage: "operator", Sent: 6, Failed: 2, Longest: 2000, LastErr: "refused"}}
+	want := []Availability{{Path: ByName, Vantage: "operator", Sent: 6, Failed: 2, Longest: 2000, LastErr: "refused"}}
 	if diff := cmp.Diff(want, m.Total()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -92,14 +90,14 @@ func TestTimeWithoutMeasurementIsNotAGap(t *testing.T) {
 func TestMeterReportsPathsThatFailNow(t *testing.T) {
 	var m Meter
 	for i, fails := range []bool{false, true, true} {
-		s := probe.Sample{Path: probe.ByName, Began: epoch.Add(time.Duration(i) * time.Second)}
+		s := Sample{Path: ByName, Began: epoch.Add(time.Duration(i) * time.Second)}
 		if fails {
 			s.Err = "refused"
 		}
-		m.Add("operator", probe.ByName, s)
+		m.Add("operator", ByName, s)
 	}
-	m.Add("worker a", probe.ByName, probe.Sample{Path: probe.ByName, Began: epoch})
-	want := []probe.Availability{{Path: probe.ByName, Vantage: "operator", Sent: 3, Failed: 2, Longest: 2000, LastErr: "refused"}}
+	m.Add("worker a", ByName, Sample{Path: ByName, Began: epoch})
+	want := []Availability{{Path: ByName, Vantage: "operator", Sent: 3, Failed: 2, Longest: 2000, LastErr: "refused"}}
 	if diff := cmp.Diff(want, m.Failing()); diff != "" {
 		t.Errorf("failing (-want +got):\n%s", diff)
 	}
@@ -113,22 +111,22 @@ func TestMeterReportsPathsThatFailNow(t *testing.T) {
 
 func TestNoGapReachesBackIntoAnnouncedDowntime(t *testing.T) {
 	var m Meter
-	add := func(path probe.Path, second int64, err string) {
-		m.Add("workers", path, probe.Sample{Path: path, Began: time.Unix(1000+second, 0), Err: err})
+	add := func(path Path, second int64, err string) {
+		m.Add("workers", path, Sample{Path: path, Began: time.Unix(1000+second, 0), Err: err})
 	}
-	add(probe.ByName, 0, "")
-	add(probe.LoadBalancer, 0, "")
-	add(probe.ByName, 10, "refused")
-	add(probe.ByName, 20, "")
-	add(probe.LoadBalancer, 20, "refused")
+	add(ByName, 0, "")
+	add(LoadBalancer, 0, "")
+	add(ByName, 10, "refused")
+	add(ByName, 20, "")
+	add(LoadBalancer, 20, "refused")
 	m.EndDowntime("workers")
 	m.Take()
 
-	add(probe.ByName, 1, "") // a second worker's log is read late
-	add(probe.ByName, 11, "refused")
-	add(probe.ByName, 21, "")
-	add(probe.LoadBalancer, 21, "")
-	want := map[probe.Path]float64{probe.ByName: 0, probe.LoadBalancer: 1000}
+	add(ByName, 1, "") // a second worker's log is read late
+	add(ByName, 11, "refused")
+	add(ByName, 21, "")
+	add(LoadBalancer, 21, "")
+	want := map[Path]float64{ByName: 0, LoadBalancer: 1000}
 	for _, a := range m.Take() {
 		if a.Longest != want[a.Path] {
 			t.Errorf("%s has a gap of %v ms, want %v", a.Path, a.Longest, want[a.Path])

@@ -1,10 +1,6 @@
-package reconcile
+package probe
 
-import (
-	"context"
-
-	"github.com/muster-dev/muster/internal/migrate/probe"
-)
+import "context"
 
 // OperatorVantage is the name of the vantage point that reaches the API as an external client.
 const OperatorVantage = "operator"
@@ -19,5 +15,5 @@ type Vantage interface {
 	// several goroutines. It returns nil once ctx has ended, and an error if it
 	// could not start or continue, which counts as not measured. It has removed
 	// whatever it deployed by the time it returns.
-	Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error
+	Watch(ctx context.Context, sink func(Path, Sample)) error
 }

@@ -1,10 +1,6 @@
-package reconcile
+package probe
 
-import (
-	"sync"
-
-	"github.com/muster-dev/muster/internal/migrate/probe"
-)
+import "sync"
 
 // VantageGroup merges several members into one vantage point, such as the workers of a
 // group. A path works only while it fails for no member, so that a failure of one is
@@ -12,18 +8,18 @@ import (
 type VantageGroup struct {
 	// Sink receives the merged samples. Required. It is called under a lock, so
 	// never concurrently, and must not call back.
-	Sink func(probe.Path, probe.Sample)
+	Sink func(Path, Sample)
 
-	mu      sync.Mutex                     // guards what follows
-	failing map[probe.Path]map[string]bool // members for which a path fails now
+	mu      sync.Mutex               // guards what follows
+	failing map[Path]map[string]bool // members for which a path fails now
 }
 
 // Add passes on failures, and successes while the path fails for no other member.
-func (t *VantageGroup) Add(member string, s probe.Sample) {
+func (t *VantageGroup) Add(member string, s Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.failing == nil {
-		t.failing = make(map[probe.Path]map[string]bool)
+		t.failing = make(map[Path]map[string]bool)
 	}
 	fails := t.failing[s.Path]
 	if fails == nil {

@@ -1,4 +1,4 @@
-package migratecmd
+package plancmd
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package migratecmd
+package plancmd
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -34,7 +35,7 @@ type planOptions struct {
 	explain     string
 	whyNot      string
 	diff        string
-	specChanges specChangesOptions
+	specChanges cmdflags.SpecChanges
 }
 
 // NewPlan returns muster plan.
@@ -66,7 +67,7 @@ With -f it reads only a manifest, and assumes that the cluster matches it.
 			if len(files) == 0 {
 				return console.Usagef("no cluster; pass a manifest with -f, or run muster plan cluster NAME")
 			}
-			o.specChanges.files = files
+			o.specChanges.Files = files
 			ask, err := o.ask()
 			if err != nil {
 				return err
@@ -107,7 +108,7 @@ func (o *planOptions) addTo(cmd *cobra.Command) {
 	f.StringVar(&o.whyNot, "why-not", "", "check another `order` of steps, and show where a node would lose the API")
 	f.StringVar(&o.diff, "diff", "", "show how the plan differs from the one in `file`")
 	console.Choices(cmd, "to", string(cluster.Hybrid), string(cluster.None), string(cluster.Gossip))
-	o.specChanges.addTo(cmd)
+	o.specChanges.AddTo(cmd)
 	o.means.AddTo(cmd)
 }
 
@@ -132,10 +133,10 @@ func (o *planOptions) ask() (plan.Options, error) {
 		return a, err
 	case countNonEmpty(o.explain, o.whyNot, o.diff) > 1:
 		return a, console.Usagef("--explain, --why-not and --diff cannot be combined; pass only one")
-	case o.specChanges.format != "" && (countNonEmpty(o.explain, o.whyNot, o.diff) > 0 || o.output != "text"):
+	case o.specChanges.Format != "" && (countNonEmpty(o.explain, o.whyNot, o.diff) > 0 || o.output != "text"):
 		return a, console.Usagef("--spec-changes prints only the changes; leave out -o, --explain, --why-not and --diff")
 	}
-	if err := o.specChanges.chooseFormat("--spec-changes"); err != nil {
+	if err := o.specChanges.ChooseFormat("--spec-changes"); err != nil {
 		return a, err
 	}
 	_, _, err = o.format()
@@ -193,10 +194,10 @@ func (o *planOptions) answer(ctx context.Context, s console.Streams, p plan.Prob
 		o.upgrade.Expect = append(o.upgrade.Expect, specChangesExpectation(changes))
 	}
 	switch {
-	case o.specChanges.format != "" && found.Refused == nil:
-		_, err := o.specChanges.print(ctx, s, changes)
+	case o.specChanges.Format != "" && found.Refused == nil:
+		_, err := o.specChanges.Print(ctx, s, changes)
 		return err
-	case o.specChanges.format != "": // standard output may be a patch file
+	case o.specChanges.Format != "": // standard output may be a patch file
 		return console.Refusef("no plan for %s: %s", p.Cluster, found.Refused.Why)
 	case o.whyNot != "":
 		return o.answerWhyNot(ctx, s, file)
@@ -288,7 +289,7 @@ func (o *planOptions) text(s console.Streams, f plan.File) string {
 	}
 	b.WriteString(console.FoldText(s.Fit(f.Text())))
 	if f.Refused == nil {
-		printUpgrade(&b, s.Width(), o.upgrade)
+		statestore.PrintUpgrade(&b, s.Width(), o.upgrade)
 	}
 	return b.String()
 }
@@ -317,4 +318,10 @@ func (o *planOptions) answerWhyNot(ctx context.Context, s console.Streams, f pla
 		return console.Findings{Err: fmt.Errorf("the order %q is unsafe: it violates the invariant %q", o.whyNot, idea.Violations[0].Invariant)}
 	}
 	return nil
+}
+
+// specChangesExpectation tells the reader of a plan about its spec changes.
+func specChangesExpectation(changes specchange.Changes) audit.Expectation {
+	return audit.Expectation{Topic: "Spec changes", Text: "the plan edits " + changes.Summary() + ". If you keep the spec in git or in " +
+		"terraform-provider-kops, change it there too, or the next kops replace or terraform apply undoes that. --spec-changes prints the change"}
 }

@@ -1,18 +1,16 @@
-package reconcile
+package probe
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
 func TestAFailureOfOneMemberIsNotHiddenByTheOthers(t *testing.T) {
 	var got []string
-	all := VantageGroup{Sink: func(_ probe.Path, s probe.Sample) { got = append(got, fmt.Sprintf("%s %s", s.Path, s.Err)) }}
-	sample := func(path probe.Path, err string) probe.Sample { return probe.Sample{Path: path, Err: err} }
+	all := VantageGroup{Sink: func(_ Path, s Sample) { got = append(got, fmt.Sprintf("%s %s", s.Path, s.Err)) }}
+	sample := func(path Path, err string) Sample { return Sample{Path: path, Err: err} }
 	all.Add("a", sample("name", ""))
 	all.Add("b", sample("name", "refused"))
 	all.Add("a", sample("name", ""))          // hidden: b fails

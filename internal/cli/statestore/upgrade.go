@@ -1,4 +1,4 @@
-package migratecmd
+package statestore
 
 import (
 	"fmt"
@@ -8,8 +8,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 )
 
-// printUpgrade prints what to expect of the upgrade that comes with a migration, and what could not be checked.
-func printUpgrade(w io.Writer, width int, u audit.Upgrade) {
+// PrintUpgrade prints what to expect of the upgrade that comes with a migration, and what could not be checked.
+func PrintUpgrade(w io.Writer, width int, u audit.Upgrade) {
 	var rows [][]string
 	for _, e := range u.Expect {
 		rows = append(rows, []string{e.Topic, e.Text})

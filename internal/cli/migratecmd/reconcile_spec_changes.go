@@ -1,0 +1,133 @@
+package migratecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/specchange"
+)
+
+func newReconcileSpecChanges(s console.Streams) *cobra.Command {
+	var (
+		run reconcileOptions
+		o   cmdflags.SpecChanges
+	)
+	cmd := &cobra.Command{
+		Use:   "spec-changes NAME [-f MANIFEST]",
+		Short: "Print a run's changes to the spec, for a copy in git or in Terraform",
+		Long: `spec-changes prints what the cluster's run changes in the specs of the cluster and
+its instance groups; after a rollback, the reverse. Make the same change wherever
+you keep the spec. Otherwise the next kops replace, or the next apply of
+terraform-provider-kops, undoes it. The command changes nothing.
+
+  muster reconcile spec-changes atlas.k8s.local
+  muster reconcile spec-changes atlas.k8s.local -o hcl
+  muster reconcile spec-changes atlas.k8s.local -f cluster.yaml > spec.patch
+
+With -f it prints a diff for git apply, and exits with code 3 unless the manifests
+have every change.
+
+` + console.ExitCodes,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := run.resolve(cmd, args); err != nil {
+				return err
+			}
+			if o.Format == "" {
+				return console.Usagef("-o is empty; want yaml, hcl or diff")
+			}
+			if len(o.Files) > 0 && o.Format == cmdflags.AsDefault {
+				o.Format = cmdflags.AsDiff
+			}
+			if err := o.ChooseFormat("-o"); err != nil {
+				return err
+			}
+			changes, err := run.readSpecChanges(cmd.Context(), s)
+			if err != nil {
+				return err
+			}
+			printed, err := o.Print(cmd.Context(), s, changes)
+			if err == nil && o.Format == cmdflags.AsDiff && (printed || len(changes.Pending) > 0) {
+				return console.Findings{Err: errors.New("the manifests lack changes of the run, which kops replace would undo")}
+			}
+			return err
+		},
+	}
+	run.Flags.AddTo(cmd)
+	cmd.Flags().StringVar(&run.plan, "plan", "", "plan `file` (default: the plan of the cluster's run)")
+	cmd.Flags().StringArrayVarP(&o.Files, "filename", "f", nil, "your `manifest`, to print a diff of; repeatable")
+	cmd.Flags().StringVarP(&o.Format, "output", "o", cmdflags.AsDefault, "`format`: yaml, hcl (terraform-provider-kops), diff, or auto: diff with -f, else yaml")
+	console.Choices(cmd, "output", cmdflags.AsDefault, cmdflags.AsYAML, cmdflags.AsHCL, cmdflags.AsDiff)
+	return cmd
+}
+
+// readSpecChanges returns the spec changes of the plan of --plan, or of the cluster's run.
+func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Streams) (specchange.Changes, error) {
+	st, err := o.Open(ctx, s)
+	if err != nil {
+		return specchange.Changes{}, err
+	}
+	file, err := o.planFile(ctx, s, st)
+	if err != nil {
+		return specchange.Changes{}, err
+	}
+	past, err := readHistory(ctx, st, file)
+	if err != nil {
+		return specchange.Changes{}, err
+	}
+	now, err := readCurrentSpec(ctx, st, o.Name)
+	if err != nil {
+		return specchange.Changes{}, err
+	}
+	return specchange.AfterRollback(file.Plan, stepsKept(file, past.status), now)
+}
+
+// stepsKept returns how many steps of a plan are in effect once its run ends.
+func stepsKept(file plan.File, at reconcile.Status) int {
+	switch at.Leg.Direction {
+	case journal.Back:
+		return at.Leg.After
+	case journal.Abort:
+		return at.Reached
+	}
+	return len(file.Steps)
+}
+
+func readCurrentSpec(ctx context.Context, st store.Store, name string) (specchange.Current, error) {
+	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
+	defer cancel()
+	stored, err := store.Read(ctx, st, name)
+	if err != nil {
+		return specchange.Current{}, err
+	}
+	parsed, err := stored.Parse()
+	return specchange.Current{Spec: parsed, Manifest: stored.Manifest()}, err
+}
+
+// remindOfSpecChanges prints the last line of a run that has edited the spec.
+func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, cfg reconcile.Config) {
+	steps := cfg.Plan.Steps
+	switch r.Ended {
+	case reconcile.EndedDone:
+	case reconcile.EndedReturned:
+		steps = steps[cfg.To:max(cfg.To, o.past.status.Reached)]
+	case reconcile.EndedAborted:
+		steps = steps[:r.Reached]
+	default:
+		return
+	}
+	if cfg.Plan.Problem.Via != plan.Lab && slices.ContainsFunc(steps, plan.Planned.EditsSpec) {
+		fmt.Fprintln(w, reconcile.SpecChangeNotice(o.Args()))
+	}
+}
