@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/labcmd"
 	"github.com/muster-dev/muster/internal/cli/migratecmd"
 	"github.com/muster-dev/muster/internal/cli/plancmd"
+	"github.com/muster-dev/muster/internal/cli/reportcmd"
 	"github.com/muster-dev/muster/internal/kube"
 )
 
@@ -23,7 +24,7 @@ func groups(s console.Streams) []group {
 	return []group{
 		{"Migrate a cluster", []*cobra.Command{
 			auditcmd.NewAudit(s), plancmd.NewPlan(s), labcmd.NewRehearse(s), migratecmd.NewReconcile(s),
-			migratecmd.NewReport(s), migratecmd.NewJournal(s), migratecmd.NewTerraform(s), migratecmd.NewPatch(s),
+			reportcmd.NewReport(s), reportcmd.NewJournal(s), migratecmd.NewTerraform(s), migratecmd.NewPatch(s),
 		}},
 		{"Migrate and monitor many clusters", []*cobra.Command{fleetcmd.NewFleet(s), fleetcmd.NewWeb(s)}},
 		{"Inspect a cluster", []*cobra.Command{

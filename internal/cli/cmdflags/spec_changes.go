@@ -23,7 +23,7 @@ const (
 	AsDefault = "auto"
 )
 
-// SpecChanges say how spec changes are printed.
+// SpecChanges holds the flags that say how spec changes are printed.
 type SpecChanges struct {
 	Format string // empty if they are not asked for
 	Files  []string

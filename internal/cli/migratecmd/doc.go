@@ -1,6 +1,5 @@
-// Package migratecmd has the commands of a migration, in the order in which they are
-// used: plan, reconcile, journal and report; probe, which reconcile runs on workers to
-// measure while it lasts; and patch, which completes what kOps generates for Terraform.
+// Package migratecmd has the commands that carry out a migration: reconcile; probe, which
+// reconcile runs on workers; and terraform and patch, for clusters that Terraform manages.
 //
 // Plans are found by package plan and carried out by package reconcile; here is which
 // plan, on which cluster, by which executor, and what of it a person reads. Nothing

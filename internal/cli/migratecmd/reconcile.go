@@ -61,7 +61,7 @@ approval or is paused (exit 3).
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.resolve(cmd, args); err != nil {
+			if err := o.Resolve(cmd, args); err != nil {
 				return err
 			}
 			return o.carryOut(cmd, s, journal.Forward, "")
@@ -88,13 +88,13 @@ lab up has started. The lock and the journal are kept in the lab's directory.
 ` + console.ExitCodes,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.resolve(cmd, args); err != nil {
+			if err := o.Resolve(cmd, args); err != nil {
 				return err
 			}
 			return o.carryOut(cmd, s, journal.Forward, "")
 		},
 	}
-	cmd.Flags().StringVar(&o.dir, "dir", labctl.DefaultDir(), "the lab's `directory`")
+	cmd.Flags().StringVar(&o.Dir, "dir", labctl.DefaultDir(), "the lab's `directory`")
 	o.addPlan(cmd)
 	return cmd
 }
@@ -113,7 +113,7 @@ If another process is running the plan, it aborts after its current action.
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.resolve(cmd, args); err != nil {
+			if err := o.Resolve(cmd, args); err != nil {
 				return err
 			}
 			asked, err := o.askToAbort(cmd.Context(), s, why)
@@ -145,7 +145,7 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.resolve(cmd, args); err != nil {
+			if err := o.Resolve(cmd, args); err != nil {
 				return err
 			}
 			if !cmd.Flags().Changed("to") {

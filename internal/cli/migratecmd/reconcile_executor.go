@@ -108,14 +108,14 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	if err := cmp.Or(o.checkTerraform(cfg.Plan.Problem), o.checkHandover(via)); err != nil {
 		return err
 	}
-	if (via == plan.Lab) != (o.dir != "") {
+	if (via == plan.Lab) != (o.Dir != "") {
 		if via == plan.Lab {
 			return console.Usagef("the plan is for a lab; pass the lab's directory with --dir DIR")
 		}
 		return console.Usagef("the plan was made with --via %s, not for a lab; leave out --dir", via)
 	}
 	if via == plan.Lab {
-		lab := labctl.Client{Dir: o.dir}
+		lab := labctl.Client{Dir: o.Dir}
 		executor, err := labexec.New(lab, cfg.Plan)
 		if err != nil {
 			return console.UsageError{Err: err}

@@ -48,7 +48,7 @@ func (f *runFlags) resumeCommand(d journal.Direction) string {
 	switch {
 	case d == journal.Back || d == journal.Abort:
 		return fmt.Sprintf("muster reconcile %s %s --yes", map[journal.Direction]string{journal.Back: "rollback", journal.Abort: "abort"}[d], args)
-	case f.dir != "":
+	case f.Dir != "":
 		return "muster reconcile lab " + args + " --yes"
 	default:
 		return "muster reconcile cluster " + args + " --yes"

@@ -62,7 +62,7 @@ func (o *reconcileOptions) addPlan(cmd *cobra.Command) {
 
 // checkFlags refuses values that make no sense, and returns the operator's own gates.
 func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
-	if err := o.check(); err != nil && o.dir == "" { // a lab has timeouts of its own
+	if err := o.check(); err != nil && o.Dir == "" { // a lab has timeouts of its own
 		return nil, err
 	}
 	return o.gates.For(o.Name)

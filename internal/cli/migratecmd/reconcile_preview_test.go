@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
@@ -139,7 +140,7 @@ func TestADryRunShowsTheSpecsDiff(t *testing.T) {
 }
 
 func TestALabIsNamedAsAShellTakesIt(t *testing.T) {
-	f := runFlags{dir: "my lab"}
+	f := runFlags{RunTarget: statestore.RunTarget{Dir: "my lab"}}
 	if got, want := f.Args(), "--dir 'my lab'"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -99,11 +99,11 @@ func (o *reconcileOptions) planFile(ctx context.Context, s console.Streams, st s
 		if err != nil {
 			return f, err
 		}
-		if r, err := o.current(ctx, st); err == nil && r.Plan.ID == f.ID {
+		if r, err := o.Current(ctx, st); err == nil && r.Plan.ID == f.ID {
 			return f, nil // it has begun, and can at least be rolled back
 		}
 		return f, f.Reprove(ctx, o.plan)
 	}
-	r, err := o.current(ctx, st)
+	r, err := o.Current(ctx, st)
 	return r.Plan, err
 }

@@ -41,7 +41,7 @@ have every change.
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := run.resolve(cmd, args); err != nil {
+			if err := run.Resolve(cmd, args); err != nil {
 				return err
 			}
 			if o.Format == "" {

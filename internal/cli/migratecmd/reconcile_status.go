@@ -27,7 +27,7 @@ func newReconcileStatus(s console.Streams) *cobra.Command {
 			if err := console.CheckOutput(output, "text", "json"); err != nil {
 				return err
 			}
-			if err := f.resolve(cmd, args); err != nil {
+			if err := f.Resolve(cmd, args); err != nil {
 				return err
 			}
 			at, err := f.runState(cmd.Context(), s)

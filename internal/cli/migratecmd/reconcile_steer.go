@@ -14,6 +14,13 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
+// runFlags name the cluster of a run, and know how to resume that run.
+type runFlags struct {
+	statestore.RunTarget
+	// resumeArgs are the flags that a printed command needs to resume the run; see [flagMemory.args].
+	resumeArgs string
+}
+
 // runState is a run and where it stands.
 type runState struct {
 	store  store.Store
@@ -40,7 +47,7 @@ func (f *runFlags) runState(ctx context.Context, s console.Streams) (runState, e
 	if err != nil {
 		return out, err
 	}
-	if out.record, err = f.current(ctx, out.store); err != nil {
+	if out.record, err = f.Current(ctx, out.store); err != nil {
 		return out, err
 	}
 	out.args = f.Args()
@@ -60,7 +67,7 @@ func steerCommand(s console.Streams, use, short string, say func(ctx context.Con
 		Use:   use,
 		Short: short,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.resolve(cmd, args); err != nil {
+			if err := f.Resolve(cmd, args); err != nil {
 				return err
 			}
 			at, err := f.runState(cmd.Context(), s)
@@ -144,7 +151,7 @@ process that still runs notices the loss before its next action, and stops.
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.resolve(cmd, args); err != nil {
+			if err := f.Resolve(cmd, args); err != nil {
 				return err
 			}
 			st, err := f.Open(cmd.Context(), s)

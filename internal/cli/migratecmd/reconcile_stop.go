@@ -60,7 +60,7 @@ func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconc
 // inspectCommands returns commands that show more about a stop, and change nothing.
 func (o *reconcileOptions) inspectCommands(r reconcile.Result) []string {
 	commands := []string{"muster report cluster " + o.Args()}
-	if o.dir != "" {
+	if o.Dir != "" {
 		return append(commands, "muster lab status "+o.Args())
 	}
 	commands = append(commands, o.kubectl()+" get nodes -o wide")

@@ -96,10 +96,10 @@ func tryPath(ctx context.Context, config *rest.Config) (kube.Prober, error) {
 	return kube.NewProber(config, probeTimeout)
 }
 
-// Name implements [reconcile.Vantage].
+// Name implements [probe.Vantage].
 func (o Operator) Name() string { return probe.OperatorVantage }
 
-// Watch implements [reconcile.Vantage].
+// Watch implements [probe.Vantage].
 func (o Operator) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
 	return probe.Watch(ctx, o.cfg, func(s probe.Sample) error {
 		sink(s.Path, s)

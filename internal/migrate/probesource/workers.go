@@ -41,7 +41,7 @@ type Config struct {
 }
 
 // Workers measures from the oldest and the newest worker of a group, which are of two generations while the group is
-// rolled, by a pod with host network on each. It is a [reconcile.Vantage].
+// rolled, by a pod with host network on each. It is a [probe.Vantage].
 type Workers struct{ cfg Config }
 
 var _ probe.Vantage = (*Workers)(nil)
@@ -54,7 +54,7 @@ func NewWorkers(cfg Config) *Workers {
 	return &Workers{cfg}
 }
 
-// Name implements [reconcile.Vantage].
+// Name implements [probe.Vantage].
 func (w *Workers) Name() string { return "workers of " + w.cfg.Group }
 
 const (
@@ -67,7 +67,7 @@ const (
 	callTimeout = 15 * time.Second
 )
 
-// Watch implements [reconcile.Vantage]. It continues while the API does not answer this machine: workers go on
+// Watch implements [probe.Vantage]. It continues while the API does not answer this machine: workers go on
 // measuring, and their samples are read later.
 func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
 	switch err := w.removeStalePods(ctx); {

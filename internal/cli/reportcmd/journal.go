@@ -1,10 +1,8 @@
-package migratecmd
+package reportcmd
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -16,7 +14,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -25,7 +22,7 @@ import (
 
 // NewJournal returns muster journal.
 func NewJournal(s console.Streams) *cobra.Command {
-	var f runFlags
+	var f statestore.RunTarget
 	var run, output string
 	cmd := &cobra.Command{
 		Use:   "journal NAME",
@@ -41,14 +38,14 @@ for example because an entry was edited, journal fails and shows nothing.
 			if err := console.CheckOutput(output, "text", "json"); err != nil {
 				return err
 			}
-			if err := f.resolve(cmd, args); err != nil {
+			if err := f.Resolve(cmd, args); err != nil {
 				return err
 			}
 			st, err := f.Open(cmd.Context(), s)
 			if err != nil {
 				return err
 			}
-			r, err := f.entries(cmd.Context(), st, run)
+			r, err := f.Entries(cmd.Context(), st, run)
 			if err != nil {
 				return err
 			}
@@ -63,21 +60,6 @@ for example because an entry was edited, journal fails and shows nothing.
 	cmd.Flags().StringVar(&run, "run", "", "`run` to show (default: the current one, or the last)")
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
 	return cmd
-}
-
-// entries reads one run, by its name if it is given.
-func (f *runFlags) entries(ctx context.Context, st store.Store, run string) (reconcile.Record, error) {
-	if run == "" {
-		return f.current(ctx, st)
-	}
-	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
-	defer cancel()
-	r, err := reconcile.Read(ctx, st, f.Name, run)
-	if errors.Is(err, store.ErrNotFound) {
-		names, _ := reconcile.Runs(ctx, st, f.Name)
-		return r, console.Usagef("--run %q: %s has no such run; its runs: %s", run, f.Name, console.OrNone(names))
-	}
-	return r, err
 }
 
 // kindLabels are the kinds of entries that the text names differently from the JSON.

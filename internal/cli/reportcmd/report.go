@@ -1,4 +1,4 @@
-package migratecmd
+package reportcmd
 
 import (
 	"bytes"
@@ -39,7 +39,7 @@ func NewReport(s console.Streams) *cobra.Command {
 }
 
 type reportOptions struct {
-	runFlags
+	statestore.RunTarget
 	run     string
 	output  string
 	signKey string
@@ -65,7 +65,7 @@ ssh-keygen -Y verify -n ` + signedFor + `.
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.resolve(cmd, args); err != nil {
+			if err := o.Resolve(cmd, args); err != nil {
 				return err
 			}
 			return o.report(cmd.Context(), s)

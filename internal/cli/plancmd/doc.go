@@ -1,0 +1,2 @@
+// Package plancmd has muster plan and its subcommands. Package plan does the search.
+package plancmd

@@ -1,0 +1,88 @@
+package statestore
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/rehearse/labctl"
+)
+
+// RunTarget names the cluster whose plan is carried out: one in a state store, or
+// a lab, which has a store of its own.
+type RunTarget struct {
+	Flags
+	Dir string
+}
+
+// AddTo adds the flags to a command.
+func (f *RunTarget) AddTo(cmd *cobra.Command) {
+	f.Flags.AddTo(cmd)
+	cmd.Flags().StringVar(&f.Dir, "dir", "", "the lab's `directory`, for a plan that runs on a lab")
+}
+
+// Resolve finds out which cluster in which store is meant.
+func (f *RunTarget) Resolve(cmd *cobra.Command, args []string) error {
+	if f.Dir == "" {
+		return f.ParseName(cmd, args)
+	}
+	if len(args) > 0 {
+		return console.Usagef("%s: --dir already identifies the lab's cluster; leave out %q", cmd.CommandPath(), args[0])
+	}
+	dir, err := filepath.Abs(f.Dir)
+	if err != nil {
+		return err
+	}
+	name := labctl.StoredCluster(dir)
+	switch st, err := (labctl.Client{Dir: dir}).Outline(cmd.Context()); {
+	case err == nil:
+		name = st.Cluster
+	case name != "": // the journal outlives the lab
+	case errors.Is(err, labctl.ErrNoLab):
+		return console.Usagef("%w --dir %s", err, f.Dir)
+	default:
+		return err
+	}
+	f.Dir, f.Name, f.State = dir, name, "file://"+labctl.StoreDir(dir)
+	return os.MkdirAll(labctl.StoreDir(dir), 0o755)
+}
+
+// Args returns the arguments that name the same cluster in another command.
+func (f *RunTarget) Args() string {
+	if f.Dir != "" {
+		return "--dir " + console.Quote(f.Dir)
+	}
+	return f.Flags.Args()
+}
+
+// Current reads the run under way, or else the last one.
+func (f *RunTarget) Current(ctx context.Context, st store.Store) (reconcile.Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	r, err := reconcile.Current(ctx, st, f.Name)
+	if errors.Is(err, reconcile.ErrNoRun) {
+		return r, console.Usagef("%s has no run yet; make a plan with muster plan, and start it with muster reconcile --plan FILE", f.Name)
+	}
+	return r, err
+}
+
+// Entries reads one run, by its name if it is given.
+func (f *RunTarget) Entries(ctx context.Context, st store.Store, run string) (reconcile.Record, error) {
+	if run == "" {
+		return f.Current(ctx, st)
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	r, err := reconcile.Read(ctx, st, f.Name, run)
+	if errors.Is(err, store.ErrNotFound) {
+		names, _ := reconcile.Runs(ctx, st, f.Name)
+		return r, console.Usagef("--run %q: %s has no such run; its runs: %s", run, f.Name, console.OrNone(names))
+	}
+	return r, err
+}
