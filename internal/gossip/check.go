@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -41,7 +42,7 @@ func CheckAnswers(ctx context.Context, p Publication, port uint16) error {
 		return ctx.Err()
 	}
 	if err := errors.Join(errs...); err != nil {
-		text := strings.ReplaceAll(err.Error(), "\n", "; ")
+		text := humanize.JoinedErrors(err)
 		return unsafef("publish %s: %s; nodes could not use this record. For another port, pass --check-port. If only the nodes can reach the address, pass --no-check REASON", p.Name, text)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 // Versions count seconds, and of two values that are written in one second each peer keeps the one that it has heard first. No change
@@ -17,10 +18,7 @@ var looks = []time.Duration{time.Second, 5 * time.Second, 30 * time.Second}
 
 // noteWrite asks for a look at the peers.
 func (k *holder) noteWrite() {
-	select {
-	case k.wrote <- struct{}{}:
-	default:
-	}
+	notify.Send(k.wrote)
 }
 
 // settle looks at several peers after each write, and writes again where they keep another value of the same version, until ctx ends.

@@ -12,6 +12,9 @@ func Line(s string) string {
 	return Clip(strings.ToValidUTF8(strings.Join(strings.Fields(s), " "), ""), 240)
 }
 
+// JoinedErrors returns the text of an error on one line, with semicolons where errors.Join puts line breaks.
+func JoinedErrors(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
+
 // Clip shortens a text that has more than limit bytes to whole characters and three dots.
 func Clip(s string, limit int) string {
 	if len(s) <= limit {

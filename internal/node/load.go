@@ -24,12 +24,10 @@ type ConfigError struct {
 	Err  error
 }
 
-func (e *ConfigError) Error() string { return e.File + ": " + oneLine(e.Err) }
+func (e *ConfigError) Error() string { return e.File + ": " + oneLineOf(e.Err.Error()) }
 func (e *ConfigError) Unwrap() error { return e.Err }
 
-// oneLine renders joined errors on one line.
-func oneLine(err error) string { return oneLineOf(err.Error()) }
-
+// oneLineOf renders joined errors on one line.
 func oneLineOf(text string) string {
 	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), "; ")
 }

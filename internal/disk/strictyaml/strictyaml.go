@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // ErrEmpty says that there is no document.
@@ -54,7 +56,7 @@ const nullTag = "!!null"
 
 // notYAML puts the parser's error into words for people.
 func notYAML(err error) error {
-	text := strings.TrimPrefix(strings.ReplaceAll(err.Error(), "\n", "; "), "yaml: ")
+	text := strings.TrimPrefix(humanize.JoinedErrors(err), "yaml: ")
 	where := ""
 	if line, rest, ok := strings.Cut(text, ": "); ok && strings.HasPrefix(line, "line ") {
 		where, text = line+": ", rest

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/wire"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 // Status is the status of a member. A Node only uses Alive and Dead: upstream does not tell why a member is gone, and
@@ -156,7 +157,7 @@ func (n *Node) Reaches(match func(netip.Addr) bool) bool {
 }
 
 // Reseed makes the member query its seeds now, and join those that are not members.
-func (n *Node) Reseed() { signal(n.reseed) }
+func (n *Node) Reseed() { notify.Send(n.reseed) }
 
 // Stats returns what has happened since the start.
 func (n *Node) Stats() Stats {

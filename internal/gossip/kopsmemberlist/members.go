@@ -7,6 +7,8 @@ import (
 	"time"
 
 	hashicorp "github.com/hashicorp/memberlist"
+
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 // goneTimeout is how long a member that left or failed is joined again.
@@ -46,7 +48,7 @@ func (n *Node) updateMember(node *hashicorp.Node, gone bool) {
 	others := len(n.othersLocked())
 	n.alive.Store(int32(others) + 1)
 	n.wakeFlushers()
-	signal(n.wake)
+	notify.Send(n.wake)
 	n.mu.Unlock()
 
 	if node.Name == n.cfg.NodeName {

@@ -13,6 +13,7 @@ import (
 	hashicorp "github.com/hashicorp/memberlist"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/node/notify"
 	"github.com/muster-dev/muster/internal/node/overlay/upstream"
 )
 
@@ -157,7 +158,7 @@ func (n *Node) apply(out outcome) {
 	if out.send {
 		n.edition++
 		n.wroteAt, n.unsent = time.Now(), true
-		signal(n.wake)
+		notify.Send(n.wake)
 	}
 }
 
@@ -183,14 +184,6 @@ func (n *Node) write(key string, r legacy.Record) error {
 	out, err := n.shared.write(time.Now(), key, r)
 	n.apply(out)
 	return err
-}
-
-// signal sends to a channel of capacity one unless it is full.
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
 }
 
 // delegate is upstream's delegate for the state. Its methods run on upstream's goroutines and never block.

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	hashicorp "github.com/hashicorp/memberlist"
+
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 // The original does not pass on what it hears, and tells a few members of its own changes: the last hears of them in an exchange of full
@@ -17,7 +19,7 @@ import (
 const relayDelay = 200 * time.Millisecond
 
 // noteNews asks keepRelaying to pass on the state.
-func (n *Node) noteNews() { signal(n.news) }
+func (n *Node) noteNews() { notify.Send(n.news) }
 
 // keepRelaying passes on what was new here, until ctx ends.
 func (n *Node) keepRelaying(ctx context.Context, ml *hashicorp.Memberlist) {

@@ -7,6 +7,8 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // RealVariable is the variable in which the drop-in for protokube's unit says where the real protokube is. The drop-in mounts this
@@ -49,9 +51,7 @@ func giveWay(name string, cause error, stderr io.Writer) {
 		return
 	}
 	signal.Reset(syscall.SIGHUP)
-	fmt.Fprintf(stderr, "%s: %s; starting protokube instead", name, oneLine(cause))
+	fmt.Fprintf(stderr, "%s: %s; starting protokube instead", name, humanize.JoinedErrors(cause))
 	err := syscall.Exec(path, append([]string{path}, os.Args[1:]...), os.Environ())
 	fmt.Fprintf(stderr, "%s: start %s: %v\n", name, path, err)
 }
-
-func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node"
 	hostdaemon "github.com/muster-dev/muster/internal/node/daemon"
 )
@@ -33,7 +34,7 @@ const (
 // and SIGINT.
 func Main(name string, open OpenFunc, clouds Clouds, args []string, stdout, stderr io.Writer) int {
 	fail := func(code int, err error) int {
-		fmt.Fprintf(stderr, "%s: %s\n", name, oneLine(err))
+		fmt.Fprintf(stderr, "%s: %s\n", name, humanize.JoinedErrors(err))
 		return code
 	}
 	// Neither a closed terminal nor a request to reload may cost the node its path to the API.

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/weave/mesh"
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 // Peer is a peer as seen by this one.
@@ -156,7 +157,7 @@ func (n *Node) Reaches(match func(netip.Addr) bool) bool {
 }
 
 // Reseed makes the peer query its seeds now.
-func (n *Node) Reseed() { signal(n.reseed) }
+func (n *Node) Reseed() { notify.Send(n.reseed) }
 
 // Stats returns what has happened since the start.
 func (n *Node) Stats() Stats {

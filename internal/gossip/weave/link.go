@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/weave/mesh"
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 const (
@@ -138,7 +139,7 @@ func (n *Node) register(l *link, hello mesh.Hello) error {
 		}
 		first = len(n.links) == 0
 		n.links[l.id] = l
-		signal(l.ready)
+		notify.Send(l.ready)
 	})
 	if err != nil {
 		return err
@@ -158,7 +159,7 @@ func (n *Node) unregister(l *link) {
 		last = len(n.links) == 0
 	})
 	if last {
-		signal(n.lastLinkLost)
+		notify.Send(n.lastLinkLost)
 		n.log.Info("mesh: connected -> alone", "last peer", l.remote.NickName)
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/weave/mesh"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 const (
@@ -141,7 +142,7 @@ func (n *Node) withMesh(f func(now time.Time)) (dial []netip.AddrPort) {
 	e := n.mesh.TakeEffects()
 	for _, id := range e.Ready {
 		if l := n.links[id]; l != nil {
-			signal(l.ready)
+			notify.Send(l.ready)
 		}
 	}
 	var closing []*link
@@ -160,7 +161,7 @@ func (n *Node) withMesh(f func(now time.Time)) (dial []netip.AddrPort) {
 	}
 	n.wakeFlushers()
 	if at := n.mesh.NextTick(); n.nextTick.IsZero() || at.Before(n.nextTick) {
-		signal(n.wake)
+		notify.Send(n.wake)
 	}
 	n.mu.Unlock()
 
@@ -188,14 +189,6 @@ func (n *Node) isFlushed() bool {
 		}
 	}
 	return len(n.links) > 0 && n.mesh.Flushed()
-}
-
-// signal sends to a channel of capacity one unless it is full.
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
 }
 
 // tick calls the mesh's Tick whenever it is due.

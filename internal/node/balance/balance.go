@@ -46,6 +46,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/balance/socket"
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 // suspectTime is how long after a failed dial a server is dialled last. It
@@ -172,7 +173,7 @@ func (b *Balancer) Update(set endpoint.Set) error {
 		}
 		s.draining = slices.Contains(draining, s.addr)
 		if b.inDoubt(s) {
-			signal(b.moving)
+			notify.Send(b.moving)
 		}
 		b.forgetIfGone(s)
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 const (
@@ -56,7 +58,7 @@ func (b *Balancer) move(ctx context.Context) {
 			}
 			select {
 			case <-ctx.Done():
-				signal(b.moving) // another listener goes on with it
+				notify.Send(b.moving) // another listener goes on with it
 				return
 			case <-b.moving:
 			case <-time.After(time.Until(next)):
@@ -305,12 +307,4 @@ func (s *server) knock(now time.Time, knock func(s *server)) {
 		s.process.asked(now)
 	}
 	knock(s)
-}
-
-// signal puts a token into a channel of one, if there is none.
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
 }

@@ -32,6 +32,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 // Result is the result of the checks of one server.
@@ -180,7 +181,7 @@ func (c *Checker) SetTargets(addrs []netip.AddrPort) {
 	maps.DeleteFunc(c.lastHeard, func(a netip.AddrPort, _ time.Time) bool { return c.targets[a] == nil })
 	maps.DeleteFunc(c.withheld, func(t *target, _ verdict) bool { return c.targets[t.addr] != t })
 	c.mu.Unlock()
-	signal(c.wake)
+	notify.Send(c.wake)
 }
 
 // Report says that a connection to addr failed with err. It only makes the server be checked now, over a new
@@ -194,7 +195,7 @@ func (c *Checker) Report(addr netip.AddrPort, err error) {
 		return
 	}
 	c.cfg.Logger.Debug("connection failed, checking", "server", addr, "error", err)
-	signal(t.reported)
+	notify.Send(t.reported)
 }
 
 // Results returns the result of every target.
@@ -207,11 +208,3 @@ func (c *Checker) Results() map[netip.AddrPort]Result {
 // Changed returns a channel for one reader. It receives a value after a Health or Reason has changed, one for any
 // number of changes since the last receive.
 func (c *Checker) Changed() <-chan struct{} { return c.changed }
-
-// signal makes ch readable if it is not already.
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
-}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 // verdict is the conclusion from the probes of one target.
@@ -47,8 +48,8 @@ func (c *Checker) publishVerdict(t *target, v verdict) {
 	news = c.releaseWithheld() || news
 	c.mu.Unlock()
 	if news {
-		signal(c.changed)
-		signal(c.wake)
+		notify.Send(c.changed)
+		notify.Send(c.wake)
 	}
 }
 
@@ -68,7 +69,7 @@ func (c *Checker) forgetSilence(heard *target) (news bool) {
 	for _, t := range c.targets {
 		if t != heard && t.lost {
 			news = c.setResult(t, verdict{health: endpoint.Unknown, reason: "not checked since this node lost its network"}) || news
-			signal(t.due)
+			notify.Send(t.due)
 		}
 	}
 	return news
@@ -148,7 +149,7 @@ func (c *Checker) probeOthers(t *target) {
 	defer c.mu.Unlock()
 	for addr, other := range c.targets {
 		if other != t && c.results[addr].Health != endpoint.Down {
-			signal(other.due)
+			notify.Send(other.due)
 		}
 	}
 }
@@ -169,7 +170,7 @@ func (c *Checker) releaseWithheld() (news bool) {
 		}
 		delete(c.withheld, t)
 		if heard && v.lost && !v.witnessed {
-			signal(t.due) // its last probe may have been lost with everything else
+			notify.Send(t.due) // its last probe may have been lost with everything else
 			continue
 		}
 		news = c.setResult(t, v) || news

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 // unusedEvery is how many ticks pass between checks of a server that is up and not in use.
@@ -23,7 +24,7 @@ func (c *Checker) tick() {
 			continue
 		}
 		t.skipped = 0
-		signal(t.due)
+		notify.Send(t.due)
 	}
 }
 

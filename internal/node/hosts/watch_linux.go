@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/muster-dev/muster/internal/node/notify"
 )
 
 // touchPause is the least time between two notices, so that two programs which undo each other's changes do not keep a
@@ -67,10 +69,7 @@ func (w *watcher) read(names map[string]bool) {
 		if !concerns(buf[:n], names) {
 			continue
 		}
-		select {
-		case w.touched <- struct{}{}:
-		default:
-		}
+		notify.Send(w.touched)
 		select {
 		case <-w.closed:
 			return

@@ -212,14 +212,7 @@ func (l *Lab) issueClient(base, user, group string) error {
 	if err != nil {
 		return err
 	}
-	secret, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return err
-	}
-	return errors.Join(
-		os.WriteFile(base+".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644),
-		os.WriteFile(base+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), 0o600),
-	)
+	return writeKeyPair(base, der, key)
 }
 
 // flagsFile returns a program's original command line, one flag a line, and writes it first if the file does not

@@ -146,6 +146,10 @@ func (l *Lab) issue(base string, id identity.Identity, o enrol.IssueOptions) err
 	if err != nil {
 		return err
 	}
+	return writeKeyPair(base, der, key)
+}
+
+func writeKeyPair(base string, der []byte, key crypto.Signer) error {
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return err

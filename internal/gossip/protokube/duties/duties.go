@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Where nodeup puts them (nodeup/pkg/model/protokube.go).
@@ -150,7 +152,7 @@ func (k *Keeper) repeat(ctx context.Context, name string, do func() (changes []s
 func (k *Keeper) note(name string, err error) {
 	fault := ""
 	if err != nil {
-		fault = strings.ReplaceAll(err.Error(), "\n", "; ")
+		fault = humanize.JoinedErrors(err)
 	}
 	k.mu.Lock()
 	was, ended := k.faults[name]

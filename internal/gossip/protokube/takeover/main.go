@@ -8,12 +8,12 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/protokube"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // The commands.
@@ -56,7 +56,7 @@ func Main(name string, read Reader, clouds protokube.Clouds, args []string, stdo
 	if err == nil {
 		return 0
 	}
-	fmt.Fprintf(stderr, "%s: %s\n", name, strings.ReplaceAll(err.Error(), "\n", "; "))
+	fmt.Fprintf(stderr, "%s: %s\n", name, humanize.JoinedErrors(err))
 	return exitCode(err)
 }
 

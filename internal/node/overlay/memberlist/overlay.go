@@ -11,6 +11,7 @@ import (
 
 	hashicorp "github.com/hashicorp/memberlist"
 
+	"github.com/muster-dev/muster/internal/node/notify"
 	"github.com/muster-dev/muster/internal/node/overlay/upstream"
 	"github.com/muster-dev/muster/internal/node/record"
 )
@@ -176,7 +177,7 @@ func (o *Overlay) expire(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.records.Expire(now) {
-		o.signal()
+		notify.Send(o.changed)
 	}
 	for name, m := range o.members {
 		if m.State == Gone && now.Sub(m.Since) > record.MaxLifetime {
@@ -223,7 +224,7 @@ func (o *Overlay) add(s record.Signed) bool {
 	if !o.records.Add(s) {
 		return false
 	}
-	o.signal()
+	notify.Send(o.changed)
 	return true
 }
 
@@ -231,13 +232,6 @@ func (o *Overlay) add(s record.Signed) bool {
 // is also enqueued last.
 func (o *Overlay) enqueue(s record.Signed) {
 	o.queue.QueueBroadcast(broadcast{key: s.Key(), msg: s.Encode()})
-}
-
-func (o *Overlay) signal() {
-	select {
-	case o.changed <- struct{}{}:
-	default:
-	}
 }
 
 // Changed returns a channel for a single reader. It receives a value after the records have changed, one for any
