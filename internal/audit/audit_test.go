@@ -408,3 +408,28 @@ func TestTerraformIsToBeCompletedBeforeItIsApplied(t *testing.T) {
 func leftover(in *Input) {
 	in.Workloads = &Workloads{Leftovers: []Leftover{{Object: "Service kube-system/api-internal", KubectlArgs: "-n kube-system delete service api-internal"}}}
 }
+
+func FuzzRead(f *testing.F) {
+	for _, seed := range []string{
+		"kind: Cluster\nspec:\n  networking: {cilium: {}}\n  hooks: [null, {before: [protokube.service]}]\n",
+		"kind: List\nitems:\n- {kind: InstanceGroup, metadata: {name: a}, spec: {additionalUserData: [{content: protokube}]}}\n",
+		"spec:\n  addons:\n  - {name: dns-controller.addons.k8s.io, manifestHash: e3b0}\n",
+		"accept:\n- {id: MU310, reason: x, until: 2027-01-01}\n",
+		"a: &a [*a]\n",
+		"0\n\n0",
+		"spec: !!int \"0\\n0\"\n",
+	} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		for what, read := range map[string]func() error{
+			"manifest": func() error { _, err := ReadManifest(data); return err },
+			"channel":  func() error { _, err := addons.Parse(data); return err },
+			"accepted": func() error { _, err := ReadAcceptances(data); return err },
+		} {
+			if err := read(); err != nil && strings.Contains(err.Error(), "\n") {
+				t.Errorf("%s: %q is more than one line", what, err)
+			}
+		}
+	})
+}

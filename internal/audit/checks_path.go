@@ -81,22 +81,3 @@ func (in Input) versions() string {
 // PathInstructions says how to read the stages of an upgrade path.
 const PathInstructions = "Finish each stage before the next. Make the changes listed for a stage beforehand, with the previous stage's kOps, " +
 	"unless they say otherwise. Then run the commands with the stage's kOps, from https://github.com/kubernetes/kops/releases."
-
-// writeUpgradePath writes the section of [Markdown] about the upgrade path, if there is one.
-func writeUpgradePath(b *strings.Builder, path *upgrade.Path) {
-	if path == nil || len(path.Stages) == 0 {
-		return
-	}
-	fmt.Fprintf(b, "## Upgrade path\n\n%s\n\n| stage | kOps | Kubernetes | first |\n|---|---|---|---|\n", PathInstructions)
-	for i, s := range path.Stages {
-		var first []string
-		for _, p := range s.First {
-			first = append(first, cell(p.Text))
-		}
-		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, cell(s.KubernetesVersion), strings.Join(first, "<br>"))
-	}
-	for heading, commands := range path.CommandPatterns {
-		fmt.Fprintf(b, "\n%s\n\n    %s\n", heading, strings.Join(commands, "\n    "))
-	}
-	b.WriteString("\n")
-}

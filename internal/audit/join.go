@@ -246,3 +246,21 @@ func (v Verdict) undecidedLink() Link {
 	}
 	return v.firstLink(Unseen)
 }
+
+// Deciding returns in one line what decides the verdict: the broken link, the unknown
+// one, or where a node that joins finds the control plane.
+func (v Verdict) Deciding() string {
+	var l Link
+	switch v.Joinable {
+	case DoesNotJoin:
+		l = v.firstLink(Broken)
+	case Unknown:
+		l = v.undecidedLink()
+	default:
+		if l = v.Link(LinkEndpoints); l.Name == "" {
+			return "all requirements are met"
+		}
+		return l.Detail
+	}
+	return l.Name + ": " + l.Detail
+}

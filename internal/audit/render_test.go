@@ -1,31 +1,40 @@
-package audit
+package audit_test
 
 import (
 	"encoding/json"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/muster-dev/muster/internal/cluster/addons"
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/audit/render"
 )
 
-// awkward returns a report with texts that need escaping.
-func awkward() Report {
-	in := healthy()
-	old(&in)
-	hybrid(&in)
-	in.Manifest.ProtokubeRefs = []string{"spec.hooks of group a|b\n<script>"}
-	in.Probes.TLSNames = nil
-	return Run(in, []Acceptance{{ID: "MU310", Reason: "ports are closed", Until: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)}})
-}
-
 func TestSARIFHoldsEveryFinding(t *testing.T) {
-	r := awkward()
-	data, err := SARIF(r, "1.2.3")
+	r := audit.Awkward()
+	data, err := render.SARIF(r, "1.2.3")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var log sarifLog
+	var log struct {
+		Version string
+		Runs    []struct {
+			Tool struct {
+				Driver struct {
+					Version string
+					Rules   []struct{ ID string }
+				}
+			}
+			Results []struct {
+				RuleID, Level           string
+				RuleIndex               int
+				Message                 struct{ Text string }
+				Locations, Suppressions []any
+			}
+			Invocations []struct {
+				Notifications []any `json:"toolExecutionNotifications"`
+			}
+		}
+	}
 	if err := json.Unmarshal(data, &log); err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +51,7 @@ func TestSARIFHoldsEveryFinding(t *testing.T) {
 		if result.RuleID != f.ID || run.Tool.Driver.Rules[result.RuleIndex].ID != f.ID {
 			t.Errorf("result %d is of rule %q and %q; want %q", i, result.RuleID, run.Tool.Driver.Rules[result.RuleIndex].ID, f.ID)
 		}
-		if want := map[Severity]string{Critical: "error", High: "error", Medium: "warning", Low: "note", Info: "note"}[f.Severity]; result.Level != want {
+		if want := map[audit.Severity]string{audit.Critical: "error", audit.High: "error", audit.Medium: "warning", audit.Low: "note", audit.Info: "note"}[f.Severity]; result.Level != want {
 			t.Errorf("%s is %q; want %q", f.ID, result.Level, want)
 		}
 		if len(result.Locations) != 1 || result.Message.Text == "" {
@@ -59,7 +68,7 @@ func TestSARIFHoldsEveryFinding(t *testing.T) {
 }
 
 func TestMarkdownKeepsItsTables(t *testing.T) {
-	page := Markdown(awkward())
+	page := render.Markdown(audit.Awkward())
 	columns := 0
 	for i, line := range strings.Split(page, "\n") {
 		if !strings.HasPrefix(line, "|") {
@@ -77,32 +86,7 @@ func TestMarkdownKeepsItsTables(t *testing.T) {
 			t.Errorf("the page lacks %q", want)
 		}
 	}
-	if page := Markdown(Run(healthy(), nil)); !strings.Contains(page, "## Findings\n\nNone.\n") {
+	if page := render.Markdown(audit.Run(audit.Healthy(), nil)); !strings.Contains(page, "## Findings\n\nNone.\n") {
 		t.Errorf("a clean page says nothing of it:\n%s", page)
 	}
-}
-
-func FuzzRead(f *testing.F) {
-	for _, seed := range []string{
-		"kind: Cluster\nspec:\n  networking: {cilium: {}}\n  hooks: [null, {before: [protokube.service]}]\n",
-		"kind: List\nitems:\n- {kind: InstanceGroup, metadata: {name: a}, spec: {additionalUserData: [{content: protokube}]}}\n",
-		"spec:\n  addons:\n  - {name: dns-controller.addons.k8s.io, manifestHash: e3b0}\n",
-		"accept:\n- {id: MU310, reason: x, until: 2027-01-01}\n",
-		"a: &a [*a]\n",
-		"0\n\n0",
-		"spec: !!int \"0\\n0\"\n",
-	} {
-		f.Add([]byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, data []byte) {
-		for what, read := range map[string]func() error{
-			"manifest": func() error { _, err := ReadManifest(data); return err },
-			"channel":  func() error { _, err := addons.Parse(data); return err },
-			"accepted": func() error { _, err := ReadAcceptances(data); return err },
-		} {
-			if err := read(); err != nil && strings.Contains(err.Error(), "\n") {
-				t.Errorf("%s: %q is more than one line", what, err)
-			}
-		}
-	})
 }

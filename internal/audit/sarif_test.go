@@ -1,4 +1,4 @@
-package audit
+package audit_test
 
 import (
 	"bytes"
@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/audit/render"
 )
 
 // sarifSchema is a subset, written by hand, of what SARIF 2.1.0 requires.
@@ -35,14 +38,14 @@ func sarifSchema(t *testing.T) *jsonschema.Schema {
 func TestSARIFIsWhatTheStandardRequires(t *testing.T) {
 	schema := sarifSchema(t)
 	// One finding of every kind, each with its rule, and one accepted.
-	all := awkward()
-	for _, rule := range Rules() {
-		f := all.addFinding(rule.ID, "nodes", "as seen")
-		f.Blocks, f.GoneAfter = NewNodes, Stays
+	all := audit.Awkward()
+	for _, rule := range audit.Rules() {
+		f := audit.AddFinding(&all, rule.ID, "nodes", "as seen")
+		f.Blocks, f.GoneAfter = audit.NewNodes, audit.Stays
 	}
-	for name, r := range map[string]Report{"all findings": all, "an awkward report": awkward(), "nothing found": Run(healthy(), nil)} {
+	for name, r := range map[string]audit.Report{"all findings": all, "an awkward report": audit.Awkward(), "nothing found": audit.Run(audit.Healthy(), nil)} {
 		t.Run(name, func(t *testing.T) {
-			data, err := SARIF(r, "1.2.3")
+			data, err := render.SARIF(r, "1.2.3")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -60,7 +63,7 @@ func TestSARIFIsWhatTheStandardRequires(t *testing.T) {
 // The schema itself must be able to say no.
 func TestSARIFSchemaRefuses(t *testing.T) {
 	schema := sarifSchema(t)
-	data, err := SARIF(awkward(), "1.2.3")
+	data, err := render.SARIF(audit.Awkward(), "1.2.3")
 	if err != nil {
 		t.Fatal(err)
 	}

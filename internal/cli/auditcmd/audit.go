@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/audit/render"
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
@@ -259,14 +260,14 @@ func printAudit(s console.Streams, r audit.Report, o auditOptions, exitNote stri
 	case "json":
 		return console.WriteJSONUnescaped(s.Out, r)
 	case "sarif":
-		data, err := audit.SARIF(r, daemon.Version())
+		data, err := render.SARIF(r, daemon.Version())
 		if err != nil {
 			return err
 		}
 		_, err = s.Out.Write(data)
 		return err
 	case "markdown":
-		page := audit.Markdown(r)
+		page := render.Markdown(r)
 		if exitNote != "" {
 			page += "\n" + exitNote + "\n"
 		}

@@ -269,7 +269,7 @@ else of AWS_REGION or the AWS profile.`,
 			if t.Partition == "" {
 				t.Partition = cmp.Or(o.specPartition, defaultPartition(cmd.Context(), o.region))
 			}
-			return render(s, t, o)
+			return renderNeeds(s, t, o)
 		},
 	}
 	o.add(cmd, "json or terraform")
@@ -287,7 +287,7 @@ var nothingNeeded = map[bool]string{
 	false: "no permission is needed with these flags",
 }
 
-func render(s console.Streams, t iam.Terms, o termsOptions) error {
+func renderNeeds(s console.Streams, t iam.Terms, o termsOptions) error {
 	needs := iam.Needs(t)
 	if !t.Spec.Read {
 		fmt.Fprintln(s.Err, "muster: without --spec, the policy lacks the permissions of the CNI, add-ons and registries; "+

@@ -1,4 +1,5 @@
-package audit
+// Package render writes an audit report as Markdown or SARIF.
+package render
 
 import (
 	"cmp"
@@ -6,13 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Markdown returns the report as a page: blockers, what to expect, verdicts, findings, what was not checked.
-func Markdown(r Report) string {
+func Markdown(r audit.Report) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", cell(r.Cluster), ModeName(r.Topology), cell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
+	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", cell(r.Cluster), audit.ModeName(r.Topology), cell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
 	fmt.Fprintf(&b, "%s\n\n", r.Verdict())
 	var blockers, expect []string
 	for _, f := range r.Blockers() {
@@ -40,7 +43,7 @@ func Markdown(r Report) string {
 	}
 	for _, f := range r.Findings {
 		severity, removed := string(f.Severity), "yes"
-		if f.GoneAfter == Stays {
+		if f.GoneAfter == audit.Stays {
 			removed = "no"
 		}
 		if f.Accepted != nil {
@@ -71,20 +74,21 @@ func cell(s string) string {
 	return strings.NewReplacer("|", `\|`, "\n", " ", "<", "&lt;").Replace(s)
 }
 
-// Deciding returns in one line what decides the verdict: the broken link, the unknown
-// one, or where a node that joins finds the control plane.
-func (v Verdict) Deciding() string {
-	var l Link
-	switch v.Joinable {
-	case DoesNotJoin:
-		l = v.firstLink(Broken)
-	case Unknown:
-		l = v.undecidedLink()
-	default:
-		if l = v.Link(LinkEndpoints); l.Name == "" {
-			return "all requirements are met"
-		}
-		return l.Detail
+// writeUpgradePath writes the section of [Markdown] about the upgrade path, if there is one.
+func writeUpgradePath(b *strings.Builder, path *upgrade.Path) {
+	if path == nil || len(path.Stages) == 0 {
+		return
 	}
-	return l.Name + ": " + l.Detail
+	fmt.Fprintf(b, "## Upgrade path\n\n%s\n\n| stage | kOps | Kubernetes | first |\n|---|---|---|---|\n", audit.PathInstructions)
+	for i, s := range path.Stages {
+		var first []string
+		for _, p := range s.First {
+			first = append(first, cell(p.Text))
+		}
+		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, cell(s.KubernetesVersion), strings.Join(first, "<br>"))
+	}
+	for heading, commands := range path.CommandPatterns {
+		fmt.Fprintf(b, "\n%s\n\n    %s\n", heading, strings.Join(commands, "\n    "))
+	}
+	b.WriteString("\n")
 }

@@ -1,16 +1,17 @@
-package audit
+package render
 
 import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
+
+	"github.com/muster-dev/muster/internal/audit"
 )
 
 // SARIF returns the report as indented SARIF 2.1.0. version is that of the tool.
 // Accepted findings are results with a suppression; what could not be observed is in
 // the notifications.
-func SARIF(r Report, version string) ([]byte, error) {
+func SARIF(r audit.Report, version string) ([]byte, error) {
 	run := sarifRun{
 		Tool:    sarifTool{Driver: sarifDriver{Name: "muster", Version: version, InformationURI: "https://github.com/muster-dev/muster", Rules: []sarifRule{}}},
 		Results: []sarifResult{},
@@ -18,8 +19,8 @@ func SARIF(r Report, version string) ([]byte, error) {
 			Successful: true, Notifications: []sarifNotification{},
 		}},
 	}
-	for _, rule := range rules {
-		if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.ID == rule.ID }) {
+	for _, rule := range audit.Rules() {
+		if !slices.ContainsFunc(r.Findings, func(f audit.Finding) bool { return f.ID == rule.ID }) {
 			continue
 		}
 		run.Tool.Driver.Rules = append(run.Tool.Driver.Rules, sarifRule{
@@ -42,7 +43,7 @@ func SARIF(r Report, version string) ([]byte, error) {
 	return append(data, '\n'), nil
 }
 
-func result(r Report, rules []sarifRule, f Finding) sarifResult {
+func result(r audit.Report, rules []sarifRule, f audit.Finding) sarifResult {
 	out := sarifResult{
 		RuleID: f.ID, RuleIndex: slices.IndexFunc(rules, func(rule sarifRule) bool { return rule.ID == f.ID }),
 		Level: level(f.Severity), Message: sarifText{f.Observed + ". " + f.Why + ". Next: " + f.Next + "."},
@@ -56,14 +57,11 @@ func result(r Report, rules []sarifRule, f Finding) sarifResult {
 	return out
 }
 
-// Last returns the last day on which the acceptance is valid, as YYYY-MM-DD.
-func (a Acceptance) Last() string { return a.Until.AddDate(0, 0, -1).Format(time.DateOnly) }
-
-func level(s Severity) string {
+func level(s audit.Severity) string {
 	switch s {
-	case Critical, High:
+	case audit.Critical, audit.High:
 		return "error"
-	case Medium:
+	case audit.Medium:
 		return "warning"
 	default:
 		return "note"
