@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -36,7 +36,7 @@ func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Ve
 		err = seen.Look(ctx, r.provider)
 	}
 	if err == nil {
-		err = statestore.InspectNodes(ctx, seen, r.via())
+		err = preflight.InspectNodes(ctx, seen, r.via())
 	}
 	switch {
 	case err != nil:

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -27,7 +28,7 @@ func (o *reconcileOptions) beginsMigration(cfg reconcile.Config) bool {
 // checkUpgrade repeats the checks of muster plan, whose findings may have changed since and which a plan of an earlier release
 // has not had. It sets o.upgrade. Unless the run is dry, a blocker is a refusal.
 func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *reconcile.Config, seen *observe.Cluster) error {
-	if err := statestore.InspectUpgrade(ctx, seen, kube.Config{Kubeconfig: o.kubeconfig, Context: o.context}, o.apiWorks); err != nil {
+	if err := preflight.InspectUpgrade(ctx, seen, kube.Config{Kubeconfig: o.kubeconfig, Context: o.context}, o.apiWorks); err != nil {
 		return err
 	}
 	in := seen.Audit()

@@ -59,7 +59,7 @@ muster reconcile refuses to start the plan.
 				return err
 			}
 			if via != (kube.Config{}) || hostsUnknown(seen.Spec) {
-				if err := statestore.InspectNodes(cmd.Context(), seen, via); err != nil {
+				if err := preflight.InspectNodes(cmd.Context(), seen, via); err != nil {
 					return err
 				}
 			}
@@ -89,7 +89,7 @@ muster reconcile refuses to start the plan.
 func inspectForPlan(ctx context.Context, seen *observe.Cluster, via kube.Config) error {
 	c := preflight.Cluster{Name: seen.Spec.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud}
 	api, err := c.SelectContext(ctx, via, "")
-	return statestore.InspectUpgrade(ctx, seen, api.Config, err == nil && api.Verified && api.Err == nil)
+	return preflight.InspectUpgrade(ctx, seen, api.Config, err == nil && api.Verified && api.Err == nil)
 }
 
 // warnOfBlockers names the audit's blockers that leave a plan possible, such as a node that would not join today. A plan's
