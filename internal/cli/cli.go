@@ -31,7 +31,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/daemon"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
@@ -163,7 +163,7 @@ func exitCode(err error) int {
 		return ExitFindings
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT): // the path was good
 		return ExitFailed
-	case is[console.UsageError](err), is[console.CommandLineError](err), is[*cluster.SpecError](err), is[*node.ConfigError](err),
+	case is[console.UsageError](err), is[console.CommandLineError](err), is[*cluster.SpecError](err), is[*config.ConfigError](err),
 		is[*lab.UsageError](err), is[*plan.FileError](err), is[*plan.SizeError](err), is[*policy.SyntaxError](err), badKubeconfig(err), is[*store.Fault](err):
 		return ExitUsage
 	default:

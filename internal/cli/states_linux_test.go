@@ -3,6 +3,7 @@ package cli_test
 import (
 	"crypto/x509"
 	"fmt"
+	mathrand "math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -10,9 +11,8 @@ import (
 	"testing"
 	"time"
 
-	mathrand "math/rand/v2"
-
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 )
 
@@ -36,7 +36,7 @@ ssh worker-1 systemctl restart muster-agent`, home, at))
 	awaitWell(t, "muster-agent", m.config("worker-1"))
 	roots := x509.NewCertPool()
 	roots.AddCert(apiCA.Certificate)
-	hosts, status := filepath.Join(m.root, "worker-1/hosts"), node.Status{Socket: filepath.Join(m.root, "worker-1/etc/muster/s")}
+	hosts, status := filepath.Join(m.root, "worker-1/hosts"), config.Status{Socket: filepath.Join(m.root, "worker-1/etc/muster/s")}
 	for _, tt := range []struct {
 		name, before, after, problem string
 	}{
@@ -69,7 +69,7 @@ ssh worker-1 systemctl restart muster-agent`, home, at))
 }
 
 // awaitServing waits until an agent serves an endpoint, has written the hosts block, and reports a problem; none if that is empty.
-func awaitServing(t *testing.T, status node.Status, hosts, problem string) {
+func awaitServing(t *testing.T, status config.Status, hosts, problem string) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 		report, askErr := node.Ask(t.Context(), status)

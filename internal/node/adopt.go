@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
@@ -79,7 +80,7 @@ func inBlock(content []byte, names ...string) (addrs []netip.Addr) {
 		named := slices.ContainsFunc(e.Names, func(n string) bool {
 			return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(n, name) })
 		})
-		if named && !e.Addr.IsLoopback() && isOneHost(netip.AddrPortFrom(e.Addr, 1)) && !slices.Contains(addrs, e.Addr) {
+		if named && !e.Addr.IsLoopback() && config.IsOneHost(netip.AddrPortFrom(e.Addr, 1)) && !slices.Contains(addrs, e.Addr) {
 			addrs = append(addrs, e.Addr)
 		}
 	}
@@ -101,7 +102,7 @@ func union(a, b []netip.AddrPort) []netip.AddrPort {
 // knows is up: the only news that reaches a node which has lost all others. What proves
 // itself by its certificate is kept, across restarts too.
 type heeder struct {
-	service Service
+	service config.Service
 	names   []string // full
 	path    string   // of the hosts file
 	view    *view

@@ -8,10 +8,12 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 // Ask reads the report of the daemon that serves its status at the given place.
-func Ask(ctx context.Context, at Status) (Report, error) {
+func Ask(ctx context.Context, at config.Status) (Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	transport := &http.Transport{DisableKeepAlives: true}

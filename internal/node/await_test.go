@@ -11,7 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
+	"github.com/muster-dev/muster/internal/testing/configtest"
 )
 
 // awaiting is a directory with a worker's configuration and what it needs to enrol.
@@ -59,17 +61,17 @@ func (a awaiting) remove(name string) {
 	}
 }
 
-// load reads a configuration, workerYAML with edits: pairs of what is replaced and by what.
-func (a awaiting) load(edits ...string) Config {
+// load reads a configuration, configtest.Worker with edits: pairs of what is replaced and by what.
+func (a awaiting) load(edits ...string) config.Config {
 	a.t.Helper()
 	for i := 0; i < len(edits); i += 2 {
-		if !strings.Contains(workerYAML, edits[i]) {
+		if !strings.Contains(configtest.Worker, edits[i]) {
 			a.t.Fatalf("the fixture has no %q", edits[i])
 		}
 	}
-	text := strings.NewReplacer(edits...).Replace(workerYAML) + "stateDir: state\nhosts: {path: hosts}\nstatus: {listen: \"127.0.0.1:0\"}\n"
+	text := strings.NewReplacer(edits...).Replace(configtest.Worker) + "stateDir: state\nhosts: {path: hosts}\nstatus: {listen: \"127.0.0.1:0\"}\n"
 	a.write("node.yaml", text, 0o644)
-	cfg, err := LoadConfig(filepath.Join(a.dir, "node.yaml"))
+	cfg, err := config.LoadConfig(filepath.Join(a.dir, "node.yaml"))
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -193,7 +195,7 @@ func TestServersAreUsedUncheckedUntilTheirCAIsThereAndTheNodeSaysSo(t *testing.T
 
 func TestWaitingForACAEndsWithTheDaemon(t *testing.T) {
 	a := newAwaiting(t)
-	for name, cfg := range map[string]Config{"for enrolment": a.load(), "for a file": a.load(discoverySection, "")} {
+	for name, cfg := range map[string]config.Config{"for enrolment": a.load(), "for a file": a.load(discoverySection, "")} {
 		n, err := New(cfg, Options{Program: "muster-agent"})
 		if err != nil {
 			t.Fatal(err)

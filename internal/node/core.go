@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
 )
@@ -18,7 +19,7 @@ import (
 // the endpoint stream read from it. Safe for concurrent use.
 type view struct {
 	log   *slog.Logger
-	admit admission
+	admit config.Admission
 
 	mu       sync.Mutex
 	tables   map[string]*endpoint.Table // guarded by mu; keys never change
@@ -35,10 +36,10 @@ type told struct {
 	src     endpoint.Source
 }
 
-func newView(cfg Config, log *slog.Logger) *view {
+func newView(cfg config.Config, log *slog.Logger) *view {
 	v := &view{
 		log:     log,
-		admit:   admissionOf(cfg),
+		admit:   config.AdmissionOf(cfg),
 		refused: make(map[told]string),
 		blind:   map[string]bool{discoveryService: true}, // who reads the stream finds out
 		tables:  make(map[string]*endpoint.Table),
@@ -53,7 +54,7 @@ func newView(cfg Config, log *slog.Logger) *view {
 		}
 	}
 	v.tables[discoveryService] = endpoint.NewTable(cfg.Node, netip.Addr{})
-	if v.admit.oneMachine {
+	if v.admit.OneMachine {
 		for _, t := range v.tables {
 			t.OnOneMachine()
 		}
@@ -65,7 +66,7 @@ func newView(cfg Config, log *slog.Logger) *view {
 // otherwise ignored: the last good one stays. Addresses that no server can have are left
 // out, and the others count.
 func (v *view) learn(service string, src endpoint.Source, addrs []netip.AddrPort) {
-	addrs, faults := v.admit.sift(src, addrs)
+	addrs, faults := v.admit.Sift(src, addrs)
 	v.refuse(told{service, src}, faults)
 	v.update(service, fmt.Sprintf("source %s", src), func(t *endpoint.Table) (bool, error) {
 		return t.Replace(src, addrs)

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/connlimit"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -80,7 +81,7 @@ func (n *Node) offerEnrolmentLater(ctx context.Context, mux *http.ServeMux) {
 
 func (n *Node) enrolServer() (*enrol.Server, error) {
 	d := n.cfg.Discovery
-	ca, err := enrol.LoadCA(n.cfg.learntCA(), d.CAKey, n.cfg.Cluster)
+	ca, err := enrol.LoadCA(n.cfg.LearntCA(), d.CAKey, n.cfg.Cluster)
 	if err != nil {
 		return nil, fmt.Errorf("discovery.caKey: %w", err)
 	}
@@ -106,12 +107,12 @@ type pinReader struct {
 
 // read returns the present pin of the node that has the configuration was. A file that
 // cannot be read, or is another node's, changes nothing, and is read again the next time.
-func (r *pinReader) read(was Config) string {
+func (r *pinReader) read(was config.Config) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	stat, err := os.Stat(r.file)
 	if err == nil && (r.stat == nil || !os.SameFile(stat, r.stat) || !stat.ModTime().Equal(r.stat.ModTime()) || stat.Size() != r.stat.Size()) {
-		if now, err := LoadConfig(r.file); err == nil && now.Identity() == was.Identity() {
+		if now, err := config.LoadConfig(r.file); err == nil && now.Identity() == was.Identity() {
 			r.stat, r.text = stat, now.CAPin
 		}
 	}
@@ -121,14 +122,14 @@ func (r *pinReader) read(was Config) string {
 func (n *Node) enrolClient() (*enrol.Client, error) {
 	present := n.cfg
 	present.CAPin = n.pins.read(n.cfg)
-	pin, err := present.pin()
+	pin, err := present.Pin()
 	if err != nil {
 		return nil, err
 	}
 	// What was learnt by an earlier pin must not stand against this one.
 	caFile := n.cfg.CA
 	if caFile == "" && pin.IsZero() {
-		caFile = n.cfg.caFile()
+		caFile = n.cfg.CAFile()
 	}
 	cfg := enrol.ClientConfig{
 		ServerName: enrol.ServerName(n.cfg.Cluster),
@@ -153,7 +154,7 @@ func (n *Node) enrolClient() (*enrol.Client, error) {
 // otherControlPlaneNodes returns where those serve discovery, as far as this one can
 // tell: who runs an API server runs that service beside it, at the same port as here.
 func (n *Node) otherControlPlaneNodes() (servers []string) {
-	port := uint16(DiscoveryPort)
+	port := uint16(config.DiscoveryPort)
 	if d := n.cfg.Discovery; d != nil && d.Listen.Port() != 0 {
 		port = d.Listen.Port()
 	}
@@ -175,14 +176,14 @@ func (n *Node) followSlice(ctx context.Context) error {
 		return nil
 	case <-n.trusted:
 	}
-	target := n.services[slices.IndexFunc(n.cfg.Services, func(s Service) bool { return s.Name == cfg.Service })]
+	target := n.services[slices.IndexFunc(n.cfg.Services, func(s config.Service) bool { return s.Name == cfg.Service })]
 	checks, ok := n.awaitRoots(ctx, target)
 	if !ok {
 		return nil
 	}
 	tlsConfig := &tls.Config{ServerName: target.cfg.ServerName, RootCAs: checks.Roots, MinVersion: tls.VersionTLS12}
 	if cfg.Certificate != "" {
-		tlsConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cfg.keyPair() }
+		tlsConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cfg.KeyPair() }
 	} else if cfg.TokenFile == "" {
 		// Anonymous until the node has an identity.
 		tlsConfig.GetClientCertificate = func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {

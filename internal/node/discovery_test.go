@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 )
 
@@ -20,7 +21,7 @@ func TestEnrolmentBeginsWhenTheCAsKeyCanBeRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := slog.New(slog.DiscardHandler)
-	n := &Node{log: log, troubles: newTroubles(log), cfg: Config{Cluster: cluster, StateDir: dir, Discovery: &Discovery{CAKey: dir + "/later.key", Tokens: dir + "/tokens.json"}}}
+	n := &Node{log: log, troubles: newTroubles(log), cfg: config.Config{Cluster: cluster, StateDir: dir, Discovery: &config.Discovery{CAKey: dir + "/later.key", Tokens: dir + "/tokens.json"}}}
 	synctest.Test(t, func(t *testing.T) {
 		mux := http.NewServeMux()
 		offered := func() bool {

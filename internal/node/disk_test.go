@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -20,7 +21,7 @@ func TestWhatIsKeptOnDisk(t *testing.T) {
 	const name = "api.internal"
 	a, b, c, d := netip.MustParseAddrPort("10.0.0.1:6443"), netip.MustParseAddrPort("10.0.0.2:6443"), netip.MustParseAddrPort("10.0.0.3:6443"), netip.MustParseAddrPort("10.0.0.4:6443")
 	dir := t.TempDir()
-	v := newView(Config{Cluster: "home.example", Node: "n", Role: identity.Worker, Services: []Service{{Name: name}}}, slog.New(slog.DiscardHandler))
+	v := newView(config.Config{Cluster: "home.example", Node: "n", Role: identity.Worker, Services: []config.Service{{Name: name}}}, slog.New(slog.DiscardHandler))
 	m, err := openMemory(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +74,7 @@ func TestWhatIsKeptOnDisk(t *testing.T) {
 func TestUncheckedServersReplaceNone(t *testing.T) {
 	const name = "api.internal"
 	a, b, x := netip.MustParseAddrPort("10.0.0.1:6443"), netip.MustParseAddrPort("10.0.0.2:6443"), netip.MustParseAddrPort("10.0.0.9:6443")
-	v := newView(Config{Cluster: "home.example", Node: "n", Role: identity.ControlPlane, Services: []Service{{Name: name}}}, slog.New(slog.DiscardHandler))
+	v := newView(config.Config{Cluster: "home.example", Node: "n", Role: identity.ControlPlane, Services: []config.Service{{Name: name}}}, slog.New(slog.DiscardHandler))
 	m, err := openMemory(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
@@ -35,9 +36,9 @@ func newGate(v identity.Verifier, l *enrol.Ledger) *gate {
 	return &gate{verifier: v, ledger: l, open: make(map[identity.Identity]int)}
 }
 
-// ledger returns what this control-plane node remembers of workers' certificates. It lies
+// newLedger returns what this control-plane node remembers of workers' certificates. It lies
 // beside the tokens, where muster token finds it.
-func (c Config) ledger() *enrol.Ledger {
+func newLedger(c config.Config) *enrol.Ledger {
 	dir := c.StateDir
 	if c.Discovery != nil && c.Discovery.Tokens != "" {
 		dir = filepath.Dir(c.Discovery.Tokens)

@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
@@ -75,7 +76,7 @@ func TestAStreamEndsWithTheRightToReadIt(t *testing.T) {
 
 func TestALedgerThatCannotBeReadIsReportedUntilItIsMended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{ledger: Config{StateDir: t.TempDir()}.ledger(), troubles: newTroubles(slog.New(slog.DiscardHandler))}
+		n := &Node{ledger: newLedger(config.Config{StateDir: t.TempDir()}), troubles: newTroubles(slog.New(slog.DiscardHandler))}
 		go n.watchLedger(t.Context())
 		for _, tt := range []struct{ content, want string }{
 			{`{"version": 1, "refu`, "remove the file"},

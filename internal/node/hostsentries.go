@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
@@ -168,7 +169,7 @@ func (n *Node) inHostsBlock() bool {
 		return false // the keeper says why
 	}
 	entries := hosts.Parse(content).Entries
-	return !slices.ContainsFunc(n.cfg.Services, func(s Service) bool {
+	return !slices.ContainsFunc(n.cfg.Services, func(s config.Service) bool {
 		name := n.cfg.FullName(s.Name)
 		return !slices.ContainsFunc(entries, func(e hosts.Entry) bool { return slices.Contains(e.Names, name) })
 	})

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
@@ -93,7 +94,7 @@ func (h *holder) follow(ctx context.Context, do func(context.Context, *enrol.Cre
 // the cluster's authority is another than before. Nothing that it meets stops the
 // daemon: what the node knows serves without an identity, too.
 func (n *Node) keepIdentity(ctx context.Context) error {
-	if n.cfg.Role == identity.Worker && !n.cfg.enrols() {
+	if n.cfg.Role == identity.Worker && !n.cfg.Enrols() {
 		// It needs none, but the API may know it by one that somebody gave it.
 		if creds, err := enrol.LoadCredentials(n.cfg.StateDir, n.cfg.Identity(), n.log); err == nil {
 			n.identity.set(creds)
@@ -183,10 +184,10 @@ func (n *Node) identityOf(ctx context.Context, was *enrol.Credentials) (*enrol.C
 
 // loadControlPlane reads a control-plane node's identity. One that has expired is renewed
 // where the authority's key is.
-func loadControlPlane(c Config, log *slog.Logger) (*enrol.Credentials, error) {
+func loadControlPlane(c config.Config, log *slog.Logger) (*enrol.Credentials, error) {
 	creds, err := enrol.LoadCredentials(c.StateDir, c.Identity(), log)
 	if errors.Is(err, enrol.ErrExpired) && c.Discovery != nil && c.Discovery.CAKey != "" {
-		ca, failed := enrol.LoadCA(c.learntCA(), c.Discovery.CAKey, c.Cluster)
+		ca, failed := enrol.LoadCA(c.LearntCA(), c.Discovery.CAKey, c.Cluster)
 		if failed == nil {
 			failed = ca.Readmit(c.StateDir, c.Identity())
 		}
@@ -206,7 +207,7 @@ func loadControlPlane(c Config, log *slog.Logger) (*enrol.Credentials, error) {
 // is, or else the control plane.
 func (n *Node) renewer() (enrol.Renewer, error) {
 	if d := n.cfg.Discovery; n.cfg.Role == identity.ControlPlane && d != nil && d.CAKey != "" {
-		if ca, err := enrol.LoadCA(n.cfg.learntCA(), d.CAKey, n.cfg.Cluster); err == nil {
+		if ca, err := enrol.LoadCA(n.cfg.LearntCA(), d.CAKey, n.cfg.Cluster); err == nil {
 			return ca, nil
 		}
 	}
@@ -218,7 +219,7 @@ func (n *Node) reportIdentity(r *Report) {
 	creds, _ := n.identity.get()
 	why := ""
 	if w := n.unenrolled.Load(); w != nil {
-		why = ": " + oneLineOf(*w)
+		why = ": " + config.OneLineOf(*w)
 	}
 	if creds == nil {
 		if n.stream != nil {
@@ -241,6 +242,6 @@ func (n *Node) reportIdentity(r *Report) {
 		if overdue == "" {
 			overdue = "it has not been renewed"
 		}
-		r.Problems = append(r.Problems, fmt.Sprintf("the node certificate expires at %s: %s", leaf.NotAfter.Format(time.RFC3339), oneLineOf(overdue)))
+		r.Problems = append(r.Problems, fmt.Sprintf("the node certificate expires at %s: %s", leaf.NotAfter.Format(time.RFC3339), config.OneLineOf(overdue)))
 	}
 }

@@ -11,12 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/connlimit"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/node/record"
+	"github.com/muster-dev/muster/internal/testing/configtest"
 )
 
 func pemOf(der []byte) string {
@@ -210,7 +212,7 @@ func TestAServerThatAnswersIsNotWithdrawnWhenItsDaemonStops(t *testing.T) {
 	}
 	who := newHolder()
 	who.set(creds)
-	cfg, err := ParseConfig([]byte(controlPlaneYAML))
+	cfg, err := configtest.Load(t, configtest.ControlPlane)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +252,7 @@ func TestWhatCouldNotBeSavedIsSavedLater(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := newView(Config{Node: "n", Services: []Service{{Name: "api.internal"}}}, slog.New(slog.DiscardHandler))
+	v := newView(config.Config{Node: "n", Services: []config.Service{{Name: "api.internal"}}}, slog.New(slog.DiscardHandler))
 	v.learn("api.internal", endpoint.Stream, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.2:6443")})
 	sets, _, _ := v.snapshot()
 	if err := os.WriteFile(dir, nil, 0o644); err != nil {

@@ -11,16 +11,17 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 // listeners are the sockets that a node could take before anything starts; nil where an
 // address is in use. Those are taken later, see withSocket.
 type listeners struct {
-	status    []net.Listener // in the order of Status.each
+	status    []net.Listener // in the order of statusPlaces
 	discovery net.Listener
 
 	mu      sync.Mutex
@@ -41,24 +42,24 @@ func (n *Node) listen() (l *listeners, err error) {
 	}()
 	// First, because the rest may need an address that a balancer had before.
 	n.takeKept(l)
-	for _, at := range n.cfg.Status.each() {
-		ln, err := at.openOne()
-		n.troubles.note(at.part(), err)
+	for _, at := range statusPlaces(n.cfg.Status) {
+		ln, err := openStatus(at)
+		n.troubles.note(statusPart(at), err)
 		l.status = append(l.status, ln)
 	}
 	if d := n.cfg.Discovery; d != nil && !d.Listen.IsZero() {
-		l.discovery, err = d.open()
+		l.discovery, err = listenDiscovery(d)
 		n.troubles.note(discoveryPart, err)
 	}
 	for _, s := range n.cfg.Services {
 		if s.Balance.IsZero() || l.balance[s.Name] != nil {
 			continue
 		}
-		ln, err := s.openBalancer()
+		ln, err := openBalancer(s)
 		if err != nil && n.cfg.Hosts.Disabled {
 			return l, fmt.Errorf("local balancer for %s: %w", s.Name, err)
 		}
-		n.troubles.note(s.balancePart(), err)
+		n.troubles.note(balancePart(s), err)
 		if err == nil {
 			l.balance[s.Name] = ln
 		}
@@ -67,11 +68,13 @@ func (n *Node) listen() (l *listeners, err error) {
 	return l, nil
 }
 
-func (d *Discovery) open() (net.Listener, error) { return net.Listen("tcp", d.Listen.String()) }
+func listenDiscovery(d *config.Discovery) (net.Listener, error) {
+	return net.Listen("tcp", d.Listen.String())
+}
 
-func (s Service) balancePart() string { return "local balancer for " + s.Name }
+func balancePart(s config.Service) string { return "local balancer for " + s.Name }
 
-func (s Service) openBalancer() (net.Listener, error) {
+func openBalancer(s config.Service) (net.Listener, error) {
 	// The balancer's clients are on this machine: keep-alive and multipath TCP would
 	// cost each connection system calls for nothing.
 	local := net.ListenConfig{KeepAlive: -1}
@@ -111,7 +114,7 @@ func withSocket(ctx context.Context, s socket, note func(part string, err error)
 // runBalancer runs the balancer of a service.
 func (n *Node) runBalancer(ctx context.Context, s *service, l *listeners) error {
 	l.mu.Lock()
-	at := socket{s.cfg.balancePart(), l.balance[s.cfg.Name], s.cfg.openBalancer}
+	at := socket{balancePart(s.cfg), l.balance[s.cfg.Name], func() (net.Listener, error) { return openBalancer(s.cfg) }}
 	l.mu.Unlock()
 	late := at.ln == nil
 	return withSocket(ctx, at, n.troubles.note, func(ln net.Listener) error {
@@ -172,55 +175,47 @@ func closeAll(all []net.Listener) {
 	}
 }
 
-// maxSocketPath is how long the path of a Unix socket may be, in bytes: the kernel's
-// field for it is that long, with a zero byte at its end.
-const maxSocketPath = len(syscall.RawSockaddrUnix{}.Path) - 1
-
-// Check reports what is wrong with s wherever it is to be used.
-func (s Status) Check() error {
-	if n := len(s.Socket); n > maxSocketPath {
-		return fmt.Errorf("the path has %d bytes, and a socket's may have at most %d; use a shorter one, such as /run/muster/status", n, maxSocketPath)
-	}
-	return nil
-}
-
-// each returns a Status for each place of s.
-func (s Status) each() (all []Status) {
+// statusPlaces returns a Status for each place of s.
+func statusPlaces(s config.Status) (all []config.Status) {
 	if !s.Listen.IsZero() {
-		all = append(all, Status{Listen: s.Listen})
+		all = append(all, config.Status{Listen: s.Listen})
 	}
 	if s.Socket != "" {
-		all = append(all, Status{Socket: s.Socket})
+		all = append(all, config.Status{Socket: s.Socket})
 	}
 	return all
 }
 
-// part is what the one place of s is called among the troubles.
-func (s Status) part() string {
+// statusPart is what the one place of s is called among the troubles.
+func statusPart(s config.Status) string {
 	if s.Socket != "" {
 		return "status.socket"
 	}
 	return "status.listen"
 }
 
-// openOne takes the socket of the one place of s.
-func (s Status) openOne() (net.Listener, error) {
+// openStatus takes the socket of the one place of s.
+func openStatus(s config.Status) (net.Listener, error) {
 	if s.Socket != "" {
 		return listenUnix(s.Socket)
 	}
 	return net.Listen("tcp", s.Listen.String())
 }
 
-// Serve serves a daemon's status and metrics at each place of s until ctx ends. A place that is in use is tried again
+func statusSocket(at config.Status, ln net.Listener) socket {
+	return socket{statusPart(at), ln, func() (net.Listener, error) { return openStatus(at) }}
+}
+
+// ListenAndServeStatus serves a daemon's status and metrics at each place of s until ctx ends. A place that is in use is tried again
 // until it can be had: the status must not cost the node its daemon. note hears what is wrong with a part, nil for
 // nothing, and may be called by several goroutines.
-func (s Status) Serve(ctx context.Context, note func(part string, err error), report func() Report) error {
+func ListenAndServeStatus(ctx context.Context, s config.Status, note func(part string, err error), report func() Report) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for _, at := range s.each() {
-		ln, err := at.openOne()
-		note(at.part(), err)
+	for _, at := range statusPlaces(s) {
+		ln, err := openStatus(at)
+		note(statusPart(at), err)
 		g.Go(func() error {
-			return withSocket(ctx, socket{at.part(), ln, at.openOne}, note, func(ln net.Listener) error {
+			return withSocket(ctx, statusSocket(at, ln), note, func(ln net.Listener) error {
 				return ServeStatus(ctx, ln, report, NewRegistry(report))
 			})
 		})

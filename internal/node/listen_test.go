@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/testing/porttest"
 )
@@ -22,19 +23,19 @@ func listenLocal(t *testing.T) *net.TCPListener {
 	return ln.(*net.TCPListener)
 }
 
-func addrOf(ln net.Listener) AddrPort {
-	return AddrPort{netip.MustParseAddrPort(ln.Addr().String())}
+func addrOf(ln net.Listener) config.AddrPort {
+	return config.AddrPort{netip.MustParseAddrPort(ln.Addr().String())}
 }
 
 // listening makes a worker with two services, balanced where it is told, and lets it take its sockets.
-func listening(t *testing.T, status, first, second AddrPort, kept ...net.Listener) (l *listeners, keeps [][]net.Listener) {
+func listening(t *testing.T, status, first, second config.AddrPort, kept ...net.Listener) (l *listeners, keeps [][]net.Listener) {
 	t.Helper()
-	cfg := Config{
+	cfg := config.Config{
 		Cluster: "home.example", Node: "w1", Role: identity.Worker, StateDir: t.TempDir(),
 		CAPin:    "sha256:0000000000000000000000000000000000000000000000000000000000000001",
-		Services: []Service{{Name: "api.internal", Balance: first}, {Name: "kops-controller.internal", Balance: second}},
-		Hosts:    Hosts{Disabled: true},
-		Status:   Status{Listen: status},
+		Services: []config.Service{{Name: "api.internal", Balance: first}, {Name: "kops-controller.internal", Balance: second}},
+		Hosts:    config.Hosts{Disabled: true},
+		Status:   config.Status{Listen: status},
 	}
 	n, err := New(cfg, Options{Program: "muster-agent", Kept: kept, Keep: func(all []net.Listener) error {
 		keeps = append(keeps, all)
@@ -50,7 +51,7 @@ func listening(t *testing.T, status, first, second AddrPort, kept ...net.Listene
 	return l, keeps
 }
 
-var anyPort = AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}
+var anyPort = config.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}
 
 // A second bind of its address would fail.
 func TestAKeptSocketAtItsBalancersAddressIsUsed(t *testing.T) {
@@ -67,7 +68,7 @@ func TestAKeptSocketAtItsBalancersAddressIsUsed(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer client.Close()
-			l, keeps := listening(t, anyPort, AddrPort{write(addrOf(kept).AddrPort)}, anyPort, kept)
+			l, keeps := listening(t, anyPort, config.AddrPort{write(addrOf(kept).AddrPort)}, anyPort, kept)
 			if l.balance["api.internal"] != net.Listener(kept) {
 				t.Fatalf("the balancer listens at %v, want the socket that was kept", l.balance["api.internal"].Addr())
 			}
@@ -124,9 +125,9 @@ func TestAKeptSocketThatNoBalancerHasIsClosedAndForgotten(t *testing.T) {
 // A node without a hosts block has nothing but its balancers.
 func TestNothingIsLeftOpenWhereABalancersAddressIsTaken(t *testing.T) {
 	kept, taken := listenLocal(t), listenLocal(t)
-	cfg := Config{
-		Services: []Service{{Name: "api.internal", Balance: addrOf(kept)}, {Name: "kops-controller.internal", Balance: addrOf(taken)}},
-		Hosts:    Hosts{Disabled: true},
+	cfg := config.Config{
+		Services: []config.Service{{Name: "api.internal", Balance: addrOf(kept)}, {Name: "kops-controller.internal", Balance: addrOf(taken)}},
+		Hosts:    config.Hosts{Disabled: true},
 	}
 	n := &Node{cfg: cfg, troubles: newTroubles(slog.New(slog.DiscardHandler)), opts: Options{Kept: []net.Listener{kept}, Keep: func([]net.Listener) error { return nil }}}
 	if _, err := n.listen(); err == nil {

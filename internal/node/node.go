@@ -26,6 +26,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/node/balance"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/health"
@@ -51,7 +52,7 @@ type GossipOverlay interface {
 
 // OverlayFactory makes the overlay that a configuration asks for. The verifier
 // decides which records are believed.
-type OverlayFactory func(Config, record.Verifier, *slog.Logger) (GossipOverlay, error)
+type OverlayFactory func(config.Config, record.Verifier, *slog.Logger) (GossipOverlay, error)
 
 // Options are what a program decides about its daemon.
 type Options struct {
@@ -82,7 +83,7 @@ type Options struct {
 
 // Node is one node daemon. Make it with [New], then call Run once.
 type Node struct {
-	cfg     Config
+	cfg     config.Config
 	opts    Options
 	log     *slog.Logger
 	started time.Time
@@ -109,7 +110,7 @@ type Node struct {
 
 // service is one name with what keeps it known.
 type service struct {
-	cfg         Service
+	cfg         config.Service
 	checker     atomic.Pointer[health.Checker] // nil until the CA is known
 	balancer    *balance.Balancer              // nil where not configured
 	resetter    *resetter                      // nil where not configured, or not possible
@@ -122,7 +123,7 @@ type service struct {
 // New checks the configuration against the machine and prepares a daemon. It
 // opens no socket and starts nothing. Faults are a [ConfigError] in all but name:
 // the caller knows the file.
-func New(cfg Config, opts Options) (*Node, error) {
+func New(cfg config.Config, opts Options) (*Node, error) {
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
@@ -137,7 +138,7 @@ func New(cfg Config, opts Options) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, opts: opts, log: opts.Log,
-		view: newView(cfg, opts.Log), troubles: newTroubles(opts.Log), identity: newHolder(), ledger: cfg.ledger(), pins: pinReader{file: opts.ConfigFile},
+		view: newView(cfg, opts.Log), troubles: newTroubles(opts.Log), identity: newHolder(), ledger: newLedger(cfg), pins: pinReader{file: opts.ConfigFile},
 		trusted: make(chan struct{}), adopted: make(chan struct{}), settled: make(chan struct{}),
 	}
 	if err := n.prepareFiles(); err != nil {
@@ -185,7 +186,7 @@ func (n *Node) prepareFiles() (err error) {
 	return tolerate(n.prepareOverlay())
 }
 
-func fullNames(cfg Config, s Service) []string {
+func fullNames(cfg config.Config, s config.Service) []string {
 	names := []string{cfg.FullName(s.Name)}
 	for _, a := range s.Aliases {
 		names = append(names, cfg.FullName(a))
@@ -228,7 +229,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if n.cfg.caFile() != "" {
+	if n.cfg.CAFile() != "" {
 		n.trustOnce()
 	}
 	n.log.Info("started", "program", n.opts.Program, "version", n.opts.Version, "cluster", n.cfg.Cluster, "node", n.cfg.Node, "role", string(n.cfg.Role))
@@ -269,9 +270,9 @@ func (n *Node) runParts(ctx context.Context, l *listeners) error {
 		g.Go(func() error { return n.followOverlay(ctx) })
 	}
 	g.Go(func() error { return n.keepIdentity(ctx) })
-	for i, at := range n.cfg.Status.each() {
+	for i, at := range statusPlaces(n.cfg.Status) {
 		g.Go(func() error {
-			return withSocket(ctx, socket{at.part(), l.status[i], at.openOne}, n.troubles.note, func(ln net.Listener) error { return ServeStatus(ctx, ln, n.Report, n.registry()) })
+			return withSocket(ctx, statusSocket(at, l.status[i]), n.troubles.note, func(ln net.Listener) error { return ServeStatus(ctx, ln, n.Report, n.registry()) })
 		})
 	}
 	g.Go(func() error { return n.keepMemory(ctx) })
@@ -286,7 +287,8 @@ func (n *Node) runParts(ctx context.Context, l *listeners) error {
 	if d := n.cfg.Discovery; d != nil && !d.Listen.IsZero() {
 		g.Go(func() error { return n.watchLedger(ctx) })
 		g.Go(func() error {
-			return withSocket(ctx, socket{discoveryPart, l.discovery, d.open}, n.troubles.note, func(ln net.Listener) error { return n.serveDiscovery(ctx, ln) })
+			open := func() (net.Listener, error) { return listenDiscovery(d) }
+			return withSocket(ctx, socket{discoveryPart, l.discovery, open}, n.troubles.note, func(ln net.Listener) error { return n.serveDiscovery(ctx, ln) })
 		})
 	}
 	if n.stream != nil {

@@ -110,7 +110,7 @@ func (n *Node) prepareOverlay() error {
 }
 
 func (n *Node) makeOverlay() (GossipOverlay, error) {
-	roots, err := n.cfg.roots(n.cfg.caFile())
+	roots, err := n.cfg.Roots(n.cfg.CAFile())
 	if err != nil {
 		return nil, fmt.Errorf("ca %w", err)
 	}

@@ -42,7 +42,7 @@ type resetter struct {
 func (n *Node) prepareResets() {
 	check := sync.OnceValue(sockdiag.Check)
 	for _, s := range n.services {
-		if !s.cfg.resetsConnections() {
+		if !s.cfg.ResetsConnections() {
 			continue
 		}
 		if s.cannotReset = check(); s.cannotReset != nil {

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/sockdiag"
@@ -74,15 +75,15 @@ func TestWhenAConnectionIsReset(t *testing.T) {
 
 func TestConnectionsAreResetByDefaultOnlyOnWorkersOfKops(t *testing.T) {
 	for _, tt := range []struct {
-		service Service
+		service config.Service
 		want    bool
 	}{
-		{Service{}, false},
-		{Service{ResetConnections: new(true)}, true},
-		{Service{AdoptPort: 443}, true},
-		{Service{AdoptPort: 443, ResetConnections: new(false)}, false},
+		{config.Service{}, false},
+		{config.Service{ResetConnections: new(true)}, true},
+		{config.Service{AdoptPort: 443}, true},
+		{config.Service{AdoptPort: 443, ResetConnections: new(false)}, false},
 	} {
-		if got := tt.service.resetsConnections(); got != tt.want {
+		if got := tt.service.ResetsConnections(); got != tt.want {
 			t.Errorf("%+v: got %t", tt.service, got)
 		}
 	}

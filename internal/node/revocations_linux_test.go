@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
@@ -29,11 +30,11 @@ func TestAControlPlaneNodeThatIsAddedLearnsRevocationsFromItsSeeds(t *testing.T)
 		if err != nil {
 			t.Fatal(err)
 		}
-		cfg := Config{
+		cfg := config.Config{
 			Cluster: cluster, Node: name, Role: identity.ControlPlane, StateDir: filepath.Join(dir, "nodes", name),
-			Overlay: &Overlay{Seeds: seeds}, Discovery: &Discovery{Listen: AddrPort{netip.MustParseAddrPort(ln.Addr().String())}},
+			Overlay: &config.Overlay{Seeds: seeds}, Discovery: &config.Discovery{Listen: config.AddrPort{netip.MustParseAddrPort(ln.Addr().String())}},
 		}
-		n := &Node{cfg: cfg, log: slog.New(slog.DiscardHandler), identity: newHolder(), ledger: cfg.ledger()}
+		n := &Node{cfg: cfg, log: slog.New(slog.DiscardHandler), identity: newHolder(), ledger: newLedger(cfg)}
 		creds, err := enrol.LoadCredentials(cfg.StateDir, cfg.Identity(), n.log)
 		if err != nil {
 			t.Fatal(err)
@@ -52,7 +53,7 @@ func TestAControlPlaneNodeThatIsAddedLearnsRevocationsFromItsSeeds(t *testing.T)
 		t.Fatal(err)
 	}
 	at := old.cfg.Discovery.Listen
-	added := start("added", netip.AddrPortFrom(at.Addr().Next(), at.Port()), netip.AddrPortFrom(at.Addr(), OverlayPort))
+	added := start("added", netip.AddrPortFrom(at.Addr().Next(), at.Port()), netip.AddrPortFrom(at.Addr(), config.OverlayPort))
 	for ctx.Err() == nil {
 		if got, _ := added.ledger.Refusals(); len(got) == 1 && got[0].Node == "stolen" {
 			return

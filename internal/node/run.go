@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/node/balance"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
 )
@@ -177,7 +178,7 @@ func (n *Node) check(ctx context.Context, s *service, cfg health.Config) error {
 // publish publishes this node's own server while it answers. Its checks are more
 // frequent than those of other nodes, over a connection that stays open within the
 // machine, so that this node is the first to know.
-func (n *Node) publish(ctx context.Context, s Service, cfg health.Config) error {
+func (n *Node) publish(ctx context.Context, s config.Service, cfg health.Config) error {
 	cfg.Interval = 200 * time.Millisecond
 	checker, err := health.New(cfg)
 	if err != nil {

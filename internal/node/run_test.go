@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/muster-dev/muster/internal/testing/configtest"
 )
 
 // systemd kills a service that has not started in time, which helps nobody where the
@@ -89,5 +93,20 @@ func TestANodeThatCannotEnrolSaysWhyOnce(t *testing.T) {
 	})
 	if got := strings.Count(log.String(), "no node certificate"); got != 1 {
 		t.Errorf("%d lines about it, want 1:\n%s", got, log.String())
+	}
+}
+
+func TestTheAgentRefusesAnOverlay(t *testing.T) {
+	dir := t.TempDir()
+	hosts := filepath.Join(dir, "hosts")
+	if err := os.WriteFile(hosts, nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := configtest.Load(t, configtest.Worker+"overlay: {listen: \"127.0.0.1:7946\", keyring: k}\nhosts: {path: "+hosts+"}\nstateDir: "+dir+"\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := New(cfg, Options{Program: "muster-agent"}); err == nil || !strings.Contains(err.Error(), "muster-agent does not support gossip") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
 )
@@ -28,7 +29,7 @@ const (
 // after being off while every control-plane node was replaced. DNS is not trusted:
 // a server it lists is learned only once it has shown a certificate of the cluster.
 type srvFinder struct {
-	service Service
+	service config.Service
 	view    *view
 	log     *slog.Logger
 	// lookup returns the servers that the records list.

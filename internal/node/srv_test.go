@@ -15,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -28,8 +29,8 @@ func TestDNSOnlyAddsServersThatProveThemselves(t *testing.T) {
 		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 443)
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		s := Service{Name: "api.internal", SRV: "_https._tcp.example.com"}
-		v := newView(Config{Cluster: "home.example", Node: "n", Role: identity.Worker, Services: []Service{s}}, slog.New(slog.DiscardHandler))
+		s := config.Service{Name: "api.internal", SRV: "_https._tcp.example.com"}
+		v := newView(config.Config{Cluster: "home.example", Node: "n", Role: identity.Worker, Services: []config.Service{s}}, slog.New(slog.DiscardHandler))
 		boot := rapid.SliceOfN(server, 1, 3).Draw(t, "boot")
 		v.learn(s.Name, endpoint.Boot, boot)
 		genuine := rapid.SliceOf(server).Draw(t, "genuine servers")

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 // troubles are the parts of a node that do not work at the moment, and why. A part that
@@ -41,7 +43,7 @@ func (t *troubles) list() (lines []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, part := range slices.Sorted(maps.Keys(t.why)) {
-		lines = append(lines, part+": "+oneLineOf(t.why[part]))
+		lines = append(lines, part+": "+config.OneLineOf(t.why[part]))
 	}
 	return lines
 }

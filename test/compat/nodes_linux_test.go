@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
@@ -163,7 +164,7 @@ func (w *workdir) start(binary, dir, address string) {
 	if config := w.read(file); !strings.Contains(config, "\nstatus:") {
 		w.write(file, config+"status: {listen: '"+address+":7948'}\n")
 	}
-	config, err := node.LoadConfig(w.path(file))
+	config, err := config.LoadConfig(w.path(file))
 	w.must(err)
 	if config.Hosts.Path != w.path(dir+"/hosts") {
 		w.Fatalf("%s would have the daemon write %s", file, config.Hosts.Path)

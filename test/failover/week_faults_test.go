@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 // A mishap is a kind of fault. play returns when it is over; size is from 0 to 1.
@@ -124,7 +125,7 @@ func (w *week) sendStrangers(ctx context.Context, m *member, size float64) error
 	}
 	ports := []port{{m, "tcp", statusAddr}}
 	if from := w.workers[int(size*float64(len(w.workers)))]; m.program == "muster-peer" {
-		ports = append(ports, port{from, "tcp", m.at(node.DiscoveryPort)}, port{from, "tcp", m.at(node.OverlayPort)}, port{from, "udp", m.at(node.OverlayPort)})
+		ports = append(ports, port{from, "tcp", m.at(config.DiscoveryPort)}, port{from, "tcp", m.at(config.OverlayPort)}, port{from, "udp", m.at(config.OverlayPort)})
 	}
 	for _, p := range ports {
 		for i := range 150 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	nodestatus "github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 // statusFlag serves muster-peer's status where the test can reach it.
@@ -17,7 +18,7 @@ const statusFlag = "--status=/var/lib/muster/status"
 func (n *node) awaitStatus(what string, holds func(nodestatus.Report) bool) {
 	n.Helper()
 	n.await(what, func() bool {
-		r, err := nodestatus.Ask(n.Context(), nodestatus.Status{Socket: n.dir + "/var/lib/muster/status"})
+		r, err := nodestatus.Ask(n.Context(), config.Status{Socket: n.dir + "/var/lib/muster/status"})
 		return err == nil && holds(r)
 	})
 }

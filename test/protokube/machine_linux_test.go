@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
@@ -114,7 +115,7 @@ func (m *machine) flags(seeds ...string) string {
 func (m *machine) awaitStatus(what string, holds func(node.Report) bool) {
 	m.Helper()
 	m.await(what, func() bool {
-		r, err := node.Ask(m.Context(), node.Status{Socket: m.root + "/var/lib/muster/status"})
+		r, err := node.Ask(m.Context(), config.Status{Socket: m.root + "/var/lib/muster/status"})
 		return err == nil && holds(r)
 	})
 }

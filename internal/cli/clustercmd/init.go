@@ -16,7 +16,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
@@ -201,34 +201,34 @@ func (c clusterFile) writeNode(out string, n controlPlaneRow, keyring []byte) er
 	return writeYAML(filepath.Join(dir, "cluster.yaml"), clusterHeader, c)
 }
 
-func (c clusterFile) service() node.Service {
-	return node.Service{Name: "api.internal", CA: c.APICA, ServerName: c.APIName}
+func (c clusterFile) service() config.Service {
+	return config.Service{Name: "api.internal", CA: c.APICA, ServerName: c.APIName}
 }
 
 // controlPlaneConfig is the configuration of muster-peer on a control-plane node.
-func (c clusterFile) controlPlaneConfig(n controlPlaneRow) node.Config {
+func (c clusterFile) controlPlaneConfig(n controlPlaneRow) config.Config {
 	api := c.service()
-	api.Publish = node.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, c.APIPort)}
-	var status node.Status
+	api.Publish = config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, c.APIPort)}
+	var status config.Status
 	if n.Addr.IsLoopback() {
 		// Nodes that share a machine, as in a trial, must not share the port.
-		status.Listen = node.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, node.StatusPort)}
+		status.Listen = config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, config.StatusPort)}
 	}
-	return node.Config{
+	return config.Config{
 		Cluster:  c.Cluster,
 		Node:     n.Node,
 		Role:     identity.ControlPlane,
 		StateDir: ".",
 		Status:   status,
-		Services: []node.Service{api},
-		Hosts:    node.Hosts{Path: c.Hosts},
-		Overlay: &node.Overlay{
-			Listen:  node.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, node.OverlayPort)},
+		Services: []config.Service{api},
+		Hosts:    config.Hosts{Path: c.Hosts},
+		Overlay: &config.Overlay{
+			Listen:  config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, config.OverlayPort)},
 			Keyring: "overlay.keys",
-			Seeds:   c.addrs(node.OverlayPort),
+			Seeds:   c.addrs(config.OverlayPort),
 		},
-		Discovery: &node.Discovery{
-			Listen: node.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, node.DiscoveryPort)},
+		Discovery: &config.Discovery{
+			Listen: config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, config.DiscoveryPort)},
 			CAKey:  "ca.key",
 			Tokens: "tokens.json",
 		},
@@ -236,19 +236,19 @@ func (c clusterFile) controlPlaneConfig(n controlPlaneRow) node.Config {
 }
 
 // workerConfig is the configuration of muster-agent on a worker.
-func (c clusterFile) workerConfig(name, pin string, balance node.AddrPort) node.Config {
+func (c clusterFile) workerConfig(name, pin string, balance config.AddrPort) config.Config {
 	api := c.service()
 	api.Addresses = c.addrs(c.APIPort)
 	api.Balance = balance
-	return node.Config{
+	return config.Config{
 		Cluster:   c.Cluster,
 		Node:      name,
 		Role:      identity.Worker,
 		StateDir:  "state",
 		CAPin:     pin,
-		Services:  []node.Service{api},
-		Hosts:     node.Hosts{Path: c.Hosts},
-		Discovery: &node.Discovery{Servers: c.addrs(node.DiscoveryPort), TokenFile: "token"},
+		Services:  []config.Service{api},
+		Hosts:     config.Hosts{Path: c.Hosts},
+		Discovery: &config.Discovery{Servers: c.addrs(config.DiscoveryPort), TokenFile: "token"},
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 )
 
@@ -105,7 +105,7 @@ func tokenCreate(s console.Streams, dir string, o tokenOptions) error {
 	if err := enrol.CheckNodeName(o.node); err != nil {
 		return console.Usagef("--node: %w", err)
 	}
-	var balance node.AddrPort
+	var balance config.AddrPort
 	if o.balance != "" {
 		if balance.AddrPort, err = netip.ParseAddrPort(o.balance); err != nil || !balance.Addr().IsLoopback() {
 			return console.Usagef("--balance %q; want a loopback ADDRESS:PORT", o.balance)
@@ -116,7 +116,7 @@ func tokenCreate(s console.Streams, dir string, o tokenOptions) error {
 
 // writeWorker writes a worker's directory. An existing configuration is never
 // overwritten: the worker may be running from it.
-func (c clusterFile) writeWorker(s console.Streams, dir string, o tokenOptions, balance node.AddrPort) error {
+func (c clusterFile) writeWorker(s console.Streams, dir string, o tokenOptions, balance config.AddrPort) error {
 	out := o.out
 	if out == "" {
 		out = o.node

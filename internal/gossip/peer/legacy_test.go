@@ -24,6 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/weave"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -200,7 +201,7 @@ func (g *threeNodes) status(i int, what string, good func(node.Report) bool) {
 	var report node.Report
 	var err error
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if report, err = node.Ask(g.t.Context(), node.Status{Socket: g.path(i, "s")}); err == nil && good(report) {
+		if report, err = node.Ask(g.t.Context(), config.Status{Socket: g.path(i, "s")}); err == nil && good(report) {
 			return
 		}
 	}

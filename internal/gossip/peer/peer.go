@@ -14,13 +14,14 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/protokube/takeover"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/daemon"
 	"github.com/muster-dev/muster/internal/node/overlay/memberlist"
 	"github.com/muster-dev/muster/internal/node/record"
 )
 
 // NewOverlay creates the native overlay of a node. It is a node.OverlayFactory.
-func NewOverlay(cfg node.Config, verifier record.Verifier, log *slog.Logger) (node.GossipOverlay, error) {
+func NewOverlay(cfg config.Config, verifier record.Verifier, log *slog.Logger) (node.GossipOverlay, error) {
 	o, err := memberlist.New(memberlist.Config{
 		Cluster:  cfg.Cluster,
 		Node:     cfg.Node,
@@ -54,7 +55,7 @@ func (o overlay) View() *node.OverlayView {
 
 // seedsOf returns the configured seeds and those of the seeds file, which is read each time because it may have been
 // updated.
-func seedsOf(cfg node.Overlay) func(context.Context) ([]netip.AddrPort, error) {
+func seedsOf(cfg config.Overlay) func(context.Context) ([]netip.AddrPort, error) {
 	return func(context.Context) ([]netip.AddrPort, error) {
 		all := slices.Clone(cfg.Seeds)
 		if cfg.SeedsFile == "" {

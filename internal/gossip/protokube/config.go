@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/netaddr"
 	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 // Config configures a daemon in protokube's place; see parseArgs for its flags.
@@ -65,7 +65,7 @@ type Config struct {
 	// every program that writes the block must use the same.
 	StateDir string
 	// Status says where to serve status and metrics; the zero value means nowhere.
-	Status node.Status
+	Status config.Status
 	// Verbosity is klog's: 6 or more logs at debug level.
 	Verbosity int
 

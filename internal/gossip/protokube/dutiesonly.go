@@ -23,7 +23,7 @@ func runDutiesOnly(ctx context.Context, cfg Config, notify func(string), log *sl
 	}
 	var status fault
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return cfg.Status.Serve(ctx, statusNoter(&status, log), report) })
+	g.Go(func() error { return node.ListenAndServeStatus(ctx, cfg.Status, statusNoter(&status, log), report) })
 	g.Go(func() error {
 		keeper.Run(ctx)
 		return nil

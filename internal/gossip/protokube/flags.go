@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/disk/secretfile"
 	"github.com/muster-dev/muster/internal/gossip/netaddr"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 // Verb selects this mode; so does any of protokube's flags.
@@ -168,7 +168,7 @@ func (p *commandLine) flagSet() *flag.FlagSet {
 	f.StringVar(&p.cfg.CA, "ca", "", "")
 	f.StringVar(&p.hosts, "hosts-file", "", "")
 	f.StringVar(&p.cfg.StateDir, "state-dir", "/var/lib/muster", "")
-	f.StringVar(&p.status, "status", fmt.Sprintf("127.0.0.1:%d", node.StatusPort), "")
+	f.StringVar(&p.status, "status", fmt.Sprintf("127.0.0.1:%d", config.StatusPort), "")
 
 	f.IntVar(&p.cfg.Verbosity, "v", 0, "")
 	p.kops.add(f)
@@ -384,20 +384,20 @@ func defaultPort(name string) (port uint16, path string) {
 	return 443, "/readyz"
 }
 
-func parseStatus(text string) (node.Status, error) {
+func parseStatus(text string) (config.Status, error) {
 	switch {
 	case text == "off":
-		return node.Status{}, nil
+		return config.Status{}, nil
 	case strings.HasPrefix(text, "/"):
-		at := node.Status{Socket: text}
+		at := config.Status{Socket: text}
 		if err := at.Check(); err != nil {
-			return node.Status{}, fmt.Errorf("--status: %w", err)
+			return config.Status{}, fmt.Errorf("--status: %w", err)
 		}
 		return at, nil
 	}
 	addr, err := netip.ParseAddrPort(text)
 	if err != nil {
-		return node.Status{}, fmt.Errorf("--status %q: want ADDRESS:PORT, the path of a socket, or off", text)
+		return config.Status{}, fmt.Errorf("--status %q: want ADDRESS:PORT, the path of a socket, or off", text)
 	}
-	return node.Status{Listen: node.AddrPort{AddrPort: addr}}, nil
+	return config.Status{Listen: config.AddrPort{AddrPort: addr}}, nil
 }

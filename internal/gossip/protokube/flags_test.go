@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 // at is a machine with these addresses.
@@ -78,7 +78,7 @@ func TestFlagsAsKopsWritesThem(t *testing.T) {
 		Networks: legacy.PrivateNetworks(),
 		Names:    []string{"api.internal.t.k8s.local", "api.t.k8s.local", "kops-controller.internal.t.k8s.local"},
 		Others:   true,
-		Status:   node.Status{Listen: node.AddrPort{AddrPort: netip.MustParseAddrPort("127.0.0.1:7948")}},
+		Status:   config.Status{Listen: config.AddrPort{AddrPort: netip.MustParseAddrPort("127.0.0.1:7948")}},
 	}
 	ours := []string{"--cloud=metal", "--node-name=i-1", "--cluster=t.k8s.local"}
 	for _, tt := range []struct {
@@ -111,8 +111,8 @@ func TestFlagsAsKopsWritesThem(t *testing.T) {
 			}
 		}},
 		{"one name only", []string{"--names=api.internal"}, func(c *Config) { c.Names, c.Others = []string{"api.internal.t.k8s.local"}, false }},
-		{"no status", []string{"--status=off"}, func(c *Config) { c.Status = node.Status{} }},
-		{"status at a socket", []string{"--status=/run/m.sock"}, func(c *Config) { c.Status = node.Status{Socket: "/run/m.sock"} }},
+		{"no status", []string{"--status=off"}, func(c *Config) { c.Status = config.Status{} }},
+		{"status at a socket", []string{"--status=/run/m.sock"}, func(c *Config) { c.Status = config.Status{Socket: "/run/m.sock"} }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			want := base

@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	hostdaemon "github.com/muster-dev/muster/internal/node/daemon"
 )
 
@@ -85,7 +85,7 @@ func (c Config) newLogger(to io.Writer) *slog.Logger {
 	if c.Verbosity >= 6 {
 		level = slog.LevelDebug
 	}
-	return hostdaemon.Logger(node.Log{Level: level.String()}, to)
+	return hostdaemon.Logger(config.Log{Level: level.String()}, to)
 }
 
 // prepare returns what confines this process and runs the daemon. That must wait until it is sure to run: a real protokube that runs

@@ -181,7 +181,9 @@ func (d *daemon) run(ctx context.Context) error {
 	g.Go(func() error { return d.overlay.Run(ctx) })
 	g.Go(func() error { return d.watchOverlay(ctx) })
 	g.Go(func() error { return d.keeper.Run(ctx) })
-	g.Go(func() error { return d.cfg.Status.Serve(ctx, statusNoter(&d.status, d.log), d.report) })
+	g.Go(func() error {
+		return node.ListenAndServeStatus(ctx, d.cfg.Status, statusNoter(&d.status, d.log), d.report)
+	})
 	g.Go(func() error {
 		d.keepSaved(ctx)
 		return nil

@@ -18,7 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/muster-dev/muster/internal/cluster/spec"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/testing/configtest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/packaging"
 )
@@ -172,7 +172,7 @@ func TestTheAgentReadsTheConfiguration(t *testing.T) {
 		c := testConfig
 		c.Servers = servers
 		files, _ := installed(t, c)
-		cfg, err := node.ParseConfig([]byte("node: i-1\n" + files[configPath]))
+		cfg, err := configtest.Load(t, "node: i-1\n"+files[configPath])
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,13 +3,13 @@ package kopshook
 import (
 	"testing"
 
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/testing/configtest"
 )
 
 // kOps switches anonymous access off, so that /readyz says 401 whether a server is ready or not.
 func TestReadinessIsAskedWithTheKubeletsCertificate(t *testing.T) {
 	files, _ := installed(t, testConfig)
-	cfg, err := node.ParseConfig([]byte("node: i-1\n" + files[configPath]))
+	cfg, err := configtest.Load(t, "node: i-1\n"+files[configPath])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,6 +25,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
@@ -113,7 +114,7 @@ func (p program) run(ctx context.Context, args []string) int {
 	}
 	flags := flag.NewFlagSet(p.name, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
-	config := flags.String("config", defaultConfig, "")
+	path := flags.String("config", defaultConfig, "")
 	output := flags.String("o", "", "")
 	yes := flags.Bool("yes", false, "")
 	beforeJoin := flags.Bool("before-join", false, "")
@@ -140,22 +141,22 @@ func (p program) run(ctx context.Context, args []string) int {
 		fmt.Fprintln(p.stdout, p.name, Version())
 		return exitOK
 	case "status":
-		return p.status(ctx, *config, *output)
+		return p.status(ctx, *path, *output)
 	case "run", "check", "cleanup":
 	default:
 		return p.badUsage("unknown command %q", verb)
 	}
-	cfg, err := node.LoadConfig(*config)
+	cfg, err := config.LoadConfig(*path)
 	if err != nil {
 		return p.fail(exitUsage, err)
 	}
 	switch verb {
 	case "check":
-		return p.check(cfg, *config, *beforeJoin)
+		return p.check(cfg, *path, *beforeJoin)
 	case "cleanup":
 		return p.cleanup(ctx, cfg, *yes)
 	}
-	return p.daemon(ctx, cfg, *config)
+	return p.daemon(ctx, cfg, *path)
 }
 
 // misuse says what of a command line that could be parsed means nothing; "" where all
@@ -204,7 +205,7 @@ func (p program) options(log *slog.Logger) node.Options {
 	}
 }
 
-func (p program) daemon(ctx context.Context, cfg node.Config, path string) int {
+func (p program) daemon(ctx context.Context, cfg config.Config, path string) int {
 	// A node daemon is idle most of the time: its memory matters more than the cost of
 	// collecting garbage.
 	if os.Getenv("GOGC") == "" {
@@ -227,27 +228,27 @@ func (p program) daemon(ctx context.Context, cfg node.Config, path string) int {
 	options.OpenHosts = Enclose(hostsFile, cfg.WritableDirs(), log)
 	n, err := node.New(cfg, options)
 	if err != nil {
-		return p.fail(exitUsage, &node.ConfigError{File: path, Err: err})
+		return p.fail(exitUsage, &config.ConfigError{File: path, Err: err})
 	}
 	if err := n.Run(ctx); err != nil {
 		if errors.Is(err, syscall.EADDRINUSE) {
-			return p.fail(exitUsage, &node.ConfigError{File: path, Err: fmt.Errorf("%w; stop the other process, or choose another port", err)})
+			return p.fail(exitUsage, &config.ConfigError{File: path, Err: fmt.Errorf("%w; stop the other process, or choose another port", err)})
 		}
 		return p.fail(exitFailed, err)
 	}
 	return exitOK
 }
 
-func (p program) check(cfg node.Config, path string, beforeJoin bool) int {
+func (p program) check(cfg config.Config, path string, beforeJoin bool) int {
 	if cfg.Overlay != nil && p.newOverlay == nil {
-		return p.fail(exitUsage, &node.ConfigError{File: path, Err: fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer", p.name)})
+		return p.fail(exitUsage, &config.ConfigError{File: path, Err: fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer", p.name)})
 	}
 	toCome, awaited := cfg.CheckAwaited(beforeJoin)
 	if errors.Is(awaited, os.ErrNotExist) {
 		awaited = fmt.Errorf("%w; if the node has yet to join its cluster, add --before-join", awaited)
 	}
 	if err := errors.Join(cfg.CheckFiles(), awaited); err != nil {
-		return p.fail(exitUsage, &node.ConfigError{File: path, Err: err})
+		return p.fail(exitUsage, &config.ConfigError{File: path, Err: err})
 	}
 	fmt.Fprintf(p.stdout, "%s: %s node %s of %s\n", path, cfg.Role, cfg.Node, cfg.Cluster)
 	for _, missing := range toCome {
@@ -258,7 +259,7 @@ func (p program) check(cfg node.Config, path string, beforeJoin bool) int {
 
 // cleanup takes out the block that a daemon with this configuration has written, and no
 // other: kOps writes its own between the same guards, and its nodes live by it.
-func (p program) cleanup(ctx context.Context, cfg node.Config, yes bool) int {
+func (p program) cleanup(ctx context.Context, cfg config.Config, yes bool) int {
 	path := cfg.Hosts.Path
 	if cfg.Hosts.Disabled {
 		fmt.Fprintf(p.stdout, "nothing to remove from %s, because hosts.disabled is set", path)
@@ -292,13 +293,13 @@ func (p program) cleanup(ctx context.Context, cfg node.Config, yes bool) int {
 }
 
 // status asks the running daemon.
-func (p program) status(ctx context.Context, config, output string) int {
-	cfg, unread := node.LoadConfig(config)
+func (p program) status(ctx context.Context, path, output string) int {
+	cfg, unread := config.LoadConfig(path)
 	if unread != nil {
-		if !p.mayStandForProtokube(config) {
+		if !p.mayStandForProtokube(path) {
 			return p.fail(exitUsage, unread)
 		}
-		cfg.Status.Listen.AddrPort = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), node.StatusPort)
+		cfg.Status.Listen.AddrPort = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), config.StatusPort)
 	}
 	report, err := node.Ask(ctx, cfg.Status)
 	switch {
@@ -325,13 +326,13 @@ func (p program) status(ctx context.Context, config, output string) int {
 const defaultConfig = "/etc/muster/node.yaml"
 
 // mayStandForProtokube reports whether a daemon may run here without a configuration, as it does in protokube's place.
-func (p program) mayStandForProtokube(config string) bool {
-	_, err := os.Stat(config)
-	return p.newOverlay != nil && config == defaultConfig && errors.Is(err, os.ErrNotExist)
+func (p program) mayStandForProtokube(path string) bool {
+	_, err := os.Stat(path)
+	return p.newOverlay != nil && path == defaultConfig && errors.Is(err, os.ErrNotExist)
 }
 
 // newLogger returns the daemon's log; toJournal says that systemd's journal reads it.
-func newLogger(cfg node.Log, to io.Writer, toJournal bool) *slog.Logger {
+func newLogger(cfg config.Log, to io.Writer, toJournal bool) *slog.Logger {
 	var level slog.Level
 	_ = level.UnmarshalText([]byte(cfg.Level)) // validated
 	opts := &slog.HandlerOptions{Level: level}

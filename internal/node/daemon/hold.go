@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/address"
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 const holdUsage = `%[1]s hold assigns a floating IP to this control-plane node, and keeps it
@@ -51,7 +51,7 @@ func (p program) hold(ctx context.Context, args []string) int {
 	}
 	var holder *address.Holder
 	if err == nil {
-		c.Log = newLogger(node.Log{}, p.stderr, p.toJournal)
+		c.Log = newLogger(config.Log{}, p.stderr, p.toJournal)
 		holder, err = address.New(c)
 	}
 	if err != nil {

@@ -6,12 +6,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 func TestTheJournalIsToldHowSevereEachLineIs(t *testing.T) {
 	var out strings.Builder
-	log := newLogger(node.Log{Format: "text", Level: "debug"}, &out, true)
+	log := newLogger(config.Log{Format: "text", Level: "debug"}, &out, true)
 	log.Debug("asked")
 	log.With("service", "api").Info("up")
 	log.WithGroup("of").Warn("down", "server", "s1")
@@ -28,12 +28,12 @@ func TestTheJournalIsToldHowSevereEachLineIs(t *testing.T) {
 
 func TestElsewhereLinesHaveNoPriorityAndJSONAlwaysHasItsTime(t *testing.T) {
 	var out strings.Builder
-	newLogger(node.Log{Format: "json", Level: "info"}, &out, false).Info("up")
+	newLogger(config.Log{Format: "json", Level: "info"}, &out, false).Info("up")
 	if !strings.HasPrefix(out.String(), `{"time":`) {
 		t.Errorf("got %q", out.String())
 	}
 	out.Reset()
-	newLogger(node.Log{Format: "json", Level: "info"}, &out, true).Info("up")
+	newLogger(config.Log{Format: "json", Level: "info"}, &out, true).Info("up")
 	if !strings.HasPrefix(out.String(), `<6>{"time":`) {
 		t.Errorf("got %q", out.String())
 	}

@@ -11,27 +11,27 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
 // nodeConfig returns the configuration of a node program on m. The caller holds m.mu.
-func (l *Lab) nodeConfig(m *machine, p Program) node.Config {
+func (l *Lab) nodeConfig(m *machine, p Program) config.Config {
 	layout := l.Layout()
-	cfg := node.Config{
+	cfg := config.Config{
 		Cluster:  l.cfg.Cluster.Name,
 		Node:     m.Name,
 		Role:     m.Role,
 		StateDir: m.stateDir(l),
 		CA:       l.path(filepath.Join("pki", "ca.crt")),
 		Services: layout.services(m.Node, p, m.discovery),
-		Hosts:    node.Hosts{Path: m.hostsFile()},
-		Status:   node.Status{Socket: m.socket(p)},
+		Hosts:    config.Hosts{Path: m.hostsFile()},
+		Status:   config.Status{Socket: m.socket(p)},
 	}
 	if p == Peer {
-		cfg.Overlay = &node.Overlay{
-			Listen:    node.AddrPort{AddrPort: netip.AddrPortFrom(m.Addr, overlayPort)},
+		cfg.Overlay = &config.Overlay{
+			Listen:    config.AddrPort{AddrPort: netip.AddrPortFrom(m.Addr, overlayPort)},
 			Keyring:   m.path("overlay.keys"),
 			SeedsFile: l.seedsFile(m),
 			Networks:  []netip.Prefix{layout.Network},
@@ -39,22 +39,22 @@ func (l *Lab) nodeConfig(m *machine, p Program) node.Config {
 	}
 	switch {
 	case m.Role == identity.ControlPlane && m.discovery:
-		cfg.Discovery = &node.Discovery{
-			Listen: node.AddrPort{AddrPort: netip.AddrPortFrom(m.listen(), node.DiscoveryPort)},
+		cfg.Discovery = &config.Discovery{
+			Listen: config.AddrPort{AddrPort: netip.AddrPortFrom(m.listen(), config.DiscoveryPort)},
 			CAKey:  l.path(filepath.Join("pki", "ca.key")),
 			Tokens: l.path("tokens.json"),
 		}
 	case m.Role == identity.Worker && p == Agent:
 		cfg.CA, cfg.CAPin = "", l.pin()
-		cfg.Discovery = &node.Discovery{
-			Servers:   slices.Concat(layout.balancer(node.DiscoveryPort), layout.list(node.DiscoveryPort)),
+		cfg.Discovery = &config.Discovery{
+			Servers:   slices.Concat(layout.balancer(config.DiscoveryPort), layout.list(config.DiscoveryPort)),
 			TokenFile: m.path("token"),
 		}
-		cfg.Services[0].Balance = node.AddrPort{AddrPort: m.balancerAddr(l)}
+		cfg.Services[0].Balance = config.AddrPort{AddrPort: m.balancerAddr(l)}
 	}
 	if m.Role == identity.ControlPlane && m.discovery {
 		// Other control-plane nodes may have left the overlay and still serve.
-		cfg.Slice = &node.Slice{}
+		cfg.Slice = &config.Slice{}
 		if l.cfg.Kubernetes.Real() {
 			cfg.Slice.Certificate, cfg.Slice.Key = l.path("pki/slice.crt"), l.path("pki/slice.key")
 		}

@@ -3,7 +3,7 @@ package lab
 import (
 	"net/netip"
 
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 )
 
@@ -29,12 +29,12 @@ type userData struct {
 func (l *Lab) userData(flaw Flaw) userData {
 	layout := l.Layout()
 	balancer, nobody := layout.LoadBalancer, layout.witness().Next()
-	u := userData{netip.AddrPortFrom(balancer, node.DiscoveryPort), enrol.ServerName(l.cfg.Cluster.Name), balancer}
+	u := userData{netip.AddrPortFrom(balancer, config.DiscoveryPort), enrol.ServerName(l.cfg.Cluster.Name), balancer}
 	switch flaw {
 	case DeadServer:
-		u.server = netip.AddrPortFrom(nobody, node.DiscoveryPort)
+		u.server = netip.AddrPortFrom(nobody, config.DiscoveryPort)
 	case ClosedPort:
-		u.server = netip.AddrPortFrom(balancer, node.DiscoveryPort+10)
+		u.server = netip.AddrPortFrom(balancer, config.DiscoveryPort+10)
 	case WrongCertificate:
 		u.serverName = "another.invalid"
 	case DeadAPI:

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
@@ -161,23 +161,23 @@ func (p Program) Display() string {
 }
 
 // services returns the services section of a node's configuration.
-func (l Layout) services(n Node, p Program, discovery bool) []node.Service {
-	api := node.Service{Name: "api.internal"}
+func (l Layout) services(n Node, p Program, discovery bool) []config.Service {
+	api := config.Service{Name: "api.internal"}
 	// In a kOps cluster kops-controller.internal is the worker-facing service; in the lab Muster's own is behind it.
-	controller := node.Service{
+	controller := config.Service{
 		Name:       "kops-controller.internal",
 		Check:      "/healthz",
 		ServerName: "muster.internal." + l.Cluster.Name,
 	}
 	if n.Role == identity.ControlPlane {
-		api.Publish = node.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, APIPort)}
+		api.Publish = config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, APIPort)}
 		if discovery {
-			controller.Publish = node.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, node.DiscoveryPort)}
+			controller.Publish = config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, config.DiscoveryPort)}
 		}
 	}
 	if p == Agent {
 		api.LoadBalancer, api.Addresses = l.balancer(APIPort), l.list(APIPort)
-		controller.LoadBalancer, controller.Addresses = l.balancer(node.DiscoveryPort), l.list(node.DiscoveryPort)
+		controller.LoadBalancer, controller.Addresses = l.balancer(config.DiscoveryPort), l.list(config.DiscoveryPort)
 	}
-	return []node.Service{api, controller}
+	return []config.Service{api, controller}
 }

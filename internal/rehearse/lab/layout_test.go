@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
@@ -139,7 +139,7 @@ func TestServicesOfANode(t *testing.T) {
 			for i, want := range []struct {
 				publish bool
 				port    uint16
-			}{{tt.publishAPI, APIPort}, {tt.publishController, node.DiscoveryPort}} {
+			}{{tt.publishAPI, APIPort}, {tt.publishController, config.DiscoveryPort}} {
 				s := services[i]
 				if s.Publish.IsValid() != want.publish || want.publish && s.Publish.AddrPort != netip.AddrPortFrom(n.Addr, want.port) {
 					t.Errorf("%s: publishes %v, want %v at port %d", s.Name, s.Publish, want.publish, want.port)

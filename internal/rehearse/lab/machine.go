@@ -20,13 +20,14 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
-const overlayPort = node.OverlayPort
+const overlayPort = config.OverlayPort
 
 // machine is one node: its files, what should run on it, and what does run.
 type machine struct {
@@ -183,7 +184,7 @@ func (m *machine) awaitDaemons(ctx context.Context) error {
 			case err != nil:
 				return false, fmt.Errorf("%w: %s", err, strings.TrimSpace(process.Tail(2)))
 			}
-			report, err := node.Ask(ctx, node.Status{Socket: m.socket(p)})
+			report, err := node.Ask(ctx, config.Status{Socket: m.socket(p)})
 			return err == nil && len(report.Services[0].Serving) > 0 && m.hostsReady(report), err
 		})
 		if err != nil {

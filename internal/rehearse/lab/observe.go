@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
@@ -226,7 +227,7 @@ func (m *machine) listeners(processes map[Program]*proc.Process) ([]proc.Socket,
 }
 
 // gossipPorts are the ports of overlays: Muster's own and kOps's four.
-var gossipPorts = []uint16{node.OverlayPort, kops.DNSControllerMemberlistPort, kops.DNSControllerWeavePort, kops.ProtokubeWeavePort, kops.ProtokubeMemberlistPort}
+var gossipPorts = []uint16{config.OverlayPort, kops.DNSControllerMemberlistPort, kops.DNSControllerWeavePort, kops.ProtokubeWeavePort, kops.ProtokubeMemberlistPort}
 
 // Gossips reports whether r is a gossip program or listens on a gossip port. Peer is one whatever protocol it speaks.
 func (r Running) Gossips() bool { return r.Program == Peer || len(r.GossipSockets()) > 0 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
@@ -382,10 +382,10 @@ func (l *Lab) HostsFile(name string) (string, error) {
 }
 
 // Socket returns the address of a node program's status.
-func (l *Lab) Socket(name string, p Program) (node.Status, error) {
+func (l *Lab) Socket(name string, p Program) (config.Status, error) {
 	m, err := l.machine(name)
 	if err != nil {
-		return node.Status{}, err
+		return config.Status{}, err
 	}
-	return node.Status{Socket: m.socket(p)}, nil
+	return config.Status{Socket: m.socket(p)}, nil
 }

@@ -16,7 +16,7 @@ import (
 	"strconv"
 
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/lab/apiserver"
@@ -103,7 +103,7 @@ func (l *Lab) writeBalancer(ctx context.Context) error {
 	}}
 	l.mu.Lock()
 	if l.exposed {
-		settings.Listeners = append(settings.Listeners, listener("discovery", node.DiscoveryPort,
+		settings.Listeners = append(settings.Listeners, listener("discovery", config.DiscoveryPort,
 			loadbalancer.HealthCheck{Protocol: loadbalancer.HTTPS, Path: "/healthz", ServerName: enrol.ServerName(l.cfg.Cluster.Name)}))
 	}
 	l.revision++

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/hosts"
@@ -86,7 +87,7 @@ func (g gates) nodeReport(ctx context.Context, name string) (node.Report, error)
 // reports no problem.
 func (g gates) serves(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " accepts requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		at := netip.AddrPortFrom(g.current(n).Addr, node.DiscoveryPort)
+		at := netip.AddrPortFrom(g.current(n).Addr, config.DiscoveryPort)
 		if err := g.world.Call(ctx, n.Name, at, enrol.ServerName(g.cluster), "/healthz"); err != nil {
 			return fail("%v", err)
 		}
@@ -169,7 +170,7 @@ func (g gates) proven(n lab.Node) reconcile.Gate {
 			hosts = append(hosts, c.Addr)
 		}
 		for _, h := range hosts {
-			api, discovery := netip.AddrPortFrom(h, lab.APIPort), netip.AddrPortFrom(h, node.DiscoveryPort)
+			api, discovery := netip.AddrPortFrom(h, lab.APIPort), netip.AddrPortFrom(h, config.DiscoveryPort)
 			if err := g.world.Call(ctx, n.Name, api, g.apiName(), "/readyz"); err != nil {
 				return fail("API at %s: %v", api, err)
 			}
@@ -185,7 +186,7 @@ func (g gates) proven(n lab.Node) reconcile.Gate {
 func (g gates) balanced() reconcile.Gate {
 	return reconcile.Gate{Name: "the load balancer forwards requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		layout := g.world.Layout()
-		from, at := layout.Workers()[0].Name, netip.AddrPortFrom(layout.LoadBalancer, node.DiscoveryPort)
+		from, at := layout.Workers()[0].Name, netip.AddrPortFrom(layout.LoadBalancer, config.DiscoveryPort)
 		if err := g.world.Call(ctx, from, at, enrol.ServerName(g.cluster), "/healthz"); err != nil {
 			return fail("%v", err)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 )
 
 const (
@@ -33,9 +34,9 @@ func DiagnoseStatus(args []string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), diagnoseTimeout)
 	defer cancel()
-	at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), node.StatusPort)
+	at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), config.StatusPort)
 	return Place{Systemd: Systemctl{}, Root: "/"}.diagnose(ctx, func() error {
-		_, err := node.Ask(ctx, node.Status{Listen: node.AddrPort{AddrPort: at}})
+		_, err := node.Ask(ctx, config.Status{Listen: config.AddrPort{AddrPort: at}})
 		return err
 	})
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/protokube"
 	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/packaging"
 )
 
@@ -200,7 +201,7 @@ func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
 		if runs, err := p.runsHere(unit); err != nil || !runs {
 			return errors.Join(err, errors.New("protokube started instead; see journalctl -u protokube"))
 		}
-		if cfg.Status == (node.Status{}) {
+		if cfg.Status == (config.Status{}) {
 			return nil // nobody to ask
 		}
 		report, err := node.Ask(ctx, cfg.Status)

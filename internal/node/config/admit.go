@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"fmt"
@@ -9,17 +9,17 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// An admission decides which addresses that others name can be those of servers. One
+// An Admission decides which addresses that others name can be those of servers. One
 // node's mistake must not become every node's: 0.0.0.0 or 127.0.0.1, published once,
 // would have each reader connect to itself.
-type admission struct {
+type Admission struct {
 	balancers []netip.AddrPort // this node's own
-	// oneMachine says that the nodes share a machine, as in a trial, and so its loopback.
-	oneMachine bool
+	// OneMachine says that the nodes share a machine, as in a trial, and so its loopback.
+	OneMachine bool
 }
 
-func admissionOf(c Config) admission {
-	a := admission{oneMachine: c.onOneMachine()}
+func AdmissionOf(c Config) Admission {
+	a := Admission{OneMachine: c.onOneMachine()}
 	for _, s := range c.Services {
 		if s.Balance.IsValid() {
 			a.balancers = append(a.balancers, s.Balance.AddrPort)
@@ -53,27 +53,27 @@ func (c Config) onOneMachine() bool {
 // fault says why no server can be at addr; it is empty where one can. configured says
 // that a person wrote the address into this node's own configuration, and so may mean
 // its loopback.
-func (a admission) fault(addr netip.AddrPort, configured bool) string {
+func (a Admission) fault(addr netip.AddrPort, configured bool) string {
 	ip := addr.Addr().Unmap()
 	switch {
-	case !isOneHost(addr):
+	case !IsOneHost(addr):
 		return "not a unicast address and port"
 	case slices.ContainsFunc(a.balancers, func(b netip.AddrPort) bool { return overlap(addr, b) }):
 		return "this node's own local balancer"
-	case ip.IsLoopback() && !configured && !a.oneMachine:
+	case ip.IsLoopback() && !configured && !a.OneMachine:
 		return "a loopback address of another machine"
 	}
 	return ""
 }
 
-// isOneHost reports whether addr has all that connections, records and hosts files need.
-func isOneHost(addr netip.AddrPort) bool {
+// IsOneHost reports whether addr has all that connections, records and hosts files need.
+func IsOneHost(addr netip.AddrPort) bool {
 	ip := addr.Addr().Unmap()
 	return addr.IsValid() && addr.Port() != 0 && ip.Zone() == "" && !ip.IsUnspecified() && !ip.IsMulticast() && ip != netip.AddrFrom4([4]byte{255, 255, 255, 255})
 }
 
-// sift returns the addresses that can be servers', and what is wrong with the others.
-func (a admission) sift(src endpoint.Source, addrs []netip.AddrPort) (good []netip.AddrPort, faults string) {
+// Sift returns the addresses that can be servers', and what is wrong with the others.
+func (a Admission) Sift(src endpoint.Source, addrs []netip.AddrPort) (good []netip.AddrPort, faults string) {
 	configured := src == endpoint.Boot || src == endpoint.Balancer || src == endpoint.Self
 	var bad []string
 	for _, addr := range addrs {
@@ -93,7 +93,7 @@ func (c Config) validatePublish(at string, s Service) (errs []error) {
 		return nil
 	}
 	own := "use the address at which other nodes reach this node's server"
-	if !isOneHost(p.AddrPort) {
+	if !IsOneHost(p.AddrPort) {
 		errs = append(errs, fmt.Errorf("%s: publish %s: not a unicast address and port; %s", at, p, own))
 	}
 	if !p.Addr().Unmap().IsLoopback() || c.onOneMachine() {

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -34,7 +35,7 @@ func (c Config) validate() error {
 		}
 		errs = append(errs, c.validateService(at, s)...)
 	}
-	if _, err := c.pin(); err != nil {
+	if _, err := c.Pin(); err != nil {
 		fault("caPin: %w", err)
 	}
 	if !slices.Contains([]string{"text", "json"}, c.Log.Format) {
@@ -176,7 +177,7 @@ func (c Config) validateService(at string, s Service) (errs []error) {
 		errs = append(errs, fmt.Errorf("%s: no source of server addresses; set loadBalancer, addresses, discovery.servers or overlay.listen", at))
 	}
 	for _, a := range slices.Concat(s.LoadBalancer, s.Addresses) {
-		if !isOneHost(a) {
+		if !IsOneHost(a) {
 			errs = append(errs, fmt.Errorf("%s: %q is not a valid server ADDRESS:PORT", at, a))
 		}
 	}
@@ -198,9 +199,21 @@ func (c Config) validateDiscovery() (errs []error) {
 		errs = append(errs, errors.New("discovery.servers is empty; a worker needs a server to enroll with and get updates from"))
 	}
 	for _, a := range d.Servers {
-		if !isOneHost(a) {
+		if !IsOneHost(a) {
 			errs = append(errs, fmt.Errorf("discovery.servers: %q is not a valid server ADDRESS:PORT", a))
 		}
 	}
 	return errs
+}
+
+// maxSocketPath is how long the path of a Unix socket may be, in bytes: the kernel's
+// field for it is that long, with a zero byte at its end.
+const maxSocketPath = len(syscall.RawSockaddrUnix{}.Path) - 1
+
+// Check reports what is wrong with s wherever it is to be used.
+func (s Status) Check() error {
+	if n := len(s.Socket); n > maxSocketPath {
+		return fmt.Errorf("the path has %d bytes, and a socket's may have at most %d; use a shorter one, such as /run/muster/status", n, maxSocketPath)
+	}
+	return nil
 }

@@ -1,4 +1,6 @@
-package node
+// Package config reads, completes and validates the configuration of the node daemon, and
+// checks the files that it names.
+package config
 
 import (
 	"fmt"
@@ -149,7 +151,7 @@ type Service struct {
 	Balance AddrPort `yaml:"balance,omitempty"`
 }
 
-func (s Service) resetsConnections() bool {
+func (s Service) ResetsConnections() bool {
 	if s.ResetConnections != nil {
 		return *s.ResetConnections
 	}
@@ -240,36 +242,36 @@ func (c Config) FullName(name string) string { return name + "." + c.Cluster }
 // kOps publishes these three and no rule of ours lets a fourth in.
 var clusterNames = []string{"api", "api.internal", "kops-controller.internal"}
 
-// pin returns the parsed CAPin; zero if there is none.
-func (c Config) pin() (enrol.Pin, error) {
+// Pin returns the parsed CAPin; zero if there is none.
+func (c Config) Pin() (enrol.Pin, error) {
 	if c.CAPin == "" {
 		return enrol.Pin{}, nil
 	}
 	return enrol.ParsePin(c.CAPin)
 }
 
-// caFile returns the file that holds the CA's certificate, or "" where the node
+// CAFile returns the file that holds the CA's certificate, or "" where the node
 // has yet to learn it.
-func (c Config) caFile() string {
+func (c Config) CAFile() string {
 	if c.CA != "" {
 		return c.CA
 	}
-	if path := c.learntCA(); fileExists(path) {
+	if path := c.LearntCA(); fileExists(path) {
 		return path
 	}
 	return ""
 }
 
-// learntCA is the file that enrolment writes the CA's certificate to.
-func (c Config) learntCA() string { return filepath.Join(c.StateDir, "ca.crt") }
+// LearntCA is the file that enrolment writes the CA's certificate to.
+func (c Config) LearntCA() string { return filepath.Join(c.StateDir, "ca.crt") }
 
 // alsoCA is a file with further authorities, believed beside the node's own for as long as
 // it is there: while a cluster changes its CA, both kinds of nodes have to know each other.
 func (c Config) alsoCA() string { return filepath.Join(c.StateDir, "ca.also.crt") }
 
-// enrols reports whether the node gets its identity, and the CA with it, from the
+// Enrols reports whether the node gets its identity, and the CA with it, from the
 // control plane.
-func (c Config) enrols() bool {
+func (c Config) Enrols() bool {
 	return c.Role == identity.Worker && c.Discovery != nil && len(c.Discovery.Servers) > 0
 }
 
@@ -287,11 +289,11 @@ func (c Config) WritableDirs() []string {
 
 // MoveWritableDirs has the daemon use each of [Config.WritableDirs] by the name that to gives it.
 func (c *Config) MoveWritableDirs(to func(dir string) string) {
-	learnt := c.learntCA()
+	learnt := c.LearntCA()
 	c.StateDir = to(c.StateDir)
 	for i := range c.Services {
 		if c.Services[i].CA == learnt { // which may be yet to come
-			c.Services[i].CA = c.learntCA()
+			c.Services[i].CA = c.LearntCA()
 		}
 	}
 	files := []*string{&c.Status.Socket}

@@ -1,8 +1,9 @@
-package node
+package config
 
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -12,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -183,7 +183,7 @@ func TestASocketsPathMayBeAsLongAsTheKernelTakes(t *testing.T) {
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	path := filepath.Join(dir, strings.Repeat("s", maxSocketPath-len(dir)-1))
-	ln, err := Status{Socket: path}.openOne()
+	ln, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatalf("a path of %d bytes: %v", len(path), err)
 	}
@@ -191,7 +191,7 @@ func TestASocketsPathMayBeAsLongAsTheKernelTakes(t *testing.T) {
 	if err := (Status{Socket: path}).Check(); err != nil {
 		t.Errorf("a path of %d bytes: %v", len(path), err)
 	}
-	if ln, err := (Status{Socket: path + "s"}).openOne(); err == nil {
+	if ln, err := net.Listen("unix", path+"s"); err == nil {
 		ln.Close()
 		t.Errorf("the kernel takes %d bytes, too", len(path)+1)
 	}
@@ -222,7 +222,7 @@ func TestLoadConfigNamesTheFileOnOneLine(t *testing.T) {
 }
 
 func TestTheExamplesForWorkersAreRight(t *testing.T) {
-	files, err := filepath.Glob("../../examples/agent/*.yaml")
+	files, err := filepath.Glob("../../../examples/agent/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("examples: %v %v", files, err)
 	}
@@ -234,7 +234,7 @@ func TestTheExamplesForWorkersAreRight(t *testing.T) {
 }
 
 func TestTheReferenceHasEveryField(t *testing.T) {
-	text, err := os.ReadFile("../../docs/node.md")
+	text, err := os.ReadFile("../../../docs/node.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -283,17 +283,12 @@ func TestPathsAreRelativeToTheFile(t *testing.T) {
 	}
 }
 
-func TestTheAgentRefusesAnOverlay(t *testing.T) {
-	dir := t.TempDir()
-	hosts := filepath.Join(dir, "hosts")
-	if err := os.WriteFile(hosts, nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	cfg, err := ParseConfig([]byte(workerYAML + "overlay: {listen: \"127.0.0.1:7946\", keyring: k}\nhosts: {path: " + hosts + "}\nstateDir: " + dir + "\n"))
+// ParseConfig reads a configuration, fills in defaults and checks it. It asks
+// the machine nothing, so the node's name must stand there.
+func ParseConfig(data []byte) (Config, error) {
+	cfg, err := decode(data)
 	if err != nil {
-		t.Fatal(err)
+		return Config{}, err
 	}
-	if _, err := New(cfg, Options{Program: "muster-agent"}); err == nil || !strings.Contains(err.Error(), "muster-agent does not support gossip") {
-		t.Errorf("got %v", err)
-	}
+	return cfg, cfg.complete()
 }

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"crypto/tls"
@@ -9,9 +9,9 @@ import (
 	"github.com/muster-dev/muster/internal/disk/kubeconfig"
 )
 
-// readKeyPair reads a client certificate, from PEM files or from a kubeconfig that stands
+// ReadKeyPair reads a client certificate, from PEM files or from a kubeconfig that stands
 // for both. Errors begin with a path.
-func readKeyPair(certificate, key string) (*tls.Certificate, error) {
+func ReadKeyPair(certificate, key string) (*tls.Certificate, error) {
 	pair, err := tls.LoadX509KeyPair(certificate, key)
 	if err != nil && certificate == key {
 		if present, other := kubeconfig.Read(certificate); other == nil {

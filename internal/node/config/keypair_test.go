@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"encoding/base64"
@@ -34,7 +34,7 @@ func TestAKubeconfigStandsForCertificateAndKey(t *testing.T) {
 			if err := os.WriteFile(path, []byte(tt.text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			pair, err := readKeyPair(path, path)
+			pair, err := ReadKeyPair(path, path)
 			if tt.want == "" && (err != nil || len(pair.Certificate) == 0) || tt.want != "" && (err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), tt.want)) {
 				t.Errorf("got %v, want %q", err, tt.want)
 			}

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"cmp"
@@ -24,11 +24,11 @@ type ConfigError struct {
 	Err  error
 }
 
-func (e *ConfigError) Error() string { return e.File + ": " + oneLineOf(e.Err.Error()) }
+func (e *ConfigError) Error() string { return e.File + ": " + OneLineOf(e.Err.Error()) }
 func (e *ConfigError) Unwrap() error { return e.Err }
 
-// oneLineOf renders joined errors on one line.
-func oneLineOf(text string) string {
+// OneLineOf renders joined errors on one line.
+func OneLineOf(text string) string {
 	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), "; ")
 }
 
@@ -129,16 +129,6 @@ func pathless(err error) error {
 	return err
 }
 
-// ParseConfig reads a configuration, fills in defaults and checks it. It asks
-// the machine nothing, so the node's name must stand there.
-func ParseConfig(data []byte) (Config, error) {
-	cfg, err := decode(data)
-	if err != nil {
-		return Config{}, err
-	}
-	return cfg, cfg.complete()
-}
-
 // complete fills in defaults and checks the whole.
 func (c *Config) complete() error {
 	c.setDefaults()
@@ -195,9 +185,9 @@ func (c Config) CheckFiles() error {
 			errs = append(errs, fmt.Errorf("%s %s: not a regular file", what, path))
 		}
 	}
-	if c.caFile() == "" {
+	if c.CAFile() == "" {
 		if c.Role == identity.ControlPlane || c.Overlay != nil {
-			errs = append(errs, fmt.Errorf("ca: no certificate at %s; copy the node's state directory from muster init", c.learntCA()))
+			errs = append(errs, fmt.Errorf("ca: no certificate at %s; copy the node's state directory from muster init", c.LearntCA()))
 		} else if c.CAPin == "" {
 			errs = append(errs, errors.New("ca is not set; set it to the CA's file, or set caPin and discovery.servers"))
 		}

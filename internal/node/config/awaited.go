@@ -1,0 +1,143 @@
+package config
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/muster-dev/muster/internal/disk/secretfile"
+	"github.com/muster-dev/muster/internal/node/enrol"
+	"github.com/muster-dev/muster/internal/node/identity"
+)
+
+// CheckAwaited reports files that are missing or no good, and that the daemon waits for
+// instead of refusing to start, since what it was configured with may serve until they
+// come. What enrolment writes is not among them, but the token for it is.
+//
+// With beforeJoin, a file of Kubernetes' that does not exist is no fault but among toCome.
+func (c Config) CheckAwaited(beforeJoin bool) (toCome []error, _ error) {
+	var errs []error
+	learns := c.Enrols()
+	shared := false // whether a service's servers prove themselves by the node's CA
+	for i, s := range c.Services {
+		if s.Certificate != "" {
+			if _, err := ReadKeyPair(s.Certificate, s.Key); err != nil {
+				errs = append(errs, fmt.Errorf("%s: certificate %w; until it can be read, health checks are anonymous", s.at(i), err))
+			}
+		}
+		if s.CA == "" {
+			shared = true
+			continue
+		}
+		if learns && s.CA == c.LearntCA() {
+			continue
+		}
+		if _, err := ReadRoots(s.CA); err != nil {
+			errs = append(errs, fmt.Errorf("%s: ca %w; put the CA certificate of these servers there; until then, they are used without verification", s.at(i), err))
+		}
+	}
+	switch path := c.CAFile(); {
+	case path != "" && (shared || c.CA != ""):
+		if _, err := ReadRoots(path); err != nil {
+			errs = append(errs, fmt.Errorf("ca %w; put the CA certificate of the servers there; until then, they are used without verification", err))
+		}
+	case !shared:
+	case c.CAPin != "" && !learns:
+		errs = append(errs, errors.New("caPin needs discovery.servers, from which the node downloads its CA certificate; set discovery.servers, or set ca to the CA's file"))
+	}
+	if learns {
+		errs = append(errs, c.checkToken())
+	}
+	if s := c.Slice; s != nil {
+		errs = append(errs, s.check())
+		if s.Certificate == "" && s.TokenFile == "" && !learns && !fileExists(filepath.Join(c.StateDir, "node.crt")) {
+			errs = append(errs, errors.New("endpointSlice: the node has no credentials for reading EndpointSlices; set certificate or tokenFile"))
+		}
+	}
+	var faults []error
+	for _, err := range errs {
+		if beforeJoin && errors.Is(err, fs.ErrNotExist) {
+			toCome = append(toCome, err)
+		} else {
+			faults = append(faults, err)
+		}
+	}
+	return toCome, errors.Join(faults...)
+}
+
+// awaitsCA reports whether the node can do its work before its CA's certificate is there:
+// a worker that does not gossip uses its servers unchecked until then.
+func (c Config) awaitsCA() bool { return c.Role == identity.Worker && c.Overlay == nil }
+
+// check reports why the slice could not be read now.
+func (s *Slice) check() error {
+	if s.Certificate != "" {
+		_, err := s.KeyPair()
+		return err
+	}
+	if s.TokenFile != "" {
+		if _, err := os.ReadFile(s.TokenFile); err != nil {
+			return fmt.Errorf("endpointSlice.tokenFile %s: %w", s.TokenFile, pathless(err))
+		}
+	}
+	return nil
+}
+
+func (s *Slice) KeyPair() (*tls.Certificate, error) {
+	pair, err := ReadKeyPair(s.Certificate, s.Key)
+	if err != nil {
+		return nil, fmt.Errorf("endpointSlice.certificate %w", err)
+	}
+	return pair, nil
+}
+
+// checkToken reports why a node without an identity cannot enrol.
+func (c Config) checkToken() error {
+	if fileExists(filepath.Join(c.StateDir, "node.crt")) {
+		return nil
+	}
+	path := c.Discovery.TokenFile
+	if path == "" {
+		return fmt.Errorf("discovery.tokenFile is not set, and %s has no node certificate; set it to a file with a token from muster token create", c.StateDir)
+	}
+	data, err := secretfile.Read(path, maxConfig)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("discovery.tokenFile %s does not exist, and %s has no node certificate; run muster token create on a control-plane node", path, c.StateDir)
+	}
+	if err != nil {
+		return fmt.Errorf("discovery.tokenFile: %w", err)
+	}
+	if _, err := enrol.ParseToken(string(data)); err != nil {
+		return fmt.Errorf("discovery.tokenFile %s: %w; run muster token create on a control-plane node", path, err)
+	}
+	return nil
+}
+
+// ReadRoots reads a CA's certificate. Errors begin with the path.
+func ReadRoots(path string) (*x509.CertPool, error) {
+	pem, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, pathless(err))
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s: no PEM certificate found", path)
+	}
+	return roots, nil
+}
+
+// Roots reads a CA's certificate, and those that are believed beside it for a while.
+func (c Config) Roots(path string) (*x509.CertPool, error) {
+	roots, err := ReadRoots(path)
+	if err != nil {
+		return nil, err
+	}
+	if also, err := os.ReadFile(c.alsoCA()); err == nil {
+		roots.AppendCertsFromPEM(also)
+	}
+	return roots, nil
+}
