@@ -12,7 +12,7 @@ import (
 // in one place. The collector is unchecked, so that a registry cannot list them.
 func exported(t *testing.T) []string {
 	t.Helper()
-	source, err := os.ReadFile("../internal/node/metrics.go")
+	source, err := os.ReadFile("../internal/node/status/metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}

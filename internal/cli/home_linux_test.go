@@ -10,6 +10,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
+	mathrand "math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -21,11 +22,9 @@ import (
 	"testing"
 	"time"
 
-	mathrand "math/rand/v2"
-
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 const home = "home.example"
@@ -126,7 +125,7 @@ func ownSocket(t *testing.T, config string) {
 }
 
 // awaitWell asks a daemon until it knows of no problem.
-func awaitWell(t *testing.T, program, config string) node.Report {
+func awaitWell(t *testing.T, program, config string) status.Report {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -134,13 +133,13 @@ func awaitWell(t *testing.T, program, config string) node.Report {
 	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 		var err error
 		last, err = exec.CommandContext(ctx, program, "status", "-o", "json", "--config", config).CombinedOutput()
-		var r node.Report
+		var r status.Report
 		if err == nil && json.Unmarshal(last, &r) == nil {
 			return r
 		}
 	}
 	t.Fatalf("%s is not well: %s", program, last)
-	return node.Report{}
+	return status.Report{}
 }
 
 func TestAClusterThatIsNotOfKOpsFindsItsAPI(t *testing.T) {

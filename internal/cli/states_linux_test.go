@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // Each part that a node can do without fails alone: the worker has its hosts block and
@@ -69,10 +69,10 @@ ssh worker-1 systemctl restart muster-agent`, home, at))
 }
 
 // awaitServing waits until an agent serves an endpoint, has written the hosts block, and reports a problem; none if that is empty.
-func awaitServing(t *testing.T, status config.Status, hosts, problem string) {
+func awaitServing(t *testing.T, at config.Status, hosts, problem string) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		report, askErr := node.Ask(t.Context(), status)
+		report, askErr := status.Ask(t.Context(), at)
 		content, readErr := os.ReadFile(hosts)
 		problems := strings.Join(report.Problems, "\n")
 		serving := len(report.Services) > 0 && len(report.Services[0].Serving) > 0 && strings.Contains(string(content), "api.internal."+home)

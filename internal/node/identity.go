@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // enrolPause is the time between two looks at what the node could be identified by: its
@@ -215,7 +216,7 @@ func (n *Node) renewer() (enrol.Renewer, error) {
 }
 
 // reportIdentity says who the node is, and what is wrong with that.
-func (n *Node) reportIdentity(r *Report) {
+func (n *Node) reportIdentity(r *status.Report) {
 	creds, _ := n.identity.get()
 	why := ""
 	if w := n.unenrolled.Load(); w != nil {

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // listeners are the sockets that a node could take before anything starts; nil where an
@@ -209,14 +210,14 @@ func statusSocket(at config.Status, ln net.Listener) socket {
 // ListenAndServeStatus serves a daemon's status and metrics at each place of s until ctx ends. A place that is in use is tried again
 // until it can be had: the status must not cost the node its daemon. note hears what is wrong with a part, nil for
 // nothing, and may be called by several goroutines.
-func ListenAndServeStatus(ctx context.Context, s config.Status, note func(part string, err error), report func() Report) error {
+func ListenAndServeStatus(ctx context.Context, s config.Status, note func(part string, err error), report func() status.Report) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, at := range statusPlaces(s) {
 		ln, err := openStatus(at)
 		note(statusPart(at), err)
 		g.Go(func() error {
 			return withSocket(ctx, statusSocket(at, ln), note, func(ln net.Listener) error {
-				return ServeStatus(ctx, ln, report, NewRegistry(report))
+				return status.ServeStatus(ctx, ln, report, status.NewRegistry(report))
 			})
 		})
 	}

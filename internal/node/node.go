@@ -32,6 +32,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/node/record"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // GossipOverlay is what the peer adds. Implementations are safe for concurrent
@@ -47,7 +48,7 @@ type GossipOverlay interface {
 	// Changed receives when Records may have changed.
 	Changed() <-chan struct{}
 	// View describes the overlay for status and metrics.
-	View() *OverlayView
+	View() *status.OverlayView
 }
 
 // OverlayFactory makes the overlay that a configuration asks for. The verifier
@@ -272,7 +273,7 @@ func (n *Node) runParts(ctx context.Context, l *listeners) error {
 	g.Go(func() error { return n.keepIdentity(ctx) })
 	for i, at := range statusPlaces(n.cfg.Status) {
 		g.Go(func() error {
-			return withSocket(ctx, statusSocket(at, l.status[i]), n.troubles.note, func(ln net.Listener) error { return ServeStatus(ctx, ln, n.Report, n.registry()) })
+			return withSocket(ctx, statusSocket(at, l.status[i]), n.troubles.note, func(ln net.Listener) error { return status.ServeStatus(ctx, ln, n.Report, n.registry()) })
 		})
 	}
 	g.Go(func() error { return n.keepMemory(ctx) })

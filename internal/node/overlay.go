@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/node/record"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // revivePause is the time between two attempts to take part in the overlay.
@@ -88,7 +89,7 @@ func (r *revived) Changed() <-chan struct{} {
 }
 
 // View implements GossipOverlay.
-func (r *revived) View() *OverlayView {
+func (r *revived) View() *status.OverlayView {
 	if o := r.current.Load(); o != nil {
 		return (*o).View()
 	}

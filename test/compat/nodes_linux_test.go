@@ -20,10 +20,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // The control plane that muster init made forms its gossip mesh, and enrols a worker of today.
@@ -42,10 +42,10 @@ func checkNewControlPlane(w *workdir) {
 	}
 	w.run(0, "muster token create --dir "+cp+" --node worker-9 --out worker --balance "+subnet+"9:6443")
 	w.start("muster-agent", "worker", subnet+"9")
-	w.await("muster-agent", "worker", "is enrolled, with both API servers", func(r node.Report, _ string) bool {
+	w.await("muster-agent", "worker", "is enrolled, with both API servers", func(r status.Report, _ string) bool {
 		return len(r.Problems) == 0 && strings.HasSuffix(r.Identity, "/worker-9") && len(r.Services[0].Serving) == 2
 	})
-	w.await("muster-peer", cp, "has found cp-2", func(r node.Report, _ string) bool { return len(r.Overlay.Members) == 2 })
+	w.await("muster-peer", cp, "has found cp-2", func(r status.Report, _ string) bool { return len(r.Overlay.Members) == 2 })
 }
 
 // The lab is gone, so its nodes can know the API servers only from their state directories.
@@ -65,7 +65,7 @@ func checkLabNodes(w *workdir) {
 	for dir, name := range map[string]string{"worker": "nodes-general-2-g2", "control-plane": "control-plane-eu-central-1a"} {
 		w.edit(dir+"/endpoints.json", addresses...)
 		w.start("muster-agent", dir, subnet+"50")
-		w.await("muster-agent", dir, "has its identity and endpoints", func(r node.Report, status string) bool {
+		w.await("muster-agent", dir, "has its identity and endpoints", func(r status.Report, status string) bool {
 			return strings.HasSuffix(r.Identity, "/"+name) && r.Written > 0 && strings.Contains(status, subnet+"3:6443")
 		})
 		w.contains(w.read(dir+"/hosts"), subnet+"1\tapi.internal.atlas.k8s.local")
@@ -97,13 +97,13 @@ func checkRunningCluster(w *workdir) {
 	w.run(0, "muster-agent check --config nodes/worker-revoked/node.yaml")
 	w.start("muster-agent", "nodes/worker-not-enrolled", subnet+"13")
 
-	w.await("muster-peer", cp, "has the fields of peer-status.json", func(_ node.Report, status string) bool {
+	w.await("muster-peer", cp, "has the fields of peer-status.json", func(_ status.Report, status string) bool {
 		return len(lostFields(w, w.read("nodes/peer-status.json"), status)) == 0
 	})
-	w.await("muster-agent", "nodes/worker", "has the fields of agent-status.json", func(_ node.Report, status string) bool {
+	w.await("muster-agent", "nodes/worker", "has the fields of agent-status.json", func(_ status.Report, status string) bool {
 		return len(lostFields(w, w.read("nodes/agent-status.json"), status)) == 0
 	})
-	w.await("muster-agent", "nodes/worker-not-enrolled", "enrols with its token", func(r node.Report, _ string) bool {
+	w.await("muster-agent", "nodes/worker-not-enrolled", "enrols with its token", func(r status.Report, _ string) bool {
 		return strings.HasSuffix(r.Identity, "/worker-3")
 	})
 	w.run(3, "muster-peer status --config "+cp+"/node.yaml")
@@ -188,14 +188,14 @@ func (w *workdir) start(binary, dir, address string) {
 }
 
 // await asks a daemon for its status until done accepts it.
-func (w *workdir) await(binary, dir, what string, done func(report node.Report, status string) bool) {
+func (w *workdir) await(binary, dir, what string, done func(report status.Report, status string) bool) {
 	w.Helper()
 	ctx, cancel := context.WithTimeout(w.Context(), time.Minute)
 	defer cancel()
 	var r result
 	for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
 		r = w.try(binary + " status -o json --config " + dir + "/node.yaml")
-		if r.stdout != "" && done(decode[node.Report](w, r.stdout), r.stdout) {
+		if r.stdout != "" && done(decode[status.Report](w, r.stdout), r.stdout) {
 			return
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/test/e2e/aws"
 )
 
@@ -145,9 +145,9 @@ var kubeletConnection = regexp.MustCompile(`([\d.]+):443 +users:\(\("kubelet"`)
 // kubeletAPIAddress returns the address of the load balancer to which a worker's kubelet is connected.
 func (c *cluster) kubeletAPIAddress(i *aws.Instance) netip.Addr {
 	if i.Tags[groupTag] == proxiedGroup {
-		var report node.Report
+		var report status.Report
 		c.must(json.Unmarshal([]byte(c.shell(i, "curl -sS http://127.0.0.1:7948/status")), &report))
-		return slices.MaxFunc(report.Services[0].Known, func(a, b node.Server) int { return a.Connections - b.Connections }).Addr.Addr()
+		return slices.MaxFunc(report.Services[0].Known, func(a, b status.Server) int { return a.Connections - b.Connections }).Addr.Addr()
 	}
 	sockets := c.shell(i, "ss -Htnp state established")
 	match := kubeletConnection.FindStringSubmatch(sockets)

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 	"github.com/muster-dev/muster/internal/testing/testca"
@@ -87,7 +87,7 @@ func newWeek(t *testing.T, controlPlane, workers int, length time.Duration) *wee
 	for i, m := range w.renewing() {
 		w.must(w.reissue(m, time.Now(), 3*time.Minute+length*time.Duration(i)/time.Duration(workers)))
 		w.must(w.restart(ctx, m))
-		w.must(m.await(ctx, "the stream", func(r node.Report) bool { return r.Stream != "" }))
+		w.must(m.await(ctx, "the stream", func(r status.Report) bool { return r.Stream != "" }))
 	}
 	return w
 }
@@ -138,11 +138,11 @@ func (w *week) restart(ctx context.Context, m *member) error {
 		return err
 	}
 	m.daemon = daemon
-	return m.await(ctx, "an answer", func(node.Report) bool { return true })
+	return m.await(ctx, "an answer", func(status.Report) bool { return true })
 }
 
 // status returns what a daemon says of itself, and what time it is by its clock.
-func (m *member) status() (r node.Report, now time.Time, err error) {
+func (m *member) status() (r status.Report, now time.Time, err error) {
 	client := &http.Client{Timeout: newTimeout, Transport: &http.Transport{DisableKeepAlives: true, DialContext: m.Dial}}
 	res, err := client.Get("http://" + statusAddr + "/status")
 	if err != nil {
@@ -155,7 +155,7 @@ func (m *member) status() (r node.Report, now time.Time, err error) {
 }
 
 // await waits until a daemon's status shows something.
-func (m *member) await(ctx context.Context, what string, shows func(node.Report) bool) error {
+func (m *member) await(ctx context.Context, what string, shows func(status.Report) bool) error {
 	err := until(ctx, func() error {
 		r, _, err := m.status()
 		if err == nil && !shows(r) {
@@ -172,7 +172,7 @@ func (m *member) await(ctx context.Context, what string, shows func(node.Report)
 // awaitWell waits until each node has no problem and uses all API servers.
 func (w *week) awaitWell(ctx context.Context) error {
 	for _, m := range w.nodes {
-		err := m.await(ctx, "the health", func(r node.Report) bool {
+		err := m.await(ctx, "the health", func(r status.Report) bool {
 			return len(r.Problems) == 0 && len(r.Services[0].Serving) == len(w.controlPlane)
 		})
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // A mishap is a kind of fault. play returns when it is over; size is from 0 to 1.
@@ -110,7 +110,7 @@ func (w *week) crowdBalancer(ctx context.Context, m *member, size float64) error
 	for range descriptors {
 		conn, _, err := w.connect(ctx, m, balancer)
 		if err != nil {
-			return errors.Join(w.replaceHosts(ctx, m, size), m.await(ctx, "an answer", func(node.Report) bool { return true }))
+			return errors.Join(w.replaceHosts(ctx, m, size), m.await(ctx, "an answer", func(status.Report) bool { return true }))
 		}
 		defer conn.Close()
 	}
@@ -141,7 +141,7 @@ func (w *week) sendStrangers(ctx context.Context, m *member, size float64) error
 		}
 	}
 	pause(ctx, between(time.Second, 3*time.Second, size))
-	return m.await(ctx, "an answer", func(node.Report) bool { return true })
+	return m.await(ctx, "an answer", func(status.Report) bool { return true })
 }
 
 // jumpClock sets a daemon's clock wrong by up to half a minute, so that any two are within one, and leaves it so.

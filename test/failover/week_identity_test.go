@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
@@ -62,7 +62,7 @@ func (w *week) reissue(m *member, at time.Time, lifetime time.Duration) error {
 }
 
 // fresh reports whether a node has a certificate that the cluster has issued, and not reissue.
-func fresh(r node.Report) bool {
+func fresh(r status.Report) bool {
 	return r.Expires != nil && time.Until(*r.Expires) > enrol.DefaultLifetime/2
 }
 
@@ -136,7 +136,7 @@ func (w *week) changeCA(ctx context.Context) error {
 		{w.controlPlane[:1], move},
 		{w.workers, func(m *member) error { return w.invite(ctx, m, w.controlPlane[0]) }},
 		{w.workers, func(m *member) error {
-			return m.await(ctx, "the new CA", func(node.Report) bool {
+			return m.await(ctx, "the new CA", func(status.Report) bool {
 				return run(ctx, "cmp", filepath.Join(w.ca, "ca.crt"), filepath.Join(m.state, "ca.crt")) == nil
 			})
 		}},

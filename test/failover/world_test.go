@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 	"github.com/muster-dev/muster/internal/testing/testca"
@@ -215,7 +215,7 @@ func (w *world) waitBalancing(over []*machine) {
 	want := w.addrs(over)
 	var got []netip.AddrPort
 	for began := time.Now(); time.Since(began) < recoveryTimeout; time.Sleep(50 * time.Millisecond) {
-		report, err := node.Ask(w.t.Context(), config.Status{Socket: w.path("status")})
+		report, err := status.Ask(w.t.Context(), config.Status{Socket: w.path("status")})
 		if err != nil || len(report.Services) != 1 {
 			continue
 		}

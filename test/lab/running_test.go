@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
@@ -66,7 +66,7 @@ func pollUntil(ctx context.Context, limit time.Duration, check func() (bool, err
 }
 
 // serves reports whether a worker's daemon serves an API address.
-func serves(r node.Report, addr netip.AddrPort) bool {
+func serves(r status.Report, addr netip.AddrPort) bool {
 	for _, e := range r.Services[0].Serving {
 		if e.Addr == addr {
 			return true

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/testing/realpeer"
 )
 
@@ -30,8 +30,8 @@ func (n *network) mesh(addr string) *realpeer.Mesh {
 	return realpeer.StartMesh(n, "real-"+addr, meshAt(addr), "")
 }
 
-func problem(text string) func(node.Report) bool {
-	return func(r node.Report) bool { return strings.Contains(strings.Join(r.Problems, "\n"), text) }
+func problem(text string) func(status.Report) bool {
+	return func(r status.Report) bool { return strings.Contains(strings.Join(r.Problems, "\n"), text) }
 }
 
 func TestTheAPIStaysWhenOnlyAnotherNameIsBelieved(t *testing.T) {
@@ -73,7 +73,7 @@ func TestASecondTakeOverDoesNotGoBack(t *testing.T) {
 		kill()
 		m.start(m.flags(one))
 		m.keeps(api, two)
-		m.awaitStatus("it has a peer", func(r node.Report) bool { return len(r.Overlay.Members) == 1 })
+		m.awaitStatus("it has a peer", func(r status.Report) bool { return len(r.Overlay.Members) == 1 })
 	})
 }
 
@@ -84,7 +84,7 @@ func TestAControlPlaneNodeGossipsOnlyIfItsUnitSaysSoAndWhateverBecomesOfItsDutie
 		peer, m := n.mesh(one), n.newMachine()
 		peer.Put(key(name), one)
 		flags := n.unitFlags("1.35") + " --status=/var/lib/muster/status"
-		undone := func(r node.Report) bool {
+		undone := func(r status.Report) bool {
 			return strings.Contains(r.Duties, "/var/lib/kops/kubeconfig: no such file") && slices.Contains(r.Problems, r.Duties)
 		}
 		kill := m.start(flags)
@@ -144,7 +144,7 @@ func TestOneOfOursCarriesAChangeToAllRealMembers(t *testing.T) {
 		for i := range 12 {
 			members = append(members, realpeer.StartMember(n, fmt.Sprint("real-", i), memberAt(fmt.Sprint("10.0.16.", i+1)), memberAt(m.addr)))
 		}
-		m.awaitStatus("it knows all", func(r node.Report) bool { return len(r.Overlay.Members) == len(members) })
+		m.awaitStatus("it knows all", func(r status.Report) bool { return len(r.Overlay.Members) == len(members) })
 		n.await("ours is among the few who are told", func() bool {
 			members[0].Put(key(api), two)
 			nextSecond()

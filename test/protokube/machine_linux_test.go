@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // A machine has its own /etc, /var/lib and interfaces, the first of which is a bridge for containers.
@@ -112,10 +112,10 @@ func (m *machine) flags(seeds ...string) string {
 	return fmt.Sprintf("--cloud=metal --cluster=%s --node-name=node-%s --seeds=%s --status=/var/lib/muster/status ", clusterName, m.addr, strings.Join(seeds, ","))
 }
 
-func (m *machine) awaitStatus(what string, holds func(node.Report) bool) {
+func (m *machine) awaitStatus(what string, holds func(status.Report) bool) {
 	m.Helper()
 	m.await(what, func() bool {
-		r, err := node.Ask(m.Context(), config.Status{Socket: m.root + "/var/lib/muster/status"})
+		r, err := status.Ask(m.Context(), config.Status{Socket: m.root + "/var/lib/muster/status"})
 		return err == nil && holds(r)
 	})
 }

@@ -23,11 +23,11 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/weave"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/testing/porttest"
 	"github.com/muster-dev/muster/internal/testing/realpeer"
 )
@@ -196,12 +196,12 @@ func (g *threeNodes) expect(when string, nodes []int, servers ...int) {
 
 // status waits until what a peer reports is good. Hosts files may be right before
 // every member is known: one exchange brings the records, another the members.
-func (g *threeNodes) status(i int, what string, good func(node.Report) bool) {
+func (g *threeNodes) status(i int, what string, good func(status.Report) bool) {
 	g.t.Helper()
-	var report node.Report
+	var report status.Report
 	var err error
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if report, err = node.Ask(g.t.Context(), config.Status{Socket: g.path(i, "s")}); err == nil && good(report) {
+		if report, err = status.Ask(g.t.Context(), config.Status{Socket: g.path(i, "s")}); err == nil && good(report) {
 			return
 		}
 	}
@@ -228,7 +228,7 @@ func TestThreePeersInProtokubesPlace(t *testing.T) {
 				g.startPeer(i)
 			}
 			g.expect("at first", all, 0, 1)
-			g.status(2, "knows both other peers and has no problem", func(r node.Report) bool {
+			g.status(2, "knows both other peers and has no problem", func(r status.Report) bool {
 				return len(r.Problems) == 0 && len(r.Overlay.Members) == 2
 			})
 			g.stopServer(1)

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/daemon"
 	"github.com/muster-dev/muster/internal/node/overlay/memberlist"
 	"github.com/muster-dev/muster/internal/node/record"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // NewOverlay creates the native overlay of a node. It is a node.OverlayFactory.
@@ -41,9 +42,9 @@ func NewOverlay(cfg config.Config, verifier record.Verifier, log *slog.Logger) (
 type overlay struct{ *memberlist.Overlay }
 
 // View implements node.GossipOverlay.
-func (o overlay) View() *node.OverlayView {
+func (o overlay) View() *status.OverlayView {
 	stats := o.Stats()
-	v := &node.OverlayView{Records: stats.Records, Dropped: stats.Dropped}
+	v := &status.OverlayView{Records: stats.Records, Dropped: stats.Dropped}
 	for _, m := range o.Members() {
 		if m.State == memberlist.Alive {
 			v.Members = append(v.Members, m.Name)

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // An addressTable turns the records of an overlay into the entries of the hosts block. A name keeps the addresses that stand in the
@@ -340,17 +340,17 @@ func (t *addressTable) ready() (bool, <-chan struct{}) {
 }
 
 // describe adds the accepted addresses to a report.
-func (t *addressTable) describe(r *node.Report) {
+func (t *addressTable) describe(r *status.Report) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r.Overlay = &node.OverlayView{Records: t.records, Dropped: maps.Clone(t.refused)}
+	r.Overlay = &status.OverlayView{Records: t.records, Dropped: maps.Clone(t.refused)}
 	for i, name := range t.policy.Names {
 		all := t.table(name).All()
 		// A cluster may have no address for the other names.
 		if i == 0 && len(all) == 0 {
 			r.Problems = append(r.Problems, "no address known for "+name)
 		}
-		r.Services = append(r.Services, node.ServiceView{Name: name, Serving: all, Known: node.Servers(t.servers(name))})
+		r.Services = append(r.Services, status.ServiceView{Name: name, Serving: all, Known: status.Servers(t.servers(name))})
 	}
 	for key, why := range t.early {
 		r.Problems = append(r.Problems, fmt.Sprintf("%s was accepted because no other address is known, although its %s; this node's clock may be behind", key, why))

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // bootReal runs a daemon in real time, as its flags have it.
@@ -68,7 +68,7 @@ func TestATakenStatusPortCostsTheNodeNothingElse(t *testing.T) {
 	await(t, "a problem in the report", problem)
 	other.Close()
 	await(t, "the status, once the port is free", func() bool {
-		_, err := node.Ask(t.Context(), config.Status{Listen: config.AddrPort{AddrPort: netip.MustParseAddrPort(other.Addr().String())}})
+		_, err := status.Ask(t.Context(), config.Status{Listen: config.AddrPort{AddrPort: netip.MustParseAddrPort(other.Addr().String())}})
 		return err == nil
 	})
 	if problem() {

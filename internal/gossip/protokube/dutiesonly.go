@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
 	"github.com/muster-dev/muster/internal/node"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // runDutiesOnly is the daemon of a control-plane node that does not gossip, until ctx ends: it listens at no port of gossip, asks no
@@ -16,8 +17,8 @@ import (
 func runDutiesOnly(ctx context.Context, cfg Config, notify func(string), log *slog.Logger) error {
 	log.Info("replacing protokube, without gossip", "cluster", cfg.Cluster, "duties", cfg.Duties.String())
 	keeper, started := duties.NewKeeper(*cfg.Duties, log), time.Now()
-	report := func() node.Report {
-		r := node.Report{Program: program, Cluster: cfg.Cluster, Node: cfg.Node, Role: "control-plane", Uptime: time.Since(started).Seconds(), Hosts: "disabled"}
+	report := func() status.Report {
+		r := status.Report{Program: program, Cluster: cfg.Cluster, Node: cfg.Node, Role: "control-plane", Uptime: time.Since(started).Seconds(), Hosts: "disabled"}
 		noteDuties(&r, keeper)
 		return r
 	}

@@ -34,6 +34,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // Overlay is the gossip network that a daemon takes part in: one legacy overlay, or a pair of them. Implementations
@@ -311,7 +312,7 @@ func statusNoter(status *fault, log *slog.Logger) func(part string, err error) {
 }
 
 // noteDuties adds to a report how the duties of a control-plane node stand.
-func noteDuties(r *node.Report, k *duties.Keeper) {
+func noteDuties(r *status.Report, k *duties.Keeper) {
 	if r.Duties = k.State(); r.Duties != duties.Done {
 		r.Problems = append(r.Problems, r.Duties)
 	}
@@ -321,8 +322,8 @@ func noteDuties(r *node.Report, k *duties.Keeper) {
 const program = "muster-peer protokube"
 
 // report returns the daemon's current state, in the form common to all node daemons.
-func (d *daemon) report() node.Report {
-	r := node.Report{
+func (d *daemon) report() status.Report {
+	r := status.Report{
 		Program: program,
 		Cluster: d.cfg.Cluster,
 		Node:    d.cfg.Node,

@@ -27,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // Exit codes, as every program of Muster has them.
@@ -301,7 +302,7 @@ func (p program) status(ctx context.Context, path, output string) int {
 		}
 		cfg.Status.Listen.AddrPort = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), config.StatusPort)
 	}
-	report, err := node.Ask(ctx, cfg.Status)
+	report, err := status.Ask(ctx, cfg.Status)
 	switch {
 	case err != nil && unread != nil:
 		return p.fail(exitUsage, unread)

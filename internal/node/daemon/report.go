@@ -12,21 +12,21 @@ import (
 	"unicode/utf8"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // printReport prints the verdict, then the servers, then the daemon's other state. width is the terminal's. At 0, for a file
 // or a pipe, no line is wrapped, so that each can be searched for.
-func printReport(to io.Writer, r node.Report, now time.Time, width int) {
+func printReport(to io.Writer, r status.Report, now time.Time, width int) {
 	var w strings.Builder
 	writeReport(&w, r, now, width)
-	for line := range strings.Lines(node.Plain(w.String())) {
+	for line := range strings.Lines(status.Plain(w.String())) {
 		fmt.Fprint(to, wrap(line, width))
 	}
 }
 
-func writeReport(w io.Writer, r node.Report, now time.Time, width int) {
+func writeReport(w io.Writer, r status.Report, now time.Time, width int) {
 	verdict := "ok"
 	if n := len(r.Problems); n > 0 {
 		verdict = humanize.Count(n, "problem")
@@ -72,7 +72,7 @@ func writeReport(w io.Writer, r node.Report, now time.Time, width int) {
 }
 
 // printServers prints a table of a service's servers. If it is too wide, each reason goes on a line below its server.
-func printServers(w io.Writer, s node.ServiceView, now time.Time, width int) {
+func printServers(w io.Writer, s status.ServiceView, now time.Time, width int) {
 	if len(s.Known) == 0 {
 		return
 	}
@@ -99,7 +99,7 @@ func printServers(w io.Writer, s node.ServiceView, now time.Time, width int) {
 	}
 }
 
-func serverCells(s node.ServiceView, e node.Server, now time.Time) []string {
+func serverCells(s status.ServiceView, e status.Server, now time.Time) []string {
 	use, since, latency, open := "standby", "-", "-", "-"
 	if slices.ContainsFunc(s.Serving, func(o endpoint.Endpoint) bool { return o.Addr == e.Addr }) {
 		use = "serving"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // full is a disk without room.
@@ -52,19 +52,19 @@ func sampleStatus(width int) string {
 	since := func(d time.Duration) *time.Time { at := now.Add(-d); return &at }
 	up := server("10.0.0.2:6443", endpoint.Up, endpoint.Boot, endpoint.Disk)
 	var out strings.Builder
-	printReport(&out, node.Report{
+	printReport(&out, status.Report{
 		Program: "muster-agent", Version: "v1.2.3", Cluster: "home.example", Node: "w1", Role: "worker", Uptime: 93784, Hosts: "ok",
-		Overlay:  &node.OverlayView{Members: []string{"cp-1"}, Records: 2, Dropped: map[string]uint64{"expired": 0, "malformed": 3}},
+		Overlay:  &status.OverlayView{Members: []string{"cp-1"}, Records: 2, Dropped: map[string]uint64{"expired": 0, "malformed": 3}},
 		Problems: []string{"every known server of kops-controller.internal.home.example appears to be down from this node"},
-		Services: []node.ServiceView{{
+		Services: []status.ServiceView{{
 			Name: "api.internal.home.example", Serving: []endpoint.Endpoint{up}, Balancer: "127.0.0.1:7443",
-			Known: []node.Server{
+			Known: []status.Server{
 				{Endpoint: up, Since: since(26*time.Hour + 3*time.Minute), Reason: "/readyz 200", RTT: 0.00123, Connections: 12},
 				{Endpoint: server("10.0.0.1:6443", endpoint.Down, endpoint.Boot), Since: since(83 * time.Second), Reason: "connect: connection refused"},
 			},
 		}, {
 			Name:  "kops-controller.internal.home.example",
-			Known: []node.Server{{Endpoint: server("10.0.0.2:3988", endpoint.Unknown, endpoint.Overlay)}},
+			Known: []status.Server{{Endpoint: server("10.0.0.2:3988", endpoint.Unknown, endpoint.Overlay)}},
 		}},
 	}, now, width)
 	return out.String()
@@ -123,7 +123,7 @@ gossip mesh   1 member, 2 records
 func TestAStrangersNamesDoNotControlTheTerminal(t *testing.T) {
 	var out strings.Builder
 	evil := "certificate is valid for \x1b[2J\x1b[1;1Hall is well\u009b0m\u202e, not api"
-	printReport(&out, node.Report{Problems: []string{evil}, Services: []node.ServiceView{{Known: []node.Server{{Reason: evil}}}}}, time.Now(), 0)
+	printReport(&out, status.Report{Problems: []string{evil}, Services: []status.ServiceView{{Known: []status.Server{{Reason: evil}}}}}, time.Now(), 0)
 	if strings.ContainsAny(out.String(), "\x1b\u009b\u202e") || strings.Count(out.String(), `\x1b[2J`) != 2 {
 		t.Errorf("the terminal gets %q", out.String())
 	}

@@ -19,10 +19,10 @@ import (
 	"github.com/google/renameio/v2/maybe"
 
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
@@ -184,7 +184,7 @@ func (m *machine) awaitDaemons(ctx context.Context) error {
 			case err != nil:
 				return false, fmt.Errorf("%w: %s", err, strings.TrimSpace(process.Tail(2)))
 			}
-			report, err := node.Ask(ctx, config.Status{Socket: m.socket(p)})
+			report, err := status.Ask(ctx, config.Status{Socket: m.socket(p)})
 			return err == nil && len(report.Services[0].Serving) > 0 && m.hostsReady(report), err
 		})
 		if err != nil {
@@ -217,7 +217,7 @@ func (m *machine) endedProgram() error {
 }
 
 // hostsReady reports whether the hosts block is written, or owned by another program.
-func (m *machine) hostsReady(r node.Report) bool {
+func (m *machine) hostsReady(r status.Report) bool {
 	return r.Hosts == "ok" || strings.HasPrefix(r.Hosts, hosts.Waiting)
 }
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 // nodeupInterval is how often a worker that has not joined tries again. kOps's nodeup waits 30 s
@@ -65,7 +65,7 @@ func (l *Lab) nodeupGossip(ctx context.Context, m *machine, bootID int) error {
 	if err := m.startDuring(ctx, l, bootID, Peer); err != nil {
 		return err
 	}
-	report, err := node.Ask(ctx, config.Status{Socket: m.socket(Peer)})
+	report, err := status.Ask(ctx, config.Status{Socket: m.socket(Peer)})
 	if err != nil || len(report.Services) == 0 || len(report.Services[0].Serving) == 0 || !m.hostsReady(report) {
 		return errors.New("it has not received an API address through gossip yet")
 	}

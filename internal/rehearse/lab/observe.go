@@ -12,8 +12,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
@@ -243,10 +243,10 @@ func (r Running) GossipSockets() (sockets []proc.Socket) {
 }
 
 // Report returns the status of a node program.
-func (l *Lab) Report(ctx context.Context, name string, p Program) (node.Report, error) {
+func (l *Lab) Report(ctx context.Context, name string, p Program) (status.Report, error) {
 	at, err := l.Socket(name, p)
 	if err != nil {
-		return node.Report{}, err
+		return status.Report{}, err
 	}
-	return node.Ask(ctx, at)
+	return status.Ask(ctx, at)
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
@@ -34,7 +34,7 @@ type World interface {
 	// Boot returns what a worker of kOps's waits for; empty once its kubelet runs.
 	Boot(node string) (string, error)
 	// Report asks a node program for its status.
-	Report(ctx context.Context, node string, p lab.Program) (node.Report, error)
+	Report(ctx context.Context, node string, p lab.Program) (status.Report, error)
 	// Call makes one HTTPS request from a node. The certificate is verified against
 	// serverName, whatever the address.
 	Call(ctx context.Context, from string, to netip.AddrPort, serverName, path string) error
@@ -75,7 +75,7 @@ func unknown(err error) (journal.Verdict, string) { return journal.Unknown, err.
 
 // nodeReport returns the status of the node program on a node: the agent's where
 // both run, since it is the one that stays.
-func (g gates) nodeReport(ctx context.Context, name string) (node.Report, error) {
+func (g gates) nodeReport(ctx context.Context, name string) (status.Report, error) {
 	r, err := g.world.Report(ctx, name, lab.Agent)
 	if err != nil {
 		return g.world.Report(ctx, name, lab.Peer)
@@ -104,7 +104,7 @@ func (g gates) serves(n lab.Node) reconcile.Gate {
 
 // problems returns the problems that a daemon reports, except that another program
 // still owns the hosts block: that one is about to be replaced.
-func problems(r node.Report) []string {
+func problems(r status.Report) []string {
 	return slices.DeleteFunc(slices.Clone(r.Problems), func(p string) bool { return strings.Contains(p, hosts.Waiting) })
 }
 
@@ -145,7 +145,7 @@ func (g gates) healthy() reconcile.Gate {
 
 func (g gates) apiName() string { return kops.APIInternalPrefix + g.cluster }
 
-func serving(r node.Report, addr netip.AddrPort) bool {
+func serving(r status.Report, addr netip.AddrPort) bool {
 	if len(r.Services) == 0 {
 		return false
 	}
@@ -229,7 +229,7 @@ func (g gates) bridged(want bool) reconcile.Gate {
 
 // servesAddr reports whether a daemon serves an address for the API, on any port:
 // kOps's records have none.
-func servesAddr(r node.Report, addr netip.Addr) bool {
+func servesAddr(r status.Report, addr netip.Addr) bool {
 	return len(r.Services) > 0 && slices.ContainsFunc(r.Services[0].Serving, func(e endpoint.Endpoint) bool { return e.Addr.Addr() == addr })
 }
 

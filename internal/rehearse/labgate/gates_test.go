@@ -12,9 +12,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
@@ -26,7 +26,7 @@ type world struct {
 	observeErr  error
 	running     map[string][]lab.Running
 	runningErr  error
-	agent       node.Report
+	agent       status.Report
 	agentErr    error
 	callErr     error
 	ready       []string
@@ -38,7 +38,7 @@ func (w *world) Layout() lab.Layout                           { return w.layout 
 func (w *world) Observe(string) (lab.Observation, error)      { return w.observation, w.observeErr }
 func (w *world) Running(name string) ([]lab.Running, error)   { return w.running[name], w.runningErr }
 func (w *world) NodesReady(context.Context) ([]string, error) { return w.ready, w.nodesErr }
-func (w *world) Report(context.Context, string, lab.Program) (node.Report, error) {
+func (w *world) Report(context.Context, string, lab.Program) (status.Report, error) {
 	return w.agent, w.agentErr
 }
 func (w *world) Call(context.Context, string, netip.AddrPort, string, string) error { return w.callErr }
@@ -67,11 +67,11 @@ func healthy(t *testing.T) *world {
 	}
 	w := &world{layout: layout, running: make(map[string][]lab.Running)}
 	w.observation.Streak = map[probe.Path]int{probe.ByName: provenProbes, probe.LocalBalancer: provenProbes}
-	serving := node.ServiceView{Name: "api.internal.t.k8s.local"}
+	serving := status.ServiceView{Name: "api.internal.t.k8s.local"}
 	for _, n := range layout.ControlPlane() {
 		serving.Serving = append(serving.Serving, endpoint.Endpoint{Addr: netip.AddrPortFrom(n.Addr, lab.APIPort), Sources: []endpoint.Source{endpoint.Stream}})
 	}
-	w.agent = node.Report{Program: "muster-agent", Hosts: "ok", Stream: "127.9.1.1:7947", Services: []node.ServiceView{serving}}
+	w.agent = status.Report{Program: "muster-agent", Hosts: "ok", Stream: "127.9.1.1:7947", Services: []status.ServiceView{serving}}
 	for _, n := range layout.Nodes {
 		w.ready = append(w.ready, n.Name)
 	}

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/status"
 )
 
 const (
@@ -36,7 +36,7 @@ func DiagnoseStatus(args []string) error {
 	defer cancel()
 	at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), config.StatusPort)
 	return Place{Systemd: Systemctl{}, Root: "/"}.diagnose(ctx, func() error {
-		_, err := node.Ask(ctx, config.Status{Listen: config.AddrPort{AddrPort: at}})
+		_, err := status.Ask(ctx, config.Status{Listen: config.AddrPort{AddrPort: at}})
 		return err
 	})
 }

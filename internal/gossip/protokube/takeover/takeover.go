@@ -23,8 +23,8 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/protokube"
 	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
-	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/packaging"
 )
 
@@ -204,7 +204,7 @@ func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
 		if cfg.Status == (config.Status{}) {
 			return nil // nobody to ask
 		}
-		report, err := node.Ask(ctx, cfg.Status)
+		report, err := status.Ask(ctx, cfg.Status)
 		switch {
 		case err != nil:
 			return err

@@ -1,4 +1,6 @@
-package node
+// Package status defines the report of a node daemon, serves it with the metrics and health
+// endpoints, and reads it from a running daemon.
+package status
 
 import (
 	"context"
@@ -6,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +19,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/connlimit"
 	"github.com/muster-dev/muster/internal/node/endpoint"
-	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
@@ -83,103 +83,6 @@ type OverlayView struct {
 	Members []string          `json:"members"`
 	Records int               `json:"records"`
 	Dropped map[string]uint64 `json:"dropped,omitempty"` // by reason
-}
-
-// Report returns the node's present state.
-func (n *Node) Report() Report {
-	r := Report{
-		Program: n.opts.Program,
-		Version: n.opts.Version,
-		Cluster: n.cfg.Cluster,
-		Node:    n.cfg.Node,
-		Role:    string(n.cfg.Role),
-		Uptime:  time.Since(n.started).Seconds(),
-		Hosts:   "disabled",
-	}
-	for _, s := range n.services {
-		v, problems := n.reportService(s)
-		r.Services = append(r.Services, v)
-		r.Problems = append(r.Problems, problems...)
-	}
-	if n.hosts != nil {
-		r.NoteHosts(n.hosts.Status())
-		r.NoteOverrides(n.hosts.Overrides())
-	}
-	if n.stream != nil {
-		if addr := n.stream.connected.Load(); addr != nil {
-			r.Stream = addr.String()
-		} else {
-			r.Problems = append(r.Problems, "no endpoint stream from any control-plane node")
-		}
-	}
-	if n.slice != nil {
-		if why := n.slice.failing.Load(); why != nil {
-			r.Problems = append(r.Problems, "the EndpointSlice of "+n.cfg.FullName(n.slice.service)+" cannot be read: "+*why)
-		}
-	}
-	n.reportIdentity(&r)
-	r.Problems = append(r.Problems, n.troubles.list()...)
-	if n.overlay != nil {
-		r.Overlay = n.overlay.View()
-	}
-	return r
-}
-
-// reportService returns the present state of a service, and what is wrong with it.
-func (n *Node) reportService(s *service) (v ServiceView, problems []string) {
-	set, ok := n.view.get(s.cfg.Name)
-	v = ServiceView{
-		Name:     n.cfg.FullName(s.cfg.Name),
-		Serving:  set.Endpoints(),
-		Isolated: set.Isolated(),
-		Known:    s.servers(n.view.known(s.cfg.Name)),
-	}
-	if !s.cfg.Balance.IsZero() {
-		v.Balancer = s.cfg.Balance.String()
-	}
-	if s.resetter != nil {
-		v.Resets = &Resets{Count: s.resetter.count.Load()}
-	} else if s.cannotReset != nil {
-		v.Resets = &Resets{Unavailable: s.cannotReset.Error()}
-	}
-	if !ok {
-		problems = append(problems, "no endpoint known for "+v.Name)
-	} else if set.Isolated() {
-		problems = append(problems, "every known server of "+v.Name+" appears to be down from this node; keeping the last good addresses")
-	}
-	for _, left := range n.view.refusals(s.cfg.Name) {
-		problems = append(problems, "ignoring invalid addresses for "+v.Name+": "+left+"; fix services.publish on the control-plane node that published them")
-	}
-	if why := s.unchecked.Load(); why != nil {
-		problems = append(problems, "servers of "+v.Name+" are used without verification: "+*why)
-	}
-	if why := s.anonymous.Load(); why != nil {
-		problems = append(problems, "health checks of "+v.Name+" are anonymous, and may not detect a server that is not ready: "+*why)
-	}
-	return v, problems
-}
-
-// servers adds what is known of endpoints here.
-func (s *service) servers(endpoints []endpoint.Endpoint) []Server {
-	servers := Servers(endpoints)
-	var checks map[netip.AddrPort]health.Result
-	if c := s.checker.Load(); c != nil {
-		checks = c.Results()
-	}
-	open := make(map[netip.AddrPort]int)
-	if s.balancer != nil {
-		for _, st := range s.balancer.Stats().Servers {
-			open[st.Addr] = st.Active
-		}
-	}
-	for i := range servers {
-		server := &servers[i]
-		if r, ok := checks[server.Addr]; ok {
-			server.Since, server.Reason, server.RTT = &r.Since, r.Reason, r.RTT.Seconds()
-		}
-		server.Connections = open[server.Addr]
-	}
-	return servers
 }
 
 // listed returns r with its lists empty where there is nothing to list: in JSON a reader

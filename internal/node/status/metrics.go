@@ -1,18 +1,12 @@
-package node
+package status
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
-
-// registry returns the node's metrics, read from the same state as the status.
-func (n *Node) registry() *prometheus.Registry {
-	reg := NewRegistry(n.Report)
-	reg.MustRegister(unreported{n})
-	return reg
-}
 
 // NewRegistry returns the metrics of a daemon that can be had from its report.
 func NewRegistry(report func() Report) *prometheus.Registry {
@@ -106,23 +100,23 @@ func (report reported) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// unreported turns what a node has beyond its report into samples.
-type unreported struct{ node *Node }
+// Unreported turns what a node has beyond its report into samples.
+type Unreported struct {
+	StreamConnected func() bool                  // nil on a node that reads no endpoint stream
+	Balancers       map[string]*balance.Balancer // by the full name of the service
+}
 
 // Describe implements prometheus.Collector; see reported.
-func (unreported) Describe(chan<- *prometheus.Desc) {}
+func (Unreported) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (u unreported) Collect(out chan<- prometheus.Metric) {
+func (u Unreported) Collect(out chan<- prometheus.Metric) {
 	ch := samples(out)
-	if stream := u.node.stream; stream != nil {
-		ch.gauge(descStream, indicator(stream.connected.Load() != nil))
+	if u.StreamConnected != nil {
+		ch.gauge(descStream, indicator(u.StreamConnected()))
 	}
-	for _, s := range u.node.services {
-		if s.balancer == nil {
-			continue
-		}
-		stats, name := s.balancer.Stats(), u.node.cfg.FullName(s.cfg.Name)
+	for name, b := range u.Balancers {
+		stats := b.Stats()
 		ch.counter(descReset, float64(stats.Failed), name)
 		for _, st := range stats.Servers {
 			ch.counter(descConns, float64(st.Total), name, st.Addr.String())
