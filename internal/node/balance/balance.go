@@ -78,16 +78,13 @@ type Balancer struct {
 // server is what the balancer knows of one server. Balancer.mu guards it.
 type server struct {
 	addr    netip.AddrPort
-	member  bool // of the current set
+	state   state
 	kind    kind
-	up      bool // the health checks say so
 	dialing int
 	links   map[link]*frontend
 
 	// Once it has left the set, see move.go:
 	left             time.Time
-	draining         bool // answers the health checks
-	refuses          bool // has turned a knock away
 	machine, process silence
 	knocked          time.Time // when last
 	knocking         time.Time // since when without an answer; zero if there was one
@@ -144,10 +141,7 @@ func (b *Balancer) Update(set endpoint.Set) error {
 	was := b.set
 	b.set = set
 	outageOver := was.Isolated() && !set.Isolated() && b.endOutage()
-	before := b.members
-	for _, s := range before {
-		s.member = false
-	}
+	now, draining := time.Now(), set.Draining()
 	b.members = nil
 	for _, e := range set.Endpoints() {
 		s := b.servers[e.Addr]
@@ -155,14 +149,13 @@ func (b *Balancer) Update(set endpoint.Set) error {
 			s = &server{addr: e.Addr, links: make(map[link]*frontend)}
 			b.servers[e.Addr] = s
 		}
-		s.member, s.kind, s.up = true, kindOf(e), e.Health == endpoint.Up
-		b.members = append(b.members, s)
-	}
-	now, draining := time.Now(), set.Draining()
-	for _, s := range before {
-		if !s.member {
-			s.left, s.knocking, s.refuses = now, time.Time{}, false
+		s.kind = kindOf(e)
+		if e.Health == endpoint.Up {
+			s.transition(stateHealthy, now)
+		} else {
+			s.transition(stateUnverified, now)
 		}
+		b.members = append(b.members, s)
 	}
 	if set.Isolated() && !was.Isolated() {
 		b.isolated = now
@@ -171,7 +164,13 @@ func (b *Balancer) Update(set endpoint.Set) error {
 		if was.Isolated() && !set.Isolated() {
 			s.excuse(b.isolated, now)
 		}
-		s.draining = slices.Contains(draining, s.addr)
+		switch {
+		case slices.Contains(b.members, s):
+		case slices.Contains(draining, s.addr):
+			s.transition(stateDraining, now)
+		default:
+			s.transition(stateRemoved, now)
+		}
 		if b.inDoubt(s) {
 			notify.Send(b.moving)
 		}
@@ -191,7 +190,7 @@ func (b *Balancer) Update(set endpoint.Set) error {
 // forgetIfGone drops a server that is neither member nor in use. Called with mu
 // held.
 func (b *Balancer) forgetIfGone(s *server) {
-	if !s.member && len(s.links) == 0 && b.servers[s.addr] == s {
+	if !s.state.inRotation() && len(s.links) == 0 && b.servers[s.addr] == s {
 		delete(b.servers, s.addr)
 	}
 }
@@ -273,7 +272,7 @@ func (b *Balancer) replace(s *server, was, is link) {
 // being dialled.
 func (b *Balancer) adopt(s *server, l link, f *frontend) bool {
 	b.mu.Lock()
-	if b.servers[s.addr] != s || !s.member && !b.set.Isolated() {
+	if b.servers[s.addr] != s || !s.state.inRotation() && !b.set.Isolated() {
 		b.mu.Unlock()
 		return false
 	}

@@ -15,18 +15,18 @@ func TestWhichConnectionsEndWithTheirServer(t *testing.T) {
 		return now.Add(-d)
 	}
 	tests := []struct {
-		name              string
-		left              time.Duration // ago, as all below; 0 for never
-		machine, process  time.Duration // silent since
-		knocking          time.Duration
-		other             time.Duration // another server heard
-		draining, refuses bool
-		all               bool
-		most              int // of 100
+		name             string
+		left             time.Duration // ago, as all below; 0 for never
+		machine, process time.Duration // silent since
+		knocking         time.Duration
+		other            time.Duration // another server heard
+		state            state
+		all              bool
+		most             int // of 100
 	}{
 		{name: "it has just left", left: s, other: ms},
-		{name: "it drains", left: ms, other: ms, draining: true, most: 3},
-		{name: "it has refused for a while", left: 3 * s, other: ms, refuses: true, most: 3},
+		{name: "it drains", left: ms, other: ms, state: stateDraining, most: 3},
+		{name: "it has refused for a while", left: 3 * s, other: ms, state: stateRefusing, most: 3},
 		{name: "it works, and word of that may be on its way", left: 9 * s, other: ms},
 		{name: "it works, and has left for good", left: 10 * s, other: ms, most: 3},
 		{name: "its time is up", left: 75 * s, other: ms, all: true},
@@ -40,7 +40,7 @@ func TestWhichConnectionsEndWithTheirServer(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			server := &server{left: ago(tt.left), knocking: ago(tt.knocking), draining: tt.draining, refuses: tt.refuses, links: make(map[link]*frontend)}
+			server := &server{left: ago(tt.left), knocking: ago(tt.knocking), state: tt.state, links: make(map[link]*frontend)}
 			server.machine.since, server.process.since = ago(tt.machine), ago(tt.process)
 			for range 100 {
 				server.links[new(relay)] = nil

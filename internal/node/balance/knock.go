@@ -84,7 +84,7 @@ func (b *Balancer) knock(ctx context.Context, s *server) {
 	defer conn.Close()
 	b.mu.Lock()
 	s.machine.reacted(time.Now())
-	greet := !s.greeting && !s.member
+	greet := !s.greeting && !s.state.inRotation()
 	s.greeting = s.greeting || greet
 	b.mu.Unlock()
 	if !greet {
@@ -129,7 +129,7 @@ func (b *Balancer) greeted(s *server) {
 func (b *Balancer) turnedAway(s *server) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s.refuses = true
+	s.transition(stateRefusing, time.Now())
 }
 
 // learn notes what a question showed that was asked then, and whether a connection came about.

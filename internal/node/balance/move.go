@@ -89,7 +89,7 @@ func (b *Balancer) moveSome(now time.Time, knock func(s *server)) (next time.Tim
 		}
 		more = true
 		s.hasten()
-		if s.member {
+		if s.state.inRotation() {
 			continue
 		}
 		if witness == nil || witness.machine.lasts(now) > 2*knockEvery {
@@ -103,7 +103,7 @@ func (b *Balancer) moveSome(now time.Time, knock func(s *server)) (next time.Tim
 			s.machine.asked(b.moment(likely)) // one that was only away is back for the first knock
 			s.process.asked(b.moment(surely))
 		}
-		if s.draining {
+		if s.state.draining() {
 			s.machine.reacted(now) // the health checks hear it
 			s.process.reacted(now)
 		}
@@ -136,7 +136,7 @@ func (b *Balancer) moveSome(now time.Time, knock func(s *server)) (next time.Tim
 
 // inDoubt reports whether a server has connections though it has left the set, or though all look down. Called with mu held.
 func (b *Balancer) inDoubt(s *server) bool {
-	return len(s.links) > 0 && (!s.member || b.set.Isolated())
+	return len(s.links) > 0 && (!s.state.inRotation() || b.set.Isolated())
 }
 
 // hasten hastens the links whose clients wait. Called with Balancer.mu held.
@@ -218,7 +218,7 @@ func (s *server) departure(now, otherHeard time.Time, moveTimeout time.Duration)
 		return departure{all: true, reason: "server is hung"}
 	case silent && s.process.lasts(now) >= lostFor:
 		return departure{quiet: briefly, most: len(s.links), reason: "idle, and server is hung"}
-	case s.draining || s.refuses && now.Sub(s.left) >= blip || now.Sub(s.left) >= recess:
+	case s.state.draining() || s.state.refusing() && now.Sub(s.left) >= blip || now.Sub(s.left) >= recess:
 		return departure{quiet: quiet, most: some, reason: "idle, and server is out of rotation"}
 	default:
 		return departure{}
@@ -261,7 +261,7 @@ func (b *Balancer) witness() (best *server) {
 
 // proven reports whether the health checks or, where there are none, a client found that the server works.
 func (s *server) proven() bool {
-	return s.up || s.kind.unchecked && !s.process.heard.IsZero() && !s.failing
+	return s.state == stateHealthy || s.kind.unchecked && !s.process.heard.IsZero() && !s.failing
 }
 
 func (s *server) lastHeard() time.Time {
@@ -287,10 +287,10 @@ func (b *Balancer) listen(s *server) {
 // Balancer.mu held.
 func (s *server) knock(now time.Time, knock func(s *server)) {
 	patience, heard := idleFor, s.process.heard
-	if s.member {
+	if s.state.inRotation() {
 		patience, heard = provenFor/2, s.lastHeard()
 	}
-	asked := s.member || !s.knocked.Before(s.left)
+	asked := s.state.inRotation() || !s.knocked.Before(s.left)
 	switch {
 	case asked && now.Sub(heard) < patience:
 		s.knocking = time.Time{}
@@ -303,7 +303,7 @@ func (s *server) knock(now time.Time, knock func(s *server)) {
 	}
 	s.knocked = now
 	s.machine.asked(now)
-	if !s.member && !s.greeting {
+	if !s.state.inRotation() && !s.greeting {
 		s.process.asked(now)
 	}
 	knock(s)
