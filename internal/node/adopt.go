@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
@@ -59,7 +60,7 @@ func (n *Node) adoptAll() bool {
 			done = false
 			continue
 		}
-		n.view.learn(s.Name, endpoint.Boot, union(s.Addresses, all))
+		n.view.Learn(s.Name, endpoint.Boot, union(s.Addresses, all))
 	}
 	return done
 }
@@ -105,7 +106,7 @@ type heeder struct {
 	service config.Service
 	names   []string // full
 	path    string   // of the hosts file
-	view    *view
+	view    *discovery.View
 	memory  *memory
 	log     *slog.Logger
 	prove   prover
@@ -120,7 +121,7 @@ func (h *heeder) run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		if h.view.anyUp(h.service.Name) {
+		if h.view.AnyUp(h.service.Name) {
 			continue
 		}
 		if err := h.look(ctx); err != nil {
@@ -137,7 +138,7 @@ func (h *heeder) look(ctx context.Context) error {
 	}
 	var ports []uint16
 	var known, news []netip.AddrPort
-	for _, e := range h.view.known(h.service.Name) {
+	for _, e := range h.view.Known(h.service.Name) {
 		known = append(known, e.Addr)
 		if !slices.Contains(ports, e.Addr.Port()) {
 			ports = append(ports, e.Addr.Port())
@@ -161,6 +162,6 @@ func (h *heeder) look(ctx context.Context) error {
 		if err != nil {
 			h.log.Error("cannot save adopted addresses", "service", h.service.Name, "err", err)
 		}
-		h.view.learn(h.service.Name, endpoint.Boot, union(h.service.Addresses, all))
+		h.view.Learn(h.service.Name, endpoint.Boot, union(h.service.Addresses, all))
 	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/connlimit"
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
@@ -45,10 +46,10 @@ func (n *Node) serveDiscovery(ctx context.Context, ln net.Listener) error {
 	background.Go(func() { n.exchangeRevocations(ctx, revocations, creds) })
 	port := n.cfg.Discovery.Listen.Port()
 	streams := newGate(creds.Verifier(), n.ledger)
-	mux.HandleFunc("GET "+streamPath, func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET "+discovery.StreamPath, func(w http.ResponseWriter, r *http.Request) {
 		streams.pass(w, r, func(ctx context.Context, id identity.Identity) {
 			n.log.Debug("endpoint stream opened", "reader", id.Node)
-			serveStream(w, r.WithContext(ctx), n.view, port)
+			discovery.ServeStream(w, r.WithContext(ctx), n.view, port)
 		})
 	})
 	return connlimit.ServeTLS(ctx, ln, mux, tlsConfig, n.log)
@@ -91,8 +92,7 @@ func (n *Node) enrolServer() (*enrol.Server, error) {
 // followDiscovery follows the endpoint stream, as whoever the node is.
 func (n *Node) followDiscovery(ctx context.Context) error {
 	return n.identity.follow(ctx, func(ctx context.Context, creds *enrol.Credentials) error {
-		n.stream.client.Store(&http.Client{Transport: streamTransport(creds.TLSClientConfig(enrol.ServerName(n.cfg.Cluster)))})
-		return n.stream.run(ctx)
+		return n.stream.Run(ctx, creds.TLSClientConfig(enrol.ServerName(n.cfg.Cluster)))
 	})
 }
 
@@ -135,10 +135,10 @@ func (n *Node) enrolClient() (*enrol.Client, error) {
 		ServerName: enrol.ServerName(n.cfg.Cluster),
 		Pin:        pin,
 		CAFile:     caFile,
-		PerServer:  dialTimeout,
+		PerServer:  discovery.DialTimeout,
 		Discovered: func() []string {
 			var servers []string
-			for _, e := range n.view.known(discoveryService) {
+			for _, e := range n.view.Known(discovery.DiscoveryService) {
 				servers = append(servers, e.Addr.String())
 			}
 			if n.cfg.Role == identity.ControlPlane {
@@ -159,7 +159,7 @@ func (n *Node) otherControlPlaneNodes() (servers []string) {
 		port = d.Listen.Port()
 	}
 	for _, s := range n.cfg.Services {
-		for _, e := range n.view.known(s.Name) {
+		for _, e := range n.view.Known(s.Name) {
 			if at := netip.AddrPortFrom(e.Addr.Addr(), port).String(); e.Addr.Addr() != s.Publish.Addr() && !slices.Contains(servers, at) {
 				servers = append(servers, at)
 			}
@@ -193,6 +193,5 @@ func (n *Node) followSlice(ctx context.Context) error {
 			return new(tls.Certificate), nil
 		}
 	}
-	n.slice.client = &http.Client{Transport: streamTransport(tlsConfig)}
-	return n.slice.run(ctx)
+	return n.slice.Run(ctx, tlsConfig)
 }

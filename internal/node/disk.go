@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/renameio/v2/maybe"
 
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
@@ -87,7 +88,7 @@ func (m *memory) adopt(service string, addrs []netip.AddrPort) ([]netip.AddrPort
 // writes an address a zone, or one a control-plane node.
 const maxKept = 64
 
-// keep saves what is worth it of every serving set; see merge. vouched is [view.vouched].
+// keep saves what is worth it of every serving set; see merge. vouched is [View.Vouched].
 func (m *memory) keep(sets map[string]endpoint.Set, vouched func(service string, set endpoint.Set) bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,12 +112,12 @@ func (m *memory) keep(sets map[string]endpoint.Set, vouched func(service string,
 // have not answered yet. Otherwise nothing that was kept is given up: what is new comes behind it, but for servers that
 // DNS listed and that have proven themselves, so that a node that found its control plane in DNS finds it again without.
 func merge(kept []netip.AddrPort, set endpoint.Set, vouched bool) []netip.AddrPort {
-	unasked := vouched && !proven(set) // and so all there is to go by
+	unasked := vouched && !discovery.Proven(set) // and so all there is to go by
 	var live, unchecked, found []netip.AddrPort
 	for _, e := range set.Endpoints() {
 		known := slices.Contains(kept, e.Addr)
 		switch {
-		case e.Live() && (known || answers(e) || unasked):
+		case e.Live() && (known || discovery.Answers(e) || unasked):
 			live = append(live, e.Addr)
 		case e.Live():
 			unchecked = append(unchecked, e.Addr)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -21,25 +22,25 @@ func TestWhatIsKeptOnDisk(t *testing.T) {
 	const name = "api.internal"
 	a, b, c, d := netip.MustParseAddrPort("10.0.0.1:6443"), netip.MustParseAddrPort("10.0.0.2:6443"), netip.MustParseAddrPort("10.0.0.3:6443"), netip.MustParseAddrPort("10.0.0.4:6443")
 	dir := t.TempDir()
-	v := newView(config.Config{Cluster: "home.example", Node: "n", Role: identity.Worker, Services: []config.Service{{Name: name}}}, slog.New(slog.DiscardHandler))
+	v := discovery.NewView(config.Config{Cluster: "home.example", Node: "n", Role: identity.Worker, Services: []config.Service{{Name: name}}}, slog.New(slog.DiscardHandler))
 	m, err := openMemory(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	observe := func(up ...netip.AddrPort) {
 		results := make(map[netip.AddrPort]health.Result)
-		for _, e := range v.known(name) {
+		for _, e := range v.Known(name) {
 			results[e.Addr] = health.Result{Health: endpoint.Down}
 		}
 		for _, addr := range up {
 			results[addr] = health.Result{Health: endpoint.Up}
 		}
-		v.observe(name, results)
+		v.Observe(name, results)
 	}
 	kept := func(when string, want ...netip.AddrPort) {
 		t.Helper()
-		sets, _, _ := v.snapshot()
-		if err := m.keep(sets, v.vouched); err != nil {
+		sets, _, _ := v.Snapshot()
+		if err := m.keep(sets, v.Vouched); err != nil {
 			t.Fatal(err)
 		}
 		again, err := openMemory(dir)
@@ -53,13 +54,13 @@ func TestWhatIsKeptOnDisk(t *testing.T) {
 		}
 	}
 
-	v.learn(name, endpoint.Boot, []netip.AddrPort{a})
+	v.Learn(name, endpoint.Boot, []netip.AddrPort{a})
 	observe(a)
 	kept("with what the configuration says anyway")
-	v.learn(name, endpoint.Stream, []netip.AddrPort{b})
+	v.Learn(name, endpoint.Stream, []netip.AddrPort{b})
 	observe(a, b)
 	kept("with a live list", b)
-	v.learn(name, endpoint.DNS, []netip.AddrPort{c, d})
+	v.Learn(name, endpoint.DNS, []netip.AddrPort{c, d})
 	observe(b)
 	kept("with a live list that works, and DNS", b)
 	observe()
@@ -74,14 +75,14 @@ func TestWhatIsKeptOnDisk(t *testing.T) {
 func TestUncheckedServersReplaceNone(t *testing.T) {
 	const name = "api.internal"
 	a, b, x := netip.MustParseAddrPort("10.0.0.1:6443"), netip.MustParseAddrPort("10.0.0.2:6443"), netip.MustParseAddrPort("10.0.0.9:6443")
-	v := newView(config.Config{Cluster: "home.example", Node: "n", Role: identity.ControlPlane, Services: []config.Service{{Name: name}}}, slog.New(slog.DiscardHandler))
+	v := discovery.NewView(config.Config{Cluster: "home.example", Node: "n", Role: identity.ControlPlane, Services: []config.Service{{Name: name}}}, slog.New(slog.DiscardHandler))
 	m, err := openMemory(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	check := func(health endpoint.Health, addrs ...netip.AddrPort) {
+	check := func(is endpoint.Health, addrs ...netip.AddrPort) {
 		for _, addr := range addrs {
-			v.update(name, "test", func(t *endpoint.Table) (bool, error) { return t.Observe(addr, health), nil })
+			v.Observe(name, map[netip.AddrPort]health.Result{addr: {Health: is}})
 		}
 	}
 	told := func() []netip.AddrPort {
@@ -89,8 +90,8 @@ func TestUncheckedServersReplaceNone(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		stop() // after the first line
 		answer := httptest.NewRecorder()
-		serveStream(deadlines{answer}, httptest.NewRequestWithContext(ctx, http.MethodGet, streamPath, nil), v, 7947)
-		var line streamMessage
+		discovery.ServeStream(deadlines{answer}, httptest.NewRequestWithContext(ctx, http.MethodGet, discovery.StreamPath, nil), v, 7947)
+		var line struct{ Services map[string][]netip.AddrPort }
 		if err := json.NewDecoder(answer.Body).Decode(&line); err != nil {
 			t.Fatal(err)
 		}
@@ -98,8 +99,8 @@ func TestUncheckedServersReplaceNone(t *testing.T) {
 	}
 	expect := func(when string, kept, streamed []netip.AddrPort) {
 		t.Helper()
-		sets, _, _ := v.snapshot()
-		if err := m.keep(sets, v.vouched); err != nil {
+		sets, _, _ := v.Snapshot()
+		if err := m.keep(sets, v.Vouched); err != nil {
 			t.Fatal(err)
 		}
 		for what, both := range map[string][2][]netip.AddrPort{"kept": {m.recall(name), kept}, "streamed": {told(), streamed}} {
@@ -111,27 +112,27 @@ func TestUncheckedServersReplaceNone(t *testing.T) {
 	}
 	addrs := func(all ...netip.AddrPort) []netip.AddrPort { return all }
 
-	v.learn(name, endpoint.Overlay, addrs(a, b))
+	v.Learn(name, endpoint.Overlay, addrs(a, b))
 	expect("nothing kept and nothing checked", addrs(a, b), nil)
 	check(endpoint.Up, a, b)
 	expect("both up", addrs(a, b), addrs(a, b))
-	v.learn(name, endpoint.Overlay, addrs(x))
+	v.Learn(name, endpoint.Overlay, addrs(x))
 	expect("another alone, unchecked", addrs(a, b, x), nil)
 	check(endpoint.Down, x)
 	expect("which is down", addrs(a, b, x), nil)
-	v.learn(name, endpoint.Overlay, addrs(a, b))
+	v.Learn(name, endpoint.Overlay, addrs(a, b))
 	check(endpoint.Up, a, b)
 	expect("the others back", addrs(a, b), addrs(a, b))
-	v.learn(name, endpoint.Overlay, addrs(a, b, x))
+	v.Learn(name, endpoint.Overlay, addrs(a, b, x))
 	expect("another beside them, unchecked", addrs(a, b), addrs(a, b, x))
 	check(endpoint.Unknown, b)
 	expect("one of them to be checked again", addrs(a, b), addrs(a, b, x))
 	check(endpoint.Draining, a)
 	check(endpoint.Down, b)
 	expect("one about to stop", addrs(a), addrs(a, x))
-	v.learn(name, endpoint.Overlay, addrs(x, b))
+	v.Learn(name, endpoint.Overlay, addrs(x, b))
 	check(endpoint.Unknown, b)
-	v.setBlind(name, true)
+	v.SetBlind(name, true)
 	expect("none can be checked here", addrs(b, x), addrs(b, x))
 }
 

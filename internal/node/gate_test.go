@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
@@ -37,7 +38,7 @@ func asker(t *testing.T, ca *enrol.CA, name string, life time.Duration) *http.Re
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, streamPath, nil)
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, discovery.StreamPath, nil)
 	r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}, VerifiedChains: [][]*x509.Certificate{{cert, ca.Certificate}}}
 	return r
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
@@ -15,7 +16,7 @@ import (
 // A hostsBlock is what the view means for the hosts file. It belongs to the
 // keeper of the file, which calls it from one goroutine.
 type hostsBlock struct {
-	view     *view
+	view     *discovery.View
 	memory   *memory
 	adopted  <-chan struct{}          // until it is closed, the block is another's
 	settled  <-chan struct{}          // until it is closed, the block of an earlier life is worth more
@@ -55,7 +56,7 @@ func (b *hostsBlock) want() ([]hosts.Entry, <-chan struct{}) {
 			return nil, wait
 		}
 	}
-	sets, _, changed := b.view.snapshot()
+	sets, _, changed := b.view.Snapshot()
 	var entries []hosts.Entry
 	for _, s := range b.services {
 		set, ok := sets[s.service]
@@ -110,7 +111,7 @@ func (b *hostsBlock) theirs(s hostsService) (entries []hosts.Entry) {
 // is better than the set's: the boothook or an earlier run put a working address first.
 func (b *hostsBlock) ordered(s hostsService, set endpoint.Set) []hosts.Entry {
 	entries, endpoints := s.entries(set), set.Endpoints()
-	if slices.ContainsFunc(endpoints, func(e endpoint.Endpoint) bool { return answers(e) || e.Live() || e.IsBalancer() }) {
+	if slices.ContainsFunc(endpoints, func(e endpoint.Endpoint) bool { return discovery.Answers(e) || e.Live() || e.IsBalancer() }) {
 		return entries
 	}
 	content, err := os.ReadFile(b.path)
@@ -148,7 +149,7 @@ func (n *Node) settle(ctx context.Context) error {
 	late := time.NewTimer(settleAtMost)
 	defer late.Stop()
 	for {
-		_, _, changed := n.view.snapshot()
+		_, _, changed := n.view.Snapshot()
 		if n.allChecked() {
 			return nil
 		}
@@ -177,7 +178,7 @@ func (n *Node) inHostsBlock() bool {
 
 func (n *Node) allChecked() bool {
 	for _, s := range n.cfg.Services {
-		known := n.view.known(s.Name)
+		known := n.view.Known(s.Name)
 		if len(known) == 0 || slices.ContainsFunc(known, func(e endpoint.Endpoint) bool { return e.Health == endpoint.Unknown }) {
 			return false
 		}

@@ -167,7 +167,7 @@ func (n *Node) identityOf(ctx context.Context, was *enrol.Credentials) (*enrol.C
 	if err != nil {
 		return nil, err
 	}
-	revoked := was != nil && n.stream != nil && n.stream.refused.Load()
+	revoked := was != nil && n.stream != nil && n.stream.Refused.Load()
 	if was != nil && client.Accepts(was) && !revoked {
 		return was, nil
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/connlimit"
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/health"
@@ -142,7 +143,7 @@ func TestAnotherPinInTheConfigurationIsFollowedWithoutARestart(t *testing.T) {
 	if err != nil || first == nil {
 		t.Fatal(err, n.Report().Problems)
 	}
-	n.view.learn(discoveryService, endpoint.Stream, []netip.AddrPort{netip.MustParseAddrPort(next.at)})
+	n.view.Learn(discovery.DiscoveryService, endpoint.Stream, []netip.AddrPort{netip.MustParseAddrPort(next.at)})
 	next.token(t, a)
 	a.write("node.yaml", strings.Replace(string(text), enrol.PinOf(old.ca.Certificate).String(), enrol.PinOf(next.ca.Certificate).String(), 1)+"# changed\n", 0o644)
 	n.identify(t.Context())
@@ -223,7 +224,7 @@ func TestAServerThatAnswersIsNotWithdrawnWhenItsDaemonStops(t *testing.T) {
 			t.Fatal(err)
 		}
 		return &publisher{service: "api.internal", names: []string{"api.internal.home.example"}, addr: cfg.Services[0].Publish.AddrPort,
-			checker: checker, view: newView(cfg, slog.New(slog.DiscardHandler)), log: slog.New(slog.DiscardHandler), overlay: overlay, creds: who}
+			checker: checker, view: discovery.NewView(cfg, slog.New(slog.DiscardHandler)), log: slog.New(slog.DiscardHandler), overlay: overlay, creds: who}
 	}
 	p := life()
 	p.state(false, "not started yet")
@@ -252,21 +253,21 @@ func TestWhatCouldNotBeSavedIsSavedLater(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := newView(config.Config{Node: "n", Services: []config.Service{{Name: "api.internal"}}}, slog.New(slog.DiscardHandler))
-	v.learn("api.internal", endpoint.Stream, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.2:6443")})
-	sets, _, _ := v.snapshot()
+	v := discovery.NewView(config.Config{Node: "n", Services: []config.Service{{Name: "api.internal"}}}, slog.New(slog.DiscardHandler))
+	v.Learn("api.internal", endpoint.Stream, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.2:6443")})
+	sets, _, _ := v.Snapshot()
 	if err := os.WriteFile(dir, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if err := m.keep(sets, v.vouched); err == nil {
+		if err := m.keep(sets, v.Vouched); err == nil {
 			t.Fatal("saved nowhere")
 		}
 	}
 	if err := os.Remove(dir); err != nil { // the directory is made again
 		t.Fatal(err)
 	}
-	if err := m.keep(sets, v.vouched); err != nil {
+	if err := m.keep(sets, v.Vouched); err != nil {
 		t.Fatal(err)
 	}
 	again, err := openMemory(dir)

@@ -13,7 +13,7 @@ func TestMetricsAreGatheredFromANodeThatHasSeenNothingYet(t *testing.T) {
 	}
 	n.started = time.Now()
 	n.remember()
-	set, _ := n.view.get("api.internal")
+	set, _ := n.view.Get("api.internal")
 	if err := n.services[0].balancer.Update(set); err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@
 // overlay through [Options.NewOverlay]; this package imports none, nor any cloud
 // SDK, and a test reads the agent's dependencies to keep it so.
 //
-// Everything that is learned goes into one view (view.learn, view.observe), and
+// Everything that is learned goes into one view ([discovery.View]), and
 // everything that acts reads from it. The view never gives up its last address.
 package node
 
@@ -27,6 +27,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/health"
@@ -89,14 +90,14 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 
-	view     *view
+	view     *discovery.View
 	memory   *memory
 	last     map[string][]netip.AddrPort // by service: what an earlier run knew at its end
 	services []*service
 	hosts    *hosts.Keeper // nil where disabled
 	overlay  GossipOverlay
-	stream   *streamReader // nil without discovery servers
-	slice    *sliceReader  // nil where not configured
+	stream   *discovery.StreamReader // nil without discovery servers
+	slice    *discovery.SliceReader  // nil where not configured
 
 	troubles   *troubles
 	adopted    chan struct{} // closed once there is nothing left to adopt
@@ -139,7 +140,7 @@ func New(cfg config.Config, opts Options) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, opts: opts, log: opts.Log,
-		view: newView(cfg, opts.Log), troubles: newTroubles(opts.Log), identity: newHolder(), ledger: newLedger(cfg), pins: pinReader{file: opts.ConfigFile},
+		view: discovery.NewView(cfg, opts.Log), troubles: newTroubles(opts.Log), identity: newHolder(), ledger: newLedger(cfg), pins: pinReader{file: opts.ConfigFile},
 		trusted: make(chan struct{}), adopted: make(chan struct{}), settled: make(chan struct{}),
 	}
 	if err := n.prepareFiles(); err != nil {
@@ -147,10 +148,10 @@ func New(cfg config.Config, opts Options) (*Node, error) {
 	}
 	n.newServices()
 	if d := cfg.Discovery; d != nil && len(d.Servers) > 0 {
-		n.stream = &streamReader{view: n.view, log: n.log}
+		n.stream = &discovery.StreamReader{View: n.view, Log: n.log}
 	}
 	if s := cfg.Slice; s != nil {
-		n.slice = &sliceReader{service: s.Service, tokenFile: s.TokenFile, view: n.view, log: n.log}
+		n.slice = &discovery.SliceReader{Service: s.Service, TokenFile: s.TokenFile, View: n.view, Log: n.log}
 	}
 	if !cfg.Hosts.Disabled {
 		block := &hostsBlock{path: cfg.Hosts.Path, view: n.view, memory: n.memory, adopted: n.adopted, settled: n.settled, last: make(map[string][]hosts.Entry)}
@@ -199,7 +200,7 @@ func fullNames(cfg config.Config, s config.Service) []string {
 func (n *Node) remember() {
 	learn := func(service string, src endpoint.Source, addrs []netip.AddrPort) {
 		if len(addrs) > 0 {
-			n.view.learn(service, src, addrs)
+			n.view.Learn(service, src, addrs)
 		}
 	}
 	n.last = make(map[string][]netip.AddrPort)
@@ -212,13 +213,13 @@ func (n *Node) remember() {
 		// Until the source itself speaks; see stillThere.
 		if n.overlay != nil {
 			learn(s.Name, endpoint.Overlay, n.last[s.Name])
-		} else if n.slice != nil && n.slice.service == s.Name {
+		} else if n.slice != nil && n.slice.Service == s.Name {
 			learn(s.Name, endpoint.Slice, n.last[s.Name])
 		}
 	}
 	if d := n.cfg.Discovery; d != nil {
-		learn(discoveryService, endpoint.Boot, d.Servers)
-		learn(discoveryService, endpoint.Disk, n.memory.recall(discoveryService))
+		learn(discovery.DiscoveryService, endpoint.Boot, d.Servers)
+		learn(discovery.DiscoveryService, endpoint.Disk, n.memory.recall(discovery.DiscoveryService))
 	}
 }
 

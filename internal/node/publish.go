@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/record"
@@ -25,7 +26,7 @@ type publisher struct {
 	names   []string // full names, as in records
 	addr    netip.AddrPort
 	checker *health.Checker
-	view    *view
+	view    *discovery.View
 	log     *slog.Logger
 
 	// Without an overlay, as on a control plane that has left gossip, the
@@ -71,9 +72,9 @@ func (p *publisher) state(up bool, reason string) {
 	p.said, p.published = true, up
 	p.log.Info("local server changed state", "service", p.service, "addr", p.addr.String(), "published", up, "reason", reason)
 	if up {
-		p.view.learn(p.service, endpoint.Self, []netip.AddrPort{p.addr})
+		p.view.Learn(p.service, endpoint.Self, []netip.AddrPort{p.addr})
 	} else {
-		p.view.retract(p.service, endpoint.Self)
+		p.view.Retract(p.service, endpoint.Self)
 	}
 	p.spread(up)
 }

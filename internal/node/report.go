@@ -33,15 +33,15 @@ func (n *Node) Report() status.Report {
 		r.NoteOverrides(n.hosts.Overrides())
 	}
 	if n.stream != nil {
-		if addr := n.stream.connected.Load(); addr != nil {
+		if addr := n.stream.Connected.Load(); addr != nil {
 			r.Stream = addr.String()
 		} else {
 			r.Problems = append(r.Problems, "no endpoint stream from any control-plane node")
 		}
 	}
 	if n.slice != nil {
-		if why := n.slice.failing.Load(); why != nil {
-			r.Problems = append(r.Problems, "the EndpointSlice of "+n.cfg.FullName(n.slice.service)+" cannot be read: "+*why)
+		if why := n.slice.Failing.Load(); why != nil {
+			r.Problems = append(r.Problems, "the EndpointSlice of "+n.cfg.FullName(n.slice.Service)+" cannot be read: "+*why)
 		}
 	}
 	n.reportIdentity(&r)
@@ -54,12 +54,12 @@ func (n *Node) Report() status.Report {
 
 // reportService returns the present state of a service, and what is wrong with it.
 func (n *Node) reportService(s *service) (v status.ServiceView, problems []string) {
-	set, ok := n.view.get(s.cfg.Name)
+	set, ok := n.view.Get(s.cfg.Name)
 	v = status.ServiceView{
 		Name:     n.cfg.FullName(s.cfg.Name),
 		Serving:  set.Endpoints(),
 		Isolated: set.Isolated(),
-		Known:    s.servers(n.view.known(s.cfg.Name)),
+		Known:    s.servers(n.view.Known(s.cfg.Name)),
 	}
 	if !s.cfg.Balance.IsZero() {
 		v.Balancer = s.cfg.Balance.String()
@@ -74,7 +74,7 @@ func (n *Node) reportService(s *service) (v status.ServiceView, problems []strin
 	} else if set.Isolated() {
 		problems = append(problems, "every known server of "+v.Name+" appears to be down from this node; keeping the last good addresses")
 	}
-	for _, left := range n.view.refusals(s.cfg.Name) {
+	for _, left := range n.view.Refusals(s.cfg.Name) {
 		problems = append(problems, "ignoring invalid addresses for "+v.Name+": "+left+"; fix services.publish on the control-plane node that published them")
 	}
 	if why := s.unchecked.Load(); why != nil {
@@ -113,7 +113,7 @@ func (s *service) servers(endpoints []endpoint.Endpoint) []status.Server {
 func (n *Node) registry() *prometheus.Registry {
 	more := status.Unreported{Balancers: make(map[string]*balance.Balancer)}
 	if n.stream != nil {
-		more.StreamConnected = func() bool { return n.stream.connected.Load() != nil }
+		more.StreamConnected = func() bool { return n.stream.Connected.Load() != nil }
 	}
 	for _, s := range n.services {
 		if s.balancer != nil {

@@ -34,7 +34,7 @@ func (n *Node) followOverlay(ctx context.Context) error {
 			if now.Sub(began) < recordLifetime {
 				addrs = union(addrs, n.stillThere(s.Name))
 			}
-			n.view.learn(s.Name, endpoint.Overlay, addrs)
+			n.view.Learn(s.Name, endpoint.Overlay, addrs)
 		}
 		select {
 		case <-ctx.Done():
@@ -50,7 +50,7 @@ func (n *Node) followOverlay(ctx context.Context) error {
 // others for the first, and so would every worker that reads its stream.
 func (n *Node) stillThere(service string) []netip.AddrPort {
 	kept := n.last[service]
-	known := n.view.known(service)
+	known := n.view.Known(service)
 	return slices.DeleteFunc(slices.Clone(kept), func(a netip.AddrPort) bool {
 		return slices.ContainsFunc(known, func(e endpoint.Endpoint) bool { return e.Addr == a && e.Health == endpoint.Down })
 	})
@@ -63,8 +63,8 @@ const savePause = 5 * time.Second
 // again until it is.
 func (n *Node) keepMemory(ctx context.Context) error {
 	for {
-		sets, _, changed := n.view.snapshot()
-		err := n.memory.keep(sets, n.view.vouched)
+		sets, _, changed := n.view.Snapshot()
+		err := n.memory.keep(sets, n.view.Vouched)
 		n.troubles.note("saved addresses", err)
 		var again <-chan time.Time
 		if err != nil {
@@ -85,7 +85,7 @@ func (n *Node) runService(ctx context.Context, s *service, l *listeners) error {
 	if s.balancer != nil {
 		// Before the first client, not a moment after: a balancer that knows
 		// no server resets whoever comes.
-		if set, ok := n.view.get(s.cfg.Name); ok {
+		if set, ok := n.view.Get(s.cfg.Name); ok {
 			if err := s.balancer.Update(set); err != nil {
 				return err
 			}
@@ -95,7 +95,7 @@ func (n *Node) runService(ctx context.Context, s *service, l *listeners) error {
 	g.Go(func() error { return n.checkByPresentRoots(ctx, s) })
 	if s.balancer != nil {
 		g.Go(func() error {
-			n.view.follow(ctx, func(sets map[string]endpoint.Set) {
+			n.view.Follow(ctx, func(sets map[string]endpoint.Set) {
 				if set, ok := sets[s.cfg.Name]; ok {
 					if err := s.balancer.Update(set); err != nil {
 						n.log.Error("cannot update the local balancer", "service", s.cfg.Name, "err", err)
@@ -129,9 +129,9 @@ func (n *Node) check(ctx context.Context, s *service, cfg health.Config) error {
 		// Targets follow everything known, not only what serves: a server
 		// that is down must be seen to come back.
 		for {
-			_, _, changed := n.view.snapshot()
+			_, _, changed := n.view.Snapshot()
 			var addrs []netip.AddrPort
-			for _, e := range n.view.known(s.cfg.Name) {
+			for _, e := range n.view.Known(s.cfg.Name) {
 				addrs = append(addrs, e.Addr)
 			}
 			checker.SetTargets(addrs)
@@ -148,14 +148,14 @@ func (n *Node) check(ctx context.Context, s *service, cfg health.Config) error {
 			case <-ctx.Done():
 				return nil
 			case <-checker.Changed():
-				n.view.observe(s.cfg.Name, checker.Results())
+				n.view.Observe(s.cfg.Name, checker.Results())
 			}
 		}
 	})
 	if s.resetter != nil {
 		g.Go(func() error {
 			s.resetter.run(ctx, func() (map[netip.AddrPort]health.Result, <-chan struct{}) {
-				_, _, changed := n.view.snapshot()
+				_, _, changed := n.view.Snapshot()
 				return checker.Results(), changed
 			})
 			return nil
@@ -203,7 +203,7 @@ func (n *Node) publish(ctx context.Context, s config.Service, cfg health.Config)
 
 // ready reports whether the first service has endpoints.
 func (n *Node) ready() (bool, <-chan struct{}) {
-	sets, _, changed := n.view.snapshot()
+	sets, _, changed := n.view.Snapshot()
 	_, ok := sets[n.cfg.Services[0].Name]
 	return ok, changed
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -93,8 +92,8 @@ hosts: {disabled: true}
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the slice is read", func() bool { return len(n.view.known("api.internal")) == 2 })
-	for _, e := range n.view.known("api.internal") {
+	eventually(t, "the slice is read", func() bool { return len(n.view.Known("api.internal")) == 2 })
+	for _, e := range n.view.Known("api.internal") {
 		if e.Addr != server && e.Addr != netip.MustParseAddrPort("192.0.2.1:6443") {
 			t.Errorf("learned %s, which is not ready", e.Addr)
 		}
@@ -157,7 +156,7 @@ hosts: {disabled: true}
 		}
 	}()
 
-	health := func() endpoint.Health { return n.view.known("api.internal")[0].Health }
+	health := func() endpoint.Health { return n.view.Known("api.internal")[0].Health }
 	problems := func() string { return strings.Join(n.Report().Problems, "\n") }
 	eventually(t, "the server counts as up, and the node says why that may be wrong", func() bool {
 		return health() == endpoint.Up && strings.Contains(problems(), "are anonymous, and may not detect a server that is not ready: ")
@@ -178,40 +177,6 @@ func eventually(t *testing.T, what string, is func() bool) {
 	for end := time.Now().Add(20 * time.Second); !is(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("not within 20 s: %s", what)
-		}
-	}
-}
-
-// endless is an event that never ends.
-type endless struct{ read int }
-
-func (e *endless) Read(p []byte) (int, error) {
-	for i := range p {
-		p[i] = ' '
-	}
-	e.read += len(p)
-	return len(p), nil
-}
-
-func TestAWatchReadsNoEventWithoutEnd(t *testing.T) {
-	r := &sliceReader{}
-	body := &endless{}
-	err := r.watch(io.MultiReader(strings.NewReader(`{"type": "BOOKMARK"}{`), body), nil)
-	if err == nil || body.read > 2*maxSlice {
-		t.Errorf("got %v after %d bytes", err, body.read)
-	}
-}
-
-func TestARefusalIsToldInTheServersWords(t *testing.T) {
-	for _, tt := range []struct{ name, body, want string }{
-		{"a Status", `{"kind":"Status","apiVersion":"v1","message":"endpointslices is forbidden: User \"w1\" cannot list","code":403}`, `endpointslices is forbidden: User "w1" cannot list`},
-		{"a text", "Unauthorized\n", "Unauthorized"},
-		{"JSON of another kind", `{"error":"no"}`, `{"error":"no"}`},
-		{"nothing", "", ""},
-		{"a long text", strings.Repeat("x", 400), strings.Repeat("x", 300)},
-	} {
-		if got := refusal([]byte(tt.body)); got != tt.want {
-			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
 )
@@ -30,7 +31,7 @@ const (
 // a server it lists is learned only once it has shown a certificate of the cluster.
 type srvFinder struct {
 	service config.Service
-	view    *view
+	view    *discovery.View
 	log     *slog.Logger
 	// lookup returns the servers that the records list.
 	lookup func(ctx context.Context, name string) ([]netip.AddrPort, error)
@@ -62,7 +63,7 @@ func (f *srvFinder) run(ctx context.Context) error {
 }
 
 // works reports whether any server that the node knows is up.
-func (f *srvFinder) works() bool { return f.view.anyUp(f.service.Name) }
+func (f *srvFinder) works() bool { return f.view.AnyUp(f.service.Name) }
 
 // find asks DNS once and learns the servers that prove themselves.
 func (f *srvFinder) find(ctx context.Context) error {
@@ -82,7 +83,7 @@ func (f *srvFinder) find(ctx context.Context) error {
 	}
 	return f.prove(ctx, servers[:min(len(servers), maxSRV)], func(server netip.AddrPort) {
 		f.proven = union(f.proven, []netip.AddrPort{server})
-		f.view.learn(f.service.Name, endpoint.DNS, f.proven)
+		f.view.Learn(f.service.Name, endpoint.DNS, f.proven)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/muster-dev/muster/internal/node/config"
+	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/health"
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -30,9 +31,9 @@ func TestDNSOnlyAddsServersThatProveThemselves(t *testing.T) {
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		s := config.Service{Name: "api.internal", SRV: "_https._tcp.example.com"}
-		v := newView(config.Config{Cluster: "home.example", Node: "n", Role: identity.Worker, Services: []config.Service{s}}, slog.New(slog.DiscardHandler))
+		v := discovery.NewView(config.Config{Cluster: "home.example", Node: "n", Role: identity.Worker, Services: []config.Service{s}}, slog.New(slog.DiscardHandler))
 		boot := rapid.SliceOfN(server, 1, 3).Draw(t, "boot")
-		v.learn(s.Name, endpoint.Boot, boot)
+		v.Learn(s.Name, endpoint.Boot, boot)
 		genuine := rapid.SliceOf(server).Draw(t, "genuine servers")
 		var answer []netip.AddrPort
 		var fault error
@@ -66,7 +67,7 @@ func TestDNSOnlyAddsServersThatProveThemselves(t *testing.T) {
 					want[a] = true
 				}
 			}
-			known := v.known(s.Name)
+			known := v.Known(s.Name)
 			for _, e := range known {
 				if !want[e.Addr] {
 					t.Fatalf("%s is known and never proved itself", e)

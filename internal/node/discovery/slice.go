@@ -1,7 +1,8 @@
-package node
+package discovery
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,19 +20,19 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// A sliceReader follows the EndpointSlices of the kubernetes service, in which
+// A SliceReader follows the EndpointSlices of the kubernetes service, in which
 // every API server lists itself. It is how the nodes of a control plane know
 // each other once nobody gossips. Written over net/http: a Kubernetes client
 // would double the size of the agent.
-type sliceReader struct {
-	service   string
+type SliceReader struct {
+	Service   string
 	client    *http.Client
-	tokenFile string
-	view      *view
-	log       *slog.Logger
+	TokenFile string
+	View      *View
+	Log       *slog.Logger
 
 	taken   time.Time              // when a list or an event was read last
-	failing atomic.Pointer[string] // why no server's slices can be read; nil while one's can
+	Failing atomic.Pointer[string] // why no server's slices can be read; nil while one's can
 }
 
 // The parts of discovery.k8s.io/v1 that matter here.
@@ -93,11 +94,12 @@ func (s endpointSlice) addrs() (addrs []netip.AddrPort) {
 	return addrs
 }
 
-// run follows the slices until ctx ends, through whichever server answers.
-func (r *sliceReader) run(ctx context.Context) error {
+// Run follows the slices until ctx ends, through whichever server answers.
+func (r *SliceReader) Run(ctx context.Context, tlsConfig *tls.Config) error {
+	r.client = &http.Client{Transport: StreamTransport(tlsConfig)}
 	pause := firstPause
 	for ctx.Err() == nil {
-		set, ok := r.view.get(r.service)
+		set, ok := r.View.Get(r.Service)
 		round := time.Now()
 		var err error
 		for _, addr := range set.Addrs() {
@@ -106,7 +108,7 @@ func (r *sliceReader) run(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return nil
 			}
-			r.log.Debug("endpoint slices", "server", addr.String(), "err", err)
+			r.Log.Debug("endpoint slices", "server", addr.String(), "err", err)
 			if time.Since(began) > streamSilence {
 				pause = firstPause
 				break
@@ -128,7 +130,7 @@ func (r *sliceReader) run(ctx context.Context) error {
 
 // listAndWatch takes over the present slices and then every change, until the
 // watch ends.
-func (r *sliceReader) listAndWatch(ctx context.Context, addr netip.AddrPort) error {
+func (r *SliceReader) listAndWatch(ctx context.Context, addr netip.AddrPort) error {
 	query := url.Values{"labelSelector": {"kubernetes.io/service-name=kubernetes"}}
 	listCtx, cancel := context.WithTimeout(ctx, streamSilence)
 	defer cancel()
@@ -161,7 +163,7 @@ func (r *sliceReader) listAndWatch(ctx context.Context, addr netip.AddrPort) err
 	return r.watch(body, slices)
 }
 
-func (r *sliceReader) watch(body io.Reader, slices map[string]endpointSlice) error {
+func (r *SliceReader) watch(body io.Reader, slices map[string]endpointSlice) error {
 	bounded := &io.LimitedReader{R: body}
 	events := json.NewDecoder(bounded)
 	for {
@@ -190,10 +192,10 @@ func (r *sliceReader) watch(body io.Reader, slices map[string]endpointSlice) err
 }
 
 // fail notes that the slices could be read from no server.
-func (r *sliceReader) fail(err error) {
+func (r *SliceReader) fail(err error) {
 	why := plainURL(err)
-	if was := r.failing.Swap(&why); was == nil {
-		r.log.Warn("endpoint slices cannot be read", "service", r.service, "reason", why)
+	if was := r.Failing.Swap(&why); was == nil {
+		r.Log.Warn("endpoint slices cannot be read", "service", r.Service, "reason", why)
 	}
 }
 
@@ -206,16 +208,16 @@ func plainURL(err error) string {
 	return err.Error()
 }
 
-func (r *sliceReader) take(slices map[string]endpointSlice) {
+func (r *SliceReader) take(slices map[string]endpointSlice) {
 	r.taken = time.Now()
-	if r.failing.Swap(nil) != nil {
-		r.log.Info("endpoint slices can be read again", "service", r.service)
+	if r.Failing.Swap(nil) != nil {
+		r.Log.Info("endpoint slices can be read again", "service", r.Service)
 	}
 	var addrs []netip.AddrPort
 	for _, s := range slices {
 		addrs = append(addrs, s.addrs()...)
 	}
-	r.view.learn(r.service, endpoint.Slice, addrs)
+	r.View.Learn(r.Service, endpoint.Slice, addrs)
 }
 
 // refusal is what an API server says about a request that it does not answer: the
@@ -231,14 +233,14 @@ func refusal(body []byte) string {
 	return text[:min(len(text), 300)]
 }
 
-func (r *sliceReader) get(ctx context.Context, addr netip.AddrPort, query url.Values) (io.ReadCloser, error) {
+func (r *SliceReader) get(ctx context.Context, addr netip.AddrPort, query url.Values) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr.String()+slicePath+"?"+query.Encode(), nil)
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Accept", "application/json")
-	if r.tokenFile != "" {
-		token, err := os.ReadFile(r.tokenFile)
+	if r.TokenFile != "" {
+		token, err := os.ReadFile(r.TokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("endpointSlice.tokenFile: %w", err)
 		}

@@ -1,4 +1,4 @@
-package node
+package discovery
 
 import (
 	"bufio"
@@ -25,7 +25,7 @@ import (
 // The endpoint stream is how a node without an overlay hears of changes: lines
 // of JSON over one long HTTP response from a control-plane node.
 const (
-	streamPath = "/v1/endpoints"
+	StreamPath = "/v1/endpoints"
 	// heartbeat is the interval between lines when nothing changes. A reader that
 	// has received nothing for streamSilence takes the server for dead, so that one
 	// that vanished costs no more than three seconds.
@@ -42,14 +42,14 @@ type streamMessage struct {
 	Services map[string][]netip.AddrPort `json:"services,omitempty"`
 }
 
-// discoveryService is the name under which a view keeps the addresses of the
+// DiscoveryService is the name under which a view keeps the addresses of the
 // endpoint stream itself, so that a reader outlives the servers that it was
 // configured with. It never reaches a hosts file.
-const discoveryService = "discovery"
+const DiscoveryService = "discovery"
 
-// serveStream answers streamPath: the live servers of every service, now and
+// ServeStream answers StreamPath: the live servers of every service, now and
 // whenever they change. The caller has checked the client's identity.
-func serveStream(w http.ResponseWriter, r *http.Request, v *view, discoveryPort uint16) {
+func ServeStream(w http.ResponseWriter, r *http.Request, v *View, discoveryPort uint16) {
 	rc := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	enc := json.NewEncoder(w)
@@ -63,8 +63,8 @@ func serveStream(w http.ResponseWriter, r *http.Request, v *view, discoveryPort 
 		return enc.Encode(m) == nil && rc.Flush() == nil
 	}
 	for {
-		sets, revision, changed := v.snapshot()
-		maps.DeleteFunc(sets, func(name string, set endpoint.Set) bool { return !v.vouched(name, set) })
+		sets, revision, changed := v.Snapshot()
+		maps.DeleteFunc(sets, func(name string, set endpoint.Set) bool { return !v.Vouched(name, set) })
 		if !send(describe(sets, revision, discoveryPort)) {
 			return
 		}
@@ -96,22 +96,22 @@ func describe(sets map[string]endpoint.Set, revision uint64, discoveryPort uint1
 			m.Services[name] = append(m.Services[name], e.Addr)
 			// Who runs an API server runs this service beside it.
 			d := netip.AddrPortFrom(e.Addr.Addr(), discoveryPort)
-			if !slices.Contains(m.Services[discoveryService], d) {
-				m.Services[discoveryService] = append(m.Services[discoveryService], d)
+			if !slices.Contains(m.Services[DiscoveryService], d) {
+				m.Services[DiscoveryService] = append(m.Services[DiscoveryService], d)
 			}
 		}
 	}
 	return m
 }
 
-// A streamReader keeps one stream open to some control-plane node.
-type streamReader struct {
+// A StreamReader keeps one stream open to some control-plane node.
+type StreamReader struct {
 	client atomic.Pointer[http.Client] // verifies by server name whatever address is dialled
-	view   *view
-	log    *slog.Logger
+	View   *View
+	Log    *slog.Logger
 
-	connected atomic.Pointer[netip.AddrPort] // nil while there is no stream
-	refused   atomic.Bool                    // whether the last server that answered did not let this node in
+	Connected atomic.Pointer[netip.AddrPort] // nil while there is no stream
+	Refused   atomic.Bool                    // whether the last server that answered did not let this node in
 }
 
 // The pause between attempts once every server has failed: jittered, doubling,
@@ -121,22 +121,23 @@ const (
 	maxPause   = 3 * time.Second
 )
 
-// run reads streams until ctx ends: one at a time, from each server in turn.
-func (s *streamReader) run(ctx context.Context) error {
+// Run reads streams until ctx ends: one at a time, from each server in turn.
+func (s *StreamReader) Run(ctx context.Context, tlsConfig *tls.Config) error {
+	s.client.Store(&http.Client{Transport: StreamTransport(tlsConfig)})
 	pause := firstPause
 	for ctx.Err() == nil {
 		worked := false
 		// All that are known, not only what serves: nobody checks these
 		// addresses, so every one of them may be the last that works.
-		for _, e := range s.view.known(discoveryService) {
+		for _, e := range s.View.Known(DiscoveryService) {
 			addr := e.Addr
 			began := time.Now()
 			err := s.read(ctx, addr)
-			s.connected.Store(nil)
+			s.Connected.Store(nil)
 			if ctx.Err() != nil {
 				return nil
 			}
-			s.log.Debug("endpoint stream ended", "server", addr.String(), "err", err, "after", time.Since(began))
+			s.Log.Debug("endpoint stream ended", "server", addr.String(), "err", err, "after", time.Since(began))
 			// A stream that lasted means the list is good: start over with
 			// the best server instead of working down to the worst.
 			if time.Since(began) > streamSilence {
@@ -159,13 +160,13 @@ func (s *streamReader) run(ctx context.Context) error {
 }
 
 // read follows one server's stream until it ends or falls silent.
-func (s *streamReader) read(ctx context.Context, addr netip.AddrPort) error {
+func (s *StreamReader) read(ctx context.Context, addr netip.AddrPort) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(streamSilence, func() { cancel(fmt.Errorf("no data for %s", humanize.Duration(streamSilence))) })
 	defer silence.Stop()
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr.String()+streamPath, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr.String()+StreamPath, nil)
 	if err != nil {
 		return err
 	}
@@ -174,13 +175,13 @@ func (s *streamReader) read(ctx context.Context, addr netip.AddrPort) error {
 		return errors.Join(err, context.Cause(ctx))
 	}
 	defer resp.Body.Close()
-	s.refused.Store(resp.StatusCode == http.StatusForbidden)
+	s.Refused.Store(resp.StatusCode == http.StatusForbidden)
 	if resp.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 512))
 		return fmt.Errorf("%s: %s", resp.Status, body)
 	}
-	s.log.Info("endpoint stream connected", "server", addr.String())
-	s.connected.Store(&addr)
+	s.Log.Info("endpoint stream connected", "server", addr.String())
+	s.Connected.Store(&addr)
 	lines := bufio.NewScanner(resp.Body)
 	lines.Buffer(nil, maxStreamLine)
 	for lines.Scan() {
@@ -190,7 +191,7 @@ func (s *streamReader) read(ctx context.Context, addr netip.AddrPort) error {
 			return fmt.Errorf("stream from %s: %w", addr, err)
 		}
 		for name, addrs := range m.Services {
-			s.view.learn(name, endpoint.Stream, addrs)
+			s.View.Learn(name, endpoint.Stream, addrs)
 		}
 	}
 	if cause := context.Cause(ctx); cause != nil {
@@ -199,21 +200,21 @@ func (s *streamReader) read(ctx context.Context, addr netip.AddrPort) error {
 	return errors.Join(lines.Err(), io.EOF)
 }
 
-// dialTimeout bounds one connection attempt of the stream and of enrolment.
-const dialTimeout = 2 * time.Second
+// DialTimeout bounds one connection attempt of the stream and of enrolment.
+const DialTimeout = 2 * time.Second
 
-// streamTransport returns a transport for long responses: nothing is pooled
+// StreamTransport returns a transport for long responses: nothing is pooled
 // beyond the one connection, and no environment variable redirects it.
-func streamTransport(config *tls.Config) *http.Transport {
+func StreamTransport(config *tls.Config) *http.Transport {
 	dialer := &net.Dialer{
-		Timeout: dialTimeout,
+		Timeout: DialTimeout,
 		// A watch may be quiet for minutes; without this it would outlive its server.
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 3},
 	}
 	return &http.Transport{
 		DialContext:           dialer.DialContext,
 		TLSClientConfig:       config,
-		TLSHandshakeTimeout:   dialTimeout,
+		TLSHandshakeTimeout:   DialTimeout,
 		DisableCompression:    true,
 		ResponseHeaderTimeout: streamSilence,
 		MaxIdleConns:          1,

@@ -1,4 +1,4 @@
-package node
+package discovery
 
 import (
 	"log/slog"
@@ -32,25 +32,25 @@ func TestOneWrongAddressCostsNoOther(t *testing.T) {
 	} {
 		for _, src := range []endpoint.Source{endpoint.Overlay, endpoint.Stream, endpoint.Slice} {
 			t.Run(tt.name+", from "+src.String(), func(t *testing.T) {
-				v := newView(tt.cfg, slog.New(slog.DiscardHandler))
-				v.learn("api.internal", src, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.9:6443")})
+				v := NewView(tt.cfg, slog.New(slog.DiscardHandler))
+				v.Learn("api.internal", src, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.9:6443")})
 				var said []netip.AddrPort
 				for _, text := range tt.said {
 					said = append(said, netip.MustParseAddrPort(text))
 				}
-				v.learn("api.internal", src, said)
+				v.Learn("api.internal", src, said)
 				var got []string
-				for _, e := range v.known("api.internal") {
+				for _, e := range v.Known("api.internal") {
 					got = append(got, e.Addr.String())
 				}
 				if !slices.Equal(got, tt.want) {
 					t.Errorf("knows %q, want %q", got, tt.want)
 				}
-				if left := v.refusals("api.internal"); len(left) != 1 || !strings.Contains(left[0], src.String()+" lists "+tt.said[0]) {
+				if left := v.Refusals("api.internal"); len(left) != 1 || !strings.Contains(left[0], src.String()+" lists "+tt.said[0]) {
 					t.Errorf("says %q of what it left out", left)
 				}
-				v.learn("api.internal", src, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.2:6443")})
-				if left := v.refusals("api.internal"); len(left) != 0 {
+				v.Learn("api.internal", src, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.2:6443")})
+				if left := v.Refusals("api.internal"); len(left) != 0 {
 					t.Errorf("still says %q once the source is right", left)
 				}
 			})

@@ -1,4 +1,6 @@
-package node
+// Package discovery keeps the merged view of the servers that a node knows, and implements
+// two of its sources: the endpoint stream and the kubernetes EndpointSlice.
+package discovery
 
 import (
 	"context"
@@ -14,10 +16,10 @@ import (
 	"github.com/muster-dev/muster/internal/node/health"
 )
 
-// A view is what a node knows about all its services: the results of all sources
+// A View is what a node knows about all its services: the results of all sources
 // and health checks, merged. Sources write to it; the hosts block, the balancer and
 // the endpoint stream read from it. Safe for concurrent use.
-type view struct {
+type View struct {
 	log   *slog.Logger
 	admit config.Admission
 
@@ -36,12 +38,12 @@ type told struct {
 	src     endpoint.Source
 }
 
-func newView(cfg config.Config, log *slog.Logger) *view {
-	v := &view{
+func NewView(cfg config.Config, log *slog.Logger) *View {
+	v := &View{
 		log:     log,
 		admit:   config.AdmissionOf(cfg),
 		refused: make(map[told]string),
-		blind:   map[string]bool{discoveryService: true}, // who reads the stream finds out
+		blind:   map[string]bool{DiscoveryService: true}, // who reads the stream finds out
 		tables:  make(map[string]*endpoint.Table),
 		serving: make(map[string]endpoint.Set),
 		changed: make(chan struct{}),
@@ -53,7 +55,7 @@ func newView(cfg config.Config, log *slog.Logger) *view {
 			v.tables[s.Name].Lasting(s.Addresses)
 		}
 	}
-	v.tables[discoveryService] = endpoint.NewTable(cfg.Node, netip.Addr{})
+	v.tables[DiscoveryService] = endpoint.NewTable(cfg.Node, netip.Addr{})
 	if v.admit.OneMachine {
 		for _, t := range v.tables {
 			t.OnOneMachine()
@@ -62,10 +64,10 @@ func newView(cfg config.Config, log *slog.Logger) *view {
 	return v
 }
 
-// learn records a source's addresses for a service. An empty answer is logged and
+// Learn records a source's addresses for a service. An empty answer is logged and
 // otherwise ignored: the last good one stays. Addresses that no server can have are left
 // out, and the others count.
-func (v *view) learn(service string, src endpoint.Source, addrs []netip.AddrPort) {
+func (v *View) Learn(service string, src endpoint.Source, addrs []netip.AddrPort) {
 	addrs, faults := v.admit.Sift(src, addrs)
 	v.refuse(told{service, src}, faults)
 	v.update(service, fmt.Sprintf("source %s", src), func(t *endpoint.Table) (bool, error) {
@@ -74,7 +76,7 @@ func (v *view) learn(service string, src endpoint.Source, addrs []netip.AddrPort
 }
 
 // refuse notes what was left out of what a source said last.
-func (v *view) refuse(by told, faults string) {
+func (v *View) refuse(by told, faults string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if faults == v.refused[by] {
@@ -88,8 +90,8 @@ func (v *view) refuse(by told, faults string) {
 	v.log.Warn("ignoring invalid server addresses", "service", by.service, "source", by.src.String(), "addresses", faults)
 }
 
-// refusals returns what is left out for a service, one line a source that still says so.
-func (v *view) refusals(service string) (lines []string) {
+// Refusals returns what is left out for a service, one line a source that still says so.
+func (v *View) Refusals(service string) (lines []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for src := endpoint.Overlay; src < endpoint.Disk; src++ {
@@ -100,15 +102,15 @@ func (v *view) refusals(service string) (lines []string) {
 	return lines
 }
 
-// retract drops what a source said about a service.
-func (v *view) retract(service string, src endpoint.Source) {
+// Retract drops what a source said about a service.
+func (v *View) Retract(service string, src endpoint.Source) {
 	v.update(service, fmt.Sprintf("source %s retracted", src), func(t *endpoint.Table) (bool, error) {
 		return true, t.Retract(src)
 	})
 }
 
-// observe records the results of a service's health checks.
-func (v *view) observe(service string, results map[netip.AddrPort]health.Result) {
+// Observe records the results of a service's health checks.
+func (v *View) Observe(service string, results map[netip.AddrPort]health.Result) {
 	v.update(service, "health", func(t *endpoint.Table) (changed bool, err error) {
 		for addr, r := range results {
 			changed = t.Observe(addr, r.Health) || changed
@@ -117,8 +119,8 @@ func (v *view) observe(service string, results map[netip.AddrPort]health.Result)
 	})
 }
 
-// setBlind says whether the servers of a service cannot be checked here, as long as there is no CA for them.
-func (v *view) setBlind(service string, blind bool) {
+// SetBlind says whether the servers of a service cannot be checked here, as long as there is no CA for them.
+func (v *View) SetBlind(service string, blind bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.blind[service] == blind {
@@ -129,17 +131,17 @@ func (v *view) setBlind(service string, blind bool) {
 	v.changed = make(chan struct{})
 }
 
-// vouched reports whether a serving set may replace what is on disk and what others know: one of its live servers has
+// Vouched reports whether a serving set may replace what is on disk and what others know: one of its live servers has
 // answered, or none can be asked.
-func (v *view) vouched(service string, set endpoint.Set) bool {
+func (v *View) Vouched(service string, set endpoint.Set) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return !set.Isolated() && (v.blind[service] || proven(set))
+	return !set.Isolated() && (v.blind[service] || Proven(set))
 }
 
 // update applies one change to one table and publishes the serving set if it
 // came out different.
-func (v *view) update(service, cause string, change func(*endpoint.Table) (bool, error)) {
+func (v *View) update(service, cause string, change func(*endpoint.Table) (bool, error)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	t, ok := v.tables[service]
@@ -169,29 +171,29 @@ func (v *view) update(service, cause string, change func(*endpoint.Table) (bool,
 	v.log.Info("endpoints changed", "service", service, "from", was.String(), "to", set.String(), "isolated", set.Isolated(), "cause", cause)
 }
 
-// get returns what serves a service now; ok is false as long as nothing does.
-func (v *view) get(service string) (set endpoint.Set, ok bool) {
+// Get returns what serves a service now; ok is false as long as nothing does.
+func (v *View) Get(service string) (set endpoint.Set, ok bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	set, ok = v.serving[service]
 	return set, ok
 }
 
-// known returns every endpoint of a service, serving or not.
-func (v *view) known(service string) []endpoint.Endpoint {
+// Known returns every endpoint of a service, serving or not.
+func (v *View) Known(service string) []endpoint.Endpoint {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.tables[service].All()
 }
 
-// anyUp reports whether any server of a service is known to be up.
-func (v *view) anyUp(service string) bool {
-	return slices.ContainsFunc(v.known(service), func(e endpoint.Endpoint) bool { return e.Health == endpoint.Up })
+// AnyUp reports whether any server of a service is known to be up.
+func (v *View) AnyUp(service string) bool {
+	return slices.ContainsFunc(v.Known(service), func(e endpoint.Endpoint) bool { return e.Health == endpoint.Up })
 }
 
-// snapshot returns every serving set, the revision they belong to, and a
+// Snapshot returns every serving set, the revision they belong to, and a
 // channel that is closed when they are no longer current.
-func (v *view) snapshot() (map[string]endpoint.Set, uint64, <-chan struct{}) {
+func (v *View) Snapshot() (map[string]endpoint.Set, uint64, <-chan struct{}) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	sets := make(map[string]endpoint.Set, len(v.serving))
@@ -201,11 +203,11 @@ func (v *view) snapshot() (map[string]endpoint.Set, uint64, <-chan struct{}) {
 	return sets, v.revision, v.changed
 }
 
-// follow calls do with every state of the view, starting with the present one,
+// Follow calls do with every state of the view, starting with the present one,
 // until ctx ends. States that come and go while do runs are skipped.
-func (v *view) follow(ctx context.Context, do func(map[string]endpoint.Set)) {
+func (v *View) Follow(ctx context.Context, do func(map[string]endpoint.Set)) {
 	for {
-		sets, _, changed := v.snapshot()
+		sets, _, changed := v.Snapshot()
 		do(sets)
 		select {
 		case <-ctx.Done():
@@ -215,12 +217,12 @@ func (v *view) follow(ctx context.Context, do func(map[string]endpoint.Set)) {
 	}
 }
 
-// answers reports whether a server has passed a check, even if it is about to stop.
-func answers(e endpoint.Endpoint) bool {
+// Answers reports whether a server has passed a check, even if it is about to stop.
+func Answers(e endpoint.Endpoint) bool {
 	return e.Health == endpoint.Up || e.Health == endpoint.Draining
 }
 
-// proven reports whether any live server of a set answers.
-func proven(set endpoint.Set) bool {
-	return slices.ContainsFunc(set.Endpoints(), func(e endpoint.Endpoint) bool { return e.Live() && answers(e) })
+// Proven reports whether any live server of a set answers.
+func Proven(set endpoint.Set) bool {
+	return slices.ContainsFunc(set.Endpoints(), func(e endpoint.Endpoint) bool { return e.Live() && Answers(e) })
 }
