@@ -14,6 +14,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/muster-dev/muster/internal/rehearse/lab/apiserver"
 )
 
 // callTimeout bounds one call of a gate.
@@ -57,23 +59,9 @@ func (l *Lab) request(ctx context.Context, method, from string, to netip.AddrPor
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, &statusError{resp.StatusCode, fmt.Sprintf("%s answered %s: %.100s", to, resp.Status, strings.TrimSpace(string(body)))}
+		return nil, &apiserver.StatusError{Code: resp.StatusCode, Message: fmt.Sprintf("%s answered %s: %.100s", to, resp.Status, strings.TrimSpace(string(body)))}
 	}
 	return body, nil
-}
-
-// statusError is a response other than 200.
-type statusError struct {
-	code    int
-	message string
-}
-
-func (e *statusError) Error() string { return e.message }
-
-// notFound reports whether an API server answered that an object does not exist.
-func notFound(err error) bool {
-	status := (*statusError)(nil)
-	return errors.As(err, &status) && status.code == http.StatusNotFound
 }
 
 // dial connects from the machine.
@@ -143,7 +131,7 @@ func (l *Lab) NodesReady(ctx context.Context) (ready []string, err error) {
 // deleteNode deletes a node from the API, if it exists.
 func (l *Lab) deleteNode(ctx context.Context, name string) error {
 	_, err := l.operatorRequest(ctx, http.MethodDelete, "/api/v1/nodes/"+name)
-	if notFound(err) {
+	if apiserver.NotFound(err) {
 		return nil
 	}
 	return err
@@ -157,7 +145,7 @@ func (l *Lab) operatorRequest(ctx context.Context, method, path string) (body []
 	}
 	for _, n := range l.Layout().ControlPlane() {
 		body, err = l.request(ctx, method, n.Name, netip.AddrPortFrom(n.Addr, APIPort), l.apiName(), path, pair)
-		if err == nil || errors.As(err, new(*statusError)) {
+		if err == nil || errors.As(err, new(*apiserver.StatusError)) {
 			break
 		}
 	}

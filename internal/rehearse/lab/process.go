@@ -14,12 +14,15 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
+	"time"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/lab/apiserver"
+	"github.com/muster-dev/muster/internal/rehearse/lab/kubelet"
 	"github.com/muster-dev/muster/internal/rehearse/lab/loadbalancer"
 )
 
@@ -45,7 +48,7 @@ func ProcessMain(ctx context.Context, args []string, log *slog.Logger) error {
 	case "loadbalancer":
 		return loadbalancer.Run(ctx, loadbalancer.Config{SettingsFile: args[1], StatusSocket: args[1] + ".sock", Log: log})
 	case "kubelet":
-		return runFrom(data, func(cfg kubeletConfig) error { return runKubelet(ctx, cfg) })
+		return runFrom(data, func(cfg kubelet.Config) error { return kubelet.Run(ctx, cfg) })
 	default:
 		return fmt.Errorf("unknown lab component %q", args[0])
 	}
@@ -162,3 +165,33 @@ func writeKeyPair(base string, der []byte, key crypto.Signer) error {
 
 // pin returns the pin of the CA, for a worker's boot configuration.
 func (l *Lab) pin() string { return enrol.PinOf(l.ca.Certificate).String() }
+
+func (l *Lab) kubeletConfig(m *machine) kubelet.Config {
+	layout := l.Layout()
+	cfg := kubelet.Config{
+		Node:        m.Name,
+		ServerName:  l.apiName(),
+		HostsFile:   m.hostsFile(),
+		Port:        APIPort,
+		CA:          l.path("pki/ca.crt"),
+		Certificate: m.path("kubelet.crt"),
+		Key:         m.path("kubelet.key"),
+		Samples:     m.samplesFile(),
+		Lease:       l.cfg.Kubernetes.Real(),
+		Targets:     []probe.Target{{Path: probe.ByName, Port: APIPort}},
+	}
+	if cfg.Lease {
+		cfg.Pause = kubernetesPause
+	}
+	for _, a := range layout.balancer(APIPort) {
+		cfg.Targets = append(cfg.Targets, probe.Target{Path: probe.LoadBalancer, Addr: a})
+	}
+	if m.wanted[Agent] {
+		cfg.Targets = append(cfg.Targets, probe.Target{Path: probe.LocalBalancer, Addr: m.balancerAddr(l)})
+	}
+	return cfg
+}
+
+// kubernetesPause is the pause between two probes with real API servers: each response takes those milliseconds of
+// processor time, and all run on one machine.
+const kubernetesPause = 500 * time.Millisecond

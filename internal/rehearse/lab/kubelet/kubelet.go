@@ -1,4 +1,5 @@
-package lab
+// Package kubelet is the fake kubelet that runs on the workers of a lab.
+package kubelet
 
 import (
 	"bytes"
@@ -20,11 +21,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/node/hosts"
+	"github.com/muster-dev/muster/internal/rehearse/lab/apiserver"
 )
 
-// kubeletConfig configures the kubelet stand-in, which represents everything on a worker that calls the API by name.
+// Config configures the kubelet stand-in, which represents everything on a worker that calls the API by name.
 // It registers its Node, keeps it ready, and probes every path.
-type kubeletConfig struct {
+type Config struct {
 	Node        string         `json:"node"`
 	ServerName  string         `json:"serverName"`
 	HostsFile   string         `json:"hostsFile"`
@@ -40,36 +42,6 @@ type kubeletConfig struct {
 	Pause time.Duration `json:"pause,omitempty"`
 }
 
-func (l *Lab) kubeletConfig(m *machine) kubeletConfig {
-	layout := l.Layout()
-	cfg := kubeletConfig{
-		Node:        m.Name,
-		ServerName:  l.apiName(),
-		HostsFile:   m.hostsFile(),
-		Port:        APIPort,
-		CA:          l.path("pki/ca.crt"),
-		Certificate: m.path("kubelet.crt"),
-		Key:         m.path("kubelet.key"),
-		Samples:     m.samplesFile(),
-		Lease:       l.cfg.Kubernetes.Real(),
-		Targets:     []probe.Target{{Path: probe.ByName, Port: APIPort}},
-	}
-	if cfg.Lease {
-		cfg.Pause = kubernetesPause
-	}
-	for _, a := range layout.balancer(APIPort) {
-		cfg.Targets = append(cfg.Targets, probe.Target{Path: probe.LoadBalancer, Addr: a})
-	}
-	if m.wanted[Agent] {
-		cfg.Targets = append(cfg.Targets, probe.Target{Path: probe.LocalBalancer, Addr: m.balancerAddr(l)})
-	}
-	return cfg
-}
-
-// kubernetesPause is the pause between two probes with real API servers: each response takes those milliseconds of
-// processor time, and all run on one machine.
-const kubernetesPause = 500 * time.Millisecond
-
 // clientRetries is how often a kubelet repeats a read whose connection was cut (k8s.io/client-go, rest/request.go). It
 // waits a second each time; the stand-in does not, so that a short outage is still seen.
 const clientRetries = 10
@@ -77,7 +49,11 @@ const clientRetries = 10
 // heartbeatInterval is how often the stand-in reports its node ready.
 const heartbeatInterval = time.Second
 
-func runKubelet(ctx context.Context, cfg kubeletConfig) error {
+// joinInterval is how often the fake kubelet tries to register its node until it has joined.
+const joinInterval = 50 * time.Millisecond
+
+// Run runs the fake kubelet until ctx ends.
+func Run(ctx context.Context, cfg Config) error {
 	pem, err := os.ReadFile(cfg.CA)
 	if err != nil {
 		return err
@@ -118,7 +94,7 @@ func runKubelet(ctx context.Context, cfg kubeletConfig) error {
 			}
 			pause := heartbeatInterval
 			if joined.Err() == nil {
-				pause = pollInterval
+				pause = joinInterval
 			}
 			select {
 			case <-ctx.Done():
@@ -145,7 +121,7 @@ func runKubelet(ctx context.Context, cfg kubeletConfig) error {
 }
 
 // dialByName connects to the first address in the hosts file that accepts the connection.
-func (c kubeletConfig) dialByName(ctx context.Context, _, _ string) (net.Conn, error) {
+func (c Config) dialByName(ctx context.Context, _, _ string) (net.Conn, error) {
 	content, err := os.ReadFile(c.HostsFile)
 	if err != nil {
 		return nil, err
@@ -163,7 +139,7 @@ func (c kubeletConfig) dialByName(ctx context.Context, _, _ string) (net.Conn, e
 }
 
 // heartbeat reports the node ready, and registers it first if necessary.
-func (c kubeletConfig) heartbeat(ctx context.Context, client *http.Client) error {
+func (c Config) heartbeat(ctx context.Context, client *http.Client) error {
 	now := time.Now().UTC().Format(time.RFC3339)
 	object := map[string]any{
 		"apiVersion": "v1",
@@ -176,7 +152,7 @@ func (c kubeletConfig) heartbeat(ctx context.Context, client *http.Client) error
 	const nodes = "/api/v1/nodes"
 	// A patch, like a kubelet's: the server refuses a whole Node without the taints that it has added.
 	err := c.send(ctx, client, http.MethodPatch, nodes+"/"+c.Node+"/status", object)
-	if notFound(err) {
+	if apiserver.NotFound(err) {
 		err = c.send(ctx, client, http.MethodPost, nodes, object)
 	}
 	if err != nil || !c.Lease {
@@ -186,7 +162,7 @@ func (c kubeletConfig) heartbeat(ctx context.Context, client *http.Client) error
 }
 
 // renew renews the node's lease, or creates it.
-func (c kubeletConfig) renew(ctx context.Context, client *http.Client) error {
+func (c Config) renew(ctx context.Context, client *http.Client) error {
 	lease := map[string]any{
 		"apiVersion": "coordination.k8s.io/v1",
 		"kind":       "Lease",
@@ -198,13 +174,13 @@ func (c kubeletConfig) renew(ctx context.Context, client *http.Client) error {
 	}
 	const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 	err := c.send(ctx, client, http.MethodPatch, leases+"/"+c.Node, lease)
-	if notFound(err) {
+	if apiserver.NotFound(err) {
 		err = c.send(ctx, client, http.MethodPost, leases, lease)
 	}
 	return err
 }
 
-func (c kubeletConfig) send(ctx context.Context, client *http.Client, method, path string, object any) error {
+func (c Config) send(ctx context.Context, client *http.Client, method, path string, object any) error {
 	body, err := json.Marshal(object)
 	if err != nil {
 		return err
@@ -224,7 +200,7 @@ func (c kubeletConfig) send(ctx context.Context, client *http.Client, method, pa
 	defer resp.Body.Close()
 	reply, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	if err == nil && resp.StatusCode >= 300 {
-		err = &statusError{resp.StatusCode, fmt.Sprintf("%s %s answered %s: %.200s", method, path, resp.Status, strings.TrimSpace(string(reply)))}
+		err = &apiserver.StatusError{Code: resp.StatusCode, Message: fmt.Sprintf("%s %s answered %s: %.200s", method, path, resp.Status, strings.TrimSpace(string(reply)))}
 	}
 	return err
 }
