@@ -148,7 +148,7 @@ func TestAnotherPinInTheConfigurationIsFollowedWithoutARestart(t *testing.T) {
 	a.write("node.yaml", strings.Replace(string(text), enrol.PinOf(old.ca.Certificate).String(), enrol.PinOf(next.ca.Certificate).String(), 1)+"# changed\n", 0o644)
 	n.identify(t.Context())
 	now, _ := n.identity.get()
-	if now == nil || !now.CA().Equal(next.ca.Certificate) {
+	if now == nil || !now.Verifier().Roots.Equal(next.ca.Verifier().Roots) {
 		t.Errorf("the node is not the new CA's: %q", n.Report().Problems)
 	}
 }

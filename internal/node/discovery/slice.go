@@ -38,8 +38,7 @@ type SliceReader struct {
 // The parts of discovery.k8s.io/v1 that matter here.
 type endpointSlice struct {
 	Metadata struct {
-		Name            string `json:"name"`
-		ResourceVersion string `json:"resourceVersion"`
+		Name string `json:"name"`
 	} `json:"metadata"`
 	Endpoints []struct {
 		Addresses  []netip.Addr `json:"addresses"`

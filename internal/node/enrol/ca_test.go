@@ -312,7 +312,7 @@ func TestInitControlPlane(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if PinOf(creds.CA()) != PinOf(ca.Certificate) {
+		if PinOf(creds.ca) != PinOf(ca.Certificate) {
 			t.Errorf("%s has another authority", n.Name)
 		}
 		if err := verifyServer(creds.Current().Leaf, ca.Certificate, ServerName(testCluster)); err != nil {

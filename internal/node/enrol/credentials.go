@@ -244,9 +244,6 @@ func readTokenFile(path string) (Token, error) {
 // Identity returns the node's identity.
 func (c *Credentials) Identity() identity.Identity { return c.id }
 
-// CA returns the cluster's authority. Do not modify it.
-func (c *Credentials) CA() *x509.Certificate { return c.ca }
-
 // Verifier returns a verifier of the cluster's certificates.
 func (c *Credentials) Verifier() identity.Verifier { return c.verifier }
 

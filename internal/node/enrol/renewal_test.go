@@ -185,7 +185,7 @@ func TestNothingIsAskedThatTheAuthorityCannotGive(t *testing.T) {
 		if got := len(network.calls()); got != 0 {
 			t.Errorf("%d requests", got)
 		}
-		if !strings.Contains(logs.String(), "the cluster's CA expires at "+creds.CA().NotAfter.Format(time.RFC3339)) {
+		if !strings.Contains(logs.String(), "the cluster's CA expires at "+creds.ca.NotAfter.Format(time.RFC3339)) {
 			t.Errorf("the log does not say why: %.500s", logs.String())
 		}
 		stop()
