@@ -5,7 +5,7 @@ package humanize
 import "strings"
 
 // Short shortens a foreign name or value to what fits into a message.
-func Short(s string) string { return Clip(s, 80) }
+func Short[S ~string](s S) string { return Clip(string(s), 80) }
 
 // Line makes one line of a foreign message, short enough to be part of ours.
 func Line(s string) string {

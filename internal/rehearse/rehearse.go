@@ -154,9 +154,9 @@ func (r *rehearsal) disturb(ctx context.Context, a reconcile.Action) {
 }
 
 // moved returns the worker that an action of a step replaces; a canary only where all workers are canaries.
-func moved(layout lab.Layout, step string, a reconcile.Action) string {
+func moved(layout lab.Layout, step plan.StepID, a reconcile.Action) string {
 	workers := layout.Workers()
-	if step == plan.StepRollWorkers || a.Canary && len(workers) == len(layout.Groups(identity.Worker)) {
+	if step.ReplacesAll(cluster.RoleNode) || a.Canary && len(workers) == len(layout.Groups(identity.Worker)) {
 		for _, n := range workers {
 			if labexec.Place(n.Group, n.Name) == labexec.Place(a.Group, a.Node) {
 				return n.Name

@@ -37,13 +37,12 @@ func (c Config) kopsWorkers() bool {
 	return c.Plan.Problem.Via != plan.Lab && c.Plan.Problem.Endpoints != plan.Addresses
 }
 
-// has reports whether the plan has a step.
-func (c Config) has(id string) bool {
-	return slices.ContainsFunc(c.Plan.Steps, func(s plan.Planned) bool { return s.ID == id })
+// holds reports whether the rehearsal shows how addresses are held, which takes interfaces.
+func (c Config) holds() bool {
+	return c.Netns && slices.ContainsFunc(c.Plan.Steps, reservesFloatingIPs)
 }
 
-// holds reports whether the rehearsal shows how addresses are held, which takes interfaces.
-func (c Config) holds() bool { return c.Netns && c.has(plan.StepHoldAddresses) }
+func reservesFloatingIPs(s plan.Planned) bool { return s.ID == plan.StepHoldAddresses }
 
 // lab returns the lab that stands for the cluster. It has a load balancer if the plan's workers go through one, also
 // where the plan has yet to make it.
@@ -60,7 +59,7 @@ func (c Config) lab() lab.Config {
 	for i, g := range spec.Groups {
 		spec.Groups[i].MinSize = max(g.MinSize, len(cfg.Born[g.Name]))
 	}
-	serves := !c.has(plan.StepServe) && !c.has(plan.StepExpose) || c.origin().Live != plan.Set(plan.Gossip)
+	serves := !slices.ContainsFunc(c.Plan.Steps, labexec.StartsServing) || c.origin().Live != plan.Set(plan.Gossip)
 	if cfg.Start == cluster.Gossip && serves {
 		cfg.Start = cluster.Hybrid // its control plane serves workers already
 	}

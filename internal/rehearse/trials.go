@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
@@ -112,15 +113,15 @@ func (t *trials) newest() (nodes []lab.Node) {
 func (t *trials) after(s plan.Planned) {
 	gates := []labgate.Kind{labgate.Healthy, labgate.AllWork}
 	switch {
-	case s.ID == plan.StepCanary:
+	case s.ID.IsCanary():
 		for _, n := range t.newest() {
 			t.once(t.boot(n.Name, "reboot it", func(ctx context.Context) error { return t.lab.Reboot(ctx, n.Name, lab.RebootTime) }))
 		}
-	case s.ID == plan.StepRollWorkers:
+	case s.ID.ReplacesAll(cluster.RoleNode):
 		gates = append(gates, labgate.WorkersQuiet)
-	case s.ID == plan.StepHoldAddresses && t.cfg.holds():
+	case reservesFloatingIPs(s) && t.cfg.holds():
 		t.once(t.trial("", "start muster-agent hold on the control plane", t.lab.HoldAddresses, labgate.Held))
-	case s.ID == plan.StepRollControlPlane && t.cfg.holds():
+	case s.ID.Replaces() == cluster.RoleControlPlane && t.cfg.holds():
 		t.once(t.trial("", "stop the workers, and replace each control-plane node with one that has a different IP address", t.succeed, labgate.Held, labgate.Healthy))
 		for _, n := range t.lab.Layout().Workers() {
 			t.once(t.boot(n.Name, "boot it with only its original list of API addresses", func(ctx context.Context) error { return t.lab.PowerOnAsNew(ctx, n.Name) }))

@@ -29,7 +29,7 @@ func (noProgress) Repeating(int, string)           {}
 func (noProgress) Watch(rehearsal.Pulse)           {}
 
 // rehearseSteps rehearses given steps, with workers as kOps boots them.
-func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...string) evidence.Rehearsal {
+func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...plan.StepID) evidence.Rehearsal {
 	t.Helper()
 	programs, err := lab.ProgramsIn(bin(t))
 	if err != nil {
@@ -57,7 +57,7 @@ func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...string) 
 		pl.Problem.From = cluster.Hybrid
 	}
 	for i, id := range ids {
-		pl.Steps = append(pl.Steps, plan.Planned{Number: i + 1, ID: id, Title: id, Why: "it was thought of"})
+		pl.Steps = append(pl.Steps, plan.Planned{Number: i + 1, ID: id, Title: string(id), Why: "it was thought of"})
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), rehearsal.MaxAttempts*3*time.Minute)
 	defer cancel()

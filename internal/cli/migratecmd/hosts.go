@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -19,7 +20,7 @@ const hostsCheckTimeout = 3 * time.Minute
 // hostsGates checks on running nodes that the plan preserves the hosts block wherever cloud-init rewrites the file: before
 // the first step, and on the canaries before the other workers are replaced.
 func (r liveCluster) hostsGates(s plan.Planned) []reconcile.Gate {
-	if s.Number != 1 && s.ID != plan.StepRollWorkers {
+	if s.Number != 1 && !s.ID.ReplacesAll(cluster.RoleNode) {
 		return nil
 	}
 	return []reconcile.Gate{{

@@ -23,7 +23,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
-	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
 // byHand returns the executor that prints each step's commands and waits for the operator. Without the cluster's API it
@@ -31,8 +30,11 @@ import (
 func (r liveCluster) byHand(steps []plan.Planned, hasAPI bool) *manualexec.Executor {
 	w := &watcher{liveCluster: r, controllers: &kopsexec.Asked{Controllers: kopsexec.Forwarded{Cluster: r.spec.Name, Via: r.via()}}}
 	cfg := manualexec.Config{
-		Problem: r.problem, Steps: terraform.IDs(steps), Look: w.look, Workspace: w.workspace, NodesJoin: w.nodesJoin,
-		Confirmed: r.flags.confirmed, Within: r.flags.apply, Every: r.flags.interval,
+		Problem: r.problem, Steps: plan.IDs(steps), Look: w.look, Workspace: w.workspace, NodesJoin: w.nodesJoin,
+		Within: r.flags.apply, Every: r.flags.interval,
+	}
+	for _, id := range r.flags.confirmed {
+		cfg.Confirmed = append(cfg.Confirmed, plan.StepID(id))
 	}
 	if hasAPI {
 		cfg.NodesReady = w.nodesReady

@@ -27,7 +27,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/probesource"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/terraform"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 )
@@ -206,7 +205,7 @@ func (r liveCluster) via() kube.Config {
 // the cluster's API.
 func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *kopsexec.Executor, err error) {
 	cfg := kopsexec.Config{
-		Problem: r.problem, Steps: terraform.IDs(steps), Called: r.called, Store: r.store, Provider: r.provider, Overlay: kopsexec.Gossip{Spec: r.spec, Via: r.via()},
+		Problem: r.problem, Steps: plan.IDs(steps), Called: r.called, Store: r.store, Provider: r.provider, Overlay: kopsexec.Gossip{Spec: r.spec, Via: r.via()},
 		Controllers: kopsexec.Forwarded{Cluster: r.spec.Name, Via: r.via()},
 		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval,
 		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods, Terraform: r.terraform,

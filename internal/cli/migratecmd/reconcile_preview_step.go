@@ -72,7 +72,7 @@ func (d dryRun) actionLines(s reconcile.PreviewStep) (lines []string) {
 		listed := slices.Contains(s.Instances, journal.Machine{Group: a.Group, Name: a.Node})
 		switch {
 		case a.What == s.Title, a.Writes != "":
-		case a.Node != "" && reconcile.ReplacesNodes(s.ID) && (!listed || d.Direction == journal.Forward):
+		case a.Node != "" && s.ID.Replaces() != "" && (!listed || d.Direction == journal.Forward):
 		case a.Node != "" && !strings.Contains(a.What, a.Node):
 			lines = append(lines, a.Node+": "+a.What)
 		default:

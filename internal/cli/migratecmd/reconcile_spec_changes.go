@@ -127,7 +127,7 @@ func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, 
 	default:
 		return
 	}
-	if cfg.Plan.Problem.Via != plan.Lab && slices.ContainsFunc(steps, plan.Planned.EditsSpec) {
+	if cfg.Plan.Problem.Via != plan.Lab && slices.ContainsFunc(steps, func(s plan.Planned) bool { return s.ID.EditsSpec() }) {
 		fmt.Fprintln(w, reconcile.SpecChangeNotice(o.Args()))
 	}
 }

@@ -137,7 +137,7 @@ func (v statusView) addRun(rows *reconcile.Rows) {
 	}
 	for _, id := range st.Up { // those of a rollback
 		if !slices.ContainsFunc(v.at.record.Plan.Steps, func(s plan.Planned) bool { return s.ID == id }) {
-			temporary = append(temporary, id)
+			temporary = append(temporary, string(id))
 		}
 	}
 	rows.Add("Temporary", temporary...)
@@ -261,7 +261,7 @@ func (v statusView) rollback() (plan.WayBack, bool) {
 func (v statusView) kopsBeforeArg(way plan.WayBack) string {
 	remembered := func(flag string) bool { return strings.Contains(v.flags.resumeArgs, " --"+flag+" ") }
 	runsKops := v.at.record.Plan.Problem.Via == plan.Kops || remembered(terraformFlag)
-	if runsKops && !remembered("kops-before") && slices.ContainsFunc(way.Steps, func(id string) bool { return strings.HasPrefix(id, "restore-") }) {
+	if runsKops && !remembered("kops-before") && slices.ContainsFunc(way.Steps, func(id plan.StepID) bool { return id.Restores() != "" }) {
 		return " --kops-before KOPS"
 	}
 	return ""

@@ -64,7 +64,7 @@ func (o *reconcileOptions) inspectCommands(r reconcile.Result) []string {
 		return append(commands, "muster lab status "+o.Args())
 	}
 	commands = append(commands, o.kubectl()+" get nodes -o wide")
-	if reconcile.ReplacesNodes(r.StepID) {
+	if r.StepID.Replaces() != "" {
 		commands = append(commands, o.kubectl()+" get pods -A -o wide")
 	}
 	return commands

@@ -16,7 +16,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
 // terraformFlags say where the Terraform configuration is, and who applies it.
@@ -74,7 +73,7 @@ func (x *executorFlags) operatorApplies(via plan.Executor) bool {
 // neither uncordon a node nor tell that an apply has failed half way. The other way round, muster plans the step and does the rest.
 func (o *reconcileOptions) checkHandover(via plan.Executor) error {
 	next, unfinished := o.past.status.Next()
-	if !o.operatorApplies(via) || !o.past.drivesTerraform() || !unfinished || !o.past.status.Begun || next.ID == plan.StepMakeBalancer {
+	if !o.operatorApplies(via) || !o.past.drivesTerraform() || !unfinished || !o.past.status.Begun || next.ID.CreatesLoadBalancer() {
 		return nil
 	}
 	return console.Usagef("step %d (%s) was started with --terraform and may be partly applied; pass --terraform PATH until the step is done or rolled back", next.Number, next.ID)
@@ -90,7 +89,7 @@ func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg r
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), console.Usagef("--terraform: %w", err))
 	}
-	t := &kopsexec.Terraform{Binary: binary, Dir: o.targetDir, Module: flags.module, Allow: flags.allow, Plan: terraform.IDs(cfg.Plan.Steps)}
+	t := &kopsexec.Terraform{Binary: binary, Dir: o.targetDir, Module: flags.module, Allow: flags.allow, Plan: plan.IDs(cfg.Plan.Steps)}
 	if cfg.Direction == journal.Abort { // which applies nothing
 		return t, nil
 	}

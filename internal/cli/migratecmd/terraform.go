@@ -81,7 +81,7 @@ func (f *stepFlags) read(cmd *cobra.Command, s console.Streams, args []string) (
 	if via := file.Problem.Via; via != plan.Terraform {
 		return in, console.Usagef("the plan was made with --via %s; make one with --via terraform", via)
 	}
-	in.step = terraform.Step{ID: f.step, Problem: file.Problem, Plan: terraform.IDs(file.Steps), Module: f.module}
+	in.step = terraform.Step{ID: plan.StepID(f.step), Problem: file.Problem, Plan: plan.IDs(file.Steps), Module: f.module}
 	return in, checkStep(in.step)
 }
 
@@ -103,14 +103,14 @@ func (f *stepFlags) readPlan(ctx context.Context, s console.Streams) (plan.File,
 
 // checkStep refuses a step that is given, and is not one in which the plan or its rollback applies Terraform.
 func checkStep(s terraform.Step) error {
-	steps := slices.DeleteFunc(slices.Clone(s.Plan), func(id string) bool { return !terraform.Applies(id) })
-	for _, id := range []string{plan.StepRestoreWorkers, plan.StepRestoreControlPlane} {
-		if !slices.Contains(steps, id) {
+	steps := slices.DeleteFunc(slices.Clone(s.Plan), func(id plan.StepID) bool { return !terraform.Applies(id) })
+	for _, id := range plan.StepIDs() {
+		if id.Restores() != "" && !slices.Contains(steps, id) {
 			steps = append(steps, id)
 		}
 	}
 	if s.ID != "" && !slices.Contains(steps, s.ID) {
-		return console.Usagef("--step %q applies no Terraform in this plan; want one of %s", s.ID, strings.Join(steps, ", "))
+		return console.Usagef("--step %q applies no Terraform in this plan; want one of %s", s.ID, plan.JoinIDs(steps))
 	}
 	return nil
 }

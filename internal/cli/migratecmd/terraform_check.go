@@ -92,7 +92,7 @@ func checkSavedPlan(ctx context.Context, s console.Streams, in stepInput, file s
 }
 
 // currentStep returns the step that a run is at.
-func currentStep(run *reconcile.Status) (string, error) {
+func currentStep(run *reconcile.Status) (plan.StepID, error) {
 	if run == nil {
 		return "", console.Usagef("--plan needs --step: a plan file does not say which step is next")
 	}
@@ -107,7 +107,7 @@ func currentStep(run *reconcile.Status) (string, error) {
 }
 
 // hasBegun reports whether a run has begun a step, or finished it.
-func hasBegun(run reconcile.Status, id string) bool {
+func hasBegun(run reconcile.Status, id plan.StepID) bool {
 	at := slices.IndexFunc(run.Leg.Steps, func(s plan.Planned) bool { return s.ID == id })
 	return at >= 0 && (at < run.Leg.Done || at == run.Leg.Done && run.Begun)
 }

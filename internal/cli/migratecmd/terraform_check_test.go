@@ -10,7 +10,7 @@ import (
 func TestAStepMayBeAppliedOnlyOnceTheRunHasBegunIt(t *testing.T) {
 	leg := reconcile.Leg{Done: 1, Steps: []plan.Planned{{ID: plan.StepUpdateWorkers}, {ID: plan.StepNarrow}, {ID: plan.StepDropClassic}}}
 	for _, tt := range []struct {
-		step        string
+		step        plan.StepID
 		begun, want bool
 	}{
 		{plan.StepUpdateWorkers, false, true},

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
@@ -51,8 +52,8 @@ func printTargets(s console.Streams, in stepInput, output string) error {
 	}
 	if output == "json" {
 		return console.WriteJSON(s.Out, struct {
-			Step    string   `json:"step"`
-			Targets []string `json:"targets"`
+			Step    plan.StepID `json:"step"`
+			Targets []string    `json:"targets"`
 		}{in.step.ID, append([]string{}, targets...)})
 	}
 	if len(targets) == 0 {
@@ -78,7 +79,7 @@ func printAssignments(s console.Streams, in stepInput, output string) error {
 	}
 	rows := make([][]string, len(all))
 	for i, a := range all {
-		rows[i] = []string{cmp.Or(a.Step, "(afterwards)"), console.Cell(a.Address)}
+		rows[i] = []string{cmp.Or(string(a.Step), "(afterwards)"), console.Cell(a.Address)}
 	}
 	s.Table([]string{"STEP", "RESOURCE"}, rows)
 	return nil

@@ -17,14 +17,6 @@ func (p Problem) HoldsAddresses() bool {
 	return p.Endpoints == Addresses && p.Via == Kops && p.Cloud == cluster.AWS && !slices.ContainsFunc(p.Starts, balanced)
 }
 
-// holdCommands says what muster reconcile does in the steps that only such a plan has.
-var holdCommands = map[string][]string{
-	StepHoldAddresses: {"AWS: reserves an address in the subnet of each control-plane instance group, and allows the control plane's IAM role to assign it"},
-	StepServe:         {"Kubernetes: creates DaemonSet kube-system/muster-address, which runs muster-agent hold (--agent-image) until the last step"},
-	StepAddAgent:      {"state store: adds muster-agent (--agent-url) to every instance group, with the list of floating IPs for workers"},
-	StepRemoveAgent:   {"state store: removes muster-agent and the list of floating IPs from every instance group"},
-}
-
 // list records whether the workers' groups have a list, and whether control-plane nodes hold all that templates list.
 func (w *observer) list(c *cluster.Cluster) {
 	w.state.Agent = c.WorkersListed()

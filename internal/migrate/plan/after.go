@@ -1,7 +1,7 @@
 package plan
 
 // After returns the state that a step leads to if nothing else happens, kOps's side effects included.
-func (p Problem) After(id string, s State) (State, error) {
+func (p Problem) After(id StepID, s State) (State, error) {
 	t, err := p.step(id)
 	if err != nil {
 		return s, err

@@ -94,52 +94,34 @@ var noCanaryYet = set("the running workers are outdated, and Muster assumes that
 
 // withWholeUpdates returns the steps as they are where no update can be kept to one role.
 func (p *Problem) withWholeUpdates(steps []Step) []Step {
-	on := kops.On(p.Cloud)
+	deleteInstance := "kops delete instance NODE --name " + p.Cluster + " --surge=false --yes"
 	for i := range steps {
-		switch t := &steps[i]; t.ID {
-		case StepMakeBalancer:
+		switch t := &steps[i]; {
+		case t.ID.CreatesLoadBalancer():
 			t.phases = append(t.phases, p.expose().phases...)
-		case StepUpdateWorkers, StepUpdateControlPlane:
+		case t.ID.Updates() != "":
+			t.updateFlags = []string{"--yes"}
 			t.Title, t.Why = "update the configuration of all instance groups", "on this cloud, kOps cannot update only the workers or the control plane; no node is replaced"
 			t.needs = append(p.updateWorkers().needs, readersFirst)
 			t.phases = append(p.updateControlPlane().phases, templates((*Problem).render))
 			if p.Cloud == cluster.OpenStack {
 				t.phases = slices.Insert(t.phases, 0, noCanaryYet)
 			}
-		case StepRestoreWorkers, StepRestoreControlPlane:
+		case t.ID.Restores() != "":
+			t.updateFlags = []string{"--allow-kops-downgrade", "--yes"}
 			t.Title = "restore the configuration of all instance groups with your previous kOps"
 			t.phases = slices.Concat(p.restoreControlPlane().phases, p.restoreWorkers().phases)
-		case StepCanary, StepRollWorkers, StepRollControlPlane:
-			if on.UpdatesAll {
-				t.needs = append(t.needs, applied)
+		case t.ID.Replaces() != "":
+			t.how = []string{"for each outdated NODE, once the previous replacement is Ready: " + deleteInstance}
+			if t.ID.IsCanary() {
+				t.how = []string{p.oneOfEach(), deleteInstance}
 			}
-		case StepProve:
-			if on.Direct {
-				t.Title = "test the control plane's addresses from workers"
-				t.Why = "on this cloud, workers use these addresses, which stay the same when control-plane nodes are replaced"
+			if kops.On(p.Cloud).UpdatesAll {
+				t.needs = append(t.needs, applied)
 			}
 		}
 	}
-	return slices.DeleteFunc(steps, func(t Step) bool { return t.ID == StepUpdateWorkersHeld })
-}
-
-// wholeCommands returns the commands of those steps.
-func (p *Problem) wholeCommands(update string) map[string][]string {
-	if !p.wholeUpdates() {
-		return nil
-	}
-	one := "kops delete instance NODE --name " + p.Cluster + " --surge=false --yes"
-	each := []string{"for each outdated NODE, once the previous replacement is Ready: " + one}
-	restore := []string{withPreviousKops + update + " --allow-kops-downgrade --yes"}
-	return map[string][]string{
-		StepUpdateWorkers:       {update + " --yes"},
-		StepUpdateControlPlane:  {update + " --yes"},
-		StepRestoreWorkers:      restore,
-		StepRestoreControlPlane: restore,
-		StepCanary:              {p.oneOfEach(), one},
-		StepRollWorkers:         each,
-		StepRollControlPlane:    each,
-	}
+	return steps
 }
 
 // roleOf returns what a group of machines is for: not every cloud has it, and the spec does.

@@ -73,7 +73,7 @@ func TestTerraformOnAzureLeavesLiveMachinesAlone(t *testing.T) {
 
 // A node's name is an address there, and says nothing of its droplet.
 func TestTerraformOnDigitalOceanNamesTheDropletsOfEachStep(t *testing.T) {
-	want := map[string]string{
+	want := map[plan.StepID]string{
 		plan.StepCanary:           "digitalocean_droplet.nodes-vega-k8s-local",
 		plan.StepRollWorkers:      "digitalocean_droplet.nodes-vega-k8s-local",
 		plan.StepRollControlPlane: "digitalocean_droplet.masters-masters-vega-k8s-local",
@@ -99,7 +99,7 @@ func TestOnOpenStackWorkersLeaveGossipBeforeItsPortsClose(t *testing.T) {
 	}
 	for _, by := range []plan.Endpoints{plan.Balancer, plan.Addresses} {
 		found := find(t, vegaOn(t, cluster.OpenStack), plan.Options{Endpoints: by})
-		first := func(id string) int {
+		first := func(id plan.StepID) int {
 			return slices.IndexFunc(found.Steps, func(s plan.Planned) bool { return s.ID == id })
 		}
 		if found.Refused != nil || first("roll-workers") > first("set-none") {

@@ -52,7 +52,7 @@ func TestTerraformIsAppliedOnlyAfterItWasPatchedAndChecked(t *testing.T) {
 		on        cluster.Cloud
 		endpoints Endpoints
 		from      cluster.Topology
-		step      string
+		step      StepID
 		patched   bool
 	}{
 		{cluster.AWS, Balancer, cluster.Gossip, StepExpose, false},
@@ -70,7 +70,7 @@ func TestTerraformIsAppliedOnlyAfterItWasPatchedAndChecked(t *testing.T) {
 		if tt.patched {
 			want += `muster patch terraform DIR --yes\n`
 		}
-		want += `terraform -chdir=DIR plan -out=\S+ \$\(muster terraform targets .*--step ` + tt.step + `.*\)\n.* \| muster terraform check .* && terraform -chdir=DIR apply `
+		want += `terraform -chdir=DIR plan -out=\S+ \$\(muster terraform targets .*--step ` + string(tt.step) + `.*\)\n.* \| muster terraform check .* && terraform -chdir=DIR apply `
 		if got := strings.Join(p.commands(tt.step), "\n"); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%+v:\n%s", tt, got)
 		}
@@ -89,7 +89,7 @@ func TestEveryStepViaTerraformSaysWhatToTypeNext(t *testing.T) {
 				if byHand := strings.HasPrefix(how, "you: ") || on != cluster.AWS && step.ID == "close-ports"; !typed && !byHand {
 					t.Errorf("%s on %s says %q, and nothing to type", step.ID, on, how)
 				}
-				if confirmed := strings.HasSuffix(how, "--confirmed "+step.ID); confirmed == p.Observable(step.ID) {
+				if confirmed := strings.HasSuffix(how, "--confirmed "+string(step.ID)); confirmed == p.Observable(step.ID) {
 					t.Errorf("%s on %s: ends with --confirmed: %v, a look shows it: %v", step.ID, on, confirmed, p.Observable(step.ID))
 				}
 				if on != cluster.AWS && strings.Contains(how, "aws ") && step.ID != "add-policy" && step.ID != "remove-policy" {

@@ -41,7 +41,7 @@ apiVersion: kops.k8s.io/v1alpha2
 kind: InstanceGroup
 metadata: {name: nodes}`)
 	p := FromSpec(c, kops.Release135, Options{})
-	for _, id := range []string{StepUpdateControlPlane, StepRestoreControlPlane} {
+	for _, id := range []StepID{StepUpdateControlPlane, StepRestoreControlPlane} {
 		if how := p.commands(id); !strings.Contains(how[0], "--instance-group-roles=control-plane,apiserver ") {
 			t.Errorf("%s: %q", id, how)
 		}
@@ -50,7 +50,7 @@ metadata: {name: nodes}`)
 
 func TestATemporaryGossipRecordCanBeLost(t *testing.T) {
 	p := gossiping(3, 3)
-	steps := p.stepsOf(t, []string{StepExpose, StepProve, StepPublish, StepAddPolicy, StepSetNone, StepUpdateWorkers})
+	steps := p.stepsOf(t, []StepID{StepExpose, StepProve, StepPublish, StepAddPolicy, StepSetNone, StepUpdateWorkers})
 	lost := func(v Violation) bool {
 		return v.Class == Gossip.String() && slices.ContainsFunc(v.Story, func(line string) bool { return strings.Contains(line, "overwrites the temporary gossip record") })
 	}

@@ -41,11 +41,11 @@ const controlPlaneBootMinutes = 5
 
 // Downtime returns the API downtime of a step, in a migration or in a rollback. It follows from the problem alone, so it also
 // applies to plans of releases that did not store [Planned.Downtime].
-func (p Problem) Downtime(stepID string) Downtime {
-	switch stepID {
-	case StepMakeBalancer:
+func (p Problem) Downtime(stepID StepID) Downtime {
+	switch {
+	case stepID.CreatesLoadBalancer():
 		return p.classicDowntime()
-	case StepRollControlPlane:
+	case stepID.Replaces() == cluster.RoleControlPlane:
 		return p.controlPlaneDowntime()
 	}
 	return Downtime{}

@@ -11,7 +11,7 @@ import (
 func TestPlanAnnouncesUnavoidableDowntime(t *testing.T) {
 	for name, tt := range map[string]struct {
 		problem      *Problem
-		step         string
+		step         StepID
 		cause        DowntimeCause
 		externalOnly bool
 	}{

@@ -19,7 +19,7 @@ func TestWhatMayBeBrokenExcusesNothingWhereItIsNot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			whole, either := gossiping(3, 6), gossiping(3, 6)
 			either.Starts = append(either.Starts, gossiping(3, 6).starting(breakIt).Starts...)
-			order := ids(mustPlan(t, either))
+			order := IDs(mustPlan(t, either).Steps)
 			if found := mustCheck(t, whole, whole.stepsOf(t, order)); len(found) > 0 {
 				t.Errorf("%v breaks a cluster that was whole: %q", order, found[0].Story)
 			}

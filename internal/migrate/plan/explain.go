@@ -35,12 +35,12 @@ func (f File) Details(s Planned) (all []Detail) {
 			all = append(all, Detail{label, lines})
 		}
 	}
-	replaces := s.ID == StepCanary || s.ID == StepRollWorkers || s.ID == StepRollControlPlane
+	replaces := s.ID.Replaces() != ""
 	add("how", s.How...)
 	if replaces {
 		add("applies to", f.groupsOf(s)...)
 	}
-	if s.ID == StepRollWorkers {
+	if s.ID.ReplacesAll(cluster.RoleNode) {
 		add("limit", f.Problem.describeLimit())
 	}
 	add("checks before", s.Gates...)
@@ -73,16 +73,12 @@ func (f File) rollbackAfter(s Planned) []string {
 	case len(w.Steps) == 0:
 		return []string{"nothing to undo"}
 	default:
-		return append([]string{fmt.Sprintf("%s (checked in %s)", strings.Join(w.Steps, ", "), humanize.Count(w.States, "state"))}, f.Problem.keptNote(w)...)
+		return append([]string{fmt.Sprintf("%s (checked in %s)", JoinIDs(w.Steps), humanize.Count(w.States, "state"))}, f.Problem.keptNote(w)...)
 	}
 }
 
 func (f File) groupsOf(s Planned) (lines []string) {
-	role := cluster.RoleNode
-	if s.ID == StepRollControlPlane {
-		role = cluster.RoleControlPlane
-	}
-	for _, g := range f.Problem.groups(role) {
+	for _, g := range f.Problem.groups(s.ID.Replaces()) {
 		lines = append(lines, fmt.Sprintf("instance group %s, which has %s", g.Name, humanize.Count(g.Size(), "node")))
 	}
 	return lines

@@ -11,26 +11,22 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/spec"
 )
 
-// EditsSpec reports whether the step changes the spec of the cluster or of an instance group.
-func (s Planned) EditsSpec() bool { return editsSpec(s.ID) }
-
-func editsSpec(step string) bool {
-	return slices.Contains([]string{StepSetNone, StepUnsetNone, StepAddAgent, StepRemoveAgent, StepPreserveHosts, StepUnpreserveHosts, StepMakeBalancer}, step)
-}
-
 // LostSpecChanges describes the changes of completed steps that the spec no longer has, one line each. seen are the observed states.
-func (p Problem) LostSpecChanges(completed []string, seen []State) (lost []string) {
+func (p Problem) LostSpecChanges(completed []StepID, seen []State) (lost []string) {
 	for _, c := range []struct {
-		step, undo, text string
-		lacks            func(State) bool
+		part  SpecPart
+		text  string
+		lacks func(State) bool
 	}{
-		{StepSetNone, StepUnsetNone, "spec.topology.dns.type is no longer None", func(s State) bool { return !s.None }},
-		{StepPreserveHosts, StepUnpreserveHosts, "an instance group no longer has the boothook " + cluster.HostsBoothook, func(s State) bool { return s.BoothookMissing }},
-		{StepAddAgent, StepRemoveAgent, "an instance group no longer has muster-agent", func(s State) bool { return p.HoldsAddresses() && !s.Agent }},
+		{SpecDNSMode, "spec.topology.dns.type is no longer None", func(s State) bool { return !s.None }},
+		{SpecBoothook, "an instance group no longer has the boothook " + cluster.HostsBoothook, func(s State) bool { return s.BoothookMissing }},
+		{SpecAgent, "an instance group no longer has muster-agent", func(s State) bool { return p.HoldsAddresses() && !s.Agent }},
 	} {
 		made := false
 		for _, id := range completed {
-			made = id == c.step || made && id != c.undo
+			if edit := id.SpecEdit(); edit.Part == c.part {
+				made = !edit.Reverts
+			}
 		}
 		if made && p.Via != Lab && slices.ContainsFunc(seen, c.lacks) {
 			lost = append(lost, c.text)

@@ -10,18 +10,18 @@ import (
 // ChangedByOthers compares the facts from before a step with current ones, and describes the differences that the step cannot
 // have caused, one line each. It ignores what autoscaling changes, and what could not be read either time: an incomplete
 // observation is no evidence of a change.
-func (p Problem) ChangedByOthers(step string, then, now []Fact) []string {
+func (p Problem) ChangedByOthers(step StepID, then, now []Fact) []string {
 	skip := func(f Fact) bool { return p.mayChange(step, f) || !isReadable(f, then) || !isReadable(f, now) }
 	return Changed(slices.DeleteFunc(slices.Clone(then), skip), slices.DeleteFunc(slices.Clone(now), skip))
 }
 
 // mayChange reports whether a fact may change during a step without anybody else's doing.
-func (p *Problem) mayChange(step string, f Fact) bool {
+func (p *Problem) mayChange(step StepID, f Fact) bool {
 	switch f.What {
 	case SpecFact:
-		return editsSpec(step)
+		return step.EditsSpec()
 	case loadBalancerFact:
-		return p.Via == Lab || step == StepMakeBalancer || step == StepDropClassic
+		return p.Via == Lab || step.CreatesLoadBalancer() || step.traits().deletes == classicLoadBalancer
 	case templateFact:
 		return !p.keepsTemplate(step, f.Subject)
 	}
@@ -29,27 +29,20 @@ func (p *Problem) mayChange(step string, f Fact) bool {
 }
 
 // keepsTemplate reports whether a step is known to leave the launch template of an instance group as it is.
-func (p *Problem) keepsTemplate(step, group string) bool {
+func (p *Problem) keepsTemplate(step StepID, group string) bool {
 	i := slices.IndexFunc(p.Groups, func(g Group) bool { return g.Name == group })
 	// Outside AWS, `kops delete instance` runs an update of all instance groups.
 	if i < 0 || p.Cloud != cluster.AWS || p.Via == Lab {
 		return false
 	}
 	worker := p.Groups[i].Role == cluster.RoleNode
-	switch step {
-	case StepCanary, StepRollWorkers:
-		return worker || p.Via == Kops // a pipeline may already have applied the next step
-	case StepRollControlPlane:
-		return !worker || p.Via == Kops
-	case StepUpdateWorkers, StepUpdateWorkersHeld, StepRestoreWorkers:
-		return !worker && p.Via == Kops
-	case StepUpdateControlPlane, StepRestoreControlPlane:
-		return worker && p.Via == Kops
-	case StepExpose, StepProve, StepKeepDNSController, StepReleaseDNSController, StepRemoveDNSController, StepAddPolicy, StepRemovePolicy,
-		StepSetNone, StepUnsetNone, StepPreserveHosts, StepUnpreserveHosts, StepClosePorts, StepDropClassic:
-		return p.Via == Kops
+	switch {
+	case step.Replaces() != "":
+		return worker == (step.Replaces() == cluster.RoleNode) || p.Via == Kops // a pipeline may already have applied the next step
+	case step.ChangesTemplates() != "":
+		return worker != (step.ChangesTemplates() == cluster.RoleNode) && p.Via == Kops
 	}
-	return false
+	return step.traits().keepsTemplates && p.Via == Kops
 }
 
 // isReadable reports whether an observation has read what a fact is about.

@@ -35,7 +35,7 @@ func TestOnlyWhatAStepDoesNotChangeIsComparedWithinIt(t *testing.T) {
 		name   string
 		cloud  cluster.Cloud
 		via    Executor
-		step   string
+		step   StepID
 		change func(*observed)
 		want   string // part of the only line; empty for no line
 	}{

@@ -47,7 +47,7 @@ func Seal(pl Plan, facts []Fact) File {
 	for i := range facts {
 		facts[i].Content = ""
 	}
-	f := File{Format: Format, Model: Model(), Observed: facts, Plan: pl}
+	f := File{Format: Format, Model: Model, Observed: facts, Plan: pl}
 	f.ID = f.digest()
 	return f
 }
@@ -193,7 +193,7 @@ func decode(data []byte) (File, error) {
 	if e := f.Problem.Endpoints; e != Balancer && e != Addresses {
 		return f, fmt.Errorf("endpoints %q; want %s or %s", humanize.Short(string(e)), Balancer, Addresses)
 	}
-	if f.Model != Model() && f.Model != releasedModel {
+	if f.Model != Model && f.Model != releasedModel {
 		return f, nil // its states are packed in another way
 	}
 	for i := range f.Problem.Starts {
@@ -211,7 +211,7 @@ func decode(data []byte) (File, error) {
 // describeEdit describes what was edited. A plan follows from its problem, so it is
 // made once more and compared.
 func (f File) describeEdit(ctx context.Context) string {
-	if f.Model != Model() {
+	if f.Model != Model {
 		return "only the Muster release that made it can tell what was edited"
 	}
 	p := f.Problem

@@ -67,13 +67,13 @@ func mustPlan(t testing.TB, p *Problem) Plan {
 
 func ids(pl Plan) (all []string) {
 	for _, s := range pl.Steps {
-		all = append(all, s.ID)
+		all = append(all, string(s.ID))
 	}
 	return all
 }
 
 // stepsOf returns the steps of a plan, for the test to modify.
-func (p *Problem) stepsOf(t testing.TB, ids []string) (steps []Step) {
+func (p *Problem) stepsOf(t testing.TB, ids []StepID) (steps []Step) {
 	t.Helper()
 	for _, id := range ids {
 		found := false

@@ -18,7 +18,7 @@ type Need struct {
 
 // Needs evaluates the needs of a step in the states that a cluster may be in. The
 // error means that the problem's executor has no such step.
-func (p Problem) Needs(id string, seen []State) ([]Need, error) {
+func (p Problem) Needs(id StepID, seen []State) ([]Need, error) {
 	t, err := p.step(id)
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (p Problem) Needs(id string, seen []State) ([]Need, error) {
 }
 
 // step returns the step with an ID.
-func (p *Problem) step(id string) (Step, error) {
+func (p *Problem) step(id StepID) (Step, error) {
 	all := p.steps()
 	i := slices.IndexFunc(all, func(t Step) bool { return t.ID == id })
 	if i < 0 {
@@ -60,7 +60,7 @@ func (p *Problem) step(id string) (Step, error) {
 //
 // While the bridge policy is attached, it hides what the workers' role itself
 // allows; the role is then taken to allow no more than the steps have left it.
-func (p Problem) CompleteStates(carried []string, begun string, seen []State) ([]State, error) {
+func (p Problem) CompleteStates(carried []StepID, begun StepID, seen []State) ([]State, error) {
 	known := []State{p.origin()}
 	e := &explorer{p: &p}
 	for _, id := range carried {

@@ -113,7 +113,7 @@ func TestTheRepairedOrder(t *testing.T) {
 		for _, via := range Executors() {
 			t.Run(name+" via "+string(via), func(t *testing.T) {
 				p := with(make(), func(p *Problem) { p.Via = via })
-				if all := mustCheck(t, p, p.stepsOf(t, ids(mustPlan(t, p)))); len(all) > 0 {
+				if all := mustCheck(t, p, p.stepsOf(t, IDs(mustPlan(t, p).Steps))); len(all) > 0 {
 					t.Errorf("the plan violates %+v", all)
 				}
 			})

@@ -43,7 +43,7 @@ func (f File) Headline() Headline {
 	for _, s := range f.StepsToRun() {
 		h.Minutes += s.Cost.Minutes
 		h.Replaced.Total += s.Cost.Replaced
-		if s.ID == StepRollControlPlane {
+		if s.ID.Replaces() == cluster.RoleControlPlane {
 			h.Replaced.ControlPlane += s.Cost.Replaced
 		}
 		if d := f.downtimeOf(s); !d.IsZero() {
@@ -67,15 +67,13 @@ func (f File) Headline() Headline {
 func (f File) downtimeOf(s Planned) Downtime { return cmp.Or(s.Downtime, f.Problem.Downtime(s.ID)) }
 
 func (f File) installs() (all []string) {
-	has := func(id string) bool { return slices.ContainsFunc(f.Steps, func(s Planned) bool { return s.ID == id }) }
 	if f.Problem.Endpoints == Addresses && f.Problem.To != cluster.Gossip && len(f.Steps) > 0 {
 		all = append(all, "muster-agent")
 	}
-	if has(StepServe) && !f.Problem.HoldsAddresses() {
-		all = append(all, "muster-peer")
-	}
-	if has(StepPreserveHosts) {
-		all = append(all, "a boothook")
+	for _, t := range f.Problem.steps() {
+		if t.installs != "" && slices.ContainsFunc(f.Steps, func(s Planned) bool { return s.ID == t.ID }) {
+			all = append(all, t.installs)
+		}
 	}
 	return all
 }
@@ -178,7 +176,7 @@ func (f File) TakenDownIn(s Planned) string {
 			return fmt.Sprint(t.Number)
 		}
 	}
-	return s.Undo
+	return string(s.Undo)
 }
 
 // HowFarBack is [Headline.DescribeRollback].

@@ -45,7 +45,7 @@ func checkHeadline(t *testing.T, f File) {
 		downtime := slices.ContainsFunc(f.Certificate.Outages, func(o string) bool { return strings.HasPrefix(o, "step "+number+": ") })
 		last := strings.Contains(marks, "no rollback afterwards")
 		switch {
-		case id != s.ID, strings.Contains(marks, "needs approval") != s.Hold, strings.Contains(marks, "API downtime") != downtime:
+		case id != string(s.ID), strings.Contains(marks, "needs approval") != s.Hold, strings.Contains(marks, "API downtime") != downtime:
 			t.Errorf("step %s is listed as %s [%s]; approval: %t, downtime: %t", s.ID, id, marks, s.Hold, downtime)
 		case i == limit && !(last && s.Hold && s.Irreversible):
 			t.Errorf("step %s is the first without a rollback, and is listed with [%s]", s.ID, marks)
@@ -164,13 +164,13 @@ func TestEachStepClaimsOnlyWhatItDoes(t *testing.T) {
 	p := gossiping(3, 4)
 	p.Groups = append(p.Groups, Group{Name: "nodes-b", Role: cluster.RoleNode, Live: map[string]int{"gossip": 3}}, Group{Name: "empty", Role: cluster.RoleNode})
 	f := File{Plan: mustPlan(t, p)}
-	for id, want := range map[string]string{
+	for id, want := range map[StepID]string{
 		StepCanary:           "2 nodes replaced",
 		StepRollWorkers:      "5 nodes replaced",
 		StepRollControlPlane: "   replace 3 control-plane nodes, one at a time\n  a control-plane node keeps using gossip until it is replaced\n",
 		StepScrub:            "   delete old launch template versions\n",
 	} {
-		step, err := f.Find(id)
+		step, err := f.Find(string(id))
 		if got := f.Explain(step); err != nil || !strings.Contains(got, want) {
 			t.Errorf("no %q in step %s (%v):\n%s", want, id, err, got)
 		}

@@ -3,52 +3,25 @@ package plan
 import (
 	"context"
 	"fmt"
-	"strings"
-	"sync"
 
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// revision is raised by whoever changes what steps, events or invariants do without
-// changing what [Model] sees. A test that knows how the model behaves asks for it.
-const revision = 3
-
-// Model returns the fingerprint of this package's model of clusters, 12 hexadecimal
-// digits: of how states are packed into numbers, and of the steps that there are. A
-// plan can be carried out only with the model that it was made with. It is safe for
-// concurrent use.
-var Model = sync.OnceValue(func() string { return digest([]byte(describeModel()))[:12] })
-
-// describeModel lists the bits of a packed state by what they unpack to, and the
-// steps that each executor can take.
-func describeModel() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "revision %d\n", revision)
-	type layout State // without String
-	for i := range 64 {
-		fmt.Fprintf(&b, "%d %+v\n", i, layout(stateOf(uint64(1)<<i)))
-	}
-	for _, via := range Executors() {
-		for _, endpoints := range []Endpoints{Balancer, Addresses} {
-			p := Problem{Via: via, Endpoints: endpoints, Starts: []Start{{State: State{Classic: true}}}}
-			for _, t := range p.steps() {
-				fmt.Fprintf(&b, "%s %s %s %q %t %t %t %d %d\n", via, endpoints, t.ID, t.Undo, t.Bridge, t.Hold, t.Irreversible, len(t.needs), len(t.phases))
-			}
-		}
-	}
-	return b.String()
-}
+// Model identifies this package's model of clusters: how states are packed into numbers, which steps there are, and what steps,
+// events and invariants do. A plan can be carried out only with the model that it was made with. Tests fail when the model
+// changes, and ask for a new value.
+const Model = "760bcb3b3011"
 
 // checkModel returns what is wrong with the model that a plan was made with and what
 // to do about it; empty if it is this package's.
 func checkModel(model, program string) (what, next string) {
 	switch model {
-	case Model(), releasedModel:
+	case Model, releasedModel:
 		return "", ""
 	case "":
 		what = "made by an earlier Muster release, which did not record its cluster model"
 	default:
-		what = fmt.Sprintf("made by an incompatible Muster release (cluster model %s, and this release has %s)", humanize.Short(model), Model())
+		what = fmt.Sprintf("made by an incompatible Muster release (cluster model %s, and this release has %s)", humanize.Short(model), Model)
 	}
 	with := "the release that started it"
 	if program != "" {

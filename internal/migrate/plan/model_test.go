@@ -3,18 +3,19 @@ package plan
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// behaviour is the digest of what the model of this revision makes of some problems. Time estimates are no part of it.
+// behaviour is the digest of what the model makes of some problems. Time estimates are no part of it.
 const behaviour = "ebef5c1a6492"
 
 // A plan of a model that behaves otherwise must not be carried out, and nothing but
-// its revision tells one from the other.
-func TestAModelThatBehavesOtherwiseHasAnotherRevision(t *testing.T) {
+// [Model] tells one from the other.
+func TestAModelThatBehavesOtherwiseHasAnotherName(t *testing.T) {
 	var b strings.Builder
 	for _, p := range []*Problem{gossiping(3, 20), gossiping(1, 1), withoutBalancer(3, 20), withClassic(Kops), withClassic(Terraform)} {
 		for _, via := range Executors() {
@@ -34,21 +35,31 @@ func TestAModelThatBehavesOtherwiseHasAnotherRevision(t *testing.T) {
 		}
 	}
 	if got := digest([]byte(b.String()))[:12]; got != behaviour {
-		t.Errorf("the model does not behave as that of revision %d: raise revision in model.go, and set behaviour to %q", revision, got)
+		t.Errorf("the model does not behave as model %s did: give Model a new value, and set behaviour to %q", Model, got)
 	}
 }
 
-func TestThePackingOfAStateAndTheStepsAreInTheFingerprint(t *testing.T) {
-	text := describeModel()
-	for _, want := range []string{"None:true", "Old:true", "Templates:unresolved", "GossipKnown:8", "Away:2", `kops list make-balancer "" false true false 1 3`, "terraform load-balancer add-policy"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("no %q in the description of the model:\n%s", want, text)
+// structure is the digest of how the model packs states, and of the steps that each executor can take.
+const structure = "5f7a54810db3"
+
+func TestAModelWithOtherStatesOrStepsHasAnotherName(t *testing.T) {
+	var b strings.Builder
+	for i := range 64 {
+		state := reflect.ValueOf(stateOf(uint64(1) << i))
+		for field := range state.NumField() { // by position, so that a field may be renamed
+			fmt.Fprintf(&b, "%v ", state.Field(field))
 		}
 	}
-	for name, bit := range map[string]int{"Old": 0, "None": 19} {
-		if want := fmt.Sprintf("\n%d {None:%t ", bit, name == "None"); !strings.Contains(text, want) {
-			t.Errorf("no line %q for %s", want, name)
+	for _, via := range Executors() {
+		for _, endpoints := range []Endpoints{Balancer, Addresses} {
+			p := Problem{Via: via, Endpoints: endpoints, Starts: []Start{{State: State{Classic: true}}}}
+			for _, t := range p.steps() {
+				fmt.Fprintln(&b, via, endpoints, t.ID, t.Undo, t.Bridge, t.Hold, t.Irreversible, len(t.needs), len(t.phases))
+			}
 		}
+	}
+	if got := digest([]byte(b.String()))[:12]; got != structure {
+		t.Errorf("states or steps differ from those of model %s: give Model a new value, and set structure to %q", Model, got)
 	}
 }
 
@@ -69,7 +80,7 @@ func TestAPlanOfAnotherModelIsLookedAtAndNotUsed(t *testing.T) {
 	for name, test := range map[string]struct{ model, program, want string }{
 		"of a later muster": {
 			"0123456789ab", "1.4.0",
-			"plan.yaml: made by an incompatible Muster release (cluster model 0123456789ab, and this release has " + Model() + "); if a run of it has started, finish the run with muster 1.4.0, which made it; otherwise make a new plan with muster plan",
+			"plan.yaml: made by an incompatible Muster release (cluster model 0123456789ab, and this release has " + Model + "); if a run of it has started, finish the run with muster 1.4.0, which made it; otherwise make a new plan with muster plan",
 		},
 		"of one from before models had names": {
 			"", "",
@@ -99,7 +110,7 @@ func TestAPlanOfAnotherModelIsLookedAtAndNotUsed(t *testing.T) {
 
 func TestAPlanCannotBeGivenThisModelByHand(t *testing.T) {
 	_, data := remade(t, "0123456789ab", "1.4.0")
-	edited := strings.Replace(string(data), "0123456789ab", Model(), 1)
+	edited := strings.Replace(string(data), "0123456789ab", Model, 1)
 	if _, err := Read(t.Context(), "plan.yaml", []byte(edited), ""); err == nil || !strings.Contains(err.Error(), "edited since it was written") {
 		t.Errorf("%v; want that it was edited", err)
 	}

@@ -9,7 +9,7 @@ import (
 // Each invariant has seeded bugs: it must reject the proven plan once one thing is
 // taken out of the model. A checker that accepts these would accept anything.
 func TestEveryInvariantCatchesASeededBug(t *testing.T) {
-	drop := func(id string) func(*testing.T, *Problem, []Step) []Step {
+	drop := func(id StepID) func(*testing.T, *Problem, []Step) []Step {
 		return func(t *testing.T, _ *Problem, steps []Step) []Step {
 			i := slices.IndexFunc(steps, func(s Step) bool { return s.ID == id })
 			if i < 0 {
@@ -19,14 +19,14 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 		}
 	}
 	// dropEffect keeps the step but removes one of its phases.
-	dropEffect := func(id string, phase int) func(*testing.T, *Problem, []Step) []Step {
+	dropEffect := func(id StepID, phase int) func(*testing.T, *Problem, []Step) []Step {
 		return func(t *testing.T, _ *Problem, steps []Step) []Step {
 			i := slices.IndexFunc(steps, func(s Step) bool { return s.ID == id })
 			steps[i].phases = slices.Delete(slices.Clone(steps[i].phases), phase, phase+1)
 			return steps
 		}
 	}
-	early := func(id string) func(*testing.T, *Problem, []Step) []Step {
+	early := func(id StepID) func(*testing.T, *Problem, []Step) []Step {
 		return func(t *testing.T, _ *Problem, steps []Step) []Step {
 			i := slices.IndexFunc(steps, func(s Step) bool { return s.ID == id })
 			moved := steps[i]
@@ -114,7 +114,7 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 					p.starting(func(s *State) { s.Templates, s.Live, s.Config = Set(Hybrid), Set(Hybrid), true })
 				}
 			}
-			steps := p.stepsOf(t, ids(mustPlan(t, p)))
+			steps := p.stepsOf(t, IDs(mustPlan(t, p).Steps))
 			if v := mustCheck(t, p, slices.Clone(steps)); len(v) > 0 {
 				t.Fatalf("the plan without the bug violates %+v", v[0])
 			}
@@ -136,7 +136,7 @@ func (p *Problem) seededWidening() Step {
 }
 
 // moveBefore moves a step before another, without its preconditions.
-func moveBefore(t *testing.T, steps []Step, id, before string) []Step {
+func moveBefore(t *testing.T, steps []Step, id, before StepID) []Step {
 	t.Helper()
 	i := slices.IndexFunc(steps, func(s Step) bool { return s.ID == id })
 	moved := steps[i]

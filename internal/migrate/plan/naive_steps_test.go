@@ -6,7 +6,7 @@ import "slices"
 
 // phase returns the outcomes of a phase of a step; none means that the phase is
 // done. ok is false if the step has no such phase.
-func (t naiveCluster) phase(id string, phase int) (next []naiveCluster, ok bool) {
+func (t naiveCluster) phase(id StepID, phase int) (next []naiveCluster, ok bool) {
 	once := func(change func(u *naiveCluster)) []naiveCluster {
 		u := t
 		change(&u)
@@ -15,7 +15,7 @@ func (t naiveCluster) phase(id string, phase int) (next []naiveCluster, ok bool)
 		}
 		return []naiveCluster{u}
 	}
-	phases := map[string][]func() []naiveCluster{
+	phases := map[StepID][]func() []naiveCluster{
 		"expose":              {func() []naiveCluster { return once(func(u *naiveCluster) { u.conf = true }) }},
 		"prove":               {func() []naiveCluster { return once(func(u *naiveCluster) { u.proven = true }) }},
 		"publish":             {func() []naiveCluster { return once(func(u *naiveCluster) { u.leaf = true }) }},
@@ -114,7 +114,7 @@ func (t naiveCluster) rollMembers() (next []naiveCluster) {
 }
 
 // gateOpen reports whether a step's gate is open.
-func (t naiveCluster) gateOpen(id string) bool {
+func (t naiveCluster) gateOpen(id StepID) bool {
 	gossips, old, hasNew := false, false, true
 	for g, want := range t.template {
 		gossips = gossips || want == Gossip || t.has(g, Gossip)

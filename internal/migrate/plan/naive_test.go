@@ -267,7 +267,7 @@ func (t naiveCluster) replaced(i int) naiveCluster {
 }
 
 // exploreNaively explores a sequence of steps and returns every violation.
-func exploreNaively(start naiveCluster, steps []string, gated bool) map[string]bool {
+func exploreNaively(start naiveCluster, steps []StepID, gated bool) map[string]bool {
 	type point struct {
 		naiveCluster naiveCluster
 		step, phase  int // phase 0 is before the gate
@@ -340,10 +340,10 @@ func TestTheNaiveExplorerAgrees(t *testing.T) {
 		gated := rapid.Bool().Draw(t, "gated")
 		// The plan with steps left out and two of them swapped: close enough to
 		// correct that most of it runs.
-		var steps []string
+		var steps []StepID
 		for _, id := range plan {
 			if rapid.IntRange(0, 3).Draw(t, "keep "+id) > 0 {
-				steps = append(steps, id)
+				steps = append(steps, StepID(id))
 			}
 		}
 		if n := len(steps); n > 1 {
@@ -365,7 +365,7 @@ func TestTheNaiveExplorerAgrees(t *testing.T) {
 	})
 }
 
-func pickByID(p *Problem, ids []string) (steps []Step) {
+func pickByID(p *Problem, ids []StepID) (steps []Step) {
 	for _, id := range ids {
 		for _, s := range p.steps() {
 			if s.ID == id {

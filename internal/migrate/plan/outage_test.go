@@ -29,7 +29,7 @@ func TestAPlanByKopsHoldsAndAnnouncesTheOutageOfReplacingTheLoadBalancer(t *test
 // The counterexample of the same plan without the announcement.
 func TestTheClassicLoadBalancerLosesItsTargetsBeforeThereIsAnother(t *testing.T) {
 	p := classicByKops()
-	steps := p.stepsOf(t, ids(mustPlan(t, p)))
+	steps := p.stepsOf(t, IDs(mustPlan(t, p).Steps))
 	steps[0].Outage = ""
 	all := mustCheck(t, p, steps)
 	i := slices.IndexFunc(all, func(v Violation) bool { return v.Invariant == People.String() })
@@ -62,7 +62,7 @@ func TestNoOrderAvoidsTheOutageThatKopsCauses(t *testing.T) {
 // An outage that outlasts its step was not announced.
 func TestAnAnnouncedOutageEndsWithItsStep(t *testing.T) {
 	p := classicByKops()
-	steps := p.stepsOf(t, ids(mustPlan(t, p)))
+	steps := p.stepsOf(t, IDs(mustPlan(t, p).Steps))
 	steps[0].phases = steps[0].phases[:2] // the API never answers
 	v := mustCheck(t, p, ungate(steps))
 	if len(v) == 0 || v[0].Invariant != People.String() || v[0].Step != 1 || len(v[0].Story) < 2 {

@@ -4,7 +4,7 @@ import "slices"
 
 // AfterStep returns the states that a step leads to from some states. A rollback from those also undoes a step of which only a
 // part was applied that no observation shows.
-func (p Problem) AfterStep(id string, states []State) (after []State, err error) {
+func (p Problem) AfterStep(id StepID, states []State) (after []State, err error) {
 	t, err := p.step(id)
 	if err != nil {
 		return nil, err

@@ -29,13 +29,13 @@ type Plan struct {
 // Planned is a step at its place in a plan.
 type Planned struct {
 	Number       int    `json:"number"`
-	ID           string `json:"id"`
+	ID           StepID `json:"id"`
 	Title        string `json:"title"`
 	Why          string `json:"why"`
 	Bridge       bool   `json:"bridge,omitempty"`
 	Hold         bool   `json:"hold,omitempty"`
 	Irreversible bool   `json:"irreversible,omitempty"`
-	Undo         string `json:"undo,omitempty"`
+	Undo         StepID `json:"undo,omitempty"`
 	// Back: it restores the prior configuration, on a way back or in a plan to
 	// gossip, so that it may produce nodes that gossip.
 	Back bool `json:"back,omitempty"`
@@ -184,9 +184,9 @@ func (p *Problem) countCanaries(steps []Planned) {
 	var canary *Cost
 	for i := range steps {
 		switch cost := &steps[i].Cost; {
-		case steps[i].ID == StepCanary:
+		case steps[i].ID.IsCanary():
 			canary = cost
-		case steps[i].ID == StepRollWorkers && canary != nil:
+		case steps[i].ID.ReplacesAll(cluster.RoleNode) && canary != nil:
 			canary.Replaced = min(groups, cost.Replaced)
 			cost.Replaced -= canary.Replaced
 			canary = nil
@@ -234,8 +234,8 @@ func (p *Problem) replacements(steps []Step, nominal []State) (r Replacements) {
 	}
 	count := p.counts()
 	for i, t := range steps {
-		switch t.ID {
-		case StepRollWorkers:
+		switch {
+		case t.ID.ReplacesAll(cluster.RoleNode):
 			for c := range classCount {
 				if !nominal[i].Templates.Has(is[c]) {
 					rolled[c]++
@@ -244,7 +244,7 @@ func (p *Problem) replacements(steps []Step, nominal []State) (r Replacements) {
 					}
 				}
 			}
-		case StepRollControlPlane:
+		case t.ID.ReplacesAll(cluster.RoleControlPlane):
 			r.ControlPlane += p.members()
 			if nominal[i].Quiet && p.Endpoints == Balancer {
 				r.ControlPlane -= int(nominal[i].Members.QuietKnown) // they stay

@@ -253,7 +253,7 @@ func TestEveryWayBackEndsInTheInitialState(t *testing.T) {
 		if last {
 			continue
 		}
-		all := append(ids(pl)[:i+1:i+1], b.Steps...)
+		all := append(IDs(pl.Steps)[:i+1:i+1], b.Steps...)
 		steps := p.stepsOf(t, all)
 		if v := mustCheck(t, p, steps); len(v) > 0 {
 			t.Errorf("after step %d the way back %q violates %+v", i+1, b.Steps, v[0])

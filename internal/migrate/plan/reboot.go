@@ -143,62 +143,22 @@ func (p *Problem) withHostsSteps(steps []Step) []Step {
 		return steps
 	}
 	for i := range steps {
-		switch t := &steps[i]; t.ID {
-		case StepUpdateWorkers, StepUpdateWorkersHeld, StepUpdateControlPlane:
+		switch t := &steps[i]; {
+		case t.ID.Updates() != "":
 			t.needs = append(slices.Clip(t.needs), need{"the instance groups have the boothook that preserves /etc/hosts",
 				func(_ *Problem, s State) bool { return !s.BoothookMissing }})
-		case StepCanary, StepRollWorkers:
+		case t.ID.Replaces() == cluster.RoleNode:
 			t.needs = append(slices.Clip(t.needs), need{"a new worker keeps the API's entry in /etc/hosts at a reboot",
 				func(p *Problem, s State) bool { return !s.dropsHosts(p.goal()) }})
-		case StepRestoreWorkers, StepRestoreControlPlane:
+		case t.ID.Restores() != "":
 			// With the boothook the restored launch templates would differ from the original ones, and every node would be replaced.
 			t.needs = append(slices.Clip(t.needs), need{"the instance groups have their original user data",
 				func(p *Problem, s State) bool { return s.BoothookMissing == p.prior().BoothookMissing }})
-			if t.ID == StepRestoreWorkers || p.wholeUpdates() {
+			if t.ID.Restores() == cluster.RoleNode || p.wholeUpdates() {
 				t.phases = append(slices.Clip(t.phases), set("the workers' launch templates have their original user data",
 					func(p *Problem, s *State) { s.BoothookUnapplied = p.prior().BoothookUnapplied }))
 			}
 		}
 	}
 	return append(steps, p.preserveHosts(), p.unpreserveHosts())
-}
-
-func (p *Problem) preserveHosts() Step {
-	return Step{
-		ID:     StepPreserveHosts,
-		Title:  "add a boothook that preserves /etc/hosts",
-		Why:    "cloud-init can rewrite the file at boot, and a node without gossip would lose the API",
-		Undo:   StepUnpreserveHosts,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{specUnchanged},
-		phases: []change{set("the spec of "+strings.Join(p.PreserveHosts, ", ")+" has the boothook", func(_ *Problem, s *State) { s.BoothookMissing = false })},
-	}
-}
-
-func (p *Problem) unpreserveHosts() Step {
-	return Step{
-		ID:    StepUnpreserveHosts,
-		Title: "remove the boothook that preserves /etc/hosts",
-		Why:   "the original launch templates do not have it; running nodes keep theirs",
-		Undo:  StepPreserveHosts,
-		Cost:  Cost{Risk: 1, Minutes: 1},
-		needs: []need{specUnchanged},
-		phases: []change{set("the spec of "+strings.Join(p.PreserveHosts, ", ")+" no longer has the boothook",
-			func(p *Problem, s *State) { s.BoothookMissing = p.prior().BoothookMissing })},
-	}
-}
-
-// hostsCommands returns how to carry out the two steps.
-func (p *Problem) hostsCommands(w Workspace) map[string][]string {
-	entry, groups := "the entry "+cluster.HostsBoothook+" of spec.additionalUserData", strings.Join(p.PreserveHosts, " ")
-	add, remove := "add "+entry+", which muster explain MU506 prints", "remove "+entry
-	if p.Via == Terraform {
-		changes := "muster reconcile spec-changes " + w.cluster
-		return map[string][]string{
-			StepPreserveHosts:   {"# Add " + entry + " to " + groups + ", with kops edit instancegroup or kops replace. This prints it:", changes},
-			StepUnpreserveHosts: {"# Remove " + entry + " from " + groups + ", with kops edit instancegroup or kops replace. This prints it:", changes},
-		}
-	}
-	edit := "for each GROUP of " + groups + ": kops edit instancegroup GROUP --name " + p.Cluster + ": "
-	return map[string][]string{StepPreserveHosts: {edit + add}, StepUnpreserveHosts: {edit + remove}}
 }

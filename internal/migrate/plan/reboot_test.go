@@ -51,14 +51,14 @@ func TestTheHostsBlockIsPreservedWithoutReplacingANodeTwice(t *testing.T) {
 			if got := strings.Join(pl.Problem.PreserveHosts, " "); got != tt.groups {
 				t.Errorf("preserved in %q; want %q", got, tt.groups)
 			}
-			steps := ids(pl)
-			at, update := slices.Index(steps, StepPreserveHosts), slices.IndexFunc(steps, func(id string) bool { return strings.HasPrefix(id, "update-") })
+			steps := IDs(pl.Steps)
+			at, update := slices.Index(steps, StepPreserveHosts), slices.IndexFunc(steps, func(id StepID) bool { return strings.HasPrefix(string(id), "update-") })
 			if (at >= 0) != (tt.groups != "") || at > update {
 				t.Errorf("steps: %v", steps)
 			}
-			others := slices.DeleteFunc(steps, func(id string) bool { return id == StepPreserveHosts })
-			if !slices.Equal(others, ids(plain)) || pl.Replaced != plain.Replaced {
-				t.Errorf("%v replaces %+v; want %v, %+v", others, pl.Replaced, ids(plain), plain.Replaced)
+			others := slices.DeleteFunc(steps, func(id StepID) bool { return id == StepPreserveHosts })
+			if !slices.Equal(others, IDs(plain.Steps)) || pl.Replaced != plain.Replaced {
+				t.Errorf("%v replaces %+v; want %v, %+v", others, pl.Replaced, IDs(plain.Steps), plain.Replaced)
 			}
 			checkRollbacksRemoveTheBoothook(t, pl, plain, at)
 		})
@@ -74,7 +74,7 @@ func checkRollbacksRemoveTheBoothook(t *testing.T, pl, plain Plan, at int) {
 			t.Errorf("rollback after step %d: %q; without the boothook: %q", back.After, back.None, plain.Back[i-1].None)
 		}
 		remove := slices.Index(back.Steps, StepUnpreserveHosts)
-		restore := slices.IndexFunc(back.Steps, func(id string) bool { return strings.HasPrefix(id, "restore-") })
+		restore := slices.IndexFunc(back.Steps, func(id StepID) bool { return strings.HasPrefix(string(id), "restore-") })
 		if back.None == "" && (remove < 0 || restore >= 0 && restore < remove) {
 			t.Errorf("rollback after step %d: %v", back.After, back.Steps)
 		}
@@ -102,8 +102,8 @@ func TestTemplatesWithoutTheBoothookAreUpdatedAgainBeforeTheRoll(t *testing.T) {
 	})
 	p.To = cluster.Hybrid
 	p.observeHosts(imageSpec(debian11), &cloud.Observation{Groups: []cloud.Group{{Name: "blue", Template: cloud.Template{Boot: &cloud.BootConfig{}}}}}, Options{})
-	steps := ids(mustPlan(t, p))
-	update := slices.IndexFunc(steps, func(id string) bool { return strings.HasPrefix(id, StepUpdateWorkers) })
+	steps := IDs(mustPlan(t, p).Steps)
+	update := slices.IndexFunc(steps, func(id StepID) bool { return strings.HasPrefix(string(id), string(StepUpdateWorkers)) })
 	if at := slices.Index(steps, StepPreserveHosts); at < 0 || at > update || update > slices.Index(steps, StepRollWorkers) {
 		t.Errorf("steps: %v", steps)
 	}
@@ -161,9 +161,9 @@ func TestTheHostsBlockIsPreservedWhereKopsUpdatesAllRolesAtOnce(t *testing.T) {
 			p := FromSpec(c, kops.Release135, Options{Nodes: map[string]cloudinit.Evidence{"blue": {Hosts: cloudinit.Rewritten}}})
 			without := FromSpec(c, kops.Release135, Options{})
 			pl, plain := mustPlan(t, &p), mustPlan(t, &without)
-			at := slices.Index(ids(pl), StepPreserveHosts)
+			at := slices.Index(IDs(pl.Steps), StepPreserveHosts)
 			if at < 0 || len(pl.Steps) != len(plain.Steps)+1 || pl.Replaced != plain.Replaced {
-				t.Errorf("%v replaces %+v; without the boothook %v replaces %+v", ids(pl), pl.Replaced, ids(plain), plain.Replaced)
+				t.Errorf("%v replaces %+v; without the boothook %v replaces %+v", IDs(pl.Steps), pl.Replaced, IDs(plain.Steps), plain.Replaced)
 			}
 			checkRollbacksRemoveTheBoothook(t, pl, plain, at)
 		})
@@ -173,12 +173,12 @@ func TestTheHostsBlockIsPreservedWhereKopsUpdatesAllRolesAtOnce(t *testing.T) {
 // The run was killed between two instance groups, so the cluster still shows the boothook as missing.
 func TestARollbackRemovesABoothookThatOnlySomeGroupsGot(t *testing.T) {
 	pl := planForImage(t, debian11, kops.Release135, Options{})
-	at := slices.Index(ids(pl), StepPreserveHosts)
+	at := slices.Index(IDs(pl.Steps), StepPreserveHosts)
 	seen, err := pl.Problem.stateAfter(pl.Steps[:at])
 	if err != nil {
 		t.Fatal(err)
 	}
-	now, err := pl.Problem.CompleteStates(ids(pl)[:at], StepPreserveHosts, []State{seen})
+	now, err := pl.Problem.CompleteStates(IDs(pl.Steps)[:at], StepPreserveHosts, []State{seen})
 	if err != nil {
 		t.Fatal(err)
 	}

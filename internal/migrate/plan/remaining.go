@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
@@ -10,7 +11,7 @@ import (
 // may be in, in order. done is Yes if nothing is left in any of them, No if
 // something is in each, and Unknown otherwise or without a state. The error means
 // that the problem's executor has no such step.
-func (p Problem) Remaining(id string, seen []State) (left []string, done cloud.Answer, err error) {
+func (p Problem) Remaining(id StepID, seen []State) (left []string, done cloud.Answer, err error) {
 	t, err := p.step(id)
 	if err != nil {
 		return nil, cloud.Unknown, err
@@ -61,10 +62,7 @@ func AnyUnresolved(seen []State) bool {
 // Observable reports whether observing a cluster can show that a step was done. Neither
 // the spec nor the cloud records the effects of the others: that an endpoint was
 // proven, that a bridge publishes, which addresses an agent has.
-func (p Problem) Observable(id string) bool {
-	unobservable := []string{StepProve, StepHoldAddresses, StepServe, StepAddAgent, StepRemoveAgent, StepPublish, StepWithdraw, StepAddPolicy, StepRemovePolicy}
-	if p.Endpoints == Addresses {
-		unobservable = append(unobservable, StepUpdateWorkers, StepCanary, StepRollWorkers)
-	}
-	return !slices.Contains(unobservable, id)
+func (p Problem) Observable(id StepID) bool {
+	concernsWorkers := id.Updates() == cluster.RoleNode && !id.SkipsIAM() || id.Replaces() == cluster.RoleNode
+	return !id.traits().unobservable && (p.Endpoints != Addresses || !concernsWorkers)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 )
@@ -13,7 +12,7 @@ import (
 type WayBack struct {
 	After int `json:"after"` // the step after which it starts
 	// Steps are IDs in order; empty if None is set.
-	Steps  []string `json:"steps"`
+	Steps  []StepID `json:"steps"`
 	States int      `json:"states,omitempty"` // number of states in which it was proven
 	None   string   `json:"none,omitempty"`   // why there is no way back
 }
@@ -24,7 +23,7 @@ func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBac
 	n := w.beginning
 	walker := &searcher{p: p, steps: steps, explorer: newExplorer(ctx, p)}
 	origin := p.origin()
-	deletion := "" // the ID of the first step that deletes what a rollback needs
+	var deletion StepID // the ID of the first step that deletes what a rollback needs
 	for i, t := range steps {
 		if n = walker.successor(n, i); n == nil {
 			return all // out of time; the plan itself has been proven
@@ -33,11 +32,11 @@ func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBac
 			deletion = t.ID
 		}
 		if deletion != "" {
-			all = append(all, WayBack{After: i + 1, Steps: []string{}, None: p.whyNoRollback(deletion)})
+			all = append(all, WayBack{After: i + 1, Steps: []StepID{}, None: p.whyNoRollback(deletion)})
 			continue
 		}
 		begin := &node{runs: n.runs}
-		back := WayBack{After: i + 1, Steps: []string{}}
+		back := WayBack{After: i + 1, Steps: []StepID{}}
 		if p.To == cluster.Gossip {
 			back.None = p.whyNoRollback(t.ID)
 			all = append(all, back)
@@ -95,14 +94,7 @@ func (p *Problem) prior() State {
 // rollbackSteps returns the steps that a way back may consist of: those that
 // restore, and the bridges they need.
 func (p *Problem) rollbackSteps() []Step {
-	all := slices.DeleteFunc(p.steps(), func(t Step) bool {
-		return !slices.Contains([]string{
-			StepSetNone, StepUnsetNone, StepAddAgent, StepRemoveAgent, StepWithdraw, StepAddPolicy, StepRemovePolicy,
-			StepKeepDNSController, StepReleaseDNSController,
-			StepPreserveHosts, StepUnpreserveHosts,
-			StepRestoreWorkers, StepRestoreControlPlane, StepCanary, StepRollWorkers, StepRollControlPlane,
-		}, t.ID)
-	})
+	all := p.stepsUsedIn(inRollback)
 	for i := range all {
 		all[i] = p.forRollback(all[i])
 	}
@@ -119,7 +111,7 @@ func (p *Problem) keptNodes() string {
 
 // keptNote describes the nodes that a way back leaves alone, if it replaces any.
 func (p *Problem) keptNote(w WayBack) []string {
-	if !slices.ContainsFunc(w.Steps, func(id string) bool { return strings.HasPrefix(id, "roll-") }) {
+	if !slices.ContainsFunc(w.Steps, func(id StepID) bool { return id.Replaces() != "" && !id.IsCanary() }) {
 		return nil
 	}
 	return []string{p.keptNodes()}
@@ -128,11 +120,11 @@ func (p *Problem) keptNote(w WayBack) []string {
 // forRollback rewords a roll for a way back, where many nodes may never have been
 // replaced.
 func (p *Problem) forRollback(t Step) Step {
-	switch t.ID {
-	case StepRollWorkers:
+	switch {
+	case t.ID.ReplacesAll(cluster.RoleNode):
 		t.Title = "replace the migrated workers, " + p.pace()
 		t.Why = p.keptNodes()
-	case StepRollControlPlane:
+	case t.ID.ReplacesAll(cluster.RoleControlPlane):
 		t.Title = "replace the migrated control-plane nodes, one at a time"
 		t.Why = p.keptNodes()
 	}

@@ -35,7 +35,7 @@ func (pl Plan) Rollback(ctx context.Context, now []State, reached, to int) (Roll
 	}
 	for _, s := range pl.Steps[to:reached] {
 		// For any other step that is marked irreversible the search decides: it may find a rollback while the step is incomplete.
-		if what, ok := deletions[s.ID]; ok {
+		if what := s.ID.traits().deletes; what != "" {
 			return Rollback{}, fmt.Errorf("%s: step %d (%s) deletes %s, which a rollback needs", cannotRollBack(to), s.Number, s.ID, what)
 		}
 	}

@@ -11,13 +11,13 @@ import (
 )
 
 // carriedOut returns the state after the first n steps of a plan, and their IDs.
-func carriedOut(t *testing.T, pl Plan, n int) (State, []string) {
+func carriedOut(t *testing.T, pl Plan, n int) (State, []StepID) {
 	t.Helper()
 	s, err := pl.Problem.stateAfter(pl.Steps[:n])
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s, ids(pl)[:n]
+	return s, IDs(pl.Steps)[:n]
 }
 
 func TestReturnFindsTheWayBackThatThePlanPromised(t *testing.T) {
@@ -37,7 +37,7 @@ func TestReturnFindsTheWayBackThatThePlanPromised(t *testing.T) {
 					t.Errorf("after step %d: %v", promised.After, err)
 					continue
 				}
-				got := []string{}
+				got := []StepID{}
 				for _, s := range way.Steps {
 					got = append(got, s.ID)
 					if s.Hold {
@@ -77,7 +77,7 @@ func TestAWayBackToTheMiddleLeadsThere(t *testing.T) {
 			found++
 			e := newExplorer(t.Context(), p)
 			for _, s := range way.Steps {
-				now = e.runNominal(now, p.stepsOf(t, []string{s.ID})[0])
+				now = e.runNominal(now, p.stepsOf(t, []StepID{s.ID})[0])
 			}
 			if want, _ := carriedOut(t, pl, to); !restored(want, now) {
 				t.Errorf("from %d to %d by %v: %v; want %v", from, to, way.Steps, now, want)
@@ -131,7 +131,7 @@ func TestANeedHoldsFailsOrIsUnknown(t *testing.T) {
 func TestRecallRestoresWhatObservationCannotShow(t *testing.T) {
 	p := gossiping(3, 6)
 	seen := p.origin()
-	recall := func(carried []string, begun string) []State {
+	recall := func(carried []StepID, begun StepID) []State {
 		t.Helper()
 		states, err := p.CompleteStates(carried, begun, []State{seen})
 		if err != nil {
@@ -142,16 +142,16 @@ func TestRecallRestoresWhatObservationCannotShow(t *testing.T) {
 	if s := recall(nil, ""); len(s) != 1 || s[0] != seen {
 		t.Errorf("nothing carried out, and recalled is %+v", s)
 	}
-	if s := recall([]string{"expose", "prove"}, ""); !s[0].Proven {
+	if s := recall([]StepID{"expose", "prove"}, ""); !s[0].Proven {
 		t.Error("what was proven is forgotten")
 	}
-	if s := recall([]string{"expose", "prove", "publish"}, ""); !s[0].Bridge {
+	if s := recall([]StepID{"expose", "prove", "publish"}, ""); !s[0].Bridge {
 		t.Error("the bridge is forgotten")
 	}
-	if s := recall([]string{"expose", "prove", "publish", "withdraw"}, ""); s[0].Bridge {
+	if s := recall([]StepID{"expose", "prove", "publish", "withdraw"}, ""); s[0].Bridge {
 		t.Error("the bridge was taken down, and is recalled as up")
 	}
-	if s := recall([]string{"expose", "prove"}, "publish"); len(s) != 2 || s[0].Bridge == s[1].Bridge {
+	if s := recall([]StepID{"expose", "prove"}, "publish"); len(s) != 2 || s[0].Bridge == s[1].Bridge {
 		t.Errorf("a bridge half put up may be up or not; recalled %+v", s)
 	}
 }
@@ -161,7 +161,7 @@ func TestRecallRestoresWhatObservationCannotShow(t *testing.T) {
 func TestTheBridgePolicyDoesNotHideANarrowedRole(t *testing.T) {
 	p := gossiping(3, 6)
 	seen := p.origin() // Lookup, by the policy
-	states, err := p.CompleteStates([]string{"expose", "prove", "publish", "add-policy", "set-none", "update-workers"}, "", []State{seen})
+	states, err := p.CompleteStates([]StepID{"expose", "prove", "publish", "add-policy", "set-none", "update-workers"}, "", []State{seen})
 	if err != nil {
 		t.Fatal(err)
 	}

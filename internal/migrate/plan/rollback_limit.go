@@ -7,12 +7,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// deletions says by step what it deletes that a rollback needs.
-var deletions = map[string]string{
-	StepDropClassic: "the Classic Load Balancer",
-	StepScrub:       "the old launch template versions",
-}
-
 // StepsToRun returns the steps, of which the first without a rollback is irreversible, waits for approval and gives the reason. A new
 // plan stores its steps like that. One of an earlier release may not, and its checksum forbids changing it.
 func (pl Plan) StepsToRun() []Planned {
@@ -38,8 +32,8 @@ func (pl Plan) firstWithoutRollback() int {
 }
 
 // whyNoRollback explains why there is no rollback after a step.
-func (p *Problem) whyNoRollback(stepID string) string {
-	if what, ok := deletions[stepID]; ok {
+func (p *Problem) whyNoRollback(stepID StepID) string {
+	if what := stepID.traits().deletes; what != "" {
 		return fmt.Sprintf("step %s deletes %s, which a rollback needs", stepID, what)
 	}
 	switch {
@@ -48,9 +42,9 @@ func (p *Problem) whyNoRollback(stepID string) string {
 	case len(p.Starts) == 0: // only in a damaged file
 	case p.origin().Templates.Has(Unresolved):
 		return "the workers' previous launch templates have no API address, so workers launched from them would never join"
-	case p.origin().Live&^p.origin().Templates != 0 && slices.Contains([]string{StepCanary, StepRollWorkers}, stepID):
+	case p.origin().Live&^p.origin().Templates != 0 && stepID.Replaces() == cluster.RoleNode:
 		return "some workers were already outdated when the plan was made, and a rollback cannot launch such workers again"
-	case p.wholeUpdates() && p.origin().Templates.Has(Gossip) && slices.Contains([]string{StepUpdateWorkers, StepUpdateControlPlane}, stepID):
+	case p.wholeUpdates() && p.origin().Templates.Has(Gossip) && stepID.Updates() != "":
 		return "kOps would restore all instance groups at once, so new workers would need gossip while the control plane may no longer run it"
 	}
 	return errNoWayBack.Error()

@@ -28,7 +28,7 @@ func TestEveryStepBeforeADeletionHasAWayBack(t *testing.T) {
 					}
 					gone := false
 					for _, w := range pl.Back {
-						gone = gone || slices.Contains([]string{StepDropClassic, StepScrub}, pl.Steps[w.After-1].ID)
+						gone = gone || slices.Contains([]StepID{StepDropClassic, StepScrub}, pl.Steps[w.After-1].ID)
 						if (w.None != "") != gone {
 							t.Errorf("after %s: back by %v, none because %q", pl.Steps[w.After-1].ID, w.Steps, w.None)
 						}
@@ -50,13 +50,13 @@ func TestTheWayBackFromAListTakesTheAgentOut(t *testing.T) {
 		"roll-control-plane": "remove-agent unset-none restore-control-plane roll-control-plane restore-workers canary roll-workers",
 	} {
 		n := slices.Index(ids(pl), id)
-		if got := strings.Join(pl.Back[n].Steps, " "); got != want {
+		if got := strings.ReplaceAll(JoinIDs(pl.Back[n].Steps), ",", ""); got != want {
 			t.Errorf("after %s back by %s, want %s", id, got, want)
 		}
 	}
 	carried := p.origin()
 	carried.Agent, carried.Old = true, true
-	if missing := p.stepsOf(t, []string{"restore-workers"})[0].ready(p, carried); missing != "the spec has its previous DNS mode and hooks" {
+	if missing := p.stepsOf(t, []StepID{"restore-workers"})[0].ready(p, carried); missing != "the spec has its previous DNS mode and hooks" {
 		t.Errorf("with muster-agent in the spec templates are restored; missing is %q", missing)
 	}
 }

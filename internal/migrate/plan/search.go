@@ -244,8 +244,8 @@ func distinctRuns(runs []run) []run {
 // cost returns the cost of a step taken in a state.
 func (p *Problem) cost(t Step, from State) Cost {
 	c := t.Cost
-	switch t.ID {
-	case StepRollWorkers:
+	switch {
+	case t.ID.ReplacesAll(cluster.RoleNode):
 		switch c.Replaced = p.outdated(from); c.Replaced {
 		case 0:
 			c.Minutes = 0
@@ -254,7 +254,7 @@ func (p *Problem) cost(t Step, from State) Cost {
 			canaries, rest := p.rollMinutes(from.Live &^ from.Templates)
 			c.Minutes = canaries + rest
 		}
-	case StepRollControlPlane:
+	case t.ID.ReplacesAll(cluster.RoleControlPlane):
 		old := from.Members.gossiping()
 		if !from.Quiet {
 			old = from.Members.quiet()
@@ -293,30 +293,15 @@ func maxCost(a, b Cost) Cost {
 	return Cost{max(a.Replaced, b.Replaced), max(a.Risk, b.Risk), max(a.Minutes, b.Minutes)}
 }
 
-// readingOrder is the preferred order of steps where several are equally safe: open
-// things as late, and close them as early, as possible.
-var readingOrder = []string{
-	StepMakeBalancer, StepHoldAddresses, StepServe, StepExpose, StepProve,
-	StepCanary, StepRollWorkers, StepWithdraw, StepRemovePolicy,
-	StepPublish, StepKeepDNSController, StepAddPolicy, StepSetNone, StepPreserveHosts, StepAddAgent, StepRemoveAgent, StepUnpreserveHosts, StepUnsetNone, StepReleaseDNSController,
-	StepRestoreWorkers, StepUpdateWorkers, StepUpdateWorkersHeld,
-	StepRestoreControlPlane, StepUpdateControlPlane, StepRollControlPlane,
-	StepRemoveDNSController, StepNarrow, StepClosePorts, StepDropClassic, StepScrub,
-}
-
 // reorder swaps neighbours into reading order where both orders are safe and
 // equivalent, so that the plan stays proven at the same cost.
 func (s *searcher) reorder(begin *node, steps []int) []int {
-	rank := make(map[string]int)
-	for i, id := range readingOrder {
-		rank[id] = i
-	}
 	for swapped := true; swapped; {
 		swapped = false
 		n := begin
 		for i := 0; i+1 < len(steps); i++ {
 			a, b := steps[i], steps[i+1]
-			if rank[s.steps[a].ID] > rank[s.steps[b].ID] && s.commute(n, a, b) {
+			if stepRanks[s.steps[a].ID] > stepRanks[s.steps[b].ID] && s.commute(n, a, b) {
 				steps[i], steps[i+1] = b, a
 				swapped = true
 			}

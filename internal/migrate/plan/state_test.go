@@ -96,8 +96,8 @@ func TestEveryStepHasARankInReadingOrder(t *testing.T) {
 			p := gossiping(3, 3)
 			p.Via, p.Endpoints = via, e
 			for _, s := range p.steps() {
-				if !slices.Contains(readingOrder, s.ID) {
-					t.Errorf("step %s has no place in readingOrder", s.ID)
+				if !slices.Contains(StepIDs(), s.ID) {
+					t.Errorf("step %s has no row in stepTable", s.ID)
 				}
 				if s.Title == "" || s.Why == "" || len(s.phases) == 0 || len(p.commands(s.ID)) == 0 {
 					t.Errorf("step %s lacks a title, a reason, a phase or a way", s.ID)

@@ -12,13 +12,13 @@ import (
 // begins; where one does not hold the plan stops. That is safe, because every
 // state in which it may stop has been checked.
 type Step struct {
-	ID    string // such as [StepExpose]
+	ID    StepID
 	Title string
 	Why   string // why it is needed, and why at this point
 
 	// Undo is the ID of the step that reverts it; empty if restoring the prior
 	// configuration does, or if nothing can.
-	Undo string
+	Undo StepID
 	// Bridge: it exists only while the plan runs.
 	Bridge bool
 	// Hold: the executor waits for a person before it.
@@ -34,6 +34,11 @@ type Step struct {
 
 	needs  []need
 	phases []change
+
+	updateFlags []string                 // the flags of the kops update cluster that it runs via kOps; nil if it runs none
+	how         []string                 // what the operator types, or what Muster does itself; nil if that is the update
+	terraform   func(Workspace) []string // its commands via Terraform; nil if how applies there too
+	installs    string                   // what it puts on nodes
 }
 
 // need is a gate before a step.
@@ -52,12 +57,12 @@ type Cost struct {
 
 // RollbackTitle returns the title of a step of a way back, or its ID if it is not
 // known.
-func (p Problem) RollbackTitle(id string) string {
+func (p Problem) RollbackTitle(id StepID) string {
 	steps := p.rollbackSteps()
 	if i := slices.IndexFunc(steps, func(t Step) bool { return t.ID == id }); i >= 0 {
 		return steps[i].Title
 	}
-	return id
+	return string(id)
 }
 
 func (c Cost) plus(d Cost) Cost {

@@ -1,41 +1,224 @@
 package plan
 
-// The IDs of steps. Plan files and journals store their text, and people type it.
-const (
-	StepMakeBalancer  = "make-balancer"
-	StepExpose        = "expose"
-	StepHoldAddresses = "hold-addresses"
-	StepServe         = "serve"
-	StepProve         = "prove"
+import (
+	"cmp"
+	"strings"
 
-	StepKeepDNSController    = "keep-dns-controller"
-	StepReleaseDNSController = "release-dns-controller"
-
-	StepPublish      = "publish"
-	StepWithdraw     = "withdraw"
-	StepAddPolicy    = "add-policy"
-	StepRemovePolicy = "remove-policy"
-
-	StepSetNone     = "set-none"
-	StepUnsetNone   = "unset-none"
-	StepAddAgent    = "add-agent"
-	StepRemoveAgent = "remove-agent"
-
-	StepPreserveHosts   = "preserve-hosts"
-	StepUnpreserveHosts = "unpreserve-hosts"
-
-	StepUpdateWorkers       = "update-workers"
-	StepUpdateWorkersHeld   = "update-workers-held"
-	StepCanary              = "canary"
-	StepRollWorkers         = "roll-workers"
-	StepUpdateControlPlane  = "update-control-plane"
-	StepRollControlPlane    = "roll-control-plane"
-	StepRestoreWorkers      = "restore-workers"
-	StepRestoreControlPlane = "restore-control-plane"
-
-	StepRemoveDNSController = "remove-dns-controller"
-	StepNarrow              = "narrow"
-	StepClosePorts          = "close-ports"
-	StepDropClassic         = "drop-classic"
-	StepScrub               = "scrub"
+	"github.com/muster-dev/muster/internal/cluster"
 )
+
+// A StepID names a step. Plan files and journals store its text, and operators type it.
+type StepID string
+
+// The IDs of all steps.
+const (
+	StepMakeBalancer  StepID = "make-balancer"
+	StepExpose        StepID = "expose"
+	StepHoldAddresses StepID = "hold-addresses"
+	StepServe         StepID = "serve"
+	StepProve         StepID = "prove"
+
+	StepKeepDNSController    StepID = "keep-dns-controller"
+	StepReleaseDNSController StepID = "release-dns-controller"
+
+	StepPublish      StepID = "publish"
+	StepWithdraw     StepID = "withdraw"
+	StepAddPolicy    StepID = "add-policy"
+	StepRemovePolicy StepID = "remove-policy"
+
+	StepSetNone     StepID = "set-none"
+	StepUnsetNone   StepID = "unset-none"
+	StepAddAgent    StepID = "add-agent"
+	StepRemoveAgent StepID = "remove-agent"
+
+	StepPreserveHosts   StepID = "preserve-hosts"
+	StepUnpreserveHosts StepID = "unpreserve-hosts"
+
+	StepUpdateWorkers       StepID = "update-workers"
+	StepUpdateWorkersHeld   StepID = "update-workers-held"
+	StepCanary              StepID = "canary"
+	StepRollWorkers         StepID = "roll-workers"
+	StepUpdateControlPlane  StepID = "update-control-plane"
+	StepRollControlPlane    StepID = "roll-control-plane"
+	StepRestoreWorkers      StepID = "restore-workers"
+	StepRestoreControlPlane StepID = "restore-control-plane"
+
+	StepRemoveDNSController StepID = "remove-dns-controller"
+	StepNarrow              StepID = "narrow"
+	StepClosePorts          StepID = "close-ports"
+	StepDropClassic         StepID = "drop-classic"
+	StepScrub               StepID = "scrub"
+)
+
+// stepTraits is what is true of a step in every plan. Code outside a step's definition asks for a trait, and not for an ID.
+type stepTraits struct {
+	id     StepID
+	usedIn planKinds
+
+	updates  cluster.Role // the role whose launch templates it updates with kOps 1.36
+	restores cluster.Role // the role whose launch templates it restores with the previous kOps
+	replaces cluster.Role // the role whose nodes it replaces
+	edit     SpecEdit
+
+	canary         bool // it replaces one node per instance group
+	skipsIAM       bool // its update leaves IAM policies as they are
+	keepsTemplates bool // it neither changes a launch template nor runs a kops update that could
+	unobservable   bool // neither the spec nor the cloud records its effect
+
+	leaves  string   // what it creates that no rollback removes, since workers use it until the last one is replaced
+	deletes string   // what it deletes that a rollback needs
+	confirm []string // what the operator should make sure of before approving it
+}
+
+// planKinds is a set of the kinds of plans.
+type planKinds uint8
+
+const (
+	toHybrid planKinds = 1 << iota
+	toNone
+	inRollback // also a plan to gossip
+
+	inMigration = toHybrid | toNone
+	inAnyPlan   = inMigration | inRollback
+)
+
+// A SpecEdit is a step's change to the spec of the cluster or of its instance groups. The zero value is no change.
+type SpecEdit struct {
+	Part    SpecPart
+	Reverts bool // it undoes the migration's change to that part
+}
+
+// A SpecPart is a part of the spec that a migration changes.
+type SpecPart uint8
+
+// The parts of the spec.
+const (
+	SpecLoadBalancer SpecPart = iota + 1
+	SpecDNSMode
+	SpecBoothook
+	SpecAgent
+)
+
+// stepTable has every step, in the order that a plan prefers where several orders are equally safe: a temporary change is made as
+// late, and undone as early, as possible.
+var stepTable = []stepTraits{
+	{id: StepMakeBalancer, usedIn: inMigration, edit: SpecEdit{Part: SpecLoadBalancer}, leaves: "the load balancer"},
+	{id: StepHoldAddresses, usedIn: inMigration, unobservable: true, leaves: "the floating IPs, and the IAM policy to assign them"},
+	{id: StepServe, usedIn: inMigration, unobservable: true, leaves: "the service on the control plane that answers at the floating IPs"},
+	{id: StepExpose, usedIn: inMigration, keepsTemplates: true, leaves: "the listener, target group and security group rules for port 3988"},
+	{id: StepProve, usedIn: inMigration, keepsTemplates: true, unobservable: true},
+
+	{id: StepCanary, usedIn: inAnyPlan, replaces: cluster.RoleNode, canary: true},
+	{id: StepRollWorkers, usedIn: inAnyPlan, replaces: cluster.RoleNode},
+
+	{id: StepWithdraw, usedIn: inAnyPlan, unobservable: true},
+	{id: StepRemovePolicy, usedIn: inAnyPlan, keepsTemplates: true, unobservable: true},
+	{id: StepPublish, unobservable: true}, // only in plans of earlier releases
+	{id: StepKeepDNSController, usedIn: toNone | inRollback, keepsTemplates: true},
+	{id: StepAddPolicy, usedIn: inAnyPlan, keepsTemplates: true, unobservable: true},
+	{id: StepSetNone, usedIn: toNone | inRollback, edit: SpecEdit{Part: SpecDNSMode}, keepsTemplates: true},
+	{id: StepPreserveHosts, usedIn: inAnyPlan, edit: SpecEdit{Part: SpecBoothook}, keepsTemplates: true},
+	{id: StepAddAgent, usedIn: inAnyPlan, edit: SpecEdit{Part: SpecAgent}, unobservable: true},
+	{id: StepRemoveAgent, usedIn: inRollback, edit: SpecEdit{Part: SpecAgent, Reverts: true}, unobservable: true},
+	{id: StepUnpreserveHosts, usedIn: inRollback, edit: SpecEdit{Part: SpecBoothook, Reverts: true}, keepsTemplates: true},
+	{id: StepUnsetNone, usedIn: toHybrid | inRollback, edit: SpecEdit{Part: SpecDNSMode, Reverts: true}, keepsTemplates: true},
+	{id: StepReleaseDNSController, usedIn: inRollback, keepsTemplates: true},
+
+	{id: StepRestoreWorkers, usedIn: inRollback, restores: cluster.RoleNode},
+	{id: StepUpdateWorkers, usedIn: inMigration, updates: cluster.RoleNode},
+	{id: StepUpdateWorkersHeld, usedIn: inMigration, updates: cluster.RoleNode, skipsIAM: true},
+	{id: StepRestoreControlPlane, usedIn: inRollback, restores: cluster.RoleControlPlane},
+	{id: StepUpdateControlPlane, usedIn: inMigration, updates: cluster.RoleControlPlane},
+	{id: StepRollControlPlane, usedIn: inAnyPlan, replaces: cluster.RoleControlPlane},
+
+	{id: StepRemoveDNSController, usedIn: toNone, keepsTemplates: true},
+	{id: StepNarrow, usedIn: inMigration, confirm: []string{"no workload relies on the IAM permissions that this step removes"}},
+	{id: StepClosePorts, usedIn: toNone, keepsTemplates: true},
+	{id: StepDropClassic, usedIn: inMigration, keepsTemplates: true, deletes: classicLoadBalancer,
+		confirm: []string{"no kubeconfig or DNS record still points at the Classic Load Balancer"}},
+	{id: StepScrub, usedIn: toNone, deletes: "the old launch template versions",
+		confirm: []string{"every client of the API works, including CI", "nothing outside kOps uses an old launch template version"}},
+}
+
+const classicLoadBalancer = "the Classic Load Balancer"
+
+// StepIDs returns the ID of every step.
+func StepIDs() []StepID {
+	ids := make([]StepID, len(stepTable))
+	for i, t := range stepTable {
+		ids[i] = t.id
+	}
+	return ids
+}
+
+// IDs returns the IDs of steps.
+func IDs(steps []Planned) (ids []StepID) {
+	for _, s := range steps {
+		ids = append(ids, s.ID)
+	}
+	return ids
+}
+
+// JoinIDs lists IDs, separated by commas.
+func JoinIDs(ids []StepID) string {
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = string(id)
+	}
+	return strings.Join(texts, ", ")
+}
+
+// stepRanks maps each step to its position in stepTable.
+var stepRanks = func() map[StepID]int {
+	ranks := map[StepID]int{}
+	for i, t := range stepTable {
+		ranks[t.id] = i
+	}
+	return ranks
+}()
+
+// traits returns the step's row of stepTable. An unknown step has no traits.
+func (id StepID) traits() stepTraits {
+	if i, ok := stepRanks[id]; ok {
+		return stepTable[i]
+	}
+	return stepTraits{}
+}
+
+// Updates returns the role whose launch templates the step updates with kOps 1.36, or "".
+func (id StepID) Updates() cluster.Role { return id.traits().updates }
+
+// Restores returns the role whose launch templates the step restores with the previous kOps, or "".
+func (id StepID) Restores() cluster.Role { return id.traits().restores }
+
+// ChangesTemplates returns the role whose launch templates the step updates or restores, or "".
+func (id StepID) ChangesTemplates() cluster.Role { return cmp.Or(id.Updates(), id.Restores()) }
+
+// Replaces returns the role whose nodes the step replaces, or "".
+func (id StepID) Replaces() cluster.Role { return id.traits().replaces }
+
+// IsCanary reports whether the step replaces only one worker per instance group.
+func (id StepID) IsCanary() bool { return id.traits().canary }
+
+// ReplacesAll reports whether the step replaces every outdated node of a role.
+func (id StepID) ReplacesAll(role cluster.Role) bool { return id.Replaces() == role && !id.IsCanary() }
+
+// SkipsIAM reports whether the step is an update that leaves IAM policies as they are.
+func (id StepID) SkipsIAM() bool { return id.traits().skipsIAM }
+
+// SpecEdit returns the step's change to the spec.
+func (id StepID) SpecEdit() SpecEdit { return id.traits().edit }
+
+// EditsSpec reports whether the step changes the spec of the cluster or of an instance group.
+func (id StepID) EditsSpec() bool { return id.SpecEdit() != SpecEdit{} }
+
+// CreatesLoadBalancer reports whether the step creates the API's load balancer. The operator does that, with the previous kOps.
+func (id StepID) CreatesLoadBalancer() bool { return id.SpecEdit().Part == SpecLoadBalancer }
+
+// ToConfirm returns what the operator should make sure of before approving the step.
+func (id StepID) ToConfirm() []string { return id.traits().confirm }
+
+// Ends reports whether the step id ends the effect of the temporary step s.
+func (s Planned) Ends(id StepID) bool {
+	return id == s.Undo || s.ID == StepKeepDNSController && id == StepRemoveDNSController
+}

@@ -20,6 +20,9 @@ func (p *Problem) removeController() Step {
 		Cost:   Cost{Risk: 1, Minutes: 1},
 		needs:  []need{noReaders, controlPlaneQuiet},
 		phases: []change{set("dns-controller is deleted", func(_ *Problem, s *State) { s.Controller, s.Pruning, s.Kept = false, false, false })},
+
+		how:       []string{dnsControllerObjects + " are deleted, unless kOps has pruned them"},
+		terraform: p.applyStep(StepRemoveDNSController),
 	}
 }
 
@@ -31,6 +34,9 @@ func (p *Problem) narrow() Step {
 		Hold:  true,
 		Cost:  Cost{Risk: 1, Minutes: 1},
 		needs: []need{noReaders, workersCurrent},
+
+		updateFlags: []string{"--yes"},
+		terraform:   p.applyStep(StepNarrow),
 	}
 	t.phases = []change{set("workers are no longer allowed to list instances or to read the state store", func(_ *Problem, s *State) { s.Lookup = false })}
 	return t
@@ -54,6 +60,16 @@ func (p *Problem) closePorts() Step {
 		Cost:   Cost{Risk: 1, Minutes: 1},
 		needs:  needs,
 		phases: []change{set("the gossip ports are closed", func(_ *Problem, s *State) { s.Ports = false })},
+
+		how: p.onAWS(
+			"ec2:AuthorizeSecurityGroupIngress: new rules between nodes, for the same port ranges without the gossip ports",
+			"ec2:RevokeSecurityGroupIngress: the old rules"),
+		terraform: func(w Workspace) []string {
+			if p.Cloud == cluster.AWS {
+				return p.closePortsCommands(w)
+			}
+			return []string{"# Remove ports 3993 and 3998-4000 from the firewall rules between nodes. The next update by kOps opens them again."}
+		},
 	}
 }
 
@@ -67,6 +83,9 @@ func (p *Problem) dropClassic() Step {
 		Cost:         Cost{Risk: 2, Minutes: 1},
 		needs:        []need{proven, workersCurrent, noReaders, networkBalancer},
 		phases:       []change{set("the Classic Load Balancer is deleted", func(_ *Problem, s *State) { s.Classic = false })},
+
+		how:       p.onAWS("elasticloadbalancing:DeleteLoadBalancer: the Classic Load Balancer"),
+		terraform: p.applyStep(StepDropClassic),
 	}
 }
 
@@ -86,5 +105,18 @@ func (p *Problem) scrub() Step {
 			return s.Quiet && s.Members.gossiping() == 0 || !s.Quiet && s.Members.quiet() == 0
 		}}},
 		phases: []change{set("the old launch template versions are deleted", func(_ *Problem, s *State) { s.Old = false })},
+
+		how: p.onAWS(
+			"ec2:ModifyLaunchTemplate: makes the current version of each launch template the default",
+			"ec2:DeleteLaunchTemplateVersions: all older versions"),
+		terraform: func(w Workspace) []string {
+			if p.Cloud == cluster.AWS {
+				return p.scrubCommands(w)
+			}
+			return []string{
+				"# Delete all but the newest launch template of each instance group. Then rotate any credentials in their user data, which this lists:",
+				"muster audit cluster " + w.cluster,
+			}
+		},
 	}
 }

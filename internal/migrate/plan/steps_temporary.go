@@ -23,10 +23,9 @@ func (p Problem) CanKeepDNSController() bool {
 	return p.Via == Kops && !p.wholeUpdates() && (!p.NoBridge || p.Endpoints == Addresses)
 }
 
-// Ends reports whether the step with an ID ends the effect of the temporary step s.
-func (s Planned) Ends(id string) bool {
-	return id == s.Undo || s.ID == StepKeepDNSController && id == StepRemoveDNSController
-}
+
+// dnsControllerObjects names the objects of kOps's dns-controller add-on.
+const dnsControllerObjects = "dns-controller's Deployment, ServiceAccount, ClusterRole and ClusterRoleBinding"
 
 func (p *Problem) keepController() Step {
 	return Step{
@@ -38,6 +37,8 @@ func (p *Problem) keepController() Step {
 		Cost:   Cost{Risk: 1, Minutes: 1},
 		needs:  []need{{"dns-controller is deployed", func(_ *Problem, s State) bool { return s.Controller && (s.Kept || !s.Pruning) }}},
 		phases: []change{set("kOps's pruning no longer selects dns-controller", func(_ *Problem, s *State) { s.Kept = true })},
+
+how: []string{"the label app.kubernetes.io/managed-by is removed from " + dnsControllerObjects + "; its pod is not restarted"},
 	}
 }
 
@@ -54,6 +55,8 @@ func (p *Problem) releaseController() Step {
 		phases: []change{set("kOps manages dns-controller again", func(_ *Problem, s *State) {
 			s.Controller, s.Pruning, s.Kept = s.Controller && !s.Pruning, false, false
 		})},
+
+how: []string{"the label app.kubernetes.io/managed-by=kops is put back on " + dnsControllerObjects},
 	}
 }
 
@@ -69,6 +72,8 @@ func (p *Problem) publish() Step {
 		needs: []need{proven, {"some workers use gossip, and the load balancer serves ports 443 and 3988",
 			func(_ *Problem, s State) bool { return s.hasReaders() && s.balancerServes() && s.Config }}},
 		phases: []change{set("api.internal and kops-controller.internal resolve to the load balancer", func(_ *Problem, s *State) { s.Bridge = true })},
+
+how: []string{"only earlier releases of Muster run this step"},
 	}
 }
 
@@ -81,6 +86,8 @@ func (p *Problem) withdraw() Step {
 		Cost:   Cost{Risk: 1, Minutes: 1},
 		needs:  []need{{"no worker needs the temporary gossip record", func(_ *Problem, s State) bool { return !s.hasReaders() || s.publishing() }}},
 		phases: []change{set("the temporary gossip record is removed", func(_ *Problem, s *State) { s.Bridge = false })},
+
+how: []string{"dns-controller, if it is still deployed, is restarted and publishes its own records"},
 	}
 }
 
@@ -105,6 +112,14 @@ func (p *Problem) addPolicy() Step {
 				s.ControlPlanePolicy = s.ControlPlanePolicy || s.ControlPlaneOldNodeup
 			}),
 		},
+
+how: p.onAWS("iam:PutRolePolicy: " + p.temporaryPolicyName() + inEachRole),
+terraform: func(w Workspace) []string {
+return []string{
+"muster iam render --topology gossip --kops-version 1.36 " + w.cluster + " > temporary-policy.json",
+w.aws() + " iam put-role-policy " + p.temporaryPolicyFlags() + " --policy-document file://temporary-policy.json",
+}
+},
 	}
 }
 
@@ -120,5 +135,17 @@ func (p *Problem) removePolicy() Step {
 			{"no launch template of the control plane needs the policy", func(_ *Problem, s State) bool { return !s.ControlPlanePolicy || !s.ControlPlaneDenied }},
 		},
 		phases: []change{set("the temporary IAM policy is deleted", func(_ *Problem, s *State) { s.PolicyBridge, s.ControlPlanePolicy = false, false })},
+
+how: p.onAWS("iam:DeleteRolePolicy: " + p.temporaryPolicyName() + inEachRole),
+terraform: func(w Workspace) []string { return []string{w.aws() + " iam delete-role-policy " + p.temporaryPolicyFlags()} },
 	}
+}
+
+const inEachRole = " in each role that needs it (workers, control plane, API servers)"
+
+func (p *Problem) temporaryPolicyName() string { return "muster-bridge." + p.Cluster }
+
+// temporaryPolicyFlags returns the AWS CLI's flags that name the workers' temporary IAM policy.
+func (p *Problem) temporaryPolicyFlags() string {
+return "--role-name " + p.role() + " --policy-name " + p.temporaryPolicyName()
 }

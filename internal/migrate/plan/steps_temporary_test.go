@@ -11,7 +11,7 @@ func TestNoPlanPublishesAGossipRecordBesideDNSController(t *testing.T) {
 	if slices.ContainsFunc(p.forwardSteps(), func(s Step) bool { return s.ID == StepPublish }) {
 		t.Errorf("the planner may choose step %s", StepPublish)
 	}
-	if steps := ids(mustPlan(t, p)); !slices.Contains(steps, StepKeepDNSController) {
+	if steps := IDs(mustPlan(t, p).Steps); !slices.Contains(steps, StepKeepDNSController) {
 		t.Errorf("the plan does not keep dns-controller: %v", steps)
 	}
 }

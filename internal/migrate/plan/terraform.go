@@ -2,8 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -16,48 +14,6 @@ import (
 //
 // No resource is named here: muster terraform targets derives them from the files that kOps generates.
 
-// terraformCommands returns the commands of every step.
-func (p *Problem) terraformCommands(w Workspace) map[string][]string {
-	roll := w.Kops + " rolling-update cluster " + w.cluster + " --yes --instance-group-roles="
-	policy := " --role-name " + p.role() + " --policy-name muster-bridge." + p.Cluster
-	all := map[string][]string{
-		StepSetNone:   p.setDNSTypeCommands(w, "None"),
-		StepUnsetNone: p.setDNSTypeCommands(w, "Private"),
-		StepProve:     p.proveCommands(w),
-
-		StepMakeBalancer: slices.Concat(
-			[]string{"# First set " + p.balancerField() + " with kops edit cluster or kops replace."},
-			p.applyCommands(w, StepMakeBalancer), p.attachCommands(w)),
-		StepExpose:              append(p.applyCommands(w, StepExpose), p.attachCommands(w)...),
-		StepUpdateWorkers:       p.applyCommands(w, StepUpdateWorkers),
-		StepUpdateControlPlane:  p.applyCommands(w, StepUpdateControlPlane),
-		StepRemoveDNSController: p.applyCommands(w, StepRemoveDNSController),
-		StepNarrow:              p.applyCommands(w, StepNarrow),
-		StepDropClassic:         p.applyCommands(w, StepDropClassic),
-		StepRestoreWorkers:      p.applyCommands(w, StepRestoreWorkers),
-		StepRestoreControlPlane: append(p.applyCommands(w, StepRestoreControlPlane), p.attachCommands(w)...),
-
-		StepCanary:           p.canaryCommands(w),
-		StepRollWorkers:      {roll + "node"},
-		StepRollControlPlane: {roll + p.ControlPlaneRoles()},
-
-		StepAddPolicy: {
-			"muster iam render --topology gossip --kops-version 1.36 " + w.cluster + " > temporary-policy.json",
-			w.aws() + " iam put-role-policy" + policy + " --policy-document file://temporary-policy.json",
-		},
-		StepRemovePolicy: {w.aws() + " iam delete-role-policy" + policy},
-		StepClosePorts:   {"# Remove ports 3993 and 3998-4000 from the firewall rules between nodes. The next update by kOps opens them again."},
-		StepScrub:        {"# Delete all but the newest launch template of each instance group. Then rotate any credentials in their user data, which this lists:", "muster audit cluster " + w.cluster},
-	}
-	if p.Cloud == cluster.AWS {
-		all[StepClosePorts], all[StepScrub] = p.closePortsCommands(w), p.scrubCommands(w)
-	}
-	if kops.On(p.Cloud).Applied != kops.Kept {
-		maps.Copy(all, p.machineCommands(w))
-	}
-	return all
-}
-
 func (p *Problem) setDNSTypeCommands(w Workspace, value string) []string {
 	return []string{
 		w.Kops + " edit cluster " + w.cluster + " --set spec.topology.dns.type=" + value,
@@ -66,23 +22,47 @@ func (p *Problem) setDNSTypeCommands(w Workspace, value string) []string {
 	}
 }
 
-// applyCommands returns the commands that generate, plan, check and apply a step.
-func (p *Problem) applyCommands(w Workspace, id string) []string {
+// applyStep returns the commands of a step that applies files in which workers have the load balancer's addresses.
+func (p *Problem) applyStep(id StepID) func(Workspace) []string {
+	return func(w Workspace) []string {
+		lines := p.applyCommands(w, id, p.needsPatch(id))
+		switch {
+		case id.ChangesTemplates() != "" && kops.On(p.Cloud).Applied != kops.Kept:
+			return append([]string{p.machineWarning()}, lines...)
+		case id.Restores() == cluster.RoleControlPlane:
+			return append(lines, p.attachCommands(w)...)
+		}
+		return lines
+	}
+}
+
+// replaceCommands returns the commands of a step that replaces nodes.
+func (p *Problem) replaceCommands(w Workspace, id StepID) []string {
+	switch {
+	case kops.On(p.Cloud).Applied != kops.Kept:
+		return p.machineCommands(id)
+	case id.IsCanary():
+		return p.canaryCommands(w)
+	}
+	return []string{w.Kops + " rolling-update cluster " + w.cluster + " --yes " + p.rolesFlag(id.Replaces())}
+}
+
+// applyCommands returns the commands that generate, patch if asked to, plan, check and apply a step.
+func (p *Problem) applyCommands(w Workspace, id StepID, patch bool) []string {
 	var lines []string
 	generate := " update cluster " + w.cluster + " --create-kube-config=false --target=terraform --out=" + w.Dir
-	restores := id == StepRestoreWorkers || id == StepRestoreControlPlane
 	switch {
-	case restores:
+	case id.Restores() != "":
 		lines = append(lines, "# Generate with the kOps version that you used before the migration.", w.KopsBefore+generate+" --allow-kops-downgrade")
-	case id == StepMakeBalancer:
+	case id.CreatesLoadBalancer():
 		lines = append(lines, "# Generate with the kOps that last updated the cluster.", w.KopsBefore+generate)
 	default:
 		lines = append(lines, w.Kops+generate)
 	}
-	if p.needsPatch(id) {
+	if patch {
 		lines = append(lines, "muster patch terraform "+w.Dir+" --yes")
 	}
-	step := w.cluster + " --target-dir " + w.Dir + " --step " + id
+	step := w.cluster + " --target-dir " + w.Dir + " --step " + string(id)
 	if w.Module != "" {
 		step += " --terraform-module " + humanize.Shell(w.Module)
 	}
@@ -98,14 +78,11 @@ func (p *Problem) applyCommands(w Workspace, id string) []string {
 }
 
 // needsPatch reports whether the files that kOps generates for a step lack the addresses of the load balancer.
-func (p *Problem) needsPatch(id string) bool {
-	switch {
-	case p.Cloud != cluster.AWS || p.Endpoints != Balancer || p.To == cluster.Gossip:
+func (p *Problem) needsPatch(id StepID) bool {
+	if p.Cloud != cluster.AWS || p.Endpoints != Balancer || p.To == cluster.Gossip {
 		return false
-	case id == StepRestoreWorkers || id == StepRestoreControlPlane:
-		return p.From == cluster.Hybrid
 	}
-	return id != StepMakeBalancer && id != StepExpose
+	return id.Restores() == "" || p.From == cluster.Hybrid
 }
 
 // proveCommands returns a command for a worker of each group that fails unless it reaches every address.

@@ -11,26 +11,26 @@ import (
 // drainNode empties a node before its machine goes.
 const drainNode = "kubectl drain NODE --ignore-daemonsets --delete-emptydir-data --timeout 15m"
 
-// machineCommands returns the commands of the steps that change or replace machines, where a plain apply of what they boot
-// with would take down those that live. They are replaced one by one instead.
-func (p *Problem) machineCommands(w Workspace) map[string][]string {
-	each := func(which string, role cluster.Role) []string {
-		return append([]string{"for each outdated " + which + ", once the previous replacement is Ready:"}, p.machineReplace(role)...)
+// machineCommands returns the commands of a step that replaces machines, on clouds where applying their boot configuration would
+// destroy the running ones. They are replaced one by one instead.
+func (p *Problem) machineCommands(id StepID) []string {
+	which := "for each outdated worker NODE, once the previous replacement is Ready:"
+	switch {
+	case id.IsCanary():
+		which = p.oneOfEach()
+	case id.Replaces() == cluster.RoleControlPlane:
+		which = "for each outdated control-plane NODE, once the previous replacement is Ready:"
 	}
-	all := map[string][]string{
-		StepCanary:           append([]string{p.oneOfEach()}, p.machineReplace(cluster.RoleNode)...),
-		StepRollWorkers:      each("worker NODE", cluster.RoleNode),
-		StepRollControlPlane: each("control-plane NODE", cluster.RoleControlPlane),
-	}
-	warning := "# Never apply " + kops.On(p.Cloud).Machines + " as a whole: it would destroy all machines at once. Later steps replace them one by one."
+	return append([]string{which}, p.machineReplace(id.Replaces())...)
+}
+
+// machineWarning tells the operator how to keep an apply from replacing all machines at once on such a cloud.
+func (p *Problem) machineWarning() string {
 	if kops.On(p.Cloud).Applied == kops.Reimaged {
-		warning = "# Terraform would reimage each machine without a drain. Until the migration ends, keep this in muster_override.tf beside kubernetes.tf: " +
+		return "# Terraform would reimage each machine without a drain. Until the migration ends, keep this in muster_override.tf beside kubernetes.tf: " +
 			`provider "azurerm" { features { virtual_machine_scale_set { roll_instances_when_required = false } } }`
 	}
-	for _, id := range []string{StepUpdateWorkers, StepUpdateControlPlane, StepRestoreWorkers, StepRestoreControlPlane} {
-		all[id] = append([]string{warning}, p.applyCommands(w, id)...)
-	}
-	return all
+	return "# Never apply " + kops.On(p.Cloud).Machines + " as a whole: it would destroy all machines at once. Later steps replace them one by one."
 }
 
 // machineReplace returns how to replace one machine of a role.

@@ -2,8 +2,10 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
@@ -35,7 +37,7 @@ func (f File) Text() string {
 		fmt.Fprintf(&b, "\n       %s\n", s.Why)
 	}
 	fmt.Fprintf(&b, "\n%s\n", f.DescribeProof())
-	if _, err := f.Find(StepRollWorkers); err == nil {
+	if slices.ContainsFunc(f.Steps, func(s Planned) bool { return s.ID.ReplacesAll(cluster.RoleNode) }) {
 		fmt.Fprintf(&b, "Replacements: %s; %s.\n", f.HowOftenReplaced(), p.describeLimit())
 	}
 	for _, d := range h.Downtime {
@@ -137,7 +139,7 @@ func (p Proposal) Text() string {
 			fmt.Fprintf(&b, "It also violates %q, at step %d: %s\n", v.Invariant, v.Step, v.Story[len(v.Story)-1])
 		}
 		if len(p.Instead) > 0 {
-			fmt.Fprintf(&b, "A safe order: %s.\n", strings.Join(p.Instead, ", "))
+			fmt.Fprintf(&b, "A safe order: %s.\n", JoinIDs(p.Instead))
 		}
 		return b.String()
 	}

@@ -18,7 +18,7 @@ type Proposal struct {
 	// Arrives reports whether it reaches the plan's goal.
 	Arrives bool `json:"arrives"`
 	// Instead is the plan's own, proven order: the IDs of its steps.
-	Instead []string `json:"instead"`
+	Instead []StepID `json:"instead"`
 }
 
 // Safe reports whether the order keeps every invariant.
@@ -64,10 +64,7 @@ func WhyNot(ctx context.Context, pl Plan, text string) (Proposal, error) {
 	if err != nil {
 		return Proposal{}, err
 	}
-	proposal := Proposal{Order: text, Violations: []Violation{}, Instead: []string{}}
-	for _, s := range pl.Steps {
-		proposal.Instead = append(proposal.Instead, s.ID)
-	}
+	proposal := Proposal{Order: text, Violations: []Violation{}, Instead: append([]StepID{}, IDs(pl.Steps)...)}
 	for i := range steps {
 		steps[i].needs = nil
 		proposal.Steps = append(proposal.Steps, steps[i].Title)
@@ -106,7 +103,10 @@ func (p *Problem) parseOrder(pl Plan, text string) ([]Step, error) {
 		}
 		steps = append(steps, p.steps()[i])
 	}
-	parts := strings.Fields(text)
+	var parts []StepID
+	for word := range strings.FieldsSeq(text) {
+		parts = append(parts, StepID(word))
+	}
 	switch {
 	case len(parts) == 2 && parts[0] == "without":
 		return remove(steps, parts[1])
@@ -128,7 +128,7 @@ func orderNames() string {
 	return strings.Join(names, ", ")
 }
 
-func indexOf(steps []Step, id string) (int, error) {
+func indexOf(steps []Step, id StepID) (int, error) {
 	i := slices.IndexFunc(steps, func(t Step) bool { return t.ID == id })
 	if i < 0 {
 		return 0, fmt.Errorf("the plan has no step %q", humanize.Short(id))
@@ -136,7 +136,7 @@ func indexOf(steps []Step, id string) (int, error) {
 	return i, nil
 }
 
-func remove(steps []Step, id string) ([]Step, error) {
+func remove(steps []Step, id StepID) ([]Step, error) {
 	i, err := indexOf(steps, id)
 	if err != nil {
 		return nil, err
@@ -145,7 +145,7 @@ func remove(steps []Step, id string) ([]Step, error) {
 }
 
 // move moves a step before another, or to the end if before is empty.
-func move(steps []Step, id, before string) ([]Step, error) {
+func move(steps []Step, id, before StepID) ([]Step, error) {
 	i, err := indexOf(steps, id)
 	if err != nil {
 		return nil, err
@@ -168,7 +168,7 @@ func move(steps []Step, id, before string) ([]Step, error) {
 // Find returns the step with a number or an ID.
 func (pl Plan) Find(step string) (Planned, error) {
 	for _, s := range pl.Steps {
-		if s.ID == step || fmt.Sprint(s.Number) == step {
+		if string(s.ID) == step || fmt.Sprint(s.Number) == step {
 			return s, nil
 		}
 	}

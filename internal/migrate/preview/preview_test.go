@@ -178,7 +178,7 @@ func TestKopsJudgesAnEditedCopyWithoutKeys(t *testing.T) {
 		})
 	}}
 	var file plan.File
-	for _, id := range []string{plan.StepMakeBalancer, plan.StepPreserveHosts, plan.StepSetNone} {
+	for _, id := range []plan.StepID{plan.StepMakeBalancer, plan.StepPreserveHosts, plan.StepSetNone} {
 		var step plan.Planned
 		step.ID = id
 		file.Steps = append(file.Steps, step)

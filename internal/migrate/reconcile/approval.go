@@ -21,10 +21,10 @@ type Release struct {
 
 // Approval is an approved step.
 type Approval struct {
-	Step         int    `json:"step"`
-	ID           string `json:"id"`
-	Title        string `json:"title"`
-	Irreversible bool   `json:"irreversible,omitempty"`
+	Step         int         `json:"step"`
+	ID           plan.StepID `json:"id"`
+	Title        string      `json:"title"`
+	Irreversible bool        `json:"irreversible,omitempty"`
 	Request
 }
 
@@ -116,7 +116,7 @@ func (s Status) StepToApprove(name string) (plan.Planned, error) {
 			continue
 		}
 		choices = append(choices, fmt.Sprintf("%d (%s)", step.Number, step.ID))
-		if name == step.ID || name == strconv.Itoa(step.Number) {
+		if name == string(step.ID) || name == strconv.Itoa(step.Number) {
 			found = append(found, step)
 		}
 	}

@@ -101,8 +101,8 @@ type Result struct {
 	// Step describes the step that the run is at; empty after the last.
 	Step string `json:"step,omitempty"`
 	// StepNumber and StepID identify that step.
-	StepNumber int    `json:"stepNumber,omitempty"`
-	StepID     string `json:"stepId,omitempty"`
+	StepNumber int         `json:"stepNumber,omitempty"`
+	StepID     plan.StepID `json:"stepId,omitempty"`
 	// Reached is the last step of the plan that was begun and not undone; 0 if none.
 	Reached int `json:"reached,omitempty"`
 	// Why says what stopped the run, or what it waits for.

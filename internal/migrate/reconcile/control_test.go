@@ -232,7 +232,7 @@ func TestClockJumpsInTheJournalDoNotChangeThePosition(t *testing.T) {
 func TestADryRunChangesNothingAndSaysWhatWouldBeDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
-		s.executor.hook = func(_ string, a *Action) {
+		s.executor.hook = func(_ plan.StepID, a *Action) {
 			a.Do = func(context.Context, func(string)) error { t.Error("a dry run acted"); return nil }
 			a.Abort = func(context.Context) (string, error) { t.Error("a dry run tidied up"); return "", nil }
 		}
@@ -302,7 +302,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 					}
 					return ""
 				}}}
-				s.executor.hook = func(step string, a *Action) {
+				s.executor.hook = func(step plan.StepID, a *Action) {
 					do := a.Do
 					if do == nil {
 						a.Gates = append(a.Gates, answers("takes a while", 0, func() (journal.Verdict, string) { sleep(t.Context(), 10*time.Second); return journal.Pass, "" }))
@@ -356,7 +356,7 @@ func TestStatusReportsProgress(t *testing.T) {
 			t.Fatal(err)
 		}
 		next, ok := st.Next()
-		if !ok || next.Number != 5 || st.Reached != 4 || st.Ended != EndedStopped || st.Over != "" || !slices.Equal(st.Up, []string{"keep-dns-controller", "add-policy"}) {
+		if !ok || next.Number != 5 || st.Reached != 4 || st.Ended != EndedStopped || st.Over != "" || !slices.Equal(st.Up, []plan.StepID{"keep-dns-controller", "add-policy"}) {
 			t.Errorf("status %+v, next %+v", st, next)
 		}
 	})

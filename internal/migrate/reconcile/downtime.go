@@ -34,7 +34,7 @@ func (d *driver) expectsDowntime(s plan.Planned, v probe.Vantage) bool {
 
 // DowntimeNotice returns the announcement of a step's API downtime, to be appended to a sentence about the step; empty if
 // the step causes none.
-func DowntimeNotice(p plan.Problem, stepID string) string {
+func DowntimeNotice(p plan.Problem, stepID plan.StepID) string {
 	if d := p.Downtime(stepID); !d.IsZero() {
 		return "; API downtime: " + d.Description
 	}

@@ -57,7 +57,7 @@ type ApprovalAdviser interface {
 // PartialApplier is an executor some of whose steps can stop half way without the cluster showing any of them.
 type PartialApplier interface {
 	// MayBePartial reports whether a rollback has to undo a step that was begun even if nothing of it is observed.
-	MayBePartial(step string) bool
+	MayBePartial(step plan.StepID) bool
 }
 
 // World is a cluster as observed by an executor.

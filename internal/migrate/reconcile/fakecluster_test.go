@@ -177,7 +177,7 @@ type fakeExecutor struct {
 	backend
 	fuse *killtest.Fuse
 	// hook may alter or break an action before it is returned.
-	hook func(step string, a *Action)
+	hook func(step plan.StepID, a *Action)
 	// lookErr, if set, fails every Look.
 	lookErr error
 	aborted []string
@@ -212,7 +212,7 @@ func (m *fakeExecutor) Look(ctx context.Context) (World, error) {
 }
 
 // toggles are the steps that change one thing, with whether it is done.
-var toggles = map[string]struct {
+var toggles = map[plan.StepID]struct {
 	done func(*fakeCluster) bool
 	do   func(*fakeCluster)
 }{
@@ -263,9 +263,9 @@ func (m *fakeExecutor) Actions(ctx context.Context, s plan.Planned) ([]Action, e
 			return nil, fmt.Errorf("no step %q", s.ID)
 		}
 		if !toggle.done(&t) {
-			all = []Action{{ID: s.ID, What: s.Title, Do: func(_ context.Context, say func(string)) error {
-				say("doing " + s.ID)
-				return m.act(s.ID, toggle.do)
+			all = []Action{{ID: string(s.ID), What: s.Title, Do: func(_ context.Context, say func(string)) error {
+				say("doing " + string(s.ID))
+				return m.act(string(s.ID), toggle.do)
 			}}}
 		}
 	}
@@ -288,7 +288,7 @@ func (m *fakeExecutor) Verify(ctx context.Context, s plan.Planned, begun []Unver
 }
 
 // decorate gives actions what each has.
-func (m *fakeExecutor) decorate(step string, all []Action) {
+func (m *fakeExecutor) decorate(step plan.StepID, all []Action) {
 	for i := range all {
 		all[i].Gates = append(all[i].Gates, Gate{Name: "it is so", Check: func(context.Context) (journal.Verdict, string) {
 			if err := m.fuse.Dead(); err != nil {

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -33,7 +34,7 @@ func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
 			s.release(t)
 			s.cfg.Store = faulty{s.store, slow, slow + 3, new(int)}
 			gates, actions := 0, 0
-			s.executor.hook = func(_ string, a *Action) {
+			s.executor.hook = func(_ plan.StepID, a *Action) {
 				a.Gates = append(a.Gates, answers("by chance", 0, func() (journal.Verdict, string) {
 					gates++
 					for _, n := range bad {

@@ -13,8 +13,8 @@ import (
 )
 
 // during breaks the actions of one step.
-func (s *scene) during(step string, f func(a *Action)) {
-	s.executor.hook = func(id string, a *Action) {
+func (s *scene) during(step plan.StepID, f func(a *Action)) {
+	s.executor.hook = func(id plan.StepID, a *Action) {
 		if id == step {
 			f(a)
 		}

@@ -23,17 +23,14 @@ func (f *forecast) next(pl plan.Plan, s plan.Planned, running []journal.Machine,
 	if f.updated == nil {
 		f.updated, f.rolled = map[cluster.Role]bool{}, map[cluster.Role]bool{}
 	}
-	switch s.ID {
-	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld:
-		f.updated[cluster.RoleNode] = true
+	if role := s.ID.Updates(); role != "" {
+		f.updated[role] = true
 		// On some clouds kOps can only update all instance groups at once.
-		if !slices.ContainsFunc(pl.Steps, func(s plan.Planned) bool { return s.ID == plan.StepUpdateControlPlane }) {
+		if !slices.ContainsFunc(pl.Steps, func(s plan.Planned) bool { return s.ID.Updates() == cluster.RoleControlPlane }) {
 			f.updated[cluster.RoleControlPlane] = true
 		}
-	case plan.StepUpdateControlPlane:
-		f.updated[cluster.RoleControlPlane] = true
 	}
-	role := rolledRole(s.ID)
+	role := s.ID.Replaces()
 	if role == "" {
 		return nil, 0
 	}
@@ -52,8 +49,8 @@ func (f *forecast) next(pl plan.Plan, s plan.Planned, running []journal.Machine,
 	slices.SortFunc(instances, func(a, b journal.Machine) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Name, b.Name))
 	})
-	instances = f.claim(instances, s.ID == plan.StepCanary)
-	f.rolled[role] = f.rolled[role] || s.ID != plan.StepCanary
+	instances = f.claim(instances, s.ID.IsCanary())
+	f.rolled[role] = f.rolled[role] || !s.ID.IsCanary()
 	if known {
 		return instances, len(instances)
 	}

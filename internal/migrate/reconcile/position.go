@@ -29,7 +29,7 @@ type position struct {
 	// terminating holds the IDs of the instances whose termination was journaled since the last step ended.
 	terminating map[string]bool
 	// completed are the IDs of all completed steps of all legs.
-	completed []string
+	completed []plan.StepID
 	// reached is the last step of the plan that was begun and not undone; 0 if none.
 	reached int
 	// bridges are the plan's steps whose bridges may be up, oldest first.
@@ -228,7 +228,7 @@ func (p *position) stepsDone() int {
 }
 
 // halfDone returns the ID of the step in progress; empty if there is none.
-func (p *position) halfDone() string {
+func (p *position) halfDone() plan.StepID {
 	if !p.begun {
 		return ""
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -38,10 +39,10 @@ type Preview struct {
 
 // PreviewStep is a remaining step.
 type PreviewStep struct {
-	Number int    `json:"number"`
-	ID     string `json:"id"`
-	Title  string `json:"title"`
-	Hold   bool   `json:"hold,omitempty"`
+	Number int         `json:"number"`
+	ID     plan.StepID `json:"id"`
+	Title  string      `json:"title"`
+	Hold   bool        `json:"hold,omitempty"`
 	// Approved means that the step needs approval and has it.
 	Approved bool `json:"approved,omitempty"`
 	// NoRollback means that no rollback is possible once the step has started.
@@ -102,7 +103,7 @@ func (p Preview) Headline(f plan.File) plan.Headline {
 	for _, s := range p.Steps {
 		h.Minutes += s.Minutes
 		h.Replaced.Total += s.Replaces
-		if s.ID == plan.StepRollControlPlane {
+		if s.ID.Replaces() == cluster.RoleControlPlane {
 			h.Replaced.ControlPlane += s.Replaces
 		}
 		if !s.Downtime.IsZero() {
@@ -274,7 +275,7 @@ func (v *previewer) plannedCommands(s plan.Planned) []string {
 		}
 	}
 	p := v.Plan.Problem
-	if p.Via != plan.Kops || len(s.How) == 0 || s.EditsSpec() && s.ID != plan.StepMakeBalancer {
+	if p.Via != plan.Kops || len(s.How) == 0 || s.ID.EditsSpec() && !s.ID.CreatesLoadBalancer() {
 		return nil
 	}
 	return p.Commands(s.ID, plan.Workspace{})

@@ -55,7 +55,7 @@ func TestAForecastNamesEachInstanceOnceAndOnlyWhereItCan(t *testing.T) {
 	outdatedNow := []Action{{Group: "nodes-a", Node: "a2"}}
 	var f forecast
 	for i, want := range []struct {
-		step      string
+		step      plan.StepID
 		instances []journal.Machine
 		total     int
 	}{

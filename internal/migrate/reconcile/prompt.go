@@ -14,7 +14,7 @@ import (
 // ApprovalPrompt is what an operator needs to know to approve a step. It follows from the plan and the journal alone.
 type ApprovalPrompt struct {
 	Step       int           `json:"step"`
-	ID         string        `json:"id"`
+	ID         plan.StepID   `json:"id"`
 	Title      string        `json:"title"`
 	Why        string        `json:"why"`
 	Minutes    int           `json:"minutes"` // estimated
@@ -78,15 +78,7 @@ func checkFirst(p plan.Problem, s plan.Planned) []string {
 	if !p.Downtime(s.ID).IsZero() {
 		all = append(all, "you have announced the API downtime")
 	}
-	switch s.ID {
-	case plan.StepNarrow:
-		all = append(all, "no workload relies on the IAM permissions that this step removes")
-	case plan.StepDropClassic:
-		all = append(all, "no kubeconfig or DNS record still points at the Classic Load Balancer")
-	case plan.StepScrub:
-		all = append(all, "every client of the API works, including CI", "nothing outside kOps uses an old launch template version")
-	}
-	return all
+	return append(all, s.ID.ToConfirm()...)
 }
 
 // journaledAdvice returns what the executor advised when the run last came to a step's approval, with the time.

@@ -17,12 +17,12 @@ import (
 type advisingExecutor struct{ Executor }
 
 func (advisingExecutor) AdviseApproval(_ context.Context, s plan.Planned) []string {
-	return []string{"advice on " + s.ID}
+	return []string{"advice on " + string(s.ID)}
 }
 
 // addCheck gives the actions of steps a check that passes.
-func (s *scene) addCheck(names map[string]string) {
-	s.executor.hook = func(step string, a *Action) {
+func (s *scene) addCheck(names map[plan.StepID]string) {
+	s.executor.hook = func(step plan.StepID, a *Action) {
 		a.Gates = nil
 		if name, ok := names[step]; ok {
 			a.Gates = []Gate{answers(name, 0, func() (journal.Verdict, string) { return journal.Pass, "" })}
@@ -33,7 +33,7 @@ func (s *scene) addCheck(names map[string]string) {
 func TestAnApprovalPromptSaysWhatWasVerifiedWhatIsNextAndWhatToType(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
-		s.addCheck(map[string]string{
+		s.addCheck(map[plan.StepID]string{
 			plan.StepAddPolicy: "the policy exists", plan.StepRollWorkers: "the node is Ready", plan.StepUpdateControlPlane: "a new node would join",
 		})
 		s.cfg.Executor = advisingExecutor{s.cfg.Executor}
@@ -100,7 +100,7 @@ func TestARunThatWaitsShowsThePrompt(t *testing.T) {
 }
 
 func TestAStopSaysWhatStateTheClusterIsIn(t *testing.T) {
-	for step, want := range map[string][]string{
+	for step, want := range map[plan.StepID][]string{
 		plan.StepExpose: {"0 of 14 steps done; step 1 is unfinished", "no node replaced so far"},
 		plan.StepUpdateWorkers: {
 			"5 of 14 steps done; step 6 is unfinished", "no node replaced so far",
@@ -111,7 +111,7 @@ func TestAStopSaysWhatStateTheClusterIsIn(t *testing.T) {
 		},
 		plan.StepScrub: {"13 of 14 steps done; step 14 is unfinished", "4 workers and 3 control-plane nodes replaced so far"},
 	} {
-		t.Run(step, func(t *testing.T) {
+		t.Run(string(step), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newScene()
 				s.release(t)

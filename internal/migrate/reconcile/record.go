@@ -120,7 +120,7 @@ type Status struct {
 	// Reached is the last step of the plan that was begun and not undone; 0 if none.
 	Reached int `json:"reached"`
 	// Up are the bridges that are up, by the IDs of their steps.
-	Up []string `json:"bridges"`
+	Up []plan.StepID `json:"bridges"`
 	// Lock names who holds the cluster's lock, or held it last.
 	Lock    lock.State `json:"lock"`
 	Control Control    `json:"control"`
@@ -142,7 +142,7 @@ func (r Record) Status(l lock.State) (Status, error) {
 	}
 	s := Status{
 		Cluster: r.Plan.Problem.Cluster, Run: r.ID, Plan: r.Plan.ID, Leg: p.leg, Over: p.over(), Ended: p.ended, Why: p.why,
-		Begun: p.begun, Reached: p.reached, Up: []string{}, Lock: l, Control: r.Control,
+		Begun: p.begun, Reached: p.reached, Up: []plan.StepID{}, Lock: l, Control: r.Control,
 	}
 	for _, b := range p.bridges {
 		s.Up = append(s.Up, b.ID)

@@ -132,7 +132,7 @@ func (s *supervisor) action(r roll.Replacement) Action {
 	if a, ok := s.replacements[r.ID]; ok {
 		return a
 	}
-	return ReplacementAction(r, s.step.ID == plan.StepCanary)
+	return ReplacementAction(r, s.step.ID.IsCanary())
 }
 
 func (s *supervisor) Orders(ctx context.Context) (roll.Orders, error) {

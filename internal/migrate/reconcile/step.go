@@ -243,7 +243,7 @@ var verdicts = map[cloud.Answer]journal.Verdict{cloud.Yes: journal.Pass, cloud.N
 
 // finishStep journals that a step is done, and the facts observed then.
 func (d *driver) finishStep(s plan.Planned) error {
-	if s.EditsSpec() && d.Plan.Problem.Via != plan.Lab {
+	if s.ID.EditsSpec() && d.Plan.Problem.Via != plan.Lab {
 		d.Progress.Note(SpecChangeNotice(d.Called))
 	}
 	o := journal.OutcomeDetail{Facts: d.world.Facts}

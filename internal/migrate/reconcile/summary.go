@@ -32,20 +32,6 @@ func (c NodeCount) String() string {
 	return strings.Join(parts, " and ")
 }
 
-// rolledRole returns the role whose nodes a step replaces; empty if it replaces none.
-func rolledRole(stepID string) cluster.Role {
-	switch stepID {
-	case plan.StepCanary, plan.StepRollWorkers:
-		return cluster.RoleNode
-	case plan.StepRollControlPlane:
-		return cluster.RoleControlPlane
-	}
-	return ""
-}
-
-// ReplacesNodes reports whether a step is one of those that replace nodes.
-func ReplacesNodes(stepID string) bool { return rolledRole(stepID) != "" }
-
 // hasRole reports whether the plan knows an instance group with a role.
 func hasRole(p plan.Problem, group string, role cluster.Role) bool {
 	return slices.ContainsFunc(p.Groups, func(g plan.Group) bool { return g.Name == group && g.Role == role })
@@ -97,7 +83,7 @@ func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
 		sum.count(s, 1)
 	case done && e.Action == "" && detail(e, &outcome) == nil:
 		// Where the operator replaces the nodes, only the end of the step tells which are gone.
-		gone := slices.DeleteFunc(outcome.Gone, func(m journal.Machine) bool { return !hasRole(p, m.Group, rolledRole(s.ID)) })
+		gone := slices.DeleteFunc(outcome.Gone, func(m journal.Machine) bool { return !hasRole(p, m.Group, s.ID.Replaces()) })
 		if sum.counted == 0 {
 			sum.count(s, len(gone))
 		}
@@ -107,7 +93,7 @@ func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
 
 func (sum *summary) count(s plan.Planned, n int) {
 	sum.counted += n
-	if rolledRole(s.ID) == cluster.RoleControlPlane {
+	if s.ID.Replaces() == cluster.RoleControlPlane {
 		sum.replaced.ControlPlane += n
 	} else {
 		sum.replaced.Workers += n
@@ -136,7 +122,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 		lines = append(lines, "unfinished replacements: "+strings.Join(nodes, ", "))
 	}
 	for _, b := range d.at.bridges {
-		temporary = append(temporary, b.ID)
+		temporary = append(temporary, string(b.ID))
 	}
 	if len(temporary) > 0 {
 		lines = append(lines, "temporary changes not removed yet: "+strings.Join(temporary, ", "))
@@ -151,11 +137,11 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 func (d *driver) stepCount() int { return d.at.leg.Steps[len(d.at.leg.Steps)-1].Number }
 
 // urgency says why a step should not stay unfinished for long; empty if it may.
-func urgency(stepID string) string {
-	switch stepID {
-	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepUpdateControlPlane, plan.StepRestoreWorkers, plan.StepRestoreControlPlane:
+func urgency(id plan.StepID) string {
+	switch {
+	case id.ChangesTemplates() != "":
 		return "the update may be incomplete, and new nodes may be unable to join until it is finished or rolled back"
-	case plan.StepRollControlPlane:
+	case id.Replaces() == cluster.RoleControlPlane:
 		return "a control-plane node may be down: check that first"
 	}
 	return ""

@@ -86,6 +86,6 @@ func (d *driver) halfDoneActions(ctx context.Context, s plan.Planned) ([]Action,
 			return nil, fmt.Errorf("find the unfinished actions of step %d (%s): %w", s.Number, s.ID, err)
 		}
 	}
-	d.Progress.Note("could not clean up after step " + s.ID + ": " + err.Error())
+	d.Progress.Note("could not clean up after step " + string(s.ID) + ": " + err.Error())
 	return nil, nil
 }

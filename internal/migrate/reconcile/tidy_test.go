@@ -11,11 +11,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
 // killedDuring returns a scene whose run died in the middle of an action of a step.
-func killedDuring(t *testing.T, step string) *scene {
+func killedDuring(t *testing.T, step plan.StepID) *scene {
 	t.Helper()
 	s := newScene()
 	s.release(t)
@@ -34,9 +35,10 @@ func killedDuring(t *testing.T, step string) *scene {
 
 func TestAnotherDirectionTidiesUpAfterWhatAKilledRunHasBegun(t *testing.T) {
 	for name, test := range map[string]struct {
-		step, action string
-		to           journal.Direction
-		ended        string
+		step   plan.StepID
+		action string
+		to     journal.Direction
+		ended  string
 	}{
 		"a way back": {"roll-workers", "nodes-a-1", journal.Back, EndedReturned},
 		"an abort":   {"keep-dns-controller", "keep-dns-controller", journal.Abort, EndedAborted},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/testing/transcript"
 )
 
@@ -29,7 +30,7 @@ func TestTranscripts(t *testing.T) {
 				"gate": func(args string) (string, error) {
 					step, verdict, _ := strings.Cut(args, " ")
 					gate := answers("the node works", time.Minute, func() (journal.Verdict, string) { return journal.Verdict(verdict), "says the story" })
-					s.during(step, func(a *Action) { a.Gates = append(a.Gates, gate) })
+					s.during(plan.StepID(step), func(a *Action) { a.Gates = append(a.Gates, gate) })
 					return "", nil
 				},
 				"approve": func(string) (string, error) {

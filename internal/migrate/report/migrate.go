@@ -158,7 +158,7 @@ func (b *builder) trackBridge(s *MigrationStep, e journal.Entry) {
 	if b.leg.Direction != journal.Forward {
 		steps = b.leg.Steps
 	}
-	isUp := func(id string) func(Bridge) bool {
+	isUp := func(id plan.StepID) func(Bridge) bool {
 		return func(u Bridge) bool { return u.ID == id && u.Down.IsZero() }
 	}
 	if i := slices.IndexFunc(steps, func(p plan.Planned) bool { return p.ID == s.ID && p.Bridge }); i >= 0 && e.Kind != journal.Gate && !slices.ContainsFunc(b.m.Bridges, isUp(s.ID)) {

@@ -79,7 +79,7 @@ type Run struct {
 type MigrationStep struct {
 	Direction    journal.Direction `json:"direction"`
 	Number       int               `json:"number"` // among those of its direction
-	ID           string            `json:"id"`
+	ID           plan.StepID       `json:"id"`
 	Title        string            `json:"title"`
 	Why          string            `json:"why,omitempty"`
 	Status       string            `json:"status"`
@@ -152,12 +152,12 @@ func (p Permission) Changed() bool { return p.Before != p.After }
 
 // Bridge is a bridge of the plan: something that is in place only while the plan runs.
 type Bridge struct {
-	ID    string    `json:"id"`
-	Title string    `json:"title"`
-	Step  string    `json:"step"` // the step that put it in place
-	By    string    `json:"by"`
-	Up    time.Time `json:"up"`            // when that step began
-	Down  time.Time `json:"down,omitzero"` // when it was removed for certain; zero if it may still be up
+	ID    plan.StepID `json:"id"`
+	Title string      `json:"title"`
+	Step  string      `json:"step"` // the step that put it in place
+	By    string      `json:"by"`
+	Up    time.Time   `json:"up"`            // when that step began
+	Down  time.Time   `json:"down,omitzero"` // when it was removed for certain; zero if it may still be up
 	// TakenDown is the step that removed it.
 	TakenDown string `json:"takenDownIn,omitempty"`
 }

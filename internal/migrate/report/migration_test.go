@@ -84,7 +84,7 @@ func planned() plan.File {
 			{Name: "control-plane-a", Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}},
 		}},
 		Steps: []plan.Planned{{Number: 1, ID: "roll-workers", Title: "replace the workers"}, {Number: 2, ID: "narrow", Title: "narrow the role", Hold: true, Irreversible: true}},
-		Back:  []plan.WayBack{{After: 1, Steps: []string{"restore-workers"}}, {After: 2, None: "deleted"}},
+		Back:  []plan.WayBack{{After: 1, Steps: []plan.StepID{"restore-workers"}}, {After: 2, None: "deleted"}},
 	}, []plan.Fact{{Subject: "nodes.atlas", What: "permissions", Value: "aaaa", Says: []string{"ec2:DescribeInstances on *", "ec2:DescribeInstanceTypes on *"}}, {Subject: "atlas.k8s.local", What: "spec", Value: "cccc"}})
 }
 

@@ -61,10 +61,10 @@ func AfterRollback(pl plan.Plan, kept int, now Current) (Changes, error) {
 	c := collector{Changes: Changes{Cluster: pl.Problem.Cluster}, problem: pl.Problem, now: now}
 	for i, s := range pl.Steps {
 		id := s.ID
-		if i >= kept && (id != plan.StepMakeBalancer || !c.hasNewBalancer()) {
+		if i >= kept && (!id.CreatesLoadBalancer() || !c.hasNewBalancer()) {
 			id = s.Undo
 		}
-		if err := c.addStep(id); err != nil {
+		if err := c.addEdit(id.SpecEdit()); err != nil {
 			return Changes{}, fmt.Errorf("spec changes of step %s: %w", id, err)
 		}
 	}
@@ -97,26 +97,26 @@ type collector struct {
 	now     Current
 }
 
-func (c *collector) addStep(id string) error {
-	switch id {
-	case plan.StepSetNone:
+func (c *collector) addEdit(edit plan.SpecEdit) error {
+	switch edit {
+	case plan.SpecEdit{Part: plan.SpecDNSMode}:
 		c.set(dnsType, string(cluster.DNSNone))
-	case plan.StepUnsetNone:
+	case plan.SpecEdit{Part: plan.SpecDNSMode, Reverts: true}:
 		c.set(dnsType, string(cluster.DNSPrivate))
-	case plan.StepMakeBalancer:
+	case plan.SpecEdit{Part: plan.SpecLoadBalancer}:
 		c.addBalancer()
-	case plan.StepPreserveHosts:
+	case plan.SpecEdit{Part: plan.SpecBoothook}:
 		for _, group := range c.problem.PreserveHosts {
 			o := c.object(group)
 			o.Add = append(o.Add, kopshook.HostsEntry())
 		}
-	case plan.StepUnpreserveHosts:
+	case plan.SpecEdit{Part: plan.SpecBoothook, Reverts: true}:
 		for _, group := range c.problem.PreserveHosts {
 			c.remove(group, kopshook.HostsEntry())
 		}
-	case plan.StepAddAgent:
+	case plan.SpecEdit{Part: plan.SpecAgent}:
 		return c.addAgent()
-	case plan.StepRemoveAgent:
+	case plan.SpecEdit{Part: plan.SpecAgent, Reverts: true}:
 		c.removeAgent()
 	}
 	return nil
@@ -160,7 +160,7 @@ func (c *collector) addBalancer() {
 	case cluster.AWS:
 		c.set(loadBalancerClass, string(cluster.LoadBalancerNetwork))
 	case cluster.OpenStack:
-		c.Pending = append(c.Pending, "spec.cloudConfig.openstack.loadbalancer, as you set it in step "+plan.StepMakeBalancer)
+		c.Pending = append(c.Pending, "spec.cloudConfig.openstack.loadbalancer, as you set it in step "+string(plan.StepMakeBalancer))
 	}
 }
 
@@ -183,7 +183,7 @@ func (c *collector) addAgent() error {
 		}
 	}
 	if !found {
-		c.Pending = append(c.Pending, "the hooks, file assets and boothook of muster-agent. Step "+plan.StepAddAgent+
+		c.Pending = append(c.Pending, "the hooks, file assets and boothook of muster-agent. Step "+string(plan.StepAddAgent)+
 			" writes them to the state store, from where muster reconcile spec-changes reads them")
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 
 // Result is the verdict on a saved plan. It may be applied if there are no problems.
 type Result struct {
-	Step     string           `json:"step"`
+	Step     plan.StepID      `json:"step"`
 	Changes  []ResourceChange `json:"changes"`
 	Problems []Problem        `json:"problems"`
 }
@@ -130,7 +130,7 @@ func (c *checker) objection(r *resource, change plannedChange, action string) (C
 		return Foreign, "is not in the files that kOps generated; apply it separately from the migration"
 	case action == Replace && r.key == "" && r.typ != "google_compute_instance_template": // those cannot be updated
 		return Replaces, "would be destroyed and created again"
-	case action == Create && (existingType.MatchString(r.typ) || r.typ == "aws_lb" && c.step.ID != plan.StepMakeBalancer):
+	case action == Create && (existingType.MatchString(r.typ) || r.typ == "aws_lb" && !c.step.ID.CreatesLoadBalancer()):
 		return Creates, "would be created, though a running cluster has it; is this the cluster's Terraform state?"
 	case !c.allowed[r] && !c.isDrift(r, action):
 		return c.otherStep(r)
@@ -152,13 +152,7 @@ func (c *checker) announcesDeletion(change plannedChange) bool {
 		_, path, _ := strings.Cut(key, c.step.Problem.Cluster+"/")
 		return c.step.ID == c.step.final() && !c.isRenamed(change) && (strings.HasPrefix(path, "addons/") || strings.HasPrefix(path, "manifests/"))
 	}
-	switch c.step.ID {
-	case plan.StepDropClassic:
-		return slices.Contains(c.dir.classicBalancers(c.step), change.Address)
-	case plan.StepNarrow: // on GCE workers are left with no role at all
-		return change.Type+"."+change.Name == "google_project_iam_binding.serviceaccount-nodes"
-	}
-	return false
+	return c.dir.ownsDeletion(c.step, change.Address, change.Type+"."+change.Name)
 }
 
 // isRenamed reports whether another resource of the files has the key of an object.
@@ -180,13 +174,13 @@ func (c *checker) otherStep(r *resource) (Code, string) {
 	owner := c.step.owner(c.stages, r)
 	switch at, now := slices.Index(c.step.Plan, owner), slices.Index(c.step.Plan, c.step.ID); {
 	case c.step.restores():
-		return LaterStep, "is not part of step " + c.step.ID
+		return LaterStep, "is not part of step " + string(c.step.ID)
 	case owner == "":
 		return LaterStep, "is to be applied after the migration"
 	case at > now:
-		return LaterStep, "belongs to the later step " + owner
+		return LaterStep, "belongs to the later step " + string(owner)
 	}
-	return EarlierStep, "belongs to the earlier step " + owner + ", so it has changed since, or was not applied"
+	return EarlierStep, "belongs to the earlier step " + string(owner) + ", so it has changed since, or was not applied"
 }
 
 // compareContents finds a saved plan that was made before the files were generated or patched.

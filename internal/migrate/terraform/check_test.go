@@ -76,7 +76,7 @@ func TestCheck(t *testing.T) {
 	key := func(path string) attributes { return attributes{"key": "tests/minimal.example.com/" + path} }
 	unpatched := open(t, terraformtest.Golden(t, "minimal-dns-none"))
 	for name, tt := range map[string]struct {
-		step   string
+		step   plan.StepID
 		change plannedChange
 		want   []Code
 	}{

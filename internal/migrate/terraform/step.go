@@ -11,27 +11,19 @@ import (
 
 // Step is a step of a migration plan, and how the operator uses kOps's files.
 type Step struct {
-	ID string
+	ID plan.StepID
 	// Problem is the plan's. Required.
 	Problem plan.Problem
 	// Plan has the IDs of the plan's steps in order, also for a step of a rollback.
-	Plan []string
+	Plan []plan.StepID
 	// Module is the address of kOps's directory, such as module.kops; empty if it is the root module.
 	Module string
 	// Allow has the addresses of resources whose change the operator accepts although it is not the step's.
 	Allow []string
 }
 
-// IDs returns the IDs of steps, for [Step.Plan].
-func IDs(steps []plan.Planned) (ids []string) {
-	for _, s := range steps {
-		ids = append(ids, s.ID)
-	}
-	return ids
-}
-
 // stepOf names the step that applies each stage.
-var stepOf = map[stage]string{
+var stepOf = map[stage]plan.StepID{
 	network:      plan.StepExpose,
 	workers:      plan.StepUpdateWorkers,
 	controlPlane: plan.StepUpdateControlPlane,
@@ -40,7 +32,7 @@ var stepOf = map[stage]string{
 }
 
 // Applies reports whether a step is a terraform apply.
-func Applies(id string) bool {
+func Applies(id plan.StepID) bool {
 	switch id {
 	case plan.StepMakeBalancer, plan.StepExpose, plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController,
 		plan.StepNarrow, plan.StepDropClassic, plan.StepRestoreWorkers, plan.StepRestoreControlPlane:
@@ -49,13 +41,33 @@ func Applies(id string) bool {
 	return false
 }
 
-func (s Step) restores() bool {
-	return s.ID == plan.StepRestoreWorkers || s.ID == plan.StepRestoreControlPlane
+// ChangesBoot reports whether a step's apply may change what workers boot with.
+func ChangesBoot(id plan.StepID) bool {
+	return id.Updates() != "" && !id.SkipsIAM() || id == plan.StepRemoveDNSController || id == plan.StepNarrow
+}
+
+// AnyRelease returns the one step that accepts the files of any kOps release.
+func AnyRelease(p plan.Problem) Step { return Step{ID: plan.StepMakeBalancer, Problem: p} }
+
+func (s Step) restores() bool { return s.ID.Restores() != "" }
+
+// exposes reports whether the step adds kops-controller's port to the load balancer, which happens before the spec is changed.
+func (s Step) exposes() bool { return s.ID == plan.StepExpose }
+
+// ownsDeletion reports whether deleting a resource is the purpose of a step.
+func (d *Dir) ownsDeletion(s Step, address, resource string) bool {
+	switch s.ID {
+	case plan.StepDropClassic:
+		return slices.Contains(d.classicBalancers(s), address)
+	case plan.StepNarrow: // on GCE workers are left with no role at all
+		return resource == "google_project_iam_binding.serviceaccount-nodes"
+	}
+	return false
 }
 
 // final returns the step that applies all that is left, without -target. Only such a plan deletes what kOps no longer
 // generates. There is none if the control plane is not updated, or if applying a group would replace its machines.
-func (s Step) final() string {
+func (s Step) final() plan.StepID {
 	if kops.On(s.Problem.Cloud).Applied != kops.Kept {
 		return ""
 	}
@@ -72,7 +84,7 @@ func (s Step) final() string {
 
 // owner returns the step that applies a resource. If the plan lacks the step of its stage, that is the next one that it
 // has. It is empty if the resource is left for a plain apply after the migration.
-func (s Step) owner(st stages, r *resource) string {
+func (s Step) owner(st stages, r *resource) plan.StepID {
 	if st.machines[r] && kops.On(s.Problem.Cloud).Applied == kops.Replaced {
 		if st.of[r] == workers {
 			return plan.StepRollWorkers
@@ -103,7 +115,7 @@ func (s Step) address(r *resource) string {
 type Assignment struct {
 	Address string `json:"address"`
 	// Step is empty if the resource is left for a plain apply after the migration.
-	Step string `json:"step"`
+	Step plan.StepID `json:"step"`
 }
 
 // Assign returns every resource of the directory with its step of the plan. It ignores s.ID.

@@ -16,12 +16,12 @@ import (
 )
 
 // toNone are the steps of a plan from gossip to None.
-var toNone = []string{
+var toNone = []plan.StepID{
 	plan.StepExpose, plan.StepProve, plan.StepSetNone, plan.StepUpdateWorkers, plan.StepCanary, plan.StepRollWorkers,
 	plan.StepUpdateControlPlane, plan.StepRemoveDNSController, plan.StepRollControlPlane, plan.StepNarrow, plan.StepClosePorts, plan.StepScrub,
 }
 
-func stepOn(on cluster.Cloud, id string, steps ...string) Step {
+func stepOn(on cluster.Cloud, id plan.StepID, steps ...plan.StepID) Step {
 	return Step{ID: id, Plan: steps, Problem: plan.Problem{Cluster: "minimal.example.com", Cloud: on, From: cluster.Gossip, To: cluster.None}}
 }
 
@@ -34,13 +34,13 @@ func open(t *testing.T, path string) *Dir {
 	return d
 }
 
-func owners(t *testing.T, d *Dir, s Step) map[string]string {
+func owners(t *testing.T, d *Dir, s Step) map[string]plan.StepID {
 	t.Helper()
 	all, err := d.Assign(s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	by := map[string]string{}
+	by := map[string]plan.StepID{}
 	for _, a := range all {
 		by[a.Address] = a.Step
 	}
@@ -72,7 +72,7 @@ func declared(t *testing.T, dir string) (addresses []string) {
 // byName is what the step of a resource on AWS has to be, by kOps's names, which the package does not go by.
 var byName = []struct {
 	address *regexp.Regexp
-	step    string
+	step    plan.StepID
 }{
 	{regexp.MustCompile(`^aws_(lb|lb_listener|lb_target_group|security_group_rule)\.`), plan.StepExpose},
 	{regexp.MustCompile(`^aws_(launch_template|autoscaling_group)\.(.*-masters-|apiserver-)`), plan.StepUpdateControlPlane},
@@ -107,7 +107,7 @@ func checkTargetsOnAWS(t *testing.T, dir string) {
 	steps := append(slices.Clone(toNone), plan.StepDropClassic)
 	owner := owners(t, d, stepOn(cluster.AWS, "", steps...))
 	var targeted []string
-	for _, id := range slices.DeleteFunc(slices.Clone(toNone), func(id string) bool { return !Applies(id) }) {
+	for _, id := range slices.DeleteFunc(slices.Clone(toNone), func(id plan.StepID) bool { return !Applies(id) }) {
 		own, err := d.Targets(stepOn(cluster.AWS, id, steps...))
 		if err != nil && id != plan.StepNarrow { // workers with an instance profile of their own have no policy
 			t.Fatal(err)
@@ -155,7 +155,7 @@ resource "aws_novelty" "of-workers" {
 resource "aws_launch_template" "nodes-minimal-example-com" {
   novelty = aws_novelty.needed.id`)
 	got := owners(t, open(t, dir), stepOn(cluster.AWS, "", toNone...))
-	for name, want := range map[string]string{"alone": plan.StepUpdateControlPlane, "needed": plan.StepUpdateWorkers, "acl": plan.StepUpdateWorkers, "of-workers": plan.StepUpdateWorkers} {
+	for name, want := range map[string]plan.StepID{"alone": plan.StepUpdateControlPlane, "needed": plan.StepUpdateWorkers, "acl": plan.StepUpdateWorkers, "of-workers": plan.StepUpdateWorkers} {
 		if step := got["aws_novelty."+name]; step != want {
 			t.Errorf("%s belongs to %q, want %s", name, step, want)
 		}
@@ -166,20 +166,20 @@ func TestResourcesOfAStepThatThePlanLacks(t *testing.T) {
 	const listener, channel, policy = "aws_lb_listener.api-minimal-example-com-3988", "aws_s3_object.minimal-example-com-addons-bootstrap", "aws_iam_role_policy.nodes-minimal-example-com"
 	d := open(t, terraformtest.Golden(t, "minimal-dns-none"))
 	for name, tt := range map[string]struct {
-		steps []string
-		want  map[string]string
+		steps []plan.StepID
+		want  map[string]plan.StepID
 	}{
 		"to hybrid": {
-			[]string{plan.StepExpose, plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepNarrow},
-			map[string]string{channel: plan.StepUpdateControlPlane, policy: plan.StepNarrow},
+			[]plan.StepID{plan.StepExpose, plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepNarrow},
+			map[string]plan.StepID{channel: plan.StepUpdateControlPlane, policy: plan.StepNarrow},
 		},
 		"from hybrid": {
-			[]string{plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController},
-			map[string]string{listener: plan.StepUpdateWorkers, policy: plan.StepRemoveDNSController},
+			[]plan.StepID{plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController},
+			map[string]plan.StepID{listener: plan.StepUpdateWorkers, policy: plan.StepRemoveDNSController},
 		},
 		"workers only": {
-			[]string{plan.StepExpose, plan.StepUpdateWorkers},
-			map[string]string{channel: "", policy: ""},
+			[]plan.StepID{plan.StepExpose, plan.StepUpdateWorkers},
+			map[string]plan.StepID{channel: "", policy: ""},
 		},
 	} {
 		got := owners(t, d, stepOn(cluster.AWS, "", tt.steps...))
@@ -224,20 +224,20 @@ func TestOtherClouds(t *testing.T) {
 	for _, tt := range []struct {
 		golden string
 		on     cluster.Cloud
-		want   map[string]string
+		want   map[string]plan.StepID
 	}{
-		{"gossip-gce", cluster.GCE, map[string]string{
+		{"gossip-gce", cluster.GCE, map[string]plan.StepID{
 			"google_compute_forwarding_rule.kops-controller-us-test1-gossip-k8s-local": plan.StepExpose,
 			"google_compute_instance_group_manager.a-nodes-gossip-k8s-local":           plan.StepUpdateWorkers,
 			"google_compute_instance_template.master-us-test1-a-gossip-k8s-local":      plan.StepUpdateControlPlane,
 		}},
-		{"gossip-azure", cluster.Azure, map[string]string{
+		{"gossip-azure", cluster.Azure, map[string]plan.StepID{
 			"azurerm_lb_rule.api-gossip-k8s-local-TCP-3988":                           plan.StepExpose,
 			"azurerm_linux_virtual_machine_scale_set.nodes-eastus-1-gossip-k8s-local": plan.StepUpdateWorkers,
 			"azurerm_storage_blob.nodeupconfig-nodes-eastus-1":                        plan.StepUpdateWorkers,
 			"azurerm_storage_blob.manifests-channels-kops-channels":                   plan.StepUpdateControlPlane,
 		}},
-		{"gossip-hetzner", cluster.Hetzner, map[string]string{
+		{"gossip-hetzner", cluster.Hetzner, map[string]plan.StepID{
 			"hcloud_load_balancer_service.api-gossip-k8s-local-tcp-3988": plan.StepExpose,
 			"aws_s3_object.nodeupconfig-nodes-fsn1":                      plan.StepUpdateWorkers,
 			"hcloud_server.nodes-fsn1":                                   plan.StepRollWorkers,
@@ -259,7 +259,7 @@ func TestOtherClouds(t *testing.T) {
 			if kops.On(tt.on).Applied != kops.Replaced {
 				return
 			}
-			for _, id := range []string{plan.StepExpose, plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRestoreWorkers} {
+			for _, id := range []plan.StepID{plan.StepExpose, plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRestoreWorkers} {
 				if all := targets(t, open(t, dir), stepOn(tt.on, id, toNone...)); slices.Contains(all, "hcloud_server.nodes-fsn1") || slices.Contains(all, "hcloud_server.master-fsn1") {
 					t.Errorf("%s would replace machines: %q", id, all)
 				}

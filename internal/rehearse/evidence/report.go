@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
 )
@@ -23,7 +24,7 @@ type Action struct {
 
 // Step is one numbered step of a plan.
 type Step struct {
-	ID      string        `json:"id,omitempty"` // as the plan has it
+	ID      plan.StepID   `json:"id,omitempty"` // as the plan has it
 	Title   string        `json:"title"`
 	Why     string        `json:"why"`
 	Actions []Action      `json:"actions"`

@@ -14,7 +14,7 @@ import (
 func TestTheWayBackFromAfterACanaryReplacesItAlone(t *testing.T) {
 	f := gossiping(t)
 	e := executor(t, f)
-	for _, step := range []string{"set-none", "update-workers"} {
+	for _, step := range []plan.StepID{"set-none", "update-workers"} {
 		carry(t, e, step)
 	}
 	f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.BornNone

@@ -143,9 +143,9 @@ func executor(t *testing.T, f *fakeLab) *Executor {
 }
 
 // ids are the actions of a step, by their IDs.
-func ids(t *testing.T, e *Executor, step string) []string {
+func ids(t *testing.T, e *Executor, step plan.StepID) []string {
 	t.Helper()
-	actions, err := e.Actions(t.Context(), plan.Planned{ID: step, Title: step})
+	actions, err := e.Actions(t.Context(), plan.Planned{ID: step, Title: string(step)})
 	if err != nil {
 		t.Fatalf("step %s: %v", step, err)
 	}
@@ -194,9 +194,10 @@ func TestEachStepIsLaidOut(t *testing.T) {
 		f.declared.Templates = map[string]lab.Template{"blue": lab.BornNone, "red": lab.BornNone}
 	}
 	for _, tt := range []struct {
-		name, step string
-		now        func(*fakeLab)
-		want       []string
+		name string
+		step plan.StepID
+		now  func(*fakeLab)
+		want []string
 	}{
 		{name: "expose makes the control plane serve first", step: "expose", want: []string{"serve cp-1", "serve cp-2", "serve cp-3", "expose"}},
 		{name: "expose goes on where a run before ended", step: "expose", now: func(f *fakeLab) {
@@ -299,9 +300,9 @@ func TestWhatWasDoneAndNotProvenIsProvenFirst(t *testing.T) {
 }
 
 // carry does every action of a step, without its gates.
-func carry(t *testing.T, e *Executor, step string) {
+func carry(t *testing.T, e *Executor, step plan.StepID) {
 	t.Helper()
-	actions, err := e.Actions(t.Context(), plan.Planned{ID: step, Title: step})
+	actions, err := e.Actions(t.Context(), plan.Planned{ID: step, Title: string(step)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -319,7 +320,7 @@ func TestWhatIsDeclaredComesBack(t *testing.T) {
 	f := gossiping(t)
 	e := executor(t, f)
 	before := clone(f.declared)
-	for _, step := range []string{"set-none", "update-workers"} {
+	for _, step := range []plan.StepID{"set-none", "update-workers"} {
 		carry(t, e, step)
 	}
 	for g, template := range f.declared.Templates {
@@ -327,7 +328,7 @@ func TestWhatIsDeclaredComesBack(t *testing.T) {
 			t.Errorf("workers of %s are born %s; want %s", g, template, lab.BornNone)
 		}
 	}
-	for _, step := range []string{"update-control-plane", "remove-dns-controller", "narrow", "unset-none", "restore-workers", "restore-control-plane"} {
+	for _, step := range []plan.StepID{"update-control-plane", "remove-dns-controller", "narrow", "unset-none", "restore-workers", "restore-control-plane"} {
 		carry(t, e, step)
 	}
 	got := f.declared

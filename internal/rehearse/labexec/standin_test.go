@@ -55,7 +55,7 @@ func TestAnUpdateHasKopssSideEffects(t *testing.T) {
 	} {
 		f, e := standIn(t, problem(cluster.AWS, network, plan.Options{Via: tt.via}))
 		for step := range strings.FieldsSeq(tt.steps) {
-			carry(t, e, step)
+			carry(t, e, plan.StepID(step))
 		}
 		if d := f.declared; d.Lookup != tt.lookup || d.Controller != tt.controller || d.Templates["red"] != tt.born {
 			t.Errorf("declared %+v; want %+v", d, tt)
@@ -98,7 +98,7 @@ func follow(t *testing.T, p plan.Problem) int {
 		t.Fatal(err)
 	}
 	f, e := standIn(t, p)
-	var done []string
+	var done []plan.StepID
 	for _, s := range found.Steps {
 		w, errLook := e.Look(t.Context())
 		states, errStates := p.CompleteStates(done, "", w.States)
@@ -108,7 +108,7 @@ func follow(t *testing.T, p plan.Problem) int {
 		}
 		carry(t, e, s.ID)
 		f.mu.Lock()
-		f.replace(map[string]int{plan.StepCanary: 2, plan.StepRollWorkers: 3}[s.ID])
+		f.replace(map[plan.StepID]int{plan.StepCanary: 2, plan.StepRollWorkers: 3}[s.ID])
 		if s.ID == plan.StepRollControlPlane && f.declared.Quiet {
 			for _, n := range f.status.Nodes[:3] {
 				delete(n.Programs, lab.Peer)

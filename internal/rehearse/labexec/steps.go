@@ -22,7 +22,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 		return nil, err
 	}
 	l := layout{Executor: e, view: v, back: s.Back}
-	add, ok := map[string]func(){
+	add, ok := map[plan.StepID]func(){
 		plan.StepServe:               l.serve,
 		plan.StepExpose:              func() { l.expose(); l.inCloud(s) },
 		plan.StepProve:               l.prove,
@@ -58,6 +58,9 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	add()
 	return l.actions, l.err
 }
+
+// StartsServing reports whether a step makes the control plane serve workers that do not gossip.
+func StartsServing(s plan.Planned) bool { return s.ID == plan.StepServe || s.ID == plan.StepExpose }
 
 // layout collects the actions of one step.
 type layout struct {
@@ -100,7 +103,7 @@ func (l *layout) declare(s plan.Planned, change func(*lab.Declared)) {
 	if equalDeclared(after, l.declared) {
 		return
 	}
-	a := reconcile.Action{ID: s.ID, What: s.Title, Do: func(ctx context.Context, _ func(string)) error {
+	a := reconcile.Action{ID: string(s.ID), What: s.Title, Do: func(ctx context.Context, _ func(string)) error {
 		return l.lab.Declare(ctx, change)
 	}}
 	l.add(a)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -13,7 +14,7 @@ var _ reconcile.ApprovalAdviser = (*Executor)(nil)
 
 // AdviseApproval implements [reconcile.ApprovalAdviser]. Before the control plane is replaced it reports the etcd backups.
 func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []string) {
-	if s.ID != plan.StepRollControlPlane {
+	if s.ID.Replaces() != cluster.RoleControlPlane {
 		return nil
 	}
 	seen, err := observe.Stored(ctx, e.Store, e.Problem.Cluster)

@@ -14,7 +14,7 @@ func TestTheApprovalOfTheControlPlaneComesWithTheAgeOfTheBackup(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		s.editObject("config", "  subnets:", "  etcdClusters: [{name: main}]\n  subnets:")
 		e := s.executor(s.planFor(plan.Options{}), nil)
-		want := func(step, text string) {
+		want := func(step plan.StepID, text string) {
 			t.Helper()
 			lines := e.AdviseApproval(t.Context(), plan.Planned{ID: step})
 			if got := strings.Join(lines, "\n"); !strings.HasPrefix(got, text) || (got == "") != (text == "") {

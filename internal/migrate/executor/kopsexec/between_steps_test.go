@@ -24,7 +24,7 @@ import (
 )
 
 // runUpTo runs a plan, and stops it before a step.
-func (s *scene) runUpTo(f plan.File, stepID string) {
+func (s *scene) runUpTo(f plan.File, stepID plan.StepID) {
 	s.t.Helper()
 	stopBefore := func(step plan.Planned) []reconcile.Gate {
 		if step.ID != stepID {
@@ -42,7 +42,7 @@ func TestARunResumesAfterAutoScalingBetweenSteps(t *testing.T) {
 		return func(s *scene, p kopstest.FakeAWS) { s.resizeWorkers(p, n) }
 	}
 	for name, tt := range map[string]struct {
-		before string
+		before plan.StepID
 		event  func(*scene, kopstest.FakeAWS)
 	}{
 		"a worker launches before the canary": {plan.StepCanary, resize(3)},
@@ -96,7 +96,7 @@ func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 		if got, want := p.Headline(f).String(), f.Headline().String(); got != want {
 			t.Errorf("the dry run's headline is %q, and the plan's %q", got, want)
 		}
-		named := map[string][]journal.Machine{}
+		named := map[plan.StepID][]journal.Machine{}
 		for _, step := range p.Steps {
 			if len(step.Commands)+len(step.Changes) == 0 && step.ID != plan.StepSetNone {
 				t.Errorf("step %s has neither commands nor changes", step.ID)
@@ -114,7 +114,7 @@ func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		replaced := map[string][]journal.Machine{}
+		replaced := map[plan.StepID][]journal.Machine{}
 		for _, step := range m.Steps {
 			for _, a := range step.Actions {
 				if a.Replaces > 0 {

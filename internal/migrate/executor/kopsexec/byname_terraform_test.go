@@ -46,7 +46,7 @@ func TestElsewhereAPlanViaTerraformIsFollowedByAPerson(t *testing.T) {
 }
 
 // checkShown checks whether the cluster shows a step as done, by the question that package byhand asks.
-func (s *elsewhere) checkShown(p plan.Problem, step string, want cloud.Answer) {
+func (s *elsewhere) checkShown(p plan.Problem, step plan.StepID, want cloud.Answer) {
 	s.t.Helper()
 	now, _, err := s.see().Problem(plan.Options{Via: p.Via})
 	if err != nil {
@@ -62,7 +62,7 @@ func (s *elsewhere) checkShown(p plan.Problem, step string, want cloud.Answer) {
 }
 
 // follow does what the commands of a step do.
-func (s *elsewhere) follow(step string) {
+func (s *elsewhere) follow(step plan.StepID) {
 	s.t.Helper()
 	var err error
 	switch step {

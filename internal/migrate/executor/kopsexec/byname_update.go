@@ -18,17 +18,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// stepsByName returns the layouts that differ outside AWS, where kOps updates all groups at once.
-func (e *Executor) stepsByName() map[string]layout {
-	return map[string]layout{
-		plan.StepMakeBalancer:        e.nameBalancer,
-		plan.StepUpdateWorkers:       e.updateAll,
-		plan.StepUpdateControlPlane:  e.updateAll,
-		plan.StepRestoreWorkers:      e.restoreAll,
-		plan.StepRestoreControlPlane: e.restoreAll,
-	}
-}
-
 // nameBalancer returns a wait for a person to put a load balancer into the spec, and to have kOps make it.
 func (e *Executor) nameBalancer(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	serves := func(w world) (bool, string) {
@@ -62,7 +51,7 @@ func (e *Executor) restoreAll(_ context.Context, w world, s plan.Planned) ([]rec
 	restored := func(s plan.State) bool {
 		return e.Problem.Restored(s, cluster.RoleNode) && e.Problem.Restored(s, cluster.RoleControlPlane)
 	}
-	args := e.updateArgs("--allow-kops-downgrade", "--yes")
+	args := e.Problem.KopsArgs(s.ID)
 	return e.wholeUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
 		ID: "update", What: s.Title, Limit: updateTimeout, Commands: []string{e.kopsBeforeCommand(args)},
 		Do: func(ctx context.Context, say func(string)) error {

@@ -18,53 +18,10 @@ import (
 
 var _ reconcile.ChangeLister = (*Executor)(nil)
 
-// kopsUpdates are the steps of a migration that change launch templates.
-var kopsUpdates = []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepUpdateControlPlane}
-
-// Changes implements [reconcile.ChangeLister].
-func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Change, error) {
-	w, err := e.observeOrReuse(ctx)
-	if err != nil {
-		return nil, err
-	}
-	switch s.ID {
-	case plan.StepMakeBalancer:
-		return []reconcile.Change{newChange(reconcile.Create, "load balancer", e.balancerName(w), "you create it")}, nil
-	case plan.StepExpose:
-		return e.exposeChanges(w)
-	case plan.StepHoldAddresses, plan.StepServe:
-		return e.floatingIPChanges(w, s), nil
-	case plan.StepKeepDNSController:
-		return dnsControllerChanges(reconcile.Update, "remove the label by which kOps prunes"), nil
-	case plan.StepReleaseDNSController:
-		if w.Controller() == cloud.No && !s.Back { // an abort; a rollback has restored the add-on by then
-			return dnsControllerChanges(reconcile.Delete, ""), nil
-		}
-		return dnsControllerChanges(reconcile.Update, "restore the label by which kOps prunes"), nil
-	case plan.StepRemoveDNSController:
-		return dnsControllerChanges(reconcile.Delete, ""), nil
-	case plan.StepAddPolicy, plan.StepRemovePolicy:
-		return e.policyChanges(w, s)
-	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepRestoreWorkers:
-		return e.updateChanges(w, s, cluster.RoleNode), nil
-	case plan.StepUpdateControlPlane, plan.StepRestoreControlPlane:
-		return e.updateChanges(w, s, cluster.RoleControlPlane, cluster.RoleAPIServer), nil
-	case plan.StepNarrow:
-		return w.roleChanges("remove the permissions that only gossip needs", cluster.RoleNode), nil
-	case plan.StepClosePorts:
-		return e.portChanges(ctx)
-	case plan.StepDropClassic:
-		return w.classicChanges(), nil
-	case plan.StepScrub:
-		return e.scrubChanges(w, s), nil
-	}
-	return nil, nil
-}
-
 // Commands returns what a step runs for each instance that it replaces, which is nothing on AWS. [Executor.Actions] cannot tell
 // before the instances are outdated.
 func (e *Executor) Commands(s plan.Planned) []string {
-	if e.Machines != nil || rolledRole(s) == "" {
+	if e.Machines != nil || s.ID.Replaces() == "" {
 		return nil
 	}
 	args := append(e.deleteInstanceArgs(cloud.Instance{ID: "INSTANCE"}), "--yes")
@@ -115,18 +72,8 @@ func (e *Executor) exposeChanges(w world) (all []reconcile.Change, err error) {
 }
 
 func (e *Executor) floatingIPChanges(w world, s plan.Planned) (all []reconcile.Change) {
-	objects := func(verb reconcile.Verb) []reconcile.Change {
-		return []reconcile.Change{
-			newChange(verb, "DaemonSet", "kube-system/"+holders, ""),
-			newChange(verb, "Role", "default/"+sliceReaders, ""),
-			newChange(verb, "RoleBinding", "default/"+sliceReaders, ""),
-		}
-	}
-	switch {
-	case s.ID == plan.StepServe:
-		return objects(reconcile.Create)
-	case s.Back:
-		return append(objects(reconcile.Delete), inRoles(reconcile.Delete, e.holdPolicy(), e.permittedRoles(w.Cloud))...)
+	if s.Back {
+		return append(daemonSetChanges(reconcile.Delete), inRoles(reconcile.Delete, e.holdPolicy(), e.permittedRoles(w.Cloud))...)
 	}
 	var roles []string
 	for _, g := range w.groups(cluster.RoleControlPlane) {
@@ -134,6 +81,15 @@ func (e *Executor) floatingIPChanges(w world, s plan.Planned) (all []reconcile.C
 		roles = append(roles, g.Template.Permissions)
 	}
 	return append(all, inRoles(reconcile.Create, e.holdPolicy(), roles)...)
+}
+
+// daemonSetChanges returns the objects of the temporary DaemonSet that assigns the floating IPs.
+func daemonSetChanges(verb reconcile.Verb) []reconcile.Change {
+	return []reconcile.Change{
+		newChange(verb, "DaemonSet", "kube-system/"+holders, ""),
+		newChange(verb, "Role", "default/"+sliceReaders, ""),
+		newChange(verb, "RoleBinding", "default/"+sliceReaders, ""),
+	}
 }
 
 func dnsControllerChanges(verb reconcile.Verb, detail string) (all []reconcile.Change) {
@@ -145,15 +101,11 @@ func dnsControllerChanges(verb reconcile.Verb, detail string) (all []reconcile.C
 	return all
 }
 
-func (e *Executor) policyChanges(w world, s plan.Planned) ([]reconcile.Change, error) {
-	if s.ID == plan.StepRemovePolicy && w.bridged {
+func (e *Executor) policyChanges(w world, verb reconcile.Verb) ([]reconcile.Change, error) {
+	if verb == reconcile.Delete && w.bridged {
 		return inRoles(reconcile.Delete, e.policyName(), e.rolesWithPolicy(w.Cloud)), nil
 	}
 	roles, err := e.rolesNeedingPolicy(w)
-	verb := reconcile.Create
-	if s.ID == plan.StepRemovePolicy {
-		verb = reconcile.Delete
-	}
 	return inRoles(verb, e.policyName(), slices.Collect(maps.Keys(roles))), err
 }
 
@@ -193,10 +145,10 @@ func (e *Executor) rewrittenRoles(w world, s plan.Planned, updated []cluster.Rol
 	const detail = "policy of kOps 1.36"
 	hasOldPolicy := func(s plan.Start) bool { return s.State.ControlPlaneOldNodeup || s.State.Lookup }
 	switch {
-	case !slices.ContainsFunc(e.Problem.Starts, hasOldPolicy), s.ID == plan.StepUpdateWorkersHeld:
-	case e.Terraform != nil && s.ID == plan.StepUpdateControlPlane:
+	case !slices.ContainsFunc(e.Problem.Starts, hasOldPolicy), s.ID.SkipsIAM():
+	case e.Terraform != nil && s.ID.Updates() == cluster.RoleControlPlane:
 		return w.roleChanges(detail, updated...)
-	case e.Terraform == nil && !e.comesAfter(s, plan.StepUpdateWorkers, plan.StepUpdateControlPlane):
+	case e.Terraform == nil && !e.comesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" && !id.SkipsIAM() }):
 		return w.roleChanges(detail, every...)
 	}
 	return nil
@@ -241,7 +193,7 @@ func (e *Executor) scrubChanges(w world, s plan.Planned) (all []reconcile.Change
 		all = append(all, newChange(reconcile.Delete, "DaemonSet", "kube-system/"+holders, ""))
 	}
 	for _, g := range slices.Concat(w.groups(cluster.RoleControlPlane), w.groups(cluster.RoleNode)) {
-		if g.Template.ID != "" && !g.Karpenter && (g.Template.Older > 0 || e.comesAfter(s, kopsUpdates...)) {
+		if g.Template.ID != "" && !g.Karpenter && (g.Template.Older > 0 || e.comesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" })) {
 			all = append(all, newChange(reconcile.Delete, "launch template version", g.ID, "all but the latest"))
 		}
 	}

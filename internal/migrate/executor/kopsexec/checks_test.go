@@ -107,7 +107,7 @@ func TestTheChecksOfARollbackDoNotPassBeforeIt(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		f := s.runToEndOf(plan.StepUpdateControlPlane)
 		var back plan.File
-		for _, id := range []string{plan.StepUnsetNone, plan.StepRestoreWorkers, plan.StepRestoreControlPlane, plan.StepRemovePolicy, plan.StepReleaseDNSController} {
+		for _, id := range []plan.StepID{plan.StepUnsetNone, plan.StepRestoreWorkers, plan.StepRestoreControlPlane, plan.StepRemovePolicy, plan.StepReleaseDNSController} {
 			back.Steps = append(back.Steps, plan.Planned{ID: id, Back: true})
 		}
 		wantPassing(t, s.executor(f, nil), back, "a new node would join")
@@ -126,7 +126,7 @@ func TestWhatIsUnreadableIsNotReportedAsDeleted(t *testing.T) {
 				}
 			}}
 		})
-		lastCheck := func(id string) reconcile.Gate {
+		lastCheck := func(id plan.StepID) reconcile.Gate {
 			checks, err := e.AllChecks(context.Background(), plan.Planned{ID: id})
 			if err != nil {
 				t.Fatal(err)

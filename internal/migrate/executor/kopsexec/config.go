@@ -50,7 +50,7 @@ type Config struct {
 	// Problem is the plan's. Required.
 	Problem plan.Problem
 	// Steps are the IDs of the plan's steps, in order. Without them a dry run describes each step as if it were the first.
-	Steps []string
+	Steps []plan.StepID
 	// Called names the cluster in suggested commands, with the flags they need. Default: its name.
 	Called string
 	// Store is the cluster's state store. Required.

@@ -132,7 +132,7 @@ func (e *Executor) guardedByDNSController(step layout) layout {
 // validateDNSController makes a roll of workers wait until dns-controller is available, and stop if it is no longer kept.
 // A rollback is never held up.
 func (c *rollCluster) validateDNSController(ctx context.Context, w world, s *roll.Snapshot) error {
-	if c.step.Back || rolledRole(c.step) != cluster.RoleNode || !c.dependsOnKeptDNSController(w) {
+	if c.step.Back || c.step.ID.Replaces() != cluster.RoleNode || !c.dependsOnKeptDNSController(w) {
 		return nil
 	}
 	switch status, err := c.dnsController(ctx); {

@@ -24,7 +24,7 @@ import (
 
 // pinsDNSController reports whether a step is such a rollback. The replacement of a single node needs no pin.
 func (e *Executor) pinsDNSController(w world, s plan.Planned) bool {
-	return s.Back && s.ID == plan.StepRollControlPlane && e.Kube != nil && !w.Spec.UsesNoneDNS() && w.controlPlaneSize() > 1
+	return s.Back && s.ID.Replaces() == cluster.RoleControlPlane && e.Kube != nil && !w.Spec.UsesNoneDNS() && w.controlPlaneSize() > 1
 }
 
 // pinningCloud places dns-controller after each termination of such a rollback.

@@ -19,11 +19,8 @@ import (
 func TestAWSFromGossipToNone(t *testing.T) {
 	s := fromSample(t, "gossip-1.35")
 	f := s.plan(cluster.None)
-	var ids []string
-	for _, p := range f.Steps {
-		ids = append(ids, p.ID)
-	}
-	t.Logf("plan: %s", strings.Join(ids, " "))
+	ids := plan.IDs(f.Steps)
+	t.Logf("plan: %s", plan.JoinIDs(ids))
 	result, told := s.run(f, s.executor(f, nil))
 	t.Logf("%s", told)
 	if result.Ended != reconcile.EndedDone {

@@ -118,7 +118,7 @@ func (s *scene) release(f plan.File) {
 func ids(steps []plan.Planned) string {
 	var all []string
 	for _, s := range steps {
-		all = append(all, s.ID)
+		all = append(all, string(s.ID))
 	}
 	return strings.Join(all, " ")
 }

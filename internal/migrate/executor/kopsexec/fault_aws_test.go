@@ -86,7 +86,7 @@ func TestAWSAnEmptyListOfAddressesStopsBeforeAnyNode(t *testing.T) {
 			}
 		}
 	}
-	actions, err := s.quick(nil).Actions(t.Context(), plan.Planned{ID: "update-workers", How: []string{"kops update cluster --name " + s.name + " --create-kube-config=false --yes"}})
+	actions, err := s.quick(nil).Actions(t.Context(), plan.Planned{ID: "update-workers"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,7 +217,7 @@ func TestAWSAControlPlaneNodeStaysIfTheBalancerDoesNotLetGo(t *testing.T) {
 
 func TestAWSAKopsThatFailsHalfWayIsRunAgain(t *testing.T) {
 	s, _ := fromScratch(t)
-	step := plan.Planned{ID: "update-workers", Title: "update", How: []string{"kops update cluster --name " + s.name + " --create-kube-config=false --instance-group-roles=node --yes"}}
+	step := plan.Planned{ID: "update-workers", Title: "update"}
 	// Without it the control plane could not launch a node after the update, which the step checks.
 	if o := follow(t, s.quick(nil), plan.Planned{ID: plan.StepAddPolicy, Title: "add the policy"}, nil); o.trouble != "" {
 		t.Fatalf("adding the policy was stopped by %q", o.trouble)

@@ -17,7 +17,7 @@ import (
 )
 
 // crossWithout carries a plan to none out, which must not have some steps.
-func (s *scene) crossWithout(steps ...string) *story {
+func (s *scene) crossWithout(steps ...plan.StepID) *story {
 	s.t.Helper()
 	f := s.plan(cluster.None)
 	s.release(f)

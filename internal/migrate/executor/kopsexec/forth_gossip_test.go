@@ -17,7 +17,7 @@ import (
 )
 
 // givenUp carries a plan out as far as one of its steps and aborts it.
-func (s *scene) givenUp(a plan.Options, after string) {
+func (s *scene) givenUp(a plan.Options, after plan.StepID) {
 	s.t.Helper()
 	f := s.planFor(a)
 	s.release(f)
@@ -34,7 +34,7 @@ func (s *scene) givenUp(a plan.Options, after string) {
 func TestAPlanToGossipIsCarriedOut(t *testing.T) {
 	for name, from := range map[string]struct {
 		ask   plan.Options
-		after string
+		after plan.StepID
 		want  string
 	}{
 		"from half-way to hybrid":                     {plan.Options{To: cluster.Hybrid, NoBridge: true}, "canary", "restore-workers roll-workers"},

@@ -34,8 +34,8 @@ func (e *Executor) withKarpenter(step layout) layout {
 		if err != nil || !w.hasKarpenter() {
 			return actions, err
 		}
-		updates := slices.Contains([]string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepRestoreWorkers}, s.ID)
-		ofWorkers := updates || rolledRole(s) == cluster.RoleNode
+		updates := s.ID.ChangesTemplates() == cluster.RoleNode
+		ofWorkers := updates || s.ID.Replaces() == cluster.RoleNode
 		groups, err := e.karpenterGroups(ctx, w)
 		// Other steps go on without the API: a rollback may have to restore the control plane first.
 		if err != nil && ofWorkers && !errors.Is(err, errNoKube) {
@@ -48,10 +48,10 @@ func (e *Executor) withKarpenter(step layout) layout {
 		case w.begun, ofWorkers && slices.ContainsFunc(groups, karpenterGroup.needsUpdate), s.Back && slices.ContainsFunc(groups, karpenterGroup.hasStaleClass):
 			actions = slices.Insert(actions, 0, e.updateNodeClassesAction(groups))
 		}
-		switch s.ID {
-		case plan.StepCanary:
+		switch {
+		case s.ID.IsCanary():
 			actions = e.withEmptyGroupCanaries(actions, groups, w, s)
-		case plan.StepUpdateControlPlane, plan.StepRestoreControlPlane:
+		case s.ID.ChangesTemplates() == cluster.RoleControlPlane:
 			actions = e.withGeneratedObjectsKept(actions, s)
 		}
 		finishes := len(actions) == 0 && (s.Back || !updates) && slices.ContainsFunc(groups, func(g karpenterGroup) bool { return g.needsCleanUp(s.Back) })

@@ -21,7 +21,7 @@ func (e *Executor) withEmptyGroupCanaries(actions []reconcile.Action, groups []k
 		at = len(actions)
 	}
 	for _, g := range slices.Backward(groups) {
-		s.ID = "karpenter-canary/" + g.Name
+		s.ID = plan.StepID("karpenter-canary/" + g.Name)
 		pool, ok := g.canaryPool()
 		_, launched := g.Claim(karpenter.CanaryName(g.Name))
 		if ok && !s.Back && (launched || w.begun || len(g.Living()) == 0 && !e.done(s.ID)) {
@@ -45,7 +45,7 @@ func (g karpenterGroup) canaryPool() (pool karpenter.NodePool, ok bool) {
 func (e *Executor) emptyGroupCanary(group string, pool karpenter.NodePool, canary plan.Planned) reconcile.Action {
 	name := karpenter.CanaryName(group)
 	return reconcile.Action{
-		ID: canary.ID, Group: group, Limit: e.JoinWithin + e.MinReady + 2*requestTimeout,
+		ID: string(canary.ID), Group: group, Limit: e.JoinWithin + e.MinReady + 2*requestTimeout,
 		What: fmt.Sprintf("launch a canary in the empty instance group %s from NodePool %s, and delete it once it has joined", group, pool.Name),
 		Do: func(ctx context.Context, say func(string)) error {
 			if err := e.createClaim(ctx, pool.Canary(group)); err != nil {

@@ -22,7 +22,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -44,9 +43,9 @@ type Executor struct {
 	answers answerMemory
 	recent  atomic.Pointer[recentWorld]
 
-	mu        sync.Mutex      // guards what follows
-	completed map[string]bool // steps whose change succeeded in this process, which nothing else shows
-	back      bool            // the last of them belonged to a rollback
+	mu        sync.Mutex           // guards what follows
+	completed map[plan.StepID]bool // steps whose change succeeded in this process, which nothing else shows
+	back      bool                 // the last of them belonged to a rollback
 }
 
 var (
@@ -63,7 +62,7 @@ func New(c Config) (*Executor, error) {
 	c.JoinWithin = cmp.Or(c.JoinWithin, 15*time.Minute)
 	c.DrainWithin = cmp.Or(c.DrainWithin, 15*time.Minute)
 	c.Poll = cmp.Or(c.Poll, kops.On(c.Problem.Cloud).Poll, 5*time.Second)
-	return &Executor{Config: c, completed: map[string]bool{}}, nil
+	return &Executor{Config: c, completed: map[plan.StepID]bool{}}, nil
 }
 
 // lookTimeout bounds one observation of the cluster.
@@ -155,74 +154,6 @@ type world struct {
 	begun   bool // include actions already done, whose gates are to be checked
 }
 
-type layout func(context.Context, world, plan.Planned) ([]reconcile.Action, error)
-
-// steps maps the steps that this executor carries out to their layouts.
-func (e *Executor) steps() map[string]layout {
-	all := map[string]layout{
-		plan.StepSetNone:              e.setTopology(true),
-		plan.StepUnsetNone:            e.setTopology(false),
-		plan.StepPreserveHosts:        e.preserveHosts,
-		plan.StepUnpreserveHosts:      e.unpreserveHosts,
-		plan.StepMakeBalancer:         e.makeBalancer,
-		plan.StepExpose:               e.expose,
-		plan.StepProve:                e.prove,
-		plan.StepKeepDNSController:    e.keepDNSController,
-		plan.StepReleaseDNSController: e.releaseDNSController,
-		plan.StepWithdraw:             e.withdraw,
-		plan.StepAddPolicy:            e.addPolicy,
-		plan.StepRemovePolicy:         e.removePolicy,
-		plan.StepUpdateWorkers:        e.updateWorkers,
-		plan.StepUpdateWorkersHeld:    e.updateWorkers,
-		plan.StepUpdateControlPlane:   e.updateControlPlane,
-		plan.StepCanary:               e.replaceInstances,
-		plan.StepRollWorkers:          e.replaceInstances,
-		plan.StepRollControlPlane:     e.thenUnpinDNSController(e.replaceInstances),
-		plan.StepRestoreWorkers:       e.restore(cluster.RoleNode),
-		plan.StepRestoreControlPlane:  e.restore(cluster.RoleControlPlane),
-		plan.StepRemoveDNSController:  e.removeDNSController,
-		plan.StepNarrow:               e.narrow,
-		plan.StepClosePorts:           e.closePorts,
-		plan.StepDropClassic:          e.dropClassic,
-		plan.StepScrub:                e.scrub,
-	}
-	if e.Machines == nil {
-		maps.Copy(all, e.stepsByName())
-	}
-	if e.Terraform != nil {
-		maps.Copy(all, e.stepsByTerraform())
-	}
-	for _, id := range []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld} {
-		all[id] = e.guardedByDNSController(all[id])
-	}
-	for id, step := range all {
-		all[id] = e.withKarpenter(step)
-	}
-	return e.withList(all)
-}
-
-// Lacks implements [reconcile.PreflightChecker].
-func (e *Executor) Lacks(steps []plan.Planned) (what []string) {
-	uses := func(ids ...string) bool {
-		return slices.ContainsFunc(steps, func(s plan.Planned) bool { return slices.Contains(ids, s.ID) })
-	}
-	renders := []string{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepUpdateControlPlane, plan.StepNarrow}
-	if e.Machines == nil {
-		renders = append(renders, plan.StepCanary, plan.StepRollWorkers, plan.StepRollControlPlane)
-	}
-	if e.Terraform != nil {
-		renders = append(renders, plan.StepExpose, plan.StepRemoveDNSController, plan.StepDropClassic)
-		what = e.Terraform.lacks(steps)
-	}
-	if e.Kops == nil && uses(renders...) {
-		what = append(what, e.noKops().Error())
-	}
-	if e.Before == nil && uses(plan.StepRestoreWorkers, plan.StepRestoreControlPlane) {
-		what = append(what, errNoBefore.Error())
-	}
-	return append(what, e.List.lacks(uses)...)
-}
-
 // noKops returns the error for a missing kops binary.
 func (e *Executor) noKops() error {
 	return cmp.Or(e.NoKops, errors.New("no kops binary is set; pass --kops, or set $KOPS"))
@@ -293,21 +224,10 @@ func (e *Executor) wait(ctx context.Context, what string, look func(context.Cont
 	}
 }
 
-func (e *Executor) done(step string) bool {
+func (e *Executor) done(step plan.StepID) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.completed[step]
-}
-
-// comesAfter reports whether the plan has one of some steps before a step of the migration.
-func (e *Executor) comesAfter(s plan.Planned, ids ...string) bool {
-	earlier := e.Steps[:min(max(s.Number-1, 0), len(e.Steps))]
-	return !s.Back && slices.ContainsFunc(earlier, func(id string) bool { return slices.Contains(ids, id) })
-}
-
-// rendersNone reports whether the spec has DNS mode None when a step runs. A dry run asks before the spec is edited.
-func (e *Executor) rendersNone(w world, s plan.Planned) bool {
-	return w.Spec.UsesNoneDNS() || e.comesAfter(s, plan.StepSetNone)
 }
 
 // markDone records that a step's change succeeded. A step of a rollback invalidates

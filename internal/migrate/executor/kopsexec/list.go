@@ -36,22 +36,6 @@ type List struct {
 	Image string
 }
 
-// withList adds the steps of a plan along a list. Earlier releases published the held addresses as a temporary gossip record in
-// such a plan, without a step of its own.
-func (e *Executor) withList(steps map[string]layout) map[string]layout {
-	if !e.Problem.HoldsAddresses() {
-		return steps
-	}
-	withdraw := titled("remove the temporary gossip record", e.withdraw)
-	steps[plan.StepHoldAddresses] = e.reserve
-	steps[plan.StepServe] = e.startHolders
-	steps[plan.StepAddAgent] = e.editGroups("the instance groups' specs install muster-agent", e.withAgent)
-	steps[plan.StepRemoveAgent] = inTurn(e.editGroups("no instance group's spec installs muster-agent", withoutAgent), withdraw)
-	steps[plan.StepUpdateControlPlane] = inTurn(withdraw, steps[plan.StepUpdateControlPlane])
-	steps[plan.StepScrub] = inTurn(e.handOver, steps[plan.StepScrub])
-	return steps
-}
-
 // inTurn joins the actions of two layouts.
 func inTurn(first, second layout) layout {
 	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
@@ -70,19 +54,6 @@ func titled(title string, l layout) layout {
 		s.Title = title
 		return l(ctx, w, s)
 	}
-}
-
-// lacks returns what is missing for steps.
-func (l List) lacks(uses func(ids ...string) bool) (what []string) {
-	if l.Image == "" && uses(plan.StepServe) {
-		what = append(what, "the current control-plane nodes run muster-agent in a pod, and this build of Muster has no published image of it; "+
-			"pass an image of muster-agent with --agent-image")
-	}
-	if !l.Agent.HasBinary() && uses(plan.StepAddAgent) {
-		what = append(what, "new nodes download muster-agent, and this build of Muster is not a published release; "+
-			"use a release, or pass --agent-url and --agent-sha256")
-	}
-	return what
 }
 
 // reservations are those of the control-plane groups, by name.

@@ -50,7 +50,7 @@ func (k *roleKeeper) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // alongTo carries a plan along a list out as far as a step.
-func (s *scene) alongTo(step string) plan.File {
+func (s *scene) alongTo(step plan.StepID) plan.File {
 	s.t.Helper()
 	f := s.planList()
 	if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, step))}, nil); !strings.Contains(r.Why, "the test stops here") {
@@ -60,7 +60,7 @@ func (s *scene) alongTo(step string) plan.File {
 }
 
 func TestTheWayBackFromAList(t *testing.T) {
-	for _, step := range []string{"hold-addresses", "serve", "add-agent", "canary", "remove-policy", "roll-control-plane"} {
+	for _, step := range []plan.StepID{"hold-addresses", "serve", "add-agent", "canary", "remove-policy", "roll-control-plane"} {
 		synctest.Test(t, func(t *testing.T) {
 			s, h := listScene(t)
 			before := s.remains(h.FakeAWS)
@@ -68,7 +68,7 @@ func TestTheWayBackFromAList(t *testing.T) {
 			if r.Ended != reconcile.EndedReturned || h.daemonSet(t.Context()) || len(s.roles.writers) > 0 {
 				t.Fatalf("back from %s: %+v; DaemonSet left: %v; roles left: %v\n%s", step, r, h.daemonSet(t.Context()), s.roles.writers, told)
 			}
-			s.checkRestored(before, h.FakeAWS, "back from "+step, told)
+			s.checkRestored(before, h.FakeAWS, "back from "+string(step), told)
 		})
 	}
 }

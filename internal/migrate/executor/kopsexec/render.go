@@ -44,11 +44,6 @@ func (e *Executor) kopsBeforeCommand(args []string) string {
 	return cmp.Or(e.Before, &kopsbin.Kops{Path: "OLD_KOPS"}).Command(args)
 }
 
-// updateArgs returns the arguments of kops update cluster, which by default would change the operator's kubeconfig.
-func (e *Executor) updateArgs(flags ...string) []string {
-	return append([]string{"update", "cluster", "--name", e.Problem.Cluster, "--create-kube-config=false"}, flags...)
-}
-
 // keepOutput stores the output of a failed kops or Terraform beside the journal, and adds to the error
 // where that is.
 func (e *Executor) keepOutput(ctx context.Context, err error) error {
@@ -75,15 +70,9 @@ func (e *Executor) keepOutput(ctx context.Context, err error) error {
 
 // update returns the action that runs the plan's kops command for a step.
 func (e *Executor) update(s plan.Planned, gates ...reconcile.Gate) reconcile.Action {
-	a := reconcile.Action{ID: "update", What: s.Title, Limit: updateTimeout, Gates: gates}
-	args, invalid := plannedArgs(s) // a step via Terraform has other commands, and takes only the gates
-	if invalid == nil {
-		a.Commands = []string{e.Kops.Command(args)}
-	}
+	args := e.Problem.KopsArgs(s.ID)
+	a := reconcile.Action{ID: "update", What: s.Title, Commands: []string{e.Kops.Command(args)}, Limit: updateTimeout, Gates: gates}
 	a.Do = func(ctx context.Context, say func(string)) error {
-		if invalid != nil {
-			return invalid
-		}
 		if err := e.kops(ctx, args, say); err != nil {
 			return err
 		}
@@ -91,13 +80,6 @@ func (e *Executor) update(s plan.Planned, gates ...reconcile.Gate) reconcile.Act
 		return nil
 	}
 	return a
-}
-
-func plannedArgs(s plan.Planned) ([]string, error) {
-	if len(s.How) != 1 {
-		return nil, fmt.Errorf("the plan has %d commands for %s; one is expected", len(s.How), s.ID)
-	}
-	return kopsbin.ParseCommand(s.How[0])
 }
 
 // updateWorkers returns the update that renders the workers' new templates.
@@ -185,8 +167,7 @@ func (e *Executor) restore(role cluster.Role) layout {
 		if e.done(s.ID) && !w.begun {
 			return nil, nil
 		}
-		// It is a downgrade, because the newer kOps has updated the cluster meanwhile.
-		args := e.updateArgs("--instance-group-roles="+e.rolesFlag(role), "--allow-kops-downgrade", "--yes")
+		args := e.Problem.KopsArgs(s.ID)
 		check := "the workers' launch templates use the original DNS mode"
 		if role == cluster.RoleControlPlane {
 			check = "the control plane's launch templates use the original DNS mode"
@@ -209,12 +190,4 @@ func (e *Executor) restore(role cluster.Role) layout {
 			},
 		}}, nil
 	}
-}
-
-// rolesFlag returns the value of kOps's --instance-group-roles for a role.
-func (e *Executor) rolesFlag(role cluster.Role) string {
-	if role == cluster.RoleNode {
-		return "node"
-	}
-	return e.Problem.ControlPlaneRoles()
 }

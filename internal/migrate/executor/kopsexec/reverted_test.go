@@ -32,7 +32,7 @@ func (s *scene) replaceDNSType(value string) {
 }
 
 // onceAt returns a gate that calls do once: before a step begins, or else after an action of it.
-func (s *scene) onceAt(step string, begun bool, do func()) []reconcile.Gate {
+func (s *scene) onceAt(step plan.StepID, begun bool, do func()) []reconcile.Gate {
 	return []reconcile.Gate{{Name: "meanwhile", Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := reconcile.Current(ctx, s.store, s.name)
 		if err != nil {

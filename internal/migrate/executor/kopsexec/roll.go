@@ -24,20 +24,9 @@ import (
 // load balancer targets are healthy. Unlike a worker it has to attach volumes.
 const controlPlaneTimeout = 15 * time.Minute
 
-// rolledRole returns the role whose instances a step replaces; empty if it replaces none.
-func rolledRole(s plan.Planned) cluster.Role {
-	switch s.ID {
-	case plan.StepCanary, plan.StepRollWorkers:
-		return cluster.RoleNode
-	case plan.StepRollControlPlane:
-		return cluster.RoleControlPlane
-	}
-	return ""
-}
-
 // replaceInstances lays out the steps that replace instances: one roll, after what has to come before it.
 func (e *Executor) replaceInstances(ctx context.Context, w world, s plan.Planned) (actions []reconcile.Action, err error) {
-	role := rolledRole(s)
+	role := s.ID.Replaces()
 	if s.Back {
 		if expected, err := e.requireRestored(w, role); err != nil {
 			return expected, err
@@ -75,7 +64,7 @@ func (e *Executor) replaceInstances(ctx context.Context, w world, s plan.Planned
 
 // expectedReplacements returns what a step would replace in a group, for a dry run. The roll chooses the order.
 func (e *Executor) expectedReplacements(w world, g cloud.Group, nodes nodeIndex, s plan.Planned) (all []reconcile.Action) {
-	left, canary := e.outdated(g), s.ID == plan.StepCanary
+	left, canary := e.outdated(g), s.ID.IsCanary()
 	if canary {
 		proven := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
 			n := nodes.of(i)
@@ -122,7 +111,7 @@ func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal
 	observer := &rollCluster{Executor: e, step: s, log: sup.Log}
 	c := roll.Config{
 		Options: roll.Options{
-			ControlPlane: rolledRole(s) == cluster.RoleControlPlane, Canary: s.ID == plan.StepCanary, Rollback: s.Back,
+			ControlPlane: s.ID.Replaces() == cluster.RoleControlPlane, Canary: s.ID.IsCanary(), Rollback: s.Back,
 			JoinTimeout: e.JoinWithin, MinReady: e.MinReady, TerminateSerially: e.Machines == nil, Journal: j,
 		},
 		Cluster: observer, Cloud: karpenterCloud{autoScaling{e.Machines, observer}, observer}, Supervisor: sup, Interval: e.Poll, PostDrainDelay: e.PostDrainDelay,
@@ -158,7 +147,7 @@ func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
 		return "", errNoKube
 	}
 	defer r.e.forgetRecent()
-	evidence = r.e.diagnose(ctx, rolledRole(r.step))
+	evidence = r.e.diagnose(ctx, r.step.ID.Replaces())
 	note, err := r.Roll.CleanUp(ctx)
 	return evidence + note, err
 }

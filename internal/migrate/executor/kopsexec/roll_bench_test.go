@@ -145,7 +145,7 @@ func idealSchedule(boots []time.Duration, most int) time.Duration {
 // stopAfter interrupts a run when a step has ended.
 type stopAfter struct {
 	*story
-	step string
+	step plan.StepID
 	stop func()
 	seen bool
 }

@@ -19,7 +19,7 @@ import (
 
 // readKarpenter adds Karpenter's objects to the inventory of a roll of workers, and stops the roll if somebody has reverted them.
 func (c *rollCluster) readKarpenter(ctx context.Context, s *roll.Snapshot, inv *inventory) (err error) {
-	if rolledRole(c.step) != cluster.RoleNode || !inv.hasKarpenter() {
+	if c.step.ID.Replaces() != cluster.RoleNode || !inv.hasKarpenter() {
 		return nil
 	}
 	if inv.karpenter, err = c.karpenterGroups(ctx, inv.world); err != nil {

@@ -76,7 +76,7 @@ func (e *Executor) needsRefill(w world, g cloud.Group) bool {
 }
 
 func (e *Executor) refill(w world, g cloud.Group) reconcile.Action {
-	args := e.updateArgs("--yes")
+	args := kops.UpdateClusterArgs(e.Problem.Cluster, "--yes")
 	return reconcile.Action{
 		ID: "refill/" + g.Name, Group: g.Name, What: "create the missing instances of " + g.Name, Limit: updateTimeout,
 		Commands: []string{e.lastKopsBinary(w).Command(args)},

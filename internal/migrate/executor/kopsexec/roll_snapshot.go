@@ -150,7 +150,7 @@ func (c *rollCluster) addGroups(s *roll.Snapshot, inv *inventory) error {
 			if manual && role == cluster.RoleNode {
 				continue
 			}
-			rolled := role == rolledRole(c.step) && !manual
+			rolled := role == c.step.ID.Replaces() && !manual
 			if rolled && len(c.outdated(g)) > 0 {
 				if err := c.checkGenerations(g); err != nil {
 					return err

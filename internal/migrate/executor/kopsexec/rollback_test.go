@@ -18,7 +18,7 @@ import (
 )
 
 // numberOf is the number of a plan's step.
-func numberOf(f plan.File, id string) int {
+func numberOf(f plan.File, id plan.StepID) int {
 	return slices.IndexFunc(f.Steps, func(s plan.Planned) bool { return s.ID == id }) + 1
 }
 

@@ -175,7 +175,7 @@ func madeBy(f plan.File) string {
 func (s *scene) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.Executor {
 	s.t.Helper()
 	c := kopsexec.Config{
-		Problem: f.Problem, Steps: strings.Fields(ids(f.Steps)), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find("1.36.2"), Before: s.find(madeBy(f)),
+		Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find("1.36.2"), Before: s.find(madeBy(f)),
 		Machines: s.operator, Infrastructure: s.operator, Overlay: s.overlay, List: s.list,
 		JoinWithin: time.Minute, DrainWithin: time.Minute, Poll: cmp.Or(s.poll, 250*time.Millisecond),
 	}

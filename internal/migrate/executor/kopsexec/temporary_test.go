@@ -23,7 +23,7 @@ import (
 )
 
 // runToEndOf carries out a new plan to None up to the end of one step, and gives kOps's channels time to apply what changed.
-func (s *scene) runToEndOf(step string) plan.File {
+func (s *scene) runToEndOf(step plan.StepID) plan.File {
 	s.t.Helper()
 	f := s.plan(cluster.None)
 	s.release(f)
@@ -103,8 +103,9 @@ func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
 		return s.kube.Client(s.t).AppsV1().Deployments(metav1.NamespaceSystem).Delete(s.t.Context(), "dns-controller", metav1.DeleteOptions{})
 	}
 	for name, test := range map[string]struct {
-		after, advice string
-		lose          func(*scene) error
+		after  plan.StepID
+		advice string
+		lose   func(*scene) error
 	}{
 		"labelled again before the update": {plan.StepSetNone, "kubectl -n kube-system label deployment/dns-controller", relabel},
 		"deleted before the update":        {plan.StepSetNone, "muster reconcile rollback", remove},

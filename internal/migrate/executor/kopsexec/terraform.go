@@ -26,7 +26,7 @@ type Terraform struct {
 	// Allow has the addresses whose change the operator accepts although it is not part of a step. Default none.
 	Allow []string
 	// Plan has the IDs of the plan's steps, in order.
-	Plan []string
+	Plan []plan.StepID
 	// TargetGroups changes what Terraform cannot change alone.
 	TargetGroups TargetGroups
 	// Unusable is the error of [Terraform.Preflight]. If it is set, no run begins that has to apply something.
@@ -40,13 +40,13 @@ type TargetGroups interface {
 	AttachTargetGroups(ctx context.Context, balancer string) error
 }
 
-func (t *Terraform) step(p plan.Problem, id string) terraform.Step {
+func (t *Terraform) step(p plan.Problem, id plan.StepID) terraform.Step {
 	return terraform.Step{ID: id, Problem: p, Plan: t.Plan, Module: t.Module, Allow: t.Allow}
 }
 
 // lacks returns why the steps cannot be applied.
 func (t *Terraform) lacks(steps []plan.Planned) []string {
-	if t.Unusable == nil || !slices.ContainsFunc(terraform.IDs(steps), terraform.Applies) {
+	if t.Unusable == nil || !slices.ContainsFunc(plan.IDs(steps), terraform.Applies) {
 		return nil
 	}
 	return []string{t.Unusable.Error()}
@@ -105,7 +105,7 @@ func (t *Terraform) generatedGroups(p plan.Problem) (groups []string, err error)
 	if err != nil {
 		return nil, err
 	}
-	anyRelease := terraform.Step{ID: plan.StepMakeBalancer, Problem: p} // the one step that takes the files of any kOps
+	anyRelease := terraform.AnyRelease(p)
 	if err := dir.Verify(anyRelease); err != nil {
 		return nil, err
 	}

@@ -50,8 +50,8 @@ func (e *Executor) applyTerraform(ctx context.Context, s plan.Planned, log func(
 
 // generator returns the kOps that generates the files of a step, and its arguments. If that kOps is nil, missing is the error to report.
 func (e *Executor) generator(s plan.Planned) (k *kopsbin.Kops, args []string, missing error) {
-	args = e.updateArgs("--target=terraform", "--out="+e.Terraform.Dir)
-	if s.ID == plan.StepRestoreWorkers || s.ID == plan.StepRestoreControlPlane {
+	args = kops.UpdateClusterArgs(e.Problem.Cluster, "--target=terraform", "--out="+e.Terraform.Dir)
+	if s.ID.Restores() != "" {
 		return e.Before, append(args, "--allow-kops-downgrade"), errNoBefore
 	}
 	return e.Kops, args, e.noKops()

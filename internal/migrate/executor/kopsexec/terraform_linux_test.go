@@ -62,7 +62,7 @@ func newTerraformScene(t *testing.T) *terraformScene {
 	base, _ := fakeScene(t, nil, "")
 	s := &terraformScene{scene: base, file: base.planFor(plan.Options{To: cluster.None, Via: plan.Terraform})}
 	dir := t.TempDir()
-	s.config = kopsexec.Terraform{Binary: &tfbin.Binary{Path: filepath.Join(dir, "tofu"), Root: dir}, Dir: dir, Plan: terraform.IDs(s.file.Steps), TargetGroups: s}
+	s.config = kopsexec.Terraform{Binary: &tfbin.Binary{Path: filepath.Join(dir, "tofu"), Root: dir}, Dir: dir, Plan: plan.IDs(s.file.Steps), TargetGroups: s}
 	s.find = func(version string) *kopsbin.Kops {
 		return &kopsbin.Kops{Path: "kops", Version: version, Start: func(_ context.Context, args []string, out io.Writer) error {
 			s.generated = append(s.generated, version+" "+strings.Join(args, " "))
@@ -162,7 +162,7 @@ func (s *terraformScene) newProcess() *kopsexec.Executor {
 }
 
 // action returns the one action of a step, as a new process sees it.
-func (s *terraformScene) action(id string) reconcile.Action {
+func (s *terraformScene) action(id plan.StepID) reconcile.Action {
 	s.t.Helper()
 	actions, err := s.newProcess().Actions(s.t.Context(), plan.Planned{ID: id})
 	if err != nil || len(actions) != 1 {
@@ -172,7 +172,7 @@ func (s *terraformScene) action(id string) reconcile.Action {
 }
 
 // runUntil runs the plan until a step begins or something stops it.
-func (s *terraformScene) runUntil(id string, e reconcile.Executor) (reconcile.Result, *story) {
+func (s *terraformScene) runUntil(id plan.StepID, e reconcile.Executor) (reconcile.Result, *story) {
 	ctx, interrupt := context.WithCancel(s.t.Context())
 	defer interrupt()
 	told := &story{t: s.t}
@@ -182,7 +182,7 @@ func (s *terraformScene) runUntil(id string, e reconcile.Executor) (reconcile.Re
 
 type interruptAt struct {
 	*story
-	step      string
+	step      plan.StepID
 	interrupt func()
 }
 
@@ -272,7 +272,7 @@ func TestMusterTakesOverAStepThatTheOperatorHasHalfDone(t *testing.T) {
 func TestWorkersAreAppliedFromPatchedFilesAndAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTerraformScene(t)
-		for _, id := range []string{plan.StepSetNone, plan.StepUpdateWorkers} {
+		for _, id := range []plan.StepID{plan.StepSetNone, plan.StepUpdateWorkers} {
 			if err := s.action(id).Do(t.Context(), func(string) {}); err != nil {
 				t.Fatal(err)
 			}

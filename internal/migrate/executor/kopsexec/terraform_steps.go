@@ -17,22 +17,6 @@ const applyTimeout = time.Hour
 // waitedForOperator is the ID of the action that a run without --terraform leaves open in the journal.
 const waitedForOperator = "by-hand"
 
-// stepsByTerraform returns the steps that differ in a plan via Terraform.
-func (e *Executor) stepsByTerraform() map[string]layout {
-	apply := e.applyTerraform
-	return map[string]layout{
-		plan.StepMakeBalancer:        e.withCommands(e.makeBalancer),
-		plan.StepExpose:              e.byTerraform(e.expose, e.applyAndAttach),
-		plan.StepUpdateWorkers:       e.byTerraform(e.updateWorkers, apply),
-		plan.StepUpdateControlPlane:  e.byTerraform(e.updateControlPlane, apply),
-		plan.StepRemoveDNSController: e.byTerraform(e.removeDNSController, apply),
-		plan.StepNarrow:              e.byTerraform(e.narrow, e.applyIfWorkersReplaced),
-		plan.StepDropClassic:         e.byTerraform(e.classicGone, e.applyIfWorkersReplaced),
-		plan.StepRestoreWorkers:      e.byTerraform(e.restore(cluster.RoleNode), apply),
-		plan.StepRestoreControlPlane: e.attachedAfterFailure(e.byTerraform(e.restore(cluster.RoleControlPlane), e.applyAndAttach)),
-	}
-}
-
 // byTerraform returns a step that has the checks of its counterpart via kOps, and is carried out by apply.
 //
 // What the cluster shows does not make it done, since an apply may have failed half way. A process that has not applied the step
@@ -61,12 +45,6 @@ func (e *Executor) byTerraform(viaKops layout, apply func(context.Context, plan.
 }
 
 var _ reconcile.PartialApplier = (*Executor)(nil)
-
-// MayBePartial implements [reconcile.PartialApplier]. Terraform may have applied a node configuration, and failed at the launch
-// template that has its hash. The cluster then looks as before, but no new node would boot.
-func (e *Executor) MayBePartial(step string) bool {
-	return e.Terraform != nil && slices.Contains([]string{plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController}, step)
-}
 
 // terraformCommands returns what a step runs, for a dry run.
 func (e *Executor) terraformCommands(s plan.Planned) []string {

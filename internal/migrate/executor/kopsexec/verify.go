@@ -35,7 +35,7 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 		all = append(all, a)
 	}
 	// A roll with nothing left to replace still waits until the last replacement works. That needs its instance first.
-	if rolling && !slices.ContainsFunc(w.groups(rolledRole(s)), func(g cloud.Group) bool { return e.needsRefill(w, g) }) {
+	if rolling && !slices.ContainsFunc(w.groups(s.ID.Replaces()), func(g cloud.Group) bool { return e.needsRefill(w, g) }) {
 		all = append(all, e.rollAction(s, nil))
 	}
 	return all, nil
@@ -44,7 +44,7 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 // isOfRoll reports whether an action is a roll or a part of one. Journals of earlier releases have other kinds than today's.
 func isOfRoll(s plan.Planned, b reconcile.UnverifiedAction) bool {
 	kind, _, _ := strings.Cut(b.ID, "/")
-	return rolledRole(s) != "" && slices.Contains([]string{reconcile.RollID, "replace", "join", "delete", "warm-pool"}, kind)
+	return s.ID.Replaces() != "" && slices.Contains([]string{reconcile.RollID, "replace", "join", "delete", "warm-pool"}, kind)
 }
 
 // rebuild returns an action as it was before it was done.

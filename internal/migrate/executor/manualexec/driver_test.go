@@ -45,13 +45,13 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 			st      mem.Store
 			w       = &world{states: []plan.State{pl.Problem.Starts[0].State}, nodes: machines(pl.Problem)}
 			ended   []string
-			said    []string // what was confirmed
-			forgets = "update-control-plane"
+			said    []plan.StepID // what was confirmed
+			forgets = plan.StepUpdateControlPlane
 		)
 		run := func() reconcile.Result {
 			// A new process: it knows nothing but what is in the store.
 			e := &handoff{Executor: New(Config{Problem: pl.Problem, Look: w.look, Confirmed: said})}
-			e.began = func(id string) {
+			e.began = func(id plan.StepID) {
 				if do := effects[id]; do != nil && id != forgets {
 					time.AfterFunc(15*time.Minute, func() {
 						w.change(each(do))
@@ -73,7 +73,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 					if want := "waiting for you: test the NLB from workers: Muster cannot see the result of this step, and you have not confirmed it yet"; id != "prove" || r.Why != want || len(said) > 0 {
 						t.Fatalf("asked for %q: %s; want %s", r.Confirm, r.Why, want)
 					}
-					said = append(said, id)
+					said = append(said, plan.StepID(id))
 					continue
 				}
 				record, err := reconcile.Current(t.Context(), &st, pl.Problem.Cluster)
@@ -132,7 +132,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 
 // rolls says which machines a step that is carried out by hand replaces, of those
 // of the beginning, and that one worker goes for good meanwhile.
-var rolls = map[string][]string{
+var rolls = map[plan.StepID][]string{
 	"canary":             {"w1"},
 	"roll-workers":       {"w2", "w3", "-w4"},
 	"roll-control-plane": {"c1", "c2", "c3"},
@@ -167,7 +167,7 @@ func machines(p plan.Problem) (all []journal.Machine) {
 // handoff tells the test when a person is asked for something.
 type handoff struct {
 	*Executor
-	began func(id string)
+	began func(id plan.StepID)
 }
 
 func (h *handoff) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {

@@ -2,7 +2,6 @@ package manualexec
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
@@ -25,7 +24,7 @@ func (e *Executor) instruct(s plan.Planned, say func(string)) {
 // filesAdvice says whether the generated files are right for a step; empty if that does not matter, or they are not at hand.
 func (e *Executor) filesAdvice(s plan.Planned) string {
 	path := e.cfg.Workspace().Dir
-	if path == "" || !slices.Contains(applySteps, s.ID) {
+	if path == "" || !terraform.ChangesBoot(s.ID) {
 		return ""
 	}
 	dir, err := terraform.Open(path)

@@ -57,7 +57,7 @@ func TestAConfirmedStepIsNotAskedForAgain(t *testing.T) {
 	if err != nil || verdict != journal.Unknown || !strings.Contains(first.text(), strings.Join(prove.How, "\n  ")) {
 		t.Errorf("%s, %v; want the step's commands:\n%s", verdict, err, first.text())
 	}
-	_, verdict, _, err = perform(t.Context(), New(Config{Problem: pl.Problem, Confirmed: []string{prove.ID}}), prove, second.say)
+	_, verdict, _, err = perform(t.Context(), New(Config{Problem: pl.Problem, Confirmed: []plan.StepID{prove.ID}}), prove, second.say)
 	if err != nil || verdict != journal.Pass || second.text() != "" {
 		t.Errorf("once confirmed: %s, %v; want a pass without commands:\n%s", verdict, err, second.text())
 	}
@@ -67,7 +67,7 @@ func TestAnApplyThatFailedHalfWayIsWaitedFor(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
-		for _, id := range []string{plan.StepSetNone, plan.StepUpdateWorkers, plan.StepUpdateControlPlane} {
+		for _, id := range []plan.StepID{plan.StepSetNone, plan.StepUpdateWorkers, plan.StepUpdateControlPlane} {
 			w.change(each(effects[id]))
 		}
 		complete := time.Now().Add(20 * time.Minute)
@@ -95,7 +95,7 @@ func TestACanaryThatNeverJoinsStopsTheRun(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
-		for _, id := range []string{plan.StepUpdateWorkers, plan.StepCanary} {
+		for _, id := range []plan.StepID{plan.StepUpdateWorkers, plan.StepCanary} {
 			w.change(each(effects[id]))
 		}
 		e := New(Config{Problem: pl.Problem, Look: w.look, NodesReady: func(context.Context) string { return "i-1 has not joined" }})

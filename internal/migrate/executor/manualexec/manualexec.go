@@ -39,7 +39,7 @@ type Config struct {
 	// Look observes the cluster as muster plan cluster does.
 	Look func(ctx context.Context) (reconcile.World, error)
 	// Steps are the IDs of the plan's steps.
-	Steps []string
+	Steps []plan.StepID
 	// Workspace returns what to fill into the commands of a step. If it has a directory, the generated files are checked there
 	// before they are applied. Default: placeholders.
 	Workspace func() plan.Workspace
@@ -51,10 +51,10 @@ type Config struct {
 	NodesReady func(ctx context.Context) (whyNot string)
 	// Show are gates for steps that cannot be observed, by step ID, such as one that
 	// connects to both ports from a worker for "prove".
-	Show map[string]reconcile.Gate
+	Show map[plan.StepID]reconcile.Gate
 	// Confirmed are the IDs of such steps without a gate that the operator confirms to
 	// be done. That for closing ports counts, too: see [portsNotice].
-	Confirmed []string
+	Confirmed []plan.StepID
 	// Within is how long a step may take to be applied. Default 2 h. Then the run
 	// stops; started again, it resumes at the same step.
 	Within time.Duration
@@ -141,10 +141,10 @@ func (e *Executor) unobservable(s plan.Planned) reconcile.Action {
 	case slices.Contains(e.cfg.Confirmed, s.ID):
 		a.Do = func(context.Context, func(string)) error { return nil } // the operator has run its commands
 		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (journal.Verdict, string) {
-			return journal.Pass, "with --confirmed " + s.ID + "; Muster has not verified the result"
+			return journal.Pass, "with --confirmed " + string(s.ID) + "; Muster has not verified the result"
 		}}
 	default:
-		a.Person, a.Confirm = true, "--confirmed "+s.ID
+		a.Person, a.Confirm = true, "--confirmed "+string(s.ID)
 		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (journal.Verdict, string) {
 			return journal.Unknown, "Muster cannot see the result of this step, and you have not confirmed it yet"
 		}}
@@ -159,9 +159,6 @@ func (e *Executor) unobservable(s plan.Planned) reconcile.Action {
 	return a
 }
 
-// applySteps are the steps after which workers have to boot with addresses.
-var applySteps = []string{plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController, plan.StepNarrow}
-
 // errUnresolved stops a run whose templates would start nodes that never join.
 var errUnresolved = errors.New("new workers would never join, because they request their configuration from a name that does not resolve")
 
@@ -172,7 +169,7 @@ func (e *Executor) unresolved() error {
 
 // portsNotice is the way on where no look ever shows gossip's ports closed. kOps lets workers reach every port for Amazon VPC
 // CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and a security group that only some workers have leaves the answer open.
-const portsNotice = "other rules can keep these ports open, such as those for Amazon VPC CNI or in additional security groups. No node listens on the ports, so in that case resume with --confirmed " + plan.StepClosePorts
+const portsNotice = "other rules can keep these ports open, such as those for Amazon VPC CNI or in additional security groups. No node listens on the ports, so in that case resume with --confirmed " + string(plan.StepClosePorts)
 
 // waitApplied prints the instructions and waits until the cluster shows the step.
 func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(string)) error {
@@ -233,11 +230,11 @@ func (e *Executor) remaining(ctx context.Context, s plan.Planned, w reconcile.Wo
 }
 
 // nodeCheck returns what has to be true of the nodes after a step, and its check; nil if there is none.
-func (e *Executor) nodeCheck(step string) (condition string, check func(context.Context) string) {
+func (e *Executor) nodeCheck(step plan.StepID) (condition string, check func(context.Context) string) {
 	switch {
-	case step == plan.StepCanary, step == plan.StepRollWorkers, step == plan.StepRollControlPlane:
+	case step.Replaces() != "":
 		return "every new node is Ready", e.cfg.NodesReady
-	case slices.Contains(applySteps, step), step == plan.StepRestoreWorkers, step == plan.StepRestoreControlPlane:
+	case terraform.ChangesBoot(step), step.Restores() != "":
 		return "a new node would join", e.cfg.NodesJoin
 	}
 	return "", nil
@@ -249,7 +246,7 @@ func (e *Executor) missing(ctx context.Context, s plan.Planned) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	if slices.Contains(applySteps, s.ID) && plan.AnyUnresolved(w.States) {
+	if terraform.ChangesBoot(s.ID) && plan.AnyUnresolved(w.States) {
 		return "", e.unresolved()
 	}
 	left, done, err := e.remaining(ctx, s, w)
@@ -266,7 +263,7 @@ func (e *Executor) checkShown(ctx context.Context, s plan.Planned) (journal.Verd
 	if err != nil {
 		return journal.Unknown, err.Error()
 	}
-	if slices.Contains(applySteps, s.ID) && plan.AnyUnresolved(w.States) {
+	if terraform.ChangesBoot(s.ID) && plan.AnyUnresolved(w.States) {
 		return journal.Fail, e.unresolved().Error()
 	}
 	left, done, err := e.remaining(ctx, s, w)

@@ -70,7 +70,7 @@ func each(f func(s *plan.State)) func(*world) {
 }
 
 // effects are what each step does, written without the planner.
-var effects = map[string]func(s *plan.State){
+var effects = map[plan.StepID]func(s *plan.State){
 	"expose":                func(s *plan.State) { s.Config = true },
 	"set-none":              func(s *plan.State) { s.None = true },
 	"update-workers":        func(s *plan.State) { s.Templates, s.Old = plan.Set(plan.None), true },
@@ -84,7 +84,7 @@ var effects = map[string]func(s *plan.State){
 	"scrub":                 func(s *plan.State) { s.Old = false },
 }
 
-func step(t *testing.T, pl plan.Plan, id string) plan.Planned {
+func step(t *testing.T, pl plan.Plan, id plan.StepID) plan.Planned {
 	t.Helper()
 	for _, s := range pl.Steps {
 		if s.ID == id {
@@ -123,7 +123,7 @@ func TestAWholePlanIsCarriedOutByAPerson(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
-		e := New(Config{Problem: pl.Problem, Look: w.look, Confirmed: []string{"prove"}})
+		e := New(Config{Problem: pl.Problem, Look: w.look, Confirmed: []plan.StepID{"prove"}})
 		for _, s := range pl.Steps {
 			if do := effects[s.ID]; do != nil {
 				time.AfterFunc(20*time.Minute, func() { w.change(each(do)) })
@@ -183,7 +183,7 @@ func TestPortsThatOtherRulesKeepOpenAreLeftOnTheOperatorsWord(t *testing.T) {
 		if err == nil || !strings.Contains(said.text(), "resume with --confirmed close-ports") {
 			t.Errorf("got %v after\n%s\nwant a stop, and the way on", err, said.text())
 		}
-		e := New(Config{Problem: pl.Problem, Look: w.look, Confirmed: []string{"close-ports", "expose"}})
+		e := New(Config{Problem: pl.Problem, Look: w.look, Confirmed: []plan.StepID{"close-ports", "expose"}})
 		if _, verdict, reason, err := perform(t.Context(), e, step(t, pl, "close-ports"), said.say); err != nil || verdict != journal.Pass || !strings.Contains(reason, "Muster has not verified the result") {
 			t.Errorf("once it is confirmed: %s, %s, %v", verdict, reason, err)
 		}
@@ -200,7 +200,7 @@ func TestWhatStopsOrDelaysAStep(t *testing.T) {
 	for name, tt := range map[string]struct {
 		begin  func(w *world)
 		after  map[time.Duration]func(w *world)
-		step   string
+		step   plan.StepID
 		err    string // part of it
 		gate   journal.Verdict
 		reason string // part of it
@@ -318,7 +318,7 @@ func TestAnInterruptedWaitEndsAtOnce(t *testing.T) {
 func TestAGateReplacesTheOperatorsConfirmation(t *testing.T) {
 	pl := found(t)
 	gate := reconcile.Gate{Name: "both ports answer from a worker", Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, "seen" }}
-	e := New(Config{Problem: pl.Problem, Look: (&world{}).look, Show: map[string]reconcile.Gate{"prove": gate}})
+	e := New(Config{Problem: pl.Problem, Look: (&world{}).look, Show: map[plan.StepID]reconcile.Gate{"prove": gate}})
 	actions, err := e.Actions(t.Context(), step(t, pl, "prove"))
 	if err != nil || len(actions) != 1 {
 		t.Fatalf("%d actions, %v", len(actions), err)

@@ -91,7 +91,7 @@ func writeSteps(p *page.Page, f plan.File) {
 		}
 		p.Put("<li><details id=\"step-%d\"><summary><span class=\"num\">%d</span><span>%s%s<br/><span class=\"soft\">%s</span></span><span class=\"soft\">%s</span></summary>\n<div class=\"body\">\n",
 			s.Number, s.Number, s.Title, marks, s.Why, cost)
-		p.Lines("ID", "", []string{s.ID})
+		p.Lines("ID", "", []string{string(s.ID)})
 		for _, d := range f.Details(s) {
 			p.Lines(d.Label, "", d.Lines)
 		}

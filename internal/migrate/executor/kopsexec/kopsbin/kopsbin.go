@@ -143,19 +143,6 @@ func openKops(ctx context.Context, found, state string) (*Kops, kops.Release, er
 	return k, is, nil
 }
 
-// ParseCommand splits a plan's kops command into arguments. A plan's commands have no
-// quotes, so one with any shell syntax was not written by Muster.
-func ParseCommand(line string) ([]string, error) {
-	fields := strings.Fields(line)
-	if len(fields) < 2 || fields[0] != "kops" {
-		return nil, fmt.Errorf("the plan's command %q is not a kops command", line)
-	}
-	if strings.ContainsAny(line, "\"'`$;|&<>\\*?(){}~") {
-		return nil, fmt.Errorf("the plan's command %q has quotes or other shell syntax, which Muster never writes; make a new plan", line)
-	}
-	return fields[1:], nil
-}
-
 // Command returns a command line as it is typed into a shell. A nil Kops, which a dry run may have, is called kops.
 func (k *Kops) Command(args []string) string {
 	line := "kops"

@@ -7,22 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 )
-
-func TestAPlansCommandsAreRunWithoutAShell(t *testing.T) {
-	got, err := ParseCommand("kops update cluster --name a.k8s.local --lifecycle-overrides=IAMRolePolicy=ExistsAndWarnIfChanges --yes")
-	want := []string{"update", "cluster", "--name", "a.k8s.local", "--lifecycle-overrides=IAMRolePolicy=ExistsAndWarnIfChanges", "--yes"}
-	if diff := cmp.Diff(want, got); diff != "" || err != nil {
-		t.Errorf("%v (-want +got):\n%s", err, diff)
-	}
-	for _, line := range []string{"", "kops", "rm -rf state", "kops update; rm x", "kops update `id`", "kops update $HOME", `kops update "a b"`, "kops x > y"} {
-		if got, err := ParseCommand(line); err == nil {
-			t.Errorf("%q was taken for %q", line, got)
-		}
-	}
-}
 
 func TestSecretsAreRedactedFromTheOutputOfKops(t *testing.T) {
 	var said []string

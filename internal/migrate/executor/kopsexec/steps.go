@@ -1,0 +1,199 @@
+package kopsexec
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+// This file maps each step to what the executor does, changes and needs for it.
+
+type layout func(context.Context, world, plan.Planned) ([]reconcile.Action, error)
+
+// steps maps the steps that this executor carries out to their layouts.
+func (e *Executor) steps() map[plan.StepID]layout {
+	all := map[plan.StepID]layout{
+		plan.StepSetNone:              e.setTopology(true),
+		plan.StepUnsetNone:            e.setTopology(false),
+		plan.StepPreserveHosts:        e.preserveHosts,
+		plan.StepUnpreserveHosts:      e.unpreserveHosts,
+		plan.StepMakeBalancer:         e.makeBalancer,
+		plan.StepExpose:               e.expose,
+		plan.StepProve:                e.prove,
+		plan.StepKeepDNSController:    e.keepDNSController,
+		plan.StepReleaseDNSController: e.releaseDNSController,
+		plan.StepWithdraw:             e.withdraw,
+		plan.StepAddPolicy:            e.addPolicy,
+		plan.StepRemovePolicy:         e.removePolicy,
+		plan.StepUpdateWorkers:        e.updateWorkers,
+		plan.StepUpdateWorkersHeld:    e.updateWorkers,
+		plan.StepUpdateControlPlane:   e.updateControlPlane,
+		plan.StepCanary:               e.replaceInstances,
+		plan.StepRollWorkers:          e.replaceInstances,
+		plan.StepRollControlPlane:     e.thenUnpinDNSController(e.replaceInstances),
+		plan.StepRestoreWorkers:       e.restore(cluster.RoleNode),
+		plan.StepRestoreControlPlane:  e.restore(cluster.RoleControlPlane),
+		plan.StepRemoveDNSController:  e.removeDNSController,
+		plan.StepNarrow:               e.narrow,
+		plan.StepClosePorts:           e.closePorts,
+		plan.StepDropClassic:          e.dropClassic,
+		plan.StepScrub:                e.scrub,
+	}
+	if e.Machines == nil {
+		maps.Copy(all, e.stepsByName())
+	}
+	if e.Terraform != nil {
+		maps.Copy(all, e.stepsByTerraform())
+	}
+	for _, id := range []plan.StepID{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld} {
+		all[id] = e.guardedByDNSController(all[id])
+	}
+	for id, step := range all {
+		all[id] = e.withKarpenter(step)
+	}
+	return e.withList(all)
+}
+
+// stepsByName returns the layouts that differ outside AWS, where kOps updates all groups at once.
+func (e *Executor) stepsByName() map[plan.StepID]layout {
+	return map[plan.StepID]layout{
+		plan.StepMakeBalancer:        e.nameBalancer,
+		plan.StepUpdateWorkers:       e.updateAll,
+		plan.StepUpdateControlPlane:  e.updateAll,
+		plan.StepRestoreWorkers:      e.restoreAll,
+		plan.StepRestoreControlPlane: e.restoreAll,
+	}
+}
+
+// stepsByTerraform returns the steps that differ in a plan via Terraform.
+func (e *Executor) stepsByTerraform() map[plan.StepID]layout {
+	apply := e.applyTerraform
+	return map[plan.StepID]layout{
+		plan.StepMakeBalancer:        e.withCommands(e.makeBalancer),
+		plan.StepExpose:              e.byTerraform(e.expose, e.applyAndAttach),
+		plan.StepUpdateWorkers:       e.byTerraform(e.updateWorkers, apply),
+		plan.StepUpdateControlPlane:  e.byTerraform(e.updateControlPlane, apply),
+		plan.StepRemoveDNSController: e.byTerraform(e.removeDNSController, apply),
+		plan.StepNarrow:              e.byTerraform(e.narrow, e.applyIfWorkersReplaced),
+		plan.StepDropClassic:         e.byTerraform(e.classicGone, e.applyIfWorkersReplaced),
+		plan.StepRestoreWorkers:      e.byTerraform(e.restore(cluster.RoleNode), apply),
+		plan.StepRestoreControlPlane: e.attachedAfterFailure(e.byTerraform(e.restore(cluster.RoleControlPlane), e.applyAndAttach)),
+	}
+}
+
+// withList adds the steps of a plan along a list. Earlier releases published the held addresses as a temporary gossip record in
+// such a plan, without a step of its own.
+func (e *Executor) withList(steps map[plan.StepID]layout) map[plan.StepID]layout {
+	if !e.Problem.HoldsAddresses() {
+		return steps
+	}
+	withdraw := titled("remove the temporary gossip record", e.withdraw)
+	steps[plan.StepHoldAddresses] = e.reserve
+	steps[plan.StepServe] = e.startHolders
+	steps[plan.StepAddAgent] = e.editGroups("the instance groups' specs install muster-agent", e.withAgent)
+	steps[plan.StepRemoveAgent] = inTurn(e.editGroups("no instance group's spec installs muster-agent", withoutAgent), withdraw)
+	steps[plan.StepUpdateControlPlane] = inTurn(withdraw, steps[plan.StepUpdateControlPlane])
+	steps[plan.StepScrub] = inTurn(e.handOver, steps[plan.StepScrub])
+	return steps
+}
+
+// Changes implements [reconcile.ChangeLister].
+func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Change, error) {
+	w, err := e.observeOrReuse(ctx)
+	if err != nil {
+		return nil, err
+	}
+	switch s.ID {
+	case plan.StepMakeBalancer:
+		return []reconcile.Change{newChange(reconcile.Create, "load balancer", e.balancerName(w), "you create it")}, nil
+	case plan.StepExpose:
+		return e.exposeChanges(w)
+	case plan.StepServe:
+		return daemonSetChanges(reconcile.Create), nil
+	case plan.StepHoldAddresses:
+		return e.floatingIPChanges(w, s), nil
+	case plan.StepKeepDNSController:
+		return dnsControllerChanges(reconcile.Update, "remove the label by which kOps prunes"), nil
+	case plan.StepReleaseDNSController:
+		if w.Controller() == cloud.No && !s.Back { // an abort; a rollback has restored the add-on by then
+			return dnsControllerChanges(reconcile.Delete, ""), nil
+		}
+		return dnsControllerChanges(reconcile.Update, "restore the label by which kOps prunes"), nil
+	case plan.StepRemoveDNSController:
+		return dnsControllerChanges(reconcile.Delete, ""), nil
+	case plan.StepAddPolicy:
+		return e.policyChanges(w, reconcile.Create)
+	case plan.StepRemovePolicy:
+		return e.policyChanges(w, reconcile.Delete)
+	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepRestoreWorkers:
+		return e.updateChanges(w, s, cluster.RoleNode), nil
+	case plan.StepUpdateControlPlane, plan.StepRestoreControlPlane:
+		return e.updateChanges(w, s, cluster.RoleControlPlane, cluster.RoleAPIServer), nil
+	case plan.StepNarrow:
+		return w.roleChanges("remove the permissions that only gossip needs", cluster.RoleNode), nil
+	case plan.StepClosePorts:
+		return e.portChanges(ctx)
+	case plan.StepDropClassic:
+		return w.classicChanges(), nil
+	case plan.StepScrub:
+		return e.scrubChanges(w, s), nil
+	}
+	return nil, nil
+}
+
+// Lacks implements [reconcile.PreflightChecker].
+func (e *Executor) Lacks(steps []plan.Planned) (what []string) {
+	uses := func(ids ...plan.StepID) bool {
+		return slices.ContainsFunc(steps, func(s plan.Planned) bool { return slices.Contains(ids, s.ID) })
+	}
+	renders := []plan.StepID{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepUpdateControlPlane, plan.StepNarrow}
+	if e.Machines == nil {
+		renders = append(renders, plan.StepCanary, plan.StepRollWorkers, plan.StepRollControlPlane)
+	}
+	if e.Terraform != nil {
+		renders = append(renders, plan.StepExpose, plan.StepRemoveDNSController, plan.StepDropClassic)
+		what = e.Terraform.lacks(steps)
+	}
+	if e.Kops == nil && uses(renders...) {
+		what = append(what, e.noKops().Error())
+	}
+	if e.Before == nil && uses(plan.StepRestoreWorkers, plan.StepRestoreControlPlane) {
+		what = append(what, errNoBefore.Error())
+	}
+	return append(what, e.List.lacks(uses)...)
+}
+
+// lacks returns what is missing for steps.
+func (l List) lacks(uses func(ids ...plan.StepID) bool) (what []string) {
+	if l.Image == "" && uses(plan.StepServe) {
+		what = append(what, "the current control-plane nodes run muster-agent in a pod, and this build of Muster has no published image of it; "+
+			"pass an image of muster-agent with --agent-image")
+	}
+	if !l.Agent.HasBinary() && uses(plan.StepAddAgent) {
+		what = append(what, "new nodes download muster-agent, and this build of Muster is not a published release; "+
+			"use a release, or pass --agent-url and --agent-sha256")
+	}
+	return what
+}
+
+// MayBePartial implements [reconcile.PartialApplier]. Terraform may have applied a node configuration, and failed at the launch
+// template that has its hash. The cluster then looks as before, but no new node would boot.
+func (e *Executor) MayBePartial(step plan.StepID) bool {
+	return e.Terraform != nil && slices.Contains([]plan.StepID{plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController}, step)
+}
+
+// comesAfter reports whether the plan has a matching step before a step of the migration.
+func (e *Executor) comesAfter(s plan.Planned, matches func(plan.StepID) bool) bool {
+	earlier := e.Steps[:min(max(s.Number-1, 0), len(e.Steps))]
+	return !s.Back && slices.ContainsFunc(earlier, matches)
+}
+
+// rendersNone reports whether the spec has DNS mode None when a step runs. A dry run asks before the spec is edited.
+func (e *Executor) rendersNone(w world, s plan.Planned) bool {
+	return w.Spec.UsesNoneDNS() || e.comesAfter(s, func(id plan.StepID) bool { return id == plan.StepSetNone })
+}

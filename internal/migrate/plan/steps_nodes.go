@@ -1,0 +1,171 @@
+package plan
+
+import (
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
+)
+
+// The steps that change launch templates and replace nodes.
+
+func (p *Problem) updateWorkers() Step {
+	why := "new workers will reach the API without gossip; no node is replaced"
+	if p.Via == Kops {
+		why += "; kOps also updates the add-ons and IAM roles"
+	}
+	return Step{
+		ID:     StepUpdateWorkers,
+		Title:  "update the workers' launch templates",
+		Why:    why,
+		Cost:   Cost{Risk: 3, Minutes: 3},
+		needs:  []need{specUnchanged, proven, rendered, controlPlaneLaunches},
+		phases: append(p.sideEffects(), templates((*Problem).render)),
+
+		updateFlags: []string{p.rolesFlag(cluster.RoleNode), "--yes"},
+		terraform:   p.applyStep(StepUpdateWorkers),
+	}
+}
+
+// updateWorkersHeld is update-workers with kOps told to keep the role's policy. It
+// is riskier than a policy of our own: it lasts only until somebody runs a plain
+// update.
+func (p *Problem) updateWorkersHeld() Step {
+	t := p.updateWorkers()
+	t.ID = StepUpdateWorkersHeld
+	t.Title = "update the workers' launch templates, but no IAM policy"
+	t.Why = "old workers keep the IAM permissions that gossip needs, unless someone runs a plain kops update cluster"
+	t.Cost.Risk += 3
+	t.updateFlags = []string{p.rolesFlag(cluster.RoleNode), "--lifecycle-overrides=IAMRolePolicy=ExistsAndWarnIfChanges", "--yes"}
+	t.phases = append(p.addOnEffects(), templates((*Problem).render))
+	return t
+}
+
+func (p *Problem) canary() Step {
+	minutes, _ := p.rollMinutes(allClasses)
+	return Step{
+		ID:    StepCanary,
+		Title: "replace one worker per instance group",
+		Why:   "these canaries show whether new workers join, before the other workers are replaced",
+		Cost:  Cost{Minutes: minutes},
+		phases: []change{{
+			text: replaceWorkers().text,
+			next: func(p *Problem, s State, out []State) []State {
+				if s.Templates&^s.Live == 0 {
+					return out
+				}
+				return replaceWorkers().next(p, s, out)
+			},
+		}},
+
+		how:       p.replaceWorkersOnAWS(),
+		terraform: func(w Workspace) []string { return p.replaceCommands(w, StepCanary) },
+	}
+}
+
+func (p *Problem) rollWorkers() Step {
+	_, minutes := p.rollMinutes(allClasses)
+	return Step{
+		ID:     StepRollWorkers,
+		Title:  "replace the other workers, " + p.pace(),
+		Why:    "a worker keeps its old configuration until it is replaced",
+		Cost:   Cost{Replaced: p.workers(), Risk: 1, Minutes: minutes},
+		needs:  []need{allUp, canariesJoined},
+		phases: []change{replaceWorkers()},
+
+		how:       p.replaceWorkersOnAWS(),
+		terraform: func(w Workspace) []string { return p.replaceCommands(w, StepRollWorkers) },
+	}
+}
+
+// replaceWorkersOnAWS describes how Muster replaces a worker on AWS. It returns nil on other clouds.
+func (p *Problem) replaceWorkersOnAWS() []string {
+	return p.onAWS(
+		"autoscaling:DetachInstances: detaches an old worker from its Auto Scaling group, which launches a new one",
+		"once the new worker is Ready, the old node is drained and its instance terminated")
+}
+
+func (p *Problem) updateControlPlane() Step {
+	t := Step{
+		ID:    StepUpdateControlPlane,
+		Title: "update the control plane's launch templates",
+		Why:   "new control-plane nodes will not use gossip; no node is replaced",
+		Cost:  Cost{Risk: 3, Minutes: 3},
+		needs: []need{specUnchanged, provenUnlessNone},
+
+		updateFlags: []string{p.rolesFlag(cluster.RoleControlPlane), "--yes"},
+		terraform:   p.applyStep(StepUpdateControlPlane),
+	}
+	if p.To == cluster.Hybrid {
+		t.Why = "the old launch templates need IAM permissions that kOps 1.36 removes; no node is replaced"
+	}
+	// The launch templates come first: kOps changes them and the role within seconds, and prunes add-ons only later.
+	t.phases = append([]change{controlPlaneTemplates()}, p.sideEffects()...)
+	return t
+}
+
+func (p *Problem) rollControlPlane() Step {
+	n, dnsController := p.members(), notKept
+	if p.Via == Terraform {
+		dnsController = addOnsApplied
+	}
+	why := "a control-plane node keeps using gossip until it is replaced"
+	if p.To != cluster.None {
+		why = "a control-plane node keeps its old configuration until it is replaced"
+	}
+	return Step{
+		ID:     StepRollControlPlane,
+		Title:  p.replaceControlPlaneTitle(n),
+		Why:    why,
+		Hold:   true,
+		Cost:   Cost{Replaced: n, Risk: 2, Minutes: minutesPerMember * n},
+		needs:  []need{allUp, dnsController},
+		phases: []change{replaceMembers(1)},
+
+		how:       p.onAWS("each node in turn is deregistered from the load balancer, drained and terminated; its Auto Scaling group launches the replacement"),
+		terraform: func(w Workspace) []string { return p.replaceCommands(w, StepRollControlPlane) },
+	}
+}
+
+// replaceControlPlaneTitle returns the title of a step that replaces n control-plane nodes.
+func (p *Problem) replaceControlPlaneTitle(n int) string {
+	switch {
+	case p.members() == 1:
+		return "replace the only control-plane node"
+	case n == 1:
+		return "replace 1 control-plane node"
+	}
+	return "replace " + humanize.Count(n, "control-plane node") + ", one at a time"
+}
+
+func (p *Problem) restoreWorkers() Step {
+	return Step{
+		ID:    StepRestoreWorkers,
+		Title: "restore the workers' launch templates with your previous kOps",
+		Why:   "new nodes will get their previous configuration; no node is replaced",
+		Cost:  Cost{Risk: 4, Minutes: 3},
+		needs: []need{specUnchanged, canRestore,
+			{"the spec has its previous DNS mode and hooks", func(p *Problem, s State) bool { return s.None == p.prior().None && s.Agent == p.prior().Agent }}},
+		phases: []change{
+			set("the IAM roles have their previous permissions", func(p *Problem, s *State) {
+				s.Lookup, s.ControlPlaneDenied = p.prior().Lookup, s.ControlPlaneOldNodeup && p.prior().ControlPlaneDenied
+			}),
+			set("dns-controller is deployed", func(p *Problem, s *State) { s.Controller, s.Pruning = p.prior().Controller, false }),
+			set("the workers' launch templates are restored", func(p *Problem, s *State) { s.Templates = p.prior().Templates }),
+		},
+
+		// It is a downgrade, because kOps 1.36 has updated the cluster meanwhile.
+		updateFlags: []string{p.rolesFlag(cluster.RoleNode), "--allow-kops-downgrade", "--yes"},
+		terraform:   p.applyStep(StepRestoreWorkers),
+	}
+}
+
+func (p *Problem) restoreControlPlane() Step {
+	t := p.restoreWorkers()
+	t.ID = StepRestoreControlPlane
+	t.Title = "restore the control plane's launch templates with your previous kOps"
+	t.updateFlags = []string{p.rolesFlag(cluster.RoleControlPlane), "--allow-kops-downgrade", "--yes"}
+	t.terraform = p.applyStep(StepRestoreControlPlane)
+	t.phases = append(t.phases[:2:2], set("the control plane's launch templates are restored", func(p *Problem, s *State) {
+		s.Quiet, s.ControlPlaneOldNodeup, s.ControlPlaneDenied = p.prior().Quiet, p.prior().restoresOldNodeup(), false
+	}))
+	return t
+}
