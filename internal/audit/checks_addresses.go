@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Capacity is the room that a VPC has for more instances.
@@ -138,9 +138,5 @@ func (in Input) balancerScore(subnet upgrade.Field) int {
 }
 
 func describeSubnets(subnets []cloud.Subnet) string {
-	texts := make([]string, len(subnets))
-	for i, s := range subnets {
-		texts[i] = fmt.Sprintf("%s (%s) has %d", s.ID, s.CIDR, s.Free)
-	}
-	return strings.Join(texts, ", ")
+	return lists.Join(subnets, func(s cloud.Subnet) string { return fmt.Sprintf("%s (%s) has %d", s.ID, s.CIDR, s.Free) })
 }

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // overlay reports weaknesses of the gossip overlay, and what is wrong in it.
@@ -142,11 +144,7 @@ func openPorts(in Input, from string, ports []int) (open []int) {
 }
 
 func portList(ports []int) string {
-	texts := make([]string, len(ports))
-	for i, p := range ports {
-		texts[i] = strconv.Itoa(p)
-	}
-	return strings.Join(texts, ", ")
+	return lists.Join(ports, strconv.Itoa)
 }
 
 // deadAddresses reports hosts blocks with addresses that no instance or load balancer
@@ -281,10 +279,7 @@ func supplyChain(in Input, r *Report) {
 	for _, g := range in.Cloud.Groups {
 		for _, i := range g.Living() {
 			all++
-			boot := i.Boot
-			if boot == nil {
-				boot = g.Template.Boot
-			}
+			boot := cmp.Or(i.Boot, g.Template.Boot)
 			if g.Role == cluster.RoleControlPlane || boot == nil || bootconfig.Path(boot) == cloud.BootGossip {
 				on++
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // LastUpdate is what the last `kops update cluster` wrote to the state store, and how much of it the control plane runs.
@@ -65,10 +66,7 @@ func unappliedChanges(in Input, r *Report) {
 	if len(changes) == 0 {
 		return
 	}
-	all := make([]string, len(changes))
-	for i, c := range changes {
-		all[i] = c.String()
-	}
+	all := lists.Map(changes, unapplied.Change.String)
 	r.addFinding("MU705", in.Spec.Name, "%s", strings.Join(all, "; "))
 	if more := len(all) - maxListedChanges; more > 0 {
 		all = append(all[:maxListedChanges], fmt.Sprintf("and %d more (MU705)", more))

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Input is everything that an audit evaluates. Only Spec is required; any other
@@ -189,12 +190,7 @@ func (in Input) role(name string) (cloud.Role, bool) {
 	if in.Cloud == nil {
 		return cloud.Role{}, false
 	}
-	for _, r := range in.Cloud.Roles {
-		if r.Name == name {
-			return r, true
-		}
-	}
-	return cloud.Role{}, false
+	return lists.Find(in.Cloud.Roles, func(r cloud.Role) bool { return r.Name == name })
 }
 
 // controlPlane returns the control-plane instances that run or start.

@@ -6,6 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Joinable is a verdict on whether a node would join.
@@ -136,12 +137,7 @@ func (in Input) observed(name string) (cloud.Group, bool) {
 	if in.Cloud == nil {
 		return cloud.Group{}, false
 	}
-	for _, g := range in.Cloud.Groups {
-		if g.Name == name {
-			return g, true
-		}
-	}
-	return cloud.Group{}, false
+	return lists.Find(in.Cloud.Groups, func(g cloud.Group) bool { return g.Name == name })
 }
 
 // template evaluates the link to the template of a group's next instance.

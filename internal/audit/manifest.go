@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Manifest holds fields of a kOps manifest that matter for leaving gossip but not for
@@ -122,19 +123,13 @@ func mentions(n *yaml.Node, word string) bool {
 	if n.Kind == yaml.ScalarNode && strings.Contains(n.Value, word) {
 		return true
 	}
-	for _, c := range n.Content {
-		if mentions(c, word) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.Content, func(c *yaml.Node) bool { return mentions(c, word) })
 }
 
 // oneLine returns the first problem of a YAML error, without Go types.
 func oneLine(err error) string {
 	text := strings.TrimPrefix(err.Error(), "yaml: ")
-	var faults *yaml.TypeError
-	if errors.As(err, &faults) && len(faults.Errors) > 0 {
+	if faults, ok := errors.AsType[*yaml.TypeError](err); ok && len(faults.Errors) > 0 {
 		text, _, _ = strings.Cut(faults.Errors[0], " in type ")
 	}
 	text, _, _ = strings.Cut(text, "\n")
@@ -143,9 +138,5 @@ func oneLine(err error) string {
 
 // Addons returns what the audit needs to know of the entries of a bootstrap channel. The result is not nil.
 func Addons(channel []addons.Addon) []Addon {
-	all := make([]Addon, len(channel))
-	for i, a := range channel {
-		all[i] = Addon{Name: a.Name, Empty: a.Empty()}
-	}
-	return all
+	return lists.Map(channel, func(a addons.Addon) Addon { return Addon{Name: a.Name, Empty: a.Empty()} })
 }

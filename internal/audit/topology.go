@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -112,9 +113,7 @@ func (in Input) allWorkersGossip() bool {
 			continue
 		}
 		for _, b := range bootsOf(g) {
-			if b == nil {
-				b = g.Template.Boot
-			}
+			b = cmp.Or(b, g.Template.Boot)
 			if some = true; bootconfig.Path(b) != cloud.BootGossip {
 				return false
 			}

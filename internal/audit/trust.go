@@ -35,10 +35,7 @@ func (c *chain) certificate() {
 		c.add(LinkCertificate, Broken, "the user data has no CA certificate, so the node cannot verify kops-controller")
 		return
 	}
-	want := c.boot.TLSServerName
-	if want == "" {
-		want = u.Hostname()
-	}
+	want := cmp.Or(c.boot.TLSServerName, u.Hostname())
 	if at, ok := c.probedAt(u); ok {
 		c.served(at, want)
 		return

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // withSuggestion returns the text of an error about a command line, with the command
@@ -286,9 +287,5 @@ func alike(a, b string) bool {
 
 // quoted quotes words for a shell.
 func quoted(words []string) []string {
-	all := make([]string, len(words))
-	for i, w := range words {
-		all[i] = console.Quote(w)
-	}
-	return all
+	return lists.Map(words, console.Quote)
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"math"
 	"net/netip"
 	"strconv"
@@ -134,10 +135,7 @@ func (r *reader) merged(f field, value *yaml.Node) []field {
 
 // nameOf names a place in messages; a document has no path of its own.
 func nameOf(path string) string {
-	if path == "" {
-		return "document"
-	}
-	return path
+	return cmp.Or(path, "document")
 }
 
 func isMapping(n *yaml.Node) bool { return n.Kind == yaml.MappingNode }

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // manifest is the documents of a file by kind.
@@ -231,11 +232,7 @@ func (r *reader) cloud(root, f field) Cloud {
 }
 
 func join[T ~string](values []T) string {
-	names := make([]string, len(values))
-	for i, v := range values {
-		names[i] = string(v)
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(lists.Strings(values), ", ")
 }
 
 // dnsType reads topology.dns, as an object with a type or as the bare type. Below spec.networking it counts only in a spec

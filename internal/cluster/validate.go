@@ -2,9 +2,9 @@ package cluster
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // problem is one thing that is wrong with a cluster, and the line that it came from.
@@ -65,9 +65,5 @@ func (c *Cluster) subnetNames() string {
 	if len(c.Subnets) == 0 {
 		return "none"
 	}
-	names := make([]string, len(c.Subnets))
-	for i, s := range c.Subnets {
-		names[i] = s.Name
-	}
-	return humanize.Short(strings.Join(names, ", "))
+	return humanize.Short(lists.Join(c.Subnets, func(s Subnet) string { return s.Name }))
 }

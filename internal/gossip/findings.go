@@ -60,10 +60,7 @@ func findings(e Expect, r Report, now time.Time) []Finding {
 func rankOf(s Severity) int { return slices.Index([]Severity{High, Medium, Info}, s) }
 
 func textOrNothing(s string) string {
-	if s == "" {
-		return "nothing"
-	}
-	return s
+	return cmp.Or(s, "nothing")
 }
 
 func recordFindings(e Expect, rec Record, now time.Time, add func(string, Severity, Overlay, string, ...any)) {

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Publication is the addresses to publish for a name, or its withdrawal.
@@ -54,11 +55,7 @@ func (e Expect) CheckName(name string) error {
 }
 
 func prefixes(networks []netip.Prefix) string {
-	texts := make([]string, len(networks))
-	for i, n := range networks {
-		texts[i] = n.String()
-	}
-	return strings.Join(texts, ", ")
+	return lists.Join(networks, netip.Prefix.String)
 }
 
 // Change is one record before and after.

@@ -10,7 +10,7 @@ import (
 )
 
 // allowedImports lists, for each binary and each folder of internal/, the other folders that it may import. All may import
-// humanize and kops. If two folders need each other, what they share belongs in a folder below both.
+// humanize, kops and lists. If two folders need each other, what they share belongs in a folder below both.
 var allowedImports = map[string][]string{
 	"cmd/muster":       {"cli"},
 	"cmd/muster-peer":  {"gossip"},
@@ -28,6 +28,7 @@ var allowedImports = map[string][]string{
 	"kops":     {},
 	"disk":     {},
 	"humanize": {},
+	"lists":    {},
 }
 
 // eachImport visits every import of one of Muster's packages by shipped source. It passes the paths of both packages from the
@@ -63,7 +64,7 @@ func TestFoldersImportDownwards(t *testing.T) {
 			from = folderBelow("internal", importer)
 		}
 		used[[2]string{from, to}] = true
-		if to != from && to != "humanize" && to != "kops" && !slices.Contains(allowedImports[from], to) {
+		if to != from && to != "humanize" && to != "kops" && to != "lists" && !slices.Contains(allowedImports[from], to) {
 			t.Errorf("%s imports %s; %s may import %s", importer, imported, from, strings.Join(allowedImports[from], ", "))
 		}
 	})

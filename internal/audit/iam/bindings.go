@@ -3,6 +3,7 @@ package iam
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -58,11 +59,7 @@ func ofKops(role cloud.Role, policy string) bool {
 
 // PoliciesOf parses the documents of an AWS role, sorted by name.
 func PoliciesOf(role cloud.Role) ([]policy.Policy, error) {
-	names := make([]string, 0, len(role.Policies))
-	for name := range role.Policies {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(role.Policies))
 	var all []policy.Policy
 	for _, name := range names {
 		p, err := policy.Parse("role "+role.Name+", policy "+name, []byte(role.Policies[name]))

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Terms say whose permissions are meant.
@@ -154,10 +155,7 @@ func (r row) doubt(t Terms) string {
 	if len(r.with) > 0 {
 		on = t.Spec.any(r.with)
 	}
-	names := make([]string, len(r.with))
-	for i, f := range r.with {
-		names[i] = string(f)
-	}
+	names := lists.Strings(r.with)
 	switch {
 	case on == maybe:
 		return "needed if the spec, which was not read, has " + strings.Join(names, " or ")

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // JSON returns an indented policy document ending in a newline.
@@ -111,11 +112,7 @@ func writeList(b *bytes.Buffer, name string, values []string) {
 }
 
 func quoteAll(values []string) string {
-	quoted := make([]string, len(values))
-	for i, v := range values {
-		quoted[i] = quoteHCL(v)
-	}
-	return strings.Join(quoted, ", ")
+	return lists.Join(values, quoteHCL)
 }
 
 // quoteHCL quotes a text, escaping ${ and %{.

@@ -8,6 +8,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -44,9 +45,7 @@ const limit = 16
 // balancers. It does not fail: probes without a result, those that ctx ends included,
 // are gaps.
 func Run(ctx context.Context, in audit.Input, c Config) audit.Probes {
-	if c.Timeout == 0 {
-		c.Timeout = 2 * time.Second
-	}
+	c.Timeout = cmp.Or(c.Timeout, 2*time.Second)
 	if c.Resolve == nil {
 		c.Resolve = func(ctx context.Context, host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -121,8 +120,7 @@ func (p *prober) certificate(ctx context.Context, s server) {
 	defer cancel()
 	leaf, err := p.handshake(ctx, s)
 	if err != nil {
-		var op *net.OpError
-		if errors.As(err, &op) {
+		if op, ok := errors.AsType[*net.OpError](err); ok {
 			err = op.Err // the address is the subject
 		}
 		p.gap("serving certificate", s.addr, err.Error())

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // server is a server whose certificate is read.
@@ -40,17 +42,13 @@ func questions(in audit.Input) (names []string, servers []server) {
 				continue
 			}
 			host, port, name := u.Hostname(), u.Port(), b.TLSServerName
-			if port == "" {
-				port = "443"
-			}
+			port = cmp.Or(port, "443")
 			if _, err := netip.ParseAddr(host); err != nil {
 				if !known(host) {
 					continue
 				}
 				names = append(names, host)
-				if name == "" {
-					name = host
-				}
+				name = cmp.Or(name, host)
 			}
 			servers = append(servers, server{net.JoinHostPort(host, port), name})
 		}
@@ -59,10 +57,7 @@ func questions(in audit.Input) (names []string, servers []server) {
 		if lb.Aside {
 			continue // an address that a template names is among the servers already
 		}
-		hosts := make([]string, 0, len(lb.Addresses)+1)
-		for _, a := range lb.Addresses {
-			hosts = append(hosts, a.String())
-		}
+		hosts := lists.Map(lb.Addresses, netip.Addr.String)
 		if lb.DNSName != "" && known(lb.DNSName) {
 			hosts = append(hosts, lb.DNSName)
 		}

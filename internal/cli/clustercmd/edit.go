@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -182,10 +183,7 @@ func keepDraft(ctx context.Context, s console.Streams, file string, do func() (s
 // editText opens an object in an editor, and returns the new text and the file that has
 // it.
 func editText(ctx context.Context, s console.Streams, o store.Object) (data []byte, file string, err error) {
-	editor := os.Getenv("KUBE_EDITOR")
-	if editor == "" {
-		editor = os.Getenv("EDITOR")
-	}
+	editor := cmp.Or(os.Getenv("KUBE_EDITOR"), os.Getenv("EDITOR"))
 	words := strings.Fields(editor)
 	if len(words) == 0 {
 		return nil, "", console.Usagef("no editor; set EDITOR, or change fields with --set PATH=VALUE")

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -201,9 +202,7 @@ func clusterOf(docs []manifestDoc, flag string) (string, error) {
 		}
 		name, from = c, d.where()
 	}
-	if name == "" {
-		name = flag
-	}
+	name = cmp.Or(name, flag)
 	if name == "" {
 		return "", console.Usagef("%s: no document names its cluster; pass --name, or add the label kops.k8s.io/cluster", docs[0].where())
 	}

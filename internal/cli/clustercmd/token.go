@@ -117,10 +117,7 @@ func tokenCreate(s console.Streams, dir string, o tokenOptions) error {
 // writeWorker writes a worker's directory. An existing configuration is never
 // overwritten: the worker may be running from it.
 func (c clusterFile) writeWorker(s console.Streams, dir string, o tokenOptions, balance config.AddrPort) error {
-	out := o.out
-	if out == "" {
-		out = o.node
-	}
+	out := cmp.Or(o.out, o.node)
 	out, err := filepath.Abs(out)
 	if err != nil {
 		return err
@@ -184,10 +181,7 @@ func newTokenList(s console.Streams, dir *string) *cobra.Command {
 }
 
 func orAny(node string) string {
-	if node == "" {
-		return "any worker"
-	}
-	return node
+	return cmp.Or(node, "any worker")
 }
 
 func tokenState(t enrol.TokenInfo, now time.Time) string {

@@ -123,8 +123,7 @@ func (v *validation) print(s console.Streams) {
 // specFindings are faults of the spec by itself.
 func specFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
 	r, ok, err := c.Release()
-	var unknown *cluster.SpecError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*cluster.SpecError](err); ok {
 		all = append(all, finding{
 			Code: "kops-version", Where: path.Base(store.Layout(c.Name).KopsVersion()), Why: unknown.Msg,
 			Next: "inspect the cluster with the kOps that wrote it, and use a muster release that supports that kOps",

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -24,9 +25,7 @@ func (s Streams) Table(header []string, rows [][]string) {
 
 // writeTable prints rows, the header first. A width of 0 is no limit.
 func writeTable(w io.Writer, indent string, rows [][]string, width int) {
-	if width == 0 {
-		width = math.MaxInt32
-	}
+	width = cmp.Or(width, math.MaxInt32)
 	header, body := rows[0], rows[1:]
 	last := len(header) - 1
 	widths := paddedWidths(rows)[:last]

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // WarningPrefix begins a line on standard error that a command which runs another one passes on.
@@ -33,10 +35,7 @@ func OrNone(names []string) string {
 
 // OrNotSet returns a value, or says that there is none.
 func OrNotSet(value string) string {
-	if value == "" {
-		return "not set"
-	}
-	return value
+	return cmp.Or(value, "not set")
 }
 
 // Next lists the commands to type next, a line each.
@@ -49,11 +48,7 @@ func Quote(word string) string { return humanize.Shell(word) }
 
 // FileArgs returns the arguments that name manifests in another command.
 func FileArgs(files []string) string {
-	words := make([]string, len(files))
-	for i, f := range files {
-		words[i] = "-f " + Quote(f)
-	}
-	return strings.Join(words, " ")
+	return strings.Join(lists.Map(files, func(f string) string { return "-f " + Quote(f) }), " ")
 }
 
 // LooksLikeFile reports whether an argument is the name of a file and not that of a

@@ -2,13 +2,13 @@ package fleetcmd
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/wave"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 func newStatus(s console.Streams) *cobra.Command {
@@ -63,11 +63,7 @@ func printStatus(s console.Streams, output string, f fleet.Fleet, at fleet.Statu
 }
 
 func stepList(numbers []int) string {
-	steps := make([]string, len(numbers))
-	for i, n := range numbers {
-		steps[i] = fmt.Sprint("step ", n)
-	}
-	return strings.Join(steps, ", ")
+	return lists.Join(numbers, func(n int) string { return fmt.Sprint("step ", n) })
 }
 
 // advice says what a fleet waits for and what to type; empty if it needs nobody.

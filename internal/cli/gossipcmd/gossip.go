@@ -2,6 +2,7 @@ package gossipcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -235,10 +236,7 @@ func printSilent(s console.Streams, failed []gossip.Failure) {
 
 // printDeprecation says on standard error that gossip ends, and what to type next.
 func printDeprecation(s console.Streams, o gossipFlags) {
-	file := o.file
-	if file == "" {
-		file = "cluster.yaml"
-	}
+	file := cmp.Or(o.file, "cluster.yaml")
 	d := kops.Deadline()
 	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s does not support it, so migrate with kOps %s\nnext: muster rehearse -f %s --to none\n", d.Refused, d.Bridge, console.Quote(file))
 }

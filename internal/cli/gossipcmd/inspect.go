@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 type inspectOptions struct {
@@ -105,10 +106,7 @@ func (o inspectOptions) failOnFindings(r gossip.Report) error {
 }
 
 func printInspection(s console.Streams, r gossip.Report) {
-	overlays := make([]string, len(r.Overlays))
-	for i, o := range r.Overlays {
-		overlays[i] = string(o)
-	}
+	overlays := lists.Strings(r.Overlays)
 	fmt.Fprintf(s.Out, "%s\n%s   %s   %s, %s   %s\n", r.Verdict, r.Cluster, strings.Join(overlays, " and "),
 		humanize.Count(len(r.Records), "record"), humanize.Count(len(r.Peers), "peer"), countFindings(r))
 	if r.NetworksAssumed {

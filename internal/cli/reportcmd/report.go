@@ -240,9 +240,7 @@ Exit codes: 0 the signature is valid, 1 it is invalid or its key is not trusted,
 }
 
 func verifyReport(ctx context.Context, s console.Streams, file, signature, key, signers string) error {
-	if signature == "" {
-		signature = file + ".sig"
-	}
+	signature = cmp.Or(signature, file+".sig")
 	data, err := s.ReadFile(ctx, file)
 	if err != nil {
 		return console.Usagef("%w", err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Provider observes one cluster. All methods only read, follow every page and zone, retry transient errors until ctx
@@ -274,12 +275,7 @@ type LoadBalancer struct {
 // APIBalancer returns the load balancer that kOps takes for the API's, by which nodes find it. On AWS this is never a
 // classic one, and on GCE never the public one: nodes cannot join through those.
 func (o *Observation) APIBalancer() (LoadBalancer, bool) {
-	for _, lb := range o.LoadBalancers {
-		if lb.Class != "classic" && !lb.Aside && !o.ForPeople(lb) {
-			return lb, true
-		}
-	}
-	return LoadBalancer{}, false
+	return lists.Find(o.LoadBalancers, func(lb LoadBalancer) bool { return lb.Class != "classic" && !lb.Aside && !o.ForPeople(lb) })
 }
 
 // ForPeople reports whether a load balancer is GCE's public one, beside which kOps makes an internal one for nodes.
@@ -289,12 +285,7 @@ func (o *Observation) ForPeople(lb LoadBalancer) bool {
 
 // Listener returns the listener at a port.
 func (lb LoadBalancer) Listener(port int) (Listener, bool) {
-	for _, l := range lb.Listeners {
-		if l.Port == port {
-			return l, true
-		}
-	}
-	return Listener{}, false
+	return lists.Find(lb.Listeners, func(l Listener) bool { return l.Port == port })
 }
 
 // Listener is one port of a load balancer.

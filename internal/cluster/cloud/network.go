@@ -1,6 +1,9 @@
 package cloud
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+)
 
 // Answer is a yes or no that may be unknown.
 type Answer string
@@ -56,10 +59,5 @@ func (n Network) Allows(from, to, protocol string, port int) Answer {
 }
 
 func (r Rule) open() bool {
-	for _, p := range r.Sources {
-		if p.Bits() == 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.Sources, func(p netip.Prefix) bool { return p.Bits() == 0 })
 }

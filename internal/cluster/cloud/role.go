@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // WorkersRole returns the role that kOps keeps for a cluster's workers. Those that groups bring along by a
@@ -16,20 +17,12 @@ func (o *Observation) WorkersRole(spec *cluster.Cluster) (Role, bool) {
 		}
 	}
 	brought["nodes."+spec.Name] = false // a profile may hold kOps's role, too
-	for _, r := range o.Roles {
-		if slices.Contains(r.Roles, cluster.RoleNode) && !brought[r.Name] {
-			return r, true
-		}
-	}
-	return Role{}, false
+	return lists.Find(o.Roles, func(r Role) bool { return slices.Contains(r.Roles, cluster.RoleNode) && !brought[r.Name] })
 }
 
 // RoleOf returns the role that a group's new instances get.
 func (o *Observation) RoleOf(g Group) (Role, bool) {
-	for _, r := range o.Roles {
-		if r.Name == g.Template.Permissions || g.Template.Permissions == "" && slices.Contains(r.Roles, g.Role) {
-			return r, true
-		}
-	}
-	return Role{}, false
+	return lists.Find(o.Roles, func(r Role) bool {
+		return r.Name == g.Template.Permissions || g.Template.Permissions == "" && slices.Contains(r.Roles, g.Role)
+	})
 }

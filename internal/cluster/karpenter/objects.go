@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // The API paths of the three kinds, in the only version that kOps 1.34 to 1.37 install.
@@ -194,27 +195,20 @@ func (o Objects) HasClaims(p NodePool) bool {
 
 // ClassOf returns the EC2NodeClass of a NodePool.
 func (o Objects) ClassOf(p NodePool) (NodeClass, bool) {
-	return find(o.Classes, func(c NodeClass) bool { return c.Name == p.Spec.Template.Spec.nodeClass() })
+	return lists.Find(o.Classes, func(c NodeClass) bool { return c.Name == p.Spec.Template.Spec.nodeClass() })
 }
 
 // PoolOf returns the NodePool of a claim.
 func (o Objects) PoolOf(c NodeClaim) (NodePool, bool) {
-	return find(o.Pools, func(p NodePool) bool { return p.Name == c.Labels[NodePoolLabel] })
+	return lists.Find(o.Pools, func(p NodePool) bool { return p.Name == c.Labels[NodePoolLabel] })
 }
 
 // ClaimOf returns the NodeClaim of an instance.
 func (o Objects) ClaimOf(instance string) (NodeClaim, bool) {
-	return find(o.Claims, func(c NodeClaim) bool { return c.Instance() == instance })
+	return lists.Find(o.Claims, func(c NodeClaim) bool { return c.Instance() == instance })
 }
 
 // Claim returns the NodeClaim with a name, unless it is being deleted.
 func (o Objects) Claim(name string) (NodeClaim, bool) {
-	return find(o.Claims, func(c NodeClaim) bool { return c.Name == name && c.DeletionTimestamp == "" })
-}
-
-func find[T any](all []T, matches func(T) bool) (found T, ok bool) {
-	if at := slices.IndexFunc(all, matches); at >= 0 {
-		return all[at], true
-	}
-	return found, false
+	return lists.Find(o.Claims, func(c NodeClaim) bool { return c.Name == name && c.DeletionTimestamp == "" })
 }

@@ -6,6 +6,7 @@ package manifest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -90,18 +91,12 @@ func New(c Config) (*Manifest, error) {
 }
 
 func (c Config) withDefaults() Config {
-	if c.ControlPlaneCount == 0 {
-		c.ControlPlaneCount = 1
-	}
-	if c.NodeCount == 0 {
-		c.NodeCount = 2
-	}
+	c.ControlPlaneCount = cmp.Or(c.ControlPlaneCount, 1)
+	c.NodeCount = cmp.Or(c.NodeCount, 2)
 	if len(c.Access) == 0 {
 		c.Access = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 	}
-	if c.LoadBalancer == "" {
-		c.LoadBalancer = cluster.LoadBalancerPublic
-	}
+	c.LoadBalancer = cmp.Or(c.LoadBalancer, cluster.LoadBalancerPublic)
 	if !c.Network.IsValid() && c.hasSubnetCIDRs() {
 		c.Network = netip.MustParsePrefix("172.20.0.0/16")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // concurrentReads bounds the objects of one cluster that are read at a time.
@@ -172,12 +173,7 @@ func (c *Cluster) With(o Object) *Cluster {
 
 // Group returns the object of one group, or false.
 func (c *Cluster) Group(name string) (Object, bool) {
-	for _, o := range c.Groups {
-		if path.Base(o.Key) == name {
-			return o, true
-		}
-	}
-	return Object{}, false
+	return lists.Find(c.Groups, func(o Object) bool { return path.Base(o.Key) == name })
 }
 
 // Manifest returns the cluster and its groups as one multi-document file, each byte for byte as stored.

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -136,4 +137,14 @@ func Content(r io.Reader) ([]byte, error) {
 		return nil, ErrTooLarge
 	}
 	return data, err
+}
+
+// BaseNames replaces each key or common prefix by its last element, and returns them sorted and without duplicates.
+func BaseNames(keys []string) []string {
+	for i, key := range keys {
+		key = strings.TrimSuffix(key, "/")
+		keys[i] = key[strings.LastIndex(key, "/")+1:]
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }

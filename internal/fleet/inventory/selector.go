@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Selector selects the clusters that have one of its names, one of its clouds, one of its topologies, and all of its labels.
@@ -64,10 +65,7 @@ func parseRequirement(text string) (r requirement, ok bool) {
 }
 
 func parseNames[T ~string](what string, given []string, known []T) (all []T, err error) {
-	names := make([]string, len(known))
-	for i, k := range known {
-		names[i] = string(k)
-	}
+	names := lists.Strings(known)
 	for _, name := range given {
 		i := slices.Index(names, strings.ToLower(strings.TrimSpace(name)))
 		if i < 0 {

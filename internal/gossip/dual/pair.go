@@ -1,6 +1,7 @@
 package dual
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,9 +92,7 @@ func New(cfg Config) (*Pair, error) {
 		return nil, errors.New("configure gossip: no primary mesh")
 	}
 	p := &Pair{log: cfg.Logger, own: make(map[string]string), changed: make(chan struct{})}
-	if p.log == nil {
-		p.log = slog.New(slog.DiscardHandler)
-	}
+	p.log = cmp.Or(p.log, slog.New(slog.DiscardHandler))
 	var errs []error
 	for i, s := range []Side{cfg.Primary, cfg.Secondary} {
 		if s.Make == nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // ErrUnheard is returned by Differences until both overlays have received a peer's state, because what others read there is not known.
@@ -119,9 +120,5 @@ func (p *Pair) Synced() bool {
 func (p *Pair) Status() []Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	all := make([]Status, len(p.sides))
-	for i, s := range p.sides {
-		all[i] = s.status
-	}
-	return all
+	return lists.Map(p.sides, func(s *side) Status { return s.status })
 }

@@ -1,6 +1,7 @@
 package kopsmemberlist
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log"
@@ -71,9 +72,7 @@ func (c Config) validate() error {
 }
 
 func (c Config) withDefaults() (Config, error) {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.NodeName == "" {
 		c.NodeName = newName(time.Now())
 	}

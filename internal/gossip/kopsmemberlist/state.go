@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/wire"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // maxTies bounds the ties that are remembered.
@@ -159,9 +160,5 @@ func (b *sharedState) fullState() []byte {
 }
 
 func (b *sharedState) tieList() []legacy.Tie {
-	ties := make([]legacy.Tie, 0, len(b.ties))
-	for _, key := range slices.Sorted(maps.Keys(b.ties)) {
-		ties = append(ties, b.ties[key])
-	}
-	return ties
+	return lists.Map(slices.Sorted(maps.Keys(b.ties)), func(key string) legacy.Tie { return b.ties[key] })
 }

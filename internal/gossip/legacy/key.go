@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Channel identifies the state in both overlays: the gossip channel of weave mesh, the part key of the memberlist
@@ -65,10 +67,7 @@ func (k Key) String() string { return "dns/" + k.Zone + "/" + k.Type + "/" + k.N
 // FormatAddrs returns the value of a record with addrs: sorted as text, without duplicates, joined with commas, as
 // dns-controller writes it.
 func FormatAddrs(addrs []netip.Addr) string {
-	texts := make([]string, len(addrs))
-	for i, a := range addrs {
-		texts[i] = a.Unmap().String()
-	}
+	texts := lists.Map(addrs, func(a netip.Addr) string { return a.Unmap().String() })
 	slices.Sort(texts)
 	return strings.Join(slices.Compact(texts), ",")
 }

@@ -1,6 +1,7 @@
 package legacy
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -150,10 +151,7 @@ func (p Policy) evaluate(allowed map[string]bool, e Entry, now time.Time) Verdic
 		return v
 	}
 	v.Name, v.Type = k.Name, k.Type
-	ahead := p.MaxAhead
-	if ahead == 0 {
-		ahead = DefaultMaxAhead
-	}
+	ahead := cmp.Or(p.MaxAhead, DefaultMaxAhead)
 	var rejected []string
 	switch {
 	case e.Key == MarkerKey && e.Value == MarkerValue && !e.Tombstone:

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 	"unicode/utf8"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Bounds on a state. A weave peer can send its state only in a single frame of at most 10 MiB, so a larger one could
@@ -177,11 +179,7 @@ func (s *State) Size() int { return s.size }
 
 // Entries returns all records, tombstones included, ordered by key.
 func (s *State) Entries() []Entry {
-	entries := make([]Entry, 0, len(s.records))
-	for _, k := range slices.Sorted(maps.Keys(s.records)) {
-		entries = append(entries, Entry{k, s.records[k]})
-	}
-	return entries
+	return lists.Map(slices.Sorted(maps.Keys(s.records)), func(k string) Entry { return Entry{k, s.records[k]} })
 }
 
 // Append appends the whole encoded state to dst. Equal states give equal bytes.

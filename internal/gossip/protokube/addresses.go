@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/node/status"
@@ -127,10 +128,7 @@ func (t *addressTable) replace(name string, src endpoint.Source, addrs []netip.A
 			port = p.Addr.Port()
 		}
 	}
-	ports := make([]netip.AddrPort, len(addrs))
-	for i, a := range addrs {
-		ports[i] = netip.AddrPortFrom(a, port)
-	}
+	ports := lists.Map(addrs, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, port) })
 	// It fails only for an empty list, which changes nothing.
 	_, _ = t.table(name).Replace(src, ports)
 }

@@ -1,6 +1,7 @@
 package protokube
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,12 +77,8 @@ func (c Config) completeFromCloud(ctx context.Context, clouds Clouds) (Config, e
 		} else if err != nil {
 			return c, &cloudError{fmt.Errorf("look up this instance in %s: %w; or %s", c.Cloud, err, give)}
 		}
-		if c.Node == "" {
-			c.Node = self.Name
-		}
-		if c.Cluster == "" {
-			c.Cluster = self.Cluster
-		}
+		c.Node = cmp.Or(c.Node, self.Name)
+		c.Cluster = cmp.Or(c.Cluster, self.Cluster)
 	}
 	if len(c.Seeds) == 0 && c.SeedsFile == "" {
 		c.instances = newInstanceList(cl, c.Cluster)

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/netaddr"
 	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/config"
 )
 
@@ -169,9 +170,5 @@ func (c Config) checkFiles() error {
 }
 
 func join[T ~string](all []T) string {
-	texts := make([]string, len(all))
-	for i, t := range all {
-		texts[i] = string(t)
-	}
-	return strings.Join(texts, ", ")
+	return strings.Join(lists.Strings(all), ", ")
 }

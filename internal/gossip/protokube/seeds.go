@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/netaddr"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
@@ -80,11 +81,7 @@ func (c Config) controlPlaneSeeds(ctx context.Context) ([]netip.AddrPort, error)
 }
 
 func withoutPort(addrs []netip.Addr) []netip.AddrPort {
-	all := make([]netip.AddrPort, len(addrs))
-	for i, a := range addrs {
-		all[i] = netip.AddrPortFrom(a, 0)
-	}
-	return all
+	return lists.Map(addrs, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 0) })
 }
 
 // standingSeeds returns the addresses at which the hosts file has the control plane, whose nodes gossip too. They are good enough where the

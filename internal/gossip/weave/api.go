@@ -38,30 +38,24 @@ type Stats struct {
 // Flush. An equal value changes nothing, unless peers are known to keep another. A value written before the mesh's state was received, and overridden by it,
 // is written again. It fails if the record exceeds the bounds of package legacy, or with legacy.ErrOutbid.
 func (n *Node) Publish(key, value string) error {
-	var err error
-	n.withMesh(func(now time.Time) { err = n.mesh.Put(now, key, value) })
-	if err != nil {
-		return fmt.Errorf("publish to the mesh: %w", err)
-	}
-	return nil
+	return n.changeMesh("publish to the mesh", func(now time.Time) error { return n.mesh.Put(now, key, value) })
 }
 
 // Renew writes the record at key again, with a greater version, for peers that keep another value of the present one.
 func (n *Node) Renew(key string) error {
-	var err error
-	n.withMesh(func(now time.Time) { err = n.mesh.Renew(now, key) })
-	if err != nil {
-		return fmt.Errorf("republish to the mesh: %w", err)
-	}
-	return nil
+	return n.changeMesh("republish to the mesh", func(now time.Time) error { return n.mesh.Renew(now, key) })
 }
 
 // Delete writes a tombstone at key.
 func (n *Node) Delete(key string) error {
-	var err error
-	n.withMesh(func(now time.Time) { err = n.mesh.Delete(now, key) })
+	return n.changeMesh("withdraw from the mesh", func(now time.Time) error { return n.mesh.Delete(now, key) })
+}
+
+// changeMesh applies a write to the mesh. Its error begins with action.
+func (n *Node) changeMesh(action string, write func(now time.Time) error) (err error) {
+	n.withMesh(func(now time.Time) { err = write(now) })
 	if err != nil {
-		return fmt.Errorf("withdraw from the mesh: %w", err)
+		return fmt.Errorf("%s: %w", action, err)
 	}
 	return nil
 }

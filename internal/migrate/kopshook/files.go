@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 const (
@@ -59,11 +60,7 @@ func UsesFloatingIPs(manifest []byte) bool {
 }
 
 func addrPorts(addrs []netip.Addr, port uint16) string {
-	texts := make([]string, len(addrs))
-	for i, a := range addrs {
-		texts[i] = strconv.Quote(netip.AddrPortFrom(a, port).String())
-	}
-	return "[" + strings.Join(texts, ", ") + "]"
+	return "[" + lists.Join(addrs, func(a netip.Addr) string { return strconv.Quote(netip.AddrPortFrom(a, port).String()) }) + "]"
 }
 
 // fetchScript returns the start of a script, which fetches $program unless a file with

@@ -3,8 +3,11 @@ package policy
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Version2012 is the policy language in which ${...} is a variable. In the older one, the default of documents
@@ -75,11 +78,7 @@ func (r Request) String() string {
 	if len(r.Context) == 0 {
 		return b.String()
 	}
-	keys := make([]string, 0, len(r.Context))
-	for k := range r.Context {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
+	keys := slices.Sorted(maps.Keys(r.Context))
 	for i, k := range keys {
 		sep := ", "
 		if i == 0 {
@@ -96,11 +95,7 @@ func (p Policy) MarshalJSON() ([]byte, error) {
 	if p.ID != "" {
 		doc = append(doc, member{"Id", p.ID})
 	}
-	statements := make([]object, len(p.Statements))
-	for i, s := range p.Statements {
-		statements[i] = s.object()
-	}
-	return json.Marshal(append(doc, member{"Statement", statements}))
+	return json.Marshal(append(doc, member{"Statement", lists.Map(p.Statements, Statement.object)}))
 }
 
 func (s Statement) object() object {

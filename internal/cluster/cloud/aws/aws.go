@@ -10,6 +10,7 @@
 package aws
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -138,10 +139,10 @@ func New(ctx context.Context, c Config) (*Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Provider{
+	return &Provider{
 		cluster:     c.Cluster,
 		region:      cfg.Region,
-		timeout:     c.Timeout,
+		timeout:     cmp.Or(c.Timeout, defaultTimeout),
 		credentials: cfg.Credentials,
 		ec2:         ec2.NewFromConfig(cfg),
 		autoscaling: autoscaling.NewFromConfig(cfg),
@@ -149,11 +150,7 @@ func New(ctx context.Context, c Config) (*Provider, error) {
 		elb:         elb.NewFromConfig(cfg),
 		iam:         iam.NewFromConfig(cfg),
 		imds:        imds.NewFromConfig(cfg),
-	}
-	if p.timeout == 0 {
-		p.timeout = defaultTimeout
-	}
-	return p, nil
+	}, nil
 }
 
 // load returns the SDK's configuration.
@@ -174,8 +171,7 @@ func (c Config) load(ctx context.Context) (aws.Config, error) {
 	}
 	cfg, err := config.LoadDefaultConfig(ctx, options...)
 	if err != nil {
-		var missing config.SharedConfigProfileNotExistError
-		if errors.As(err, &missing) {
+		if missing, ok := errors.AsType[config.SharedConfigProfileNotExistError](err); ok {
 			return aws.Config{}, fmt.Errorf("AWS_PROFILE %q is in no configuration file: %w", missing.Profile, cloud.ErrUsage)
 		}
 		return aws.Config{}, fmt.Errorf("read the AWS configuration: %s: %w", oneLine(err.Error()), cloud.ErrUsage)
@@ -194,13 +190,9 @@ func (c Config) load(ctx context.Context) (aws.Config, error) {
 func (c Config) retryer() aws.Retryer {
 	return retry.NewStandard(func(o *retry.StandardOptions) {
 		o.MaxAttempts = c.Attempts
-		if o.MaxAttempts == 0 {
-			o.MaxAttempts = math.MaxInt32 // the SDK takes 0 for 3
-		}
+		o.MaxAttempts = cmp.Or(o.MaxAttempts, math.MaxInt32) // the SDK takes 0 for 3
 		o.MaxBackoff = c.Backoff
-		if o.MaxBackoff == 0 {
-			o.MaxBackoff = defaultBackoff
-		}
+		o.MaxBackoff = cmp.Or(o.MaxBackoff, defaultBackoff)
 		o.Backoff = retry.NewExponentialJitterBackoff(o.MaxBackoff)
 		o.RateLimiter = ratelimit.None
 		o.Retryables = slices.Insert(o.Retryables, 0, retry.IsErrorRetryable(retry.IsErrorRetryableFunc(unlessUntrusted)))

@@ -2,6 +2,7 @@ package aws
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // action is an API call that this package makes, as the IAM action that allows it; for these calls, the two have the same
@@ -64,12 +66,7 @@ var permissions = map[action]string{
 
 // Permissions returns the IAM actions, sorted, that a complete observation needs. All are read-only.
 func Permissions() []string {
-	var all []string
-	for a := range permissions {
-		all = append(all, string(a))
-	}
-	slices.Sort(all)
-	return all
+	return lists.Strings(slices.Sorted(maps.Keys(permissions)))
 }
 
 // recorder records the calls of one observation.
@@ -89,11 +86,7 @@ func (r *recorder) sortedCalls() []cloud.Call {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	slices.SortStableFunc(r.calls, func(a, b timedCall) int { return a.began.Compare(b.began) })
-	calls := make([]cloud.Call, len(r.calls))
-	for i, c := range r.calls {
-		calls[i] = c.Call
-	}
-	return calls
+	return lists.Map(r.calls, func(c timedCall) cloud.Call { return c.Call })
 }
 
 // attempt holds the error of a call's last attempt. The SDK drops it if a deadline ends the wait before the next one.

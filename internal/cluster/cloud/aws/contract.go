@@ -253,8 +253,7 @@ func splitPermission(p ec2types.IpPermission, own map[string]bool, ports []int) 
 // authorize adds a rule. An existing one is not an error.
 func (o *Operator) authorize(ctx context.Context, sg string, p ec2types.IpPermission) error {
 	_, err := o.ec2.AuthorizeSecurityGroupIngress(ctx, &ec2.AuthorizeSecurityGroupIngressInput{GroupId: &sg, IpPermissions: []ec2types.IpPermission{p}})
-	var api smithy.APIError
-	if errors.As(err, &api) && strings.HasSuffix(api.ErrorCode(), ".Duplicate") {
+	if api, ok := errors.AsType[smithy.APIError](err); ok && strings.HasSuffix(api.ErrorCode(), ".Duplicate") {
 		return nil
 	}
 	if err != nil {

@@ -91,8 +91,7 @@ func explain(a action, err, last error) error {
 // explainAPI turns an error response into one line with its kind.
 func explainAPI(a action, api smithy.APIError, err error) error {
 	message, status := oneLine(api.ErrorMessage()), 0
-	var response *awshttp.ResponseError
-	if errors.As(err, &response) {
+	if response, ok := errors.AsType[*awshttp.ResponseError](err); ok {
 		status = response.HTTPStatusCode()
 	}
 	code := api.ErrorCode()

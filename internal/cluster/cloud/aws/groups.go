@@ -16,6 +16,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // AWS's own tags of an instance: its Auto Scaling group, removed when it is detached, and the launch template that it was
@@ -133,9 +134,7 @@ func (l *lookup) groupOf(g asgtypes.AutoScalingGroup) *group {
 		targets:  g.TargetGroupARNs,
 		classics: g.LoadBalancerNames,
 	}
-	if out.Name == "" {
-		out.Name = strings.TrimSuffix(strings.TrimSuffix(id, "."+l.cluster), ".masters")
-	}
+	out.Name = cmp.Or(out.Name, strings.TrimSuffix(strings.TrimSuffix(id, "."+l.cluster), ".masters"))
 	var suspended []string
 	for _, p := range g.SuspendedProcesses {
 		suspended = append(suspended, aws.ToString(p.ProcessName))
@@ -177,9 +176,7 @@ func refOf(spec *asgtypes.LaunchTemplateSpecification) (ref templateRef, version
 		return templateRef{}, ""
 	}
 	version = aws.ToString(spec.Version)
-	if version == "" {
-		version = "$Default"
-	}
+	version = cmp.Or(version, "$Default")
 	return templateRef{id: aws.ToString(spec.LaunchTemplateId), name: aws.ToString(spec.LaunchTemplateName)}, version
 }
 
@@ -208,11 +205,7 @@ func (l *lookup) liveMachines(ctx context.Context) ([]machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	machines := make([]machine, len(instances))
-	for n, i := range instances {
-		machines[n] = machineOf(i)
-	}
-	return machines, nil
+	return lists.Map(instances, machineOf), nil
 }
 
 func machineOf(i ec2types.Instance) machine {

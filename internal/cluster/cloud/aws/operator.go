@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Operator changes one cluster's infrastructure. Its methods have deadlines, change only what has the cluster's tag, and
@@ -125,12 +127,7 @@ var changes = map[action]string{
 
 // ChangePermissions returns the IAM actions, sorted, that executing a plan needs in addition to [Permissions].
 func ChangePermissions() []string {
-	var all []string
-	for a := range changes {
-		all = append(all, string(a))
-	}
-	slices.Sort(all)
-	return all
+	return lists.Strings(slices.Sorted(maps.Keys(changes)))
 }
 
 // errForeign returns the error for a resource without the cluster's tag.

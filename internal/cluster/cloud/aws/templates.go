@@ -1,6 +1,7 @@
 package aws
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // maxSingleReads is the number of launch templates up to which each is read by itself with all its versions. With more,
@@ -32,18 +34,12 @@ type templateRef struct{ id, name string }
 func (r templateRef) empty() bool { return r.id == "" && r.name == "" }
 
 func (r templateRef) String() string {
-	if r.name != "" {
-		return r.name
-	}
-	return r.id
+	return cmp.Or(r.name, r.id)
 }
 
 // key returns the ID, or else the name.
 func (r templateRef) key() string {
-	if r.id != "" {
-		return r.id
-	}
-	return r.name
+	return cmp.Or(r.id, r.name)
 }
 
 // template is a launch template with the versions that were read.
@@ -269,11 +265,7 @@ func wantedTemplates(groups []*group) []want {
 			add(m.from, m.Version)
 		}
 	}
-	all := make([]want, len(order))
-	for i, w := range order {
-		all[i] = *w
-	}
-	return all
+	return lists.Map(order, func(w *want) want { return *w })
 }
 
 // missing returns the versions of w that have not been read.

@@ -89,9 +89,7 @@ func New(c Config) (*Provider, error) {
 	case c.Subscription == "":
 		return nil, fmt.Errorf("azure: %w: no subscription; set AZURE_SUBSCRIPTION_ID", cloud.ErrUsage)
 	}
-	if c.ResourceGroup == "" {
-		c.ResourceGroup = c.Cluster
-	}
+	c.ResourceGroup = cmp.Or(c.ResourceGroup, c.Cluster)
 	if c.Credential == nil {
 		credential, err := azidentity.NewDefaultAzureCredential(nil)
 		if err != nil {
@@ -206,10 +204,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 			balancers, err = p.loadBalancers(ctx, s)
 			return err
 		}},
-		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
-			nsgs, err = p.securityGroups(ctx)
-			return err
-		}},
+		survey.Into(&nsgs, cloud.GapNetwork, p.securityGroups),
 	)
 	if err != nil {
 		return nil, err

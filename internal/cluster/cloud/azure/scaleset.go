@@ -43,9 +43,7 @@ func (p *Provider) scaleSets(ctx context.Context) ([]scaleSet, error) {
 
 func describe(v virtualMachineScaleSet, name string) scaleSet {
 	s := scaleSet{name: v.Name, group: v.Tags[tagGroup], capacity: v.SKU.Capacity, principal: v.Identity.PrincipalID}
-	if s.group == "" {
-		s.group = strings.TrimSuffix(s.name, "."+name)
-	}
+	s.group = cmp.Or(s.group, strings.TrimSuffix(s.name, "."+name))
 	for tag := range v.Tags {
 		if role, ok := strings.CutPrefix(tag, tagRole); ok {
 			s.role = cmp.Or(survey.Role(role), s.role)

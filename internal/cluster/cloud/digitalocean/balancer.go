@@ -1,6 +1,7 @@
 package digitalocean
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -28,9 +29,7 @@ func (p *Provider) loadBalancers(ctx context.Context) ([]cloud.LoadBalancer, err
 
 func loadBalancer(lb godo.LoadBalancer) cloud.LoadBalancer {
 	out := cloud.LoadBalancer{ID: lb.ID, Name: lb.Name, Class: strings.ToLower(lb.Type), Scheme: "public"}
-	if out.Class == "" {
-		out.Class = "regional" // the API omits this type
-	}
+	out.Class = cmp.Or(out.Class, "regional") // the API omits this type
 	if lb.Network == godo.LoadBalancerNetworkTypeInternal {
 		out.Scheme = "internal"
 	}

@@ -129,14 +129,8 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		firewalls []godo.Firewall
 	)
 	err := s.Look(ctx,
-		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) (err error) {
-			droplets, err = p.droplets(ctx)
-			return err
-		}},
-		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
-			balancers, err = p.loadBalancers(ctx)
-			return err
-		}},
+		survey.Into(&droplets, cloud.GapInstances, p.droplets),
+		survey.Into(&balancers, cloud.GapLoadBalancers, p.loadBalancers),
 		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
 			firewalls, err = allPages(ctx, "list firewalls", p.client.Firewalls.List)
 			return err

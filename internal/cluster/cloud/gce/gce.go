@@ -59,13 +59,7 @@ type Config struct {
 
 // FromEnv returns the configuration of a cluster from kOps's and Google's environment variables.
 func FromEnv(name string, getenv func(string) string) Config {
-	c := Config{Cluster: name}
-	for _, v := range []string{"GOOGLE_CLOUD_PROJECT", "GCP_PROJECT", "CLOUDSDK_CORE_PROJECT"} {
-		if c.Project == "" {
-			c.Project = getenv(v)
-		}
-	}
-	return c
+	return Config{Cluster: name, Project: cmp.Or(getenv("GOOGLE_CLOUD_PROJECT"), getenv("GCP_PROJECT"), getenv("CLOUDSDK_CORE_PROJECT"))}
 }
 
 // Provider observes one cluster. It is safe for concurrent use.
@@ -95,10 +89,7 @@ func New(c Config) (*Provider, error) {
 		return nil, fmt.Errorf("gce: %w: no cluster name", cloud.ErrUsage)
 	}
 	for at, defaultURL := range map[*string]string{&c.Compute: computeURL, &c.Projects: projectURL, &c.Storage: storageURL} {
-		if *at == "" {
-			*at = defaultURL
-		}
-		*at = strings.TrimSuffix(*at, "/")
+		*at = strings.TrimSuffix(cmp.Or(*at, defaultURL), "/")
 	}
 	return &Provider{config: c}, nil
 }
@@ -125,10 +116,7 @@ func (p *Provider) login(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, transport.Classify("log in to Google", err)
 	}
-	project := p.config.Project
-	if project == "" {
-		project = creds.ProjectID
-	}
+	project := cmp.Or(p.config.Project, creds.ProjectID)
 	if project == "" {
 		return nil, fmt.Errorf("gce: %w: no project; set GOOGLE_CLOUD_PROJECT", cloud.ErrUsage)
 	}
@@ -199,30 +187,15 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		policy    policy
 	)
 	err = s.Look(ctx,
-		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) (err error) {
-			list, err = in.instances(ctx)
-			return err
-		}},
-		survey.Part{What: cloud.GapGroups, Look: func(ctx context.Context) (err error) {
-			managers, err = in.managers(ctx)
-			return err
-		}},
-		survey.Part{What: cloud.GapBoot, Look: func(ctx context.Context) (err error) {
-			templates, err = in.templates(ctx)
-			return err
-		}},
+		survey.Into(&list, cloud.GapInstances, in.instances),
+		survey.Into(&managers, cloud.GapGroups, in.managers),
+		survey.Into(&templates, cloud.GapBoot, in.templates),
 		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
 			balancers, err = in.loadBalancers(ctx, s)
 			return err
 		}},
-		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
-			firewalls, err = in.firewalls(ctx)
-			return err
-		}},
-		survey.Part{What: cloud.GapPermissions, Look: func(ctx context.Context) (err error) {
-			policy, err = in.policy(ctx)
-			return err
-		}},
+		survey.Into(&firewalls, cloud.GapNetwork, in.firewalls),
+		survey.Into(&policy, cloud.GapPermissions, in.policy),
 	)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 func (p *Provider) loadBalancers(ctx context.Context) ([]cloud.LoadBalancer, error) {
@@ -17,11 +18,7 @@ func (p *Provider) loadBalancers(ctx context.Context) ([]cloud.LoadBalancer, err
 	if err != nil {
 		return nil, rest.Classify("list load balancers of "+p.config.Cluster, err)
 	}
-	out := make([]cloud.LoadBalancer, 0, len(all))
-	for _, lb := range all {
-		out = append(out, loadBalancer(lb))
-	}
-	return out, nil
+	return lists.Map(all, loadBalancer), nil
 }
 
 func loadBalancer(lb *hcloud.LoadBalancer) cloud.LoadBalancer {

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // kOps's labels.
@@ -125,14 +126,8 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 			machines, err = p.machines(ctx, "")
 			return err
 		}},
-		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
-			balancers, err = p.loadBalancers(ctx)
-			return err
-		}},
-		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
-			firewalls, err = p.firewalls(ctx)
-			return err
-		}},
+		survey.Into(&balancers, cloud.GapLoadBalancers, p.loadBalancers),
+		survey.Into(&firewalls, cloud.GapNetwork, p.firewalls),
 	)
 	if err != nil {
 		return nil, err
@@ -152,11 +147,7 @@ func (p *Provider) machines(ctx context.Context, selector string) ([]survey.Mach
 	if err != nil {
 		return nil, rest.Classify("list servers of "+p.config.Cluster, err)
 	}
-	machines := make([]survey.Machine, 0, len(servers))
-	for _, s := range servers {
-		machines = append(machines, machine(s))
-	}
-	return machines, nil
+	return lists.Map(servers, machine), nil
 }
 
 func (p *Provider) selection(selector string) hcloud.ListOpts {

@@ -80,14 +80,6 @@ func FromEnv(name string, getenv func(string) string) Config {
 // auth returns the login. A user and a project may be in different domains, each of which has an ID or a name, not both; a
 // user or a project with an ID needs none.
 func auth(getenv func(string) string) gophercloud.AuthOptions {
-	first := func(names ...string) string {
-		for _, n := range names {
-			if v := getenv(n); v != "" {
-				return v
-			}
-		}
-		return ""
-	}
 	domain := func(prefixes ...string) (id, name string) {
 		for _, p := range prefixes {
 			if id = getenv(p + "DOMAIN_ID"); id != "" {
@@ -101,7 +93,7 @@ func auth(getenv func(string) string) gophercloud.AuthOptions {
 	}
 	a := gophercloud.AuthOptions{
 		IdentityEndpoint:            getenv("OS_AUTH_URL"),
-		UserID:                      first("OS_USERID", "OS_USER_ID"),
+		UserID:                      cmp.Or(getenv("OS_USERID"), getenv("OS_USER_ID")),
 		Password:                    getenv("OS_PASSWORD"),
 		ApplicationCredentialID:     getenv("OS_APPLICATION_CREDENTIAL_ID"),
 		ApplicationCredentialName:   getenv("OS_APPLICATION_CREDENTIAL_NAME"),
@@ -111,7 +103,7 @@ func auth(getenv func(string) string) gophercloud.AuthOptions {
 		a.Username = getenv("OS_USERNAME")
 		a.DomainID, a.DomainName = domain("OS_USER_", "OS_", "OS_PROJECT_") // kOps gives nodes no OS_USER_DOMAIN_*
 	}
-	projectID, projectName := first("OS_PROJECT_ID", "OS_TENANT_ID"), first("OS_PROJECT_NAME", "OS_TENANT_NAME")
+	projectID, projectName := cmp.Or(getenv("OS_PROJECT_ID"), getenv("OS_TENANT_ID")), cmp.Or(getenv("OS_PROJECT_NAME"), getenv("OS_TENANT_NAME"))
 	switch {
 	case a.ApplicationCredentialSecret != "" && a.Password == "":
 		a.Scope = &gophercloud.AuthScope{} // it has its project, and Keystone refuses to be asked for one
@@ -315,10 +307,7 @@ func (p *Provider) machines(list []servers.Server) []survey.Machine {
 
 // fixedAddr returns a server's fixed address on the network in its metadata, or else the one with the cluster's name.
 func (p *Provider) fixedAddr(s servers.Server) netip.Addr {
-	network := s.Metadata[metaNetwork]
-	if network == "" {
-		network = p.config.Cluster
-	}
+	network := cmp.Or(s.Metadata[metaNetwork], p.config.Cluster)
 	list, _ := s.Addresses[network].([]any)
 	var fallback netip.Addr
 	for _, entry := range list {

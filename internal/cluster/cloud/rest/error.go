@@ -88,8 +88,7 @@ func Classify(attempt string, err error) error {
 	if err == nil {
 		return nil
 	}
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return fmt.Errorf("%s: %w", attempt, e) // without the SDK's wrappers, which repeat the URL
 	}
 	for _, kind := range []error{cloud.ErrNotFound, cloud.ErrDenied, cloud.ErrTransient, cloud.ErrUsage} {
@@ -110,8 +109,7 @@ func Classify(attempt string, err error) error {
 
 // withoutURL unwraps a url.Error: Action names the call already.
 func withoutURL(err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"io"
+	"maps"
 	"net/http"
 )
 
@@ -27,9 +28,7 @@ func (t *Transport) fetch(ctx context.Context, url string, header http.Header) (
 	if err != nil {
 		return nil, err
 	}
-	for k, v := range header {
-		req.Header[k] = v
-	}
+	maps.Copy(req.Header, header)
 	resp, err := t.Client().Do(req)
 	if err != nil {
 		return nil, err

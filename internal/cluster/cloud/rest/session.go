@@ -30,8 +30,7 @@ func (s *Session) RoundTrip(req *http.Request) (*http.Response, error) {
 		req = req.WithContext(s.ctx)
 	}
 	resp, err := s.next.RoundTrip(req)
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		s.mu.Lock()
 		s.failed = e
 		s.mu.Unlock()

@@ -61,6 +61,14 @@ type Part struct {
 	Look func(context.Context) error
 }
 
+// Into returns a part that stores the result of read in result, also if read fails.
+func Into[T any](result *T, what string, read func(context.Context) (T, error)) Part {
+	return Part{What: what, Look: func(ctx context.Context) (err error) {
+		*result, err = read(ctx)
+		return err
+	}}
+}
+
 // Look reads all parts concurrently and waits. A failed part is a gap. Only if all fail it returns an error, that of the
 // first part.
 func (s *Survey) Look(ctx context.Context, parts ...Part) error {

@@ -6,6 +6,7 @@ package azureblob
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -68,9 +69,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 		s.prefix = c.Prefix + "/"
 		s.url += "/" + c.Prefix
 	}
-	if c.MinBackoff == 0 {
-		c.MinBackoff = 200 * time.Millisecond
-	}
+	c.MinBackoff = cmp.Or(c.MinBackoff, 200*time.Millisecond)
 	o := &container.ClientOptions{ClientOptions: clientOptions(c.MinBackoff)}
 	var err error
 	if c.Endpoint != "" {

@@ -9,6 +9,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -175,10 +176,7 @@ func (s *Store) withPrefix(ctx context.Context, prefix string, do func(root *os.
 	if err := store.CheckPrefix(prefix); err != nil {
 		return err
 	}
-	start := prefix
-	if start == "" {
-		start = "."
-	}
+	start := cmp.Or(prefix, ".")
 	err := s.withRoot(ctx, func(root *os.Root) error { return do(root, start) })
 	switch {
 	case err == nil || isNotFound(err):

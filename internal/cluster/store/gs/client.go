@@ -2,6 +2,7 @@ package gs
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -53,10 +54,7 @@ func (e *statusError) transient() bool {
 
 // do sends a request, with retries, and returns the body and header of a successful response.
 func (c *client) do(ctx context.Context, r request) ([]byte, http.Header, error) {
-	backoff := c.backoff
-	if backoff == 0 {
-		backoff = minBackoff
-	}
+	backoff := cmp.Or(c.backoff, minBackoff)
 	for attempt := 1; ; attempt++ {
 		body, header, err := c.attempt(ctx, r)
 		if err == nil || attempt == maxAttempts || ctx.Err() != nil || !retryable(err) {
@@ -72,8 +70,7 @@ func (c *client) do(ctx context.Context, r request) ([]byte, http.Header, error)
 }
 
 func retryable(err error) bool {
-	var a *statusError
-	if errors.As(err, &a) {
+	if a, ok := errors.AsType[*statusError](err); ok {
 		return a.transient()
 	}
 	var token *oauth2.RetrieveError

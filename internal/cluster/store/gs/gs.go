@@ -192,12 +192,7 @@ func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 // Names implements store.Store.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	keys, err := s.list(ctx, prefix, "/")
-	for i, key := range keys {
-		key = strings.TrimSuffix(key, "/")
-		keys[i] = key[strings.LastIndex(key, "/")+1:]
-	}
-	slices.Sort(keys)
-	return slices.Compact(keys), err
+	return store.BaseNames(keys), err
 }
 
 type page struct {
@@ -266,8 +261,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	if key != "" {
 		where = store.Where(s, key)
 	}
-	var expired *oauth2.RetrieveError
-	if errors.As(err, &expired) {
+	if expired, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		return &store.Fault{Where: s.url, What: "Google issues no token for these credentials" + quoted(expired.ErrorCode), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
 	}
 	var a *statusError

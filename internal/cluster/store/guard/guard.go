@@ -13,6 +13,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -51,12 +52,8 @@ func New(inner store.Store, c Config) *Store {
 	if c.Notice == nil {
 		c.Notice = func(string) {}
 	}
-	if c.Expiry == 0 {
-		c.Expiry = 30 * time.Second
-	}
-	if c.Poll == 0 {
-		c.Poll = 200 * time.Millisecond
-	}
+	c.Expiry = cmp.Or(c.Expiry, 30*time.Second)
+	c.Poll = cmp.Or(c.Poll, 200*time.Millisecond)
 	host, _ := os.Hostname() // informational
 	return &Store{Store: inner, config: c, owner: fmt.Sprintf("%s, process %d", host, os.Getpid()), writing: make(chan struct{}, 1), probing: make(chan struct{}, 1)}
 }

@@ -82,9 +82,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	s := &Store{bucket: c.Bucket, endpoint: c.Endpoint}
-	if c.Scheme == "" {
-		c.Scheme = "s3"
-	}
+	c.Scheme = cmp.Or(c.Scheme, "s3")
 	s.url = c.Scheme + "://" + c.Bucket
 	if c.Prefix = strings.Trim(c.Prefix, "/"); c.Prefix != "" {
 		s.prefix = c.Prefix + "/"
@@ -272,12 +270,7 @@ func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 // Names implements store.Store.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	keys, err := s.list(ctx, prefix, "/")
-	for i, key := range keys {
-		key = strings.TrimSuffix(key, "/")
-		keys[i] = key[strings.LastIndex(key, "/")+1:]
-	}
-	slices.Sort(keys)
-	return slices.Compact(keys), err
+	return store.BaseNames(keys), err
 }
 
 // list returns the keys below prefix and, with a delimiter, the common prefixes.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // maxTies bounds the ties that are remembered.
@@ -135,11 +136,7 @@ func (m *Mesh) relayTopology(now time.Time, l *link, origin wire.Name, a applied
 }
 
 func names(peers []*peer) []wire.Name {
-	out := make([]wire.Name, len(peers))
-	for i, p := range peers {
-		out[i] = p.name
-	}
-	return out
+	return lists.Map(peers, func(p *peer) wire.Name { return p.name })
 }
 
 func (m *Mesh) receiveState(now time.Time, l *link, msg wire.Message) error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // routes computes where frames go, for one state of the topology. Peers are numbered in the order of their names, in
@@ -120,11 +121,7 @@ func (r *routes) broadcast(origin wire.Name) []*peer {
 		hops = r.broadcastHops(origin)
 		r.hops[origin] = hops
 	}
-	peers := make([]*peer, len(hops))
-	for i, h := range hops {
-		peers[i] = r.peers[h]
-	}
-	return peers
+	return lists.Map(hops, func(h int32) *peer { return r.peers[h] })
 }
 
 func (r *routes) broadcastHops(origin wire.Name) (hops []int32) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Peer is a peer as seen by this one.
@@ -30,11 +31,7 @@ func (m *Mesh) Get(key string) (legacy.Record, bool) { return m.state.Get(key) }
 // Ties returns records for which another peer has another value with the same version, ordered by key: both stay
 // until the key is written again.
 func (m *Mesh) Ties() []legacy.Tie {
-	ties := make([]legacy.Tie, 0, len(m.ties))
-	for _, key := range slices.Sorted(maps.Keys(m.ties)) {
-		ties = append(ties, m.ties[key])
-	}
-	return ties
+	return lists.Map(slices.Sorted(maps.Keys(m.ties)), func(key string) legacy.Tie { return m.ties[key] })
 }
 
 // Peers returns all known peers, including this one, ordered by name.
