@@ -45,6 +45,7 @@ archives:
       - {src: LICENSE, info: &archived {owner: root, group: root, mode: 0644, mtime: &mtime "{{ .Env.DIST_DATE }}"}}
       - {src: &pages "{README,CHANGELOG,SECURITY,ARCHITECTURE,CONTRIBUTING}.md", info: *archived}
       - {src: docs/*.md, info: *archived}
+      - {src: docs/*.png, info: *archived}
       - {src: docs/findings/*.md, info: *archived}
       - {src: examples, info: *archived}
   - id: node-binaries
@@ -75,6 +76,7 @@ nfpms:
       # The manual keeps the repository's layout, so that its links work.
       - {src: *pages, dst: /usr/share/doc/muster/, file_info: *plain}
       - {src: docs/*.md, dst: /usr/share/doc/muster/docs/, file_info: *plain}
+      - {src: docs/*.png, dst: /usr/share/doc/muster/docs/, file_info: *plain}
       - {src: docs/findings/*.md, dst: /usr/share/doc/muster/docs/findings/, file_info: *plain}
       - {src: examples/*.yaml, dst: /usr/share/doc/muster/examples/, file_info: *plain}
       - {src: examples/agent/*.yaml, dst: /usr/share/doc/muster/examples/agent/, file_info: *plain}
@@ -97,6 +99,7 @@ nfpms:
       - {src: LICENSE, dst: /usr/share/licenses/muster-agent/LICENSE, file_info: *plain, type: license, packager: rpm}
       - {src: *pages, dst: /usr/share/doc/muster-agent/, file_info: *plain}
       - {src: docs/*.md, dst: /usr/share/doc/muster-agent/docs/, file_info: *plain}
+      - {src: docs/*.png, dst: /usr/share/doc/muster-agent/docs/, file_info: *plain}
       - {src: docs/findings/*.md, dst: /usr/share/doc/muster-agent/docs/findings/, file_info: *plain}
       - {src: examples/agent/*.yaml, dst: /usr/share/doc/muster-agent/examples/agent/, file_info: *plain}
       # Where the first release had them. Without a mode, a link takes that of the file in the clone, which depends on the umask.

@@ -18,7 +18,7 @@ header{border-bottom:1px solid var(--line);padding-bottom:1.5rem}
 .verdict{font-size:1.05rem;margin:1rem 0}.verdict .tag{font-size:.95rem;padding:.15rem .8rem;margin-right:.4rem;text-transform:uppercase;letter-spacing:.04em}
 .figures{display:grid;grid-template-columns:repeat(auto-fit,minmax(8.6rem,1fr));gap:.75rem;margin:1.25rem 0 0}
 .figures div{display:flex;flex-direction:column-reverse;justify-content:flex-end;background:var(--card);border:1px solid var(--line);border-radius:.6rem;padding:.6rem .8rem}
-.figures dt{font-size:.85rem;line-height:1.35}.figures dd{margin:0;font-size:1.2rem;font-weight:650;font-variant-numeric:tabular-nums}
+.figures dt{font-size:.85rem;line-height:1.35}.figures dd{margin:0;font-size:1.1rem;font-weight:650;font-variant-numeric:tabular-nums}
 figure{margin:0;background:var(--card);border:1px solid var(--line);border-radius:.6rem;padding:1rem}
 figure h3{margin:.9rem 0 .15rem}figure h3 span{font-weight:400;color:var(--soft)}
 .lane{display:grid;grid-template-columns:15rem minmax(0,1fr);gap:.75rem;align-items:center}
