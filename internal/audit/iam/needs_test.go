@@ -73,8 +73,8 @@ func TestTermsThatMeanNothingAreRefused(t *testing.T) {
 		terms Terms
 		want  string
 	}{
-		{"bastion", termsOf(cluster.RoleBastion, cluster.None, cluster.Release136), `does not know the permissions of role "Bastion"`},
-		{"no topology", termsOf(cluster.RoleNode, "", cluster.Release136), `does not know the permissions for DNS mode ""`},
+		{"bastion", termsOf(cluster.RoleBastion, cluster.None, cluster.Release136), `no permissions are known for role "Bastion"`},
+		{"no topology", termsOf(cluster.RoleNode, "", cluster.Release136), `no permissions are known for DNS mode ""`},
 		{"hybrid before 1.36", termsOf(cluster.RoleNode, cluster.Hybrid, cluster.Release135), "kOps 1.35 has no DNS mode hybrid"},
 		{"gossip after 1.36", termsOf(cluster.RoleNode, cluster.Gossip, cluster.Release137), "kOps 1.37 does not support gossip"},
 	}
