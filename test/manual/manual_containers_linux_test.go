@@ -49,7 +49,7 @@ func (n node) loadImage(name string, binaries map[string]string) {
 	if _, err := img.Write(&archive); err != nil {
 		n.t.Fatal(err)
 	}
-	n.Write(n.t, "/root/image.tar", archive.String())
+	n.Write(n.t, workDir+"/image.tar", archive.String())
 	n.sh("podman tag $(podman pull --quiet oci-archive:image.tar) " + img.Reference())
 }
 
@@ -58,7 +58,7 @@ func TestManualRehearsesInAContainer(t *testing.T) {
 	n := newNode(t)
 	n.loadImage("muster", map[string]string{"muster": "muster", "muster-agent": "muster-agent", "muster-peer": "muster-peer"})
 	n.sh("ln -sf $(command -v podman) /usr/bin/docker")
-	n.Write(t, "/root/cluster.yaml", readFile(t, "test/lab/testdata/three.yaml"))
+	n.Write(t, workDir+"/cluster.yaml", readFile(t, "test/lab/testdata/three.yaml"))
 	out := n.run(`docker run --rm -v "$PWD:/work" -w /work ghcr.io/muster-dev/muster rehearse -f cluster.yaml --to none`)
 	if !strings.Contains(out, "PASS") {
 		t.Errorf("the rehearsal did not pass:\n%s", out)

@@ -41,10 +41,13 @@ func newNode(t *testing.T, binaries ...string) node {
 	return n
 }
 
-// sh runs a script in /root. It has to succeed.
+// workDir is the directory on a node in which the manual's commands run.
+const workDir = "/srv/manual"
+
+// sh runs a script in workDir. It has to succeed.
 func (n node) sh(script string) string {
 	n.t.Helper()
-	out := n.Must(n.t, "sh", "-ec", "cd /root; "+script)
+	out := n.Must(n.t, "sh", "-ec", "mkdir -p "+workDir+"; cd "+workDir+"; "+script)
 	n.t.Logf("# %s\n%s", script, out)
 	return out
 }
@@ -84,7 +87,7 @@ func TestManualEnrollsAndRevokesAWorker(t *testing.T) {
 	cp.run("muster init --name home.example --control-plane cp-1=10.0.0.1 --out muster --api-ca /etc/kubernetes/pki/ca.crt --api-server-name kubernetes")
 	cp.sh("cp -r muster/nodes/cp-1 /etc/muster; systemctl enable --now muster-peer")
 	cp.run("muster token create --dir /etc/muster --node worker-1 --out worker-1")
-	if out, err := exec.Command("cp", "-r", cp.Path("/root/worker-1"), worker.Path("/etc/muster")).CombinedOutput(); err != nil {
+	if out, err := exec.Command("cp", "-r", cp.Path(workDir+"/worker-1"), worker.Path("/etc/muster")).CombinedOutput(); err != nil {
 		t.Fatalf("copy the worker's configuration: %v\n%s", err, out)
 	}
 
