@@ -156,7 +156,8 @@ func (e *echo) serve(conn net.Conn) {
 		return
 	}
 	if _, err := conn.Write([]byte{willing[0], e.name}); err == nil {
-		io.Copy(conn, conn)
+		// Between two plain TCP connections, io.Copy uses pipes that Go keeps in a pool. They would look like leaked descriptors.
+		io.Copy(struct{ io.Writer }{conn}, struct{ io.Reader }{conn})
 	}
 }
 
