@@ -287,7 +287,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 	}{
 		{"nothing is lost", 0, nil, EndedDone, ""},
 		{"a gap that nobody notices", 500 * time.Millisecond, nil, EndedDone, ""},
-		{"a gap that somebody does", 5 * time.Second, nil, EndedStopped, "the best path, load-balancer, had no answer for 5 s"},
+		{"a gap that somebody does", 5 * time.Second, nil, EndedStopped, "the best path, load-balancer, had no answer for 5.1 s"},
 		{"it does not come back", time.Hour, nil, EndedStopped, "the API is unreachable now"},
 		{"it cannot be measured", 0, errors.New("no route"), EndedStopped, "cannot probe the API from operator: no route"},
 	} {
@@ -310,6 +310,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 					}
 					a.Do = func(ctx context.Context, say func(string)) error {
 						if step == "canary" && until.Load() == 0 {
+							sleep(ctx, 50*time.Millisecond) // between two probes, so that neither races with the outage
 							until.Store(time.Now().Add(tt.away).UnixNano())
 						}
 						sleep(ctx, 10*time.Second)
