@@ -26,7 +26,7 @@ type Finding struct {
 	Next     string   `json:"next"`
 	// Blocks is the next stage that the finding blocks.
 	Blocks Stage `json:"blocks"`
-	// GoneAfter is the topology whose migration resolves the finding, or [Stays].
+	// ResolvedBy is the DNS mode whose migration resolves the finding, or [Unresolved].
 	GoneAfter cluster.Topology `json:"goneAfter"`
 	// Accepted is set while an acceptance covers the finding.
 	Accepted *Acceptance `json:"accepted,omitempty"`
@@ -45,8 +45,8 @@ func (f Finding) Summary(clusterName string) string {
 type Report struct {
 	Cluster  string           `json:"cluster"`
 	Topology cluster.Topology `json:"topology"`
-	// TopologyBefore136 is what it is if a kOps before 1.36 configured the cluster, where
-	// 1.36 makes something else of it and the version is not known.
+	// DNSModeBefore136 is the DNS mode if a kOps before 1.36 configured the cluster. It is set only if 1.36 would
+	// choose another mode and the version is unknown.
 	TopologyBefore136 cluster.Topology `json:"topologyBefore136,omitempty"`
 	KopsVersion       string           `json:"kopsVersion"`                 // empty if unknown
 	KubernetesVersion string           `json:"kubernetesVersion,omitempty"` // of the spec
@@ -55,7 +55,7 @@ type Report struct {
 	Findings          []Finding        `json:"findings"` // worst first
 	// Certificates are those that probes read, sorted by address.
 	Certificates []Certificate `json:"certificates"`
-	// Assumed lists what is taken for granted, one line each.
+	// Assumed lists the assumptions, one line each.
 	Assumed []string `json:"assumed,omitempty"`
 	// Unknown lists what could not be observed, one line each.
 	Unknown []string `json:"unknown"`
@@ -148,7 +148,6 @@ func (in Input) certificates() []Certificate {
 	return list
 }
 
-// unobserved lists what could not be observed.
 func (in Input) unobserved() []string {
 	list := []string{}
 	if in.Version == "" {
@@ -240,7 +239,7 @@ type Acceptance struct {
 	Until   time.Time `json:"until"` // exclusive: midnight UTC after the last day
 }
 
-// accept returns the acceptance that covers a finding now, or nil.
+// findAcceptance returns the unexpired acceptance that covers f, or nil.
 func accept(f Finding, accepted []Acceptance, now time.Time) *Acceptance {
 	for _, a := range accepted {
 		if a.ID == f.ID && (a.Subject == "" || a.Subject == f.Subject) && now.Before(a.Until) {

@@ -40,7 +40,7 @@ type ControllerImages struct{ Stored, Running string }
 func (b BootChain) Unread() string {
 	why := b.AddonsUnread
 	for _, g := range b.Groups {
-		why = max(why, g.Unread) // any, but always the same
+		why = max(why, g.Unread) // max makes the choice deterministic
 	}
 	return why
 }

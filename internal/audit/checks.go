@@ -48,7 +48,7 @@ func (in Input) workersHaveNone() bool {
 	})
 }
 
-// migration reports what blocks the move to None.
+// checkMigrationBlockers reports what blocks the migration to DNS mode None.
 func migration(in Input, r *Report) {
 	spec := in.Spec
 	if in.Topology() == cluster.Public || in.Topology() == cluster.Private {
@@ -103,14 +103,14 @@ func observedBalancers(in Input, r *Report) {
 	}
 }
 
-// permissions reports what the roles of workers hold without need, and lack.
+// checkWorkerPermissions reports excess and missing permissions of the workers' roles.
 func permissions(in Input, r *Report) {
 	if in.Cloud == nil {
 		return
 	}
 	for _, role := range in.Cloud.Roles {
 		if !slices.Contains(role.Roles, cluster.RoleNode) || slices.Contains(role.Roles, cluster.RoleControlPlane) || role.Kind == cloud.KindToken {
-			continue // tokens are in the user-data: see secrets
+			continue // tokens are in the user data: see checkUserDataSecrets
 		}
 		terms, ok := in.workerTerms(role)
 		if !ok {
@@ -130,22 +130,21 @@ func permissions(in Input, r *Report) {
 	secrets(in, r)
 }
 
-// workerTerms returns the terms under which a role of workers is evaluated. ok is
-// false with hosted DNS, which muster does not manage.
+// workerTerms returns the terms under which a worker role is evaluated. ok is false with hosted DNS, which Muster does
+// not manage.
 func (in Input) workerTerms(role cloud.Role) (t iam.Terms, ok bool) {
 	t = in.Permissions().Terms(role)
 	return t, t.Topology != cluster.Public && t.Topology != cluster.Private && t.Check() == nil
 }
 
-// Permissions returns what decides which permissions nodes need.
+// PermissionFacts returns the facts that determine which permissions nodes need.
 func (in Input) Permissions() iam.Facts {
 	release, _ := in.release()
 	return iam.Facts{Cluster: in.Spec.Name, Topology: in.Topology(), Release: release, Spec: in.Manifest.Permissions, Seen: in.Cloud}
 }
 
-// bootsOf returns the boot configurations of a group's template and living instances.
-// An element is nil if it was not read; an instance's is also nil if it is the
-// template's.
+// bootConfigsOf returns the boot configurations of a group's launch template and live instances. An element is nil if
+// it was not read; an instance's is also nil if it equals the launch template's.
 func bootsOf(g cloud.Group) []*cloud.BootConfig {
 	all := []*cloud.BootConfig{g.Template.Boot}
 	for _, i := range g.Living() {
@@ -156,7 +155,7 @@ func bootsOf(g cloud.Group) []*cloud.BootConfig {
 
 const describeInstances = "ec2:DescribeInstances"
 
-// policyFindings reports on one role of workers, given its comparison with its needs.
+// checkRolePolicy reports the differences between the permissions that a worker role has and those that it needs.
 func policyFindings(in Input, r *Report, role cloud.Role, terms iam.Terms, held iam.Comparison) {
 	excess, wider, unclear, unrevoked := splitHoldings(role, held)
 	if in.Spec.Cloud == cluster.AWS {
@@ -190,7 +189,8 @@ func policyFindings(in Input, r *Report, role cloud.Role, terms iam.Terms, held 
 	}
 }
 
-// describeExcess keeps apart what can be removed and what can only be narrowed: without the latter no node joins.
+// describeExcess separates permissions that can be removed from those that can only be scoped down, without which no
+// node joins.
 func describeExcess(excess, wider []string) string {
 	var parts []string
 	if len(excess) > 0 {
@@ -202,8 +202,8 @@ func describeExcess(excess, wider []string) string {
 	return strings.Join(parts, "; ")
 }
 
-// splitHoldings sorts what a role holds beyond its needs: excess permissions, those that are wider than needed, those
-// that could not be evaluated, and bindings that kOps made and does not revoke.
+// classifyExcess sorts the permissions that a role has beyond its needs: excess ones, those that are wider than needed,
+// those that could not be evaluated, and bindings that kOps created and does not revoke.
 func splitHoldings(role cloud.Role, held iam.Comparison) (excess, wider, unclear, unrevoked []string) {
 	for _, h := range held.Holdings {
 		switch {
@@ -221,7 +221,6 @@ func splitHoldings(role cloud.Role, held iam.Comparison) (excess, wider, unclear
 	return excess, wider, unclear, unrevoked
 }
 
-// neededLater reports whether workers still have a need after they leave gossip.
 func neededLater(t iam.Terms, n iam.Need) bool {
 	t.Topology = cluster.None
 	return slices.ContainsFunc(iam.Needs(t), func(later iam.Need) bool { return later.Name == n.Name })
@@ -245,8 +244,8 @@ func readPermissions(in Input, r *Report, role cloud.Role, terms iam.Terms) {
 	}
 }
 
-// listsInstances returns what lists instances on workers whether they gossip or not, such as the network of pods; empty if
-// nothing does.
+// instanceLister returns the component that lists instances on workers even without gossip, such as the CNI plugin;
+// empty if there is none.
 func listsInstances(t iam.Terms) string {
 	t.Topology = cluster.None
 	for _, n := range iam.Needs(t) {

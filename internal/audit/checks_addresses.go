@@ -40,7 +40,8 @@ func freeAddresses(in Input, r *Report) {
 	}
 }
 
-// surgeAddresses blocks only if no instance can launch. What a node takes beyond its first address depends on its pods.
+// checkSurgeAddresses reports a group whose subnets have too few free addresses for its surge. That is a blocker only
+// if no instance can launch, since a node's need beyond its first address depends on its pods.
 func surgeAddresses(in Input, r *Report, g cloud.Group, surge int) {
 	subnets := slices.DeleteFunc(slices.Clone(in.Inspection.Run.Capacity.Subnets), func(s cloud.Subnet) bool { return !slices.Contains(g.Subnets, s.ID) })
 	if len(subnets) == 0 || len(subnets) < len(g.Subnets) {
@@ -61,7 +62,8 @@ func surgeAddresses(in Input, r *Report, g cloud.Group, surge int) {
 	}
 }
 
-// addressesPerNode returns the median of a group's instances. With Amazon VPC CNI or Cilium ENI it includes their pods' addresses.
+// addressesPerNode returns the median number of IP addresses of a group's instances. With Amazon VPC CNI or Cilium ENI
+// it includes their pods' addresses.
 func addressesPerNode(g cloud.Group) int {
 	var counts []int
 	for _, i := range g.Living() {
@@ -71,7 +73,8 @@ func addressesPerNode(g cloud.Group) int {
 	return max(1, counts[len(counts)/2])
 }
 
-// newBalancerAddresses blocks only if the spec says where the NLB goes. Otherwise the plan may do without one.
+// checkNewBalancerAddresses reports subnets with too few free addresses for a new NLB. That is a blocker only if the
+// spec has a load balancer; otherwise the plan may not need one.
 func newBalancerAddresses(in Input, r *Report) {
 	var full []cloud.Subnet
 	for _, wanted := range in.balancerSubnets() {

@@ -56,7 +56,8 @@ func backupProblems(backups []Backup) string {
 	return strings.Join(problems, "; ")
 }
 
-// etcdBackups does not block: etcd's data stays on its volumes, and the operator may have backups that Muster cannot see.
+// checkEtcdBackups warns of missing or old backups. They are no blocker: etcd's data stays on its volumes, and the
+// operator may have backups that Muster cannot see.
 func etcdBackups(in Input, r *Report) {
 	backups := in.Inspection.Run.Backups
 	text, recent := DescribeBackups(backups)

@@ -122,8 +122,8 @@ func (in Input) AddonProblem() (observed, next string) {
 	return observed, next
 }
 
-// staleAddons reports the aftermath of a mismatch that has since been fixed in the state store. It compares tags, since admission
-// webhooks rewrite registries and add digests.
+// checkStaleAddons reports add-ons that were recorded as applied during a manifest mismatch that has since been fixed
+// in the state store. It compares image tags, since admission webhooks rewrite registries and add digests.
 func staleAddons(in Input, r *Report) {
 	b := in.Inspection.Boot
 	stored, running := imageTag(b.Controller.Stored), imageTag(b.Controller.Running)

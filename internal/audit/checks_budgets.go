@@ -14,7 +14,7 @@ type Budget struct {
 	Setting string
 	// OnWorkers is false if all such pods run on the control plane.
 	OnWorkers bool
-	// SharedPod is one of them that the budget SharedWith covers too; empty if there is none.
+	// SharedPod is a pod that the budget SharedWith covers too; empty if there is none.
 	SharedPod, SharedWith string
 	// Expected, Desired and Healthy are the counts of pods in its status. They are valid if Current is true.
 	Expected, Desired, Healthy int

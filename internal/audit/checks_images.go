@@ -17,7 +17,7 @@ import (
 // checkImages finds the instance groups whose next instance would not boot under kOps 1.36 or 1.37. Bastions run no nodeup.
 func checkImages(in Input, r *Report) { in.checkImagesUpTo(kops.Release137, r) }
 
-// readyImages adds the images that the release cannot boot.
+// checkImageReadiness adds a blocker to out for each image that out's kOps release cannot boot.
 func (in Input) readyImages(out *Readiness) {
 	var r Report
 	in.checkImagesUpTo(out.Release, &r)
@@ -159,8 +159,9 @@ func (c imageCheck) spec() upgrade.Field {
 	return upgrade.Field{}
 }
 
-// doubt says what is not known about an image without a finding; empty if nothing. A containerd or a kubelet that the upgrade
-// does not change is no blocker: if the group works today, its image differs from the distribution's.
+// unverifiedAspect returns what could not be verified about an image that has no finding, and why; empty if nothing. A
+// containerd or a kubelet that the upgrade does not change is no blocker: if the group works today, its image differs
+// from the distribution's.
 func (c imageCheck) doubt() (what, why string) {
 	const verify = "; verify that a new instance joins"
 	switch {

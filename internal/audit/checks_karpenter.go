@@ -76,7 +76,7 @@ func (c karpenterCheck) block(next, format string, args ...any) {
 	c.r.addFinding("MU720", c.group.Name, format, args...).Next = next
 }
 
-// withoutGroup is the way out that always works.
+// removeGroupAdvice describes the workaround that always works: to migrate without the group.
 func (c karpenterCheck) withoutGroup() string {
 	return fmt.Sprintf("move the pods to an instance group without spec.manager, delete the NodePools and the group "+
 		"(kops delete instancegroup %s --name %s --yes), and create them again after the migration", c.group.Name, c.in.Spec.Name)
@@ -96,7 +96,6 @@ func (c karpenterCheck) supported() bool {
 	return false
 }
 
-// instances checks what the cloud shows of the group.
 func (c karpenterCheck) instances() {
 	g, ok := c.in.observed(c.group.Name)
 	if !ok {

@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// overlay reports weaknesses of the gossip overlay, and what is wrong in it.
+// checkMesh reports weaknesses of the gossip mesh, and wrong records in it.
 func overlay(in Input, r *Report) {
 	if in.gossips() {
 		passwords(in, r)
@@ -38,8 +38,7 @@ func overlay(in Input, r *Report) {
 	deadAddresses(in, r)
 }
 
-// apiNames reports nodes whose hosts file does not lead to the API. With hosted DNS the
-// name is there.
+// checkHostsAPIEntry reports nodes whose hosts file has no working API address. With hosted DNS the file needs none.
 func apiNames(in Input, r *Report) {
 	if in.Cloud == nil || in.Topology() == cluster.Public || in.Topology() == cluster.Private {
 		return
@@ -60,7 +59,7 @@ func apiNames(in Input, r *Report) {
 	}
 }
 
-// passwords reports how the overlay's protocols and secrets are configured.
+// checkGossipSecrets reports weak settings of the gossip protocols and secrets.
 func passwords(in Input, r *Report) {
 	g := in.Spec.Gossip
 	switch {
@@ -92,14 +91,12 @@ func passwords(in Input, r *Report) {
 	}
 }
 
-// ports reports who can reach the overlay's ports on the control plane without
-// needing to.
+// checkGossipPorts reports gossip ports of the control plane that are needlessly open to workers or to the internet.
 func ports(in Input, r *Report) {
 	if in.Cloud == nil {
 		return
 	}
-	// Gossiping workers write to the overlay by design: closing dns-controller's ports
-	// to them would not keep them out.
+	// Gossiping workers write to the mesh by design: closing dns-controller's ports to them would not keep them out.
 	if open := openPorts(in, partyWorkers, kops.GossipPorts()); len(open) > 0 && in.Topology() == cluster.Hybrid && !in.workersGossip() {
 		r.addFinding("MU313", in.Spec.Name, "the control plane's gossip ports %s are open to workers", portList(open))
 	}
@@ -111,7 +108,7 @@ func ports(in Input, r *Report) {
 	}
 }
 
-// exposure reports whether everybody reaches kops-controller.
+// checkControllerExposure reports a kops-controller that is open to the internet.
 func exposure(in Input, r *Report) {
 	if in.Cloud != nil && in.Cloud.Network.Allows(cloud.PartyWorld, partyControl, "tcp", kops.ControllerPort) == cloud.Yes {
 		r.addFinding("MU315", in.Spec.Name, "the control plane's port %d (kops-controller) is open to every address", kops.ControllerPort)

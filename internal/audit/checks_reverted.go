@@ -179,7 +179,8 @@ func (in Input) revertOfGroup(g cluster.Group) (v revert, ok bool) {
 	return v, true
 }
 
-// readyIfReverted answers for a cluster whose spec was reverted. Any other answer would be about a spec that must not be applied.
+// blockIfReverted adds a blocker to out if the cluster's spec was reverted, and reports whether it was. Any further
+// result would describe a spec that must not be applied.
 func readyIfReverted(r Report, out *Readiness) (reverted bool) {
 	for _, f := range r.Findings {
 		if f.ID == specReverted {

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// dnsTypeReverted has the spec say gossip, and the workers' node configuration None.
+// dnsTypeReverted sets the spec to gossip, and the workers' node configuration to None.
 func dnsTypeReverted(in *Input) {
 	in.Spec.DNSType = cluster.DNSPrivate
 	in.Inspection.LastUpdate.NodeConfigs = map[string][]byte{workers: []byte("usesLegacyGossip: false\nusesNoneDNS: true\n")}

@@ -25,7 +25,7 @@ type Health struct {
 	Cordoned []string
 }
 
-// runChecks find what would stop a migration in a later step.
+// checkRunPreconditions finds what would stop a migration in a later step.
 func runChecks(in Input, r *Report) {
 	if !in.MigrationAhead() {
 		return
@@ -48,7 +48,8 @@ func (in Input) stageReplacing(workers bool) Stage {
 	return ToNone
 }
 
-// warn is [Report.expect] for a risk that does not block the migration. Warnings come before other expectations.
+// warn is [Report.addExpectation] for a risk that does not block the migration. Warnings come before other
+// expectations.
 func (r *Report) warn(topic, text string) {
 	const prefix = "warning: "
 	at := slices.IndexFunc(r.Expect, func(e Expectation) bool { return !strings.HasPrefix(e.Text, prefix) })
@@ -58,7 +59,7 @@ func (r *Report) warn(topic, text string) {
 	r.Expect = slices.Insert(r.Expect, at, Expectation{Topic: topic, Text: prefix + text})
 }
 
-// runInspectionMissing names the sources that were not given. A read that failed is a gap.
+// reportSkippedRunChecks lists the checks that need more than a manifest. A failed read is reported as a gap instead.
 func runInspectionMissing(in Input, r *Report) {
 	if in.Store == nil {
 		r.notChecked("etcd backups, free IP addresses, PodDisruptionBudgets and cluster validation: a manifest does not show them; run muster audit cluster %s", in.Spec.Name)
@@ -104,7 +105,8 @@ func (in Input) reportedAsSuspended(group string, l Link) bool {
 		slices.ContainsFunc(in.Cloud.Groups, func(g cloud.Group) bool { return g.Name == group && isSuspended(g) })
 }
 
-// validation does not block: failures often pass by themselves, and a run can be told to ignore a pod.
+// checkClusterValidation warns of validation failures. They are no blocker: they are often transient, and a run can be
+// told to ignore a pod.
 func validation(in Input, r *Report) {
 	health := in.Inspection.Run.Health
 	if health == nil || len(health.Failures) == 0 {

@@ -28,7 +28,7 @@ func specDifferences(in Input, r *Report) {
 	in.reportProblems(r, later, ToKops137)
 }
 
-// problems returns what the spec runs into under a release; nothing if there is no manifest.
+// specProblems returns the problems that the spec has under a kOps release; nil if there is no manifest.
 func (in Input) problems(release kops.Release) []upgrade.Problem {
 	if !in.Manifest.Spec.Cluster.IsSet() {
 		return nil
@@ -74,7 +74,7 @@ func (in Input) describeUpgrade(r *Report, problems []upgrade.Problem, release k
 	r.notChecked("whether your own add-ons, hooks and workloads work with what kOps %s upgrades", release)
 }
 
-// readySpec adds to a readiness what the release does with the spec apart from DNS, and with the nodes' IAM roles.
+// checkSpecReadiness adds to out how its kOps release treats the spec, apart from DNS, and the nodes' IAM roles.
 func (in Input) readySpec(out *Readiness) {
 	var r Report
 	problems := in.problems(out.Release)
@@ -83,7 +83,7 @@ func (in Input) readySpec(out *Readiness) {
 		out.block("%s %s; %s", f.ID, f.Observed, f.Next)
 	}
 	if slices.ContainsFunc(in.problems(kops.Release136), func(p upgrade.Problem) bool { return p.Kind.Blocks() }) {
-		out.Plan = "" // there is none before the spec is fixed
+		out.Plan = "" // no plan exists until the spec is fixed
 	}
 	in.describeUpgrade(&r, problems, out.Release)
 	unappliedChanges(in, &r)

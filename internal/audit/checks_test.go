@@ -40,7 +40,7 @@ func TestAKopsThatIsNotKnownIsJudgedByTheNearestThatIs(t *testing.T) {
 	}
 }
 
-// TestWhatTheNetworkOfPodsNeedsIsNoFault: without it new pods get no addresses, so nobody is told to take it away.
+// Without these permissions new pods get no addresses, so the audit must not advise removing them.
 func TestWhatTheNetworkOfPodsNeedsIsNoFault(t *testing.T) {
 	in := healthy()
 	in.Manifest.Permissions = iam.Spec{Read: true}.With(iam.Calico, iam.AmazonVPC)
@@ -190,7 +190,7 @@ func TestHalfAnUpdateDoesNotChangeTheTopology(t *testing.T) {
 	if r := Run(in, nil); r.Topology != cluster.Gossip {
 		t.Errorf("every node gossips, and the topology is %s", r.Topology)
 	}
-	nodes(&in).Template.Boot.KopsVersion = "" // a mirror's URL does not say
+	nodes(&in).Template.Boot.KopsVersion = "" // a mirror's URL does not show the version
 	if r := Run(in, nil); r.Topology != cluster.Gossip {
 		t.Errorf("every node gossips, the templates do not say by which kOps, and the topology is %s", r.Topology)
 	}

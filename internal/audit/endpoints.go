@@ -57,7 +57,7 @@ func (c *chain) seeds() {
 	}
 }
 
-// overlayLacksAPI reports whether the overlay was seen, and leads a node that gossips to no API server.
+// meshLacksAPI reports whether the gossip records were read and have no address of an API server.
 func (in Input) overlayLacksAPI() bool {
 	for name, addrs := range in.Overlay {
 		if strings.EqualFold(strings.TrimSuffix(name, "."), kops.APIInternalPrefix+in.Spec.Name) && slices.ContainsFunc(addrs, in.mayServe) {
@@ -70,7 +70,7 @@ func (in Input) overlayLacksAPI() bool {
 // server is the evaluation of one server of a boot configuration.
 type server struct {
 	state  State
-	detail string     // empty for an address that holds
+	detail string     // empty for a working address
 	addr   netip.Addr // zero for a name
 	direct bool       // the address is a control-plane node's
 }
@@ -126,7 +126,7 @@ func (c *chain) firstAddressDelay(addr netip.Addr) string {
 	return delay
 }
 
-// server evaluates one server. only says that the node tries no other.
+// evaluateServer evaluates one server URL. only is true if the node tries no other.
 func (c *chain) server(text string, only bool) (s server) {
 	addr, ok := serverAddr(text)
 	if !ok {
@@ -162,7 +162,6 @@ func (c *chain) serverNames() {
 	c.add(LinkEndpoints, state, "%s", detail)
 }
 
-// hosted reports whether the cluster's names are in hosted DNS.
 func (c *chain) hosted() bool {
 	return c.in.Topology() == cluster.Public || c.in.Topology() == cluster.Private
 }
@@ -214,7 +213,7 @@ func (c *chain) apiAddresses() {
 	}
 }
 
-// mayServe reports whether the API may answer at an address, for all that was seen.
+// mayServeAPI reports whether the API may answer at an address. It is true unless the observations rule that out.
 func (in Input) mayServe(addr netip.Addr) bool {
 	balancers, known := in.balancerAddrs()
 	if _, missing := in.instancesUnread(); missing || !known || addr.IsLoopback() || slices.Contains(balancers, addr) {

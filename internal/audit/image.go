@@ -13,11 +13,11 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// identifiedOS is the operating system of an image, as far as anything tells.
+// identifiedOS is the operating system of an image, if it could be identified.
 type identifiedOS struct {
 	upgrade.OS
 	known bool
-	// source says what told, or else why nothing did.
+	// source describes the evidence, or why there is none.
 	source string
 }
 
@@ -83,7 +83,7 @@ func (in Input) osOfAMI(id string) identifiedOS {
 		os.OS, os.known = upgrade.OSOf(ami.Name, ami.Description)
 		os.source = fmt.Sprintf("%s is named %q", id, humanize.Clip(ami.Name, maxImageName))
 	}
-	// The cluster was built from this AMI, so a system on which no nodeup ever ran cannot be the whole truth.
+	// The cluster runs this AMI, so an OS that nodeup never supported must be a misidentification.
 	if _, _, ever := os.Releases(); os.known && !ever && len(instances) > 0 {
 		return identifiedOS{source: fmt.Sprintf("%s, yet instances run it, and no kOps since 1.18 supports %s", os.source, os.OS)}
 	}

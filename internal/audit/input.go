@@ -30,11 +30,9 @@ type Input struct {
 	Probes *Probes
 	// Workloads are read from the cluster's API.
 	Workloads *Workloads
-	// Overlay holds the addresses that the gossip overlay carries, by name; nil if it
-	// was not read.
+	// Mesh has the addresses in the gossip records, by name; nil if they were not read.
 	Overlay map[string][]netip.Addr
-	// Hosts holds what the nodes' /etc/hosts say, by instance ID. A missing one was not
-	// read, and nothing is known of it.
+	// Hosts has the nodes' /etc/hosts, by instance ID. A file that is missing was not read.
 	Hosts map[string]HostsFile
 	// Nodes holds what a running node shows of cloud-init, by instance group; nil if none was inspected.
 	Nodes map[string]cloudinit.Evidence
@@ -142,7 +140,7 @@ func (in Input) release() (r kops.Release, known bool) {
 	return min(max(kops.Release(minor), all[0]), all[len(all)-1]), false
 }
 
-// gossipPort returns the port of protokube's primary overlay.
+// gossipPort returns the port of protokube's primary gossip protocol.
 func (in Input) gossipPort() int {
 	if g := in.Spec.Gossip; g != nil && g.Listen.Port() != 0 {
 		return int(g.Listen.Port())
@@ -185,7 +183,6 @@ func (in Input) instancesUnread() (why string, missing bool) {
 	return "", false
 }
 
-// role returns the role with a name.
 func (in Input) role(name string) (cloud.Role, bool) {
 	if in.Cloud == nil {
 		return cloud.Role{}, false
@@ -207,8 +204,8 @@ func (in Input) controlPlane() []cloud.Instance {
 	return all
 }
 
-// bootsBy reports whether a node or a template names one of a load balancer's addresses, so that it is asked whatever kOps
-// takes for the API's.
+// isUsedAtBoot reports whether the boot configuration of a node or a launch template has one of lb's addresses. Such a
+// load balancer matters even if kOps does not manage it as the API's.
 func (in Input) bootsBy(lb cloud.LoadBalancer) bool {
 	for _, g := range in.Cloud.Groups {
 		for _, b := range bootsOf(g) {

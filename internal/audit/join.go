@@ -22,9 +22,8 @@ const (
 // State is the state of a link.
 type State string
 
-// The states of a link. Undecided: it could not be read, so the verdict is unknown.
-// Unseen: it cannot be observed from where the audit runs, and counts only with
-// [Input.Strict].
+// The states of a link. Undecided: it could not be read, so the verdict is unknown. Unobservable: it cannot be observed
+// from where the audit runs, and counts only with [Input.Strict].
 const (
 	Holds     State = "holds"
 	Broken    State = "broken"
@@ -32,7 +31,7 @@ const (
 	Unseen    State = "unseen"
 )
 
-// Link is one precondition of a machine's way from boot to a node of the cluster.
+// Link is one precondition for a booting machine to join the cluster.
 type Link struct {
 	Name   string `json:"link"`
 	State  State  `json:"state"`
@@ -72,8 +71,8 @@ type Group struct {
 	Name string       `json:"name"`
 	Role cluster.Role `json:"role"`
 	Verdict
-	// Reboots are the verdicts on live instances: on each older generation, and on the current one if
-	// its hosts block would not survive a reboot.
+	// Reboots are the verdicts on live instances: on each older launch template version, and on the current one if its
+	// hosts block would not survive a reboot.
 	Reboots []Reboot `json:"reboots,omitempty"`
 }
 
@@ -99,7 +98,6 @@ func (in Input) Verdicts() []Group {
 	return all
 }
 
-// group evaluates one group.
 func (in Input) group(name string, role cluster.Role) Group {
 	out := Group{Name: name, Role: role}
 	seen, ok := in.observed(name)
@@ -140,7 +138,7 @@ func (in Input) observed(name string) (cloud.Group, bool) {
 	return lists.Find(in.Cloud.Groups, func(g cloud.Group) bool { return g.Name == name })
 }
 
-// template evaluates the link to the template of a group's next instance.
+// evaluateTemplate evaluates whether a group has a launch template for its next instance.
 func (in Input) template(g cloud.Group) Link {
 	if g.Template.ID == "" {
 		why, missing := in.gap("template", g.Name)
@@ -202,7 +200,6 @@ func (c *chain) start(boot *cloud.BootConfig) bool {
 // the state store and uses its own API server.
 const PathStore cloud.BootPath = "state-store"
 
-// conclude derives a verdict from all links.
 func conclude(path cloud.BootPath, links []Link, strict bool) Verdict {
 	v := Verdict{Joinable: Joins, Path: path, Evidence: links}
 	has := func(s State) bool { return slices.ContainsFunc(links, func(l Link) bool { return l.State == s }) }

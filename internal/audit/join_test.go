@@ -289,7 +289,7 @@ func newer(in *Input) {
 	g.Instances[0].Generation, g.Instances[0].Version, g.Instances[0].Boot = cloud.GenerationOld, "5", &boot
 }
 
-// gossipRules allows workers to reach the control plane's overlay and services.
+// gossipRules allows workers to reach the control plane's gossip ports and services.
 func gossipRules(in *Input) {
 	for _, p := range []int{3999, 443, 3988} {
 		in.Cloud.Network.Rules = append(in.Cloud.Network.Rules, cloud.Rule{From: partyWorkers, To: partyControl, Protocol: "tcp", Low: p, High: p})

@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// chain evaluates the links of one boot.
+// bootCheck evaluates the preconditions (links) of one boot of a node.
 type chain struct {
 	in    Input
 	group cloud.Group
@@ -31,7 +31,6 @@ func (c *chain) add(name string, state State, format string, args ...any) {
 	c.links = append(c.links, Link{name, state, fmt.Sprintf(format, args...)})
 }
 
-// controlPlane reports whether the node runs an API server.
 func (c *chain) controlPlane() bool {
 	return c.group.Role == cluster.RoleControlPlane || c.group.Role == cluster.RoleAPIServer
 }
@@ -59,7 +58,7 @@ func (c *chain) bootConfiguration() {
 	}
 }
 
-// names evaluates who publishes api.internal, which a gossiping worker needs.
+// evaluateNames evaluates whether anything publishes api.internal, which a gossiping worker needs.
 func (c *chain) names() {
 	if c.path != cloud.BootGossip || c.controlPlane() {
 		return
@@ -93,7 +92,7 @@ func (c *chain) names() {
 	c.add(LinkNames, Broken, "dns-controller is no longer installed, so api.internal is not published")
 }
 
-// network evaluates the network rules on the node's way to the control plane.
+// evaluateNetwork evaluates the firewall rules between the node and the control plane.
 func (c *chain) network() {
 	if c.controlPlane() {
 		return
@@ -213,9 +212,9 @@ func (c *chain) balancers() []cloud.LoadBalancer {
 	return others
 }
 
-// EndsTLS reports whether a load balancer's listener ends TLS itself. Nodes get nowhere
-// through it, however healthy its targets are: they trust the cluster's own certificate
-// alone, and prove who they are with one that does not get past the load balancer.
+// TerminatesTLS reports whether a load balancer's listener terminates TLS. Nodes cannot use such a listener, however
+// healthy its targets are: they trust only the cluster's CA, and their client certificates do not get past the load
+// balancer.
 func EndsTLS(on cluster.Cloud, l cloud.Listener) bool {
 	switch strings.ToUpper(l.Protocol) {
 	case "TLS", "SSL", "TERMINATED_HTTPS":
@@ -226,8 +225,8 @@ func EndsTLS(on cluster.Cloud, l cloud.Listener) bool {
 	return false
 }
 
-// ListenersThatEndTLS says, a line each, which of the ports that workers go through once they
-// do not gossip end TLS, whatever the spec says of them.
+// TLSTerminatingListeners returns one line for each listener that migrated workers use and that terminates TLS,
+// regardless of the spec.
 func (in Input) ListenersThatEndTLS() (lines []string) {
 	for _, lb := range in.Cloud.LoadBalancers {
 		for _, port := range []int{kops.APIPort, kops.ControllerPort} {

@@ -25,7 +25,7 @@ type Manifest struct {
 	// CiliumEtcd: Cilium has an etcd of its own on the control plane (spec.networking.cilium.etcdManaged).
 	CiliumEtcd bool
 	Terraform  bool // spec.target.terraform: Terraform manages the resources
-	// Permissions are what decides about permissions.
+	// Permissions are the fields that determine which IAM permissions nodes need.
 	Permissions iam.Spec
 	// ProtokubeRefs are the fields of the cluster and its groups that mention
 	// protokube: hooks, fileAssets and additionalUserData. Sorted.

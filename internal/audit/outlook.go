@@ -11,19 +11,19 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// Stage is a step on a cluster's way that a finding can block.
+// Stage is a change of the cluster that a finding can block.
 type Stage string
 
 // The stages, in the order in which a cluster reaches them.
 const (
 	Nothing   Stage = "nothing"
 	NewNodes  Stage = "new-nodes" // every node that is replaced or added
-	ToHybrid  Stage = "to-hybrid" // kOps 1.36 and the move to hybrid
+	ToHybrid  Stage = "to-hybrid" // kOps 1.36 and the migration to hybrid
 	ToNone    Stage = "to-none"   // the switch to None
 	ToKops137 Stage = "kops-1.37" // the upgrade to kOps 1.37
 )
 
-// String returns the stage for people, such as "new nodes".
+// String returns the stage as text, such as "new nodes".
 func (s Stage) String() string {
 	switch s {
 	case NewNodes:
@@ -38,11 +38,11 @@ func (s Stage) String() string {
 	return string(s)
 }
 
-// Stays is the GoneAfter of findings that no migration resolves.
+// Unresolved is the ResolvedBy of findings that no migration resolves.
 const Stays cluster.Topology = "stays"
 
-// progress returns the topology that the cluster's nodes have reached: that of the
-// spec, or gossip while any worker gossips or would.
+// reachedDNSMode returns the DNS mode that the cluster's nodes have reached: that of the spec, or gossip while any
+// worker gossips or a new one would.
 func (in Input) progress() cluster.Topology {
 	t := in.Topology()
 	switch {
@@ -54,8 +54,7 @@ func (in Input) progress() cluster.Topology {
 	return t
 }
 
-// setOutlook sets Blocks and GoneAfter of a finding to those of its rule, unless the
-// check has set them.
+// applyRuleDefaults sets Blocks and ResolvedBy of a finding to those of its rule, unless the check has set them.
 func (in Input) setOutlook(f *Finding) {
 	rule, _ := RuleOf(f.ID)
 	if f.Blocks == "" {
@@ -78,8 +77,8 @@ func (in Input) nextStage(stages []Stage) Stage {
 	return Nothing
 }
 
-// goneAfter returns the topology that will resolve a finding which t resolves in
-// general. If the cluster has reached t and still has the finding, it stays.
+// resolvingMode returns the DNS mode that will resolve a finding which t resolves in general. It returns [Unresolved]
+// if the cluster has reached t and still has the finding.
 func (in Input) goneAfter(t cluster.Topology) cluster.Topology {
 	order := []cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None}
 	if slices.Index(order, in.progress()) >= slices.Index(order, t) {
@@ -99,7 +98,7 @@ func (r *Report) blocksIfBroken(in Input, f *Finding, links ...string) {
 	f.Blocks = in.nextStage(slices.DeleteFunc(slices.Clone(rule.Blocks), func(s Stage) bool { return s == NewNodes && !broken }))
 }
 
-// goneOnceReplaced returns the topology with which the nodes of a role are replaced.
+// modeReplacingRole returns the DNS mode whose migration replaces the nodes of a role.
 func (in Input) goneOnceReplaced(role cluster.Role) cluster.Topology {
 	if role == cluster.RoleNode {
 		return in.goneAfter(cluster.Hybrid)
@@ -117,8 +116,8 @@ func (in Input) roleOf(id string) cluster.Role {
 	return ""
 }
 
-// manualPolicies returns the role without the policies that a migration rewrites or
-// removes: kOps's own, and Muster's bridge.
+// withoutMigratedPolicies returns the role without the policies that a migration rewrites or removes: kOps's own, and
+// Muster's temporary policy.
 func (in Input) manualPolicies(role cloud.Role) cloud.Role {
 	kept := map[string]string{}
 	for name, text := range role.Policies {
@@ -131,8 +130,8 @@ func (in Input) manualPolicies(role cloud.Role) cloud.Role {
 	return role
 }
 
-// goneOnceNarrowed returns the topology with which kOps removes the policies that
-// cause a finding. holds reports whether a role has the finding.
+// modeRemovingPermissions returns the DNS mode in which kOps removes the policies that cause a finding. hasFinding
+// reports whether a role has the finding.
 func (in Input) goneOnceNarrowed(role cloud.Role, holds func(cloud.Role) bool) cluster.Topology {
 	if in.Spec.Cloud != cluster.AWS || holds(in.manualPolicies(role)) {
 		return Stays // kOps revokes nothing on other clouds
@@ -140,7 +139,6 @@ func (in Input) goneOnceNarrowed(role cloud.Role, holds func(cloud.Role) bool) c
 	return in.goneAfter(cluster.Hybrid)
 }
 
-// allows reports whether a role's policies allow a request.
 func allows(role cloud.Role, request policy.Request) bool {
 	policies, err := iam.PoliciesOf(role)
 	return err == nil && policy.Evaluate(policies, request) == policy.Allowed

@@ -11,8 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// reached turns a cluster into what it is after kOps has moved it to a topology: nodes
-// are replaced and kOps's own policies rewritten, everything else is as before.
+// reached changes a cluster as a migration to a DNS mode does: nodes are replaced and kOps's own policies rewritten,
+// everything else is unchanged.
 func reached(to cluster.Topology) change {
 	return func(in *Input) {
 		if in.Version != "" {
@@ -41,9 +41,8 @@ func reached(to cluster.Topology) change {
 	}
 }
 
-// TestFindingsAreGoneAfterTheirTopology checks GoneAfter against what the cluster has
-// after each move: a finding is gone after that topology and not before, and one that
-// stays is still there. In None all findings stay.
+// Checks ResolvedBy against the cluster after each migration: a finding disappears in that DNS mode and not before, and
+// an unresolved one remains. In None all findings are unresolved.
 func TestFindingsAreGoneAfterTheirTopology(t *testing.T) {
 	// reached replaces boot configurations, and so resolves what is wrong with them.
 	boots := []string{"MU322", "MU501", "MU502"}

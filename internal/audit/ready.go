@@ -16,8 +16,8 @@ type Readiness struct {
 	Ready   bool         `json:"ready"`
 	// Becomes describes the cluster after an update by the release.
 	Becomes string `json:"becomes"`
-	// Plan is the topology to which a plan leads where a plain update by the release loses
-	// nodes or is refused; empty if no plan is needed.
+	// Plan is the DNS mode to plan a migration to, if a plain update by the release would lose nodes or be refused;
+	// empty if no plan is needed.
 	Plan cluster.Topology `json:"plan,omitempty"`
 	// InTheWay is what must change first, one line each.
 	InTheWay []string `json:"inTheWay"`
@@ -74,7 +74,7 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 	}
 	for _, f := range in.Spec.Refusals(target, release) {
 		out.block("%s", f)
-		out.Plan = "" // there is none before that has changed
+		out.Plan = "" // no plan exists until that is fixed
 	}
 	in.readySpec(&out)
 	in.readyImages(&out)
@@ -84,7 +84,7 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 			out.block("%s: %s (%s)", f.Subject, f.Title, f.Observed)
 		case "MU704":
 			out.block("%s", f.Summary(r.Cluster))
-			out.Plan = "" // there is none before the version is applied or reverted
+			out.Plan = "" // no plan exists until the version is applied or reverted
 		case "MU506":
 			if leaves && f.GoneAfter == cluster.Hybrid {
 				out.block("%s: %s (MU506)", f.Subject, f.Observed)
@@ -102,8 +102,8 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 	return out
 }
 
-// outOfReach returns the versions of the cluster from which neither the release nor a plan can start, and the upgrade path
-// if they are too old.
+// versionBlockers returns why neither the release nor a plan can start from the cluster's versions, and the upgrade
+// path if they are too old.
 func (in Input) outOfReach(r Report, release kops.Release) (why []string, path *upgrade.Path) {
 	if own, err := kops.ParseAnyRelease(in.Version); err == nil && own.TooNew() {
 		_, err := kops.ParseRelease(in.Version)
@@ -175,7 +175,7 @@ func (in Input) readyCloud(out *Readiness, target cluster.Topology) {
 			// After None an older control-plane node may be one that still gossips.
 			moved := g.Role == cluster.RoleNode || g.Role == cluster.RoleControlPlane && cluster.IsGossipName(in.Spec.Name) && in.Spec.UsesNoneDNS()
 			machines := g.Living()
-			if in.Spec.Cloud != cluster.AWS { // no group there replaces one that is stopped, and it would start as what it was
+			if in.Spec.Cloud != cluster.AWS { // other clouds do not replace a stopped instance, which would restart with its old configuration
 				machines = g.Existing()
 			}
 			if moved && slices.ContainsFunc(machines, func(i cloud.Instance) bool { return i.Generation != cloud.GenerationNew }) {

@@ -13,7 +13,7 @@ func TestReadyForKnowsTheVersionsThatNothingStartsFrom(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change  change
 		release kops.Release
-		want    string // is in the way; empty if nothing is
+		want    string // the blocker; empty if there is none
 	}{
 		"a kOps of which plan knows nothing": {both(gossiping, version("1.30.4"), kubernetes("1.30.2")), kops.Release136, "first to kOps 1.35.2 with Kubernetes 1.31.14"},
 		"the same without a Kubernetes":      {both(gossiping, version("1.30.4")), kops.Release136, "known only from a spec.kubernetesVersion"},

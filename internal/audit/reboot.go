@@ -18,7 +18,7 @@ import (
 // LinkHostsFile is the link of a reboot that says whether /etc/hosts still has api.internal afterwards.
 const LinkHostsFile = "hosts-file"
 
-// Reboot says whether the live instances of one generation would reach the API after a reboot.
+// Reboot tells whether the live instances of one launch template version would reach the API after a reboot.
 type Reboot struct {
 	Version   string   `json:"version"` // of their template; empty if unknown
 	Instances []string `json:"instances"`
@@ -38,7 +38,7 @@ func (r Reboot) Deciding() string {
 	return r.Verdict.Deciding()
 }
 
-// Age returns "older" or "current", for people.
+// Age returns "up-to-date" or "outdated".
 func (r Reboot) Age() string {
 	if r.Current {
 		return "up-to-date"
@@ -53,9 +53,9 @@ func (r Report) DropsHosts(group string) bool {
 	})
 }
 
-// reboots evaluates a reboot of each generation of a group. The current generation is returned only if it would lose its
-// hosts block: a new node needs all its other links too, so the group's own verdict covers them, and
-// [Input.unknownHostsAtBoot] names the groups of which that is not known.
+// evaluateReboots evaluates a reboot for each launch template version of a group. The current version is returned only
+// if it would lose its hosts block: a new node needs all its other links too, so the group's own verdict covers them,
+// and [Input.unknownHostsAtBoot] names the groups for which that is unknown.
 func (in Input) reboots(g cloud.Group) (all []Reboot) {
 	for _, r := range generations(g) {
 		boot := bootOf(g, r.Instances)
@@ -78,8 +78,8 @@ func (in Input) reboots(g cloud.Group) (all []Reboot) {
 	return all
 }
 
-// generations groups live instances by template version and boot configuration, without verdicts. The current generation
-// is one entry, and the last.
+// groupByTemplateVersion groups live instances by launch template version and boot configuration, without verdicts. The
+// current version is a single entry, and comes last.
 func generations(g cloud.Group) []Reboot {
 	var all []Reboot
 	current := Reboot{Version: g.Template.Version, Current: true}
@@ -117,7 +117,6 @@ func bootOf(g cloud.Group, ids []string) *cloud.BootConfig {
 	return nil
 }
 
-// reboot evaluates the links of a reboot.
 func (c *chain) reboot(r *Reboot) {
 	hosts := c.in.hostsAtBoot(c.group, c.boot.Hosts)
 	switch {

@@ -13,7 +13,7 @@ type Severity string
 
 // The severities, worst first.
 const (
-	Critical Severity = "critical" // nodes are lost, or the overlay is open to the world
+	Critical Severity = "critical" // nodes are lost, or the gossip ports are open to the internet
 	High     Severity = "high"     // an attacker can take over the cluster, or a change will lose nodes
 	Medium   Severity = "medium"
 	Low      Severity = "low"
@@ -38,8 +38,8 @@ type Rule struct {
 	// Blocks are the stages that a finding can block, in the order in which a cluster
 	// reaches them. A finding has the first that is still ahead.
 	Blocks []Stage
-	// GoneAfter is the topology whose migration resolves a finding, or [Stays]. It is
-	// the default; a finding may differ.
+	// ResolvedBy is the DNS mode whose migration resolves a finding, or [Unresolved]. It is the default; a finding may
+	// differ.
 	GoneAfter cluster.Topology
 	Title     string // a few words
 	Why       string // why it matters, one sentence

@@ -60,7 +60,7 @@ func TestSARIFIsWhatTheStandardRequires(t *testing.T) {
 	}
 }
 
-// The schema itself must be able to say no.
+// The schema must be able to reject a document.
 func TestSARIFSchemaRefuses(t *testing.T) {
 	schema := sarifSchema(t)
 	data, err := render.SARIF(audit.Awkward(), "1.2.3")

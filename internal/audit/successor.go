@@ -13,7 +13,7 @@ import (
 
 // Successor is what is known about the next instance of an instance group.
 type Successor struct {
-	// Problems each keep it from booting.
+	// Problems each prevent the instance from booting.
 	Problems []string
 	// NotChecked are the preconditions that could not be checked.
 	NotChecked []string
@@ -48,7 +48,7 @@ func (in Input) Successor(g cloud.Group) (s Successor) {
 	return s
 }
 
-// osOfSuccessor goes by the launch template's image, and by the spec where the cloud does not show that.
+// osOfSuccessor identifies the OS by the launch template's image, or by the spec if the cloud does not show the image.
 func (in Input) osOfSuccessor(g cloud.Group) identifiedOS {
 	os := in.osOfLaunchTemplate(g)
 	at := slices.IndexFunc(in.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name })

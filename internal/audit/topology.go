@@ -11,9 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// Applied returns the release whose rules the cluster's nodes follow, and what says so;
-// from is empty if nothing does. kOps writes kops-version.txt before it changes anything
-// else, so after half an update the workers' templates know better.
+// AppliedRelease returns the kOps release whose rules the cluster's nodes follow, and the evidence; from is empty if
+// there is none. kOps writes kops-version.txt before it changes anything else, so after a partial update the workers'
+// launch templates are more reliable.
 func (in Input) Applied() (r kops.Release, from string) {
 	if version := in.templatesVersion(); version != "" {
 		if r, err := kops.ParseRelease(version); err == nil {
@@ -49,9 +49,9 @@ func (in Input) templatesVersion() string {
 	return version
 }
 
-// Topology returns the topology that the cluster's nodes have, by what their templates
-// and the store's node configurations show. A None in the spec does not count before an
-// update has applied it, nor does its removal, nor hybrid while every worker gossips.
+// DNSMode returns the DNS mode of the cluster's nodes, according to their launch templates and the node configurations
+// in the state store. Setting or removing None in the spec does not count until an update has applied it, and hybrid
+// does not count while every worker gossips.
 func (in Input) Topology() cluster.Topology {
 	if in.noneIsReverted() {
 		return cluster.None
@@ -68,8 +68,8 @@ func (in Input) Topology() cluster.Topology {
 	return t
 }
 
-// TopologyBefore136 returns the topology if a kOps before 1.36 last updated the cluster,
-// where nothing says which one did and 1.36 would make another of it; otherwise "".
+// DNSModeBefore136 returns the DNS mode that the cluster has if a kOps before 1.36 last updated it. It is empty unless
+// the version is unknown and 1.36 would choose another mode.
 func (in Input) TopologyBefore136() cluster.Topology {
 	_, from := in.Applied()
 	if t := in.Spec.Topology(kops.Release135); from == "" && in.Version == "" && !in.noneIsAhead() && t != in.Spec.Topology(kops.Release136) {
@@ -78,7 +78,6 @@ func (in Input) TopologyBefore136() cluster.Topology {
 	return ""
 }
 
-// assumed says what the verdicts take for granted.
 func (in Input) assumed() []string {
 	r, from := in.Applied()
 	if from != "" || in.Version != "" {
@@ -94,8 +93,8 @@ func (in Input) assumed() []string {
 	return []string{text + "; if not, pass --kops-version"}
 }
 
-// noneIsAhead reports whether the spec says None, and the node configuration of the
-// control plane still gossips: kOps writes it anew in the first step of the move.
+// isNoneUnapplied reports whether the spec has None while the control plane's node configuration, which kOps rewrites
+// in the first step of the migration, still has gossip.
 func (in Input) noneIsAhead() bool {
 	return in.Store != nil && in.Spec.UsesNoneDNS() && cluster.IsGossipName(in.Spec.Name) &&
 		slices.ContainsFunc(in.Spec.GroupsOf(cluster.RoleControlPlane), func(g cluster.Group) bool { return in.Store.NodeConfigs[g.Name].Gossip })
@@ -122,13 +121,13 @@ func (in Input) allWorkersGossip() bool {
 	return some
 }
 
-// gossips reports whether the topology has gossiping nodes.
+// usesGossip reports whether the DNS mode is gossip or hybrid.
 func (in Input) gossips() bool {
 	t := in.Topology()
 	return t == cluster.Gossip || t == cluster.Hybrid
 }
 
-// ModeName returns a DNS mode as text for people, in which None is written as in a kOps spec.
+// ModeName returns a DNS mode for display, with None written as in a kOps spec.
 func ModeName(t cluster.Topology) string {
 	if t == cluster.None {
 		return string(cluster.DNSNone)

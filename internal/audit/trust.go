@@ -185,7 +185,6 @@ func (c *chain) permissions() {
 	}
 }
 
-// noRole adds the link for a role that was not read.
 func (c *chain) noRole(name string) {
 	if why, absent := c.in.absent(cloud.GapPermissions, name); absent && c.in.Spec.Cloud == cluster.AWS {
 		c.add(LinkPermissions, Broken, "instance profile %s: %s", name, why)
@@ -198,7 +197,7 @@ func (c *chain) noRole(name string) {
 	c.add(LinkPermissions, Undecided, "%s", why)
 }
 
-// terms returns the terms of the boot path, which may be older than the topology.
+// iamTerms returns the IAM terms of the node's boot path, which may belong to an earlier DNS mode than the cluster's.
 func (c *chain) terms(held []policy.Policy) iam.Terms {
 	release, _ := c.in.release()
 	if r, err := kops.ParseRelease(c.boot.KopsVersion); err == nil {

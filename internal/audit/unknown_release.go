@@ -69,7 +69,7 @@ func (in Input) unknownReleaseAdvice() string {
 	return "use a newer version of Muster"
 }
 
-// nameRelease returns the release that a text should name where the rules of applied stand in for those of an older kOps.
+// nameRelease returns the release to name in a message when the rules of applied substitute for those of an older kOps.
 func (in Input) nameRelease(applied kops.Release) string {
 	r, err := kops.ParseAnyRelease(in.Version)
 	minor, ok := in.Spec.KubernetesMinor()

@@ -71,7 +71,6 @@ func (f Finding) BlocksMigrationTo(to cluster.Topology) bool {
 	return blocksAll && to != cluster.Gossip || f.Blocks == ToNone && to == cluster.None
 }
 
-// expect adds to what the operator should expect.
 func (r *Report) expect(topic, format string, args ...any) {
 	r.Expect = append(r.Expect, Expectation{Topic: topic, Text: fmt.Sprintf(format, args...)})
 }

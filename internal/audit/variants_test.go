@@ -39,8 +39,8 @@ type variant struct {
 	fails    bool     // whether a finding of at least high is open
 }
 
-// TestRealClustersWithOneThingChanged audits clusters as kOps built them with one fault,
-// or with something unusual that is not a fault.
+// TestRealClustersWithOneThingChanged audits clusters as kOps built them, each with one defect or one harmless
+// peculiarity.
 func TestRealClustersWithOneThingChanged(t *testing.T) {
 	unchanged := map[string]Report{}
 	for _, tt := range variants() {

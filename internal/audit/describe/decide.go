@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// decision is a topology and the reasons for it.
+// modeDecision is a DNS mode and the reasons for it.
 type decision struct {
 	topology string
 	why      string
@@ -21,9 +21,8 @@ type decision struct {
 	known    bool // whether release is known
 }
 
-// decide returns what an audit says of the topology, which goes by what nodes and templates
-// show. Where nothing says which kOps they follow, the topology is known only if it is the
-// same under all releases.
+// determineDNSMode returns the DNS mode that an audit derives from the nodes and launch templates. If their kOps
+// version is unknown, the mode is known only if it is the same under all releases.
 func decide(f Facts) decision {
 	reasons := []string{"dns.type " + cmp.Or(string(f.Spec.DNSType), "not set")}
 	if cluster.IsGossipName(f.Spec.Name) {
@@ -60,8 +59,7 @@ func balancerText(spec *cluster.Cluster) string {
 	return "load balancer"
 }
 
-// deadline returns until when kOps supports the cluster as it is; empty if there is no
-// end.
+// deadlineText describes when kOps stops supporting the cluster's DNS mode; empty if it does not.
 func deadline(spec *cluster.Cluster) string {
 	if spec.UsesNoneDNS() || !cluster.IsGossipName(spec.Name) {
 		return ""

@@ -29,8 +29,7 @@ type Facts struct {
 	KopsVersion string
 	// Permissions is what the spec says about permissions.
 	Permissions iam.Spec
-	// Seen is the cloud's state; nil if it could not be observed, and Blind has the
-	// reason.
+	// Seen is the cloud's state; nil if it could not be observed, and ObserveError has the reason.
 	Seen  *cloud.Observation
 	Blind string
 	// NodeConfigs are the node configurations in the state store, by group. A missing
@@ -69,7 +68,7 @@ type Group struct {
 	Name        string         `json:"name"`
 	Role        cluster.Role   `json:"role"`
 	BootPath    cloud.BootPath `json:"bootPath"`
-	Leads       string         `json:"leads"`     // where the boot path leads, for people
+	Leads       string         `json:"leads"`     // description of where the boot path leads
 	Addresses   []string       `json:"addresses"` // of the servers contacted at boot
 	Servers     []string       `json:"servers"`   // their URLs
 	Generations Generations    `json:"generations"`
@@ -81,7 +80,7 @@ type Group struct {
 	KopsVersion string         `json:"kopsVersion,omitempty"` // of the template
 	Credentials []string       `json:"credentials,omitempty"` // names of variables with secrets
 
-	oddity string // of its boot path, although a node may join by it; empty if there is none
+	oddity string // about its boot path, although a node may still join; empty if there is none
 }
 
 // Generations counts instances by [cloud.Generation].
@@ -98,14 +97,14 @@ type LoadBalancer struct {
 	Scheme    string     `json:"scheme"`
 	Addresses []string   `json:"addresses"`
 	Listeners []Listener `json:"listeners"`
-	// Aside: kOps does not take it for the API's load balancer, and sends no node there.
+	// Aside is true if kOps does not manage it as the API's load balancer, and points no node at it.
 	Aside bool `json:"aside,omitempty"`
 }
 
 // Listener is the summary of a listener. Targets is -1 if their health is not known.
 type Listener struct {
 	Port int `json:"port"`
-	// EndsTLS: nodes reject the certificate that they get there.
+	// TerminatesTLS is true if the listener serves its own certificate, which nodes reject.
 	EndsTLS bool   `json:"endsTLS,omitempty"`
 	What    string `json:"what"`
 	Check   string `json:"check"`
@@ -183,7 +182,6 @@ func roleOrder(r cluster.Role) int {
 	return slices.Index([]cluster.Role{cluster.RoleControlPlane, cluster.RoleAPIServer, cluster.RoleNode, cluster.RoleBastion}, r)
 }
 
-// group returns the summary of an observed group.
 func group(g cloud.Group, f Facts, decision decision) Group {
 	out := Group{
 		Name: g.Name, Role: g.Role, Instances: len(g.Instances), Desired: g.Desired, Template: g.Template.Version,
@@ -222,17 +220,16 @@ func group(g cloud.Group, f Facts, decision decision) Group {
 	return out
 }
 
-// route is how a node finds the control plane, where that leads, and what is odd about it.
-// Whether it works is for the audit to say.
+// route describes how a node finds the control plane, and anything unusual about that. Package audit evaluates whether
+// it works.
 type route struct {
 	path   cloud.BootPath
 	leads  string
 	oddity string
 }
 
-// routeOf returns the route of a boot configuration. A control-plane node reads the
-// state store under every topology. Whether it then gossips is in the node
-// configuration that its boot configuration pins, or follows from the topology.
+// routeOf returns the route of a boot configuration. A control-plane node reads the state store in every DNS mode.
+// Whether it then gossips is in the node configuration that its boot configuration pins, or follows from the DNS mode.
 func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision decision) route {
 	if role == cluster.RoleBastion {
 		return route{path: cloud.BootUnknown, leads: "a bastion boots without kOps"}
@@ -279,8 +276,8 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision decision)
 	return r
 }
 
-// gossips reports whether a control-plane node with this boot configuration joins the
-// overlay: as the node configuration says that it pins, if that is the stored one.
+// controlPlaneGossips reports whether a control-plane node with this boot configuration joins the gossip mesh. The
+// stored node configuration decides if b pins it; otherwise the DNS mode does.
 func gossips(b *cloud.BootConfig, f Facts, decision decision) bool {
 	if c, ok := f.NodeConfigs[b.Group]; ok && (c.Hash == b.ConfigHash || b.ConfigHash == "") {
 		return c.Gossip
@@ -303,8 +300,8 @@ func addresses(b *cloud.BootConfig) []string {
 	return slices.DeleteFunc(hosts(b), func(h string) bool { _, err := netip.ParseAddr(h); return err != nil })
 }
 
-// ownerOf returns what has addresses, load balancers, control-plane nodes or both, and
-// the addresses that nothing observed has.
+// ownerOf returns the kinds of owner of the addresses (load balancer, control-plane nodes or both), and the addresses
+// without an observed owner.
 func ownerOf(addresses []string, f Facts) (owner string, stale []string) {
 	if f.Seen == nil {
 		return "", addresses

@@ -6,9 +6,9 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 )
 
-// holdRow is what muster-agent hold needs. The action's resource is the interface that gets the address, and AWS has no
-// condition on the address itself (Service Authorization Reference, Amazon EC2). Interfaces have their instance's tags
-// (upup/pkg/fi/cloudup/awstasks/launchtemplate_target_api.go:125).
+// floatingIPRow is what muster-agent hold needs. The action's resource is the interface that gets the address, and AWS
+// has no condition on the address itself (Service Authorization Reference, Amazon EC2). Interfaces have their
+// instance's tags (upup/pkg/fi/cloudup/awstasks/launchtemplate_target_api.go:125).
 var holdRow = row{roles: control, with: []Feature{HeldAddresses}, need: Need{
 	Name: "HoldAddress", Caller: "muster-agent hold", Actions: []string{"ec2:AssignPrivateIpAddresses"},
 	Resources: []string{"arn:{partition}:ec2:{region}:*:network-interface/*"},
@@ -19,7 +19,7 @@ var holdRow = row{roles: control, with: []Feature{HeldAddresses}, need: Need{
 	Why: "assigns the instance group's floating IP to the node; without it workers cannot find a replaced control-plane node",
 }}
 
-// HoldNeed returns what a control plane needs to hold its addresses in the terms' subnets.
+// FloatingIPNeed returns the permission that control-plane nodes need to assign their floating IPs in t's subnets.
 func HoldNeed(t Terms) Need {
 	t.Spec = t.Spec.With(HeldAddresses)
 	return t.need(holdRow, t.names())
@@ -28,7 +28,6 @@ func HoldNeed(t Terms) Need {
 // HoldHook names the hook of an instance group that runs muster-agent hold.
 const HoldHook = "muster-address"
 
-// holds reports whether a group's nodes hold an address.
 func holds(group field) bool {
 	return slices.ContainsFunc(group.at("hooks").list(), func(h field) bool { return h.at("name").text() == HoldHook })
 }

@@ -52,7 +52,8 @@ func CompareRole(provider cluster.Cloud, role cloud.Role, t Terms) (Comparison, 
 	return c, nil
 }
 
-// ofKops reports whether kOps writes a policy: the one in a role of its own that has the role's name.
+// isKopsPolicy reports whether kOps writes a policy: it has the name of its role, and the role is one that kOps
+// created.
 func ofKops(role cloud.Role, policy string) bool {
 	return policy == role.Name && slices.ContainsFunc([]string{"nodes.", "masters.", "apiservers."}, func(prefix string) bool { return strings.HasPrefix(policy, prefix) })
 }
@@ -100,14 +101,14 @@ func namedPartition(policies []policy.Policy) string {
 	return ""
 }
 
-// grant is a cloud's role, and which nodes need it.
+// cloudRole is a predefined role of GCE or Azure, and which nodes need it.
 type grant struct {
 	names        []string // lower case; a binding's text contains one of them
 	needed       func(Terms) bool
-	enough       string // a smaller role that would be enough, for those who need it
+	enough       string // a smaller role that would be enough for the nodes that need it
 	caller       string
 	why          string
-	notNeededWhy string // why nodes have it that do not need it
+	notNeededWhy string // explanation for nodes that have the role without needing it
 }
 
 func controlPlane(t Terms) bool { return t.Role == cluster.RoleControlPlane }

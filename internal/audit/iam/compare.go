@@ -8,12 +8,12 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 )
 
-// Standing relates what a role has to what it needs.
+// Necessity classifies a permission that a role has by whether its nodes need it.
 type Standing string
 
-// The standings. Unclear means that it depends on a condition that is not modelled, or on text that was not read. Unknown
-// means that who asks it is not known: kOps never grants it to such nodes, or only for what the cluster may or may not
-// have. Neither may be taken away on that account.
+// The values of Necessity. Unclear means that the result depends on a condition that is not modeled, or on a policy
+// that was not read. Unknown means that the permission's user is not known: kOps never grants it to such nodes, or only
+// for a feature that the cluster may or may not have. Neither value justifies removing the permission.
 const (
 	Needed  Standing = "needed"
 	Wider   Standing = "wider than needed"
@@ -22,7 +22,7 @@ const (
 	Unknown Standing = "unknown"
 )
 
-// Holding is one thing that a role has.
+// Grant is one permission, role binding or secret that a role has.
 type Holding struct {
 	What     string   `json:"what"` // an action or pattern of actions; a role on a resource; the name of a secret
 	Standing Standing `json:"standing"`
@@ -47,7 +47,7 @@ func (c Comparison) Clean() bool {
 // Compare compares the policies that kOps wrote for a role with what its nodes need under the given terms.
 func Compare(held []policy.Policy, t Terms) Comparison { return compare(held, nil, t) }
 
-// compare is [Compare], with policies that somebody added to the role.
+// compare is [Compare], with the policies that kOps did not write in added.
 func compare(held, added []policy.Policy, t Terms) Comparison {
 	j := newJudge(held, added, t)
 	held = j.held
@@ -74,7 +74,8 @@ func compare(held, added []policy.Policy, t Terms) Comparison {
 	return c
 }
 
-// lacks reports whether policies do not grant a need: all of it, or any part if it is open.
+// isNeedUnmet reports whether the policies fail to grant all of a need or, if [Need.HasWildcard] is set, even a part of
+// it.
 func lacks(n Need, held []policy.Policy) bool {
 	need := PolicyOf([]Need{n})
 	if policy.Prove([]policy.Policy{need}, held).Verdict == policy.Subset {
@@ -86,8 +87,8 @@ func lacks(n Need, held []policy.Policy) bool {
 	return !overlap(need, held)
 }
 
-// overlap reports whether a policy allows something that others allow, or may: if so, denying what these allow takes away
-// from it.
+// policiesOverlap reports whether one and others allow, or may allow, a common request. It tests whether denying what
+// others allow reduces what one allows.
 func overlap(one policy.Policy, others []policy.Policy) bool {
 	less := policy.Policy{Version: one.Version, Statements: slices.Clone(one.Statements)}
 	for _, p := range others {

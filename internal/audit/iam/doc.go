@@ -1,5 +1,6 @@
-// Package iam knows what the nodes of a kOps cluster need of their cloud ([Needs]), and what a role has beyond that
-// ([Compare]). What its tables do not know is unknown, never unneeded. What a policy allows is for package policy to say.
+// Package iam knows which cloud permissions the nodes of a kOps cluster need ([Needs]), and what a role has beyond that
+// ([Compare]). A permission that its tables lack is unknown, never unneeded. Package policy evaluates what a policy
+// allows.
 //
 // The package is pure: no I/O, no clock.
 package iam

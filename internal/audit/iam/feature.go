@@ -2,7 +2,8 @@ package iam
 
 import "slices"
 
-// Feature is something that a cluster's spec switches on and that its nodes need permissions for. Its text is for people.
+// Feature is an option of a cluster's spec for which its nodes need permissions. Its value is a description for
+// messages.
 type Feature string
 
 // The features, with the fields that switch them on.
@@ -32,7 +33,7 @@ const (
 
 // Spec is what a cluster's spec says about the permissions of its nodes.
 type Spec struct {
-	// Read says that the spec was read: a feature that On lacks is off. Otherwise it is not known.
+	// Read is true if the spec was read: a feature that On lacks is then off, and otherwise unknown.
 	Read bool
 	On   []Feature
 	// ServiceAccounts: add-ons have their own roles (spec.iam.useServiceAccountExternalPermissions).
@@ -54,7 +55,7 @@ func (s Spec) With(more ...Feature) Spec {
 	return s
 }
 
-// truth is whether something holds, as far as the spec was read.
+// truth is a three-valued truth value, since the spec may not have been read.
 type truth uint8
 
 const (

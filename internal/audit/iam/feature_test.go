@@ -23,7 +23,7 @@ func specOf(t *testing.T, yaml string) Spec {
 	return s
 }
 
-// TestAFeatureKeepsItsPermissions holds each field that switches something on against an action without which that fails.
+// TestAFeatureKeepsItsPermissions checks each field that enables a feature against an action that the feature needs.
 func TestAFeatureKeepsItsPermissions(t *testing.T) {
 	both := []cluster.Role{cluster.RoleNode, cluster.RoleControlPlane}
 	tests := []struct {

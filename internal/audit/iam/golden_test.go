@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-// goldenRole is a role that kOps wrote for one of its own test clusters, and the terms that hold for it.
+// goldenRole is a role that kOps wrote for one of its own test clusters, and the terms that apply to it.
 type goldenRole struct {
 	name  string // VERSION/CLUSTER/ROLE
 	held  []policy.Policy
@@ -91,8 +91,8 @@ func goldenTerms(t *testing.T, folder, version string, role cluster.Role) (Terms
 	}, true
 }
 
-// TestNothingThatKopsGrantsForAFeatureIsCalledUnneeded holds the table against every role that kOps writes: what nodes
-// need is within what kOps grants, and what kOps grants is needed, but for what the table says nothing calls.
+// TestNothingThatKopsGrantsForAFeatureIsCalledUnneeded checks the table against every role that kOps writes: kOps
+// grants all that nodes need, and all that kOps grants is needed, except what the table lists as unused.
 func TestNothingThatKopsGrantsForAFeatureIsCalledUnneeded(t *testing.T) {
 	counts := map[Standing]int{}
 	roles := goldenRoles(t)

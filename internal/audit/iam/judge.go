@@ -8,15 +8,15 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 )
 
-// judge decides how what a role holds stands to what its nodes need.
+// classifier decides which of a role's permissions its nodes need.
 type judge struct {
 	held     []policy.Policy
-	added    int // policies at the end of held that kOps did not write
+	added    int // number of policies at the end of granted that kOps did not write
 	needs    []Need
-	possible []Need // needs if the spec, which was not read, has what it may have
-	lacking  []Need // needs if nodes still run what the spec no longer has
+	possible []Need // needs of features that the spec, which was not read, may have
+	lacking  []Need // needs of features that the spec no longer has, but nodes may still run
 	other    []Need // what kOps grants such nodes under other terms, or without need
-	bucket   []Need // the same on the state store's bucket, whose name is not known: it could be anybody's
+	bucket   []Need // like other, on the state store's bucket whose name is unknown, so that any bucket may be meant
 }
 
 func newJudge(held, added []policy.Policy, t Terms) judge {
@@ -38,11 +38,11 @@ func newJudge(held, added []policy.Policy, t Terms) judge {
 	return j
 }
 
-// worst are the standings from what decides about an action as a whole to what does not. What nobody knows comes first:
-// taking away an action takes away all of it.
+// precedence orders the results for an action's statements; the earliest decides for the whole action. Unknown comes
+// first, since removing an action removes all of its uses.
 var worst = []Standing{Unknown, Unclear, Wider, Excess, Needed}
 
-// holding judges an action by each of the statements that allow it.
+// classifyAction classifies an action by each of the statements that allow it.
 func (j judge) holding(action string) Holding {
 	parts := restrictTo(action, j.held)
 	proof := policy.Prove(parts, []policy.Policy{PolicyOf(j.needs)})
@@ -83,7 +83,7 @@ func statementsOf(policies []policy.Policy, which int) (all [][]policy.Policy) {
 	return all
 }
 
-// part judges an action as one statement allows it.
+// classifyStatement classifies an action as a single statement allows it.
 func (j judge) part(action string, part []policy.Policy) Holding {
 	h := Holding{What: action}
 	proof := policy.Prove(part, []policy.Policy{PolicyOf(j.needs)})
@@ -118,7 +118,8 @@ func (j judge) part(action string, part []policy.Policy) Holding {
 	return h
 }
 
-// touched returns the first need that a statement grants some of, with the actions that it is about.
+// firstOverlappingNeed returns the first need that a statement grants at least in part, reduced to the matching
+// actions.
 func (j judge) touched(action string, part []policy.Policy) (Need, bool) {
 	for _, n := range j.needs {
 		if one, ok := about(action, []Need{n}); ok && overlap(PolicyOf([]Need{one}), part) {
@@ -128,7 +129,8 @@ func (j judge) touched(action string, part []policy.Policy) (Need, bool) {
 	return Need{}, false
 }
 
-// reason says why an action is of no use that kOps grants under other terms: best by a row that is about all of it.
+// excessReason explains why an action that kOps grants under other terms is not needed. It prefers a row that covers
+// the whole statement.
 func (j judge) reason(action string, part []policy.Policy) string {
 	why := ""
 	for _, n := range j.other {

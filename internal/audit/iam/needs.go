@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// Terms say whose permissions are meant.
+// Terms identify the nodes whose permissions are meant: their role, DNS mode, kOps release and cluster.
 type Terms struct {
 	Role     cluster.Role // ControlPlane, Node or APIServer
 	Topology cluster.Topology
@@ -25,9 +25,9 @@ type Terms struct {
 	Region    string
 	State     string   // of the cluster in the state store, as BUCKET/PATH
 	Backups   string   // of the cluster in the store of etcd's backups, as BUCKET/PATH; empty: State
-	Subnets   []string // IDs of those in which the control plane holds addresses
+	Subnets   []string // IDs of the subnets in which the control plane has floating IPs
 
-	// Spec is what the cluster's spec switches on. The zero value knows of nothing, so that much is possible.
+	// Spec has the features that the cluster's spec enables. With the zero value every feature is possible.
 	Spec Spec
 }
 
@@ -61,30 +61,31 @@ func (t Terms) Check() error {
 // Need is something that a node must be allowed to do.
 type Need struct {
 	Name       string             `json:"name"`   // Sid of the statement
-	Caller     string             `json:"caller"` // the program that does it
+	Caller     string             `json:"caller"` // the component that makes the call
 	Why        string             `json:"why"`    // what for, and the consequence without it
 	Actions    []string           `json:"actions"`
 	Resources  []string           `json:"resources"`
 	Conditions []policy.Condition `json:"-"`
-	// Boot: without it a booting node does not join.
+	// Boot is true if a booting node does not join without it.
 	Boot bool `json:"boot,omitempty"`
-	// Open: the terms leave a name in it open, so that some part of it is enough.
+	// HasWildcard is true if the terms leave a placeholder in it unspecified, so that granting a part of it is enough.
 	Open bool `json:"-"`
-	// Older: only nodes that an older kOps made need it, until they are replaced. It is no fault if it is missing.
+	// Older is true if only nodes of an older kOps need it, until they are replaced. It is not reported as missing.
 	Older bool `json:"-"`
 
-	gone bool // the spec was read and lacks what it is for
+	gone bool // the spec was read and lacks the feature that needs it
 }
 
 // Needs returns what nodes need on AWS under the given terms, which must have passed [Terms.Check]. Where the spec was
 // not read it leaves out what only some features need: see [Possible].
 func Needs(t Terms) []Need { return t.rows(yes) }
 
-// Possible returns what nodes may need besides, each with the case in Why: what kOps grants for features that the spec,
-// which was not read, may have; what it lacks now, but nodes may still run; and what the next kOps asks.
+// Possible returns what nodes may need in addition, each with the condition in Why: what kOps grants for features that
+// an unread spec may have, or that the spec no longer has but nodes may still run, and what the next kOps requires.
 func Possible(t Terms) []Need { return t.rows(maybe) }
 
-// rows returns the needs that apply, may apply, or do not. Why those may or do not is in Why.
+// selectNeeds returns the needs that apply (yes), may apply (maybe) or do not (no). For the last two, Why has the
+// reason.
 func (t Terms) rows(applies truth) (needs []Need) {
 	names := t.names()
 	for _, r := range table() {
@@ -95,7 +96,7 @@ func (t Terms) rows(applies truth) (needs []Need) {
 	return needs
 }
 
-// need fills the terms into a row.
+// expandRow returns the need of a row, with its placeholders filled in.
 func (t Terms) need(r row, names names) Need {
 	n := r.need
 	switch r.applies(t) {
@@ -128,7 +129,7 @@ type row struct {
 	roles      []cluster.Role
 	topologies []cluster.Topology // empty: all
 	from, to   kops.Release       // both inclusive; zero: no bound
-	with       []Feature          // one of them is on; empty: none is asked
+	with       []Feature          // one of these features must be on; empty: none is required
 	addOn      bool               // only if add-ons have no roles of their own
 	idle       bool               // kOps grants it, and nothing that it installs calls it
 	need       Need
@@ -148,8 +149,8 @@ func (r row) applies(t Terms) truth {
 	return yes
 }
 
-// doubt says in what case something may be needed; empty if it is. What the spec does not have, nodes may still run: it is
-// ahead of them until they are replaced.
+// uncertainty describes the case in which a row may be needed; empty if it certainly is. Nodes may still run a feature
+// that the spec no longer has, until they are replaced.
 func (r row) doubt(t Terms) string {
 	on := yes
 	if len(r.with) > 0 {
@@ -169,7 +170,6 @@ func (r row) doubt(t Terms) string {
 	return ""
 }
 
-// useless says why something that does not apply is of no use.
 func (r row) useless(t Terms) string {
 	switch {
 	case r.idle:
@@ -182,7 +182,7 @@ func (r row) useless(t Terms) string {
 	return "only clusters with a hosted zone need it: " + r.need.Caller + " " + r.need.Why
 }
 
-// names are the placeholders in the table with their values; none if the terms leave them open.
+// placeholders maps each placeholder in the table to its values; none if the terms do not specify it.
 type names map[string][]string
 
 func (t Terms) names() names {
@@ -255,7 +255,7 @@ func (all names) fill(text string) []string {
 	return texts
 }
 
-// open reports whether a text has a placeholder that the terms leave open.
+// hasUnspecified reports whether text has a placeholder without a value.
 func (all names) open(text string) bool {
 	for name, values := range all {
 		if len(values) == 0 && strings.Contains(text, name) {
@@ -265,7 +265,8 @@ func (all names) open(text string) bool {
 	return false
 }
 
-// generalise turns a comparison with "any" into one that holds for any value.
+// generalizeCondition turns StringEquals with "*" into StringLike, which matches any value, if the cluster is
+// unspecified.
 func (t Terms) generalise(c policy.Condition) policy.Condition {
 	if c.Operator == "StringEquals" && t.Cluster == "" && slices.Contains(c.Values, "*") {
 		c.Operator = "StringLike"

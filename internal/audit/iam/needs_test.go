@@ -159,7 +159,7 @@ func TestCompareWithoutNamesTakesAny(t *testing.T) {
 	for _, n := range got.Missing {
 		t.Errorf("%v on %v is missing; some of it is held", n.Actions, n.Resources)
 	}
-	// What is not held at all is missing all the same.
+	// A permission that is not granted at all is still missing.
 	lessRole := policy.Policy{Version: policy.Version2012, Statements: []policy.Statement{statementOf(policy.Allow, []string{"s3:Get*"}, []string{"arn:aws:s3:::other"})}}
 	if got := Compare([]policy.Policy{lessRole}, terms); !slices.ContainsFunc(got.Missing, func(n Need) bool { return n.Name == "MountEtcdVolumes" }) {
 		t.Errorf("missing %v; want etcd's volumes among it", got.Missing)

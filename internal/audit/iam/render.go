@@ -27,8 +27,8 @@ func JSON(p policy.Policy) ([]byte, error) {
 // bundle is what one statement grants: needs that are about the same resources under the same conditions.
 type bundle []Need
 
-// together groups needs by statement. AWS counts the characters of an inline policy, and what several programs call stands
-// in it once.
+// groupByStatement groups needs that can share a statement. AWS limits the size of an inline policy, so an action that
+// several components call is listed once.
 func together(needs []Need) (all []bundle) {
 	same := func(a, b Need) bool {
 		return slices.Equal(a.Resources, b.Resources) && slices.EqualFunc(a.Conditions, b.Conditions, func(c, d policy.Condition) bool {

@@ -151,7 +151,8 @@ func (r *specReader) addOns(spec field) {
 
 	handler := spec.at("nodeTerminationHandler").or(aws.at("nodeTerminationHandler"))
 	off := func(name string) bool { return handler.at(name).is(false) }
-	// It is on by default, but beside Karpenter (pkg/model/components/nodeterminationhandler.go:37 of v1.35.2).
+	// The handler is on by default, except with Karpenter (pkg/model/components/nodeterminationhandler.go:37 of
+	// v1.35.2).
 	r.set(Termination, !off("enabled") && !off("enableSQSTerminationDraining") && (!spec.at("karpenter", "enabled").true() || handler.at("enabled").true()))
 
 	balancers := spec.at("awsLoadBalancerController").or(aws.at("loadBalancerController"))
@@ -173,7 +174,7 @@ func bucketPath(url string) string {
 	return path
 }
 
-// stores notes keys, secrets and backups where the spec puts them away from the cluster's configuration.
+// readStores records where keys, secrets and backups are, if the spec puts them outside the cluster's configuration.
 func (r *specReader) stores(spec field) {
 	store := spec.at("configStore")
 	base := bucketPath(spec.at("configBase").or(store.at("base")).text())
@@ -192,7 +193,7 @@ func (r *specReader) stores(spec field) {
 	}
 }
 
-// done adds what groups switch on.
+// finish adds the features that instance groups enable, and returns the result.
 func (r *specReader) done() Spec {
 	for _, g := range r.groups {
 		r.set(Nvidia, g.at("containerd", "nvidiaGPU", "enabled").true())

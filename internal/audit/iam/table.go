@@ -6,10 +6,10 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// The tables say what nodes need, release by release: what kOps grants (pkg/model/iam/iam_builder.go of each release line,
-// 1.30 to 1.37) less what no program that it installs calls. The lines that comments name are those of v1.36.2, unless
-// they say another. A worker needs no permission to identify itself to kops-controller: anybody may call
-// sts:GetCallerIdentity.
+// The tables list what nodes need, release by release: what kOps grants (pkg/model/iam/iam_builder.go of each release
+// line, 1.30 to 1.37), minus what no component that it installs calls. Line numbers in comments refer to v1.36.2,
+// unless they name another version. A worker needs no permission to identify itself to kops-controller: anybody may
+// call sts:GetCallerIdentity.
 
 var (
 	everything = []string{"*"}
@@ -34,13 +34,13 @@ func equals(key string, values ...string) policy.Condition {
 	return policy.Condition{Operator: "StringEquals", Key: key, Values: values}
 }
 
-// own and ownNew are the conditions on what carries the cluster's tag, and on what gets it as it is made.
+// hasClusterTag matches resources with the cluster's tag, and requestsClusterTag those that are created with it.
 var (
 	own    = []policy.Condition{equals(resourceTag, "{cluster}")}
 	ownNew = []policy.Condition{equals(requestTag, "{cluster}")}
 )
 
-// table returns all rows. The first that is about an action explains it.
+// table returns all rows. The first row that matches an action explains it.
 func table() []row { return rows }
 
 var rows = concat(idleRows, bootRows, storeRows, keyRows, networkRows, registryRows, addOnRows, balancerRows, []row{holdRow})
@@ -57,7 +57,7 @@ var regionsNeed = Need{
 	Why: "looks for the state store in each region if its bucket belongs to another account",
 }
 
-// bootRows are what nodes boot by (lines 402-405, 460-468, 855-902).
+// bootRows are the permissions that nodes need to boot (lines 402-405, 460-468, 855-902).
 var bootRows = []row{
 	{roles: []cluster.Role{cluster.RoleNode, cluster.RoleAPIServer}, topologies: gossip, need: Need{
 		Name: "FindSeeds", Boot: true, Caller: "protokube", Actions: []string{"ec2:DescribeInstances"}, Resources: everything,
@@ -217,7 +217,7 @@ var idleRows = []row{
 		Why: "kOps up to 1.35 grants it to all nodes; only those that read the state store use it", Resources: everything,
 		Actions: []string{"ec2:DescribeRegions"},
 	}},
-	// util/pkg/vfs: s3context.go:249 is asked by writes alone, s3fs.go:187 by deletions.
+	// util/pkg/vfs: only writes reach s3context.go:249, and only deletions s3fs.go:187.
 	{roles: []cluster.Role{cluster.RoleNode, cluster.RoleAPIServer}, idle: true, need: Need{
 		Why: "needed only to write to the state store or to delete old object versions", Resources: []string{stateBucket},
 		Actions: []string{"s3:GetEncryptionConfiguration", "s3:ListBucketVersions"},

@@ -9,11 +9,11 @@ var (
 	disks          = []string{"arn:{partition}:ec2:*:*:snapshot/*", "arn:{partition}:ec2:*:*:volume/*"}
 	securityGroups = []string{"arn:{partition}:ec2:*:*:security-group/*"}
 
-	// ownKept holds for tags of what is the cluster's, but not for whose it is.
+	// keepsClusterTag matches requests that change any tag of the cluster's resources except the cluster's own tag.
 	ownKept = []policy.Condition{{Operator: "Null", Key: requestTag, Values: []string{"true"}}, equals(resourceTag, "{cluster}")}
 )
 
-// bornBy are the conditions on tags that come with what some actions make.
+// taggedOnCreate returns the conditions that allow tagging a resource only as one of the actions creates it.
 func bornBy(actions ...string) []policy.Condition {
 	return []policy.Condition{equals(requestTag, "{cluster}"), equals("ec2:CreateAction", actions...)}
 }

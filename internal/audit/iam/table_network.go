@@ -4,8 +4,8 @@ import "github.com/muster-dev/muster/internal/kops"
 
 const checks = "disables the source/destination check, which would drop pod traffic between nodes"
 
-// networkRows are what pods get addresses and routes by (lines 410-424, 478-492, 512-526, 826-853, 1319-1359). Without
-// them new pods stay without an address, or cannot be reached from other nodes.
+// networkRows are the permissions for pod addresses and routes (lines 410-424, 478-492, 512-526, 826-853, 1319-1359).
+// Without them new pods get no address, or cannot be reached from other nodes.
 var networkRows = []row{
 	{roles: allNodes, with: []Feature{AmazonVPC}, need: Need{
 		Name: "AmazonVPCAddresses", Caller: "Amazon VPC CNI", Resources: everything,
@@ -66,7 +66,7 @@ var networkRows = []row{
 	}},
 }
 
-// registryRows are what images are pulled by (lines 792-824).
+// registryRows are the permissions for pulling images (lines 792-824).
 var registryRows = []row{
 	{roles: allNodes, with: []Feature{Registry}, need: Need{
 		Name: "PullImages", Caller: "kubelet",

@@ -9,17 +9,18 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// Facts are what is known of a cluster whose roles are judged.
+// Facts describe a cluster whose roles are evaluated.
 type Facts struct {
 	Cluster  string
 	Topology cluster.Topology // under Release
 	Release  kops.Release     // of the kOps that last updated the cluster
 	Spec     Spec
-	Seen     *cloud.Observation // nil if it was not looked at
+	Seen     *cloud.Observation // nil if the cloud was not observed
 }
 
-// Terms returns the terms of one role. A role serves all generations of its nodes, so it answers for the oldest kOps that
-// any of them boots by, and for gossip as long as one of them gossips. Terms without a table of needs fail [Terms.Check].
+// Terms returns the terms of one role. A role serves nodes of all launch template versions, so the terms have the
+// oldest kOps that any of them boots with, and gossip as long as one of them gossips. Terms without a table of needs
+// fail [Terms.Validate].
 func (f Facts) Terms(role cloud.Role) Terms {
 	t := Terms{Topology: f.Topology, Release: f.Release, Cluster: f.Cluster, Spec: f.Spec}
 	for _, r := range []cluster.Role{cluster.RoleAPIServer, cluster.RoleNode, cluster.RoleControlPlane} {
@@ -51,7 +52,7 @@ func (f Facts) Terms(role cloud.Role) Terms {
 	return t
 }
 
-// boots returns what a group's new and living nodes boot with, as far as it was read.
+// bootConfigsOf returns the boot configurations of a group's launch template and live nodes, as far as they were read.
 func boots(g cloud.Group) []*cloud.BootConfig {
 	all := []*cloud.BootConfig{g.Template.Boot}
 	for _, i := range g.Living() {

@@ -1,10 +1,8 @@
-// Package probe asks the network what no API can tell an audit: whether the names in
-// boot configurations resolve, and which names are in the certificates of boot servers
-// and load balancers.
+// Package probe checks over the network what no API can tell an audit: whether the names in boot configurations
+// resolve, and which names are in the certificates of boot servers and load balancers.
 //
-// It runs on the operator's machine, not on a node, so the lack of an answer proves
-// nothing and is a gap. It trusts no certificate, sends nothing after the handshake,
-// and evaluates nothing; package audit does.
+// It runs on the operator's machine, not on a node, so the lack of an answer proves nothing and is reported as a gap.
+// It trusts no certificate, sends nothing after the handshake, and leaves the evaluation to package audit.
 package probe
 
 import (
@@ -38,7 +36,6 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// limit bounds concurrent probes.
 const limit = 16
 
 // Run probes the names and servers of the input's boot configurations and load
@@ -112,9 +109,9 @@ func (p *prober) name(ctx context.Context, host string) {
 // errSeen ends a handshake after the certificate was read.
 var errSeen = errors.New("certificate seen")
 
-// certificate reads the names in a server's certificate. From here a private address,
-// or a name that resolves to one, may be a machine of another network: unless the
-// certificate has a name of the cluster, it is a gap.
+// readCertificate reads the names in a server's certificate. From the operator's machine a private address, or a name
+// that resolves to one, may belong to another network, so a certificate without a name of the cluster is reported as a
+// gap.
 func (p *prober) certificate(ctx context.Context, s server) {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
@@ -178,7 +175,6 @@ func isPublic(at string) bool {
 	return err == nil && a.Addr().IsGlobalUnicast() && !a.Addr().IsPrivate()
 }
 
-// belowDomain reports whether a host is below a domain.
 func belowDomain(domain, host string) bool {
 	return strings.HasSuffix(strings.ToLower(strings.TrimSuffix(host, ".")), "."+strings.ToLower(domain))
 }

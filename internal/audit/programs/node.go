@@ -1,10 +1,9 @@
-// Package programs reads the build information of a machine's Go programs and reports
-// which contain unmaintained modules. It works on a running node, a mounted image or a
-// single file.
+// Package programs reads the build information of a machine's Go binaries and reports which contain unmaintained
+// modules. It works on a running node, a mounted image or a single file.
 //
-// It is not a vulnerability scanner, and it sees only modules, not code vendored under
-// the program's own path, such as kOps's fork of memberlist. It writes nothing, follows
-// no symbolic links, and never leaves the given directory.
+// It is not a vulnerability scanner, and it sees only modules, not code vendored under the binary's own module path,
+// such as kOps's fork of memberlist. It writes nothing, follows no symbolic links, and never leaves the given
+// directory.
 package programs
 
 import (
@@ -21,15 +20,15 @@ import (
 
 // Report is the result of [Scan].
 type Report struct {
-	// Looked is the number of executable files read, Go programs or not.
+	// Scanned is the number of executable files read, Go binaries or not.
 	Looked int `json:"looked"`
-	// Programs are Go programs, sorted by path.
+	// Binaries are the Go binaries, sorted by path.
 	Programs []Program `json:"programs"`
 	// Unread lists the files and directories that could not be read, one line each.
 	Unread []string `json:"unread"`
 }
 
-// Program is a Go program.
+// Binary is the build information of a Go binary.
 type Program struct {
 	Path    string   `json:"path"` // relative to the scanned directory
 	Package string   `json:"package"`
@@ -80,10 +79,10 @@ func findUnmaintained(modules []Module) (dead []Dead) {
 	return dead
 }
 
-// ErrNotGo means that a file is not a Go program, or has no build information.
+// ErrNotGo means that a file is not a Go binary, or has no build information.
 var ErrNotGo = errors.New("not a Go binary with build information")
 
-// ReadFile reads one program. The error is of kind [ErrNotGo] if it is not one.
+// ReadFile reads one Go binary. The error wraps [ErrNotGo] if the file is none.
 func ReadFile(path string) (Program, error) {
 	info, err := buildinfo.ReadFile(path)
 	if err != nil {
@@ -105,7 +104,7 @@ func program(path string, info *buildinfo.BuildInfo) Program {
 		}
 		p.Modules = append(p.Modules, m)
 	}
-	// The program itself may be unmaintained.
+	// The main module itself may be unmaintained.
 	p.Dead = findUnmaintained(append([]Module{p.Module}, p.Modules...))
 	return p
 }
@@ -165,15 +164,15 @@ func (r *Report) read(dir *os.Root, path string, running map[string]bool) {
 	r.Looked++
 	info, err := buildinfo.Read(f)
 	if err != nil {
-		return // a script, or a program of another language
+		return // a script, or not written in Go
 	}
 	p := program(path, info)
 	p.Running = running[path]
 	r.Programs = append(r.Programs, p)
 }
 
-// processes returns the paths of running programs, relative to the root. They are
-// empty unless root is this machine's.
+// runningBinaries returns the paths of running binaries, relative to root. The result is empty unless root is this
+// machine's.
 func processes(root string) map[string]bool {
 	running := map[string]bool{}
 	if abs, err := filepath.Abs(root); err != nil || abs != "/" {

@@ -18,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-// protokube builds a program whose build information contains the mesh.
+// protokube builds a binary whose build information contains the mesh module.
 func protokube(t *testing.T, to string) {
 	t.Helper()
 	src := t.TempDir()

@@ -7,8 +7,8 @@ import (
 	"github.com/CycloneDX/cyclonedx-go"
 )
 
-// SBOM returns a CycloneDX 1.6 bill of materials in JSON: all programs with their
-// modules as dependencies. tool is Muster's version. The output is deterministic.
+// SBOM returns a CycloneDX 1.6 bill of materials in JSON: all binaries with their modules as dependencies. tool is
+// Muster's version. The output is deterministic.
 func SBOM(r Report, tool string) ([]byte, error) {
 	bom := cyclonedx.NewBOM()
 	bom.Metadata = &cyclonedx.Metadata{Tools: &cyclonedx.ToolsChoice{Components: &[]cyclonedx.Component{

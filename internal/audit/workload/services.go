@@ -17,8 +17,8 @@ type annotated struct {
 	External string `json:"dns.alpha.kubernetes.io/external"`
 }
 
-// published returns the names that an object is annotated for, sorted, without the
-// cluster's own: those stay.
+// publishedNames returns the names in the annotations, sorted, without those of the cluster named of, which a migration
+// keeps.
 func (a annotated) published(of string) (names []string) {
 	for name := range strings.SplitSeq(a.Internal+","+a.External, ",") {
 		if name = strings.TrimSpace(name); name != "" && !cluster.OwnsName(of, name) {
@@ -29,8 +29,7 @@ func (a annotated) published(of string) (names []string) {
 	return slices.Compact(names)
 }
 
-// services returns the Services that are annotated for names. That they cannot be
-// listed is a gap.
+// listAnnotatedServices returns the Services with DNS annotations. A failure to list them is a gap.
 func services(ctx context.Context, api API, of string) (found []audit.Workload, gaps []cloud.Gap) {
 	query := url.Values{"limit": {pageSize}}
 	for {

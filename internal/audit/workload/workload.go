@@ -117,8 +117,8 @@ func readConfigs(ctx context.Context, api API, pods []pod) (texts map[configRef]
 	return texts, gaps
 }
 
-// workloads returns the pods that matter, those of one owner with the same properties
-// as one.
+// groupPods returns the pods that depend on gossip, with one entry for all pods of an owner that have the same
+// properties.
 func workloads(pods []pod, configs map[configRef]string, cluster string) []audit.Workload {
 	found := []audit.Workload{}
 	at := map[string]int{}

@@ -26,7 +26,7 @@ func truthOf(b bool) truth {
 // An atom is a compiled condition: a predicate over the values of one key.
 type atom struct {
 	id       string // equal for equivalent conditions
-	text     string // for people
+	text     string // for messages
 	key      string // lower case
 	name     string // the key as written
 	quantity quantity
@@ -195,7 +195,7 @@ func (a atom) eval(ctx map[string][]string) truth {
 	return result
 }
 
-// absent is the result if the key is absent.
+// evalAbsent returns the result if the key is absent.
 func (a atom) absent() truth {
 	switch {
 	case a.quantity == allValues:

@@ -2,9 +2,9 @@ package policy
 
 import "slices"
 
-// dropCovered drops statements that one statement of the older side covers: they alone allow no counter-example. This
-// removes most of what two releases of a role have in common, before any classes are computed. A denial on the older
-// side may take back what covers, so then nothing is dropped.
+// dropCovered drops the newer statements that a single older statement covers, since they cannot yield a
+// counter-example. This removes most of what two releases of a role have in common, before any classes are computed.
+// Nothing is dropped if the older side has a Deny, which could override the covering statement.
 func dropCovered(newer, older []statement) []statement {
 	if slices.ContainsFunc(older, func(s statement) bool { return !s.allow }) {
 		return newer
@@ -74,7 +74,7 @@ func (g glob) contains(other glob) bool {
 	return at == len(g.tokens)
 }
 
-// takesAll reports whether a token for one character takes every character that another token stands for.
+// subsumes reports whether a single-character token matches every character that other matches.
 func (t token) takesAll(other token) bool {
 	switch other.kind {
 	case many, manySeg, variable:

@@ -21,8 +21,8 @@ func readGolden(t *testing.T, file string) []Policy {
 	return []Policy{p}
 }
 
-// TestProofsAboutWhatKopsRendersAreRight proves every role of every test cluster against others, and holds the verdicts
-// against the plain evaluator.
+// TestProofsAboutWhatKopsRendersAreRight compares every role of every test cluster with others, and checks the verdicts
+// against the naive evaluator.
 func TestProofsAboutWhatKopsRendersAreRight(t *testing.T) {
 	var files []string
 	for _, f := range fixture.GoldenFiles(t, "data/aws_iam_role_policy_*_policy") {

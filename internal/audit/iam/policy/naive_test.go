@@ -141,21 +141,21 @@ func naiveAllows(policies []Policy, r Request) bool {
 	return allowed
 }
 
-// world is every request of a small world: each action on each resource in each
-// context. Keys of contexts are in lower case.
+// requestSpace is a small, finite set of requests: each action on each resource in each context. Keys of contexts are
+// in lower case.
 type world struct {
 	actions, resources []string
 	contexts           []map[string][]string
 }
 
-// request returns a request by its place in the tables of [world.allowed].
+// request returns a request by its index in the tables of [requestSpace.allowed].
 func (w world) request(i int) Request {
 	c, i := i%len(w.contexts), i/len(w.contexts)
 	return Request{Action: w.actions[i/len(w.resources)], Resource: w.resources[i%len(w.resources)], Context: w.contexts[c]}
 }
 
-// allowed is naiveAllows of every request, with each part of a statement held
-// against each action, resource and context once.
+// allowed returns naiveAllows for every request, matching each part of a statement only once against each action,
+// resource and context.
 func (w world) allowed(policies []Policy) []bool {
 	out := make([]bool, len(w.actions)*len(w.resources)*len(w.contexts))
 	denied := make([]bool, len(out))

@@ -13,7 +13,7 @@ import (
 // MaxPolicySize is the largest document that [Parse] accepts, in bytes. AWS stores none above 10 KiB.
 const MaxPolicySize = 1 << 20
 
-// SyntaxError is a fault in a policy document: what, where and what to do.
+// SyntaxError is an error in a policy document: what, where and what to do.
 type SyntaxError struct {
 	File         string // as passed to Parse
 	Line, Column int    // from 1, in bytes
@@ -53,7 +53,7 @@ func Parse(file string, data []byte) (p Policy, err error) {
 	return p, nil
 }
 
-// reader reads the tokens of a document, so that faults have positions and repeated members are noticed.
+// reader reads the tokens of a document, so that errors have positions and repeated members are noticed.
 type reader struct {
 	file string
 	data []byte

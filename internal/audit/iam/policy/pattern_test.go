@@ -6,8 +6,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestMatchingIsWhatThePatternSays holds the two ways to match, one step at a
-// time and all ways at once, against plain recursion.
+// Checks both matching algorithms, backtracking and sets of positions, against plain recursion.
 func TestMatchingIsWhatThePatternSays(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pattern := rapid.StringMatching(`[ab:*?]{0,8}`).Draw(t, "pattern")
@@ -23,7 +22,7 @@ func TestMatchingIsWhatThePatternSays(t *testing.T) {
 	})
 }
 
-// TestResourcesMatchAsDocumented holds wildcards in ARNs against plain recursion.
+// TestResourcesMatchAsDocumented checks wildcards in ARNs against plain recursion.
 func TestResourcesMatchAsDocumented(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pattern := "arn:" + rapid.StringMatching(`[ab:*?]{0,9}`).Draw(t, "pattern")

@@ -45,7 +45,7 @@ func (s Statement) Effective() bool { return !s.Action.none() && !s.Resource.non
 
 func (s Selector) none() bool { return len(s.Patterns) == 0 && !s.Not }
 
-// unbounded reports whether everything but nothing is selected.
+// hasNoExceptions reports whether s is a NotAction or NotResource with an empty list.
 func (s Selector) unbounded() bool { return len(s.Patterns) == 0 && s.Not }
 
 // Selector names actions or resources by patterns with * and ?.

@@ -2,28 +2,28 @@ package policy
 
 import "strings"
 
-// reading is a way to read what AWS's documentation says of wildcards in Resource. Its page
-// says that wildcards stand within the segments of an ARN, the parts between colons, and that "if the * wildcard is the last
-// character of a resource ARN segment, it can expand to match beyond the colon boundaries".
+// interpretation is one way to read AWS's documentation of wildcards in Resource. It says that wildcards apply within
+// the segments of an ARN, the parts between colons, and that "if the * wildcard is the last character of a resource ARN
+// segment, it can expand to match beyond the colon boundaries".
 type reading uint8
 
 const (
 	// documented: a * that ends a segment may take colons, other wildcards do not.
 	documented reading = iota
-	// within: no wildcard leaves its segment; the sixth, the resource itself, is one with all colons in it.
+	// withinSegment: no wildcard leaves its segment; the sixth segment, the resource itself, includes all its colons.
 	within
 	// simulated: every wildcard may take colons, as in AWS's policy simulator, which does not complete short ARNs either.
 	simulated
 )
 
-// doubtful says what separates a reading from the documented one.
+// interpretationDifference describes how an interpretation differs from the documented one.
 var doubtful = map[reading]string{
 	within:    "whether a * that ends a segment of an ARN also matches the colon",
 	simulated: "whether a wildcard within a segment of an ARN also matches a colon",
 }
 
-// ambiguous reports whether the readings differ on a resource of some policies: on an ARN with wildcards other than one at
-// the end of the resource itself, or with too few segments.
+// hasAmbiguousResource reports whether the interpretations differ on a resource of the policies: on an ARN with
+// wildcards other than one at the very end, or with too few segments.
 func ambiguous(policies []Policy) bool {
 	for _, p := range policies {
 		for _, s := range p.Statements {

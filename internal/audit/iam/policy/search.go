@@ -13,8 +13,8 @@ const (
 
 var errTooMany = errors.New("the conditions combine in too many ways")
 
-// search looks for a counter-example among the classes. Wherever one may exist but cannot be shown, it records a
-// doubt.
+// search looks for a counter-example among the classes. Wherever one may exist but cannot be shown, it records the
+// reason in p.undecided.
 func (p *prover) search() (*Request, error) {
 	for _, a := range p.actions {
 		if !p.anyNew(a.in) {
@@ -36,7 +36,7 @@ func (p *prover) search() (*Request, error) {
 	return nil, nil
 }
 
-// anyNew reports whether an allowing statement of the new side is among those.
+// hasNewAllow reports whether the statements marked in in include an Allow of the new side.
 func (p *prover) anyNew(in []bool) bool {
 	for i, s := range p.statements {
 		if in[i] && s.newer && s.allow {
@@ -104,7 +104,7 @@ func flag(b bool) byte {
 	return '0'
 }
 
-// allows reports whether the new side could allow anything.
+// hasNewAllow reports whether the new side has an Allow statement left, without which there is no counter-example.
 func (r *residual) allows() bool {
 	return slices.ContainsFunc(r.live, func(l live) bool { return l.newer && l.allow })
 }
@@ -134,8 +134,8 @@ func (r *residual) choose(depth int) (*Request, error) {
 	return nil, nil
 }
 
-// checkCandidate makes a request from the choices and verifies it with the evaluator. If that cannot decide, it
-// records a doubt, unless no combination of the unknown facts makes a counter-example.
+// checkCandidate builds a request from the choices and verifies it with the evaluator. If that cannot decide, it
+// records the reason, unless no combination of the unknown facts yields a counter-example.
 func (r *residual) checkCandidate() (*Request, error) {
 	request := r.request
 	request.Context = map[string][]string{}
