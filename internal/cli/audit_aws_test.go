@@ -32,7 +32,7 @@ type audited struct {
 
 type finding struct{ ID, Severity, Blocks, Subject, Observed string }
 
-// verdicts is what the audit of a sample must say.
+// verdicts is the expected result of a sample's audit.
 type verdicts struct {
 	Code     int
 	Workers  string
@@ -40,7 +40,7 @@ type verdicts struct {
 	Masters  []string
 	Critical []string
 	Blockers []string
-	Narrow   bool // no finding about what workers hold
+	Narrow   bool // no finding about the workers' permissions
 }
 
 // TestAWSAuditInBetween: kOps has updated a gossip cluster to hybrid and replaced
@@ -91,7 +91,7 @@ func TestAWSAuditInBetween(t *testing.T) {
 	if code := cli.Main([]string{"iam", "audit", "--name", name, "--state", "file://" + dir}, strings.NewReader(""), &out, &errs); code != cli.ExitFindings {
 		t.Errorf("iam audit: exit %d; %s", code, errs.String())
 	}
-	// One role serves both generations, so it is held against what the old workers need.
+	// One role serves old and new workers, so it is compared with what the old ones need.
 	for _, want := range []string{"nodes." + name + "   ", "  missing  s3:GetObject\n", "  needed   ec2:DescribeInstances\n", "masters." + name + "   "} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("iam audit lacks %q:\n%s", want, out.String())

@@ -14,8 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli"
 )
 
-// TestAuditLooksAtPodsThroughTheAPI: what runs in the cluster is looked at where
-// the way there is given; that it may not be is a failure, and listed.
+// Pods are audited if a kubeconfig is given. A denied read fails the audit, and is listed.
 func TestAuditLooksAtPodsThroughTheAPI(t *testing.T) {
 	const pod = `{"metadata": {"name": "agent-1", "namespace": "mon", "ownerReferences": [{"kind": "DaemonSet", "name": "agent"}]},
 		"spec": {"hostNetwork": true, "containers": [{"args": ["https://api.internal.atlas.k8s.local"]}]}}`
@@ -25,7 +24,7 @@ func TestAuditLooksAtPodsThroughTheAPI(t *testing.T) {
 		"instancegroup/nodes":           "apiVersion: kops.k8s.io/v1alpha2\nkind: InstanceGroup\nmetadata: {name: nodes}\nspec: {role: Node, minSize: 1, maxSize: 1, subnets: [a]}\n",
 		"addons/bootstrap-channel.yaml": "spec: {addons: []}\n",
 	})
-	t.Setenv("AWS_EC2_METADATA_DISABLED", "true") // the cloud lets nobody look
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true") // the cloud denies every read
 	t.Setenv("AWS_REGION", "us-east-1")
 	t.Setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:1")
 	denied := false

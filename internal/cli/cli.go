@@ -57,16 +57,16 @@ func Main(args []string, in io.Reader, out, errw io.Writer) int {
 			return code
 		}
 	}
-	// A reader that goes away, such as head, is an error of a write and not a
-	// signal that ends the program and leaves a lab's directory behind.
+	// A closed pipe, as with head, must be a write error: SIGPIPE would kill the process and leave a lab's directory
+	// behind.
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, stop := signal.NotifyContext(context.Background(), interrupts()...)
 	defer stop()
 	return Run(ctx, console.Streams{In: in, Out: out, Err: errw}, args)
 }
 
-// interrupts are the signals that end a command in order. SIGHUP, which ends an ssh
-// session, is one, unless nohup or the like ignores it.
+// interruptSignals returns the signals that stop a command gracefully. They include SIGHUP, which ends an ssh session,
+// unless it is ignored, as under nohup.
 func interrupts() []os.Signal {
 	all := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -103,7 +103,7 @@ func Run(ctx context.Context, s console.Streams, args []string) int {
 	case !left:
 		err = lost(err, unwritten)
 	case errors.Is(err, unwritten):
-		err = nil // a command without an end, whose reader went away
+		err = nil // a streaming command whose reader went away
 	}
 	if err == nil {
 		return ExitOK
@@ -118,7 +118,7 @@ func Run(ctx context.Context, s console.Streams, args []string) int {
 	return exitCode(err)
 }
 
-// documents are the commands that print a manifest, a diff, a policy or a script, whatever -o says.
+// documentCommands print a manifest, a diff, a policy or a script, regardless of -o.
 var documents = []string{
 	"create", "edit", "replace", "export", "install", "uninstall", "patch",
 	"terraform targets", "iam render", "iam operator-policy", "probe", "completion", cobra.ShellCompRequestCmd,
@@ -137,8 +137,8 @@ func printsProse(cmd *cobra.Command) bool {
 	return slices.Contains([]string{"", "text", "table", "wide"}, format) || filepath.Ext(format) != ""
 }
 
-// lost returns the error of a command whose output could not be written: it has failed,
-// whatever its own result, which is kept in the text.
+// outputError returns the error of a command whose output could not be written. The command has failed regardless of
+// its own result, which is kept in the message.
 func lost(err, unwritten error) error {
 	if err == nil || err.Error() == "" || errors.Is(err, unwritten) {
 		return fmt.Errorf("the output is not complete: %w", unwritten)
@@ -214,7 +214,7 @@ needs the kOps 1.36 binary: see its flag --kops.
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title + ":"})
 		for _, c := range g.commands {
 			c.GroupID = g.title
-			if !c.Runnable() { // a verb that wants its noun; cobra would take any word, and exit 0
+			if !c.Runnable() { // a command that needs a subcommand; cobra would accept any word, and exit 0
 				c.Args, c.RunE = console.NoArgs, root.RunE
 			}
 			root.AddCommand(c)
@@ -224,7 +224,7 @@ needs the kOps 1.36 binary: see its flag --kops.
 	return root
 }
 
-// group is what somebody wants to do, and the commands for it.
+// commandGroup is a section of the command list in --help.
 type group struct {
 	title    string
 	commands []*cobra.Command
@@ -243,7 +243,7 @@ func newVersion(s console.Streams) *cobra.Command {
 	}
 }
 
-// hidden runs one of the lab's own processes; ok is false if args name none.
+// runHiddenCommand runs one of the lab's helper processes; ok is false if args name none.
 func hidden(args []string, errw io.Writer) (code int, ok bool) {
 	var err error
 	switch args[0] {

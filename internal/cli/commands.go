@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 )
 
-// groups returns the commands as --help lists them, the most wanted first.
+// commandGroups returns the commands as --help lists them, the most used first.
 func groups(s console.Streams) []group {
 	return []group{
 		{"Migrate a cluster", []*cobra.Command{

@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/labcmd"
 )
 
-// groups returns what make demo runs: a rehearsal, and muster gossip, which a lab calls to publish a record. Other commands need
-// the libraries of Kubernetes and of the clouds, which take minutes to compile.
+// commandGroups returns what make demo runs: a rehearsal, and muster gossip, which a lab calls to publish a record.
+// Other commands need the libraries of Kubernetes and of the clouds, which take minutes to compile.
 func groups(s console.Streams) []group {
 	return []group{{"Commands of the demo (make build builds all commands)", []*cobra.Command{labcmd.NewRehearse(s), gossipcmd.NewGossip(s)}}}
 }

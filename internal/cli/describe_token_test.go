@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
-// A cloud that lets nobody look leaves what the state store knows.
+// If the cloud denies every read, the description has what the state store knows.
 func TestDescribeWithAnExpiredToken(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusForbidden)

@@ -82,7 +82,7 @@ func storeGolden(t testing.TB, st store.Store, file fixture.GoldenFile, at store
 	return true
 }
 
-// answerOf returns what a command says of the emulated store in JSON, whatever its verdict.
+// answerOf returns a command's JSON output for the emulated store, regardless of its verdict.
 func answerOf[T any](t testing.TB, args ...string) (answer T) {
 	t.Helper()
 	var out, errs bytes.Buffer
@@ -93,7 +93,7 @@ func answerOf[T any](t testing.TB, args ...string) (answer T) {
 	return answer
 }
 
-// verdictOfOne is what an audit of one cluster and of a fleet both say.
+// verdictOfOne is what the audits of one cluster and of a fleet both report.
 type verdictOfOne struct{ Topology, KopsVersion, Cloud, Findings, Unknown, Readiness any }
 
 type fleetAudited struct {
@@ -104,7 +104,7 @@ type fleetAudited struct {
 	}
 }
 
-// holdAgainstSingles compares each row with what audit and plan say of its cluster alone.
+// compareWithSingleAudits compares each row with what audit and plan report for its cluster alone.
 func (f fleetAudited) holdAgainstSingles(t testing.TB, clusters int, standings map[string]string) {
 	if len(f.Clusters) != clusters {
 		t.Errorf("%d clusters; want %d", len(f.Clusters), clusters)

@@ -25,9 +25,8 @@ import (
 	"github.com/muster-dev/muster/internal/testing/portforwardtest"
 )
 
-// mesh VAR SECRET KEY=VALUE... runs a full participant of the weave overlay, with
-// records, until the script ends, and puts its address into VAR. A second one
-// joins the first.
+// mesh VAR SECRET KEY=VALUE... runs a full peer of the weave mesh, with records, until the script ends, and puts its
+// address into VAR. A second one joins the first.
 func mesh(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: mesh VAR SECRET KEY=VALUE...")
@@ -49,8 +48,8 @@ func mesh(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// members VAR KEY=VALUE... runs a member of the kops-memberlist overlay, with
-// records, until the script ends, and puts its address into VAR.
+// members VAR KEY=VALUE... runs a member of kOps's memberlist gossip, with records, until the script ends, and puts its
+// address into VAR.
 func members(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: members VAR KEY=VALUE...")

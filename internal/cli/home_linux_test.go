@@ -29,7 +29,7 @@ import (
 
 const home = "home.example"
 
-// muster runs one of the programs to its end and returns its standard output.
+// muster runs one of the binaries to completion and returns its standard output.
 func muster(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), program, args...).Output()
@@ -39,8 +39,8 @@ func muster(t *testing.T, program string, args ...string) string {
 	return string(out)
 }
 
-// startDaemon starts a node program and returns what stops it: SIGHUP, which does
-// not, and then SIGTERM, after which it has two seconds and must exit 0.
+// startDaemon starts a node daemon and returns a function that stops it. That function sends SIGHUP, which must not
+// stop it, and then SIGTERM, after which it must exit 0 within two seconds.
 func startDaemon(t *testing.T, program, config string) (stop func()) {
 	t.Helper()
 	var log bytes.Buffer
@@ -253,7 +253,7 @@ status: {socket: status}
 	var said bytes.Buffer
 	cmd := exec.CommandContext(ctx, "muster-agent", "--config", config)
 	cmd.Stderr = &said
-	_ = cmd.Run() // the exit code says it
+	_ = cmd.Run() // the exit code is checked instead
 	if code := cmd.ProcessState.ExitCode(); code != 2 {
 		t.Errorf("exit code %d, want 2", code)
 	}

@@ -10,8 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 )
 
-// TestAnInterruptEndsAReadThatNobodyFeeds holds for a pipe whose writer is slow, and
-// for standard input: neither read can be called off.
+// Covers a pipe whose writer is slow, and standard input: neither read can be canceled.
 func TestAnInterruptEndsAReadThatNobodyFeeds(t *testing.T) {
 	for _, args := range []string{
 		"plan -f -", "rehearse -f -", "audit cluster -f -", "replace -f - --state memory://x", "gossip inspect 127.0.0.1 -f -",

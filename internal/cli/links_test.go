@@ -57,7 +57,7 @@ func TestLinksInTheManualLeadSomewhere(t *testing.T) {
 	}
 }
 
-// A stranger gets running on one page, and what it says of speed is measured.
+// A new user can get started with one page, and its claims about speed are measured.
 func TestTheReadmeIsShortAndItsFiguresAreThoseOfTheirPage(t *testing.T) {
 	pages := manualPages(t)
 	readme := pages["README.md"]

@@ -45,7 +45,7 @@ func parsed(args []string) (*cobra.Command, error) {
 	return cmd, cmd.ValidateArgs(cmd.Flags().Args())
 }
 
-// nodeProgram asks a program of nodes for help with a command, which has to name the flags.
+// checkNodeBinaryHelp checks that a node binary's help for a command names the flags in args.
 func nodeProgram(program string, args []string) error {
 	verb := slices.DeleteFunc(slices.Clone(args[:min(1, len(args))]), func(w string) bool { return w[0] == '-' })
 	help, err := exec.Command(program, append(verb, "--help")...).CombinedOutput()
@@ -84,8 +84,7 @@ func packages(args []string) error {
 	return nil
 }
 
-// TestEveryCommandLineIsTakenByItsProgram reads the blocks of code of every page as a
-// shell would, and has each program read what is for it.
+// Reads the code blocks of every page as a shell would, and has each binary parse its command lines.
 func TestEveryCommandLineIsTakenByItsProgram(t *testing.T) {
 	makefiles, _ := filepath.Glob(filepath.Join(root, "mk", "*.mk"))
 	var makefile []byte

@@ -17,8 +17,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli"
 )
 
-// unwritable PROGRAM ARGS... runs a program whose standard output is a full disk, and
-// checks that it fails and that its last words say why.
+// unwritable PROGRAM ARGS... runs a program whose standard output is a full disk, and checks that it fails and that its
+// last message gives the reason.
 func unwritable(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: unwritable PROGRAM ARGS...")
@@ -33,8 +33,8 @@ func unwritable(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// unread CODE PROGRAM ARGS... runs a program whose output nobody reads, and checks its
-// exit code and that it says nothing of that.
+// closedOutput implements "unread CODE PROGRAM ARGS...". It runs a program whose output nobody reads, and checks its
+// exit code and that it does not complain.
 func unread(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: unread CODE PROGRAM ARGS...")
@@ -49,7 +49,7 @@ func unread(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// withOutput runs a program of the story with a standard output of one's own.
+// withOutput runs a program of the script with the given standard output.
 func withOutput(ts *testscript.TestScript, out *os.File, args []string) (code int, said string) {
 	var program string
 	for _, dir := range filepath.SplitList(ts.Getenv("PATH")) {
@@ -71,10 +71,9 @@ func withOutput(ts *testscript.TestScript, out *os.File, args []string) (code in
 	return cmd.ProcessState.ExitCode(), errs.String()
 }
 
-// TestEveryCommandIsTriedWithoutOutput: the story of what cannot be written is told of
-// every command.
+// The script about unwritable output must cover every command.
 func TestEveryCommandIsTriedWithoutOutput(t *testing.T) {
-	// elsewhere are commands that the story cannot run, and why.
+	// elsewhere are the commands that the script cannot run, and why.
 	elsewhere := map[string]string{
 		"muster probe":              "needs a server; what it prints goes the way of gossip watch",
 		"muster lab up":             "needs the node programs",

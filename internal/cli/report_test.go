@@ -36,8 +36,8 @@ func migrated(ts *testscript.TestScript, neg bool, args []string) {
 	write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedDone}, journal.EndedDetail{})
 }
 
-// signingkeys makes the keys of a story: key and key.pub, other.pub of somebody
-// else, signers that name the first, and strangers that do not.
+// signingkeys creates a script's keys: key and key.pub, an unrelated other.pub, the file signers, which lists the first
+// key, and the file strangers, which does not.
 func signingkeys(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 0 {
 		ts.Fatalf("usage: signingkeys")

@@ -123,9 +123,8 @@ func (m machines) config(name string) string {
 	return filepath.Join(m.root, name, "etc/muster/node.yaml")
 }
 
-// A lifeline asks the API through a worker's balancer, on new connections and on one that
-// lasts, and looks into its hosts file, all the time. However soon it is stopped, it
-// asks a hundred times or until a fault.
+// A lifeline continuously calls the API through a worker's balancer, on new connections and on a long-lived one, and
+// checks the worker's hosts file. However soon it is stopped, it makes a hundred calls, or stops at the first failure.
 type lifeline struct {
 	stop func() (asked int, faults []string)
 }

@@ -60,7 +60,7 @@ func (s *runScene) key(part string) string {
 	return store.Layout(s.name()).Muster("runs", reconcile.RunID(s.file), part)
 }
 
-// past journals a process that finished the first steps of a leg, optionally started the next one, and was killed.
+// past journals a process that finished the first steps of a pass, optionally started the next one, and was killed.
 func (s *runScene) past(leg journal.BegunDetail, done int, started bool) {
 	ctx := s.t.Context()
 	held, err := lock.Acquire(ctx, s.store, reconcile.LockKey(s.name()), "ada", "a test")

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/mototest"
 )
 
-// TestMotoScripts runs the stories that need an S3 server.
+// TestMotoScripts runs the scripts that need an S3 server.
 func TestMotoScripts(t *testing.T) {
 	endpoint := mototest.Start(t)
 	mototest.Bucket(t, endpoint, "kops-state")

@@ -57,7 +57,7 @@ func refuses(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// holds DIR NAMES... checks what a directory holds, in order of name.
+// dirContains implements "holds DIR NAMES...". It checks a directory's entries, in order of name.
 func holds(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: holds DIR NAMES...")

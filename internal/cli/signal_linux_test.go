@@ -12,8 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli"
 )
 
-// TestSignalsEndACommandInOrder sends each while muster waits for a pipe that nobody
-// fills. That the pipe could be opened for writing says that muster has come so far.
+// Sends each signal while muster waits on an empty pipe. Once the pipe can be opened for writing, muster has reached
+// that read.
 func TestSignalsEndACommandInOrder(t *testing.T) {
 	// Under nohup this test ignores SIGHUP, and so would what it starts, unless it listens itself.
 	heard := make(chan os.Signal, 1)
@@ -39,7 +39,7 @@ func TestSignalsEndACommandInOrder(t *testing.T) {
 			if err := cmd.Process.Signal(s); err != nil {
 				t.Fatal(err)
 			}
-			_ = cmd.Wait() // its exit code is looked at
+			_ = cmd.Wait() // its exit code is checked
 			if got := cmd.ProcessState.ExitCode(); got != cli.ExitInterrupted || errs.String() != "muster: interrupted\n" {
 				t.Errorf("got %v and %q, want exit code %d and one line", cmd.ProcessState, errs.String(), cli.ExitInterrupted)
 			}
@@ -47,7 +47,6 @@ func TestSignalsEndACommandInOrder(t *testing.T) {
 	}
 }
 
-// TestNohupHolds is a run that was told to survive its terminal.
 func TestNohupHolds(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {

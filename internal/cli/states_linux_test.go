@@ -16,8 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// Each part that a node can do without fails alone: the worker has its hosts block and
-// its balancer, and says what is wrong.
+// Each optional part of a node fails in isolation: the worker keeps its hosts block and its balancer, and reports the
+// error.
 func TestAWorkerKeepsItsWayToTheAPIWhatever(t *testing.T) {
 	m := newMachines(t, "cp-1", "worker-1")
 	at := fmt.Sprintf("127.%d.%d.", 70+mathrand.IntN(50), mathrand.IntN(250))

@@ -24,10 +24,9 @@ func withSuggestion(err console.CommandLineError, line []string) string {
 	return err.Error() + "; see " + err.Cmd.CommandPath() + " --help"
 }
 
-// What a difference between a command line and a command costs. Words that are there
-// count more than words that are not.
+// The cost of each difference between a command line and a command.
 const (
-	costOrder    = 1 // words stand the other way round
+	costOrder    = 1 // words are in the wrong order
 	costFlag     = 1 // a file or a name without its flag
 	costMissing  = 1 // an operand is missing
 	costCluster  = 1 // the noun that is missing is cluster, what most commands are about
@@ -35,12 +34,11 @@ const (
 	costMisspelt = 2
 	costNoun     = 3 // the noun is missing, or there where none belongs
 	costVerb     = 4 // the verb is missing
-	costMost     = 6 // beyond it nobody can tell
+	costMost     = 6 // no suggestion beyond this
 )
 
-// suggest returns the command line that was probably meant by one that no command
-// takes: of all commands that take its flags and words the one that differs least. It
-// is empty if there is none, or if several differ as little.
+// suggestCommand returns the command line that an invalid one probably meant: the closest of all commands that accept
+// its flags and words. It is empty if there is none, or a tie.
 func suggest(root *cobra.Command, line []string) string {
 	best, found := costMost+1, ""
 	var walk func(*cobra.Command)
@@ -61,8 +59,8 @@ func suggest(root *cobra.Command, line []string) string {
 	return found
 }
 
-// rewrite returns a line as a command line of c, and what the difference costs; ok is
-// false if c does not take it. command is empty if only operands differ.
+// rewriteAs returns line as a command line of c, and the cost of the difference; ok is false if c does not accept it.
+// command is empty if only operands differ.
 func rewrite(c *cobra.Command, line []string) (command string, cost int, ok bool) {
 	if !c.Runnable() || !c.HasParent() {
 		return "", 0, false
@@ -122,8 +120,8 @@ func aliases(c *cobra.Command, up int) []string {
 	return c.Aliases
 }
 
-// nearest returns the index of the word that is a name, one of its aliases, or like it;
-// -1 if there is none. Words in use are passed over.
+// findNearestWord returns the index of the word that equals name or one of its aliases, or else resembles name; -1 if
+// there is none. It skips the indexes in used.
 func nearest(name string, others, words []string, used []int) (at, cost int) {
 	at = -1
 	for i, w := range words {
@@ -265,7 +263,6 @@ func operands(c *cobra.Command) (all []operand) {
 	return all
 }
 
-// named reports whether the environment names a cluster.
 func named() bool { return os.Getenv("KOPS_CLUSTER_NAME") != "" }
 
 // isCommandWord reports whether a word is the name of any command.
@@ -275,8 +272,7 @@ func isCommandWord(root *cobra.Command, word string) bool {
 	})
 }
 
-// alike reports whether a may be b misspelt: two letters differ at most, or one if
-// either is short.
+// isSimilar reports whether a may be a misspelling of b: the edit distance is at most two, or one if either is short.
 func alike(a, b string) bool {
 	most := 2
 	if min(len(a), len(b)) < 5 {
@@ -285,7 +281,6 @@ func alike(a, b string) bool {
 	return humanize.Distance(a, b) <= most
 }
 
-// quoted quotes words for a shell.
 func quoted(words []string) []string {
 	return lists.Map(words, console.Quote)
 }

@@ -67,8 +67,7 @@ func TestALineThatNoCommandTakesNamesTheOneThatWasMeant(t *testing.T) {
 	}
 }
 
-// TestEveryCommandIsFoundWithoutOneOfItsWords: whoever leaves out the verb, the noun or
-// their order is never told a command that does not exist.
+// A command line without its verb or noun, or with the two swapped, never gets a suggestion that does not exist.
 func TestEveryCommandIsFoundWithoutOneOfItsWords(t *testing.T) {
 	root := newRoot(console.Streams{})
 	known := map[string]bool{}

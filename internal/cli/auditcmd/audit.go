@@ -154,8 +154,7 @@ Exit codes:
 	return cmd
 }
 
-// check validates the flags and reads the file of accepted findings, before anything is
-// looked at.
+// validate checks the flags and reads the file of accepted findings, before the cluster is read.
 func (o auditOptions) check(ctx context.Context, s console.Streams) (accepted []audit.Acceptance, ready kops.Release, err error) {
 	if err := console.CheckOutput(o.output, "table", "json", "sarif", "markdown"); err != nil {
 		return nil, 0, err
@@ -291,7 +290,7 @@ func nextCommands(r audit.Report, o auditOptions) []string {
 	return nil
 }
 
-// planTo returns the command that plans the way of the same cluster to a topology.
+// planCommand returns the command that plans a migration of the same cluster to a DNS mode.
 func (o auditOptions) planTo(t cluster.Topology) string {
 	of := "cluster " + o.Args()
 	if len(o.files) > 0 {

@@ -1,6 +1,4 @@
-// Package auditcmd has the commands that look and judge: audit, explain, describe and
-// iam.
+// Package auditcmd has the read-only commands that inspect and evaluate: audit, explain, describe and iam.
 //
-// They gather what package audit, package describe and package iam judge, and print
-// what those say; no rule is here. They only read.
+// They gather the input for packages audit, describe and iam, and print the results. The rules are in those packages.
 package auditcmd

@@ -20,10 +20,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// gatherAudit reads what an audit judges. unseen is why something could not be looked at
-// that should have been: the audit goes on without it, and ends in failure.
+// gatherAudit reads the input of an audit. readErr is why a part could not be read: the audit continues without it, and
+// then fails.
 func gatherAudit(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, unseen, err error) {
-	fromNodes, err := o.more.ReadNodeFiles(ctx, s) // faults in files are reported before anything is asked
+	fromNodes, err := o.more.ReadNodeFiles(ctx, s) // report errors in files before any request
 	if err != nil {
 		return in, nil, err
 	}
@@ -40,7 +40,7 @@ func gatherAudit(ctx context.Context, s console.Streams, o auditOptions) (in aud
 
 func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, unseen, err error) {
 	var api *kube.Client
-	if o.kube != (kube.Config{}) { // a wrong kubeconfig is reported before anything is asked
+	if o.kube != (kube.Config{}) { // report a wrong kubeconfig before any request
 		if api, err = kube.Open(o.kube); err != nil {
 			return in, nil, err
 		}
@@ -89,11 +89,10 @@ func gatherManifest(ctx context.Context, s console.Streams, o auditOptions) (in 
 	return in, nil
 }
 
-// apiTimeout bounds what an audit asks of the cluster's API.
+// apiTimeout bounds an audit's requests to the cluster's API.
 const apiTimeout = time.Minute
 
-// gatherWorkloads looks at pods. If they cannot be read, found has a gap and unseen says
-// why.
+// gatherWorkloads reads the pods. If that fails, found has a gap and readErr has the reason.
 func gatherWorkloads(ctx context.Context, s console.Streams, api *kube.Client, spec *cluster.Cluster) (found *audit.Workloads, unseen, err error) {
 	if console.IsTerminal(s.Err) {
 		fmt.Fprintf(s.Err, "muster: reading pods from %s ...\n", api.Base.Host)

@@ -37,7 +37,6 @@ func readPolicy(ctx context.Context, s console.Streams, file string) ([]policy.P
 	return []policy.Policy{p}, nil
 }
 
-// readTwo reads the two policies that a command compares.
 func readTwo(ctx context.Context, s console.Streams, files []string) (first, second []policy.Policy, err error) {
 	if first, err = readPolicy(ctx, s, files[0]); err != nil {
 		return nil, nil, err
@@ -85,7 +84,7 @@ policies, and several statements of OLD can together cover one statement of NEW.
 	return cmd
 }
 
-// verdicts are the texts for the verdicts of a proof, with room for two policies.
+// verdictFormats are the format strings for the verdicts of a proof; they take the names of two policies.
 var verdicts = map[policy.Verdict]string{
 	policy.Subset:       "subset: %s allows nothing that %s does not",
 	policy.NotSubset:    "not a subset: %s allows requests that %s does not, such as",

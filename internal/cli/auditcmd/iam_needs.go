@@ -20,7 +20,7 @@ import (
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// termsOptions are the flags that say whose permissions are meant.
+// termsOptions are the flags that select the nodes whose permissions are meant.
 type termsOptions struct {
 	role, topology, release string
 	name, partition, region string
@@ -54,7 +54,7 @@ func (o *termsOptions) fromEnvironment() {
 	o.state = cmp.Or(o.state, os.Getenv("KOPS_STATE_STORE"))
 }
 
-// roles are the words for whose permissions are meant.
+// roles maps the values of --role to node roles.
 var roles = map[string]cluster.Role{"node": cluster.RoleNode, "control-plane": cluster.RoleControlPlane, "apiserver": cluster.RoleAPIServer}
 
 // terms reads the flags, and the manifest that they may name.
@@ -97,7 +97,7 @@ func (o *termsOptions) terms(ctx context.Context, s console.Streams) (t iam.Term
 	return t, nil
 }
 
-// addTo adds to a spec what flags say.
+// applyFeatureFlags applies --registry and --service-accounts to spec.
 func (o *termsOptions) addTo(spec *iam.Spec) {
 	if o.registry {
 		*spec = spec.With(iam.Registry)
@@ -186,11 +186,11 @@ func reportComparison(s console.Streams, of string, c iam.Comparison, output str
 	return err
 }
 
-// missing is the standing of an action that is needed and not held.
+// missing marks an action that is needed and not granted.
 const missing iam.Standing = "missing"
 
-// comparisonTable prints how many actions have each standing, then the actions, what is
-// wrong first; those with the same reason share a row.
+// printComparison prints how many actions are needed, missing and so on, then the actions, problems first. Actions with
+// the same reason share a row.
 func comparisonTable(s console.Streams, of string, c iam.Comparison) error {
 	type reason struct {
 		standing    iam.Standing
@@ -281,7 +281,7 @@ func defaultPartition(ctx context.Context, region string) string {
 	return cluster.AWSPartition(cmp.Or(region, aws.ConfiguredRegion(ctx)))
 }
 
-// nothingNeeded says so, by whether the spec was read.
+// nothingNeeded is the message for a role without needs, by whether the spec was read.
 var nothingNeeded = map[bool]string{
 	true:  "no permission is needed: kOps writes no inline policy for this role",
 	false: "no permission is needed with these flags",

@@ -98,12 +98,12 @@ func allow(sid string, actions []string, resources ...string) policy.Statement {
 	return policy.Statement{Sid: sid, Effect: policy.Allow, Action: policy.Selector{Patterns: actions, AsList: true}, Resource: policy.Selector{Patterns: resources}}
 }
 
-// addTags is asked besides each action that makes something of a load balancer with tags (Elastic Load Balancing user guide,
-// "ELB API permissions to tag resources during creation").
+// addTags is required in addition to each action that creates a tagged load balancer resource (Elastic Load Balancing
+// user guide, "ELB API permissions to tag resources during creation").
 const addTags = "elasticloadbalancing:AddTags"
 
-// changing returns what allows muster's own changes: held to one cluster, or to any, by the names of the nodes' roles
-// and by kOps's tag.
+// changeStatements returns the statements that allow Muster's own changes. Role names and kOps's tag restrict them to
+// one cluster, or to all kOps clusters.
 func (o operatorOptions) changing() []policy.Statement {
 	name, matches := o.name, "StringEquals"
 	if name == "" {

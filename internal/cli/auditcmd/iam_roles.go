@@ -14,14 +14,14 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// roleComparison is what a role of a cluster holds and needs.
+// roleComparison compares the permissions that a cluster's role has with those that it needs.
 type roleComparison struct {
 	Role  string         `json:"role"`
 	Nodes []cluster.Role `json:"nodes"` // that have it
 	iam.Comparison
 }
 
-// auditRoles compares what the roles of a cluster hold with what its nodes need.
+// auditRoles compares the permissions of a cluster's roles with what its nodes need.
 func auditRoles(ctx context.Context, s console.Streams, o termsOptions) error {
 	in, unseen, err := gatherAudit(ctx, s, auditOptions{Flags: statestore.Flags{Name: o.name, State: o.state}, version: o.release})
 	if err != nil || unseen != nil {
@@ -59,7 +59,7 @@ func auditRoles(ctx context.Context, s console.Streams, o termsOptions) error {
 	return nil
 }
 
-// facts returns what decides about a cluster's permissions, where flags do not override it.
+// facts returns the facts that determine a cluster's permissions, with the overrides of the flags.
 func (o termsOptions) facts(in *audit.Input) (f iam.Facts, err error) {
 	release, err := iam.ParseRelease(in.Version)
 	if err != nil {

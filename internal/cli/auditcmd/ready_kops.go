@@ -37,7 +37,7 @@ func (o auditOptions) findKops(ctx context.Context, release kops.Release) (*kops
 	return kops, nil
 }
 
-// askKops adds kOps's own judgement of the spec as it is. It fails only if ctx ends.
+// addKopsPreview adds the result of a kOps dry run on the current spec. It fails only if ctx ends.
 func (r *readiness) askKops(ctx context.Context, kops *kopsbin.Kops, in audit.Input) error {
 	resources, err := preview.Ask(ctx, kops, preview.Request{Cluster: in.Spec.Name})
 	var refused *preview.RefusedError

@@ -47,7 +47,6 @@ func auditTable(s console.Streams, r audit.Report, o auditOptions, exitNote stri
 	return page.print()
 }
 
-// lines returns a list.
 func lines(texts []string) (rows [][]string) {
 	for _, t := range texts {
 		rows = append(rows, []string{"-", t})

@@ -121,7 +121,7 @@ func runCreate(ctx context.Context, s console.Streams, o createOptions) error {
 	if err != nil {
 		return err
 	}
-	// Faults of the flags are reported before a state store is opened.
+	// Invalid flags are reported before a state store is opened.
 	if _, err := o.config(""); err != nil {
 		return err
 	}

@@ -120,7 +120,7 @@ func runEdit(ctx context.Context, s console.Streams, o editOptions, pick func(*s
 	if parsed, err := c.Parse(); err == nil { // a broken spec can be repaired here
 		statestore.Warn(s, c, parsed)
 	}
-	var draft string // the file with a person's text
+	var draft string // the file with the user's edits
 	var data []byte
 	if len(changes) > 0 {
 		data, err = spec.Edit(old.Data, changes...)
@@ -160,9 +160,8 @@ func parseChanges(set []string) ([]spec.Change, error) {
 	return changes, nil
 }
 
-// keepDraft does something with the text in a file. It removes the file once that is
-// settled, and otherwise says where it is; after an interrupt it prints that itself,
-// because the error is not printed.
+// keepDraft calls do, and removes the draft file if do reports it as settled. Otherwise it tells the user where the
+// file is; after an interrupt it prints that itself, because the error is not printed.
 func keepDraft(ctx context.Context, s console.Streams, file string, do func() (settled bool, err error)) error {
 	settled, err := do()
 	switch {

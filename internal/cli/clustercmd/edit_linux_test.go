@@ -15,8 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
-// TestAnInterruptLosesNoTextOfAnEditor: Ctrl-C in an editor reaches muster, too. The
-// editor goes on, and where its text is is said, because nothing is written.
+// Ctrl-C in an editor reaches muster, too. The editor keeps running, and since nothing is written, muster prints where
+// the edits are saved.
 func TestAnInterruptLosesNoTextOfAnEditor(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)

@@ -53,11 +53,11 @@ func exportCluster(ctx context.Context, s console.Streams, f statestore.Flags, o
 		return console.FirstError(err)
 	}
 	statestore.Warn(s, c, parsed)
-	if out == "" || out == console.Stdin { // what - means to those who read is standard output here
+	if out == "" || out == console.Stdin { // here - means standard output
 		_, err := s.Out.Write(c.Manifest())
 		return err
 	}
-	// A spec may hold an overlay's password.
+	// A spec may contain the gossip secret.
 	file, err := os.OpenFile(out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return console.Usagef("%s already exists; pass another --out", out)

@@ -108,7 +108,8 @@ func getClusters(ctx context.Context, s console.Streams, f statestore.Flags, out
 	return bad
 }
 
-// outlooksOf judges the named cluster, or all of them, by the store alone: get needs no credentials of a cloud.
+// readinessByCluster evaluates the named cluster, or all of them, from the state store alone, so that get needs no
+// cloud credentials.
 func outlooksOf(ctx context.Context, st store.Store, name string) (map[string]inventory.Row, error) {
 	rows, err := inventory.Take(ctx, inventory.Config{Stores: []store.Store{st}, Select: inventory.Named(cmp.Or(name, "*"))})
 	byName := make(map[string]inventory.Row, len(rows))
@@ -139,8 +140,8 @@ func readClusters(ctx context.Context, st store.Store, name string) ([]*store.Cl
 	return store.ReadAll(ctx, st, names)
 }
 
-// clusterRows warns of clusters that gossip, and returns a row for each cluster. bad is
-// the first fault of those that cannot be read; they have a row as well.
+// clusterRows warns of clusters that use gossip, and returns a row for each cluster, including unreadable ones. bad is
+// the error of the first unreadable cluster.
 func clusterRows(s console.Streams, read []*store.Cluster) (rows [][]string, bad error) {
 	for _, c := range read {
 		parsed, err := c.Parse()
@@ -183,8 +184,8 @@ func minSize(c *cluster.Cluster, role cluster.Role) string {
 	return strconv.Itoa(n)
 }
 
-// topologyOf returns the topology under the kOps that last updated the cluster. If that
-// is not known and matters, it returns both possibilities.
+// dnsModeOf returns the DNS mode under the kOps that last updated the cluster. If that version is unknown and matters,
+// it returns both possibilities.
 func topologyOf(c *store.Cluster, parsed *cluster.Cluster) string {
 	if r, ok, err := c.Release(); ok && err == nil {
 		return string(parsed.Topology(r))
@@ -196,7 +197,7 @@ func topologyOf(c *store.Cluster, parsed *cluster.Cluster) string {
 	return fmt.Sprintf("%s or %s", was, is)
 }
 
-// dnsModeName spells a DNS mode, or the alternatives that topologyOf returns, as kOps does.
+// dnsModeName spells a DNS mode, or the alternatives that dnsModeOf returns, as kOps does.
 func dnsModeName[T ~string](mode T) string {
 	return strings.ReplaceAll(string(mode), string(cluster.None), "None")
 }
@@ -306,7 +307,7 @@ func orBlank(n *int) string {
 	return strconv.Itoa(*n)
 }
 
-// writeYAMLObjects writes objects as they stand in the store.
+// writeYAMLObjects writes objects exactly as they are stored.
 func writeYAMLObjects(w io.Writer, objects []store.Object) {
 	for i, o := range objects {
 		if i > 0 {

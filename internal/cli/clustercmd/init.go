@@ -183,7 +183,7 @@ func runInit(s console.Streams, o initOptions) error {
 
 const clusterHeader = "# Made by muster init; muster token reads it.\n"
 
-// writeNode adds to the directory of a node, which has its identity, what else it needs.
+// writeNode adds the keys and configuration files to the directory of a node, which already has its certificate.
 func (c clusterFile) writeNode(out string, n controlPlaneRow, keyring []byte) error {
 	caKey, err := os.ReadFile(filepath.Join(out, "ca.key"))
 	if err != nil {

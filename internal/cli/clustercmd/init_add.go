@@ -74,7 +74,7 @@ func runAdd(s console.Streams, o initOptions) error {
 		}
 		fmt.Fprintf(s.Out, "%s: wrote the configuration of %s to %s; copy it to the node as /etc/muster\n", c.Cluster, n.Node, dir)
 	}
-	// Where tokens are made, workers are to hear of the node, too.
+	// Update every cluster.yaml, so that the configurations of new workers include the node.
 	for _, dir := range append(memberDirs(out), out) {
 		path := filepath.Join(dir, "cluster.yaml")
 		if _, err := os.Stat(path); err == nil {

@@ -232,7 +232,7 @@ func runUninstall(ctx context.Context, s console.Streams, o installOptions) erro
 	}, next)
 }
 
-// write shows the change of each object and, if it is agreed to, writes it and says what comes next.
+// confirmAndWrite shows the change of each object and, if the user confirms, writes it and prints the next step.
 func (o *installOptions) write(ctx context.Context, s console.Streams, p statestore.Proposal, objects []store.Object, change manifestChange, next string) error {
 	changes := false
 	for _, old := range objects {

@@ -79,7 +79,8 @@ func protokubeRelease(c *store.Cluster) (kops.Release, error) {
 	return cmp.Or(r, kops.AssumedRelease), err
 }
 
-// unfit returns why a group's nodes cannot have muster-peer, or nil. Which nodes run protokube is in nodeup/pkg/model/protokube.go of kOps.
+// checkEligible returns why a group's nodes cannot run muster-peer, or nil. kOps decides which nodes run protokube in
+// nodeup/pkg/model/protokube.go.
 func (r peerRollout) unfit(g cluster.Group) error {
 	switch {
 	case g.Role == cluster.RoleBastion:
@@ -127,7 +128,8 @@ func (r peerRollout) admit(name string) error {
 	return nil
 }
 
-// after says what to do once a group's spec is written. A newer kOps would change the cluster's topology along the way.
+// nextStepsAfter describes what to do once a group's spec is written. It names the last kOps, since a newer one would
+// also change the DNS mode.
 func (r peerRollout) after(name string) string {
 	next := fmt.Sprintf("with the kOps that last updated the cluster, run kops update cluster --name %s --yes, then kops rolling-update cluster --name %[1]s --instance-group %s --yes",
 		r.cluster.Name, name)

@@ -53,7 +53,7 @@ state store meanwhile.
 	return cmd
 }
 
-// manifestDoc is one document of a manifest, and where it stands.
+// manifestDoc is one document of a manifest, and its position.
 type manifestDoc struct {
 	file string
 	line int
@@ -117,8 +117,8 @@ func runReplace(ctx context.Context, s console.Streams, o replaceOptions) error 
 	return err
 }
 
-// inFile changes the location in an error from the store, where nothing was written yet,
-// to the file.
+// relocateError changes the position in a spec error from the state store, where nothing was written yet, to the
+// manifest file.
 func inFile(err error, st store.Store, docs []manifestDoc) error {
 	var fault *cluster.SpecError
 	if !errors.As(err, &fault) {

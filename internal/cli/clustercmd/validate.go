@@ -62,10 +62,10 @@ type validation struct {
 	Findings    []finding `json:"findings"`
 }
 
-// finding is one fault.
+// finding is one problem of the spec.
 type finding struct {
 	Code string `json:"code"`
-	// Refused: kOps refuses the spec for it. Otherwise kOps accepts it.
+	// Refused is true if kOps refuses the spec because of it.
 	Refused bool   `json:"refusedByKops"`
 	Where   string `json:"where"`
 	Why     string `json:"why"`
@@ -120,7 +120,7 @@ func (v *validation) print(s console.Streams) {
 	}
 }
 
-// specFindings are faults of the spec by itself.
+// specFindings returns the problems of the spec itself.
 func specFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
 	r, ok, err := c.Release()
 	if unknown, ok := errors.AsType[*cluster.SpecError](err); ok {

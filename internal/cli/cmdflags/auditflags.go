@@ -30,8 +30,8 @@ func (f *Audit) AddTo(cmd *cobra.Command) {
 // probesTimeout bounds all look-ups and handshakes together.
 const probesTimeout = 10 * time.Second
 
-// Probe adds what names and servers answer from here, unless the flags forbid it. It fails
-// only if ctx ends.
+// Probe adds the results of DNS and TLS probes from this machine to in, unless --no-probes is set. It fails only if ctx
+// ends.
 func (f Audit) Probe(ctx context.Context, s console.Streams, in *audit.Input) error {
 	if in.Cloud == nil || f.NoProbes {
 		return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
-// hostsLines returns the fields of the lines that say something, without comments, and in lower case: to resolvers
-// that is the same.
+// hostsLines returns the fields of each non-empty line, without comments, and in lower case, since resolvers ignore
+// case.
 func hostsLines(text []byte) (lines [][]string) {
 	for line := range strings.Lines(string(text)) {
 		line, _, _ = strings.Cut(line, "#")
@@ -55,8 +55,8 @@ func readHosts(text []byte, api string) audit.HostsFile {
 	return f
 }
 
-// checkOrigin refuses a hosts file that is not that of an instance: what it says would
-// be taken for the state of another node.
+// checkOrigin rejects a hosts file that is not from the given instance, since its entries would be attributed to the
+// wrong node.
 func checkOrigin(text []byte, id string, in *audit.Input) error {
 	if in.Cloud == nil {
 		return nil

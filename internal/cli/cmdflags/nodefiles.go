@@ -19,9 +19,9 @@ import (
 
 var errNoPeers = errors.New("the cluster name or the list of peers is missing")
 
-// NodeFiles is what an audit is given of things that only nodes see.
+// NodeFiles is the input of an audit that can be collected only on nodes.
 type NodeFiles struct {
-	cluster string // that the overlay's records are of
+	cluster string // the cluster that the gossip records belong to
 	overlay map[string][]netip.Addr
 	hosts   map[string][]byte // texts by instance
 }

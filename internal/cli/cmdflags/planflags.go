@@ -32,7 +32,7 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 	console.Choices(cmd, "endpoints", string(plan.Balancer), string(plan.Addresses))
 }
 
-// Ask checks the flags, and returns what they ask of a plan to a topology.
+// Options validates the flags, and returns the planner's options for a migration to a DNS mode.
 func (f *Plan) Ask(to cluster.Topology) (plan.Options, error) {
 	a := plan.Options{
 		To: to, Via: plan.Executor(f.via), Endpoints: plan.Endpoints(f.endpoints),
@@ -55,7 +55,7 @@ func (r *Release) AddTo(cmd *cobra.Command) {
 	cmd.Flags().StringVar((*string)(r), "kops-version", "", "`release` of kOps that last updated the manifest's cluster (default "+kops.AssumedRelease.String()+")")
 }
 
-// Problem states what to plan for a manifest, and which facts that rests on.
+// Problem returns the planning problem for a manifest, and the facts that it is based on.
 func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, _ []plan.Fact, err error) {
 	release := kops.AssumedRelease
 	if r != "" {

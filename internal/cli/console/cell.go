@@ -15,8 +15,7 @@ const (
 	maxPaddedCell = 256
 )
 
-// Cell returns somebody else's text for a table: on one line, of limited length, and with a mark for each character that would
-// control a terminal.
+// Cell makes untrusted text safe for a table: one line, of limited length, with control characters replaced.
 func Cell(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

@@ -1,10 +1,8 @@
-// Package console is what muster's commands share on the side of the person who types
-// them: standard streams, reading files, output that remembers what could not be
-// written, kinds of errors, and text that fits a page.
+// Package console has the terminal I/O that muster's commands share: standard streams, reading files, output that
+// records write errors, error types, and text wrapping.
 //
-// It is not the command line itself: commands are in the packages beside it, and exit
-// codes are chosen in package cli. It imports neither. It knows no state store and no
-// cloud, and never ends the program.
+// Commands are in the sibling packages, and package cli chooses exit codes; console imports neither. It knows no state
+// store and no cloud, and never exits the process.
 package console
 
 import (
@@ -41,7 +39,7 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// Choices sets what a shell offers for a flag's value.
+// CompleteFlag sets the shell completions for a flag's value.
 func Choices(cmd *cobra.Command, flag string, values ...string) {
 	// It fails only for a flag that is not there, which a test would see.
 	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))

@@ -7,8 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// UsageError is a mistake in flags, arguments or input, which the person at the
-// keyboard can mend.
+// UsageError is a mistake in flags, arguments or input, which the user can fix.
 type UsageError struct{ Err error }
 
 func (e UsageError) Error() string { return e.Err.Error() }
@@ -37,7 +36,7 @@ func CommandLinef(cmd *cobra.Command, format string, args ...any) error {
 	return CommandLineError{Err: fmt.Errorf(format, args...), Cmd: cmd}
 }
 
-// Refusal says why something that was asked for is not safe.
+// Refusal is the error for a request that is refused as unsafe.
 type Refusal struct{ Err error }
 
 func (e Refusal) Error() string { return e.Err.Error() }
@@ -48,8 +47,8 @@ func (e Refusal) Unwrap() error { return e.Err }
 // Refusef returns a [Refusal].
 func Refusef(format string, args ...any) error { return Refusal{Err: fmt.Errorf(format, args...)} }
 
-// Findings says that the work is done and that something was found. What was found is
-// printed already, so its text may be empty.
+// Findings is the error of a command that completed and found something. The findings are already printed, so its
+// message may be empty.
 type Findings struct{ Err error }
 
 func (e Findings) Error() string { return e.Err.Error() }
@@ -57,7 +56,7 @@ func (e Findings) Error() string { return e.Err.Error() }
 // Unwrap returns what was found.
 func (e Findings) Unwrap() error { return e.Err }
 
-// ErrFound is [Findings] without a word more.
+// ErrFound is a [Findings] without a message.
 var ErrFound = Findings{Err: errors.New("")}
 
 // FirstError returns the first of several joined errors: one line is printed, and the

@@ -6,8 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// AddFile gives a command the flag -f for one file. A second -f is refused: it would
-// take the place of the first without a word.
+// AddFileFlag adds the flag -f for a single file. A second -f is rejected, since it would silently replace the first.
 func AddFile(cmd *cobra.Command, file *string, usage string) {
 	cmd.Flags().VarP(oneFile{file}, "filename", "f", usage)
 }

@@ -17,7 +17,7 @@ func (s Streams) Fit(text string) string {
 }
 
 var (
-	// spacedCell is what stands in one column, with the blanks before it: several blanks part columns.
+	// spacedCell matches one column with the spaces before it; several spaces separate columns.
 	spacedCell = regexp.MustCompile(` *[^ ]+( [^ ]+)*`)
 	// proseWord is a word, or a figure with its unit.
 	proseWord = regexp.MustCompile(figure + `|\S+`)
@@ -28,11 +28,11 @@ var (
 // figure matches a number with its unit, such as "22.4 s" or "1 h 14 min". It is never split over two lines.
 const figure = `\S*\d (?:(?:h|min) \d+ )?(?:ms|s|min|h|days|[KMG]iB)\b\S*`
 
-// goesOn ends a line whose command goes on in the next one. Half a command may do more than
-// the whole, so what is copied from a screen has to stay one.
+// lineContinuation ends a line whose command continues on the next. A partial command may do more than the whole, so a
+// copied command must stay in one piece.
 const goesOn = ` \`
 
-// programs are those whose command lines are printed for people to type.
+// commandNames are the binaries whose command lines are printed for the user to copy.
 var programs = []string{"muster", "muster-agent", "muster-peer", "kops", "kubectl", "terraform", "aws", "az", "gcloud", "ssh", "ssh-keygen", "systemctl", "tofu", "docker", "sudo"}
 
 func startsCommand(word string) bool { return slices.Contains(programs, word) }
@@ -74,7 +74,7 @@ func fold(text string, width int) []string {
 	return strings.Split(f.String(), "\n")
 }
 
-// fill is [fold] for prose. It fills every line, also in the middle of a command that the text mentions.
+// fillParagraph is [wrapText] for prose. It fills every line, also in the middle of a command that the text mentions.
 func fill(text string, width int) []string {
 	f := folder{width: width}
 	for i, word := range proseWord.FindAllString(strings.Join(strings.Fields(text), " "), -1) {
@@ -83,7 +83,7 @@ func fill(text string, width int) []string {
 	return strings.Split(f.String(), "\n")
 }
 
-// folder makes several lines of one.
+// lineWrapper breaks one line into several.
 type folder struct {
 	strings.Builder
 	width int
@@ -122,7 +122,7 @@ func (f *folder) command(gap int, words []string) {
 	}
 }
 
-// put adds what must not be broken. If that would pass limit, the line gets its end first.
+// writeWord adds a word, which is never broken. If it would pass limit, end and a line break are written first.
 func (f *folder) put(gap int, word string, limit int, end string) {
 	length := utf8.RuneCountInString(word)
 	if f.at > 0 && f.at+gap+length > limit {

@@ -75,9 +75,8 @@ func ReadLine(ctx context.Context, in io.Reader) (string, error) {
 	})
 }
 
-// orInterrupted returns what read does, or the end of ctx. A read of a terminal, or of
-// a pipe that nobody fills, cannot be cancelled: on an interrupt its goroutine is left
-// behind, and the program ends.
+// readOrCancel returns the result of read, or the error of ctx if that ends first. A read of a terminal or an idle pipe
+// cannot be canceled, so on an interrupt its goroutine leaks until the process exits.
 func orInterrupted[T any](ctx context.Context, read func() (T, error)) (T, error) {
 	type result struct {
 		value T

@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// CheckOutput refuses values of --output that a command does not have. The empty one
-// is a page for people.
+// CheckOutput rejects values of --output that are not among formats. The empty value, for plain text, is always valid.
 func CheckOutput(output string, formats ...string) error {
 	if output == "" {
 		return nil

@@ -68,7 +68,6 @@ func (s Streams) ReadManifest(ctx context.Context, files ...string) (Manifest, e
 	return all[0], nil
 }
 
-// byCluster puts the files of each cluster together.
 func byCluster(sources []cluster.Source) (sets [][]cluster.Source, err error) {
 	var names []string // the cluster of each set
 	var groups []cluster.Source

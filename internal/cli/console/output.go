@@ -7,9 +7,8 @@ import (
 	"syscall"
 )
 
-// Output is where a command prints. It remembers the first failed write, so that a
-// command fails whose output is lost, whether it looks at what printing returns or not.
-// It may be written to concurrently if W may.
+// Output is a command's standard output. It records the first failed write, so that a command whose output is lost
+// fails even if it ignores the errors of printing. It is safe for concurrent use if W is.
 type Output struct {
 	W io.Writer
 
@@ -47,13 +46,13 @@ func (o *Output) Failed() (why error, left bool) {
 	return o.err, errors.Is(o.err, syscall.EPIPE)
 }
 
-// whileRead is the output of a command that has no end of its own: there, a reader that
-// goes away is an error, which ends it.
+// streamingOutput is the output of a command that runs until it is stopped. A closed pipe is an error, which ends the
+// command.
 type whileRead struct{ *Output }
 
 func (w whileRead) Write(p []byte) (int, error) { return w.write(p) }
 
-// WhileRead returns streams for a command that lasts as long as somebody reads.
+// Streaming returns streams for a command that runs for as long as its output is read.
 func (s Streams) WhileRead() Streams {
 	if o, ok := s.Out.(*Output); ok {
 		s.Out = whileRead{o}

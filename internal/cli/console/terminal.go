@@ -11,11 +11,11 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// Terminal is in front of a terminal, and folds the lines that it would break inside a word.
-// What moves the cursor passes as it is. It may be written to concurrently.
+// Terminal writes to a terminal, and wraps the lines that the terminal would break inside a word. Text that moves the
+// cursor is passed unchanged. It is safe for concurrent use.
 type Terminal struct {
 	file  *os.File
-	waits bool // for the end of a line
+	waits bool
 
 	mu   sync.Mutex // guards rest
 	rest []byte     // a line without its end
@@ -50,8 +50,8 @@ func Verbatim(w io.Writer) io.Writer {
 	return w
 }
 
-// Fold has the output folded from now on, if it goes to a terminal. Tables are written cell by
-// cell, so a line is shown when it ends, or by [Output.Flush].
+// Fold enables line wrapping if the output goes to a terminal. Tables are written cell by cell, so a line is shown only
+// when it ends, or by [Output.Flush].
 func (o *Output) Fold() {
 	if f, ok := o.W.(*os.File); ok && columnsOf(f) > 0 {
 		o.folding = &Terminal{file: f, waits: true}
@@ -59,17 +59,17 @@ func (o *Output) Fold() {
 	}
 }
 
-// Sanitize has the output sanitized from now on. It follows [Output.Fold], so that lines are folded as they are shown.
+// Sanitize enables sanitizing of the output. Call it after [Output.Fold], so that lines are wrapped as they are shown.
 func (o *Output) Sanitize() { o.W = &humanize.Sanitizer{W: o.W} }
 
-// EscapeOnTerminal has control characters escaped from now on, if the output goes to a terminal.
+// EscapeOnTerminal enables escaping of control characters if the output goes to a terminal.
 func (o *Output) EscapeOnTerminal() {
 	if f, ok := o.W.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		o.W = &humanize.Sanitizer{W: f, KeepCredentials: true}
 	}
 }
 
-// Flush ends a line that waits for its end. Nobody else may write meanwhile.
+// Flush ends a buffered, incomplete line. It must not be called concurrently with Write.
 func (o *Output) Flush() {
 	if o.folding != nil && len(o.folding.rest) > 0 {
 		_, _ = o.write([]byte("\n")) // which remembers a failure

@@ -43,7 +43,7 @@ func Next(commands ...string) string {
 	return "next: " + strings.Join(commands, "\n      ") + "\n"
 }
 
-// Quote returns a word as a shell takes it for one.
+// Quote quotes a word for a shell.
 func Quote(word string) string { return humanize.Shell(word) }
 
 // FileArgs returns the arguments that name manifests in another command.

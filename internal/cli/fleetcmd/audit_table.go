@@ -16,7 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// auditTable prints the clusters of each store by standing; then the sums and what to type next, which stay on the screen.
+// printAuditTable prints the clusters of each store by status, then the totals and the next commands, which stay on the
+// screen.
 func auditTable(s console.Streams, rows []inventory.Row) {
 	byStanding := map[inventory.Standing][]inventory.Row{}
 	for _, r := range rows {

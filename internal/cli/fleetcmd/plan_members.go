@@ -25,12 +25,12 @@ import (
 // candidates are the selected clusters that have to leave gossip.
 type candidates struct {
 	members []wave.Member
-	leftOut []string // which cannot go and why, a line each
+	leftOut []string // the clusters that cannot be migrated and why, one line each
 }
 
 func (c *candidates) leaveOut(name, why string) { c.leftOut = append(c.leftOut, name+": "+why) }
 
-// add takes a cluster in if a fleet can carry its plan out.
+// add includes a cluster if a fleet can run its plan, and otherwise records why not.
 func (c *candidates) add(m wave.Member) {
 	switch {
 	case m.Plan.Refused != nil:

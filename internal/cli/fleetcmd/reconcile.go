@@ -105,7 +105,7 @@ func (o *reconcileOptions) check(cmd *cobra.Command) error {
 	return cmp.Or(console.CheckOutput(o.output, "text", "json", "yaml"), o.each.check())
 }
 
-// left returns the clusters that a run may yet move.
+// remainingClusters returns the clusters that a run may still migrate.
 func (o *reconcileOptions) left(f fleet.Fleet, at fleet.Status) (left []wave.Member) {
 	for i, m := range f.Members() {
 		if p := at.Clusters[i].Phase; (!p.Ended() || p == wave.Failed && o.retry) && !slices.Contains(o.skip, m.Name) {
@@ -136,13 +136,13 @@ func (o *reconcileOptions) runHere(ctx context.Context, s console.Streams, f fle
 	return o.reportEnd(ctx, s, f, nil)
 }
 
-// runIndex is a pod of the Job. It succeeds once the fleet can go on without its cluster.
+// runIndex runs as one pod of the Job. It succeeds once the fleet can continue without its cluster.
 func (o *reconcileOptions) runIndex(ctx context.Context, s console.Streams, f fleet.Fleet) error {
 	members := f.Members()
 	if o.index < 0 || o.index >= len(members) {
 		return console.Usagef("--index %d; want 0 to %d", o.index, len(members)-1)
 	}
-	if o.index == 0 { // all pods have the same image and secrets, so one looks for all
+	if o.index == 0 { // all pods have the same image and secrets, so the first checks for all
 		at, err := f.Status(ctx)
 		if err != nil {
 			return err
@@ -184,8 +184,8 @@ func (o *reconcileOptions) preview(s console.Streams, f fleet.Fleet, at fleet.St
 	return err
 }
 
-// reportEnd prints where the fleet stands, and returns the error that the exit code comes from. cutShort is that error if
-// the fleet could have gone on; it may be nil.
+// reportEnd prints the fleet's status, and returns the error that determines the exit code. cutShort, which may be nil,
+// is that error if the fleet could have continued.
 func (o *reconcileOptions) reportEnd(ctx context.Context, s console.Streams, f fleet.Fleet, cutShort error) error {
 	at, err := f.Status(ctx)
 	if err != nil {
@@ -206,7 +206,7 @@ func (o *reconcileOptions) reportEnd(ctx context.Context, s console.Streams, f f
 	return cmp.Or[error](cutShort, console.Findings{Err: advice})
 }
 
-// ticker prints news, a line each with the time. It is safe for concurrent use.
+// progressLogger prints progress messages, one timestamped line each. It is safe for concurrent use.
 type ticker struct{ log *log.Logger }
 
 func newTicker(s console.Streams) ticker { return ticker{log.New(s.Err, "", log.Ltime)} }

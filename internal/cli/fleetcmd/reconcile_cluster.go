@@ -27,7 +27,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
 )
 
-// clusterFlags say how each cluster is moved: by a muster reconcile of its own, so that what befalls one befalls no other.
+// clusterFlags configure the migration of each cluster, which runs in its own muster reconcile process so that a
+// failure affects no other cluster.
 type clusterFlags struct {
 	gates      cmdflags.Gates
 	passed     pflag.FlagSet // handed to muster reconcile cluster as they are
@@ -86,7 +87,7 @@ func (o *clusterFlags) passedArgs() (args []string) {
 // context returns a cluster's context. It is never the kubeconfig's current one, which leads to one cluster at most.
 func (o *clusterFlags) context(cluster string) string { return cmp.Or(o.contexts[cluster], cluster) }
 
-// missing returns what would fail the clusters one after the other.
+// missingPrerequisites returns the setup errors that would otherwise fail the clusters one after another.
 func (o *clusterFlags) missing(ctx context.Context, stores map[string]store.Store, members []wave.Member) (all []error) {
 	if len(members) == 0 {
 		return nil
@@ -121,7 +122,7 @@ func (o *clusterFlags) missing(ctx context.Context, stores map[string]store.Stor
 	return append(all, o.checkContexts(ctx, stores, found)...)
 }
 
-// args returns the command line that moves a cluster by the plan on standard input.
+// reconcileArgs returns the command line that migrates a cluster with the plan on standard input.
 func (o *clusterFlags) args(m wave.Member) []string {
 	args := []string{"reconcile", "lab", "--dir=" + m.Lab}
 	if m.Lab == "" {
@@ -132,13 +133,13 @@ func (o *clusterFlags) args(m wave.Member) []string {
 	return append(args, o.gates.Args()...)
 }
 
-// tidyTime is how long a cluster's run may tidy up after an interrupt.
+// cleanupTimeout is how long a cluster's run may clean up after an interrupt.
 const tidyTime = 8 * time.Minute
 
-// unfailed are the exit codes of muster reconcile that say nothing against its cluster; -1 is a signal.
+// nonFailureExitCodes are the exit codes of muster reconcile that do not mean that its cluster failed; -1 is a signal.
 var unfailed = map[int]error{3: fleet.ErrWaits, 5: fleet.ErrLocked, 130: fleet.ErrKilled, -1: fleet.ErrKilled}
 
-// cross is [fleet.Config.Cross].
+// migrateCluster runs muster reconcile for one cluster in a child process.
 func (o *clusterFlags) cross(ctx context.Context, m wave.Member, news ticker) error {
 	self, err := os.Executable()
 	if err != nil {

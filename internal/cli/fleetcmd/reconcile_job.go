@@ -118,7 +118,7 @@ func (o *reconcileOptions) jobClient(s console.Streams, f wave.File) (*job.Clien
 	return job.NewClient(api.Rest, m)
 }
 
-// runJob makes the fleet's Job unless it runs already.
+// runJob creates the fleet's Job unless it is already running.
 func (o *reconcileOptions) runJob(ctx context.Context, s console.Streams, f fleet.Fleet) error {
 	client, err := o.jobClient(s, f.File)
 	if err != nil {
@@ -163,10 +163,10 @@ func (o *reconcileOptions) runJob(ctx context.Context, s console.Streams, f flee
 	return o.reportEnd(ctx, s, f, fmt.Errorf("%s ended before the fleet did (%s); see the logs of its pods", client, cmp.Or(is.Failure, "deleted")))
 }
 
-// jobPatience is how long a Job may be out of sight, or without a pod that runs, before it is followed no more.
+// jobIdleTimeout is how long a Job may be unreadable, or have no running pod, before followJob gives up.
 const jobPatience = 15 * time.Minute
 
-// followJob shows what the journals say until the Job has ended.
+// followJob prints the progress in the journals until the Job has ended.
 func (o *reconcileOptions) followJob(ctx context.Context, client *job.Client, journals *fleet.Follower, news ticker) (job.State, error) {
 	for ran := time.Now(); time.Since(ran) < jobPatience; {
 		is, err := client.State(ctx)

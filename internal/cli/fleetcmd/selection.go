@@ -22,7 +22,7 @@ import (
 // maxParallel bounds --parallel: each cluster has eight requests open, and a process a thousand files.
 const maxParallel = 64
 
-// selection has the flags that say which clusters are meant and how they are looked at.
+// selection has the flags that select clusters and control how they are observed.
 type selection struct {
 	states                     []string
 	labels, clouds, topologies []string
@@ -76,7 +76,7 @@ func (o *selection) open(ctx context.Context, s console.Streams, patterns []stri
 	return cfg, err
 }
 
-// openEach opens state stores; one that is named twice, once.
+// openStores opens state stores, without duplicates.
 func openEach(ctx context.Context, s console.Streams, urls []string) (all []store.Store, err error) {
 	for _, url := range urls {
 		st, err := (&statestore.Flags{State: url}).Open(ctx, s)
@@ -91,7 +91,7 @@ func openEach(ctx context.Context, s console.Streams, urls []string) (all []stor
 	return all, nil
 }
 
-// lookQuietly asks a cluster's cloud as commands about a single cluster do, without a line for each.
+// observeQuietly observes a cluster's cloud as single-cluster commands do, but prints no progress.
 func lookQuietly(ctx context.Context, c *observe.Cluster) error {
 	err := statestore.Look(ctx, console.Streams{}, c, statestore.CloudTimeout)
 	if c.Blind != "" {
@@ -100,7 +100,8 @@ func lookQuietly(ctx context.Context, c *observe.Cluster) error {
 	return err
 }
 
-// countRead shows progress: on a terminal in a line that goes in the end, in a log by a line for every hundred.
+// newReadProgress returns a progress callback. On a terminal it redraws one line and finally erases it; otherwise it
+// logs every hundredth cluster.
 func countRead(w io.Writer) func(done, all int) {
 	terminal, w := console.IsTerminal(w), console.Redrawing(w)
 	return func(done, all int) {

@@ -66,7 +66,7 @@ func stepList(numbers []int) string {
 	return lists.Join(numbers, func(n int) string { return fmt.Sprint("step ", n) })
 }
 
-// advice says what a fleet waits for and what to type; empty if it needs nobody.
+// advice describes what a fleet waits for and which command to run; empty if no action is needed.
 func (w waveFile) advice(at fleet.Status) string {
 	resume := w.command("reconcile") + w.reconcileArgs + " --yes"
 	switch at.State {

@@ -19,7 +19,7 @@ func requestNow(why string) reconcile.Request {
 	return reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
 }
 
-// steerCommand returns a command that steers the fleet of a wave file. Its arguments, if it is given any, are clusters.
+// newControlCommand returns a command that controls the fleet of a wave file. Its arguments, if any, are clusters.
 func steerCommand(s console.Streams, use, short string, steer func(context.Context, fleet.Fleet, []string) (string, error)) *cobra.Command {
 	var file waveFile
 	cmd := &cobra.Command{

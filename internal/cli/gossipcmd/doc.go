@@ -1,7 +1,6 @@
-// Package gossipcmd has muster gossip: inspect, watch, publish and withdraw, on the two
-// overlays of kOps's protokube.
+// Package gossipcmd has muster gossip: inspect, watch, publish and withdraw, on the two gossip meshes of kOps's
+// protokube.
 //
-// It turns flags and a spec into addresses, overlays and secrets, and prints. What is
-// read, judged, written and held is the work of package gossip, which refuses what is
-// not safe.
+// It turns flags and a spec into addresses, protocols and secrets, and prints the results. Package gossip reads,
+// evaluates, writes and republishes records, and refuses what is unsafe.
 package gossipcmd

@@ -75,15 +75,15 @@ func (o *gossipFlags) register(cmd *cobra.Command) {
 type session struct {
 	expect  gossip.Expect
 	sides   []gossip.Side
-	unknown []gossip.Target // addresses whose overlay is known only once they answer
+	unknown []gossip.Target // addresses whose gossip protocol is known only once they answer
 	timeout time.Duration
 	json    bool
 	// listPeers resolves the names, or lists the nodes, once more. It is safe for concurrent use.
 	listPeers func(context.Context) ([]gossip.Side, error)
 }
 
-// session reads flags and spec, and resolves names, or finds pods if the way leads
-// through the API server. It asks no peer.
+// newSession reads the flags and the spec, and resolves names or, with --via kubernetes, finds pods. It contacts no
+// peer.
 func (o *gossipFlags) session(ctx context.Context, s console.Streams, at []string) (session, error) {
 	sc := session{timeout: o.timeout, json: o.output == "json"}
 	if o.output != "" && o.output != "json" {
@@ -116,7 +116,7 @@ func (o *gossipFlags) session(ctx context.Context, s console.Streams, at []strin
 	return sc, err
 }
 
-// findPeers returns the peers to connect through by overlay, and those whose overlay is not known.
+// findPeers returns the peers to connect to, by mesh, and those whose mesh is unknown.
 func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []string, spec *cluster.Cluster, secret []byte) (sides []gossip.Side, unknown []gossip.Target, err error) {
 	var dial visit.Dialer
 	if dial, at, err = o.gateway(ctx, s, at); err != nil {
@@ -149,11 +149,10 @@ func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []str
 	return sides, unknown, nil
 }
 
-// anyOverlay stands for whichever overlay answers.
+// anyMesh stands for whichever mesh answers.
 const anyOverlay gossip.Overlay = ""
 
-// lastingSession is session for commands that stay connected, and so must know which
-// overlay they connect to.
+// newPersistentSession is newSession for commands that stay connected, and so must know each peer's mesh in advance.
 func (o *gossipFlags) lastingSession(ctx context.Context, s console.Streams, at []string) (session, error) {
 	sc, err := o.session(ctx, s, at)
 	if err == nil && len(sc.unknown) > 0 {
@@ -209,7 +208,7 @@ func (o *gossipFlags) expect(spec *cluster.Cluster) (gossip.Expect, error) {
 // maxSecret bounds a secret's file, in bytes.
 const maxSecret = 4096
 
-// secret returns the password of the weave overlay; kops-memberlist has none.
+// readSecret returns the password of the weave mesh; kops-memberlist has none.
 func (o *gossipFlags) secret(spec *cluster.Cluster) ([]byte, error) {
 	if o.secretFile != "" {
 		data, err := secretfile.Read(o.secretFile, maxSecret)
@@ -227,7 +226,6 @@ func (o *gossipFlags) secret(spec *cluster.Cluster) ([]byte, error) {
 	return nil, nil
 }
 
-// printSilent names the peers that did not answer while others did.
 func printSilent(s console.Streams, failed []gossip.Failure) {
 	for _, f := range failed {
 		fmt.Fprintf(s.Err, "continuing without %s: %v\n", f.Addr, f.Err)

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/visit"
 )
 
-// locate resolves a peer, and adds its address to each overlay that runs there.
+// resolvePeer resolves a peer, and adds its address to found for each mesh that runs there.
 func (o *gossipFlags) locate(ctx context.Context, text string, spec *cluster.Cluster, found map[gossip.Overlay][]netip.AddrPort) error {
 	which, peer, named := strings.Cut(text, "=")
 	if !named {
@@ -49,7 +49,7 @@ func (o *gossipFlags) locate(ctx context.Context, text string, spec *cluster.Clu
 	return nil
 }
 
-// overlaysAt returns the overlays that a peer's address stands for.
+// meshesAt returns the meshes that a peer's address stands for.
 func overlaysAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossip.Overlay, error) {
 	byPort := gossip.OverlayOfPort(port)
 	both := []gossip.Overlay{gossip.Weave, gossip.Memberlist}
@@ -110,7 +110,7 @@ func splitPeer(text string) (host string, port uint16, err error) {
 	return host, uint16(p), nil
 }
 
-// lookUp finds a host's address, IPv4 first: kOps's overlays listen on it.
+// resolveHost returns a host's address, preferring IPv4, on which kOps's gossip listens.
 func lookUp(ctx context.Context, text, host string) (netip.Addr, error) {
 	if a, err := netip.ParseAddr(host); err == nil {
 		return a.Unmap(), nil
@@ -125,7 +125,7 @@ func lookUp(ctx context.Context, text, host string) (netip.Addr, error) {
 	return addrs[0].Unmap(), nil
 }
 
-// gateway returns the dialer through the API server, nil for none, and the peers to ask.
+// dialerAndPeers returns the dialer through the API server, nil for direct connections, and the peers to query.
 func (o *gossipFlags) gateway(ctx context.Context, s console.Streams, at []string) (visit.Dialer, []string, error) {
 	switch {
 	case o.via == "" && (o.kubeconfig != "" || o.context != ""):

@@ -193,7 +193,7 @@ func runWithdraw(ctx context.Context, s console.Streams, o publishOptions, args 
 	return sc.write(ctx, s, o, result)
 }
 
-// changes returns what a publication would write, from what the overlays hold now.
+// computeChanges returns what a publication would write, given the current records in the meshes.
 func (sc session) changes(ctx context.Context, s console.Streams, p gossip.Publication) (publishResult, []gossip.View, error) {
 	r := publishResult{Changes: []gossip.Change{}, Arrivals: []gossip.Arrival{}}
 	views, silent, err := gossip.Look(ctx, sc.sides, sc.timeout)

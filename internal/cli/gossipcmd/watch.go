@@ -51,7 +51,7 @@ func runWatch(ctx context.Context, s console.Streams, o watchOptions, args []str
 	if o.duration < 0 {
 		return console.Usagef("--for %v; want more than 0", o.duration)
 	}
-	// A visit reports what is wrong; a leaf would only keep trying.
+	// A one-time read reports errors, whereas the watch would retry forever.
 	_, silent, err := gossip.Look(ctx, sc.sides, sc.timeout)
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ func (o *apiServerOptions) addTo(f *pflag.FlagSet) {
 	f.StringVar(&o.etcd, "etcd", "", "`path` of etcd (default: $ETCD, then PATH)")
 }
 
-// find returns the programs to run; none for the built-in server.
+// findBinaries returns the binaries to run; none for the built-in server.
 func (o apiServerOptions) find() (lab.Kubernetes, error) {
 	switch o.kind {
 	case "built-in":

@@ -1,6 +1,5 @@
-// Package labcmd has the commands that run a cluster on this machine: lab and rehearse.
+// Package labcmd has the commands that run a simulated cluster on this machine: lab and rehearse.
 //
-// It starts nothing itself but the lab's supervisor, in the background; processes are
-// the work of package lab, what happens to them of package rehearse, and the control of
-// a running lab of package labctl. No command here changes a real cluster.
+// The only process that it starts is the lab's background supervisor. Package lab runs the nodes, package rehearse
+// migrates them, and package labctl controls a running lab. No command here changes a real cluster.
 package labcmd

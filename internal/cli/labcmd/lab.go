@@ -69,7 +69,6 @@ workers.`,
 // shorter.
 const upTimeout = 5 * time.Minute
 
-// check refuses flags that make no sense.
 func (o labUpOptions) check() error {
 	switch o.file {
 	case "":

@@ -17,9 +17,8 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
-// A printer shows a rehearsal while it runs: on a terminal a few lines that are
-// redrawn under those that stay, elsewhere plain lines. It implements
-// rehearse.Progress.
+// A progressPrinter shows a running rehearsal: on a terminal as a few lines that are redrawn below the permanent ones,
+// elsewhere as plain lines. It implements rehearse.Progress.
 type printer struct {
 	terminal bool
 	verbose  bool
@@ -41,7 +40,7 @@ func newPrinter(err io.Writer, verbose bool) *printer {
 	return &printer{screen: live.Screen{Out: screen}, terminal: live.Redraws(screen), verbose: verbose, began: time.Now()}
 }
 
-// line prints a line that stays. The caller holds mu.
+// printLine prints a permanent line. The caller holds mu.
 func (p *printer) line(format string, args ...any) {
 	if !p.terminal {
 		fmt.Fprintf(p.screen.Out, format+"\n", args...)

@@ -39,7 +39,7 @@ type rehearseOptions struct {
 	verbose bool
 
 	api        apiServerOptions
-	kubernetes lab.Kubernetes // the programs that api found
+	kubernetes lab.Kubernetes // the binaries that api found
 }
 
 // NewRehearse returns muster rehearse.
@@ -107,7 +107,7 @@ func (o *rehearseOptions) addTo(cmd *cobra.Command) {
 
 const overlayUsage = "gossip `protocol` of the simulated nodes: weave, kops-memberlist, both, or Muster's native"
 
-// overlays are what --overlay takes.
+// gossipProtocols are the values of --overlay.
 var overlays = []string{string(lab.Native), string(lab.Weave), string(lab.KopsMemberlist), string(lab.Both)}
 
 // faultHelp lists the kinds of faults below a heading.
@@ -120,7 +120,7 @@ func faultHelp(heading string) string {
 	return b.String()
 }
 
-// ask checks the flags, and returns what they ask of a plan.
+// planOptions validates the flags, and returns the options for the planner.
 func (o rehearseOptions) ask() (plan.Options, error) {
 	ask, err := o.means.Ask(cluster.Topology(o.to))
 	switch {
@@ -144,7 +144,7 @@ func (o rehearseOptions) ask() (plan.Options, error) {
 
 // subject is one cluster to rehearse.
 type subject struct {
-	rehearse.Config        // as far as it is about the cluster
+	rehearse.Config        // only the fields about the cluster
 	onPass, onFail  string // what to type next; empty for nothing
 }
 
@@ -231,7 +231,7 @@ func (o *rehearseOptions) readPlan(ctx context.Context, s console.Streams, name 
 	return file, nil
 }
 
-// outdated is the error about a plan that was made before something changed.
+// outdatedPlanError returns the error for a plan whose cluster has changed since it was made.
 func outdated(file, name string, changed []string) error {
 	return &plan.FileError{
 		Where: file,

@@ -16,10 +16,9 @@ import (
 // SuperviseVerb is the hidden subcommand that `muster lab up` leaves running.
 const SuperviseVerb = "lab-supervise"
 
-// Supervise runs a lab in the background until it is told to stop. args are the
-// directory, the manifest, the topology to start in and the overlay, both perhaps
-// empty, whether to use network namespaces, and the programs of a real control
-// plane, empty for the built-in one.
+// Supervise runs a lab in the background until it is stopped. args are the directory, the manifest, the initial DNS
+// mode and the gossip protocol (both may be empty), whether to use network namespaces, and the binaries of a real
+// control plane, empty for the built-in one.
 func Supervise(args []string, log *slog.Logger) error {
 	if len(args) != 7 {
 		return fmt.Errorf("want DIR MANIFEST DNS-MODE PROTOCOL NETNS KUBE-APISERVER ETCD, got %d arguments", len(args))
@@ -46,8 +45,7 @@ func Supervise(args []string, log *slog.Logger) error {
 	})
 }
 
-// startOf returns the topology that a lab starts in: the one asked for, or else
-// the one of the spec.
+// initialDNSMode returns the DNS mode that a lab starts in: the requested one, or else that of the spec.
 func startOf(c *cluster.Cluster, asked string) cluster.Topology {
 	switch {
 	case asked != "":

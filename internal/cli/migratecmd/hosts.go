@@ -29,8 +29,9 @@ func (r liveCluster) hostsGates(s plan.Planned) []reconcile.Gate {
 	}}
 }
 
-// checkHosts passes an instance group that no node tells about on the assumption that the plan states: a boothook is no
-// safe default for an image that may not have cloud-init.
+// checkHosts checks that the plan adds a boothook wherever cloud-init rewrites /etc/hosts. An instance group without
+// evidence from a node passes on the plan's stated assumption: a boothook is not a safe default for an image that may
+// lack cloud-init.
 func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Verdict, string) {
 	seen, err := observe.Stored(ctx, r.store, r.spec.Name)
 	if err == nil {

@@ -94,7 +94,7 @@ func patchTerraform(ctx context.Context, s console.Streams, path string, yes boo
 	}
 	for _, c := range changes {
 		if _, err := fmt.Fprint(s.Out, dir.Diff(c)); err != nil {
-			return err // what nobody could see is not written
+			return err // never write a change that could not be shown
 		}
 	}
 	if agreed, err := statestore.Consent(ctx, s, yes); !agreed || err != nil {

@@ -62,7 +62,7 @@ before every call. A response of 401 or 403 counts as a success.`,
 	return cmd
 }
 
-// config checks the flags.
+// config validates the flags, and returns the probe's configuration.
 func (o *probeOptions) config(ctx context.Context, s console.Streams) (probe.Config, error) {
 	cfg := probe.Config{ServerName: o.serverName, HostsFile: o.hosts, Interval: o.interval}
 	switch {

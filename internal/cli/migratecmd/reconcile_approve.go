@@ -71,7 +71,8 @@ time needs muster reconcile approve --step.`
 	return cmd
 }
 
-// isRunning reports whether a process is carrying the run out. If none is, whoever types release may mean "resume".
+// isRunning reports whether a process is executing the run. If none is, an operator who types release may mean
+// "resume".
 func (at runState) isRunning() bool {
 	st := at.status
 	return st.Lock.Held(time.Now()) && !st.Lock.OwnerGone() && st.Control.Paused == nil

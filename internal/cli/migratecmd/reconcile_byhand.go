@@ -42,10 +42,11 @@ func (r liveCluster) byHand(steps []plan.Planned, hasAPI bool) *manualexec.Execu
 	return manualexec.New(cfg)
 }
 
-// A watcher observes a cluster that the operator changes. Like an executor's, its methods are not called concurrently.
+// A manualObserver observes a cluster that the operator changes. Like an executor's, its methods are not called
+// concurrently.
 type watcher struct {
 	liveCluster
-	// controllers are asked where the load balancer's health checks are not enough.
+	// controllers queries kops-controller directly where the load balancer's health checks are not enough.
 	controllers *kopsexec.Asked
 	last        *observe.Cluster // nil before the first observation
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// reportNothing prints that there is nothing to do.
 func (o *reconcileOptions) reportNothing(s console.Streams) error {
 	r := reconcile.Result{Ended: reconcile.EndedNothing, Why: "all steps of the plan are done"}
 	if o.output == "json" {
@@ -23,7 +22,7 @@ func (o *reconcileOptions) reportNothing(s console.Streams) error {
 	return o.reportEnd(s, r, reconcile.Config{})
 }
 
-// withAdvice adds to an error of a run what a person can do about it.
+// withAdvice adds to an error of a run what the operator can do about it.
 func (o *reconcileOptions) withAdvice(err error) error {
 	var refused *reconcile.RefusedError
 	var locked *lock.HeldError

@@ -31,8 +31,8 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 )
 
-// executorFlags configure the executor and the measuring. Which of them matter depends
-// on the plan, which names its executor.
+// executorFlags configure the executor and the probes. Which of them apply depends on the plan, which names its
+// executor.
 type executorFlags struct {
 	kops       string
 	kopsBefore string
@@ -74,7 +74,6 @@ func (x *executorFlags) addTo(cmd *cobra.Command) {
 	f.DurationVar(&x.probeEvery, "probe-interval", probesource.DefaultEvery, "pause between two probes of an API address; 20 are sent before the first change")
 }
 
-// check refuses durations that make no sense.
 func (x *executorFlags) check() error {
 	for _, d := range []struct {
 		flag string
@@ -100,7 +99,7 @@ func (x *executorFlags) check() error {
 	return err
 }
 
-// configure verifies the cluster, and sets what carries the plan out and what measures meanwhile. Warnings go to w. The caller
+// configure verifies the cluster, and sets the executor and the probe sources in cfg. Warnings go to w. The caller
 // calls o.removeAlias.
 func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reconcile.Config) error {
 	via, st := cfg.Plan.Problem.Via, cfg.Store
@@ -136,7 +135,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	switch seen.Cloud, err = (liveCluster{provider: provider}).observeCloud(ctx); {
 	case err == nil:
 		err = o.verifyCluster(ctx, w, cfg, seen, provider)
-	case !o.isDry() && ctx.Err() == nil && o.past.endsAtOnce(*cfg): // reporting that takes no cloud
+	case !o.isDry() && ctx.Err() == nil && o.past.endsAtOnce(*cfg): // reporting that needs no cloud
 		provider, cfg.Identity, err = unobservable{provider, err}, o.past.last().Identity, nil
 	case errors.Is(err, cloud.ErrUsage), errors.Is(err, cloud.ErrDenied), errors.Is(err, cloud.ErrNotFound):
 		err = console.UsageError{Err: err}
@@ -173,7 +172,6 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	return nil
 }
 
-// stored reads the cluster from the state store.
 func stored(ctx context.Context, st store.Store, name string) (*observe.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
@@ -190,7 +188,7 @@ type liveCluster struct {
 	before   string // the version of kOps that had updated it when the plan was made
 	provider cloud.Provider
 	problem  plan.Problem
-	dry      bool // nothing will be changed
+	dry      bool
 	// kopsKubeconfig is $KUBECONFIG for kops, in which the verified context has the cluster's name.
 	kopsKubeconfig string
 	// terraform is nil without --terraform.
@@ -201,8 +199,7 @@ func (r liveCluster) via() kube.Config {
 	return kube.Config{Kubeconfig: r.flags.kubeconfig, Context: r.flags.context}
 }
 
-// kops makes the executor that works with the operator's kops. A dry run does without
-// the cluster's API.
+// newKopsExecutor returns the executor that runs the operator's kops. A dry run does not need the cluster's API.
 func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *kopsexec.Executor, err error) {
 	cfg := kopsexec.Config{
 		Problem: r.problem, Steps: plan.IDs(steps), Called: r.called, Store: r.store, Provider: r.provider, Overlay: kopsexec.Gossip{Spec: r.spec, Via: r.via()},

@@ -32,7 +32,7 @@ type rememberedFlag struct {
 	// stop its rollback.
 	oneDirection bool
 	restored     bool // its value is from the journal
-	lost         bool // the run had it, and its value is not to be had here
+	lost         bool // the run had it, but its value is not available on this machine
 	localKey     string
 }
 

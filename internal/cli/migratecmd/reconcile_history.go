@@ -14,7 +14,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// history is what the journal of a plan's run says before a command carries it on. It is zero if the plan has not been begun.
+// history is the state of a plan's run in the journal, before a command continues it. It is zero if the plan was never
+// started.
 type history struct {
 	status reconcile.Status
 	starts []journal.BegunDetail
@@ -71,7 +72,6 @@ func (h history) endsAtOnce(cfg reconcile.Config) bool {
 	return h.resumes(cfg) && !cfg.Wait && h.status.Control.Abort == nil && (h.status.Holding() || h.status.Control.Paused != nil)
 }
 
-// canDoWithout reports whether a run may begin although it cannot use the API now.
 func (h history) canDoWithout(api preflight.API, cfg reconcile.Config) bool {
 	next, _ := h.status.Next()
 	switch {

@@ -17,8 +17,8 @@ import (
 // specRefused is the finding of a spec that kOps refuses.
 const specRefused = "MU701"
 
-// askKops has kOps judge the spec as the plan will leave it, and adds the answer to o.upgrade. If kOps could not judge it, that
-// is an error unless the run is dry or via Terraform.
+// previewWithKops has kOps check the spec as the plan will leave it, and adds the result to o.upgrade. If kOps could
+// not check it, that is an error unless the run is dry or via Terraform.
 func (o *reconcileOptions) askKops(ctx context.Context, w io.Writer, cfg *reconcile.Config, in audit.Input) error {
 	executor, viaKops := cfg.Executor.(*kopsexec.Executor)
 	known := slices.ContainsFunc(o.upgrade.Blockers, func(f audit.Finding) bool { return f.ID == specRefused || !o.isDry() })

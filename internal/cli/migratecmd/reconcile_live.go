@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-// runLive carries a plan out, and shows it while it runs.
+// runLive runs a plan, and shows its progress.
 func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg reconcile.Config) (result reconcile.Result, err error) {
 	in, _ := s.In.(*os.File)
 	view := live.New(live.Config{Out: console.Redrawing(s.Err), In: in, Plan: cfg.Plan, Replaced: replacedBefore(ctx, cfg), Verbose: o.verbose, Keys: runKeys(cfg)})
@@ -55,9 +55,8 @@ func (f *runFlags) resumeCommand(d journal.Direction) string {
 	}
 }
 
-// replacedBefore counts the nodes that were replaced on the leg that is continued. It is
-// for display only: what cannot be read counts as nothing, and the run itself reports
-// the error.
+// replacedBefore counts the nodes that were replaced in the pass that is being resumed. It is for display only: what
+// cannot be read counts as zero, and the run itself reports the error.
 func replacedBefore(ctx context.Context, cfg reconcile.Config) map[string]int {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// reconcileOptions are the flags of commands that carry something out.
+// reconcileOptions are the flags of the commands that run, abort or roll back a plan.
 type reconcileOptions struct {
 	runFlags
 	executorFlags
@@ -38,7 +38,6 @@ type reconcileOptions struct {
 	removeAlias func() // nil unless kops was given a temporary file
 }
 
-// isDry reports whether nothing will be changed.
 func (o *reconcileOptions) isDry() bool { return !o.yes || o.shadow }
 
 func (o *reconcileOptions) addExecutor(cmd *cobra.Command) {
@@ -60,7 +59,7 @@ func (o *reconcileOptions) addPlan(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.shadow, "shadow", false, "do a dry run that also evaluates each check once")
 }
 
-// checkFlags refuses values that make no sense, and returns the operator's own gates.
+// checkFlags validates the flags, and returns the operator's custom gates.
 func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
 	if err := o.check(); err != nil && o.Dir == "" { // a lab has timeouts of its own
 		return nil, err

@@ -107,7 +107,7 @@ func roundMinutes(d time.Duration) string {
 	return humanize.Duration(d.Truncate(time.Minute))
 }
 
-// unobservable is a cloud whose account could not be verified. Nothing may be done with it, even if it starts to answer.
+// unverifiedProvider is a cloud whose account could not be verified. It must not be used, even if it starts to answer.
 type unobservable struct {
 	cloud.Provider
 	err error

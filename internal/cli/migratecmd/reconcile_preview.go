@@ -16,7 +16,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// previewLimit bounds a dry run.
 const previewLimit = 10 * time.Minute
 
 // preview shows what a run would do.
@@ -78,7 +77,7 @@ func (d dryRun) json(kops *preview.Summary) dryRunJSON {
 	return out
 }
 
-// print writes the headline, the steps, what stands against starting, and the verdict.
+// print writes the headline, the steps, what prevents a start, and the verdict.
 func (d dryRun) print(w io.Writer, width int) {
 	switch {
 	case d.Over != "":

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
-// carryOut carries a plan out in one direction, or shows what that would do.
+// runPlan runs a plan in one direction, or does a dry run of it.
 func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d journal.Direction, to string) error {
 	ctx := cmd.Context()
 	if err := console.CheckOutput(o.output, "text", "json"); err != nil {

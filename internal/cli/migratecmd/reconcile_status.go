@@ -110,7 +110,7 @@ func (v statusView) print(w io.Writer) {
 	fmt.Fprintln(w, strings.TrimRight(rows.String(), "\n"))
 }
 
-// alive reports whether a process has the cluster's lock.
+// hasLiveOwner reports whether a live process has the cluster's lock.
 func (v statusView) alive() bool { return v.at.status.Lock.Alive(v.AsOf) }
 
 // lockLeftBehind reports whether a process has died with a lock that has not expired yet.

@@ -21,7 +21,7 @@ type runFlags struct {
 	resumeArgs string
 }
 
-// runState is a run and where it stands.
+// runState is a run and its current status.
 type runState struct {
 	store  store.Store
 	status reconcile.Status
@@ -116,8 +116,7 @@ func newReconcileResume(s console.Streams) *cobra.Command {
 	})
 }
 
-// askToAbort asks a run that another process carries out to abort. It returns false if
-// none does.
+// requestAbort asks the process that is executing the run to abort. It returns false if there is none.
 func (o *reconcileOptions) askToAbort(ctx context.Context, s console.Streams, why string) (bool, error) {
 	at, err := o.runState(ctx, s)
 	if err != nil || !at.status.Lock.Held(time.Now()) {

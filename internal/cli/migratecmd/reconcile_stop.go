@@ -82,9 +82,8 @@ func (o *reconcileOptions) kubectl() string {
 	return command
 }
 
-// excerpt shortens the evidence of a stopped action: to its beginning, which says what
-// was judged, and its end, the last lines of a machine's console. The journal has all of
-// it.
+// truncateEvidence shortens the evidence of a stopped action to its beginning, which names what was checked, and its
+// end, the last lines of a machine's console. The journal has all of it.
 func excerpt(evidence string) []string {
 	const begin, end = 4, 16
 	lines := strings.Split(strings.TrimRight(evidence, "\n"), "\n")

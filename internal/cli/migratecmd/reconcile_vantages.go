@@ -21,8 +21,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probesource"
 )
 
-// vantages returns the places to measure from, and those that cannot measure, with reasons. It warns if the operator's
-// machine is one of the latter.
+// probeSources returns the sources from which the API is probed, and the unusable ones with reasons. It warns if the
+// operator's machine is unusable.
 func (r liveCluster) vantages(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]probe.Vantage, []journal.Unmeasured) {
 	api, err := kube.Open(r.via())
 	if err != nil {
@@ -46,7 +46,8 @@ func (r liveCluster) observeCloud(ctx context.Context) (*cloud.Observation, erro
 	return r.provider.Observe(ctx)
 }
 
-// workerVantages returns one for each group that has workers: a run does not begin until each has measured.
+// workerProbeSources returns a probe source for each group that has workers. Empty groups are left out, since a run
+// does not start until every source has reported.
 func (r liveCluster) workerVantages(config *rest.Config, seen *cloud.Observation) (all []probe.Vantage, missing []journal.Unmeasured) {
 	if r.flags.probeImage == "" {
 		return nil, []journal.Unmeasured{{Vantage: "workers", Why: "no --probe-image was given"}}

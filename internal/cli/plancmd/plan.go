@@ -123,7 +123,7 @@ func ideaHelp() string {
 	return b.String()
 }
 
-// ask checks the flags.
+// plannerOptions validates the flags, and returns the options for the planner.
 func (o *planOptions) ask() (plan.Options, error) {
 	a, err := o.means.Ask(cluster.Topology(o.to))
 	switch {
@@ -178,7 +178,7 @@ func (o *planOptions) checkOutputFile(ctx context.Context, s console.Streams, in
 	return err
 }
 
-// answer finds the plan, and prints it or what was asked about it.
+// findAndPrint finds the plan, and prints it or the result of --explain, --why-not, --diff or --spec-changes.
 func (o *planOptions) answer(ctx context.Context, s console.Streams, p plan.Problem, facts []plan.Fact) error {
 	found, err := plan.Find(ctx, p)
 	if err != nil {
@@ -277,7 +277,7 @@ func (o *planOptions) render(s console.Streams, f plan.File, format string, stor
 	}
 }
 
-// text returns a plan as people read it: on their terminal, or else on a page.
+// renderText returns a plan as text, wrapped for the terminal or else to the page width.
 func (o *planOptions) text(s console.Streams, f plan.File) string {
 	var b strings.Builder
 	if len(f.Problem.Blocked) > 0 {

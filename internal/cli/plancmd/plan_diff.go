@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// answerDiff answers --diff.
+// printDiff implements --diff.
 func (o *planOptions) answerDiff(ctx context.Context, s console.Streams, now plan.File) error {
 	data, err := s.ReadText(ctx, o.diff)
 	if err != nil {

@@ -65,8 +65,7 @@ for example because an entry was edited, journal fails and shows nothing.
 // kindLabels are the kinds of entries that the text names differently from the JSON.
 var kindLabels = map[journal.Kind]string{journal.Begun: "started", journal.Gate: "check"}
 
-// printJournal prints a line for each entry, below its step, and that below its day and
-// person.
+// printJournal prints a line for each entry, grouped by day and operator, and then by step.
 func printJournal(w io.Writer, r reconcile.Record) {
 	fmt.Fprintf(w, "run %s   %s   %s -> %s   %s, hashes verified\n", r.ID, r.Plan.Problem.Cluster, plan.DNSMode(r.Plan.Problem.From), plan.DNSMode(r.Plan.Problem.To), console.Count(len(r.Entries), "entry", "entries"))
 	under, step := "", ""

@@ -24,8 +24,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/sshsig"
 )
 
-// signedFor is the namespace of OpenSSH's signatures that reports are signed in, so that
-// a signature for anything else is not one of a report.
+// signatureNamespace is the OpenSSH signature namespace of reports, so that a signature made for another purpose is not
+// valid for a report.
 const signedFor = "muster-report"
 
 // NewReport returns muster report.
@@ -268,7 +268,7 @@ func verifyReport(ctx context.Context, s console.Streams, file, signature, key, 
 	return nil
 }
 
-// readTrusted returns a function that says whose a key is, if it is trusted.
+// readTrusted returns a function that returns the owner of a key, if the key is trusted.
 func readTrusted(ctx context.Context, s console.Streams, key, signers string) (func(ssh.PublicKey) (who string, ok bool), error) {
 	file := key + signers
 	data, err := s.ReadFile(ctx, file)

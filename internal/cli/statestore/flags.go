@@ -1,10 +1,8 @@
-// Package statestore opens the state store and names the cluster that a command is
-// about: the flags for both, what the cluster's cloud shows, and changes that are shown
-// and agreed to before they are written.
+// Package statestore connects commands to a cluster in a state store: it has the flags that select both, observes the
+// cluster's cloud, and shows changes for confirmation before it writes them.
 //
-// It is the commands' side of package store, which has the drivers and the layout; it
-// decides nothing that another program could not. Nothing is written without a yes,
-// and never over a version that was not read.
+// It is the command-line side of package store, which has the drivers and the layout. Nothing is written without
+// confirmation, and never over a version that was not read.
 package statestore
 
 import (

@@ -17,9 +17,9 @@ import (
 // CloudTimeout bounds what a command asks of a cloud, unless its flags say otherwise.
 const CloudTimeout = 2 * time.Minute
 
-// Observe reads a cluster from the state store and looks at it in its cloud. It
-// fails if the spec cannot be read, or if credentials or endpoint cannot be
-// right; a cloud that refuses or does not answer leaves the rest.
+// Observe reads a cluster from the state store and observes its cloud. It fails if the spec cannot be read, or if the
+// credentials or the endpoint are invalid. If the cloud denies access or does not answer, the result has only the state
+// store's part.
 func (f *Flags) Observe(ctx context.Context, s console.Streams, timeout time.Duration) (*observe.Cluster, error) {
 	reading, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -38,8 +38,8 @@ func (f *Flags) Observe(ctx context.Context, s console.Streams, timeout time.Dur
 	return seen, Look(ctx, s, seen, timeout)
 }
 
-// Look asks a cluster's cloud. It fails if credentials or endpoint cannot be right; for
-// a cloud that refuses or does not answer, c.Blind says why c.Cloud is nil.
+// ObserveCloud observes a cluster's cloud. It fails if the credentials or the endpoint are invalid. If the cloud denies
+// access or does not answer, c.Cloud is nil and c records the reason.
 func Look(ctx context.Context, s console.Streams, c *observe.Cluster, timeout time.Duration) error {
 	provider, err := cloudopen.Provider(ctx, c.Spec, cloudopen.Config{Getenv: os.Getenv, Timeout: timeout})
 	switch {
@@ -63,7 +63,7 @@ func Look(ctx context.Context, s console.Streams, c *observe.Cluster, timeout ti
 	return nil
 }
 
-// Problem states what to plan for, and which facts that rests on.
+// Problem returns the planning problem for a cluster, and the facts that it is based on.
 func Problem(seen *observe.Cluster, ask plan.Options) (plan.Problem, []plan.Fact, error) {
 	problem, facts, err := seen.Problem(ask)
 	if errors.Is(err, cloud.ErrUsage) {

@@ -20,7 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
-// Proposal is a change to what a store holds of a cluster, not agreed to yet.
+// Proposal is an unconfirmed change to a cluster's objects in a state store.
 type Proposal struct {
 	Store store.Store
 	Was   *store.Cluster // nil for a new cluster
@@ -30,8 +30,8 @@ type Proposal struct {
 	Writes []store.Write
 }
 
-// Check refuses what kOps would refuse, and what would leave nodes without a way
-// to the API. Faults that the cluster had before are left to muster validate.
+// Check refuses what kOps would refuse, and what would leave nodes unable to reach the API. Problems that the cluster
+// already had are left to muster validate.
 func (p Proposal) Check() (*cluster.Cluster, error) {
 	now, err := p.Now.Parse()
 	if err != nil {
@@ -91,7 +91,6 @@ func refusedGossip(name string) error {
 	return console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", name, kops.Deadline().Refused)
 }
 
-// show writes what would change as a diff.
 func (p Proposal) show(w io.Writer) error {
 	for _, c := range p.Writes {
 		diff := redact.Diff(store.Where(p.Store, c.Old.Key), string(c.Old.Data), string(c.Data))
@@ -102,8 +101,8 @@ func (p Proposal) show(w io.Writer) error {
 	return nil
 }
 
-// Apply shows the change, asks unless yes was given, and writes. It is settled when
-// there is nothing left to write.
+// Apply shows the change, asks for confirmation unless yes is true, and writes it. settled is true if nothing is left
+// to write.
 func (p Proposal) Apply(ctx context.Context, s console.Streams, yes bool) (settled bool, err error) {
 	p.Writes = slices.DeleteFunc(p.Writes, func(w store.Write) bool {
 		return w.Old.Version != store.Absent && string(w.Old.Data) == string(w.Data)
@@ -113,7 +112,7 @@ func (p Proposal) Apply(ctx context.Context, s console.Streams, yes bool) (settl
 		return true, nil
 	}
 	if err := p.show(s.Out); err != nil {
-		return false, err // what nobody could see is not written
+		return false, err // never write a change that could not be shown
 	}
 	p.warnIfLocked(ctx, s.Err)
 	if agreed, err := Consent(ctx, s, yes); !agreed || err != nil {
@@ -146,8 +145,7 @@ func (p Proposal) warnIfLocked(ctx context.Context, w io.Writer) {
 	}
 }
 
-// Consent asks on a terminal whether to write what was shown; elsewhere --yes is the
-// only way.
+// Confirm asks on a terminal whether to write what was shown. Without a terminal it requires yes.
 func Consent(ctx context.Context, s console.Streams, yes bool) (bool, error) {
 	if yes {
 		return true, nil

@@ -27,7 +27,7 @@ func (f *RunTarget) AddTo(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.Dir, "dir", "", "the lab's `directory`, for a plan that runs on a lab")
 }
 
-// Resolve finds out which cluster in which store is meant.
+// resolveCluster sets the cluster's name and state store from the arguments, or from the lab in --dir.
 func (f *RunTarget) Resolve(cmd *cobra.Command, args []string) error {
 	if f.Dir == "" {
 		return f.ParseName(cmd, args)
@@ -72,7 +72,7 @@ func (f *RunTarget) Current(ctx context.Context, st store.Store) (reconcile.Reco
 	return r, err
 }
 
-// Entries reads one run, by its name if it is given.
+// readRun reads the named run, or the current one if run is empty.
 func (f *RunTarget) Entries(ctx context.Context, st store.Store, run string) (reconcile.Record, error) {
 	if run == "" {
 		return f.Current(ctx, st)
