@@ -86,7 +86,7 @@ type Cluster struct {
 
 	Groups []Group
 
-	// Place is where in its cloud the spec has the cluster.
+	// Place is the cluster's project, subscription or resource group.
 	Place Place
 
 	// Generation is metadata.generation, which kOps raises with each change of the spec; empty means 0.
@@ -95,12 +95,12 @@ type Cluster struct {
 	// Line is where the Cluster document gives its name.
 	Line int
 
-	// Unknown are the fields that no release of kOps has, which it ignores, and those with values that it cannot read,
-	// in the order of the manifest.
+	// Unknown lists, in manifest order, the fields that no kOps release has (kOps ignores them) and those whose values
+	// kOps cannot parse.
 	Unknown []UnknownField
 }
 
-// Place is a cluster's place on clouds that ask for one. A field is empty where the spec does not say.
+// Place locates a cluster on the clouds that need it. A field is empty if the spec omits it.
 type Place struct {
 	Project       string // spec.project, of Google's cloud
 	Subscription  string // spec.cloudConfig.azure.subscriptionId
@@ -139,8 +139,8 @@ type LoadBalancer struct {
 	// DNS is hosted.
 	UseForInternalAPI bool
 
-	// EndsTLS is true when spec.api.loadBalancer.sslCertificate is set. The port at which nodes reach the API (443) then ends
-	// TLS with that certificate, and only 8443 passes it through.
+	// EndsTLS is true when spec.api.loadBalancer.sslCertificate is set. Port 443, which nodes use, then terminates TLS
+	// with that certificate, and only 8443 passes TLS through.
 	EndsTLS bool
 }
 
@@ -176,12 +176,11 @@ type Subnet struct {
 // GossipConfig is spec.gossipConfig or spec.dnsControllerGossipConfig. kOps
 // checks none of it, so [Parse] does.
 type GossipConfig struct {
-	// Protocol is empty when the spec does not name one: mesh for the primary
-	// overlay, memberlist for the secondary.
+	// Protocol is empty when the spec omits it. The default is mesh for the primary gossip mesh and memberlist for the
+	// secondary.
 	Protocol GossipProtocol
 
-	// ProtocolEmpty is true when the spec names a protocol and that is the
-	// empty text, which takes the place of the default.
+	// ProtocolEmpty is true when the spec sets the protocol to "", which overrides the default.
 	ProtocolEmpty bool
 
 	// Listen is the zero value when the spec does not say. An address without a
@@ -192,15 +191,15 @@ type GossipConfig struct {
 	// that the spec names no port and the listening port is meant.
 	Seed netip.AddrPort
 
-	// Secret is the password of the overlay; [Secret.Set] tells if there is one.
+	// Secret is the password of the gossip mesh; [Secret.Set] reports whether there is one.
 	Secret Secret
 
-	// Secondary is the second overlay's configuration, or nil. kOps reads one
-	// level, so a secondary has no secondary of its own here.
+	// Secondary configures the secondary gossip mesh, or is nil. kOps reads only one level, so Secondary.Secondary is
+	// always nil.
 	Secondary *GossipConfig
 }
 
-// GossipProtocol is a legacy overlay's wire protocol.
+// GossipProtocol is the wire protocol of a gossip mesh.
 type GossipProtocol string
 
 // The gossip protocols of kOps.
@@ -263,9 +262,9 @@ type RollingUpdate struct {
 	Manual bool
 }
 
-// Size is the number of nodes that a rehearsal starts for the group, and that a plan from a manifest counts on: MinSize,
-// what the group has when nothing scales it, but one for a group that an autoscaler or a nightly stop takes to 0. A group of
-// the control plane holds a member of etcd, and so has its node whenever the cluster runs.
+// Size is the number of nodes that a rehearsal starts for the group and that a plan from a manifest assumes. It is
+// MinSize, but 1 for a group that an autoscaler or a nightly shutdown scales to 0. A control-plane group runs an etcd
+// member, so it always has a node.
 func (g Group) Size() int {
 	if g.Role == RoleControlPlane {
 		return max(g.MinSize, 1)

@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// decode reads the next document and returns its root. The library panics on states that it considers impossible;
-// foreign input must not panic.
+// decode reads the next document and returns its root. It recovers from panics of the YAML library, which untrusted
+// input can cause.
 func decode(dec *yaml.Decoder) (node *yaml.Node, err error) {
 	defer func() {
 		if p := recover(); p != nil {

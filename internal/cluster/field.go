@@ -12,13 +12,13 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// reader reads a manifest. It collects faults instead of stopping at the first.
+// reader reads a manifest. It collects errors instead of stopping at the first.
 type reader struct {
 	places  []place
 	faults  []fault
 	dropped int
 
-	// indexed caches the fields of each mapping, so that its faults are reported once.
+	// indexed caches the fields of each mapping, so that its errors are reported once.
 	indexed map[*yaml.Node]map[string]*yaml.Node
 }
 
@@ -55,7 +55,7 @@ func (f field) line() int {
 	return f.node.Line
 }
 
-// fault records a fault at the field.
+// errorf records an error at the field.
 func (f field) fault(format string, args ...any) {
 	f.r.fault(f.line(), f.owner+f.path+" "+format, args...)
 }
@@ -275,8 +275,8 @@ func oneOf[T ~string](f field, values ...T) T {
 	return ""
 }
 
-// either returns whichever of a field's two spellings is present: f is that of v1alpha2, g that of kOps's internal
-// version. Both is a fault.
+// eitherSpelling returns whichever of a field's two spellings is present: f is that of v1alpha2, g that of kOps's
+// internal version. It records an error if both are.
 func either(f, g field) field {
 	if !g.present() {
 		return f

@@ -10,7 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// Many people keep a template or Terraform's files in git, and no manifest. What the parser says of those does not help.
+// Many users keep a template or Terraform files in git instead of a manifest. Parse errors about those files would not
+// help.
 
 const exportAdvice = `export the manifest with "kops get --name NAME -o yaml", or leave out -f and name the cluster`
 
@@ -21,7 +22,8 @@ var (
 	placeholder = regexp.MustCompile(`\{\{[^\n]*?\}\}|\{%[^\n]*?%\}|[$%]\{[^}\n]+\}|<%[^\n]*?%>|\$[A-Za-z_]\w{2,}`)
 )
 
-// explainForeign replaces the errors of a text that did not parse by one, if the text is not meant to be a manifest yet.
+// explainNonManifest replaces the parse errors with a single explanation if the input is a Terraform file or an
+// unrendered template.
 func (r *reader) explainForeign() {
 	for _, p := range r.places {
 		if terraformBlock.Match(p.Data) || terraformJSON.Match(p.Data) {

@@ -44,7 +44,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// checkFaults: no cluster beside an error, and each line of it names the file.
+// checkErrors checks that an error comes without a cluster and that each of its lines names the file.
 func checkFaults(t *testing.T, c *Cluster, err error) {
 	if c != nil {
 		t.Errorf("a cluster beside the error %v", err)
@@ -64,7 +64,7 @@ func checkFaults(t *testing.T, c *Cluster, err error) {
 	}
 }
 
-// checkCluster looks at what the package promises of a parsed cluster.
+// checkCluster checks the package's invariants on a parsed cluster.
 func checkCluster(t *testing.T, c *Cluster) {
 	if problems := c.validate(func(int, int) string { return "elsewhere" }); len(problems) > 0 {
 		t.Errorf("the cluster does not satisfy its own checks: %+v", problems)

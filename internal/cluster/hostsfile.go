@@ -21,8 +21,8 @@ func (g *Group) readUserData(parts []field) {
 	}
 }
 
-// HostsAtBoot tells whether cloud-init rewrites /etc/hosts on the nodes of a group. node is what one of them shows; zero
-// if none was inspected.
+// HostsAtBoot reports whether cloud-init rewrites /etc/hosts on the nodes of a group. node is the evidence from one of
+// those nodes, or zero if none was inspected.
 func (c *Cluster) HostsAtBoot(g Group, node cloudinit.Evidence) cloudinit.Evidence {
 	return cloudinit.Combine(cloudinit.FromImage(g.Image, c.Cloud == AWS), g.Hosts, node)
 }

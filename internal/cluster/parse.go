@@ -24,7 +24,7 @@ const (
 	// file of MaxSpecSize without aliases cannot have as many.
 	maxNodes = MaxSpecSize
 
-	// maxFaults bounds what one error lists.
+	// maxErrors limits how many errors Parse lists.
 	maxFaults = 20
 )
 
@@ -34,7 +34,7 @@ const (
 	clusterLabel   = "kops.k8s.io/cluster"
 )
 
-// SpecError is one fault in a spec: what, where and what to do, in one line.
+// SpecError is one error in a spec: the problem, its location and the fix, in one line.
 type SpecError struct {
 	// File is the name that the caller gave to Parse.
 	File string
@@ -51,18 +51,18 @@ func (e *SpecError) Error() string {
 	return e.File + ":" + strconv.Itoa(e.Line) + ": " + e.Msg
 }
 
-// Parse reads a kOps v1alpha2 manifest: one Cluster and its InstanceGroups, as YAML documents in any order, as items of a
-// List or as JSON, with or without the SSH keys and add-on objects that "kops get all" prints beside them. Fields
-// that this package uses are checked; those that kOps does not have are listed in [Cluster.Unknown].
+// Parse reads a kOps v1alpha2 manifest: one Cluster and its InstanceGroups, as YAML documents in any order, as items of
+// a List or as JSON, with or without the SSH keys and add-on objects that "kops get all" prints. Fields that this
+// package uses are validated; those that kOps does not have are listed in [Cluster.Unknown].
 //
-// The error joins a [*SpecError] for each fault, in the order of the file, so its first line can be shown alone. Faults
-// across documents (an unknown subnet, no worker at all) are checked once each document is valid. The name of the file
-// is only for messages.
+// The error joins a [*SpecError] for each problem, in file order, so its first line can be shown alone. Problems across
+// documents (an unknown subnet, no worker at all) are checked once each document is valid. file is used only in
+// messages.
 func Parse(file string, data []byte) (*Cluster, error) {
 	return ParseAll(Source{Name: file, Data: data})
 }
 
-// ParseAll reads a manifest that is spread over several texts, as [Parse] reads one. A fault names the text that it is in.
+// ParseAll is like [Parse] for a manifest that is spread over several sources. Each error names its source.
 func ParseAll(sources ...Source) (*Cluster, error) {
 	r := &reader{places: placed(sources), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
 	c := r.parse()
@@ -75,8 +75,8 @@ func ParseAll(sources ...Source) (*Cluster, error) {
 	return c, nil
 }
 
-// Objects returns the objects of a manifest as [Parse] finds them, those of arrays and Lists one by one, for readers of other
-// fields. Their aliases can be followed: none stands inside itself. It does not check what the objects say.
+// Objects returns the objects of a manifest, with arrays and Lists flattened, for callers that read other fields. Their
+// aliases have no cycles. Their content is not validated.
 func Objects(data []byte) ([]*yaml.Node, error) {
 	if len(data) > MaxSpecSize {
 		return nil, fmt.Errorf("manifest has %d bytes, over the limit of %d", len(data), MaxSpecSize)
@@ -172,7 +172,7 @@ func (r *reader) documents() []*yaml.Node {
 	return slices.DeleteFunc(roots, isNull)
 }
 
-// fault records a fault. Line 0 means everything that was read.
+// errorf records an error. Line 0 means the input as a whole.
 func (r *reader) fault(line int, format string, args ...any) {
 	if len(r.faults) == maxFaults {
 		r.dropped++
@@ -181,7 +181,7 @@ func (r *reader) fault(line int, format string, args ...any) {
 	r.faults = append(r.faults, fault{line, fmt.Sprintf(format, args...)})
 }
 
-// fault is a fault and its line, which counts on through all sources.
+// lineError is an error with its line, counted across all sources.
 type fault struct {
 	line int
 	msg  string

@@ -55,8 +55,7 @@ func swapped(t *testing.T, old, replacement string) string {
 	return strings.Replace(soundManifest, old, replacement, 1)
 }
 
-// faultCase is a manifest with one fault: the sound one with old replaced, or
-// whole if it is given.
+// errorCase is a manifest with one error: the valid manifest with old replaced, or whole if that is set.
 type faultCase struct {
 	name             string
 	whole            string

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// anyCluster draws any combination of what the rules look at.
+// anyCluster draws any combination of the fields that the rules read.
 func anyCluster(t *rapid.T) *Cluster {
 	c := &Cluster{
 		Name:                rapid.SampledFrom([]string{gossipName, hostedName, "k8s.local", "atlas", "k8s.local.example.com", gossipName + "."}).Draw(t, "name"),

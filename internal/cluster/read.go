@@ -80,14 +80,14 @@ const (
 	KindGroup   = "InstanceGroup"
 )
 
-// IsBystander reports whether a document that describes neither cluster nor group may stand in a manifest: "kops get all"
-// also prints the administrator's SSH key and the add-on objects, which may be of any kind that is not kOps's.
+// IsIgnoredKind reports whether a manifest may contain a document that is neither Cluster nor InstanceGroup: "kops get
+// all" also prints the administrator's SSH key and the add-on objects, which may be of any kind that is not kOps's.
 func IsBystander(apiVersion, kind string) bool {
 	group, _, _ := strings.Cut(apiVersion, "/")
 	return kind == "SSHCredential" || apiVersion != "" && group != "kops.k8s.io" && group != "kops"
 }
 
-// knownVersion reports whether the document has an API version that is read, and records a fault if not.
+// checkAPIVersion reports whether the document's API version is supported, and records an error if not.
 func (r *reader) knownVersion(root field, kind string) bool {
 	version := root.at("apiVersion")
 	switch v := version.text(); v {
@@ -235,8 +235,9 @@ func join[T ~string](values []T) string {
 	return strings.Join(lists.Strings(values), ", ")
 }
 
-// dnsType reads topology.dns, as an object with a type or as the bare type. Below spec.networking it counts only in a spec
-// that has the internal form throughout, as its cloudProvider shows: in any other kOps ignores it, and the nodes gossip on.
+// readDNSType reads topology.dns, as an object with a type or as the bare type. Below spec.networking it counts only if
+// the whole spec is in kOps's internal form, which cloudProvider shows. Otherwise kOps ignores it, and the nodes keep
+// gossiping.
 func dnsType(spec, networking field) DNSType {
 	dns := spec.at("topology").at("dns")
 	if cloud := spec.at("cloudProvider"); dns.present() || cloud.present() && isMapping(cloud.node) {

@@ -12,9 +12,9 @@ import (
 // Code names a reason for a [Refusal]. Codes are stable: scripts match them.
 type Code string
 
-// The reasons against a topology.
+// The reasons why a DNS mode is refused.
 const (
-	// CodeCloudTopology: kOps has no such topology on the cloud.
+	// CodeCloudDNSMode: kOps does not support the DNS mode on the cloud.
 	CodeCloudTopology Code = "cloud-topology"
 	// CodeReleaseWithoutGossip: the release refuses gossip clusters.
 	CodeReleaseWithoutGossip Code = "release-without-gossip"
@@ -22,8 +22,7 @@ const (
 	CodeReleaseWithoutHybrid Code = "release-without-hybrid"
 	// CodeBecomesHybrid: the release makes workers stop gossiping by itself.
 	CodeBecomesHybrid Code = "becomes-hybrid"
-	// CodeWorkersStripped: the release takes from gossiping workers what they
-	// need to find the API.
+	// CodeWorkersStripped: the release removes the credentials that gossiping workers need to find the API.
 	CodeWorkersStripped Code = "workers-stripped"
 	// CodeNameNotGossip: the cluster's name does not end in .k8s.local.
 	CodeNameNotGossip Code = "name-not-gossip"
@@ -33,14 +32,14 @@ const (
 	CodeNameWithoutDot Code = "name-without-dot"
 	// CodeGossipFields: a configuration field of gossip is set.
 	CodeGossipFields Code = "gossip-fields"
-	// CodeNoLoadBalancer: nothing stands in front of the API.
+	// CodeNoLoadBalancer: the API has no load balancer.
 	CodeNoLoadBalancer Code = "no-load-balancer"
 	// CodeLoadBalancerClass: the AWS load balancer is a classic one.
 	CodeLoadBalancerClass Code = "load-balancer-class"
 	// CodeInternalLoop: an internal network load balancer would serve the nodes
 	// behind it.
 	CodeInternalLoop Code = "internal-loop"
-	// CodeEndsTLS: the load balancer ends TLS where nodes reach the API.
+	// CodeEndsTLS: the load balancer terminates TLS on the port that nodes use.
 	CodeEndsTLS Code = "load-balancer-ends-tls"
 	// CodeExternalDNS: external-dns has no hosted zone to write to.
 	CodeExternalDNS Code = "external-dns"
@@ -50,32 +49,32 @@ const (
 	CodeAPIServerCloud Code = "api-server-cloud"
 )
 
-// Refusal is one reason why a spec cannot have a topology.
+// Refusal is one reason why a spec cannot have a DNS mode.
 type Refusal struct {
 	Code Code
 
 	// KopsAccepts is true if kOps accepts the spec nevertheless. The reason is then what happens to the nodes.
 	KopsAccepts bool
 
-	// Path is the field of the v1alpha2 spec to look at.
+	// Path is the offending field of the v1alpha2 spec.
 	Path string
 
-	// Why is one sentence without a final stop: what stands in the way.
+	// Why describes the blocker, in one sentence without a period.
 	Why string
 
-	// Next is one sentence without a final stop: what to do about it.
+	// Next describes the fix, in one sentence without a period.
 	Next string
 }
 
 // String returns the refusal in one line.
 func (f Refusal) String() string { return f.Path + ": " + f.Why + "; " + f.Next }
 
-// Refusals returns the reasons why the cluster's spec cannot have the given topology under the given kOps release, the
-// DNS type itself aside: what kOps refuses, and what kOps accepts but leaves nodes without a way to the API. An empty
+// Refusals returns the reasons, apart from the DNS type itself, why the spec cannot have the given DNS mode under the
+// given kOps release: what kOps refuses, and what kOps accepts although nodes then cannot reach the API. An empty
 // result means that setting the DNS type is enough.
 //
-// It says nothing about the order of changes: a spec may qualify for None while changing it directly would strand the
-// workers that gossip today. Package plan answers that.
+// It ignores the order of changes: a spec may qualify for None although changing it directly would cut off the workers
+// that gossip today. Package plan covers that.
 func (c *Cluster) Refusals(target Topology, r kops.Release) []Refusal {
 	var all []Refusal
 	all = append(all, c.refusedTopology(target, r)...)
@@ -89,7 +88,7 @@ func (c *Cluster) Refusals(target Topology, r kops.Release) []Refusal {
 
 const dnsTypePath = "spec.topology.dns.type"
 
-// refusedTopology checks that the release supports the topology on this cloud.
+// dnsModeRefusals checks that the release supports the DNS mode on this cloud.
 func (c *Cluster) refusedTopology(target Topology, r kops.Release) []Refusal {
 	gossips := target == Gossip || target == Hybrid
 	known := rulesOf(r)
@@ -129,7 +128,7 @@ func (c *Cluster) supported(r kops.Release) []Topology {
 	return slices.DeleteFunc(Topologies(), func(t Topology) bool { return !Supports(c.Cloud, t, r) })
 }
 
-// refusedName checks that the name allows the topology. None allows any name.
+// nameRefusals checks that the cluster's name allows the DNS mode. None allows any name.
 func (c *Cluster) refusedName(target Topology) []Refusal {
 	f := Refusal{Path: "metadata.name"}
 	isGossip := IsGossipName(c.Name)
@@ -154,8 +153,7 @@ func (c *Cluster) refusedName(target Topology) []Refusal {
 	return []Refusal{f}
 }
 
-// refusedGossipFields: 1.37 refuses the fields whatever the topology, and even
-// when they are empty objects.
+// gossipFieldRefusals checks for the gossip fields, which kOps 1.37 refuses in any DNS mode, even as empty objects.
 func (c *Cluster) refusedGossipFields(r kops.Release) []Refusal {
 	if r.Has(kops.Gossip) {
 		return nil

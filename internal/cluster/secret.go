@@ -30,7 +30,7 @@ func NewSecret(value string) Secret {
 // Set reports whether there is a secret.
 func (s Secret) Set() bool { return s.value != nil }
 
-// Reveal returns the value, for handing to an overlay and nothing else.
+// Reveal returns the value. Use it only to join a gossip mesh.
 func (s Secret) Reveal() string {
 	if s.value == nil {
 		return ""

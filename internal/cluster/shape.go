@@ -17,7 +17,7 @@ import (
 //go:embed fields.txt
 var fieldsText string
 
-// A form is a kind of value, in the words of messages.
+// A form is a kind of YAML value, worded for error messages.
 type form string
 
 const (
@@ -28,7 +28,7 @@ const (
 	formNumber  form = "a number"
 )
 
-// A shape is what a field may hold. Nil is anything.
+// A shape is the schema of a field. Nil allows any value.
 type shape struct {
 	form   form
 	fields map[string]*shape // of a mapping; nil if it may have any key
@@ -50,7 +50,7 @@ var known = sync.OnceValue(func() map[string]*shape {
 	return all.fields
 })
 
-// readShape reads what follows a name, and returns the words behind it.
+// readShape parses the shape that follows a field name and returns the remaining words.
 func readShape(words []string) (s *shape, rest []string) {
 	switch rest = words[1:]; words[0] {
 	case ":text":
@@ -78,7 +78,7 @@ func readShape(words []string) (s *shape, rest []string) {
 	return s, rest
 }
 
-// formOf returns what kOps takes a value for.
+// formOf returns the kind of value that kOps parses n as.
 func formOf(n *yaml.Node) form {
 	switch tag := n.ShortTag(); {
 	case n.Kind == yaml.MappingNode:

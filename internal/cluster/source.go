@@ -15,8 +15,8 @@ type Source struct {
 	Name string
 	Data []byte
 
-	// Stored is true for an object of a state store. kOps goes by the folder there: which cluster a group's label names does
-	// not matter, and in a store that was copied it is the old one.
+	// Stored is true for an object of a state store. There kOps assigns a group to a cluster by its folder and ignores
+	// its label, which in a copied store names the old cluster.
 	Stored bool
 }
 
@@ -35,13 +35,14 @@ func Join(sources ...Source) []byte {
 	return b.Bytes()
 }
 
-// place is where a source begins, in lines that count on through all sources. So a line says which source it is in.
+// placedSource is a source with its offset. Lines are numbered across all sources, so a line number identifies its
+// source.
 type place struct {
 	Source
 	before int // lines of the sources before this one
 }
 
-// placed returns the sources with their places. Each is followed by a line that belongs to none.
+// placeSources assigns each source its line offset, leaving one unused line after each.
 func placed(sources []Source) []place {
 	places := make([]place, len(sources))
 	before := 0
@@ -62,7 +63,7 @@ func (r *reader) at(line int) (place, int) {
 	return p, line - p.before
 }
 
-// other says where another line is, for a message about the line from: "on line 3", or "at FILE:3".
+// describeOtherLine formats line for a message about the line from: "on line 3", or "at FILE:3".
 func (r *reader) other(line, from int) string {
 	p, n := r.at(line)
 	if here, _ := r.at(from); here.before == p.before {
@@ -71,7 +72,6 @@ func (r *reader) other(line, from int) string {
 	return fmt.Sprintf("at %s:%d", p.Name, n)
 }
 
-// names lists the sources.
 func (r *reader) names() string {
 	names := make([]string, len(r.places))
 	for i, p := range r.places {
@@ -80,7 +80,8 @@ func (r *reader) names() string {
 	return strings.Join(names, ", ")
 }
 
-// shift moves a document's lines behind those of the sources before it. Aliases stand for nodes of the same document.
+// shiftLines adds lines to the line number of every node below n. Aliases refer to nodes of the same document, so they
+// need not be followed.
 func shift(n *yaml.Node, lines int) {
 	n.Line += lines
 	for _, c := range n.Content {
@@ -88,8 +89,8 @@ func shift(n *yaml.Node, lines int) {
 	}
 }
 
-// Owners returns the clusters that a text describes, and those that its groups say they belong to. It reports no faults:
-// [ParseAll] does.
+// Owners returns the names of the Cluster documents in data, and the cluster names in the labels of its instance
+// groups. It reports no errors: [ParseAll] does.
 func Owners(data []byte) (described, joined []string) {
 	r := &reader{places: placed([]Source{{Data: data}}), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
 	if len(data) > MaxSpecSize {

@@ -8,11 +8,11 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// Topology is how the nodes of a cluster find its API.
+// DNSMode is how the nodes of a cluster find its API.
 type Topology string
 
-// The topologies. Hybrid exists in kOps 1.36 only: the control plane gossips,
-// workers do not. Public and private hosted DNS are recognised, not managed.
+// The DNS modes. Hybrid exists in kOps 1.36 only: the control plane gossips, workers do not. Public and private hosted
+// DNS are recognized, not managed.
 const (
 	Gossip  Topology = "gossip"
 	Hybrid  Topology = "hybrid"
@@ -21,10 +21,10 @@ const (
 	Private Topology = "private"
 )
 
-// Topologies returns all topologies.
+// DNSModes returns all DNS modes.
 func Topologies() []Topology { return []Topology{Gossip, Hybrid, None, Public, Private} }
 
-// ParseTopology reads the name of a topology.
+// ParseDNSMode parses the name of a DNS mode.
 func ParseTopology(s string) (Topology, error) {
 	if t := Topology(s); slices.Contains(Topologies(), t) {
 		return t, nil
@@ -79,9 +79,9 @@ func (c *Cluster) UsesLoadBalancerForKopsController(r kops.Release) bool {
 	return c.UsesNoneDNS() || c.UsesLegacyGossip(r) && rulesOf(r).behindBalancer(c)
 }
 
-// AddressesForWorkers reports whether kOps has an address of the API to give to workers of a cluster with None: that of the load
-// balancer which the spec asks for or, on Hetzner, which it makes anyway; on OpenStack the control plane's own, which outlast its
-// machines.
+// AddressesForWorkers reports whether kOps has an API address to give to the workers of a None cluster: that of the
+// load balancer in the spec, that of the one kOps always creates on Hetzner, or on OpenStack those of the control
+// plane, which outlive its machines.
 func (c *Cluster) AddressesForWorkers() bool {
 	return c.API.LoadBalancer != nil || slices.Contains(withoutSpec, c.Cloud)
 }
@@ -94,8 +94,8 @@ func (c *Cluster) UseKopsControllerForNodeConfig(r kops.Release) bool {
 		slices.Contains(rulesOf(r).servedAnyway, c.Cloud)
 }
 
-// Supports reports whether kOps of the given release validates a cluster of
-// this topology on this cloud. An unknown cloud supports nothing.
+// Supports reports whether the given kOps release accepts a cluster with this DNS mode on this cloud. An unknown cloud
+// supports nothing.
 func Supports(cloud Cloud, t Topology, r kops.Release) bool {
 	switch t {
 	case Gossip:
@@ -107,8 +107,7 @@ func Supports(cloud Cloud, t Topology, r kops.Release) bool {
 	}
 }
 
-// cloudTopologies is kOps's matrix of clouds and topologies. It knows gossip
-// but not hybrid, which is gossip to its validation.
+// cloudDNSModes is kOps's matrix of clouds and DNS modes. It lacks hybrid, which kOps validates as gossip.
 func cloudTopologies(cloud Cloud) []Topology {
 	switch cloud {
 	case AWS, GCE, OpenStack:

@@ -25,7 +25,7 @@ func spec(name string, dns DNSType, cloud Cloud, lb *LoadBalancer) *Cluster {
 	return &Cluster{Name: name, DNSType: dns, Cloud: cloud, API: API{LoadBalancer: lb}}
 }
 
-// answers is what every predicate says about one cluster under one release.
+// answers has the result of every predicate for one cluster under one release.
 type answers struct {
 	Topology                           Topology
 	NoneDNS, LegacyGossip, Publishes   bool

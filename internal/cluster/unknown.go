@@ -11,9 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// UnknownField is a field that no release of kOps has, or not with a value of this kind.
+// UnknownField is a field that no kOps release has, or whose value is of the wrong kind.
 type UnknownField struct {
-	// File and Line are where it stands.
+	// File and Line locate the field.
 	File string
 	Line int
 	// Group is the instance group that has it; empty for the cluster's spec.
@@ -22,14 +22,15 @@ type UnknownField struct {
 	Path string
 	// Nearest is the field of the same mapping that may have been meant; empty if none resembles it.
 	Nearest string
-	// Wants is what belongs there, such as "a list", if kOps has the field. It then reads nothing of the document.
+	// Wants is the expected kind of value, such as "a list", if kOps has the field. kOps then fails to parse the whole
+	// document.
 	Wants string
 }
 
 // String says in one line what is wrong and what may have been meant.
 func (u UnknownField) String() string { return u.Fault().Error() }
 
-// Fault returns the field as a fault of a manifest.
+// SpecError describes the field as an error in the manifest.
 func (u UnknownField) Fault() *SpecError {
 	of := ""
 	if u.Group != "" {
@@ -45,7 +46,7 @@ func (u UnknownField) Fault() *SpecError {
 	return &SpecError{File: u.File, Line: u.Line, Msg: text}
 }
 
-// maxUnknown bounds the fields that are listed of a manifest.
+// maxUnknown limits how many unknown fields are listed for a manifest.
 const maxUnknown = 100
 
 // unknownFields adds to c the fields of a document that kOps does not have.
@@ -53,7 +54,7 @@ func (r *reader) unknownFields(c *Cluster, root field, kind, group string) {
 	r.compare(c, root.node, known()[kind], UnknownField{Group: group})
 }
 
-// compare holds a node against its shape. at has the group, and the path so far.
+// checkShape checks a node against its shape. at carries the group and the path so far.
 func (r *reader) compare(c *Cluster, n *yaml.Node, want *shape, at UnknownField) {
 	if n = resolve(n); n == nil || want == nil || len(c.Unknown) == maxUnknown {
 		return
@@ -92,7 +93,7 @@ func (r *reader) compareFields(c *Cluster, n *yaml.Node, want *shape, at Unknown
 			r.compare(c, value, want.each, below)
 		case has:
 			r.compare(c, value, next, below)
-		case at.Path == "" && value.Anchor != "": // it stands there for aliases to name
+		case at.Path == "" && value.Anchor != "": // it only defines an anchor for aliases
 		case len(c.Unknown) < maxUnknown:
 			below.Nearest = nearest(key.Value, want.fields)
 			if want.fields["spec"].has(key.Value) {
@@ -109,7 +110,7 @@ func (r *reader) addUnknown(c *Cluster, u UnknownField, line int) {
 	c.Unknown = append(c.Unknown, u)
 }
 
-// nearest returns the name that differs from a misspelt one in the fewest letters, if they are few.
+// nearestFieldName returns the name with the smallest edit distance to word, or "" if none is close.
 func nearest(word string, have map[string]*shape) string {
 	if len(word) > 100 {
 		return ""

@@ -13,8 +13,8 @@ type problem struct {
 	msg  string
 }
 
-// validate returns what is wrong with a cluster as a whole, most basic first.
-// What one field may hold is checked where it is read. where says to a reader of one line where another is.
+// validate returns the problems of the cluster as a whole, most basic first. Single fields are checked where they are
+// read. where formats line for a message about the line from.
 func (c *Cluster) validate(where func(line, from int) string) []problem {
 	var problems []problem
 	add := func(line int, format string, args ...any) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Reservation is an address that the cloud gives to nobody but who asks for it by name.
+// Reservation is an address that the cloud assigns only on explicit request.
 type Reservation struct {
 	Addr      netip.Addr `json:"address"`
 	Partition string     `json:"partition"`
@@ -16,7 +16,7 @@ type Reservation struct {
 // Has reports whether an address is one of the instance's.
 func (i Instance) Has(addr netip.Addr) bool { return i.Addr == addr || slices.Contains(i.Held, addr) }
 
-// Holder returns the living instance that has an address beside its own.
+// FloatingIPOwner returns the living instance that has addr as a secondary address.
 func (o *Observation) Holder(addr netip.Addr) (Instance, bool) {
 	for _, g := range o.Groups {
 		for _, i := range g.Living() {

@@ -1,9 +1,9 @@
-// Package cloud defines what Muster needs to know about a cluster's machines, in terms common to all providers: which
-// instances there are and of which generation, what the next one would boot with, what is in front of the API, which
-// traffic is allowed, and what a role may do.
+// Package cloud models a cluster's infrastructure in terms common to all providers: its instances and whether they are
+// up to date, what the next instance would boot with, the API's load balancers, the allowed traffic, and the
+// permissions of roles.
 //
-// Each provider is a package below this one and links its vendor's SDK; nothing here does. Values are observations:
-// what could not be read is a [Gap], never an empty value, because "none" and "unknown" lead to different decisions.
+// Each provider is a subpackage and links its vendor's SDK; this package links none. What could not be read is a [Gap],
+// never an empty value, because "none" and "unknown" lead to different decisions.
 package cloud
 
 import (
@@ -23,8 +23,8 @@ import (
 // Provider observes one cluster. All methods only read, follow every page and zone, retry transient errors until ctx
 // ends, and are safe for concurrent use.
 type Provider interface {
-	// Seeds returns the private addresses of the cluster's control-plane instances that run or are starting, sorted.
-	// If there is none, the error is [ErrNotFound]: an overlay without seeds would be an overlay of one.
+	// Seeds returns the private addresses of the cluster's control-plane instances that run or are starting, sorted. If
+	// there is none, the error is [ErrNotFound], since a node without seeds would form a gossip mesh of its own.
 	Seeds(ctx context.Context) ([]netip.Addr, error)
 
 	// Observe returns everything else. It fails only if nothing could be learned; [Observation.Gaps] lists what is
@@ -129,8 +129,8 @@ func (g Group) Existing() []Instance {
 	return slices.DeleteFunc(slices.Clone(g.Instances), func(i Instance) bool { return strings.Contains(i.State, "delet") })
 }
 
-// Warm returns the instances of a warm pool, which are no nodes: they wait to become some when the group grows, and boot by
-// what they were made with.
+// Warm returns the instances of a warm pool. They become nodes only when the group grows, and then boot with the
+// configuration that they were launched with.
 func (g Group) Warm() []Instance {
 	return slices.DeleteFunc(slices.Clone(g.Instances), func(i Instance) bool {
 		return !strings.HasPrefix(i.State, "warmed:") || strings.HasPrefix(i.State, "warmed:terminat")
@@ -184,7 +184,7 @@ type Instance struct {
 	// Boot is what it was created with, if that differs from the group's template and could be read; otherwise nil.
 	Boot     *BootConfig `json:"boot,omitempty"`
 	Launched time.Time   `json:"launched,omitzero"`
-	// Held are the private addresses of a control-plane instance beside Addr.
+	// FloatingIPs are the secondary private addresses of a control-plane instance.
 	Held []netip.Addr `json:"held,omitempty"`
 	// AddressCount is how many IPv4 addresses it takes from its subnet, with those for its pods; 0 if unknown.
 	AddressCount int `json:"-"`
@@ -192,7 +192,7 @@ type Instance struct {
 	Detached bool `json:"detached,omitempty"`
 	// Manager names what launched it, if its tags show that this was not a group of the cloud's.
 	Manager string `json:"manager,omitempty"`
-	// Link is what kOps knows it by, where that is not its ID.
+	// Link is the identifier that kOps uses for the instance, where that is not its ID.
 	Link string `json:"-"`
 	// Image is the ID of the AMI that it was launched from; empty if unknown, and on other clouds.
 	Image string `json:"-"`
@@ -233,7 +233,7 @@ type BootConfig struct {
 	Listed bool `json:"listed,omitempty"`
 	// ProbesList says that the boothook puts addresses that answer first. That of earlier releases does not.
 	ProbesList bool `json:"probesList,omitempty"`
-	// Hosts is what cloud-config in the user-data has cloud-init do to /etc/hosts; unknown if it is silent.
+	// Hosts is how the cloud-config in the user-data makes cloud-init manage /etc/hosts; unknown if it does not say.
 	Hosts cloudinit.Hosts `json:"hosts,omitempty"`
 	// PreservesHosts says that a boothook of Muster's keeps the hosts block across reboots.
 	PreservesHosts bool `json:"preservesHosts,omitempty"`
@@ -267,18 +267,19 @@ type LoadBalancer struct {
 	Listeners []Listener   `json:"listeners"` // sorted by port
 	// SecurityGroups are its security groups, where the cloud has them.
 	SecurityGroups []string `json:"securityGroups,omitempty"`
-	// Aside: it is in front of the control plane, but not what kOps takes for the API's load balancer: one of the
-	// operator's own, or an earlier one that kOps replaced and did not delete.
+	// Unmanaged is true for a load balancer in front of the control plane that is not kOps's API load balancer: one of
+	// the operator's own, or an earlier one that kOps replaced and did not delete.
 	Aside bool `json:"aside,omitempty"`
 }
 
-// APIBalancer returns the load balancer that kOps takes for the API's, by which nodes find it. On AWS this is never a
-// classic one, and on GCE never the public one: nodes cannot join through those.
+// APIBalancer returns kOps's API load balancer, through which nodes reach the API. On AWS this is never a classic one,
+// and on GCE never the public one: nodes cannot join through those.
 func (o *Observation) APIBalancer() (LoadBalancer, bool) {
 	return lists.Find(o.LoadBalancers, func(lb LoadBalancer) bool { return lb.Class != "classic" && !lb.Aside && !o.ForPeople(lb) })
 }
 
-// ForPeople reports whether a load balancer is GCE's public one, beside which kOps makes an internal one for nodes.
+// IsForExternalClients reports whether lb is GCE's public load balancer. kOps creates a separate internal one for
+// nodes.
 func (o *Observation) ForPeople(lb LoadBalancer) bool {
 	return o.Cloud == cluster.GCE && lb.Scheme == "public"
 }
@@ -314,7 +315,7 @@ type Target struct {
 	Port   int          `json:"port"`
 	Health TargetHealth `json:"health"`
 	Reason string       `json:"reason,omitempty"`
-	// Answers: the service answered when it was asked directly, whatever the load balancer's check says.
+	// Answers is true if the service responded to a direct probe, whatever the load balancer's health check says.
 	Answers bool `json:"answers,omitempty"`
 }
 
@@ -328,14 +329,14 @@ func (l Listener) Healthy() (n int) {
 	return n
 }
 
-// Permission kinds: how a cloud expresses what a [Role] may do.
+// Permission kinds: how a cloud expresses the permissions of a [Role].
 const (
 	KindPolicy  = "policy"  // AWS policy documents
 	KindBinding = "binding" // roles of GCE or Azure, bound on a resource
 	KindToken   = "token"   // a secret in the user-data
 )
 
-// Role is what the instances of a role may do in the cloud.
+// Role is the set of cloud permissions that instances have.
 type Role struct {
 	Name  string         `json:"name"` // of the cloud, such as nodes.example.k8s.local
 	Roles []cluster.Role `json:"roles"`

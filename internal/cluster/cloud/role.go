@@ -7,8 +7,8 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// WorkersRole returns the role that kOps keeps for a cluster's workers. Those that groups bring along by a
-// [cluster.Group.Profile] are somebody else's.
+// WorkersRole returns the workers' role that kOps manages. It skips roles that instance groups supply through
+// [cluster.Group.Profile].
 func (o *Observation) WorkersRole(spec *cluster.Cluster) (Role, bool) {
 	brought := map[string]bool{}
 	for _, g := range o.Groups {

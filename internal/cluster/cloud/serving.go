@@ -8,9 +8,9 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// Serving returns how many targets get traffic and answer it. While none is healthy a network load balancer sends to all
-// ("fails open": AWS, "Health checks for Network Load Balancer target groups"), and those count that answered when they were
-// asked directly.
+// Serving returns how many targets get traffic and answer it. While none is healthy, a network load balancer sends to
+// all ("fails open": AWS, "Health checks for Network Load Balancer target groups"), so targets that responded to a
+// direct probe count.
 func (l Listener) Serving() (n int) {
 	if n = l.Healthy(); n > 0 {
 		return n
@@ -23,12 +23,13 @@ func (l Listener) Serving() (n int) {
 	return n
 }
 
-// Works reports whether the service of a target works, by the load balancer's word or its own.
+// Works reports whether the target is healthy or responded to a direct probe.
 func (t Target) Works() bool { return t.Health == TargetHealthy || t.Answers }
 
-// Unheard reports whether "unhealthy" says nothing about a listener's target: the load balancer asks kops-controller for
-// /healthz, which it serves from kOps 1.36 on (v1.35.2:cmd/kops-controller/pkg/server/server.go:123). What counts is the
-// kOps that the node was born with, not the one that touched the cluster last.
+// HealthCheckInconclusive reports whether a target's "unhealthy" state is meaningless: the load balancer checks
+// kops-controller's /healthz, which exists only from kOps 1.36 on
+// (v1.35.2:cmd/kops-controller/pkg/server/server.go:123). The kOps version that the node was launched with counts, not
+// the one that last updated the cluster.
 func (o *Observation) Unheard(l Listener, t Target) bool {
 	if l.Port != kops.ControllerPort || !strings.HasSuffix(l.Check, "/healthz") || t.Health != TargetUnhealthy {
 		return false
@@ -44,7 +45,8 @@ func (o *Observation) Unheard(l Listener, t Target) bool {
 	return false
 }
 
-// AnyUnheard reports whether [Observation.Unheard] holds for any target of a listener.
+// AnyHealthCheckInconclusive reports whether [Observation.HealthCheckInconclusive] is true for any target of a
+// listener.
 func (o *Observation) AnyUnheard(l Listener) bool {
 	return slices.ContainsFunc(l.Targets, func(t Target) bool { return o.Unheard(l, t) })
 }

@@ -25,10 +25,10 @@ const (
 	Rewritten Hosts = "rewritten"
 )
 
-// Evidence is what one or more sources tell about a node.
+// Evidence is what one or more sources show about a node.
 type Evidence struct {
 	Hosts Hosts
-	// Source names what tells it, for people; with [Unknown], why nothing does.
+	// Source names the source of the evidence, for messages; with [Unknown], it explains why there is none.
 	Source string
 	// RunsBoothooks is true if cloud-init is known to process the node's user-data. Nodes without it, such as Flatcar's,
 	// do not boot once their instance group has additionalUserData.

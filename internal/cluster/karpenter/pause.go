@@ -17,7 +17,8 @@ var noDisruption = map[string]any{"nodes": "0"}
 // Marked reports whether Muster has paused the NodePool and not resumed it.
 func (p NodePool) Marked() bool { return p.Annotations[PausedAnnotation] != "" }
 
-// Paused reports whether Muster's budget is in effect. A NodePool that is only marked has had its budgets overwritten since.
+// Paused reports whether Muster's budget is in effect. A NodePool that has only the annotation has had its budgets
+// overwritten since.
 func (p NodePool) Paused() bool { return p.Marked() && p.pauseBudget() >= 0 }
 
 // pauseBudget returns the index of the last budget that is like Muster's, or -1. An earlier one is the operator's.
@@ -44,7 +45,8 @@ func (p NodePool) ResumePatch() map[string]any {
 	return p.budgetPatch(nil, budgets)
 }
 
-// budgetPatch changes mark and budgets in one write, which fails if the NodePool has changed since it was read.
+// budgetPatch changes the annotation and the budgets in one write, which fails if the NodePool has changed since it was
+// read.
 func (p NodePool) budgetPatch(mark any, budgets []map[string]any) map[string]any {
 	return map[string]any{
 		"metadata": map[string]any{"resourceVersion": p.ResourceVersion, "annotations": map[string]any{PausedAnnotation: mark}},

@@ -158,7 +158,7 @@ func prefixStrings(prefixes []netip.Prefix) (list []string) {
 	return list
 }
 
-// subnets returns the subnets of the nodes, then those for what faces the internet.
+// subnets returns the nodes' subnets, followed by the utility subnets.
 func (c Config) subnets() []clusterSubnet {
 	kind := "Public"
 	// On OpenStack public subnets need the name of an external network, which is not known here.
@@ -169,7 +169,7 @@ func (c Config) subnets() []clusterSubnet {
 	for i, zone := range c.Zones {
 		s := clusterSubnet{Name: c.subnetOf(zone), Region: c.region(zone), Type: kind, Zone: zone}
 		if c.Cloud == cluster.AWS {
-			s.Region = "" // the zone says it
+			s.Region = "" // the zone implies it
 		}
 		if c.spansZones() {
 			s.Zone = ""

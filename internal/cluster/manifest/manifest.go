@@ -67,7 +67,7 @@ type Manifest struct {
 	Groups  []Document
 }
 
-// New returns the manifest, or all faults of the configuration joined.
+// New returns the manifest, or all errors in the configuration, joined.
 func New(c Config) (*Manifest, error) {
 	c = c.withDefaults()
 	if err := c.validate(); err != nil {
@@ -174,13 +174,13 @@ func (c Config) validateZones() (errs []error) {
 	return errs
 }
 
-// isRegional reports whether kOps takes a zone of the cloud for a region.
+// isRegional reports whether kOps treats a zone of the cloud as a region.
 func (c Config) isRegional() bool {
 	return c.Cloud == cluster.DigitalOcean || c.Cloud == cluster.Linode
 }
 
-// hasUtility reports whether the cluster has subnets for what faces the internet beside those of its nodes. kOps wants
-// private subnets for an internal load balancer, and nodes in them reach the internet through a gateway elsewhere.
+// hasUtilitySubnets reports whether the cluster has internet-facing utility subnets. kOps requires private subnets for
+// an internal load balancer, and nodes in them reach the internet through a gateway in another subnet.
 func (c Config) hasUtility() bool {
 	return c.LoadBalancer == cluster.LoadBalancerInternal && c.Cloud != cluster.GCE && c.Cloud != cluster.Metal
 }
@@ -202,7 +202,7 @@ func (c Config) region(zone string) string {
 	}
 }
 
-// part returns the i-th of maxSubnets parts of a network.
+// nthSubnet divides a network into maxSubnets equal parts and returns part i.
 func part(n netip.Prefix, i int) netip.Prefix {
 	const bits = 3 // maxSubnets parts
 	length := n.Bits() + bits

@@ -66,7 +66,7 @@ func Objects(data []byte) ([]Document, error) {
 		var doc, second yaml.Node
 		dec := yaml.NewDecoder(bytes.NewReader(d.Data))
 		if err := recovered(func() error { return dec.Decode(&doc) }); err != nil || len(doc.Content) != 1 {
-			all = append(all, d) // whoever decodes it says what is wrong
+			all = append(all, d) // the caller's decoder reports the error
 			continue
 		}
 		if err := recovered(func() error { return dec.Decode(&second) }); !errors.Is(err, io.EOF) {
@@ -113,7 +113,7 @@ func itemsOf(root *yaml.Node) []*yaml.Node {
 	return items.Content
 }
 
-// block writes a node in the form that kOps uses: a line for each field.
+// encodeBlockStyle encodes a node as kOps does, with one line for each field.
 func block(n *yaml.Node) ([]byte, error) {
 	before, err := build(n, new(maxNodes), nil)
 	if err != nil {
@@ -137,7 +137,8 @@ func block(n *yaml.Node) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// plain takes braces, brackets and needless quotes from a tree. Those of "yes" and "off" are needed: kOps reads YAML 1.1.
+// clearFlowStyle removes braces, brackets and needless quotes from a tree. The quotes of "yes" and "off" are needed,
+// because kOps reads YAML 1.1.
 func plain(n *yaml.Node) {
 	if n.Kind == yaml.ScalarNode && n.Decode(new(bool)) == nil {
 		return

@@ -242,8 +242,7 @@ func TestAFileIsSplitByteForByte(t *testing.T) {
 	}
 }
 
-// TestRoundTrip changes every single value of every document there and back,
-// and takes every field away and looks at what is left.
+// TestRoundTrip changes and restores every scalar of every document, and removes every field and checks what remains.
 func TestRoundTrip(t *testing.T) {
 	examples, err := filepath.Glob(fixture.Path("examples/*.yaml"))
 	if err != nil || len(examples) == 0 {

@@ -55,8 +55,7 @@ func ambiguousBreak(r rune) bool {
 	return r == '\u0085' || r == '\u2028' || r == '\u2029' || r == '\ufeff'
 }
 
-// recovered runs do and turns the library's panics, meant for impossible states, into errors: foreign input must not
-// panic.
+// catchPanic runs do and turns a panic of the YAML library, which untrusted input can cause, into an error.
 func recovered(do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

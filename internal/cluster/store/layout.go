@@ -40,11 +40,12 @@ func (l Layout) Addons() string { return string(l) + "/addons" }
 // BootstrapChannel lists the add-ons that the control plane applies.
 func (l Layout) BootstrapChannel() string { return l.Addons() + "/bootstrap-channel.yaml" }
 
-// Muster is a key for one of Muster's own objects of the cluster. They lie among the backups, which `kops delete cluster`
-// takes along; it refuses a cluster with anything that it does not know. Package moved reads those of an earlier muster.
+// Muster is the key of one of Muster's own objects for the cluster. They are stored under backups, which `kops delete
+// cluster` deletes too; that command refuses a cluster with files that it does not know. Package moved reads the
+// objects of earlier Muster releases.
 func (l Layout) Muster(parts ...string) string {
 	return string(l) + "/backups/muster/" + strings.Join(parts, "/")
 }
 
-// Fleets is the folder beside those of clusters in which Muster keeps one object for each fleet.
+// Fleets is the top-level folder in which Muster keeps one object for each fleet.
 const Fleets = "muster-fleets"

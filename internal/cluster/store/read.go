@@ -179,7 +179,7 @@ func (c *Cluster) Group(name string) (Object, bool) {
 // Manifest returns the cluster and its groups as one multi-document file, each byte for byte as stored.
 func (c *Cluster) Manifest() []byte { return cluster.Join(c.sources()...) }
 
-// sources returns the objects by the names that messages have for them.
+// sources returns the objects, named by their URLs for use in messages.
 func (c *Cluster) sources() []cluster.Source {
 	var all []cluster.Source
 	for _, o := range append([]Object{c.Spec}, c.Groups...) {
@@ -188,7 +188,7 @@ func (c *Cluster) sources() []cluster.Source {
 	return all
 }
 
-// Parse parses the manifest. Faults in its error name the object in the store and the line there.
+// Parse parses the manifest. Errors name the object in the store and the line in it.
 func (c *Cluster) Parse() (*cluster.Cluster, error) {
 	sources := c.sources()
 	parsed, err := cluster.ParseAll(sources...)

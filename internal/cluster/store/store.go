@@ -1,12 +1,11 @@
-// Package store is kOps's state store: objects under a base URL, read and
-// written with a precondition on the version that was read, so that two writers
-// cannot lose an update.
+// Package store is kOps's state store: objects under a base URL, written with a precondition on the version that was
+// read, so that two writers cannot lose an update.
 //
-// [Store] is the contract of every driver; each driver is a package below this one, and package open lists them. [Layout]
-// has the keys of kOps's and Muster's objects; [Read] reads a cluster.
+// [Store] is the contract of every driver; each driver is a subpackage, and package open lists them. [Paths] has the
+// keys of kOps's and Muster's objects; [Read] reads a cluster.
 //
-// The package is not a file system: there are no directories to make or remove,
-// and nothing is renamed. It decides nothing about clusters.
+// The package is not a file system: there are no directories to make or remove, and nothing is renamed. It decides
+// nothing about clusters.
 package store
 
 import (
@@ -40,7 +39,8 @@ type Object struct {
 	Key     string
 	Data    []byte
 	Version Version
-	// Modified is when it was last written, by the store's clock; zero for files, which nodes cannot read: they are a copy.
+	// Modified is when the object was last written, by the store's clock. It is zero in a file store, which nodes
+	// cannot read and which is therefore only a copy.
 	Modified time.Time
 }
 

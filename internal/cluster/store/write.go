@@ -18,14 +18,14 @@ type Write struct {
 	Data []byte
 }
 
-// PartialWriteError reports that [WriteAll] failed and that not everything could be rolled back, or that nobody can say.
-// It does not wrap its cause: whatever that was, something is half done.
+// PartialWriteError reports that [WriteAll] failed and that some writes could not be rolled back or have an unknown
+// outcome. It does not wrap its cause, so that callers cannot mistake it for a failure that changed nothing.
 type PartialWriteError struct {
 	Err error // why a write failed
-	// The locations of the objects, by what is known of each.
+	// The URLs of the objects, by outcome.
 	Written    []string // holds the new content
-	Unknown    []string // may hold it: neither the write nor a look at it had an answer
-	Changed    []string // was changed by somebody else since, and left alone
+	Unknown    []string // may have the new content: neither the write nor the read after it got a response
+	Changed    []string // was changed by another writer since, and left alone
 	RolledBack []string // holds the old content again
 	NotWritten []string // was not changed by this
 	// Next is what to do.
@@ -50,12 +50,12 @@ func (e *PartialWriteError) Error() string {
 	return b.String() + "; " + e.Next
 }
 
-// WriteAll writes several objects, each over the version that was read, in the given order. If one cannot be written,
-// those before it are rolled back unless they have changed since. A write without an answer is looked up: if it was made,
-// it counts as made. What could not be rolled back, and what nobody can say, is a [*PartialWriteError].
+// WriteAll writes several objects in order, each over the version that was read. If one cannot be written, the earlier
+// ones are rolled back unless they have changed since. A write without a response is read back, and counts as
+// successful if it took effect. A failed rollback or an unknown outcome is a [*PartialWriteError].
 //
-// A process that is killed in between leaves whole objects, some old and some new: put the object last that gives the
-// others their meaning.
+// A process that is killed in between leaves whole objects, some old and some new, so put last the object that gives
+// the others their meaning.
 func WriteAll(ctx context.Context, s Store, writes []Write) error {
 	made := make([]Version, 0, len(writes))
 	for _, w := range writes {
@@ -71,11 +71,11 @@ func WriteAll(ctx context.Context, s Store, writes []Write) error {
 	return nil
 }
 
-// undoTimeout bounds what follows a write that failed, which goes on when the caller's context ends.
+// undoTimeout bounds the recovery from a failed write, which continues after the caller's context ends.
 const undoTimeout = 30 * time.Second
 
-// settle deals with the failure of the write after those that were made. It returns the version of one that was made
-// nevertheless, or rolls back and returns the error of all.
+// recoverFailedWrite handles the failure of writes[len(made)]. If that write took effect anyway, it returns its
+// version. Otherwise it rolls back and returns the error for WriteAll.
 func settle(ctx context.Context, s Store, writes []Write, made []Version, cause error) (Version, error) {
 	after, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
@@ -97,18 +97,17 @@ func isRefusal(err error) bool {
 	return slices.ContainsFunc([]error{ErrConflict, ErrDenied, ErrNotFound, ErrUnsupported}, func(kind error) bool { return errors.Is(err, kind) })
 }
 
-// fate is what has become of a write.
 type fate int
 
 const (
 	notWritten fate = iota
 	written
 	rolledBack
-	changed // by somebody else
+	changed // by another writer
 	unknown
 )
 
-// lookUp finds out by reading what has become of a write that had no answer.
+// readOutcome reads the object to find out whether a write without a response took effect.
 func lookUp(ctx context.Context, s Store, w Write) (fate, Version) {
 	o, err := s.Get(ctx, w.Old.Key)
 	switch {
@@ -126,8 +125,8 @@ func lookUp(ctx context.Context, s Store, w Write) (fate, Version) {
 	return changed, o.Version
 }
 
-// rollBack rolls back the writes that were made, newest first, and returns the error of all. next is the fate of the
-// write that failed, unless it is among those that were made.
+// rollBack reverts the writes in made, newest first, and returns the error for WriteAll. next is the outcome of the
+// failed write, unless that write is in made.
 func rollBack(ctx context.Context, s Store, writes []Write, made []Version, next fate, cause error) error {
 	fates := make([]fate, len(writes)) // not written
 	if next != written {
@@ -149,7 +148,6 @@ func rollBack(ctx context.Context, s Store, writes []Write, made []Version, next
 	return e
 }
 
-// takeBack rolls back one write.
 func takeBack(ctx context.Context, s Store, w Write, v Version) fate {
 	var err error
 	if w.Old.Version == Absent {

@@ -63,7 +63,8 @@ func isChoice(field string) bool {
 var (
 	// publicField matches the fields whose values are shown. Any other string may be a credential.
 	publicField = regexp.MustCompile(`(?i)(version|image|type|class|provider|cidr|request|limit|mode|size|level|pods)$`)
-	// operatorsKeys matches the fields below which the operator chooses the keys, which then say nothing of the values.
+	// userDefinedKeys matches the fields below which the operator chooses the keys, so a key does not show whether its
+	// value is a secret.
 	operatorsKeys = regexp.MustCompile(`(?i)\.(env|\w*labels|\w*annotations|configAdditions|environment)\b`)
 	plainValue    = regexp.MustCompile(`^[\w./:+*,-]{0,120}$`)
 )

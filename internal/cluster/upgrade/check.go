@@ -96,11 +96,11 @@ func (s Spec) UpdateCommands(name string) []string {
 	return []string{"kops update cluster --name " + name + " --yes"}
 }
 
-// Check returns what a spec runs into when the given release updates it: the differences that kOps 1.35 and later introduced,
-// up to that release, one problem for each difference and object.
+// Check returns the problems of a spec if the given release updates it: the differences introduced from kOps 1.35 up to
+// that release, one problem for each difference and object.
 //
-// It leaves out the DNS mode and the Kubernetes version, which [cluster.Cluster.Refusals] and [Runs]
-// judge, and operating systems, which [OS.SupportedBy] does.
+// It does not check the DNS mode ([cluster.Cluster.Refusals]), the Kubernetes version ([Runs]) or operating systems
+// ([OS.SupportedBy]).
 func Check(s Spec, release kops.Release) []Problem {
 	var all []Problem
 	for _, d := range differences {
@@ -119,7 +119,7 @@ func Check(s Spec, release kops.Release) []Problem {
 	return all
 }
 
-// difference is a row of the table.
+// difference is one change between kOps releases, with the function that finds the fields it affects.
 type difference struct {
 	id    string
 	since kops.Release

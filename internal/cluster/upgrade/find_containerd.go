@@ -98,7 +98,7 @@ func mirrorsWithPath(s subject) (all []match) {
 	return all
 }
 
-// The plugins of containerd 2 among which the settings of the first were divided.
+// containerd 1's CRI plugin, and the two plugins that its settings moved to in containerd 2.
 const (
 	criPlugin     = "io.containerd.grpc.v1.cri"
 	imagesPlugin  = "io.containerd.cri.v1.images"

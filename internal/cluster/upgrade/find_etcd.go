@@ -11,7 +11,7 @@ import (
 // commonEtcd35 is a version of etcd 3.5 that every kOps from 1.34.0 on has.
 const commonEtcd35 = "3.5.21"
 
-// bringsEtcd reports whether an etcd cluster runs from an image of the user's, and may so have any version.
+// usesCustomEtcdImage reports whether an etcd cluster runs from the user's own image, and so may have any version.
 func (s subject) bringsEtcd(etcd match) bool {
 	return s.release.Has(kops.CustomEtcdImage) && etcd.At("image").Text() != ""
 }

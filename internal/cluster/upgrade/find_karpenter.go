@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// inEachKarpenterGroup is the condition that holds for an instance group that Karpenter manages.
+// inEachKarpenterGroup applies find to each instance group that Karpenter manages.
 func inEachKarpenterGroup(find func(subject, Group) []match) func(subject) []match {
 	return func(s subject) (all []match) {
 		for _, g := range s.Groups {

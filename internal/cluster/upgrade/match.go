@@ -69,7 +69,7 @@ func isTrue(keys ...string) func(subject) []match {
 	return func(s subject) []match { return s.in(keys...).when(s.in(keys...).IsTrue()) }
 }
 
-// either is the condition that finds what each of the given ones finds.
+// findAny returns a condition that combines the matches of all the given ones.
 func either(conditions ...func(subject) []match) func(subject) []match {
 	return func(s subject) (all []match) {
 		for _, find := range conditions {
@@ -79,8 +79,8 @@ func either(conditions ...func(subject) []match) func(subject) []match {
 	}
 }
 
-// inEachGroup is the condition that holds for an instance group that runs nodeup, which a bastion does not. A manifest
-// without instance groups is judged by a group that overrides nothing.
+// inEachGroup applies find to each instance group that runs nodeup, which a bastion does not. For a manifest without
+// instance groups it uses a group that overrides nothing.
 func inEachGroup(find func(subject, Group) []match) func(subject) []match {
 	return func(s subject) (all []match) {
 		if len(s.Groups) == 0 {
@@ -95,7 +95,7 @@ func inEachGroup(find func(subject, Group) []match) func(subject) []match {
 	}
 }
 
-// inEachItem is the condition that holds for an element of a list of the Cluster object.
+// inEachItem applies find to each element of a list in the Cluster object.
 func inEachItem(list string, find func(subject, match) []match) func(subject) []match {
 	return func(s subject) (all []match) {
 		for _, item := range s.Cluster.At(list).Items() {

@@ -16,7 +16,7 @@ type Prerequisite struct {
 	Source string `json:"source"`
 }
 
-// checklist has the changes that a path has not reached yet, so that each is listed once, at the last stage possible.
+// checklist has the changes that a path has not reached yet, so that each is listed once, at the last possible stage.
 type checklist struct {
 	start   Start
 	changes []pathChange
@@ -53,8 +53,8 @@ func (c *checklist) recentDifferences(from, to kops.Release) (due []Prerequisite
 	return due
 }
 
-// replaceImages returns the images to replace, with kOps from, because kOps to cannot boot them. The last stage also leaves the
-// systems that the migration's kOps cannot boot, which saves replacing every node once more.
+// replaceImages returns the images to replace while still on kOps from, because the stage's kOps cannot boot them. The
+// last stage also replaces the systems that the migration's kOps cannot boot, which saves one more rolling update.
 func (c *checklist) replaceImages(from kops.Release, stage Versions, last bool) (due []Prerequisite) {
 	to := stage.Kops
 	if last {

@@ -35,7 +35,8 @@ func (s Start) applyCommands(controlPlaneFirst bool) []string {
 	return []string{kops("update", "--yes"), roll}
 }
 
-// CommandPatterns yields, with a heading, the commands of the first of each run of stages that are carried out alike.
+// CommandPatterns groups consecutive stages with the same procedure, and yields a heading and the commands of each
+// group's first stage.
 func (p *Path) CommandPatterns(yield func(heading string, commands []string) bool) {
 	for first, end := 0, 0; first < len(p.Stages); first = end {
 		for end < len(p.Stages) && p.Stages[end].ControlPlaneFirst == p.Stages[first].ControlPlaneFirst {

@@ -103,7 +103,8 @@ func secureMetricsServer(s Start) []string {
 	return fieldIf(s.field("metricsServer.enabled").IsTrue() && !s.field("metricsServer.insecure").IsTrue(), "metricsServer")
 }
 
-// legacyIAM holds without spec.iam too, unless the cluster's Kubernetes shows that a kOps which refuses that has updated it.
+// legacyIAM also matches a spec without spec.iam, unless its Kubernetes version shows that a kOps that refuses legacy
+// IAM has updated it.
 func legacyIAM(s Start) []string {
 	minor, _ := s.Cluster.KubernetesMinor()
 	return fieldIf(s.field("iam.legacy").IsTrue() || !s.field("iam").IsSet() && minor < 20, "iam")

@@ -45,7 +45,7 @@ func ParseSpec(manifest []byte) (Spec, error) {
 
 // Field is a place in a manifest, which may be absent. A value of another type than a method expects reads as absent.
 type Field struct {
-	// Path names the field for people, such as spec.etcdClusters[0].version.
+	// Path names the field in messages, such as spec.etcdClusters[0].version.
 	Path string
 	node *yaml.Node
 }

@@ -1,12 +1,12 @@
-// Package aws observes a kOps cluster on AWS: seeds, Auto Scaling groups with their instances and launch templates, load
-// balancers with target health, security groups as rules between parties, and the permissions of roles.
+// Package aws observes a kOps cluster on AWS: seeds, Auto Scaling groups with their instances and launch templates,
+// load balancers with target health, security groups as rules between parties, and the permissions of roles.
 //
-// A [Provider] only reads: its clients are interfaces without mutating methods. Changes are made by an [Operator], a type
-// of its own with its own clients. Every call is recorded with the permission that it needs, so that the documented policy
+// A [Provider] only reads: its clients are interfaces without mutating methods. Changes are made by an [Operator],
+// which has its own clients. Every call is recorded with the permission that it needs, so that the documented policy
 // and the output of --explain-calls match the calls.
 //
-// Invariants: what could not be read is a [cloud.Gap], never an empty result; a security group that not every member of a
-// party has proves nothing; a secret in user-data never leaves package bootconfig.
+// Invariants: what could not be read is a [cloud.Gap], never an empty result; a security group counts for a party only
+// if all its instances have it; a secret in user-data never leaves package bootconfig.
 package aws
 
 import (
@@ -49,8 +49,8 @@ type Config struct {
 	// AWS.
 	Endpoint string
 
-	// OnInstance is set if the program runs on an instance of the cluster: the region may then come from the metadata
-	// service, which is used for credentials only otherwise.
+	// OnInstance is set if the binary runs on an instance of the cluster. The region may then come from the metadata
+	// service, which is otherwise used only for credentials.
 	OnInstance bool
 
 	// Timeout bounds each method as a whole. 0: 2 minutes.
@@ -159,7 +159,7 @@ func (c Config) load(ctx context.Context) (aws.Config, error) {
 		config.WithRetryer(func() aws.Retryer { return c.retryer() }),
 		config.WithAPIOptions([]func(*middleware.Stack) error{recordAttempts}),
 		config.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(attemptTimeout)),
-		config.WithLogger(logging.Nop{}), // it would write to standard error; faults are returned
+		config.WithLogger(logging.Nop{}), // it would write to standard error; errors are returned
 	}
 	if c.Region != "" {
 		options = append(options, config.WithRegion(c.Region))
@@ -201,7 +201,7 @@ func (c Config) retryer() aws.Retryer {
 	})
 }
 
-// unlessUntrusted ends the attempts at a certificate that is refused: it will be refused later, too.
+// noRetryIfUntrusted stops retries after a certificate error, which would only recur.
 func unlessUntrusted(err error) aws.Ternary {
 	if untrusted(err) {
 		return aws.FalseTernary

@@ -20,11 +20,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// balancers returns the load balancers in front of the control plane, sorted by
-// name. They are found through the groups whose instances join them; where no
-// group does, through the tags that kOps gives them. A classic one that no group
-// joins is looked for beside a network one, too: kOps leaves it there, without
-// targets, when it makes that one.
+// findLoadBalancers returns the load balancers in front of the control plane, sorted by name. It finds them through the
+// groups that are attached to them or, if none is, through kOps's tags. It also looks for an unattached classic one,
+// which kOps leaves behind without targets when it creates a network one.
 func (l *lookup) balancers(ctx context.Context, groups []*group) []cloud.LoadBalancer {
 	var targets, classics []string
 	for _, g := range groups {
@@ -86,7 +84,7 @@ func (l *lookup) balancersOf(ctx context.Context, targets []string) []cloud.Load
 	return l.describe(ctx, joined)
 }
 
-// tagged returns those of all load balancers of the account that carry the tags of the API's.
+// balancersByTags returns the account's load balancers that are tagged as the cluster's API load balancer.
 func (l *lookup) tagged(ctx context.Context) []taggedBalancer {
 	balancers, err := l.networkBalancers(ctx, &elbv2.DescribeLoadBalancersInput{PageSize: aws.Int32(400)})
 	var all []taggedBalancer
@@ -161,8 +159,8 @@ func schemeOf(s string) string {
 	return s
 }
 
-// interfaces returns the addresses of a network load balancer, from its network interfaces, since its own API does not
-// have them.
+// balancerAddresses returns the addresses of a network load balancer from its network interfaces, since the ELB API
+// does not report them.
 func (l *lookup) interfaces(ctx context.Context, name string) []netip.Addr {
 	in := &ec2.DescribeNetworkInterfacesInput{
 		MaxResults: aws.Int32(pageSize),
@@ -266,7 +264,7 @@ func (l *lookup) health(ctx context.Context, g types.TargetGroup) ([]cloud.Targe
 	if err != nil {
 		return nil, err
 	}
-	targets := []cloud.Target{} // none is an answer
+	targets := []cloud.Target{} // not nil, which would mean unreadable
 	for _, d := range out.TargetHealthDescriptions {
 		t := cloud.Target{Health: cloud.TargetUnknown}
 		if d.Target != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// classics returns the classic load balancers that carry the tags of the API's, and those that the control plane has
-// joined besides. An account may have hundreds; kOps's names of them all begin alike.
+// findClassicBalancers returns the classic load balancers that are tagged as the API's, and those attached to the
+// control plane. An account may have hundreds, so it reads tags only of those attached or with kOps's name prefix.
 func (l *lookup) classics(ctx context.Context, joined []string) []cloud.LoadBalancer {
 	found, err := l.classicBalancers(ctx, &elb.DescribeLoadBalancersInput{PageSize: aws.Int32(400)})
 	if err != nil {
@@ -44,7 +44,7 @@ func (l *lookup) classics(ctx context.Context, joined []string) []cloud.LoadBala
 	return all
 }
 
-// ownClassics returns those of some classic load balancers that are the API's.
+// filterAPIClassics returns the names that belong to the cluster's API load balancers.
 func (l *lookup) ownClassics(ctx context.Context, names []string) (own []string, err error) {
 	for some := range slices.Chunk(names, 20) {
 		out, err := call(ctx, &l.recorder, describeBalancerTags, fmt.Sprintf("%d classic load balancers", len(some)), l.elb.DescribeTags, &elb.DescribeTagsInput{LoadBalancerNames: some})
@@ -60,7 +60,7 @@ func (l *lookup) ownClassics(ctx context.Context, names []string) (own []string,
 	return own, nil
 }
 
-// ofTheAPI reports whether a classic load balancer with such tags is a cluster's own.
+// hasAPIBalancerTags reports whether tags mark a classic load balancer as that of the cluster's API.
 func ofTheAPI(tags []types.Tag, cluster string) bool {
 	has := func(key, value string) bool {
 		return slices.ContainsFunc(tags, func(t types.Tag) bool { return aws.ToString(t.Key) == key && aws.ToString(t.Value) == value })
@@ -131,7 +131,7 @@ func (l *lookup) classicHealth(ctx context.Context, name string) ([]cloud.Target
 	if err != nil {
 		return nil, err
 	}
-	targets := []cloud.Target{} // none is an answer
+	targets := []cloud.Target{} // not nil, which would mean unreadable
 	for _, s := range out.InstanceStates {
 		t := cloud.Target{ID: aws.ToString(s.InstanceId), Health: cloud.TargetUnknown}
 		switch aws.ToString(s.State) {

@@ -77,8 +77,7 @@ func connect(t testing.TB, url string) cloud.Provider {
 	return p
 }
 
-// worldAPI answers as AWS's query APIs do for a world: filters by tag and state,
-// pages of a hundred with tokens.
+// fakeQueryAPI serves a fixture as AWS's query APIs do: it filters by tag and state, in pages of 100 with tokens.
 type worldAPI struct{ world cloudtest.World }
 
 func (a worldAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -113,7 +112,7 @@ func (a worldAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, "<%sResponse>%s</%sResponse>", action, body, action)
 }
 
-// page cuts out a page of a hundred and says how to get the next.
+// page returns one page of 100 items and the token for the next.
 func page[T any](all []T, form url.Values) ([]T, string) {
 	n, _ := strconv.Atoi(form.Get("NextToken"))
 	some, last := cloudtest.Page(all, n+1, 100)

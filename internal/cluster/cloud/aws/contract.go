@@ -181,7 +181,7 @@ func (o *Operator) Closable(ctx context.Context, ports []int) (rules []string, e
 	return rules, wrap(err, "read the rules for ports %v", ports)
 }
 
-// opening is a rule of one of the cluster's security groups that is to be closed, and what is to be left of it.
+// ruleToClose is a security group rule to revoke, and the rules that replace it for the remaining ports.
 type opening struct {
 	group ec2types.SecurityGroup
 	rule  ec2types.IpPermission
@@ -192,7 +192,7 @@ func (o opening) String() string {
 	return fmt.Sprintf("%s: %s %d-%d", aws.ToString(o.group.GroupName), aws.ToString(o.rule.IpProtocol), aws.ToInt32(o.rule.FromPort), aws.ToInt32(o.rule.ToPort))
 }
 
-// openings returns the rules by which the cluster's own security groups reach one another at some ports.
+// rulesToClose returns the rules that allow traffic between the cluster's own security groups on any of the ports.
 func (o *Operator) openings(ctx context.Context, ports []int) (all []opening, err error) {
 	sgs, err := o.ownSecurityGroups(ctx)
 	if err != nil {

@@ -17,11 +17,11 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// service is what the load balancer serves beside the API, as kOps v1.36.2 builds it in
-// pkg/model/awsmodel/api_loadbalancer.go:177-200 and 345-404. kOps's update adopts what has its names and tags, and replaces
-// anything else, listeners included.
+// service is an additional port of the API's load balancer, as kOps v1.36.2 builds it in
+// pkg/model/awsmodel/api_loadbalancer.go:177-200 and 345-404. A kOps update adopts resources with kOps's names and
+// tags, and replaces anything else, listeners included.
 type service struct {
-	name  string // that its target group's begins with
+	name  string // prefix of its target group's name
 	port  int32
 	check types.ProtocolEnum
 	path  string // of the check
@@ -32,9 +32,9 @@ var (
 	ciliumEtcd     = service{name: "etcd-cilium", port: kops.CiliumEtcdPort, check: types.ProtocolEnumTcp}
 )
 
-// Expose adds what workers need beside the API to the API's load balancer, as kOps 1.36 does: target groups attached to the
-// control plane's groups, listeners, and rules of security groups. What exists already stays; a target group of ours gets the
-// tags by which kOps finds it.
+// Expose adds the ports that workers need in addition to the API's to the API load balancer, as kOps 1.36 does: target
+// groups attached to the control plane, listeners, and security group rules. Existing resources stay; a target group of
+// the cluster gets the tags by which kOps finds it.
 func (o *Operator) Expose(ctx context.Context, want cloud.Exposure) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
@@ -59,8 +59,8 @@ func (o *Operator) Expose(ctx context.Context, want cloud.Exposure) (err error) 
 			return fmt.Errorf("port %d: %w", s.port, err)
 		}
 	}
-	// An address in a zone without a control-plane node is silent otherwise, and workers get all of them. kOps turns this
-	// on with its first update by 1.36 (pkg/model/awsmodel/api_loadbalancer.go).
+	// Without cross-zone load balancing, an address in a zone with no control-plane node does not respond, and workers
+	// get all addresses. kOps 1.36 turns it on with its first update (pkg/model/awsmodel/api_loadbalancer.go).
 	_, err = change(ctx, modifyBalancer, want.Balancer, o.elbv2.ModifyLoadBalancerAttributes, &elbv2.ModifyLoadBalancerAttributesInput{
 		LoadBalancerArn: &want.Balancer,
 		Attributes:      []types.LoadBalancerAttribute{{Key: aws.String("load_balancing.cross_zone.enabled"), Value: aws.String("true")}},
@@ -68,7 +68,7 @@ func (o *Operator) Expose(ctx context.Context, want cloud.Exposure) (err error) 
 	return err
 }
 
-// apiBalancer returns a load balancer, if it is one of the cluster's API.
+// apiBalancer returns the load balancer with this ARN, or an error if it is not the cluster's API load balancer.
 func (o *Operator) apiBalancer(ctx context.Context, arn string) (lb taggedBalancer, err error) {
 	found, err := change(ctx, describeLoadBalancers, arn, o.elbv2.DescribeLoadBalancers, &elbv2.DescribeLoadBalancersInput{LoadBalancerArns: []string{arn}})
 	if err != nil {
@@ -89,7 +89,6 @@ func (o *Operator) apiBalancer(ctx context.Context, arn string) (lb taggedBalanc
 	return all[0], nil
 }
 
-// serve adds one service to a load balancer.
 func (o *Operator) serve(ctx context.Context, lb taggedBalancer, s service, listeners []types.Listener) error {
 	at := slices.IndexFunc(listeners, func(l types.Listener) bool { return aws.ToInt32(l.Port) == s.port })
 	var group string
@@ -184,8 +183,8 @@ func (o *Operator) targetGroup(ctx context.Context, lb taggedBalancer, s service
 	return aws.ToString(created.TargetGroups[0].TargetGroupArn), nil
 }
 
-// adoptable gives a target group the tags by which kOps finds it (awstasks/targetgroup.go:118 and 149), if it is the
-// cluster's and lacks them, as those do that earlier releases of Muster made.
+// tagForAdoption adds the tags by which kOps finds a target group (awstasks/targetgroup.go:118 and 149). Target groups
+// created by earlier Muster releases lack them. It refuses another cluster's target group.
 func (o *Operator) adoptable(ctx context.Context, arn string, s service, revision string) error {
 	all, err := tagsByARN(ctx, &recorder{}, o.elbv2.DescribeTags, arn, []string{arn})
 	if err != nil {

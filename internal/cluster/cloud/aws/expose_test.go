@@ -139,8 +139,8 @@ func TestExposeMakesWhatKopsAdopts(t *testing.T) {
 	}
 }
 
-// What earlier releases of Muster made has a name that kOps does not look for; a tag mends that. A target group without
-// attributes is what a run that was killed after it created one leaves.
+// Earlier Muster releases created target groups under a name that kOps does not look for; a tag fixes that. A run
+// killed right after creating a target group leaves it without attributes.
 func TestExposeMakesAnExistingTargetGroupAdoptable(t *testing.T) {
 	f := exposable("sg-api-elb")
 	f.answers["DescribeListeners"] = []answer{elbv2Answer("DescribeListeners", "<Listeners><member><Port>3988</Port><DefaultActions><member><Type>forward</Type><TargetGroupArn>arn:tg/old</TargetGroupArn></member></DefaultActions></member></Listeners>")}
@@ -175,8 +175,8 @@ func TestExposeRefusesAnythingButTheAPIsLoadBalancer(t *testing.T) {
 	}
 }
 
-// As kOps v1.36.2 has them (pkg/model/awsmodel/api_loadbalancer.go). Within zones only, an address without a control-plane node
-// beside it would be silent.
+// As in kOps v1.36.2 (pkg/model/awsmodel/api_loadbalancer.go). Without cross-zone load balancing, an address in a zone
+// with no control-plane node would not respond.
 func TestExposeServesEachPortFromEveryZone(t *testing.T) {
 	f := exposable("sg-api-elb")
 	if err := operatorOn(t, f).Expose(t.Context(), cloud.Exposure{Balancer: "arn:lb/api", CiliumEtcd: true}); err != nil {

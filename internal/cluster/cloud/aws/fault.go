@@ -44,9 +44,9 @@ var denied = map[string]string{
 // UpdateAutoScalingGroup). The SDK does not retry them.
 var busy = map[string]struct{}{"ScalingActivityInProgress": {}, "ResourceContention": {}}
 
-// missing reports whether an error says that something does not exist. Auto Scaling has no code of its own for that: kOps, too,
-// takes its ValidationError for it (v1.36.2, upup/pkg/fi/cloudup/awstasks/warmpool.go:86). InvalidInstance is what a classic
-// load balancer says of an instance that is not registered (its API reference, errors of DeregisterInstancesFromLoadBalancer).
+// isNotFound reports whether an error means that a resource does not exist. Auto Scaling has no code for that, so kOps
+// too relies on its ValidationError (v1.36.2, upup/pkg/fi/cloudup/awstasks/warmpool.go:86). A classic load balancer
+// returns InvalidInstance for an instance that is not registered (API reference, DeregisterInstancesFromLoadBalancer).
 func missing(code, message string) bool {
 	switch code {
 	case "NoSuchEntity", "InvalidInstance":

@@ -35,7 +35,7 @@ type group struct {
 	version string
 	profile string   // instance profile of the next instance
 	sgs     []string // its security groups
-	// machines become Instances in resolve.
+	// machines become Instances in resolveGroup.
 	machines []machine
 	// targets and classics are the attached target groups and classic load balancers.
 	targets  []string
@@ -55,8 +55,8 @@ type machine struct {
 
 // machines returns the groups with their instances, sorted by name. It fails if both lists cannot be read or are empty.
 func (l *lookup) machines(ctx context.Context) ([]*group, error) {
-	// In this order an instance that no group lists is newer than that list. In the other it could be one that has ended
-	// since, and would count as a living member.
+	// In this order, an instance that no group lists is newer than the list of groups. In the other order it could have
+	// terminated since, and would count as running.
 	groups, groupErr := l.scalingGroups(ctx)
 	machines, ecErr := l.liveMachines(ctx)
 	switch {
@@ -164,8 +164,8 @@ func memberMachine(i asgtypes.Instance) machine {
 	}}
 }
 
-// isDetaching reports whether an instance is on its way out of its group and will go on: it takes as long as load balancers
-// drain its connections ("Amazon EC2 Auto Scaling instance lifecycle").
+// isDetaching reports whether an instance is leaving its group and will keep running. That takes as long as load
+// balancers drain its connections ("Amazon EC2 Auto Scaling instance lifecycle").
 func isDetaching(s asgtypes.LifecycleState) bool {
 	return s == asgtypes.LifecycleStateDetaching || s == asgtypes.LifecycleStateDetached
 }
@@ -265,8 +265,8 @@ func (l *lookup) join(groups []*group, machines []machine) []*group {
 			if m.Version == "" {
 				m.Version, m.from = known.Version, known.from
 			}
-			// EC2 says that an instance runs while a lifecycle hook delays its end, for 300 seconds in kOps's groups, and
-			// knows no warm pools.
+			// EC2 reports an instance as running while a lifecycle hook delays its termination (300 seconds in kOps's
+			// groups), and does not know about warm pools.
 			if strings.HasPrefix(known.State, "terminating") || strings.HasPrefix(known.State, "warmed") {
 				m.State = known.State
 			}

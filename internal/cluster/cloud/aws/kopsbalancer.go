@@ -11,10 +11,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2/types"
 )
 
-// Which load balancer kOps takes for the API's is decided here alone. In kOps v1.36.2 it is
-// upup/pkg/fi/cloudup/awsup/aws_cloud.go:1697 (FindLatestELBV2ByNameTag): of those with the cluster's tag and its own Name
-// tag, which is not the load balancer's name, the one of the highest revision. There are several where a load balancer was
-// made anew to have security groups, and the old one was never pruned (awstasks/network_load_balancer.go:335).
+// This file alone decides which load balancer kOps treats as the API's. In kOps v1.36.2 that is
+// FindLatestELBV2ByNameTag (upup/pkg/fi/cloudup/awsup/aws_cloud.go:1697): the highest revision among those with the
+// cluster's tag and the API's Name tag, which is not the load balancer's name. There are several if one was recreated
+// to get security groups and the old one was never pruned (awstasks/network_load_balancer.go:335).
 
 const (
 	tagName     = "Name"
@@ -45,7 +45,7 @@ func ofAPI(all []taggedBalancer, cluster string) int {
 	return at
 }
 
-// revisionOf returns the revision in a resource's tags: the time of its making, or 0 if it is the first.
+// revisionOf returns the revision in a resource's tags: its creation time, or 0 for the first.
 func revisionOf(tags map[string]string) (int, error) {
 	if tags[tagRevision] == "" {
 		return 0, nil
@@ -56,7 +56,7 @@ func revisionOf(tags map[string]string) (int, error) {
 // describeTags is the call for tags, of a provider or an operator.
 type describeTags func(context.Context, *elbv2.DescribeTagsInput, ...func(*elbv2.Options)) (*elbv2.DescribeTagsOutput, error)
 
-// withTags adds the tags of load balancers, which are told for 20 at a time.
+// withTags adds the tags of load balancers, which the API returns for at most 20 at a time.
 func withTags(ctx context.Context, r *recorder, ask describeTags, balancers []types.LoadBalancer) ([]taggedBalancer, error) {
 	all := make([]taggedBalancer, 0, len(balancers))
 	for some := range slices.Chunk(balancers, 20) {

@@ -15,8 +15,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// tagDetached is kOps's mark of an instance that left its group, with the group's name: by it kOps replaces the instance with
-// its next rolling update, and deletes it with the group (v1.36.2, upup/pkg/fi/cloudup/awsup/aws_cloud.go:111, 690, 1039).
+// tagDetached is kOps's tag for a detached instance; its value is the group's name. kOps replaces such an instance in
+// its next rolling update, and deletes it with the group (v1.36.2, upup/pkg/fi/cloudup/awsup/aws_cloud.go:111, 690,
+// 1039).
 const tagDetached = "kops.k8s.io/detached-from-asg"
 
 // membership is what Auto Scaling says of an instance; empty if it is in no group.
@@ -52,8 +53,8 @@ func (o *Operator) Detach(ctx context.Context, id string) error {
 		return fmt.Errorf("detach instance %s: it no longer exists: %w", id, cloud.ErrNotFound)
 	}
 	var in membership
-	// Only what is in service can be detached (Auto Scaling User Guide, "Detach or attach
-	// instances from your Auto Scaling group"); what starts will be soon.
+	// Only an instance in service can be detached (Auto Scaling User Guide, "Detach or attach instances from your Auto
+	// Scaling group"), so wait for one that is starting.
 	err = o.await(ctx, "instance "+id+" is in service", func(ctx context.Context) (bool, error) {
 		in, err = o.memberOf(ctx, id)
 		return !strings.HasPrefix(string(in.state), "Pending") && in.state != asgtypes.LifecycleStateEnteringStandby, err
@@ -81,9 +82,9 @@ func (o *Operator) tagAndDetach(ctx context.Context, group, id string, decrement
 	return err
 }
 
-// Terminate terminates an instance, of a warm pool, too. Its group, if any, starts a replacement. A missing instance is not an
-// error. Like kOps it asks EC2 (aws_cloud.go:498): Auto Scaling takes no instance of a warm pool, and delays the end by the
-// group's lifecycle hook, which on a single control-plane node nobody is left to complete.
+// Terminate terminates an instance, even one in a warm pool. Its group, if any, starts a replacement. A missing
+// instance is not an error. Like kOps it calls EC2 (aws_cloud.go:498): Auto Scaling rejects warm pool instances, and
+// waits for the group's lifecycle hook, which nothing is left to complete if the only control-plane node terminates.
 func (o *Operator) Terminate(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()

@@ -68,8 +68,8 @@ const (
 	tagOld  = "CreateTags i-old kops.k8s.io/detached-from-asg " + asgName
 )
 
-// Auto Scaling knows what EC2 does not: EC2 says "running" while a lifecycle hook delays an instance's end, and of what waits
-// in a warm pool.
+// EC2 reports "running" while a lifecycle hook delays termination, and for instances in a warm pool. Only Auto Scaling
+// knows better.
 func TestInstancesAreObservedInTheStateThatTheirGroupKnows(t *testing.T) {
 	f := &fakeAWS{answers: map[string][]answer{
 		"DescribeAutoScalingGroups": {groupOf("<WarmPoolConfiguration><MinSize>2</MinSize></WarmPoolConfiguration>", "", "i-1 InService 3", "i-2 Terminating:Wait 2", "i-3 Detaching 2")},
@@ -328,7 +328,7 @@ func TestADetachedInstanceIsDeregisteredFromItsFormerGroupsTargetGroups(t *testi
 	}
 }
 
-// A classic load balancer says InvalidInstance of what was never registered with it.
+// A classic load balancer returns InvalidInstance for an instance that was never registered.
 func TestDeregisteringWhatWasNeverRegistered(t *testing.T) {
 	f := &fakeAWS{answers: map[string][]answer{
 		"DescribeInstances": {instancesPage("", machine("i-old", "running", "2", asgName))}, "DescribeAutoScalingInstances": {memberships("i-old InService 2")},

@@ -16,7 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// party is one side of a rule: its members' security groups and addresses.
+// party is one side of a rule: the workers, the control plane or the load balancer. Its members are instances or load
+// balancers.
 type party struct {
 	name    string
 	members [][]string // security groups of each member, once for all that have the same
@@ -27,7 +28,7 @@ type party struct {
 	lacksGroup bool
 }
 
-// join adds a member, unless its security groups are not known.
+// addSecurityGroups records the security groups of one member, if they are known.
 func (p *party) join(sgs []string) {
 	if len(sgs) > 0 && !slices.ContainsFunc(p.members, func(have []string) bool { return slices.Equal(have, sgs) }) {
 		p.members = append(p.members, sgs)
@@ -246,7 +247,8 @@ func (b *rules) addJoint(to *party, sgs map[string]types.SecurityGroup) {
 	}
 }
 
-// admits reports whether each member has a permission with a rule's ports for a security group of each member of another party.
+// allowsIngressFrom reports whether every member of p accepts the rule's ports from a security group of every member of
+// from.
 func (p *party) admits(from *party, rule cloud.Rule, sgs map[string]types.SecurityGroup) bool {
 	for _, member := range p.members {
 		sources := map[string]bool{}

@@ -232,7 +232,7 @@ func TestAWSAMissingCluster(t *testing.T) {
 	}
 }
 
-// TestAWSSamples: what real kOps built is what its description says.
+// TestAWSSamples checks that what real kOps built matches each sample's description.
 func TestAWSSamples(t *testing.T) {
 	names := fixture.Samples(t)
 	url := awstest.Start(t)

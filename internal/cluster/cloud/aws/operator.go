@@ -135,7 +135,7 @@ func (o *Operator) errForeign(what string) error {
 	return fmt.Errorf("%s was not changed, because it does not have the tag %s=%s: %w", what, tagCluster, o.cluster, cloud.ErrUsage)
 }
 
-// change makes one call without recording it: the journal records what was done.
+// callUnrecorded makes one call without recording it: the journal records what was done.
 func change[In, Out, Option any](
 	ctx context.Context, a action, resource string,
 	do func(context.Context, *In, ...func(*Option)) (*Out, error), in *In,

@@ -22,14 +22,14 @@ const (
 	getReservations   action = "ec2:GetSubnetCidrReservations"
 )
 
-// ReservePermissions returns the IAM actions that [Operator.Reserve] needs in addition to [Permissions]. AWS cannot hold a
-// reservation to one subnet (Service Authorization Reference, Amazon EC2), so they are not among [ChangePermissions].
+// ReservePermissions returns the IAM actions that [Operator.Reserve] needs in addition to [Permissions]. AWS cannot
+// restrict them to one subnet (Service Authorization Reference, Amazon EC2), so they are not among [ChangePermissions].
 func ReservePermissions() []string {
 	return []string{string(createReservation), string(getReservations)}
 }
 
-// Reserve reserves an address for a group in the subnet of one of its instances, unless it has one there. AWS then gives it
-// to no new interface, also while nobody holds it.
+// Reserve reserves an address for a group in the subnet of one of its instances, unless it has one there. AWS then
+// assigns it to no new interface, even while it is unused.
 func (o *Operator) Reserve(ctx context.Context, group, instance string) (r cloud.Reservation, err error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
@@ -65,7 +65,7 @@ func (o *Operator) Reserve(ctx context.Context, group, instance string) (r cloud
 	return r, err
 }
 
-// subnetOf returns where an instance is, as a reservation without an address, and the subnet's addresses.
+// subnetOf returns an instance's subnet, as a reservation without an address, and the subnet's CIDR.
 func (o *Operator) subnetOf(ctx context.Context, instance string) (r cloud.Reservation, network netip.Prefix, err error) {
 	i, err := o.instance(ctx, instance)
 	if err != nil {
@@ -128,7 +128,8 @@ func (o *Operator) usedAddresses(ctx context.Context, subnet string) (map[netip.
 	}
 }
 
-// lastFree returns the last address of a subnet that nobody has; zero if there is none. The first four and the last are AWS's.
+// lastFree returns the last unused and unreserved address of a subnet; zero if there is none. AWS reserves the first
+// four and the last.
 func lastFree(network netip.Prefix, used map[netip.Addr]bool, reserved []netip.Prefix) netip.Addr {
 	first := binary.BigEndian.Uint32(network.Masked().Addr().AsSlice())
 	for n := uint32(math.MaxUint32) >> network.Bits(); n > 4; n-- {
@@ -140,7 +141,7 @@ func lastFree(network netip.Prefix, used map[netip.Addr]bool, reserved []netip.P
 	return netip.Addr{}
 }
 
-// heldAddrs returns a control-plane instance's private addresses beside its first. Those of workers are their pods'.
+// floatingIPs returns the secondary private addresses of a control-plane instance. On workers those belong to pods.
 func heldAddrs(i ec2types.Instance, role cluster.Role) (all []netip.Addr) {
 	if role != cluster.RoleControlPlane {
 		return nil

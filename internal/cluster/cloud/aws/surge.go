@@ -16,8 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// tagSizes is the tag that saves a group's sizes while they are changed, so that they survive a crash: smallest, desired and
-// largest. tagMin is what earlier releases saved, the smallest alone.
+// tagSizes saves a group's minimum, desired and maximum size while they are changed, so that they survive a crash.
+// Earlier releases saved only the minimum, in tagMin.
 const (
 	tagSizes = "muster.dev/sizes"
 	tagMin   = "muster.dev/min-size"
@@ -26,7 +26,7 @@ const (
 // maxAttach is how many instances one call can attach (Auto Scaling API Reference, AttachInstances).
 const maxAttach = 20
 
-// sizes are a group's.
+// sizes are the size settings of an Auto Scaling group.
 type sizes struct{ min, desired, max int32 }
 
 // scalingGroup returns one of the cluster's Auto Scaling groups.
@@ -47,13 +47,13 @@ func (o *Operator) scalingGroup(ctx context.Context, name string) (types.AutoSca
 	return g, nil
 }
 
-// UndoSurge reverts [Operator.Detach]: it attaches the old instances to their group again, and then terminates as many of
-// those that did not join, without replacement. An old one that is gone stays so, and what was started for it stays, too: the
-// group never has fewer instances than before. If none can be put back, nothing changes.
+// UndoSurge reverts [Operator.Detach]: it reattaches the old instances to their group, and then terminates, without
+// replacement, the same number of instances from remove. If an old instance no longer exists, its replacement stays, so
+// the group never has fewer instances than before. If none can be reattached, nothing changes.
 //
-// It calls confirm right before each termination. Unless that returns true the instance stays, and an old one is detached
-// again, so that the group keeps its size. It waits, until ctx ends, for instances that load balancers are still
-// deregistering.
+// It calls confirm right before each termination. Unless that returns true the instance stays, and an old one is
+// detached again, so that the group keeps its size. It waits, until ctx ends, for instances that load balancers are
+// still deregistering.
 func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) (err error) {
 	defer func() { err = wrap(err, "reattach %v to %s", old, group) }()
 	back, gone, err := o.attachable(ctx, group, old)
@@ -85,7 +85,7 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 		}
 		for ids := range slices.Chunk(back, maxAttach) {
 			if _, err := change(ctx, attachInstances, group, o.autoscaling.AttachInstances, &autoscaling.AttachInstancesInput{AutoScalingGroupName: &group, InstanceIds: ids}); err != nil {
-				// Its image may be gone, for one, which AttachInstances wants to exist.
+				// For example, the instance's AMI may be gone, and AttachInstances requires it.
 				was.desired = max(was.desired, int32(len(inside)))
 				return errors.Join(gone, err, o.restoreSizes(ctx, group, was))
 			}
@@ -138,7 +138,7 @@ func (o *Operator) RestoreSize(ctx context.Context, group string, old []string) 
 func (o *Operator) shrinkTo(ctx context.Context, group string, to sizes, inside, candidates []string) error {
 	candidates = slices.DeleteFunc(slices.Clone(candidates), func(id string) bool { return !slices.Contains(inside, id) })
 	detached, err := o.shrink(ctx, group, candidates[:min(len(candidates), max(len(inside)-int(to.desired), 0))])
-	// Never fewer than there are: the group would choose which to terminate, and the oldest first.
+	// Never go below the current count: the group would choose which instances to terminate, oldest first.
 	to.desired = max(to.desired, int32(len(inside)-detached))
 	return errors.Join(err, o.restoreSizes(ctx, group, to))
 }
@@ -162,8 +162,8 @@ func (o *Operator) shrink(ctx context.Context, group string, ids []string) (int,
 	return len(ids), nil
 }
 
-// attachable returns which instances can be put into a group, and an error that names those that are gone. It waits for
-// instances that are still on their way out.
+// attachableInstances returns the instances that can be reattached, and an error that names those that no longer exist.
+// It waits for instances that are still detaching.
 func (o *Operator) attachable(ctx context.Context, group string, old []string) (back []string, gone, err error) {
 	for _, id := range old {
 		i, err := o.instance(ctx, id)
@@ -188,7 +188,8 @@ func (o *Operator) attachable(ctx context.Context, group string, old []string) (
 	return back, gone, nil
 }
 
-// members returns the instances that count for a group's size: not those on their way out or in standby.
+// activeInstanceIDs returns the instances that count toward a group's size: not those detaching, terminating or in
+// standby.
 func members(g types.AutoScalingGroup) (ids []string) {
 	for _, i := range g.Instances {
 		if s := string(i.LifecycleState); !isDetaching(i.LifecycleState) && !strings.HasPrefix(s, "Terminat") && !strings.Contains(s, "Standby") {
@@ -210,7 +211,8 @@ func (o *Operator) saveSizes(ctx context.Context, group string, s sizes) error {
 	return err
 }
 
-// restoreSizes puts a group's sizes back and forgets them. The largest size gives way to the desired one.
+// restoreSizes sets a group's sizes and deletes the tag that saved them. It raises the maximum to the desired size if
+// necessary.
 func (o *Operator) restoreSizes(ctx context.Context, group string, to sizes) error {
 	to.max = max(to.max, to.desired)
 	if err := o.resize(ctx, group, to); err != nil {
@@ -220,7 +222,7 @@ func (o *Operator) restoreSizes(ctx context.Context, group string, to sizes) err
 	return err
 }
 
-// restoreMin restores a group's smallest size if an earlier release lowered it and was killed.
+// restoreMin restores a group's minimum size if an earlier release lowered it and was killed.
 func (o *Operator) restoreMin(ctx context.Context, g types.AutoScalingGroup) error {
 	value, saved := groupTag(g, tagMin)
 	size, err := strconv.ParseInt(value, 10, 32)

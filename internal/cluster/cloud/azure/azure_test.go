@@ -406,7 +406,7 @@ func TestANodeFindsItsClusterAndItsSeeds(t *testing.T) {
 	}
 }
 
-// refused is a login that does not work, and says so at length.
+// refused is a credential that fails with a long error message.
 type refused struct{}
 
 func (refused) GetToken(context.Context, policy.TokenRequestOptions) (azcore.AccessToken, error) {

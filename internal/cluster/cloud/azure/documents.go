@@ -104,7 +104,7 @@ type networkSecurityGroup struct {
 	Properties struct{ SecurityRules, DefaultSecurityRules []securityRule }
 }
 
-// securityRule is of Virtual Networks 2025-01-01. What may be one or several is in either field or in both.
+// securityRule is of Virtual Networks 2025-01-01. A value may be in the singular field, the plural field, or both.
 type securityRule struct {
 	Name       string
 	Properties struct {

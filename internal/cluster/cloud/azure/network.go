@@ -216,7 +216,7 @@ func readRules(g networkSecurityGroup) (rules []rule, complete bool) {
 	return rules, complete
 }
 
-// nonEmpty returns what a rule has in a field for one and a field for several.
+// nonEmpty merges a rule's singular and plural fields, dropping empty values.
 func nonEmpty(one string, more []string) []string {
 	return slices.DeleteFunc(append([]string{one}, more...), func(s string) bool { return s == "" })
 }

@@ -66,8 +66,9 @@ func Self(ctx context.Context, c Config) (cloud.Self, error) {
 	return self, nil
 }
 
-// OnNode returns a provider for the cluster of this machine. A node's environment does not say where it is, so its metadata do,
-// as for kOps (protokube/pkg/gossip/azure/client.go); the login is the machine's identity.
+// OnNode returns a provider for the cluster of this machine. Like kOps (protokube/pkg/gossip/azure/client.go), it reads
+// the subscription and resource group from the metadata, since a node's environment lacks them. It logs in with the
+// machine's identity.
 func OnNode(ctx context.Context, c Config) (*Provider, error) {
 	doc, err := readMetadata(ctx, c)
 	if err != nil {

@@ -82,10 +82,10 @@ func Parse(userData []byte) (*cloud.BootConfig, error) {
 	return b, nil
 }
 
-// Path returns how an instance with this boot configuration finds the control plane. With the state store and no server it
-// is [cloud.BootGossip]; control-plane nodes of every topology boot like this, so only the topology tells whether they
-// gossip. One address among the servers is enough for [cloud.BootAddresses], since servers are tried in turn. Nil, or a
-// configuration with neither, is unknown.
+// Path returns how an instance with this boot configuration finds the control plane. With a state store and no server
+// it is [cloud.BootGossip]; control-plane nodes boot like this in every DNS mode, so only the DNS mode tells whether
+// they gossip. One address among the servers is enough for [cloud.BootAddresses], since servers are tried in turn. Nil,
+// or a configuration with neither, is unknown.
 func Path(b *cloud.BootConfig) cloud.BootPath {
 	switch {
 	case b == nil:

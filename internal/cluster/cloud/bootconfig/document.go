@@ -80,8 +80,8 @@ func decode(data []byte) (*cloud.BootConfig, error) {
 	return b, nil
 }
 
-// clusterName returns the cluster that the node is of. kOps names it since 1.27; before, it is in what the node reads: the
-// state store has a folder of that name, and kops-controller a name below it.
+// clusterName returns the node's cluster. kOps writes the name since 1.27; for older releases it is taken from the
+// state store's path or from kops-controller's host name.
 func (d document) clusterName() string {
 	if d.ClusterName != "" {
 		return d.ClusterName

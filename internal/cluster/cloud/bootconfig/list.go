@@ -9,7 +9,8 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// addList adds the addresses that Muster's boothook writes into the hosts file. Where kOps has any, nodeup writes over them.
+// addBoothookAddresses adds the API addresses that Muster's boothook writes into the hosts file. If kOps has addresses
+// of its own, nodeup overwrites the boothook's.
 func addList(b *cloud.BootConfig, boothook string) {
 	if len(b.APIServerIPs) > 0 || Path(b) != cloud.BootName {
 		return
@@ -26,8 +27,8 @@ func addList(b *cloud.BootConfig, boothook string) {
 	b.ProbesList = b.Listed && strings.Contains(boothook, "/dev/tcp/")
 }
 
-// Servers returns the URLs at which an instance asks for its configuration, with a name that its list resolves replaced by
-// each address.
+// Servers returns the URLs from which an instance fetches its configuration. If Muster's boothook resolves the server's
+// name, there is one URL for each address.
 func Servers(b *cloud.BootConfig) (urls []string) {
 	if !b.Listed {
 		return b.Servers

@@ -18,7 +18,7 @@ var (
 	writesBoot = regexp.MustCompile(`(?:>|\btee\b(?:[ \t]+-\S+)*)[ \t]*["']?(?:[^\s"'|<>;&]*/)?` + regexp.QuoteMeta(fileName) + `\b`)
 	// base64Text matches base64 text on a line.
 	base64Text = regexp.MustCompile(`["']?([A-Za-z0-9+/]{16,}={0,2})["']?`)
-	// decodesBase64 and unzipped match the decoders of a pipeline.
+	// decodesBase64 and decodesGzip match the decoders of a pipeline.
 	decodesBase64 = regexp.MustCompile(`\bbase64[ \t]+(?:-\w[ \t]+)*(?:-d|-D|--decode)\b`)
 	decodesGzip   = regexp.MustCompile(`\b(?:gzip[ \t]+(?:-\w*[ \t]+)*-\w*d\w*|gzip[ \t]+--decompress|gunzip|zcat)\b`)
 

@@ -187,7 +187,7 @@ func (f *unpacker) multipart(text []byte, depth int) error {
 		if body, err = f.transfer(part.Header.Get("Content-Transfer-Encoding"), body); err != nil {
 			return err
 		}
-		// The header of a part may replace the first line that walk recognises.
+		// The header of a part may replace the first line that unpack recognizes.
 		switch kind := part.Header.Get("Content-Type"); {
 		case kind == "text/cloud-boothook" && part.FileName() == cluster.Boothook:
 			f.boothook = string(body)

@@ -37,7 +37,7 @@ func loadBalancer(lb godo.LoadBalancer) cloud.LoadBalancer {
 	for _, rule := range lb.ForwardingRules {
 		l := cloud.Listener{Port: rule.EntryPort, Protocol: rule.EntryProtocol, Check: check(lb.HealthCheck), Targets: []cloud.Target{}}
 		if rule.TlsPassthrough {
-			l.Protocol = "tcp" // kOps's rules are called https, and end no TLS
+			l.Protocol = "tcp" // kOps's rules are called https but do not terminate TLS
 		}
 		for _, id := range lb.DropletIDs {
 			l.Targets = append(l.Targets, cloud.Target{ID: strconv.Itoa(id), Port: rule.TargetPort, Health: cloud.TargetUnknown})

@@ -202,8 +202,8 @@ func machines(droplets []godo.Droplet) []survey.Machine {
 	return out
 }
 
-// role returns the role in a droplet's tags. Before kOps 1.36 only the control plane has a tag of its own, and kOps takes the
-// others for workers (pkg/nodeidentity/do/identify.go, fallbackRoleFromTags).
+// roleFromTags returns a droplet's role. Before kOps 1.36 only the control plane has a role tag, and kOps treats all
+// other droplets as workers (pkg/nodeidentity/do/identify.go, fallbackRoleFromTags).
 func role(tags []string) cluster.Role {
 	switch text := tagValue(tags, tagRole); {
 	case text != "":
@@ -227,8 +227,8 @@ func tagValue(tags []string, key string) string {
 // metadataURL is the base URL of the metadata service.
 const metadataURL = "http://169.254.169.254/metadata/v1"
 
-// Self identifies this droplet from its metadata. The tag has hyphens for the dots of the cluster's name, and records in the
-// overlay have the name itself, so that comes from what kOps gave the droplet to boot with.
+// Self identifies this droplet from its metadata. It takes the cluster's name from the user-data, because the tag has
+// hyphens for dots and gossip records need the exact name.
 func Self(ctx context.Context, c Config) (cloud.Self, error) {
 	m := rest.Metadata{Base: cmp.Or(c.Metadata, metadataURL), HTTP: c.HTTP, Header: http.Header{}}
 	got, err := m.All(ctx, "id", "tags/", "interfaces/private/0/ipv4/address", "user-data")

@@ -26,9 +26,11 @@ type Config struct {
 
 // vendor opens one cloud.
 type vendor struct {
-	// provider is for an operator, anywhere. What the spec says about the place counts before the environment.
+	// provider opens the cloud for an operator, on any machine. The spec's project, subscription or region takes
+	// precedence over the environment.
 	provider func(context.Context, *cluster.Cluster, Config) (cloud.Provider, error)
-	// node is for a node of a cluster, with the environment and the credentials that kOps gives it; nil where none gossips.
+	// node opens the cloud on a node, with the environment and credentials that kOps gives it; nil if the cloud has no
+	// gossip.
 	node *Node
 }
 
@@ -45,7 +47,7 @@ func Provider(ctx context.Context, spec *cluster.Cluster, c Config) (cloud.Provi
 	return v.provider(ctx, spec, c)
 }
 
-// Node asks the cloud of the machine that this program runs on, a node of a kOps cluster.
+// Node queries the cloud from the kOps node that this process runs on.
 type Node struct {
 	self func(context.Context) (cloud.Self, error)
 	open func(ctx context.Context, cluster string) (cloud.GossipProvider, error)
@@ -77,7 +79,7 @@ func Gossiping() []cluster.Cloud {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(vendors)), func(c cluster.Cloud) bool { return vendors[c].node == nil })
 }
 
-// OnNode returns a cloud as its nodes ask it, or nil if none of its nodes gossips.
+// OnNode returns a cloud's client for use on a node, or nil if kOps does not support gossip there.
 func OnNode(c cluster.Cloud) *Node { return vendors[c].node }
 
 // zoneName matches the region at the beginning of an AWS zone's name, which may be a local zone.

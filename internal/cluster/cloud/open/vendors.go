@@ -59,8 +59,8 @@ func placeOnScaleway(c *scaleway.Config, spec *cluster.Cluster) {
 	}
 }
 
-// vendorOf combines the functions of a cloud's package. onNode opens it on a node, if that differs; place sets what the spec
-// says about the place, if anything.
+// vendorOf combines the functions of a cloud's package. onNode opens the provider on a node, if that differs; place
+// copies settings from the spec into the configuration. Both may be nil.
 func vendorOf[C any, P cloud.GossipProvider](
 	fromEnv func(cluster string, getenv func(string) string) C, self func(context.Context, C) (cloud.Self, error), open func(C) (P, error),
 	onNode func(context.Context, C) (P, error), place func(*C, *cluster.Cluster),

@@ -4,5 +4,5 @@ package open
 
 import "github.com/muster-dev/muster/internal/cluster"
 
-// make demo asks no cloud, and their SDKs take minutes to compile.
+// make demo calls no cloud, and the SDKs take minutes to compile.
 var vendors map[cluster.Cloud]vendor

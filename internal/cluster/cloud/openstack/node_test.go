@@ -53,7 +53,8 @@ func (w withStatus) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-// Nodes get the operator's OS_PROJECT_ID beside it; kOps asks for no scope then (v1.36.2:util/pkg/vfs/swiftfs.go, GetCredential).
+// Nodes also get the operator's OS_PROJECT_ID; kOps then requests no scope (v1.36.2:util/pkg/vfs/swiftfs.go,
+// GetCredential).
 func TestAnApplicationCredentialAsksForNoProject(t *testing.T) {
 	env := map[string]string{"OS_APPLICATION_CREDENTIAL_ID": "1", "OS_APPLICATION_CREDENTIAL_SECRET": cloudtest.Secret, "OS_PROJECT_ID": "7"}
 	c := openstack.FromEnv("", func(k string) string { return env[k] })

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
 )
 
-// Objects logs in and returns a client of the cloud's object store, for as long as the program runs. It only reads.
+// Objects logs in and returns a client of the cloud's object store, which renews its token as needed. It only reads.
 func Objects(ctx context.Context, c Config) (*gophercloud.ServiceClient, error) {
 	c.Cluster = "any" // objects belong to none
 	p, err := New(c)

@@ -77,8 +77,8 @@ func FromEnv(name string, getenv func(string) string) Config {
 	return c
 }
 
-// auth returns the login. A user and a project may be in different domains, each of which has an ID or a name, not both; a
-// user or a project with an ID needs none.
+// authOptionsFromEnv returns the login. A user and a project may be in different domains, each given by ID or by name,
+// not both. A user or project given by ID needs no domain.
 func auth(getenv func(string) string) gophercloud.AuthOptions {
 	domain := func(prefixes ...string) (id, name string) {
 		for _, p := range prefixes {
@@ -106,7 +106,7 @@ func auth(getenv func(string) string) gophercloud.AuthOptions {
 	projectID, projectName := cmp.Or(getenv("OS_PROJECT_ID"), getenv("OS_TENANT_ID")), cmp.Or(getenv("OS_PROJECT_NAME"), getenv("OS_TENANT_NAME"))
 	switch {
 	case a.ApplicationCredentialSecret != "" && a.Password == "":
-		a.Scope = &gophercloud.AuthScope{} // it has its project, and Keystone refuses to be asked for one
+		a.Scope = &gophercloud.AuthScope{} // the credential implies a project, and Keystone rejects an explicit scope
 	case projectID != "":
 		a.Scope = &gophercloud.AuthScope{ProjectID: projectID}
 	case projectName != "":
@@ -158,7 +158,7 @@ func (p *Provider) login(ctx context.Context) (*session, error) {
 	return p.loginBy(ctx, func(t *rest.Transport) http.RoundTripper { return t.Session(ctx) })
 }
 
-// loginBy logs in through what transport makes of the configured one.
+// loginWithTransport logs in through the round tripper that transport derives from the configured one.
 func (p *Provider) loginBy(ctx context.Context, transport func(*rest.Transport) http.RoundTripper) (*session, error) {
 	const attempt = "log in to OpenStack"
 	client, err := openstack.NewClient(p.config.Auth.IdentityEndpoint)

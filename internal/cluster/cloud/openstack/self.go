@@ -17,8 +17,8 @@ import (
 // metadataURL is the base URL of the metadata service.
 const metadataURL = "http://169.254.169.254"
 
-// Self identifies this server without a login. Where a cloud has config drives it may have no metadata service, so what
-// cloud-init kept comes first; that has no address.
+// Self identifies this server without a login. A cloud with config drives may have no metadata service, so Self first
+// tries the files that cloud-init saved, which lack the address.
 func Self(ctx context.Context, c Config) (cloud.Self, error) {
 	if self, ok := kept(c.CloudInit); ok {
 		return self, nil
@@ -40,7 +40,7 @@ func Self(ctx context.Context, c Config) (cloud.Self, error) {
 		return cloud.Self{}, fmt.Errorf("server %s: %w: its metadata has no %s", doc.UUID, cloud.ErrUsage, metaCluster)
 	}
 	self := cloud.Self{Cluster: name, Name: doc.UUID}
-	// kOps's nodes do without the documents in EC2's form, so their absence stops nothing.
+	// kOps's nodes do not need the EC2-style metadata, so its absence is not an error.
 	if got, err := m.All(ctx, "latest/meta-data/local-ipv4"); err == nil {
 		self.Addr = survey.Addr(got[0])
 	}

@@ -73,7 +73,7 @@ func kindOf(status int, login bool) error {
 	return cloud.ErrUsage
 }
 
-// kindOfDial returns the kind of a failure without a response. A certificate that is refused now is refused later.
+// kindOfDial returns the kind of a failure without a response. A certificate error is permanent.
 func kindOfDial(err error) error {
 	var refused *tls.CertificateVerificationError
 	if errors.As(err, &refused) {

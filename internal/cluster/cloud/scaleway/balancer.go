@@ -89,7 +89,8 @@ func (p *Provider) listeners(ctx context.Context, s *survey.Survey, b *lb.LB, fr
 	return out
 }
 
-// unfiltered returns a rule for each frontend without ACLs, as kOps makes them. Who may reach another stays unknown.
+// openFrontendRules returns an allow-all rule for each frontend without ACLs, as kOps creates them. Access to other
+// frontends stays unknown.
 func (p *Provider) unfiltered(ctx context.Context, s *survey.Survey, b *lb.LB, fronts []*lb.Frontend) (rules []cloud.Rule) {
 	for _, f := range fronts {
 		r, err := p.balancers.ListACLs(&lb.ZonedAPIListACLsRequest{Zone: b.Zone, FrontendID: f.ID}, scw.WithContext(ctx))

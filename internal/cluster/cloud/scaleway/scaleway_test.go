@@ -81,8 +81,7 @@ var zones = []scw.Zone{"fr-par-1", "fr-par-2", "fr-par-3"}
 
 func id(m cloudtest.Machine) string { return fmt.Sprintf("00000000-0000-4000-8000-%012d", m.N) }
 
-// fake answers as Scaleway's API does: each zone lists its own, pages of at most
-// 50 with the total beside.
+// fake imitates Scaleway's API: each zone lists its own resources, in pages of at most 50 with a total count.
 func fake(w cloudtest.World) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /instance/v1/zones/{zone}/servers", func(rw http.ResponseWriter, r *http.Request) {

@@ -140,7 +140,6 @@ func listItems(n *yaml.Node, key string) []*yaml.Node {
 	return nil
 }
 
-// firstFault returns the first of the decoder's faults.
 func firstFault(err error) error {
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	var line int

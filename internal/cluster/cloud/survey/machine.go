@@ -108,8 +108,8 @@ func (s *Survey) group(name string, machines []Machine, unreadable string) cloud
 	return g
 }
 
-// generation compares m with the newest machine of its group, by all that is known of both: the fingerprint alone does not
-// change when another release of kOps writes another user-data. It is unknown if nothing is.
+// generationOf compares m with the newest machine of its group by fingerprint and by user-data: the fingerprint alone
+// does not change when another kOps release writes different user-data. The result is unknown if neither is available.
 func generation(m, newest Machine) cloud.Generation {
 	marked := m.Fingerprint != "" && newest.Fingerprint != ""
 	read := m.UserData != nil && newest.UserData != nil

@@ -46,7 +46,7 @@ func addContained(o *cloud.Observation) {
 	}
 	for _, r := range slices.Clone(o.Network.Rules) {
 		if r.From != "" || slices.ContainsFunc(r.Sources, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
-			continue // for a party, or the world
+			continue // the rule is for a party, or for any source
 		}
 		for _, from := range []string{cloud.PartyControlPlane, cloud.PartyWorkers} {
 			n := 0

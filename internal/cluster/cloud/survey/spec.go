@@ -17,9 +17,9 @@ type NodeConfig struct {
 	Written time.Time // zero if the store does not say
 }
 
-// Judge corrects an observation by the state store, on clouds where kOps makes each machine itself. There the cloud knows
-// neither how many machines a group should have nor what the next one is made from: the newest may be as outdated as the others.
-// On those and on Azure and GCE, machines of a group that the spec lacks are a gap.
+// ApplySpec corrects an observation with the state store, on clouds where kOps creates each machine itself. Such a
+// cloud knows neither how many machines a group should have nor what the next one would boot with: the newest may be as
+// outdated as the others. On those clouds, Azure and GCE, machines of a group that the spec lacks are a gap.
 func Judge(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observation) {
 	on := kops.On(o.Cloud)
 	if on.Whole {
@@ -39,7 +39,7 @@ func Judge(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observ
 		}
 		g := &o.Groups[at]
 		g.Min, g.Max, g.Desired = want.MinSize, want.MaxSize, max(g.Desired, want.MinSize)
-		// What kOps notes on a server of OpenStack (upup/pkg/fi/cloudup/openstack/server_group.go:109).
+		// The generations that kOps records on an OpenStack server (upup/pkg/fi/cloudup/openstack/server_group.go:109).
 		specs := cmp.Or(spec.Generation, "0") + "-" + cmp.Or(want.Generation, "0")
 		for k := range g.Instances {
 			in := &g.Instances[k]
@@ -62,8 +62,9 @@ func Judge(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observ
 	}
 }
 
-// addStrays adds a gap for each group with machines that the spec lacks. kOps renders nothing for it, so that its machines are as
-// new as they will ever be, and kops delete instance does not find them (GetCloudGroups of each cloud).
+// addOrphanedGroupGaps adds a gap for each group that has machines but is not in the spec. kOps renders nothing for
+// such a group, so its machines are never updated, and kops delete instance does not find them (GetCloudGroups of each
+// cloud).
 func addStrays(spec *cluster.Cluster, o *cloud.Observation) {
 	for _, g := range o.Groups {
 		if len(g.Existing()) > 0 && !slices.ContainsFunc(spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name }) {
@@ -73,13 +74,14 @@ func addStrays(spec *cluster.Cluster, o *cloud.Observation) {
 	}
 }
 
-// sameUpdate is by how much a machine may be older than the node configuration that it was made for: kOps writes the one while
-// it orders the other. No machine boots and fetches its configuration in this time.
+// sameUpdateWindow is how much older a machine may be than the node configuration of the same update: kOps writes the
+// configuration while it creates the machine. No machine boots and fetches its configuration in this time.
 const sameUpdate = 15 * time.Second
 
-// generation judges a machine by the node configuration. Where its user-data cannot be read, its age tells: kOps writes the
-// configuration only when it changes (upup/pkg/fi/fitasks/managedfile.go), and nodeup accepts no other than the one that its
-// user-data pins (upup/pkg/fi/nodeup/command.go:154). So a machine made later has that one, or never becomes a node.
+// generationOf compares a machine with the node configuration. If its user-data cannot be read, its launch time
+// decides: kOps writes the configuration only when it changes (upup/pkg/fi/fitasks/managedfile.go), and nodeup accepts
+// only the one that its user-data pins (upup/pkg/fi/nodeup/command.go:154). So a machine launched later has that
+// configuration, or never becomes a node.
 func (c NodeConfig) generation(in cloud.Instance, boot *cloud.BootConfig) cloud.Generation {
 	var current bool
 	switch {

@@ -54,8 +54,8 @@ func WithDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, Deadline)
 }
 
-// Part is one part of an observation. Look stores its result in a variable of the caller, which may be read after
-// [Survey.Look].
+// Part is one part of an observation. Observe stores its result in a variable of the caller, which may be read after
+// [Survey.Observe].
 type Part struct {
 	What string
 	Look func(context.Context) error

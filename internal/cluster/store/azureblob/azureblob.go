@@ -287,7 +287,7 @@ func (s *Store) noCredentials() error {
 	}
 }
 
-// fault gives an error its kind and, where the user can correct it, the remedy.
+// classifyError adds a kind to an error and, where the user can correct it, the remedy.
 func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	where := s.url
 	if key != "" {

@@ -31,7 +31,7 @@ const (
 	lockName = ".muster-lock"
 	// lockRetry is the interval at which a writer tries the lock.
 	lockRetry = 5 * time.Millisecond
-	// Specs may contain secrets such as an overlay's password.
+	// Specs may contain secrets such as the gossip password.
 	filePerm, dirPerm = 0o600, 0o700
 )
 

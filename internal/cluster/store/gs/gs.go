@@ -255,7 +255,7 @@ func (s *Store) object(key string) string {
 	return s.endpoint + "/storage/v1/b/" + url.PathEscape(s.bucket) + "/o/" + url.PathEscape(s.prefix+key)
 }
 
-// fault gives an error its kind and, where the user can correct it, the remedy.
+// classifyError adds a kind to an error and, where the user can correct it, the remedy.
 func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	where := s.url
 	if key != "" {

@@ -20,7 +20,7 @@ type ticket struct {
 	Number uint64 `json:"number"`
 	// Renewed counts renewals, so that a live writer's ticket keeps changing.
 	Renewed uint64 `json:"renewed"`
-	// Expires is for people: what counts is how long a ticket has not changed.
+	// Expires is informational: what counts is how long a ticket has not changed.
 	Expires time.Time `json:"expires"`
 }
 
@@ -34,7 +34,7 @@ type waiter struct {
 	seen    map[string]observation
 }
 
-// observation is since when another writer's ticket has not changed.
+// observation records since when another writer's ticket has had a version.
 type observation struct {
 	version store.Version
 	since   time.Time

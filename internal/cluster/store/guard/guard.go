@@ -116,7 +116,8 @@ func (s *Store) compare(ctx context.Context, verb, key string, old store.Version
 	return nil
 }
 
-// clusterOf returns the layout of the cluster that a key belongs to, or of muster for a key without one.
+// clusterOf returns the paths of the cluster that a key belongs to, or those under "muster" for a key without a
+// cluster.
 func clusterOf(key string) store.Layout {
 	cluster, _, ok := strings.Cut(key, "/")
 	if !ok {
@@ -180,9 +181,10 @@ func (s *Store) probe(ctx context.Context, key string) (trusted bool, err error)
 	return err == nil, inconclusive(err)
 }
 
-// inconclusivePut is [inconclusive] for a write that nobody else can conflict with. If the object holds what was written,
-// the driver repeated a write whose answer was lost: a server that honours preconditions answers just so. To take it for
-// one that does not would let this writer overwrite others, who do not wait for tickets.
+// errIfInconclusivePut is [errIfInconclusive] for a write that no other writer can conflict with. If the object has the
+// written content, the driver retried a write whose response was lost, and a server that honors preconditions reports
+// exactly that conflict. Treating the server as one that does not would let this writer overwrite others, which do not
+// wait for tickets.
 func (s *Store) inconclusivePut(ctx context.Context, key, wrote string, err error) error {
 	if !errors.Is(err, store.ErrConflict) {
 		return inconclusive(err)
@@ -197,8 +199,8 @@ func (s *Store) inconclusivePut(ctx context.Context, key, wrote string, err erro
 	return nil
 }
 
-// inconclusive returns errors that tell nothing about preconditions, and nil for those that do: a conflict where there can
-// be none, or a rejection of conditional requests.
+// errIfInconclusive returns err unless it shows that preconditions do not work: a conflict where there can be none, or
+// a rejection of conditional requests.
 func inconclusive(err error) error {
 	if errors.Is(err, store.ErrUnsupported) || errors.Is(err, store.ErrConflict) {
 		return nil

@@ -1,9 +1,9 @@
-// Package moved finds Muster's own objects where an earlier muster left them.
+// Package moved finds Muster's own objects at the location that earlier Muster releases used.
 //
-// They lie under CLUSTER/backups/muster, since `kops delete cluster` refuses a cluster with a file that it does not know
-// and takes backups along (v1.36.2:pkg/client/simple/vfsclientset/clientset.go, DeleteAllClusterState). Up to commit 4a151cb
-// they lay under CLUSTER/muster. [Store] reads them there, and moves them with the first write, unless an earlier muster
-// is at work: then everything stays where that one looks for it.
+// They are stored under CLUSTER/backups/muster, since `kops delete cluster` refuses a cluster with an unknown file but
+// deletes backups (v1.36.2:pkg/client/simple/vfsclientset/clientset.go, DeleteAllClusterState). Up to commit 4a151cb
+// they were under CLUSTER/muster. [Store] reads them there and moves them with the first write, unless an earlier
+// release holds the lock: then they stay where that release expects them.
 package moved
 
 import (
@@ -39,7 +39,8 @@ func New(st store.Store) *Store {
 	return &Store{Store: st, clear: make(map[string]bool), copies: make(map[original]store.Version)}
 }
 
-// old returns the place that an earlier muster had for a key or prefix of Muster's own; ok is false for any other.
+// legacyKey returns the key or prefix that earlier releases used for one of Muster's own; ok is false for any other
+// key.
 func old(key string) (place, cluster string, ok bool) {
 	cluster, rest, _ := strings.Cut(key, "/")
 	const now, then = "backups/muster", "muster"
@@ -116,7 +117,8 @@ func (s *Store) isClear(cluster string) bool {
 	return s.clear[cluster]
 }
 
-// place returns where a write goes, and the version that it has to find there.
+// prepareWrite moves the cluster's legacy objects if it can, and returns the key to write and the version to expect
+// there.
 func (s *Store) place(ctx context.Context, key string, was store.Version) (string, store.Version, error) {
 	before, cluster, own := old(key)
 	if !own {
@@ -162,8 +164,8 @@ func (s *Store) busy(ctx context.Context, cluster string) (bool, error) {
 	return !lock.Released && time.Now().Before(lock.Expires), nil
 }
 
-// move copies all objects and then removes the originals, so that it can be killed anywhere. What has a copy already was
-// copied before.
+// moveLegacyObjects copies all objects and then removes the originals, so it can be killed at any point. An existing
+// copy is from an earlier attempt.
 func (s *Store) move(ctx context.Context, cluster string) error {
 	keys, err := s.Store.List(ctx, cluster+"/muster")
 	if err != nil {

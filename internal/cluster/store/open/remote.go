@@ -30,7 +30,8 @@ func remote(ctx context.Context, scheme, rest string, c Config) (store.Store, er
 	case "gs":
 		return gs.Open(ctx, gs.Config{Bucket: bucket, Prefix: prefix, Endpoint: emulatorURL(c.Getenv("STORAGE_EMULATOR_HOST"))})
 	case "azureblob":
-		// Taken for an account, the container's name would send the user's token to whoever owns an account of that name.
+		// If the container's name were treated as an account, the user's token would go to whoever owns an account of
+		// that name.
 		if account := c.Getenv("AZURE_STORAGE_ACCOUNT"); account != "" && account != bucket {
 			return nil, &store.Fault{Where: where, What: "AZURE_STORAGE_ACCOUNT is set, so this URL has the format used before kOps 1.36, without an account", Next: "unset the variable, and write the URL as azureblob://" + account + "/" + rest}
 		}

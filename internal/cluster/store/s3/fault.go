@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
-// fault gives an error its kind and, where the user can correct it, the remedy. The key is empty for the store as a
-// whole.
+// classifyError adds a kind to an error and, where the user can correct it, the remedy. The key is empty for the store
+// as a whole.
 func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	where := s.url
 	if key != "" {

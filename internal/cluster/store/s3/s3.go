@@ -95,7 +95,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	load := []func(*config.LoadOptions) error{
 		config.WithRetryer(func() aws.Retryer { return retryer() }),
 		config.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(requestTimeout)),
-		config.WithLogger(logging.Nop{}), // it would write to standard error; faults are returned
+		config.WithLogger(logging.Nop{}), // it would write to standard error; errors are returned
 	}
 	if c.Region != "" {
 		load = append(load, config.WithRegion(c.Region))

@@ -1,7 +1,7 @@
 // Package swift reads a state store in a container of OpenStack's object store.
 //
-// It does not write. Swift's lists lag behind its writes, and it writes over no version that was read: two writers could neither
-// be told apart by the server nor take turns by a lock of plain objects. What kOps writes there, it writes without either.
+// It does not write. Swift has no conditional overwrite and its listings lag behind its writes, so neither the server
+// nor a lock made of plain objects could keep two writers apart. kOps writes there without such protection.
 package swift
 
 import (
@@ -122,10 +122,10 @@ func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	return s.list(ctx, prefix, cut, "/")
 }
 
-// entry is an object in a list, or what objects below it begin with.
+// entry is an object or a common prefix in a listing.
 type entry struct{ Name, Subdir string }
 
-// list reads every page of what is below a prefix, without the beginning cut.
+// list returns the names below prefix from all pages, with cut trimmed from their beginning.
 func (s *Store) list(ctx context.Context, prefix, cut, delimiter string) ([]string, error) {
 	if err := store.CheckPrefix(prefix); err != nil {
 		return nil, err
@@ -189,7 +189,7 @@ func (s *Store) read(ctx context.Context, path string, q url.Values) ([]byte, ht
 	return data, resp.Header, err
 }
 
-// fault gives an error its kind and, where the user can correct it, the remedy.
+// classifyError adds a kind to an error and, where the user can correct it, the remedy.
 func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	where := s.url
 	if key != "" {

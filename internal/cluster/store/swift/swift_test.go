@@ -98,7 +98,7 @@ func (f *fake) open(t *testing.T, container string) (*swift.Store, error) {
 	return swift.Open(t.Context(), swift.Config{Container: container, Prefix: "state", Login: openstack.FromEnv("", func(k string) string { return env[k] })})
 }
 
-// written is the store with another writer beside it, who has the versions that the store shows.
+// written pairs the store with a separate writer that reports the same versions.
 type written struct {
 	*swift.Store
 	f  *fake
