@@ -1,7 +1,8 @@
-// Package kubeconfig reads the kubeconfigs that kOps and kubelets write on nodes, which name one server and have a client
-// certificate. It is for the node programs, whose size a Kubernetes client would double: it merges no files and runs no plugin.
+// Package kubeconfig reads the kubeconfigs that kOps and kubelets write on nodes, which name one server and have a
+// client certificate. It is for the node binaries, whose size a Kubernetes client would double. It merges no files and
+// runs no plugin.
 //
-// No error quotes the file, which has a key in it.
+// No error quotes the file, which contains a private key.
 package kubeconfig
 
 import (
@@ -21,7 +22,7 @@ import (
 // maxSize bounds a file; one of kOps's has 6 KiB.
 const maxSize = 1 << 20
 
-// A Context is the present user and cluster of a kubeconfig.
+// A Context is the current user and cluster of a kubeconfig.
 type Context struct {
 	dir     string // of the file; paths in it are relative to that
 	user    user
@@ -58,7 +59,7 @@ type document struct {
 	}
 }
 
-// Read returns the present context of a file; where that names none, its first user and cluster.
+// Read returns the current context of a file or, if it names none, its first user and cluster.
 func Read(path string) (Context, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -111,7 +112,7 @@ func (c Context) Certificate() (tls.Certificate, error) {
 	return tls.X509KeyPair(certificate, key)
 }
 
-// Server returns the cluster's address, and how the user and the server prove themselves there.
+// Server returns the API server's URL and the TLS configuration for mutual authentication.
 func (c Context) Server() (*url.URL, *tls.Config, error) {
 	server, err := url.Parse(c.cluster.Server)
 	if err != nil || server.Scheme != "https" || server.Host == "" || server.User != nil {
@@ -132,7 +133,7 @@ func (c Context) Server() (*url.URL, *tls.Config, error) {
 	return server, &tls.Config{ServerName: c.cluster.ServerName, RootCAs: roots, Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS12}, nil
 }
 
-// content returns what stands in the kubeconfig itself, or else in a file that it names.
+// inlineOrFile returns the decoded inline data, or else the content of the named file.
 func (c Context) content(whose, what, inline, file string) ([]byte, error) {
 	switch {
 	case inline != "":

@@ -10,8 +10,8 @@ import (
 
 var (
 	separator = regexp.MustCompile(`(?m)^---[ \t\r]*$`)
-	// foreignEscape matches what JSON may escape and the YAML library refuses: a slash, and a character in two halves. An
-	// escaped backslash is matched, too, so that what follows it is not taken for an escape.
+	// foreignEscape matches the JSON escapes that the YAML library rejects: a slash, and a surrogate pair. It also
+	// matches an escaped backslash, so that what follows it is not read as an escape.
 	foreignEscape = regexp.MustCompile(`\\\\|\\/|(?i:\\ud[89ab]..\\ud[c-f]..)`)
 )
 

@@ -1,9 +1,9 @@
-// Package plaintext turns the files that people save into UTF-8 text: without a byte-order mark, and read from UTF-16 if
-// that is how Windows or PowerShell wrote them.
+// Package plaintext converts files that users save into UTF-8 text without a byte-order mark. It also reads UTF-16,
+// which Windows and PowerShell write.
 //
-// It guesses nothing that could be misread: a file in a code page is an error that names the line. Carriage returns become line
-// feeds where they alone end the lines, which many programs do not see. Everything else stays as it is. [AsYAML] is for those
-// who read JSON as YAML. The package is pure.
+// It does not guess: a file in a code page is an error that names the line. If lines end only in carriage returns,
+// which many programs do not recognize, they become line feeds. Everything else is unchanged. [AsYAML] is for callers
+// that parse JSON as YAML. The package is pure.
 package plaintext
 
 import (
@@ -17,7 +17,7 @@ import (
 // Mark is the byte-order mark that some programs put before UTF-8 text.
 const Mark = "\ufeff"
 
-// Decode returns the text of a file as UTF-8. An error says which line is no text.
+// Decode returns the content of a file as UTF-8. For invalid UTF-8 the error names the line.
 func Decode(data []byte) ([]byte, error) {
 	switch {
 	case bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")):
@@ -59,7 +59,8 @@ func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
 	return lines([]byte(string(utf16.Decode(units)))), nil
 }
 
-// lines returns the text with line feeds if it has none, and without the marks of files that were joined.
+// normalizeLines turns carriage returns into line feeds if the text has no line feed. Otherwise it removes the
+// byte-order marks left by concatenating files.
 func lines(text []byte) []byte {
 	if bytes.IndexByte(text, '\n') >= 0 {
 		return bytes.ReplaceAll(text, []byte("\n"+Mark), []byte("\n"))

@@ -1,7 +1,7 @@
-// Package strictyaml reads YAML files that people write. A misspelt field must not silently mean its default, nor a further
-// document nothing, so both are faults; each fault names its line and its field, and no type of Go.
+// Package strictyaml reads hand-written YAML files. An unknown field and a second document are errors, since ignoring
+// them would hide a mistake. Each error names its line and field, and no Go type.
 //
-// It is not for documents of others, such as kOps's manifests, which have fields that Muster need not know.
+// It is not for other tools' documents, such as kOps manifests, which have fields that Muster need not know.
 package strictyaml
 
 import (
@@ -22,8 +22,8 @@ import (
 // ErrEmpty says that there is no document.
 var ErrEmpty = errors.New("empty")
 
-// Decode reads one document as a T, a struct with yaml tags that does not contain itself. what is what people call it, such as
-// "a node's configuration". The error has a line for each fault, which begins with "line N: " where that is known.
+// Decode reads one document as a T, a non-recursive struct with yaml tags. what names the document in errors, such as
+// "a node's configuration". The error has a line for each problem, which begins with "line N: " where that is known.
 func Decode[T any](data []byte, what string) (T, error) {
 	dec := yaml.NewDecoder(bytes.NewReader(data))
 	dec.KnownFields(true)
@@ -54,7 +54,7 @@ func Decode[T any](data []byte, what string) (T, error) {
 
 const nullTag = "!!null"
 
-// notYAML puts the parser's error into words for people.
+// syntaxError rewords the parser's error for users.
 func notYAML(err error) error {
 	text := strings.TrimPrefix(humanize.JoinedErrors(err), "yaml: ")
 	where := ""
@@ -64,8 +64,8 @@ func notYAML(err error) error {
 	return fmt.Errorf("%snot YAML: %s; check the indentation and quotes", where, text)
 }
 
-// explained says what is wrong with a document that does not become a t. The
-// decoder knows the lines, but no fields, and speaks of Go's types.
+// explainTypeError describes why a document does not decode into t. The decoder's own error has lines but no field
+// names, and mentions Go types.
 func explained(data []byte, t reflect.Type, what string, types *yaml.TypeError) error {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(data, &doc); err != nil {
@@ -85,9 +85,8 @@ func explained(data []byte, t reflect.Type, what string, types *yaml.TypeError) 
 	return errors.Join(errs...)
 }
 
-// faultsOf compares a part of a document with the type that it is to become. It ends,
-// whatever refers to what in the document, because types are not recursive. at is
-// the part's path, such as services[0].name.
+// checkNode returns the problems of decoding n into t. It terminates even with cyclic aliases, because t is not
+// recursive. at is the node's path, such as services[0].name.
 func faultsOf(n *yaml.Node, t reflect.Type, at string) (faults []string) {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
@@ -168,8 +167,7 @@ func fieldsOf(t reflect.Type) fields {
 	return all
 }
 
-// wanted says what a single value of a type looks like; it is empty for lists and
-// mappings.
+// describeScalarType describes a valid value of t; it returns "" for lists and mappings.
 func wanted(t reflect.Type) string {
 	if t.Kind() == reflect.Struct && t.NumField() == 1 && t.Field(0).Anonymous {
 		t = t.Field(0).Type // a wrapper
@@ -194,7 +192,7 @@ func wanted(t reflect.Type) string {
 	}
 }
 
-// shown is how an error calls a part of a document.
+// describeNode returns how an error refers to n.
 func shown(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
