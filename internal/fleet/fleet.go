@@ -1,13 +1,13 @@
-// Package fleet carries a wave file out, and says where its clusters stand.
+// Package fleet executes a wave file and reports the status of its clusters.
 //
-// It changes no cluster itself: each crosses as a single one does, under its own lock and with its own journal and gates.
-// Whose turn it is, package wave decides.
+// It changes no cluster itself: each is migrated as a single cluster is, with its own lock, journal and gates. Package
+// wave decides which clusters are due.
 //
 // # Invariants
 //
-//   - Nothing is kept but the clusters' runs and one [Control]. A process may be killed at any point.
-//   - Any number of processes may carry one file out at once; together they keep its budget.
-//   - A cluster that has failed is not tried again until a person says so.
+//   - The only state is the clusters' runs and one [Control]. A process may be killed at any point.
+//   - Any number of processes may execute one file at once; together they keep its budget.
+//   - A failed cluster is not retried until the operator asks for it.
 package fleet
 
 import (
@@ -26,10 +26,11 @@ import (
 // Fleet is a wave file and the state stores of its clusters.
 type Fleet struct {
 	wave.File
-	Stores map[string]store.Store // by [wave.Member.State]
+	Stores map[string]store.Store // by [wave.Cluster.State]
 }
 
-// Control is what no cluster's journal can say. It lies in the state store of the fleet's first cluster.
+// Control is the fleet's state that is in no cluster's journal. It is stored in the state store of the fleet's first
+// cluster.
 type Control struct {
 	Fleet string     `json:"fleet"`
 	Since time.Time  `json:"since"`
@@ -37,22 +38,22 @@ type Control struct {
 	// Passed counts the waves that have passed. Their journals need not be read again.
 	Passed int                `json:"passed"`
 	Paused *reconcile.Request `json:"paused,omitempty"`
-	// Failed says why, by cluster. One that was refused has no journal to say it.
+	// Failed has the reason of each failed cluster. A cluster whose run was refused has no journal to record it.
 	Failed map[string]string `json:"failed,omitempty"`
-	// Retried is the length of a cluster's journal when a person asked to try it again.
+	// Retried is the length of a cluster's journal when the operator asked to retry it.
 	Retried map[string]int `json:"retried,omitempty"`
 	Skipped []string       `json:"skipped,omitempty"`
 }
 
-// storeTimeout bounds each thing that is asked of a state store.
+// storeTimeout bounds each operation on a state store.
 const storeTimeout = 2 * time.Minute
 
-// home returns where the fleet's control lies.
+// controlLocation returns the store and key of the fleet's [Control].
 func (f Fleet) home() (s store.Store, key string) {
 	return f.Stores[f.Members()[0].State], store.Fleets + "/" + f.Short() + ".json"
 }
 
-// Controls returns those of all fleets that a state store is home to, newest first.
+// Controls returns the controls of all fleets in a state store, newest first.
 func Controls(ctx context.Context, s store.Store) ([]Control, error) {
 	keys, err := s.List(ctx, store.Fleets)
 	if err != nil {

@@ -7,15 +7,15 @@ import (
 	"github.com/muster-dev/muster/internal/fleet/wave"
 )
 
-// Progress receives news of a fleet, never concurrently.
+// Progress receives a fleet's progress reports, never concurrently.
 type Progress interface {
-	// Changed is called when a cluster has come to another step or phase.
+	// Changed is called when a cluster reaches another step or phase.
 	Changed(Standing)
 	// Note is called with any other line worth showing.
 	Note(string)
 }
 
-// Follower follows a fleet from wave to wave, whoever moves it.
+// Follower reports a fleet's progress from wave to wave, whichever process runs it.
 type Follower struct {
 	fleet    Fleet
 	progress Progress
@@ -28,14 +28,14 @@ func (f Fleet) Follow(p Progress) *Follower {
 	return &Follower{fleet: f, progress: p, shown: map[string]string{}}
 }
 
-// Look reads the current wave and reports what is new.
+// Observe reads the current wave and reports what has changed.
 func (f *Follower) Look(ctx context.Context) error {
 	c, err := f.fleet.control(ctx)
 	if err != nil {
 		return err
 	}
 	if f.current != nil && f.current.index < c.Passed {
-		f.look(ctx, c, f.current.index) // how it ended
+		f.look(ctx, c, f.current.index) // report how the previous wave ended
 	}
 	if c.Passed < len(f.fleet.Waves) {
 		f.look(ctx, c, c.Passed)

@@ -16,38 +16,40 @@ import (
 
 // Config configures a run.
 type Config struct {
-	// Cross carries one cluster's plan out, or goes on with it, until it ends or ctx does. Any error but the three below
-	// fails the cluster. Required.
+	// Migrate executes or resumes one cluster's plan, until it ends or ctx does. Any error but the three below fails
+	// the cluster. Required.
 	Cross func(context.Context, wave.Member) error
-	// Only names the one cluster that this process moves, when its turn has come. Default: all.
+	// Only names the one cluster that this process migrates, once it is due. Default: all.
 	Only string
-	// Wait makes the run wait for people, hours and other processes. Without it the run ends when it can move nothing.
+	// Wait makes the run wait for the operator, the maintenance window and other processes. Without it the run ends
+	// when it can start nothing.
 	Wait bool
-	// Poll is how often the journals of the current wave are read, and so how soon a pause is heard. Required.
+	// Poll is how often the journals of the current wave are read, and so how soon a pause takes effect. Required.
 	Poll time.Duration
-	// Progress receives news. Required.
+	// Progress receives progress reports. Required.
 	Progress Progress
 }
 
-// What [Config.Cross] returns where nothing has failed.
+// The errors of [Config.Migrate] that do not fail the cluster.
 var (
 	ErrWaits  = errors.New("the run waits for the operator")
 	ErrLocked = errors.New("another process has the lock")
 	ErrKilled = errors.New("its process was killed or lost its lock")
 )
 
-// ErrHalted ends a run: a wave has more failures than it tolerates, and what was under way has ended.
+// ErrHalted ends a run: a wave has more failures than it tolerates, and the migrations in progress have ended.
 var ErrHalted = errors.New("more clusters have failed than their wave tolerates")
 
 const (
-	// patience is how long state stores may fail before the clusters under way are interrupted: no pause could reach them.
+	// storeOutageTimeout is how long state stores may fail before migrations in progress are interrupted, since no
+	// pause could reach them.
 	patience = 5 * time.Minute
 	// maxKills is how often a cluster's process may be killed under one run before the cluster has failed.
 	maxKills = 3
 )
 
-// Run moves clusters as their turns come, until none is left that it could move, or ctx ends. It waits for those that it
-// has started. [Fleet.Status] says how far it came.
+// Run migrates clusters as they become due, until it can start no more or ctx ends. It waits for those that it has
+// started. [Fleet.Status] reports the result.
 func (f Fleet) Run(ctx context.Context, cfg Config) error {
 	// A fleet that could not record a failure does not begin.
 	if err := f.update(ctx, func(*Control) {}); err != nil {
@@ -102,15 +104,16 @@ type runner struct {
 	resting  string // why, as last noted
 }
 
-// try is what a run remembers of a cluster. A crash may lose it: the cluster's process is then started once more.
+// attemptState is a run's in-memory state for one cluster. If a crash loses it, the cluster's process is just started
+// again.
 type try struct {
 	running bool
-	parked  bool // the run waits for the operator, and another process would only say so again
+	parked  bool // a new process would only report that again
 	kills   int
 	failure string // not yet in the control
 }
 
-// end is what [Config.Cross] returned.
+// migrationResult is what [Config.Migrate] returned.
 type end struct {
 	cluster string
 	err     error
@@ -131,7 +134,8 @@ func (r *runner) ended(e end) {
 	}
 }
 
-// round looks at the fleet once and starts what is due. over means that nothing more will become due for this process.
+// runRound observes the fleet once and starts the clusters that are due. over means that nothing more will become due
+// for this process.
 func (r *runner) round(ctx context.Context) (over bool, err error) {
 	if err := r.recordFailures(ctx); err != nil {
 		return false, err
@@ -176,7 +180,7 @@ func (r *runner) recordFailures(ctx context.Context) error {
 	return nil
 }
 
-// rest returns why no action may begin now; empty if one may.
+// pauseReason returns why no action may begin now, or "" if one may. It reports a change of the reason as progress.
 func (r *runner) rest(c Control) (why string) {
 	switch {
 	case c.Paused != nil:
@@ -191,7 +195,8 @@ func (r *runner) rest(c Control) (why string) {
 	return why
 }
 
-// move starts the clusters that are due, and has those under way rest when the fleet does.
+// startOrPauseClusters starts the clusters that are due, and pauses or resumes those in progress together with the
+// fleet.
 func (r *runner) move(ctx context.Context, c Control, all []Standing, turn wave.Turn) error {
 	rest := r.rest(c)
 	var errs []error

@@ -19,8 +19,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// scene is a fleet with the waves a, bcd and efgh, in two stores, two clusters at once. Each takes three steps, and holds
-// before the last. test/cluster has the same with real runs.
+// scene is a fleet with the waves a, bcd and efgh, in two stores, two clusters at once. Each takes three steps, and
+// waits for approval before the last. test/cluster has the same with real runs.
 type scene struct {
 	Fleet
 	t       *testing.T
@@ -112,7 +112,7 @@ func journalOf(m wave.Member) string {
 	return store.Layout(m.Name).Muster("runs", reconcile.RunID(m.Plan), "journal")
 }
 
-// cross locks and journals as a run does that does not wait.
+// migrate takes the lock and writes the journal as a run without --wait does.
 func (s *scene) cross(alive context.Context, m wave.Member) error {
 	s.count(func() { s.started[m.Name]++ })
 	if err := s.refused[m.Name]; err != nil {
@@ -139,7 +139,7 @@ func (s *scene) cross(alive context.Context, m wave.Member) error {
 			return ErrWaits
 		case m.Name == s.failing && step.Number == 2:
 			write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedStopped})
-			return ErrKilled // before it could say so
+			return ErrKilled // before it could report that
 		}
 		select {
 		case <-time.After(stepTime):

@@ -16,12 +16,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// Standing is where one cluster stands.
+// ClusterStatus is the status of one cluster in a fleet.
 type Standing struct {
 	Name string `json:"name"`
 	Wave int    `json:"wave"` // from 1
 	wave.Position
-	// RunState is zero if the journal cannot be read. Position.Phase is what the fleet makes of it.
+	// RunState is zero if the journal cannot be read. Position.Phase is the fleet's interpretation of it.
 	journal.RunState
 	Steps int `json:"steps"`
 	Done  int `json:"done"`
@@ -54,19 +54,19 @@ func (s Standing) String() string {
 	return label + ": " + s.Why
 }
 
-// Locked returns a [*lock.HeldError] that names who moves the cluster.
+// LockedError returns a [*lock.HeldError] that names the process that is migrating the cluster.
 func (s Standing) Locked() error {
 	return fmt.Errorf("%s is %w", s.Name, &lock.HeldError{State: s.run.Lock})
 }
 
-// State is where a fleet stands, in a word.
+// State summarizes a fleet's status in one word.
 type State string
 
 // The states. Where several apply, the first is the fleet's.
 const (
 	Blind      State = "blind" // a cluster's journal cannot be read
 	Done       State = "done"
-	Incomplete State = "incomplete" // all waves have passed, with clusters that did not cross
+	Incomplete State = "incomplete" // all waves have passed, but some clusters were not migrated
 	Paused     State = "paused"
 	Holding    State = "holding"
 	Halted     State = "halted" // more clusters have failed than their wave tolerates
@@ -92,12 +92,12 @@ func (s State) Label() string {
 	return string(s)
 }
 
-// Status is where a fleet stands.
+// Status is the status of a fleet.
 type Status struct {
 	Fleet string `json:"fleet"`
 	State State  `json:"state"`
 	Waves int    `json:"waves"`
-	// Passed counts the waves that are behind it.
+	// Passed counts the waves that have passed.
 	Passed   int                `json:"passed"`
 	Paused   *reconcile.Request `json:"paused,omitempty"`
 	Clusters []Standing         `json:"clusters"`
@@ -161,7 +161,7 @@ func (s Status) state(halted, open bool) State {
 	return Idle
 }
 
-// waveWatcher reads the runs of one wave again and again.
+// waveWatcher polls the runs of one wave.
 type waveWatcher struct {
 	fleet Fleet
 	index int
@@ -198,14 +198,14 @@ func (w *waveWatcher) read(ctx context.Context, c Control) ([]Standing, wave.Tur
 			return nil
 		})
 	}
-	_ = reading.Wait() // errors are in the standings
+	_ = reading.Wait() // errors are in the clusters' statuses
 	return all, current.Turn(w.fleet.Budget, at)
 }
 
 func (s *Standing) read(ctx context.Context, w *reconcile.Watcher) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	// The lock comes first: once it is seen free, the journal has how its holder ended.
+	// Read the lock first: once it is free, the journal shows how its holder ended.
 	l, err := lock.Inspect(ctx, w.Store, reconcile.LockKey(s.Name))
 	if err != nil {
 		return err
@@ -226,8 +226,9 @@ func (s *Standing) read(ctx context.Context, w *reconcile.Watcher) error {
 	return err
 }
 
-// judge returns the cluster's phase and the reason. unread is why its run could not be read, if so. Unlike the state of a
-// run, the phase depends on the fleet: a failure lasts until a retry, and a pause of the whole fleet does not count.
+// phaseAndReason returns the cluster's phase and the reason. readErr is set if its run could not be read. Unlike the
+// state of a run, the phase depends on the fleet: a failure lasts until a retry, and a pause of the whole fleet does
+// not count.
 func (s *Standing) judge(c Control, unread error) (wave.Phase, string) {
 	news := s.entries > c.Retried[s.Name]
 	switch pause := s.run.Control.Paused; {

@@ -12,20 +12,21 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// Pause lets no cluster begin. [Fleet.Run] passes it on to those under way.
+// Pause prevents clusters from starting. [Fleet.Run] propagates the pause to those in progress.
 func (f Fleet) Pause(ctx context.Context, w reconcile.Request) error {
 	return f.update(ctx, func(c *Control) { c.Paused = &w })
 }
 
-// Resume takes a pause back. Clusters that were paused by themselves stay so.
+// Resume ends a pause of the fleet. Clusters that were paused individually stay paused.
 func (f Fleet) Resume(ctx context.Context) error {
 	return f.update(ctx, func(c *Control) { c.Paused = nil })
 }
 
-// pauser is the author of the pauses that a fleet puts on its clusters, and takes off again.
+// fleetPauseAuthor is the author of the pauses that a fleet sets on its clusters and later removes.
 const pauser = "muster fleet"
 
-// passPause pauses a cluster for a reason of the fleet's, or lets it go on if there is none.
+// propagatePause pauses a cluster for the fleet's reason why, or resumes it if why is empty. It leaves a pause by the
+// operator alone.
 func (f Fleet) passPause(ctx context.Context, s Standing, why string) error {
 	if s.Phase == wave.Paused || (s.run.Control.Paused != nil) == (why != "") {
 		return nil
@@ -41,7 +42,8 @@ func (f Fleet) passPause(ctx context.Context, s Standing, why string) error {
 	})
 }
 
-// recordShare tells a cluster's run how many workers the fleet counts for it, so that nobody raises its limit unawares.
+// recordShare records in a cluster's run how many workers the fleet's budget counts for it, so that the cluster's limit
+// is not raised by accident.
 func (f Fleet) recordShare(ctx context.Context, s Standing) error {
 	share := reconcile.FleetShare{ID: f.Short(), Workers: s.member.Plan.Problem.MostAway()}
 	if was := s.run.Control.Fleet; f.Budget.NodesAway == 0 || was != nil && *was == share {
@@ -86,7 +88,7 @@ func (f Fleet) changeApprovals(ctx context.Context, s Standing, steps []plan.Pla
 	})
 }
 
-// leg returns the number of the cluster's current leg, or of its first one if it has not started.
+// passNumber returns the number of the cluster's current pass, or 1 if it has not started.
 func (s Standing) leg() int { return max(1, s.run.Leg.Number) }
 
 // stepsToApprove returns the steps that have not started and need approval, whether they have it or not.
@@ -113,8 +115,8 @@ func (s Standing) DowntimeNotice(step plan.Planned) string {
 	return reconcile.DowntimeNotice(s.member.Plan.Problem, step.ID)
 }
 
-// Amend leaves the named clusters out from now on and, with retry, gives the others that failed another turn. Both shift
-// places in the budget, so it returns [Standing.Locked] while a cluster is being moved.
+// Amend skips the named clusters from now on and, with retry, retries the other failed ones. Both change which clusters
+// fit the budget, so it returns [ClusterStatus.LockedError] while a cluster is being migrated.
 func (f Fleet) Amend(ctx context.Context, now Status, skip []string, retry bool) error {
 	if len(skip) == 0 && !retry {
 		return nil

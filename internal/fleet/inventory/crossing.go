@@ -11,15 +11,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// crossing is what the planner says of a cluster. The zero value is that of one with hosted DNS, which has nothing to cross.
+// migration is the planner's result for a cluster. It is zero for a cluster with hosted DNS, which needs no migration.
 type crossing struct {
 	plan    plan.Plan
-	facts   []plan.Fact // nil unless the plan rests on the cluster's machines
-	doubt   string      // why it does not
+	facts   []plan.Fact // nil unless the plan is based on the observed machines
+	doubt   string      // why it is not
 	outline audit.PlanOutline
 }
 
-// cross plans as muster plan cluster does; where that cannot, as muster plan -f does.
+// planMigration plans as muster plan cluster does or, where that fails, from the spec alone as muster plan -f does.
 func (t *taker) cross(ctx context.Context, seen *observe.Cluster, in audit.Input) (way crossing) {
 	if is := in.Topology(); is == cluster.Public || is == cluster.Private {
 		return way
@@ -60,8 +60,9 @@ func (w crossing) cost() *Cost {
 // maxShapes bounds the plans that are remembered, some tens of KiB each.
 const maxShapes = 128
 
-// shapes searches once for all problems that differ in the cluster's name alone. The search is most of the work for a
-// cluster, and most fleets are made from a few templates. Its plans name no cluster, and serve for their cost only.
+// planCache runs one search for all problems that differ only in the cluster's name. The search is most of the work for
+// a cluster, and most fleets are made from a few templates. The cached plans name no cluster, and are used only for
+// their cost.
 type shapes struct {
 	mu    sync.Mutex // guards plans
 	plans map[string]func() (plan.Plan, error)

@@ -1,12 +1,12 @@
-// Package inventory says of every cluster in some state stores whether it is ready for the kOps that refuses gossip, what
-// is in its way, and what its crossing costs.
+// Package inventory reports, for every cluster in some state stores, whether it is ready for the kOps release that
+// refuses gossip, what blocks it, and what its migration costs.
 //
-// It has no rules of its own and changes nothing: packages observe, audit and plan do for each cluster what they do for a
-// single one.
+// It has no rules of its own and changes nothing: packages observe, audit and plan do for each cluster what they do for
+// a single one.
 //
 // # Invariants
 //
-//   - A cluster or a store that cannot be read has a row that says so, and hides no other.
+//   - A cluster or a store that cannot be read gets a row with the error, and does not affect the others.
 //   - Only the observations of [Config.Parallel] clusters are in memory at a time.
 package inventory
 
@@ -38,23 +38,23 @@ const (
 	probesTimeout = 10 * time.Second
 )
 
-// Config says which clusters are looked at, and how closely.
+// Config selects the clusters and how much of each is observed.
 type Config struct {
 	Stores []store.Store
 	Select Selector
 	// Parallel is how many clusters are read at a time; 0 means [DefaultParallel]. With many more a cloud throttles.
 	Parallel int
-	// Look sets a cluster's Cloud, within a deadline of its own. Nil leaves clouds alone: no cluster is then ready or can
-	// go, and costs are those of the specs.
+	// Observe sets a cluster's Cloud, within a deadline of its own. If it is nil, clouds are not read: no cluster is
+	// then [Ready] or [ReadyToMigrate], and costs are estimated from the specs.
 	Look func(context.Context, *observe.Cluster) error
 	// Probes resolves names and reads certificates of the clusters whose clouds were seen.
 	Probes bool
-	// Accepted findings are in nobody's way, unless they put a node at risk.
+	// Accepted findings are not blockers, unless they put a node at risk.
 	Accepted []audit.Acceptance
-	// Ask is the crossing whose cost is wanted.
+	// Ask has the options of the migration whose cost is estimated.
 	Ask plan.Options
 
-	// Progress, if set, is told how many of the stores' folders have been read.
+	// Progress, if set, is called with how many of the stores' folders have been read.
 	Progress func(done, all int)
 	// Planned, if set, is given the plan, or the refusal, of each cluster whose machines were seen. Both are called on the
 	// goroutine of [Take].
@@ -106,8 +106,8 @@ type folder struct {
 	name  string
 }
 
-// list returns the folders with selected names, and a row for each store that cannot be listed. Unlike [store.Clusters] it
-// looks into none, so that one that is denied does not fail its store.
+// list returns the folders with selected names, and a row for each store that cannot be listed. Unlike [store.Clusters]
+// it does not read the folders, so one denied folder does not fail its store.
 func (c Config) list(ctx context.Context) (folders []folder, unread []Row, err error) {
 	var first error
 	for _, st := range c.Stores {
@@ -140,13 +140,13 @@ type result struct {
 	crossing crossing
 }
 
-// taker is what the clusters of one [Take] share.
+// collector is the state that the clusters of one [Take] share.
 type taker struct {
 	Config
 	shapes shapes
 }
 
-// read observes and judges one cluster; nil if the folder holds none that is selected.
+// readCluster observes and audits one cluster. It returns nil if the folder has no selected cluster.
 func (t *taker) read(ctx context.Context, f folder) *result {
 	if ctx.Err() != nil {
 		return nil
@@ -177,7 +177,7 @@ func (t *taker) read(ctx context.Context, f folder) *result {
 		return nil
 	}
 	in := seen.Audit()
-	if !among(t.Select.topologies, in.Topology()) { // not earlier: the machines' templates have a say in it
+	if !among(t.Select.topologies, in.Topology()) { // not earlier: the launch templates affect the DNS mode
 		return nil
 	}
 	way := t.cross(ctx, seen, in)
@@ -188,7 +188,7 @@ func (t *taker) read(ctx context.Context, f folder) *result {
 	return &result{row, way}
 }
 
-// audit fills in what an audit says.
+// auditCluster runs the audit and copies its results into row.
 func (t *taker) audit(ctx context.Context, in audit.Input, row *Row) {
 	if t.Probes && in.Cloud != nil {
 		ctx, cancel := context.WithTimeout(ctx, probesTimeout)

@@ -41,7 +41,7 @@ spec:
 	}
 }
 
-// taken returns what of says of each row, in one line.
+// taken runs Take and joins the result of the function of for each row into one line.
 func taken(t testing.TB, c Config, of func(Row) any) string {
 	t.Helper()
 	rows, err := Take(t.Context(), c)

@@ -11,22 +11,22 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// Standing is where a cluster stands on its way to the kOps that refuses gossip.
+// Status is a cluster's readiness for the kOps release that refuses gossip.
 type Standing string
 
-// The standings.
+// The statuses.
 const (
-	Stuck   Standing = "stuck"   // somebody has to mend or decide something first
-	CanGo   Standing = "can-go"  // there is a plan, and no finding is in its way
+	Stuck   Standing = "stuck"   // the operator has to fix or decide something first
+	CanGo   Standing = "can-go"  // there is a plan, and no blocker
 	Ready   Standing = "ready"   // that kOps may update it now
-	Unknown Standing = "unknown" // something that decides was not seen
+	Unknown Standing = "unknown" // something decisive was not observed
 	Unread  Standing = "unread"  // not even its spec could be read
 )
 
-// Standings returns all standings, in the order in which people ask for them.
+// Statuses returns all statuses, in display order.
 func Standings() []Standing { return []Standing{Stuck, CanGo, Ready, Unknown, Unread} }
 
-// String returns the standing for people.
+// String returns the status as messages word it.
 func (s Standing) String() string {
 	switch s {
 	case Stuck:
@@ -52,7 +52,7 @@ type Row struct {
 	KopsVersion string            `json:"kopsVersion,omitempty"`
 
 	Standing Standing `json:"standing"`
-	// InTheWay is the first thing to see to; empty if the cluster is ready or can go.
+	// Blocker is the first thing to fix; empty if the cluster is [Ready] or [ReadyToMigrate].
 	InTheWay string `json:"inTheWay,omitempty"`
 	// Error is why its store or its cloud could not be read.
 	Error string `json:"error,omitempty"`
@@ -61,20 +61,20 @@ type Row struct {
 	// Cost is nil if there is no plan, or nothing to do.
 	Cost *Cost `json:"cost,omitempty"`
 
-	// Readiness, Findings and NotSeen are those of its audit; nil if it is [Unread].
+	// Readiness, Findings and NotSeen are those of its audit; nil if it is [Unreadable].
 	Readiness *audit.Readiness `json:"readiness,omitempty"`
 	Findings  []audit.Finding  `json:"findings,omitzero"`
 	NotSeen   []string         `json:"unknown,omitzero"`
 }
 
-// Cost is what a crossing takes, by its plan.
+// Cost is the cost of a migration, according to its plan.
 type Cost struct {
 	Steps    int `json:"steps"`
 	Replaced int `json:"replaced"` // nodes
-	Minutes  int `json:"minutes"`  // a planning figure, without holds
+	Minutes  int `json:"minutes"`  // an estimate, without waits for approval
 	// DowntimeMinutes estimates the API downtime that the plan announces.
 	DowntimeMinutes int `json:"downtimeMinutes,omitempty"`
-	// FromSpec: the machines were not seen, and are taken to be as the spec says.
+	// FromSpec: the machines were not observed, and are assumed to match the spec.
 	FromSpec bool `json:"fromSpec,omitempty"`
 }
 
@@ -109,8 +109,8 @@ func (r Row) ReadyWord() string {
 	return "unknown"
 }
 
-// judge returns the standing of an audited cluster and the first thing in its way. What is known to be wrong goes before
-// what was not seen.
+// statusAndBlocker returns the status of an audited cluster and its first blocker. A known problem takes precedence
+// over what was not observed.
 func (r Row) judge(way crossing) (Standing, string) {
 	if r.Readiness.Ready {
 		return Ready, ""
@@ -146,7 +146,7 @@ func (r Row) nameBlocker(f audit.Finding) string {
 	return name + "; " + audit.TooOld + " too old: " + stages
 }
 
-// firstLine returns the first of an error's lines; a spec with many faults has one for each.
+// firstLine returns the first line of an error; an invalid spec has one line for each problem.
 func firstLine(err error) string {
 	line, _, _ := strings.Cut(err.Error(), "\n")
 	return line

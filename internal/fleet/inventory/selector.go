@@ -12,8 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// Selector selects the clusters that have one of its names, one of its clouds, one of its topologies, and all of its labels.
-// What it has none of does not count, so that the zero value selects all.
+// Selector selects the clusters that have one of its names, one of its clouds, one of its DNS modes, and all of its
+// labels. An empty criterion matches everything, so the zero value selects all.
 type Selector struct {
 	patterns   []string
 	labels     []requirement
@@ -27,7 +27,7 @@ type requirement struct {
 	valued, negated bool
 }
 
-// ParseSelector reads patterns of names as a shell has them, labels as kubectl has them, and clouds and topologies by name.
+// ParseSelector parses shell-style name patterns, kubectl-style label selectors, and the names of clouds and DNS modes.
 func ParseSelector(patterns, labels, clouds, topologies []string) (s Selector, err error) {
 	for _, p := range patterns {
 		if _, err := path.Match(p, ""); err != nil || p == "" || strings.Contains(p, "/") {

@@ -1,8 +1,8 @@
 // Package job runs a fleet on Kubernetes as an Indexed Job, with one index for each cluster.
 //
-// It schedules nothing. Kubernetes starts the lowest indexes that are not complete, which are the clusters whose turn
-// comes first, and each pod waits for its turn as package fleet has it. No index is ever given up alone, since those
-// behind it would wait for ever: a pod succeeds once the fleet can go on without it, or else the whole Job fails.
+// It schedules nothing. Kubernetes starts the lowest incomplete indexes, which are the clusters that are due first, and
+// each pod waits until package fleet finds its cluster due. No single index is ever abandoned, since the later ones
+// would wait forever: a pod succeeds once the fleet can continue without it, or else the whole Job fails.
 package job
 
 import (
@@ -31,7 +31,7 @@ type Config struct {
 	ServiceAccount string
 	// KubeconfigSecret has, under the key config, a context for each cluster. Labs need none.
 	KubeconfigSecret string
-	// EnvSecret has environment variables, for stores and clouds that know no service accounts. Default none.
+	// EnvSecret has environment variables, for stores and clouds that do not support service accounts. Default none.
 	EnvSecret string
 	// Args are more flags of muster fleet reconcile.
 	Args []string
@@ -48,7 +48,7 @@ const (
 	wavesKey      = "waves.yaml.gz"
 	kubeconfigDir = "/etc/muster/kube"
 	user          = int64(65532)
-	// grace is how long a pod may tidy up after the action that it was interrupted in, in seconds.
+	// terminationGraceSeconds is how long a pod may clean up after an interrupted action.
 	grace = int64(600)
 	// Pods that end with these exit codes of muster would do so again: bad input, and a fleet that is halted.
 	exitUsage, exitRefused = 2, 4

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Client makes the Job of one fleet, and looks at it.
+// Client creates and observes the Job of one fleet.
 type Client struct {
 	manifest Manifest
 	api      *rest.RESTClient
@@ -46,14 +46,14 @@ func (c *Client) core(verb, resource string) *rest.Request {
 	return c.api.Verb(verb).AbsPath("/api/v1").Namespace(c.manifest.Job.Namespace).Resource(resource)
 }
 
-// State is what Kubernetes says of a Job. The zero State is one that is complete, or not there.
+// State is the status of a Job. It is zero if the Job is complete or does not exist.
 type State struct {
 	Active  bool   // it has not ended
 	Ready   int32  // pods that run
 	Failure string // why it has failed
 }
 
-// State looks at the Job.
+// State reads the Job's status.
 func (c *Client) State(ctx context.Context) (State, error) {
 	var j batchv1.Job
 	err := c.jobs(http.MethodGet).Name(c.manifest.Job.Name).Do(ctx).Into(&j)
@@ -79,14 +79,14 @@ func (c *Client) State(ctx context.Context) (State, error) {
 	return s, nil
 }
 
-// Submit makes the Job, in the place of an earlier one, which should have ended.
+// Submit creates the Job, replacing an earlier one, which should have ended.
 func (c *Client) Submit(ctx context.Context) error {
 	// Kubernetes accepts a Job whose account is missing, and never starts it.
 	account := c.manifest.Job.Spec.Template.Spec.ServiceAccountName
 	if err := c.core(http.MethodGet, "serviceaccounts").Name(account).Do(ctx).Error(); apierrors.IsNotFound(err) {
 		return fmt.Errorf("create %s: %w; create the service account, and bind it to your cloud role", c, err)
 	}
-	// The name has the digest of the content, so one that is there is the same.
+	// The name contains the digest of the content, so an existing ConfigMap is identical.
 	if err := create(ctx, c.core(http.MethodPost, "configmaps"), c.manifest.Waves); err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("create the ConfigMap of %s: %w", c, err)
 	}

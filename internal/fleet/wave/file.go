@@ -39,7 +39,7 @@ func (f File) Members() (all []Member) {
 	return all
 }
 
-// WaveOf returns the index of a cluster's wave; -1 if it is no member.
+// WaveOf returns the index of a cluster's wave, or -1 if the cluster is not in the fleet.
 func (f File) WaveOf(name string) int {
 	return slices.IndexFunc(f.Waves, func(w Wave) bool {
 		return slices.ContainsFunc(w.Members, func(m Member) bool { return m.Name == name })
@@ -103,8 +103,8 @@ var separator = regexp.MustCompile(`\n---[ \t\r]*\n`)
 // maxHead bounds the first document, in bytes: a cluster has about 200 there.
 const maxHead = 2 << 20
 
-// Read parses a wave file. One that was edited or cut short is a [*plan.FileError]; where names it there. Plans of another
-// muster's model are accepted, to be looked at: see [plan.File.Usable].
+// Read parses a wave file. An edited or truncated file is a [*plan.FileError] that names it as where. Plans made with
+// another Muster release's model are accepted, for inspection only: see [plan.File.Usable].
 func Read(ctx context.Context, where string, data []byte) (File, error) {
 	fault := func(format string, args ...any) (File, error) {
 		what := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ")

@@ -8,9 +8,9 @@ import (
 	_ "time/tzdata" // the image of a Job has no zones, nor has Windows
 )
 
-// Hours are the times of a week in which to work: "[DAYS] FROM-TO [ZONE]", such as "Mon-Thu,Sat 22:00-04:00 Europe/Berlin".
-// Without days every day counts, and the zone is UTC unless named. A night belongs to the day on which it begins. Empty
-// hours are always open.
+// Hours is a weekly maintenance window: "[DAYS] FROM-TO [ZONE]", such as "Mon-Thu,Sat 22:00-04:00 Europe/Berlin".
+// Without days every day counts, and the zone defaults to UTC. A window past midnight belongs to the day on which it
+// begins. An empty window is always open.
 type Hours string
 
 // Check returns an error if the hours cannot be read.

@@ -2,15 +2,15 @@ package wave
 
 import "slices"
 
-// Phase is where a cluster stands, in a word.
+// Phase summarizes a cluster's status in one word.
 type Phase string
 
-// The phases. In the last three a cluster has ended, and takes no place in the budget.
+// The phases. In the last three a cluster has ended, and does not count against the budget.
 const (
-	Waiting Phase = "waiting" // for its turn, or for a process to go on with it
+	Waiting Phase = "waiting" // for its turn, or for a process to resume it
 	Moving  Phase = "moving"
 	Holding Phase = "holding" // waits for approval
-	Paused  Phase = "paused"  // by itself, not with the fleet
+	Paused  Phase = "paused"  // individually, not with the fleet
 	Unknown Phase = "unknown" // its journal cannot be read
 	Done    Phase = "done"
 	Failed  Phase = "failed"
@@ -20,30 +20,31 @@ const (
 // Ended reports whether the fleet has nothing more to do with a cluster in this phase.
 func (p Phase) Ended() bool { return p == Done || p == Failed || p == Skipped }
 
-// Position is what decides about a cluster's turn.
+// Position is the part of a cluster's status that decides whether it is due.
 type Position struct {
 	Phase Phase `json:"phase"`
 	Begun bool  `json:"begun"` // its journal has entries
-	// Retried: it has failed before. Until it is done, it keeps others from beginning as its failure did.
+	// Retried: it has failed before. Until it is done, it keeps other clusters from starting, as its failure did.
 	Retried bool `json:"retried,omitempty"`
 	// InUse: a process that may be alive holds its lock. It then counts against the budget even if it has failed or is skipped.
 	InUse bool `json:"-"`
 }
 
-// Turn is what follows from the positions of a wave's clusters.
+// Turn is the scheduling decision for a wave.
 type Turn struct {
-	// Due are the clusters that have a place in the budget, by their index in the wave.
+	// Due are the clusters that fit into the budget, by their index in the wave.
 	Due []int
-	// Halted: more have failed than the wave tolerates. Those that have begun go on, since half-way is no place to stay.
+	// Halted: more clusters have failed than the wave tolerates. Those that have begun continue, so that none is left
+	// half migrated.
 	Halted bool
-	// Deferred: a cluster cannot begin yet, because somebody works on one that has ended.
+	// Deferred: a cluster cannot begin yet, because a process is working on a failed or skipped one.
 	Deferred bool
 }
 
 // Passed reports whether the next wave may begin.
 func (t Turn) Passed() bool { return !t.Halted && !t.Deferred && len(t.Due) == 0 }
 
-// Turn gives the places of the budget to the first clusters of the wave that have not ended.
+// Turn assigns the budget to the first clusters of the wave that have not ended.
 func (w Wave) Turn(b Budget, at []Position) Turn {
 	var t Turn
 	failed, retried, away := 0, 0, 0
@@ -70,8 +71,8 @@ func (w Wave) Turn(b Budget, at []Position) Turn {
 	return t
 }
 
-// deferForLocked keeps due clusters from beginning while their places are taken by failed or skipped clusters that somebody
-// finishes or rolls back by hand.
+// deferForLocked keeps due clusters from starting while the budget is used by failed or skipped clusters that the
+// operator is finishing or rolling back manually.
 func (w Wave) deferForLocked(b Budget, at []Position, t *Turn) {
 	clusters, away := 0, 0
 	for i, p := range at {
@@ -87,7 +88,7 @@ func (w Wave) deferForLocked(b Budget, at []Position, t *Turn) {
 	})
 }
 
-// Minutes returns how long the wave takes by its plans' figures, if nothing waits for people or for the hours.
+// Minutes estimates the wave's duration from its plans, without waits for approval or the maintenance window.
 func (w Wave) Minutes(b Budget) (minutes int) {
 	at, spent := make([]Position, len(w.Members)), make([]int, len(w.Members))
 	for t := w.Turn(b, at); !t.Passed(); t = w.Turn(b, at) {

@@ -1,13 +1,12 @@
-// Package wave decides in which order many clusters cross, and whose turn it is.
+// Package wave decides the order in which many clusters are migrated, and which of them are due.
 //
-// It takes values and returns values. How one cluster crosses is package plan's business, and package fleet carries
-// waves out.
+// It is pure. Package plan decides how one cluster is migrated, and package fleet executes waves.
 //
 // # Invariants
 //
-//   - No cluster has its turn before the waves before it have passed.
-//   - A turn follows from where the clusters stand, and lasts until its cluster has ended. So processes that know nothing of
-//     one another keep one budget, also if what they know is out of date.
+//   - No cluster is due until all earlier waves have passed.
+//   - Which clusters are due follows from their positions, and a cluster stays due until it has ended. So independent
+//     processes keep one budget, even if their information is out of date.
 package wave
 
 import (
@@ -18,28 +17,28 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// Member is a cluster of a fleet.
+// Cluster is one cluster of a fleet.
 type Member struct {
 	Name  string `yaml:"name"`
 	State string `yaml:"state"`         // URL of its state store
 	Lab   string `yaml:"lab,omitempty"` // its directory, if it is a lab
-	// Hard says why it goes last; empty for most.
+	// Hard is the reason why the cluster goes last; empty for most.
 	Hard   string    `yaml:"hard,omitempty"`
 	PlanID string    `yaml:"plan"`
 	Plan   plan.File `yaml:"-"`
 }
 
-// away returns how many of the cluster's nodes its plan lets be away at once.
+// maxNodesAway returns how many of the cluster's nodes its plan replaces at once.
 func (m Member) away() int { return m.Plan.Problem.MostAway() }
 
-// Wave is clusters that may move side by side, in the order in which they begin.
+// Wave is a set of clusters that may be migrated concurrently, in the order in which they begin.
 type Wave struct {
 	// Tolerate is how many of them may fail without halting the fleet.
 	Tolerate int      `yaml:"tolerate"`
 	Members  []Member `yaml:"clusters"`
 }
 
-// Budget bounds what is under way at a time.
+// Budget limits what is in progress at a time.
 type Budget struct {
 	Clusters  int   `yaml:"clusters"`            // begun and not ended; 1 or more
 	NodesAway int   `yaml:"nodesAway,omitempty"` // in all of those together; 0 is no limit
@@ -62,8 +61,8 @@ const (
 	maxWave = 30
 )
 
-// Arrange puts clusters into waves and seals them: canaries, then growing waves from cheap to costly, then the hard cases,
-// which begin with a single one again.
+// Arrange sorts clusters into waves and computes the file's checksum: canaries first, then growing waves from cheap to
+// costly, then the hard cases, which again begin with a single cluster.
 func Arrange(members []Member, o Options) (File, error) {
 	for _, name := range slices.Concat(o.Canaries, o.Last) {
 		if !slices.ContainsFunc(members, func(m Member) bool { return m.Name == name }) {
@@ -98,7 +97,7 @@ func Arrange(members []Member, o Options) (File, error) {
 	return f, nil
 }
 
-// grow cuts members into waves, the first of the given size.
+// splitIntoWaves splits clusters into growing waves, the first of the given size.
 func (o Options) grow(members []Member, size int) (waves []Wave) {
 	for len(members) > 0 {
 		n := min(size, len(members))
@@ -114,7 +113,7 @@ func byCost(a, b Member) int {
 	return cmp.Or(cmp.Compare(x.Replaced, y.Replaced), cmp.Compare(x.Risk, y.Risk), cmp.Compare(a.Name, b.Name))
 }
 
-// hardship returns what makes a plan a hard case; empty if nothing does.
+// hardCaseReason returns what makes a plan a hard case; empty if nothing does.
 func hardship(p plan.File) string {
 	switch c := p.Certificate; {
 	case c != nil && len(c.Excused) > 0:

@@ -1,12 +1,13 @@
-// Package web shows a fleet in a browser, and each of its clusters as it moves.
+// Package web shows a fleet and the progress of each of its clusters in a browser.
 //
-// It keeps nothing and steers nothing: pages are made from audits (package inventory) and from the clusters' own journals.
-// The browser's script only fetches the page again and carries the differences over, so that everything is said in Go.
+// It stores nothing and controls nothing: pages are built from audits (package inventory) and from the clusters'
+// journals. The browser's script only fetches the page again and applies the differences, so all content is rendered in
+// Go.
 //
 // # Invariants
 //
 //   - Nothing is written to a state store, and no request waits for one.
-//   - What cannot be read any more is shown as such, never as it last was without a word.
+//   - Data that can no longer be read is marked as such, never silently shown as current.
 //   - Pages are built with package page, which escapes; they load nothing from elsewhere.
 package web
 
@@ -26,17 +27,18 @@ import (
 )
 
 const (
-	// poll is how often the journals of clusters that move are read.
+	// pollInterval is how often the journals of migrating clusters are read.
 	poll = 2 * time.Second
 	// auditEvery is how often all clusters are audited.
 	auditEvery = 10 * time.Minute
-	// attention is how long a request counts as somebody looking. Reads cost money: without one, none are made.
+	// viewerTimeout is how long after a request the board keeps reading. Reads cost money, so none are made without a
+	// viewer.
 	attention = time.Minute
 )
 
 // Config says what a board shows.
 type Config struct {
-	// Inventory selects the clusters. Its Progress is the board's to set.
+	// Inventory selects the clusters. The board sets its Progress.
 	Inventory inventory.Config
 	// Take audits them: [inventory.Take].
 	Take func(context.Context, inventory.Config) ([]inventory.Row, error)
@@ -46,7 +48,7 @@ type Config struct {
 	Args func(storeURL, name string) string
 }
 
-// Board has the latest that is known of a fleet, and serves it as pages. [Board.Run] keeps it fresh.
+// Board has the latest known state of a fleet, and serves it as pages. [Board.Run] keeps it up to date.
 type Board struct {
 	cfg Config
 
@@ -54,15 +56,15 @@ type Board struct {
 	members  map[id]*member
 	waves    map[string]fleet.Control // the newest of each store
 	troubles map[string]string        // by what was attempted
-	audited  time.Time                // when all last were; zero before the first audit has ended
-	done, of int                      // how far an audit is
+	audited  time.Time                // when the last full audit began; zero until the first has ended
+	done, of int                      // progress of the current audit
 	asked    time.Time                // the last request
 }
 
-// id identifies a cluster: two stores may have the same name.
+// id identifies a cluster: two stores may have clusters of the same name.
 type id struct{ store, name string }
 
-// member is what is known of one cluster. What it points to is never changed, so that a copy needs no lock.
+// clusterState is what is known of one cluster. What it points to is never changed, so that a copy needs no lock.
 type member struct {
 	inventory.Row
 	lab     bool
@@ -90,13 +92,13 @@ func New(cfg Config) *Board {
 	return b
 }
 
-// Run reads until ctx ends. It fails only if the first audit does; later troubles are shown on the pages.
+// Run reads until ctx ends. It fails only if the first audit does; later errors are shown on the pages.
 func (b *Board) Run(ctx context.Context) error {
 	if err := b.auditAll(ctx); err != nil {
 		return err
 	}
 	var g errgroup.Group
-	for i, st := range slices.Concat(b.cfg.Labs, b.cfg.Inventory.Stores) { // apart, so that a silent one holds up no other
+	for i, st := range slices.Concat(b.cfg.Labs, b.cfg.Inventory.Stores) { // separately, so that an unresponsive store delays no other
 		r := &reader{board: b, store: st, lab: i < len(b.cfg.Labs)}
 		g.Go(func() error { return b.whileWatched(ctx, r.read) })
 	}
@@ -113,7 +115,7 @@ func (b *Board) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// whileWatched calls do every poll while somebody looks, until ctx ends.
+// whileWatched calls do every pollInterval while the board has a viewer, until ctx ends.
 func (b *Board) whileWatched(ctx context.Context, do func(context.Context)) error {
 	for {
 		b.mu.Lock()
@@ -143,7 +145,7 @@ func (b *Board) auditAll(ctx context.Context) error {
 		m.Row, m.audited = r, began
 		b.members[m.id()] = m
 	}
-	// One that has begun to move stays, though it no longer has the topology that was selected.
+	// A cluster with a run stays, even if it no longer has the selected DNS mode.
 	maps.DeleteFunc(b.members, func(_ id, m *member) bool { return m.audited.Before(began) && !m.lab && m.run == nil })
 	b.audited = began
 	return nil
@@ -158,7 +160,7 @@ func (b *Board) auditOutdated(ctx context.Context) {
 			}
 			one, began := b.cfg.Inventory, time.Now()
 			one.Stores, one.Select = []store.Store{st}, inventory.Named(m.Name)
-			rows, _ := b.cfg.Take(ctx, one) // a store that fails is told by its reader
+			rows, _ := b.cfg.Take(ctx, one) // the store's reader reports a failure
 			row := inventory.Row{Name: m.Name, Store: m.Store, Standing: inventory.Unread, InTheWay: "the cluster could not be read after its run"}
 			if i := slices.IndexFunc(rows, func(r inventory.Row) bool { return r.Name == m.Name }); i >= 0 {
 				row = rows[i]
@@ -180,7 +182,7 @@ func (b *Board) membersOf(st store.Store) (all []member) {
 	return all
 }
 
-// update changes a member, if it still is one.
+// updateCluster changes a cluster's state, if the board still has the cluster.
 func (b *Board) update(id id, change func(*member)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -189,7 +191,7 @@ func (b *Board) update(id id, change func(*member)) {
 	}
 }
 
-// note shows on all pages that something failed, until it has worked again.
+// setWarning shows err on all pages, or removes the warning if err is nil.
 func (b *Board) note(what string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -199,7 +201,7 @@ func (b *Board) note(what string, err error) {
 	}
 }
 
-// look returns what pages are made from, and counts as somebody looking.
+// currentView returns the data that pages are built from, and records that the board has a viewer.
 func (b *Board) look() view {
 	b.mu.Lock()
 	defer b.mu.Unlock()

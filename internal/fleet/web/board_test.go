@@ -31,7 +31,7 @@ type scene struct {
 	board       *Board
 	reads       atomic.Int64
 	denied      atomic.Bool
-	ready       atomic.Bool // what audits say
+	ready       atomic.Bool // the audits' results
 }
 
 func (s *scene) URL() string { return "s3://state" }
@@ -53,7 +53,7 @@ func (s *scene) Names(ctx context.Context, prefix string) ([]string, error) {
 	return s.real.Names(ctx, prefix)
 }
 
-// play runs a story in a bubble. Without clusters the store is a lab's.
+// play runs a scenario in a synctest bubble. Without clusters the store is a lab's.
 func play(t *testing.T, clusters int, story func(*scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{t: t}
@@ -73,7 +73,7 @@ func play(t *testing.T, clusters int, story func(*scene)) {
 		}
 		s.board = New(cfg)
 		go s.board.Run(t.Context())
-		time.Sleep(poll / 2) // the story goes on between polls
+		time.Sleep(poll / 2) // the scenario continues between polls
 		story(s)
 	})
 }

@@ -62,7 +62,7 @@ func prefixed(prefix, text string) string {
 	return prefix + text
 }
 
-// putNow says where the cluster is, what comes next, and what to type.
+// putCurrentStatus shows the cluster's status, what comes next, and the command to run.
 func (it item) putNow(p *page.Page, args string) {
 	fine := map[kind]string{canGo: "There is a plan, and no blocker.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.Deadline().Refused)}[it.kind]
 	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.badge(), cmp.Or(it.detail, fine))
@@ -90,7 +90,7 @@ func (it item) putNow(p *page.Page, args string) {
 	p.Put(`</section>`)
 }
 
-// outlook returns headings and texts about a run that is under way; a text may be empty.
+// statusRows returns headings and texts about a run in progress; a text may be empty.
 func (r *run) outlook() [][2]string {
 	var action, next, approval string
 	if a, ok := r.action(); ok {
@@ -132,10 +132,10 @@ func (r *run) approvalRows() [][2]string {
 	return [][2]string{{"This step", step}, {"Verified", strings.Join(verified, "\n")}, {"Check first", strings.Join(r.prompt.CheckFirst, "\n")}}
 }
 
-// putGroups draws each group's nodes: those that were replaced, the one that is, and those that are as they were.
+// putGroups draws each group's nodes as replaced, being replaced or not replaced.
 func (r *run) putGroups(p *page.Page) {
 	replaced := r.story.ReplacedOnTheWay(r.Leg.Direction)
-	if r.Leg.Number == 1 { // with those that a person replaced, which are not counted by leg
+	if r.Leg.Number == 1 { // includes nodes replaced manually, which are not counted by pass
 		clear(replaced)
 		for _, n := range r.story.Replacements.Nodes {
 			replaced[n.Group]++

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// maxObstacles is how many of the commonest obstacles are shown.
+// maxBlockers is how many of the most common blockers are shown.
 const maxObstacles = 4
 
 func (v view) fleetPage() string {
@@ -84,7 +84,7 @@ func (k kind) counted(n int) string {
 	return k.String()
 }
 
-// putSquare draws a cluster for eyes and pointers; keyboards and screen readers have the table.
+// putSquare draws a cluster as a square. Keyboard and screen reader users have the table instead.
 func (v view) putSquare(p *page.Page, it item) {
 	p.Put(`<a class="%s" title="%s: %s"`, it.kind.class(), it.title(), it.word)
 	if v.live && it.Store != "" {
@@ -121,7 +121,7 @@ func (v view) putWaves(p *page.Page, c fleet.Control) {
 	p.Put(`</ol></section>`)
 }
 
-// putObstacles shows what to mend first to free the most clusters.
+// putBlockers shows the blockers that affect the most clusters.
 func (v view) putObstacles(p *page.Page) {
 	clusters := map[string]int{}
 	for _, it := range v.items {
@@ -153,7 +153,7 @@ func (v view) putFilters(p *page.Page, counts [kinds]int) {
 	p.Put(`</div>`)
 }
 
-// putTable names its roles, since some browsers forget them for a table that is laid out as a grid.
+// putTable sets ARIA roles explicitly, since some browsers drop them for a table that is laid out as a grid.
 func (v view) putTable(p *page.Page, severalStores bool) {
 	p.Put(`<table id="clusters" role="table" aria-label="Clusters"><thead><tr role="row">`)
 	for _, head := range []string{"Cluster", "Status", "DNS mode, kOps", "Step, blocker or downtime", "Migration"} {

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-// kind sorts clusters by what they want of a person, the most urgent first. Each has a colour and a filter.
+// kind classifies clusters by the attention they need, the most urgent first. Each has a color and a filter.
 type kind int
 
 const (
@@ -18,7 +18,7 @@ const (
 	stuck
 	canGo
 	unknown
-	crossed // its run is done, and no audit says more
+	crossed // its run is done, and no later audit is conclusive
 	ready
 	kinds
 )
@@ -33,15 +33,15 @@ func (k kind) class() string {
 	return [kinds]string{"needs-you", "moving", "stuck", "can-go", "unknown", "crossed", "ready"}[k]
 }
 
-// phase is where a cluster is, by its audit and its journal together.
+// phase is a cluster's status, from its audit and its journal together.
 type phase struct {
 	kind   kind
 	word   string
-	detail string // what it does or waits for, or what is in its way
+	detail string // its current activity, what it waits for, or its blocker
 	next   string // the words of the command to type next, without the cluster
 }
 
-// phase returns where a cluster is. failed is why its wave gave up on it, if it did.
+// phase returns a cluster's status. failed is why its wave gave up on it, if it did.
 func (m member) phase(failed string) phase {
 	done := m.run != nil && m.run.story.State == journal.StateDone
 	switch {
@@ -83,7 +83,7 @@ func (r *run) phase() phase {
 	return p
 }
 
-// action returns the last one that was begun and is not done.
+// currentAction returns the run's latest action; ok is false if there is none or it is done.
 func (r *run) action() (last report.MigrationAction, ok bool) {
 	for _, s := range r.story.Steps {
 		for _, a := range s.Actions {
@@ -95,7 +95,7 @@ func (r *run) action() (last report.MigrationAction, ok bool) {
 	return last, r.Begun && last.ID != "" && last.Result != report.StepDone
 }
 
-// gates returns the last n answers of gates, newest first.
+// latestGates returns the last n gate results, newest first.
 func (r *run) gates(n int) (all []report.GateAnswer) {
 	for _, s := range r.story.Steps {
 		all = append(all, s.Needs...)

@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	// quietPerPoll is how many clusters at rest are read in a poll, on average, so that a large fleet costs no more requests
-	// than a small one.
+	// idlePerPoll is how many idle clusters are read in a poll, on average, so that a large fleet costs no more
+	// requests than a small one.
 	quietPerPoll = 25
-	// storeTimeout is how long a store may be silent before pages say so.
+	// storeTimeout is how long a store may be unresponsive before pages show a warning.
 	storeTimeout = 15 * time.Second
 	// roundTimeout bounds reading a store's journals, of which one may have ten thousand entries.
 	roundTimeout = 2 * time.Minute
@@ -60,11 +60,11 @@ func (r *reader) read(ctx context.Context) {
 			return nil
 		})
 	}
-	_ = g.Wait() // failures are in the members
+	_ = g.Wait() // errors are in the clusters' states
 	r.followers = followers
 }
 
-// readTop reads what belongs to no cluster: the waves, and which cluster a lab has.
+// readFleetAndLabs reads the store's newest fleet control and, in a lab's store, which clusters have runs.
 func (r *reader) readTop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -90,7 +90,6 @@ func (r *reader) readTop(ctx context.Context) error {
 	return nil
 }
 
-// withRuns returns the clusters of which a store has runs.
 func withRuns(ctx context.Context, st store.Store) (clusters []string, err error) {
 	names, err := st.Names(ctx, "")
 	for _, name := range names {
@@ -105,7 +104,7 @@ func withRuns(ctx context.Context, st store.Store) (clusters []string, err error
 	return clusters, err
 }
 
-// run is a cluster's current run, as far as its journal went at one time.
+// run is a snapshot of a cluster's current run.
 type run struct {
 	reconcile.Status
 	alive   bool // a process held the lock
@@ -137,12 +136,12 @@ func (f *follower) follow(ctx context.Context) error {
 		f.run = nil
 		return nil
 	}
-	// The lock comes first: once it is seen free, the journal has how its holder ended.
+	// Read the lock first: once it is free, the journal shows how its holder ended.
 	l, err := lock.Inspect(ctx, f.store, reconcile.LockKey(f.cluster))
 	if err != nil {
 		return err
 	}
-	// Only the lock's holder writes journals, and only one.
+	// Only the lock's holder writes to a journal, and only to one.
 	same := f.run != nil && slices.Equal(ids, f.ids) && l.Since.Equal(f.run.Lock.Since)
 	var record reconcile.Record
 	switch {
@@ -165,7 +164,6 @@ func (f *follower) follow(ctx context.Context) error {
 	return f.take(record, l, ids)
 }
 
-// take makes a record the current run.
 func (f *follower) take(record reconcile.Record, l lock.State, ids []string) (err error) {
 	now := &run{alive: l.Alive(time.Now()), problem: record.Plan.Problem, noticed: time.Now()}
 	if now.Status, err = record.Status(l); err != nil {
@@ -182,7 +180,7 @@ func (f *follower) take(record reconcile.Record, l lock.State, ids []string) (er
 	case f.run != nil && f.run.story.Journal == now.story.Journal:
 		now.noticed = f.run.noticed
 	case f.tried.IsZero() && now.story.Ended.Before(now.noticed):
-		now.noticed = now.story.Ended // it was there before the board
+		now.noticed = now.story.Ended // the run predates the board
 	}
 	f.run, f.ids = now, ids
 	return nil

@@ -31,7 +31,7 @@ type view struct {
 	done, of int
 }
 
-// item is a cluster and where it is.
+// item is a cluster and its phase.
 type item struct {
 	member
 	phase
@@ -61,7 +61,7 @@ func Snapshot(rows []inventory.Row, audited time.Time) string {
 	return v.fleetPage()
 }
 
-// frame returns a whole page around what content puts. news is what a screen reader says when it changes.
+// renderPage returns a whole page around what content writes. A screen reader announces news when it changes.
 func (v view) frame(title, news string, content func(*page.Page)) string {
 	policy := "default-src 'none'; base-uri 'none'; form-action 'none'; style-src 'unsafe-inline'; img-src data:"
 	if v.live {
@@ -105,7 +105,7 @@ func (v view) missingPage(wanted id) string {
 	})
 }
 
-// putSteps draws a run's steps as a bar, with words for those who do not see it.
+// putSteps draws a run's steps as a bar, with a label for screen readers.
 func (r *run) putSteps(p *page.Page) {
 	p.Put(`<span class="bar" role="img" aria-label="%s">`, r.story.Progress)
 	for i, s := range r.Leg.Steps {
@@ -114,7 +114,7 @@ func (r *run) putSteps(p *page.Page) {
 	p.Put(`</span>`)
 }
 
-// stage returns the class of the i-th of some things, of which done are.
+// progressClass returns the CSS class of item i in a sequence whose first done items are finished.
 func stage(i, done int) string { return []string{"behind", "now", "ahead"}[cmp.Compare(i, done)+1] }
 
 func costText(c *inventory.Cost) string {
