@@ -11,13 +11,13 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/weave"
 )
 
-// Configuration is one overlay of a spec.
+// MeshConfig is the configuration of one gossip mesh in a cluster spec.
 type Configuration struct {
 	Overlay Overlay
 	Config  cluster.GossipConfig
 }
 
-// Configured returns the overlays that a spec's nodes run, primary first, with kOps's defaults; none without a spec.
+// ConfiguredMeshes returns the meshes that a spec's nodes run, primary first, with kOps's defaults; nil for a nil spec.
 func Configured(spec *cluster.Cluster) []Configuration {
 	if spec == nil {
 		return nil
@@ -44,8 +44,8 @@ func Configured(spec *cluster.Cluster) []Configuration {
 	return configs
 }
 
-// NewSide returns the side for an overlay and its peers. Each reader and leaf uses a unique node name, because weave
-// refuses a second peer of the same name. A nil dial connects directly.
+// NewConnector returns a Connector for a mesh and its seed peers. Each reader and leaf uses a unique node name, because
+// weave refuses a second peer of the same name. A nil dial connects directly.
 func NewSide(overlay Overlay, at []netip.AddrPort, secret []byte, dial visit.Dialer) Side {
 	side := Side{Overlay: overlay, At: at}
 	if overlay == Memberlist {

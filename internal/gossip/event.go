@@ -19,10 +19,10 @@ const (
 	PeerGone      EventKind = "went"     // unreachable, dead or left
 	LinkLost      EventKind = "cut off"  // no connection to any peer
 	LinkBack      EventKind = "back"     // connected again
-	Replaced      EventKind = "replaced" // a held record, by another writer
-	Reasserted    EventKind = "written"  // a held record, by us
-	Fight         EventKind = "fight"    // another writer keeps replacing a held record
-	HoldPaused    EventKind = "paused"   // the held addresses do not answer; other writers win
+	Replaced      EventKind = "replaced" // a maintained record, by another writer
+	Reasserted    EventKind = "written"  // a maintained record, by us
+	Fight         EventKind = "fight"    // another writer keeps replacing a maintained record
+	HoldPaused    EventKind = "paused"   // the published addresses do not answer; other writers win
 	HoldResumed   EventKind = "resumed"
 )
 
@@ -36,8 +36,8 @@ type Event struct {
 	From    string    `json:"from,omitempty"`
 	To      string    `json:"to,omitempty"`
 	Version uint64    `json:"version,omitempty"`
-	// Told is who wrote it or sent it to us first, as far as the overlay shows. The overlays do not sign: writers may
-	// use any name.
+	// Source is the peer that wrote the record or sent it to us first, as far as the mesh shows. Records are not
+	// signed, so a writer can use any name.
 	Told string `json:"told,omitempty"`
 	Note string `json:"note,omitempty"`
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-// fakeWriter is an overlay of one map, for tests in fake time. It keeps the
-// rule of versions.
+// fakeWriter is a mesh backed by one map, for tests in fake time. It follows the versioning rule.
 type fakeWriter struct {
 	mu      sync.Mutex // guards what follows
 	records map[string]legacy.Record
@@ -125,7 +124,7 @@ func (w *fakeWriter) Delete(_ context.Context, key string) error {
 // only a greater version.
 type stubborn struct {
 	w    *fakeWriter
-	mu   sync.Mutex // guards held
+	mu   sync.Mutex // guards the records
 	held legacy.Record
 }
 

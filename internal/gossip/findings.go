@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-// NodePrefix begins the node names that Muster uses to read an overlay.
+// NodePrefix begins the node names that Muster uses to read a mesh.
 const NodePrefix = "muster-gossip-"
 
 // findings returns the findings about a report, worst first.

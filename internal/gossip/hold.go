@@ -12,22 +12,22 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// The timing of a hold. A version may exceed the clock by one for each write, so writes at least a second apart never
+// The timing of Maintain. A version may exceed the clock by one for each write, so writes at least a second apart never
 // run ahead of the clock, and as soon as we stop another writer wins with the plain time.
 const (
 	minBackoff    = time.Second
 	maxBackoff    = time.Minute
 	resetAfter    = 10 * time.Minute // without being replaced, until the backoff is reset
-	conflictAfter = 5                // replacements until a Fight is reported
+	conflictAfter = 5                // replacements until a WriteConflict is reported
 	maxReports    = 3                // replacements reported one by one in a minute
 	checkInterval = 15 * time.Second
 )
 
-// Holding says what to hold and when to yield to other writers.
+// MaintainOptions specifies the records to maintain and when to yield to other writers.
 type Holding struct {
 	Changes []Change
-	// Check reports whether the held addresses still answer; nil means no check. While it fails, another writer's
-	// value is left in place: any record is better than one of a dead server.
+	// Check reports whether the published addresses still answer; nil means no check. While it fails, another writer's
+	// value is left in place: any record is better than that of a dead server.
 	Check func(context.Context) error
 	// Within bounds the time until the first state is received, and each write.
 	Within time.Duration
@@ -36,9 +36,9 @@ type Holding struct {
 	ListPeers func(context.Context) ([]Side, error)
 }
 
-// Hold keeps the changes in place until ctx ends, which is no error: whenever another writer replaces one, it reports
-// that and writes it again, with increasing backoff, so that two holders of different values do not flood the
-// cluster. emit is never called concurrently.
+// Maintain keeps the changes in place until ctx ends, and then returns nil. Whenever another writer replaces a record,
+// Maintain reports that and republishes it, with increasing backoff so that two writers of different values do not
+// flood the cluster. emit is never called concurrently.
 func Hold(ctx context.Context, sides []Side, h Holding, emit func(Event)) error {
 	events, alive := make(chan Event), newLiveness()
 	group, running := errgroup.WithContext(ctx)
@@ -73,7 +73,7 @@ func Hold(ctx context.Context, sides []Side, h Holding, emit func(Event)) error 
 	}
 }
 
-// holder holds the records of one overlay.
+// maintainer keeps the records of one mesh published.
 type holder struct {
 	side    Side
 	leaf    Leaf
@@ -81,10 +81,10 @@ type holder struct {
 	alive   *liveness
 	records []*heldRecord
 	events  chan<- Event
-	wrote   chan struct{} // signals that ties may have come about
+	wrote   chan struct{} // signals a write, which may have caused a tie
 }
 
-// hold holds the overlay's part of the changes until ctx ends or no peer is left.
+// maintain keeps this mesh's changes in place until ctx ends or no peer is left.
 func (k *holder) hold(ctx context.Context, changes []Change) error {
 	for _, c := range changes {
 		if c.Overlay == k.side.Overlay {
@@ -163,7 +163,7 @@ func (k *holder) write(ctx context.Context, g *heldRecord) error {
 		// Most likely no peer is connected: the leaf has the value and passes it on when one answers again.
 		return k.send(ctx, g, Event{Kind: LinkLost, Note: fmt.Sprintf("written, but not sent to any peer yet: %v", err)})
 	}
-	// Another writer may replace it before we look again.
+	// Another writer may replace the record before the next read of the state.
 	g.wasInPlace, g.replaced = true, false
 	k.noteWrite()
 	var version uint64
@@ -175,14 +175,14 @@ func (k *holder) write(ctx context.Context, g *heldRecord) error {
 	return k.send(ctx, g, Event{Kind: Reasserted, To: g.change.To, Version: version})
 }
 
-// heldRecord is the state of one held record: when to write it again, and what to report. It is pure; the holder
-// carries out the actions that it returns.
+// maintainedRecord is the state machine of one record: when to republish it, and what to report. It does no I/O; the
+// maintainer carries out the actions that it returns.
 type heldRecord struct {
 	change       Change
-	wasInPlace   bool      // it has been in the overlay
+	wasInPlace   bool      // our value has been in the mesh
 	replacements int       // since the backoff was reset
 	last         time.Time // of the last replacement
-	replaced     bool      // another value is in the overlay
+	replaced     bool      // another value is in the mesh
 	replacedBy   uint64    // version of that value
 	writeAt      time.Time // when to write again
 
@@ -191,7 +191,7 @@ type heldRecord struct {
 	suppressed  int
 }
 
-// inPlace reports whether the value was in the overlay when it was last looked at.
+// isInPlace reports whether our value was in the mesh when last observed.
 func (g *heldRecord) inPlace() bool { return g.wasInPlace && !g.replaced }
 
 type actions struct {
@@ -200,7 +200,7 @@ type actions struct {
 	events []Event
 }
 
-// step returns what to do about the record r as it is now in the overlay; known is false if there is none.
+// nextActions returns what to do given r, the mesh's current record; known is false if there is none.
 func (g *heldRecord) step(now time.Time, r legacy.Record, known, alive bool) (a actions) {
 	if known && g.change.done(r) {
 		g.wasInPlace, g.replaced, g.writeAt = true, false, time.Time{}
@@ -211,7 +211,7 @@ func (g *heldRecord) step(now time.Time, r legacy.Record, known, alive bool) (a 
 	}
 	switch {
 	case !alive:
-		// liveness wakes us when they answer again.
+		// liveness wakes us when the addresses answer again.
 	case now.Before(g.writeAt):
 		a.wake = g.writeAt
 	default:

@@ -154,7 +154,7 @@ func TestAHoldYieldsWhileItsAddressesDoNotAnswer(t *testing.T) {
 	})
 }
 
-// Two who hold different values: neither wins, and neither floods the cluster.
+// Two writers maintain different values: neither wins, and neither floods the cluster.
 func TestTwoHoldersBackOff(t *testing.T) {
 	t.Parallel()
 	synctestRun(t, func(t *testing.T) {
@@ -233,7 +233,7 @@ func TestAHoldSettlesATie(t *testing.T) {
 	})
 }
 
-// Somebody writes to a real peer in the second in which a hold begins.
+// Another writer writes to a real peer in the second in which Maintain starts.
 func TestAHoldAmongRealPeersSettlesATie(t *testing.T) {
 	t.Parallel()
 	at := porttest.Loopback(t)

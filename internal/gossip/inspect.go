@@ -16,13 +16,13 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// Expect says what a cluster's overlays should contain.
+// Expectations describes what a cluster's meshes should contain.
 type Expect struct {
 	// Cluster is the cluster's name. Required.
 	Cluster string
 	// Networks contain its addresses. Default legacy.PrivateNetworks, and the report says that they were assumed.
 	Networks []netip.Prefix
-	// Secret says that the weave overlay was read with a non-empty secret.
+	// Secret is true if the weave mesh was read with a non-empty secret.
 	Secret bool
 }
 
@@ -73,7 +73,7 @@ func Inspect(e Expect, views []View, failed []Failure, now time.Time) Report {
 	return r
 }
 
-// Newest merges the views of an overlay as a peer would: the greatest version of each key, ordered by key.
+// Newest merges the views of a mesh as a peer would: the greatest version of each key, ordered by key.
 func Newest(views []View, o Overlay) []legacy.Entry {
 	return newestOf(slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Overlay != o }))
 }
@@ -124,7 +124,7 @@ func records(e Expect, o Overlay, entries []legacy.Entry, views []View, now time
 	return out
 }
 
-// maxName bounds names from the overlay, in bytes.
+// maxName bounds names read from a mesh, in bytes.
 const maxName = 256
 
 // clip makes foreign text safe to print: it truncates it to about limit bytes and replaces control characters, which
@@ -151,8 +151,8 @@ func timeOf(version uint64, now time.Time) *time.Time {
 	return &t
 }
 
-// mergePeers returns every peer once. A peer's view of itself counts most; of two views of a third peer, the better
-// state, because whoever is connected knows.
+// mergePeers returns every peer once. A peer's view of itself takes precedence; between two views of a third peer the
+// healthier state wins, because a connected peer knows best.
 func mergePeers(o Overlay, views []View) []SeenPeer {
 	rank := func(v View, p Peer) int {
 		if p.ID == v.NodeID {
@@ -231,7 +231,7 @@ func ties(o Overlay, views []View) []Tie {
 	return out
 }
 
-// valueText renders a record's value for people.
+// valueText formats a record's value for display.
 func valueText(r legacy.Record) string {
 	switch {
 	case r.Tombstone:

@@ -34,7 +34,7 @@ var loopback = gossip.Expect{Cluster: clusterName, Networks: []netip.Prefix{neti
 // testTimeout bounds what tests wait for; it is no expectation of speed.
 const testTimeout = 30 * time.Second
 
-// weaveLab runs full participants of the weave overlay on loopback.
+// weaveLab runs full participants of the weave mesh on loopback.
 type weaveLab struct {
 	t     *testing.T
 	nodes []*weave.Node
@@ -144,7 +144,7 @@ func (lab *weaveLab) side(secret string, through ...int) gossip.Side {
 	}
 }
 
-// memberlistLab runs members of the kops-memberlist overlay on loopback.
+// memberlistLab runs members of the kops-memberlist mesh on loopback.
 type memberlistLab struct {
 	t     *testing.T
 	nodes []*kopsmemberlist.Node

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// Leaf is a lasting connection to an overlay: it receives changes, and reconnects when it is cut off. It is safe for
+// Leaf is a long-lived connection to a mesh: it receives changes, and reconnects when it is cut off. It is safe for
 // concurrent use.
 type Leaf interface {
 	// Run keeps the connection up until ctx ends. It is called once.
@@ -23,7 +23,7 @@ type Leaf interface {
 	Changed() <-chan struct{}
 	State() []legacy.Entry
 	Peers() []Peer
-	// Told returns who wrote the record at key or sent it to us first; empty if that is not known.
+	// Source describes the peer that wrote the record at key or sent it to us first; empty if unknown.
 	Told(key string) string
 
 	// A write has a greater version than the current record, and has been sent to at least one peer when the call returns.
@@ -33,10 +33,10 @@ type Leaf interface {
 	Renew(ctx context.Context, key string) error
 }
 
-// Side is one overlay of a cluster and how to connect to it.
+// Connector describes how to connect to one mesh of a cluster.
 type Side struct {
 	Overlay Overlay
-	// At are the peers to connect through. At least one.
+	// Seeds are the peers to connect through. At least one is required.
 	At     []netip.AddrPort
 	Reader Reader
 	// NewLeaf returns a leaf that has not run yet.
@@ -51,8 +51,8 @@ func (s Side) targets() []Target {
 	return out
 }
 
-// Look reads the peers of all sides, each for at most the given time, and returns their views and the peers that
-// failed. At least one peer of each side must answer; otherwise the error says why none did.
+// Observe reads the seeds of all connectors, each for at most the given time, and returns their views and the peers
+// that failed. It returns an error unless at least one peer of each mesh answers.
 func Look(ctx context.Context, sides []Side, each time.Duration) ([]View, []Failure, error) {
 	var all []View
 	var silent []Failure
@@ -69,8 +69,8 @@ func Look(ctx context.Context, sides []Side, each time.Duration) ([]View, []Fail
 	return all, silent, nil
 }
 
-// withLeaves runs a leaf for each side while f runs, and returns when all have ended. f is called once every leaf has
-// its overlay's state; if one has not within the given time, that is an error.
+// withLeaves runs a leaf for each connector while f runs, and returns when all have ended. f is called once every leaf
+// has its mesh's state; a leaf that has not synced within the given time is an error.
 func withLeaves(ctx context.Context, sides []Side, within time.Duration, f func(context.Context, []Leaf) error) error {
 	group, running := errgroup.WithContext(ctx)
 	running, stop := context.WithCancel(running)

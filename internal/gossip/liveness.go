@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// liveness says whether the held addresses answer.
+// liveness tracks whether the published addresses answer.
 type liveness struct {
 	mu      sync.Mutex // guards what follows
 	down    bool

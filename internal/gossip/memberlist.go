@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-// MemberlistReader reads peers of the kops-memberlist overlay.
+// MemberlistReader reads peers of the kops-memberlist mesh.
 type MemberlistReader struct{ Dial visit.Dialer }
 
 // Read implements Reader.
@@ -75,12 +75,12 @@ func explainMemberlist(err error) error {
 	return fmt.Errorf("%w; this is not a kops-memberlist peer; try --overlay weave, or port 4000", err)
 }
 
-// pollInterval is how often a leaf of kops-memberlist reads the full state. Only members receive changes in this
-// overlay, and every other member would have to reach us.
+// pollInterval is how often a kops-memberlist leaf reads the full state. That mesh pushes changes only to members, and
+// a member must be reachable by every other member.
 const pollInterval = time.Second
 
-// MemberlistLeaf polls the kops-memberlist overlay over TCP, and writes by sending to every member. It is not a
-// member itself.
+// MemberlistLeaf polls the kops-memberlist mesh over TCP, and writes by sending to every member. It is not a member
+// itself.
 type MemberlistLeaf struct {
 	dial visit.Dialer
 	at   []netip.AddrPort
@@ -126,8 +126,8 @@ func (l *MemberlistLeaf) Run(ctx context.Context) error {
 	}
 }
 
-// update takes over the result of a visit, and returns those of our records that the peer lacks because we could not
-// reach it or it has restarted. When visits to all peers in a row have failed, the known peers are dropped.
+// update merges the result of a poll, and returns those of our records that the peer lacks because we could not reach
+// it or it has restarted. When polls of all peers in a row have failed, the known peers are dropped.
 func (l *MemberlistLeaf) update(v View, err error) (missing []legacy.Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -153,7 +153,7 @@ func (l *MemberlistLeaf) update(v View, err error) (missing []legacy.Entry) {
 	return missing
 }
 
-// merge merges records that came from by. The caller holds mu.
+// merge merges entries and records by as their source. The caller holds mu.
 func (l *MemberlistLeaf) merge(entries []legacy.Entry, by string) {
 	// Merge only fails to decode, and this encoding is ours.
 	merged, _ := l.state.Merge(legacy.Append(nil, entries...))
@@ -239,7 +239,7 @@ func (l *MemberlistLeaf) write(ctx context.Context, key string, put func(time.Ti
 	return l.announce(ctx, slices.Collect(maps.Keys(members)), legacy.Entry{Key: key, Record: record})
 }
 
-// announce sends a record to every member, because members do not pass it on. One that we cannot reach gets it from
+// pushToMembers sends a record to every member, because members do not pass it on. An unreachable member gets it from
 // the others within minutes.
 func (l *MemberlistLeaf) announce(ctx context.Context, members []netip.AddrPort, e legacy.Entry) error {
 	errs := make([]error, len(members))

@@ -108,8 +108,8 @@ func TestWatchOfARealMemberlist(t *testing.T) {
 	}
 }
 
-// A member that restarts has lost what it received, and what a hold's last
-// write could not reach has not received it: the next visits deliver to both.
+// A member that restarts has lost the record, and a member that Maintain's last write could not reach never got it: the
+// next polls deliver it to both.
 func TestAMemberThatLacksAWriteGetsIt(t *testing.T) {
 	t.Parallel()
 	lab := newMemberlistLab(t, 1)
@@ -140,7 +140,7 @@ func TestAnEitherReaderDetectsTheOverlay(t *testing.T) {
 			t.Errorf("%s: %v, %v; want %s", addr, got.Overlay, err, want)
 		}
 	}
-	// Whom the wrong one asks says so.
+	// A reader of the wrong protocol reports that.
 	if _, err := (gossip.MemberlistReader{}).Read(t.Context(), mesh.at[0]); err == nil || !strings.Contains(err.Error(), "try --overlay weave") {
 		t.Errorf("weave read as kops-memberlist: %v", err)
 	}

@@ -44,7 +44,7 @@ func TestTheReportHoldsForAnyViews(t *testing.T) {
 				t.Fatalf("accepted %+v", rec)
 			}
 		}
-		// Each key is shown once, in its newest version, and somebody holds it.
+		// Each key is shown once, in its newest version, and some peer has it.
 		newest := make(map[string]uint64)
 		for _, e := range append(slices.Clone(a.State), b.State...) {
 			newest[e.Key] = max(newest[e.Key], e.Version)

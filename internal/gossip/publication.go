@@ -62,7 +62,7 @@ func prefixes(networks []netip.Prefix) string {
 type Change struct {
 	Overlay Overlay `json:"overlay"`
 	Key     string  `json:"key"`
-	// From and To are values for people: addresses, "withdrawn", or "nothing" if there is no record.
+	// From and To are display values: addresses, "withdrawn", or "nothing" if there is no record.
 	From        string `json:"from"`
 	To          string `json:"to"`
 	FromVersion uint64 `json:"fromVersion,omitempty"`
@@ -79,8 +79,8 @@ func (c Change) done(r legacy.Record) bool {
 	return r.Value == c.value && r.Tombstone == c.tombstone
 }
 
-// Changes returns what the publication would write to an overlay with the given state. An address family without
-// addresses in the publication keeps its record, which kept lists. A withdrawal covers the records of both families.
+// Changes returns what the publication would write to a mesh with the given state. An address family without addresses
+// in the publication keeps its record, which kept lists. A withdrawal covers the records of both families.
 func (p Publication) Changes(o Overlay, state []legacy.Entry, now time.Time) (changes []Change, kept []string, err error) {
 	held := make(map[string]legacy.Record)
 	for _, e := range state {
@@ -135,8 +135,8 @@ func readers(peers []Peer) (nodes, controllers []string) {
 	return nodes, controllers
 }
 
-// CheckWithdrawal refuses to withdraw a name that nodes depend on, with an *UnsafeError. The overlay has one value a
-// name: an earlier one was overwritten and does not return by itself.
+// CheckWithdrawal refuses to withdraw a name that nodes depend on, with an *UnsafeError. A mesh has one value per name:
+// an earlier value was overwritten and does not return by itself.
 func CheckWithdrawal(name string, changes []Change, views []View) error {
 	if len(changes) == 0 {
 		return nil

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	isolatedAfter = time.Minute      // without a connected peer, until a hold looks for others
+	isolatedAfter = time.Minute      // without a connected peer, until Maintain searches for others
 	linkInterval  = 5 * time.Second  // between two checks of the connection
 	rejoinEvery   = 15 * time.Second // between two attempts to find a peer again
 )
 
 var errIsolated = errors.New("no peer is connected")
 
-// stayJoined runs hold on a leaf of one overlay until ctx ends. The peers that it connected through may all be replaced, so after
-// isolatedAfter without any it reports that and joins again, through the peers that h.ListPeers then returns.
+// stayJoined runs maintain on a leaf of one mesh until ctx ends. The seed peers may all be replaced, so after
+// isolatedAfter without a peer it reports that and rejoins through the peers that h.ListPeers then returns.
 func stayJoined(ctx context.Context, side Side, h Holding, report func(Event), hold func(context.Context, Side, Leaf) error) error {
 	for first := true; ; first = false {
 		joined := false

@@ -12,7 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-// onePeer is a leaf that is connected to a single peer for as long as that is up. The peer has another value than the held one.
+// onePeer is a leaf that is connected to a single peer while that peer is up. The peer's value differs from the
+// maintained value.
 type onePeer struct {
 	gossip.Leaf
 	down    atomic.Bool

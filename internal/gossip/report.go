@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Report is the result of inspecting a cluster's overlays. Its JSON form is an interface: fields are added, never
+// Report is the result of inspecting a cluster's meshes. Its JSON form is an interface: fields are added, never
 // renamed.
 type Report struct {
 	Cluster string `json:"cluster"`
@@ -43,7 +43,7 @@ type Unread struct {
 	Error   string         `json:"error"`
 }
 
-// Record is one record of an overlay, in the newest version among the peers read.
+// Record is one record of a mesh, in the newest version among the peers read.
 type Record struct {
 	Overlay   Overlay  `json:"overlay"`
 	Key       string   `json:"key"`
@@ -58,12 +58,12 @@ type Record struct {
 	// Accepted says whether Muster would put it into a hosts file; Why says why not, or which part would be left out.
 	Accepted bool   `json:"accepted"`
 	Why      string `json:"why"`
-	// HeldBy are the peers with this version and value, MissedBy those with another or none.
+	// PresentOn are the peers with this version and value, MissingOn those with another or none.
 	HeldBy   []string `json:"heldBy"`
 	MissedBy []string `json:"missedBy,omitempty"`
 }
 
-// SeenPeer is a peer of an overlay.
+// SeenPeer is a peer of a mesh.
 type SeenPeer struct {
 	Overlay  Overlay   `json:"overlay"`
 	ID       string    `json:"id"`
@@ -75,7 +75,7 @@ type SeenPeer struct {
 	ConnectedTo []string `json:"connectedTo,omitempty"`
 }
 
-// Label returns what people call the peer.
+// Label returns the peer's display name.
 func (p SeenPeer) Label() string {
 	switch {
 	case p.NickName != "":
@@ -94,7 +94,7 @@ type Tie struct {
 	Values  []string `json:"values"`
 }
 
-// Difference is a key with different values in the two overlays.
+// Difference is a key with different values in the two meshes.
 type Difference struct {
 	Key        string `json:"key"`
 	Weave      string `json:"weave"` // empty if withdrawn or missing
@@ -106,7 +106,7 @@ type Severity string
 
 // The severities, worst first.
 const (
-	High   Severity = "high"   // nodes lose their path to the API, or anybody can take it from them
+	High   Severity = "high"   // nodes cannot reach the API, or anybody can cut them off from it
 	Medium Severity = "medium" // something does not work as it should
 	Info   Severity = "info"   // worth knowing
 )

@@ -12,19 +12,20 @@ import (
 	"github.com/muster-dev/muster/internal/node/notify"
 )
 
-// Versions count seconds, and of two values that are written in one second each peer keeps the one that it has heard first. No change
-// comes from that, so that a holder has to look. When to, after something was written: at once it may still be on its way.
+// tieCheckDelays are the waits between checks for ties after a write, which may at first still be spreading. Versions
+// count seconds, and of two values written in one second each peer keeps the first that it receives. That causes no
+// change notification, so the maintainer has to poll.
 var looks = []time.Duration{time.Second, 5 * time.Second, 30 * time.Second}
 
-// noteWrite asks for a look at the peers.
+// noteWrite schedules the tie checks.
 func (k *holder) noteWrite() {
 	notify.Send(k.wrote)
 }
 
-// settle looks at several peers after each write, and writes again where they keep another value of the same version, until ctx ends.
+// runTieChecks calls resolveTies several times after each write, until ctx ends.
 func (k *holder) settle(ctx context.Context) error {
 	if k.side.Reader == nil {
-		return nil // there are no peers to look at
+		return nil // peers cannot be read
 	}
 	for {
 		select {
@@ -45,12 +46,12 @@ func (k *holder) settle(ctx context.Context) error {
 	}
 }
 
-// settleTies looks once.
+// resolveTies rewrites the records for which a peer has a different value with the same version.
 func (k *holder) settleTies(ctx context.Context) {
 	held := k.leaf.State()
 	for key, label := range k.tied(ctx, held) {
 		if versionOf(k.leaf.State(), key) != versionOf(held, key) {
-			continue // written since, by whomever
+			continue // rewritten in the meantime
 		}
 		i := slices.IndexFunc(k.records, func(g *heldRecord) bool { return g.change.Key == key })
 		write, cancel := context.WithTimeout(ctx, k.within)
@@ -66,7 +67,8 @@ func (k *holder) settleTies(ctx context.Context) {
 	}
 }
 
-// tied returns the held keys of which a peer has another value with the version that is held here, and such a peer.
+// findTies returns the maintained keys for which a peer has a different value with our version, each mapped to such a
+// peer.
 func (k *holder) tied(ctx context.Context, held []legacy.Entry) map[string]string {
 	at := slices.Clone(k.side.At)
 	for _, p := range k.leaf.Peers() {
@@ -98,7 +100,7 @@ func (k *holder) tiedAt(ctx context.Context, addr netip.AddrPort, held []legacy.
 	defer cancel()
 	view, err := k.side.Reader.Read(ctx, addr)
 	if err != nil {
-		return nil // it hears the next write like the others
+		return nil // the peer gets the next write like the others
 	}
 	for _, g := range k.records {
 		key := g.change.Key

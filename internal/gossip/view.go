@@ -12,10 +12,10 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// Overlay is one of kOps's two gossip overlays.
+// Mesh is one of kOps's two gossip meshes.
 type Overlay string
 
-// The overlays.
+// The meshes.
 const (
 	Weave      Overlay = "weave"
 	Memberlist Overlay = "kops-memberlist"
@@ -29,7 +29,7 @@ func (o Overlay) Port() uint16 {
 	return kops.ProtokubeWeavePort
 }
 
-// OverlayOfPort returns the overlay that kOps runs on a port, or "".
+// MeshOfPort returns the mesh that kOps runs on a port, or "".
 func OverlayOfPort(port uint16) Overlay {
 	switch port {
 	case kops.DNSControllerWeavePort, kops.ProtokubeWeavePort:
@@ -58,10 +58,10 @@ const (
 // Gone reports whether the peer cannot be reached, though it did not leave.
 func (s PeerState) Gone() bool { return s == Unreachable || s == Suspect || s == Dead }
 
-// Peer is one peer of an overlay.
+// Peer is one peer of a mesh.
 type Peer struct {
-	// ID is unique in the overlay: the hash of the node name in weave, a random
-	// name that is new at each start in kops-memberlist.
+	// ID is unique in the mesh: the hash of the node name in weave, a random name that is new at each start in
+	// kops-memberlist.
 	ID string
 	// NickName is the node name in weave, often a cloud's instance id. Empty if only other peers mention it, and in
 	// kops-memberlist.
@@ -73,7 +73,7 @@ type Peer struct {
 	Links []string
 }
 
-// Label returns what people call the peer.
+// Label returns the peer's display name.
 func (p Peer) Label() string {
 	switch {
 	case p.NickName != "":
@@ -88,7 +88,7 @@ func (p Peer) Label() string {
 type View struct {
 	Overlay Overlay
 	Addr    netip.AddrPort // that was asked
-	Node    string         // who answered: its node name, or its address
+	Node    string         // the node name of the peer that answered, or its address
 	NodeID  string         // its ID among Peers, if that is known
 	State   []legacy.Entry
 	Peers   []Peer       // without ourselves
@@ -100,10 +100,10 @@ type Reader interface {
 	Read(ctx context.Context, addr netip.AddrPort) (View, error)
 }
 
-// EitherReader reads a peer whose overlay is not known.
+// EitherReader reads a peer whose mesh is not known.
 type EitherReader struct{ Weave, Memberlist Reader }
 
-// Read implements Reader. The view says which overlay it was.
+// Read implements Reader. View.Mesh is the mesh that answered.
 func (r EitherReader) Read(ctx context.Context, addr netip.AddrPort) (View, error) {
 	v, errWeave := r.Weave.Read(ctx, addr)
 	if errWeave == nil {

@@ -14,9 +14,9 @@ import (
 // peerPollInterval is how often the peers are compared: there is no notification of their changes.
 const peerPollInterval = time.Second
 
-// Watch reports changes in the overlays until ctx ends, which is no error. The records found at the start come first.
-// It is an error if an overlay's state is not received within the given time; a connection lost later is reported and
-// opened again. emit is never called concurrently.
+// Watch reports changes in the meshes until ctx ends, and then returns nil. The records found at the start come first.
+// It is an error if a mesh's state is not received within the given time; a connection lost later is reported and
+// reopened. emit is never called concurrently.
 func Watch(ctx context.Context, sides []Side, within time.Duration, emit func(Event)) error {
 	events := make(chan Event)
 	err := withLeaves(ctx, sides, within, func(ctx context.Context, leaves []Leaf) error {
@@ -39,15 +39,15 @@ func Watch(ctx context.Context, sides []Side, within time.Duration, emit func(Ev
 	return err
 }
 
-// reconnectTime is how long a leaf may take to open its connection anew, and to hear of all peers, before that is news: it does so each
-// minute by itself.
+// reconnectGracePeriod is how long a leaf may take to reconnect and learn of all peers before peer events are reported.
+// A weave leaf reconnects every minute by itself.
 const reconnectTime = 5 * time.Second
 
 // observe compares a leaf's state with the previous one at every change, and sends the differences to events.
 func observe(ctx context.Context, o Overlay, leaf Leaf, events chan<- Event) error {
 	var state []legacy.Entry
 	var peers []Peer
-	first, connected, since := true, true, time.Time{} // since when connected is what it is
+	first, connected, since := true, true, time.Time{} // when connected last changed
 	timer := time.NewTicker(peerPollInterval)
 	defer timer.Stop()
 	for {

@@ -19,12 +19,12 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// refreshLeaf bounds how long a weave leaf can miss a change. Only a new connection gets the full state; afterwards a
-// leaf gets what its neighbours happen to pass on.
+// leafRefreshInterval bounds how long a weave leaf can miss a change. Only a new connection gets the full state;
+// afterwards a leaf gets what its neighbors happen to pass on.
 const refreshLeaf = time.Minute
 
-// WeaveReader reads peers of the weave overlay. It uses NodeName, Secret and Dial of Config. Each visit appends a
-// random suffix to the node name, because weave refuses a second peer of the same name.
+// WeaveReader reads peers of the weave mesh. It uses NodeName, Secret and Dial of Config. Each read appends a random
+// suffix to the node name, because weave refuses a second peer of the same name.
 type WeaveReader struct{ Config weave.Config }
 
 // Read implements Reader.
@@ -131,7 +131,7 @@ func weaveAddrs(all []weave.Peer, loopback bool) map[wire.Name]netip.AddrPort {
 	return peerAddrs
 }
 
-// WeaveLeaf is a leaf of the weave overlay.
+// WeaveLeaf is a leaf of the weave mesh.
 type WeaveLeaf struct {
 	node *weave.Node
 	name string

@@ -18,7 +18,7 @@ import (
 // gossip that has reached sixteen random peers reaches the rest.
 const maxPolled = 16
 
-// Arrival says which peers of one overlay have received a write.
+// Arrival lists the peers of one mesh that have received a write.
 type Arrival struct {
 	Overlay Overlay `json:"overlay"`
 	// Have are the peers that have what was written, read over separate connections. Lack answered without it; Silent
@@ -26,13 +26,13 @@ type Arrival struct {
 	Have   []string `json:"have"`
 	Lack   []string `json:"lack"`
 	Silent []string `json:"silent"`
-	// Known is the number of peers in the overlay, polled or not.
+	// Known is the number of peers in the mesh, polled or not.
 	Known int `json:"known"`
 }
 
-// Write writes changes to all overlays, as a leaf of each, and polls other peers until all that answer have them, or
-// the given time has passed. The error says what was not written and which peers lack what was; what was written
-// stays.
+// Write writes changes to all meshes, as a leaf of each, and polls other peers until all that answer have them, or the
+// given time has passed. The error names the changes that were not written and the peers that lack the rest. Nothing is
+// rolled back.
 func Write(ctx context.Context, sides []Side, changes []Change, within time.Duration) ([]Arrival, error) {
 	var arrivals []Arrival
 	err := withLeaves(ctx, sides, within, func(ctx context.Context, leaves []Leaf) error {
@@ -60,7 +60,7 @@ func Write(ctx context.Context, sides []Side, changes []Change, within time.Dura
 	return arrivals, err
 }
 
-// replacedBy says who has replaced what was written, if somebody has.
+// describeOverwrites describes the changes that another writer has replaced, and names that writer.
 func replacedBy(leaf Leaf, changes []Change) (text string) {
 	for _, e := range leaf.State() {
 		for _, c := range changes {

@@ -16,7 +16,7 @@ const (
 	apiKey  = "dns/local/A/" + apiName
 )
 
-// fake is an overlay in memory that does what the test says.
+// fake is an in-memory mesh that the test controls.
 type fake struct {
 	mu      sync.Mutex
 	state   legacy.State
@@ -75,7 +75,7 @@ func (f *fake) Reseed()            {}
 
 func (f *fake) Reaches(func(netip.Addr) bool) bool { return false }
 
-// hear takes in what another peer holds.
+// hear merges another peer's records.
 func (f *fake) hear(t testing.TB, entries ...legacy.Entry) {
 	t.Helper()
 	f.mu.Lock()
@@ -89,7 +89,7 @@ func (f *fake) hear(t testing.TB, entries ...legacy.Entry) {
 	}
 }
 
-// fakes hands out overlays.
+// fakes creates fake meshes.
 type fakes struct {
 	mu   sync.Mutex
 	all  []*fake

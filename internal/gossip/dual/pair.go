@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-// Overlay is one of the two. The nodes of packages weave and kopsmemberlist implement it.
+// Mesh is this node's member of one gossip mesh. The nodes of packages weave and kopsmemberlist implement it.
 type Overlay interface {
 	// Run takes part until ctx ends. It is called once.
 	Run(ctx context.Context) error
@@ -30,11 +30,11 @@ type Overlay interface {
 	Members() []string
 	// Reaches reports whether another peer within reach is at an address that matches.
 	Reaches(match func(netip.Addr) bool) bool
-	// Reseed makes the overlay query its seeds now.
+	// Reseed makes the mesh query its seeds now.
 	Reseed()
 }
 
-// Side creates one of the two overlays, again after each failure.
+// MeshFactory creates one of the two meshes, and recreates it after each failure.
 type Side struct {
 	Name string // in reports
 	Make func() (Overlay, error)
@@ -50,25 +50,25 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// How long to wait before an overlay that failed is started again: doubled each time, and reset once it has run for
-// longer than maxBackoff.
+// The backoff before a failed mesh is restarted: doubled each time, and reset once the mesh has run for longer than
+// maxBackoff.
 const (
 	minBackoff = time.Second
 	maxBackoff = time.Minute
 )
 
-// Pair runs one or two overlays. It is safe for concurrent use.
+// Pair runs one or two meshes. It is safe for concurrent use.
 type Pair struct {
 	log     *slog.Logger
 	sides   []*side // the primary first
 	started atomic.Bool
 
-	mu      sync.Mutex        // guards the variable fields of sides, and the fields below
+	mu      sync.Mutex        // guards the variable fields of runners, and the fields below
 	own     map[string]string // what was written, by key
 	changed chan struct{}     // closed at the next change
 }
 
-// side is one overlay with its successive instances. Fields from overlay on are guarded by the pair's mu.
+// meshRunner tracks one mesh across restarts. The fields from mesh on are guarded by the pair's mu.
 type side struct {
 	Side
 	secondary bool
@@ -78,7 +78,7 @@ type side struct {
 	hasRun    bool // or failed for another reason than its port
 }
 
-// Status is the status of one overlay.
+// Status is the status of one mesh.
 type Status struct {
 	Name     string
 	Err      error     // nil while it runs
@@ -86,7 +86,7 @@ type Status struct {
 	Failures int       // since the start
 }
 
-// New creates the overlays, which do nothing until Run but may be written to.
+// New creates the meshes, which do nothing until Run but may be written to.
 func New(cfg Config) (*Pair, error) {
 	if cfg.Primary.Make == nil {
 		return nil, errors.New("configure gossip: no primary mesh")
@@ -108,9 +108,9 @@ func New(cfg Config) (*Pair, error) {
 	return p, errors.Join(errs...)
 }
 
-// Run runs the overlays until ctx ends and all of them have ended. An overlay that fails is restarted; see Status. It
-// returns an error only if it was called before, if its only overlay fails, or if the ports of both are taken from the start: then another
-// program takes part in their place.
+// Run runs the meshes until ctx ends and all of them have ended. A mesh that fails is restarted; see Status. Run
+// returns an error only if it was called before, if its only mesh fails, or if both ports are taken from the start,
+// which means that another process is gossiping on this node.
 func (p *Pair) Run(ctx context.Context) error {
 	if p.started.Swap(true) {
 		return errors.New("run gossip: already started")
@@ -122,7 +122,7 @@ func (p *Pair) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// portsTaken returns an error if no overlay has ever run, because of its port. The caller does not hold mu.
+// portsInUseError returns an error if no mesh has ever run because its port is in use. The caller does not hold mu.
 func (p *Pair) portsTaken() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -136,7 +136,7 @@ func (p *Pair) portsTaken() error {
 	return errors.Join(errs...)
 }
 
-// runSide runs one overlay, restarting it, until ctx ends.
+// runWithRestarts runs one mesh until ctx ends.
 func (p *Pair) runSide(ctx context.Context, s *side) error {
 	wait := minBackoff
 	overlay, recreated := p.current(s), false
@@ -173,10 +173,10 @@ func (p *Pair) runSide(ctx context.Context, s *side) error {
 	}
 }
 
-// Primary returns the present instance of the primary overlay.
+// Primary returns the current instance of the primary mesh.
 func (p *Pair) Primary() Overlay { return p.current(p.sides[0]) }
 
-// Reseed makes both overlays query their seeds now.
+// Reseed makes both meshes query their seeds now.
 func (p *Pair) Reseed() {
 	for _, s := range p.sides {
 		p.current(s).Reseed()
@@ -189,7 +189,7 @@ func (p *Pair) current(s *side) Overlay {
 	return s.overlay
 }
 
-// runOnce runs an overlay until it or ctx ends, and forwards its changes.
+// runOnce runs a mesh until it or ctx ends, and forwards its changes.
 func (p *Pair) runOnce(ctx context.Context, s *side, overlay Overlay, recreated bool) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -205,7 +205,7 @@ func (p *Pair) runOnce(ctx context.Context, s *side, overlay Overlay, recreated 
 			case <-ctx.Done():
 				return
 			case <-changed:
-				changed = overlay.Changed() // first, or a change just after a reader has looked is missed
+				changed = overlay.Changed() // before notifying, or a change just after a read is missed
 				p.notify()
 			case <-synced:
 				synced = nil
@@ -226,7 +226,7 @@ func (p *Pair) notify() {
 	p.changed = make(chan struct{})
 }
 
-// fail records and logs that an overlay does not run.
+// recordFailure records and logs that a mesh is not running.
 func (p *Pair) fail(s *side, err error, wait time.Duration) {
 	p.mu.Lock()
 	level := slog.LevelWarn
@@ -242,7 +242,7 @@ func (p *Pair) fail(s *side, err error, wait time.Duration) {
 	p.log.Log(context.Background(), level, "gossip mesh is not running; retrying", "overlay", s.Name, "secondary", s.secondary, "error", err, "in", wait)
 }
 
-// recreate creates a new instance of an overlay, and keeps the state of the old one.
+// recreate creates a new instance of a mesh, and keeps the state of the old one.
 func (p *Pair) recreate(s *side) (Overlay, error) {
 	overlay, err := s.Make()
 	if err != nil {

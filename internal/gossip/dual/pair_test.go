@@ -18,7 +18,7 @@ import (
 func TestAWriteIsNeverAheadOfTheClock(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
-		ahead   [2]int64 // seconds, of what the primary and the secondary hold
+		ahead   [2]int64 // seconds, of the primary's and the secondary's records
 		written [2]bool
 		err     error
 	}{

@@ -10,8 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/weave"
 )
 
-// Two pairs over real sockets, one with the overlays the other way round, as in
-// the middle of a move from one to the other.
+// Two pairs over real sockets, one with primary and secondary swapped, as during a switch from one mesh to the other.
 func TestTwoPairsOnRealSockets(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

@@ -9,7 +9,8 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// ErrUnheard is returned by Differences until both overlays have received a peer's state, because what others read there is not known.
+// ErrNotSynced is returned by Differences until both meshes have received a peer's state, because until then it is
+// unknown what other nodes read.
 var ErrUnheard = errors.New("has not received records from any peer yet")
 
 // Entries returns the primary's whole state, tombstones included, ordered by key. Apply a legacy.Policy before using
@@ -59,9 +60,10 @@ func isClosed(ch <-chan struct{}) bool {
 	}
 }
 
-// Put sets the record at key in both overlays, with the clock for a version. An overlay that has the value already is not written, nor is
-// the secondary while its version lies further ahead of the clock than lateWrite: nobody with plain time could. It fails with
-// legacy.ErrEarly, and writes nothing, if that has to wait. An overlay that does not run gets it when it runs again.
+// Put sets the record at key in both meshes, with the current time as its version. It skips a mesh that has the value
+// already, and the secondary while its version is more than maxWriteDelay ahead of the clock, where no writer that uses
+// the plain time can win. If the write has to wait for the clock, Put writes nothing and returns legacy.ErrEarly. A
+// mesh that is not running gets the record when it restarts.
 func (p *Pair) Put(key, value string) error {
 	if _, err := legacy.ParseKey(key); err != nil {
 		return fmt.Errorf("publish: %w", err)
@@ -88,11 +90,12 @@ func (p *Pair) Put(key, value string) error {
 	return errors.Join(errs...)
 }
 
-// lateWrite is how far ahead of the clock a version may be for a write to wait: another writer may have written in the same second.
+// maxWriteDelay is how far ahead of the clock a version may be for a write to wait: another writer may have written in
+// the same second.
 const lateWrite = 2 * time.Second
 
-// ahead returns by how much the version of the record at key exceeds the last one that the clock gives; it is negative if a new version of
-// now exceeds it. The caller holds the pair's mu.
+// versionLead returns how far the version of the record at key is ahead of now; it is negative if a write at now would
+// win. The caller holds the pair's mu.
 func (s *side) ahead(key string, now time.Time) time.Duration {
 	for _, e := range s.entries() {
 		if e.Key == key {
@@ -102,8 +105,8 @@ func (s *side) ahead(key string, now time.Time) time.Duration {
 	return -time.Second
 }
 
-// Changed returns a channel that is closed at the next change of an overlay's state. Get the channel before the
-// state, and no change is missed.
+// Changed returns a channel that is closed at the next change of a mesh's state. Get the channel before the state, and
+// no change is missed.
 func (p *Pair) Changed() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -116,7 +119,7 @@ func (p *Pair) Synced() bool {
 	return isClosed(p.Primary().Synced())
 }
 
-// Status returns the status of the overlays, the primary first.
+// Status returns the status of the meshes, the primary first.
 func (p *Pair) Status() []Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()

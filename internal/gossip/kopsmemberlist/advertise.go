@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// advertised returns the address at which others are told to reach this member. The default route need not lead to them: on Hetzner it
-// has a public address, and the cluster's network is on another interface.
+// advertiseAddrFor returns the address to advertise, given the seeds. The default route need not lead to them: on
+// Hetzner it has a public address, and the cluster's network is on another interface.
 func (c Config) advertised(seeds []netip.AddrPort) netip.Addr {
 	if !c.Listen.Addr().IsUnspecified() {
 		return c.advertise
@@ -38,7 +38,8 @@ func sourceTo(to netip.Addr) netip.Addr {
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 }
 
-// homeAddr returns the address to advertise: one of this machine in its network. Others cannot reach those of bridges for containers.
+// defaultAdvertiseAddr returns this machine's address in its network. It avoids container bridges, which other members
+// cannot reach.
 func homeAddr() (netip.Addr, error) {
 	home, err := netaddr.Uplink()
 	if a := pickAddr(home); err == nil && a.IsValid() {

@@ -45,9 +45,10 @@ type Stats struct {
 	Unsent    uint64 // failed ones
 }
 
-// Publish writes value at key, with a version that exceeds the one held. It returns before the value is sent: see
-// Flush. An equal value changes nothing, unless members are known to keep another. A value written before the overlay's state was received, and overridden by
-// it, is written again. It fails if the record exceeds the bounds of package legacy, or with legacy.ErrOutbid.
+// Publish writes value at key, with a version that exceeds the current one. It returns before the value is sent: see
+// Flush. An equal value changes nothing, unless members are known to have another. A value written before the mesh's
+// state was received, and overridden by that state, is written again. Publish fails if the record exceeds the bounds of
+// package legacy, or with legacy.ErrOutbid.
 func (n *Node) Publish(key, value string) error {
 	if err := n.write(key, legacy.Record{Value: value}); err != nil {
 		return fmt.Errorf("publish to the memberlist mesh: %w", err)
@@ -114,8 +115,8 @@ func (n *Node) Changed() <-chan struct{} {
 	return n.changed
 }
 
-// Synced returns a channel that is closed once the full state of another member has been received. In an overlay of
-// one that never happens.
+// Synced returns a channel that is closed once the full state of another member has been received. In a mesh of one
+// member that never happens.
 func (n *Node) Synced() <-chan struct{} { return n.synced }
 
 // Peers returns all known members ordered by name, including this one once Run has begun.

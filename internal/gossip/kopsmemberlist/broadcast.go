@@ -107,7 +107,7 @@ func (n *Node) sendAll(ctx context.Context, ml *hashicorp.Memberlist, m member) 
 	}
 }
 
-// finishSend reports whether m has been sent the latest edition, or giveUp is set.
+// finishSend ends the send to m and returns true if m has been sent the latest revision, or if giveUp is set.
 func (n *Node) finishSend(m member, edition uint64, giveUp bool) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -28,7 +28,7 @@ const (
 	// streamTimeout bounds a dial, and then an exchange. kOps has twice that, but it would delay the end of Run.
 	streamTimeout = 5 * time.Second
 	// pushPullInterval is how often full states are exchanged with a random member; upstream stretches it in large
-	// overlays. kOps has twice that.
+	// meshes. kOps has twice that.
 	pushPullInterval = 30 * time.Second
 	// memberMult times log10(N+1) is how often a membership change is gossiped. kOps has 4: of 40 members that start
 	// together, some then miss another for minutes, and a writer sends nothing to a member that it does not know.
@@ -61,7 +61,7 @@ type Config struct {
 	// Transport replaces the network, in tests. Listen is then not opened.
 	Transport hashicorp.Transport
 
-	advertise netip.Addr // at which others reach this member, as far as can be told without seeds
+	advertise netip.Addr // the address to advertise if the seeds suggest no other
 }
 
 func (c Config) validate() error {

@@ -20,7 +20,7 @@ type member struct {
 	addr        netip.AddrPort
 	gone        bool
 	since       time.Time // of gone
-	sentEdition uint64    // the edition of our state last sent to it
+	sentEdition uint64    // the revision of our state last sent to it
 }
 
 // events receives membership changes from upstream. Upstream's own list of members is not used, because reading its

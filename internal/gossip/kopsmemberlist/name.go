@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// relaySuffix ends the names of members that pass news on, by which they know one another.
+// relaySuffix ends the names of Muster's members, which relay changes and recognize one another by it.
 const relaySuffix = "MVSTER"
 
 // newName returns a unique member name: 26 characters of Crockford's base 32, the time in milliseconds first, then 50

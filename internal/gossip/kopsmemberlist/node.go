@@ -27,7 +27,7 @@ const (
 // logInterval is the least time between two log lines about invalid messages.
 const logInterval = time.Minute
 
-// Node is a member of the overlay. It is safe for concurrent use.
+// Node is a member of the mesh. It is safe for concurrent use.
 type Node struct {
 	cfg   Config
 	log   *slog.Logger
@@ -39,7 +39,7 @@ type Node struct {
 	addr    netip.AddrPort // where it listens
 
 	wake   chan struct{} // something must be sent, or there is a new member
-	news   chan struct{} // something was heard that others may not know
+	news   chan struct{} // a change was received that other members may lack
 	reseed chan struct{} // the seeds have changed
 	slots  chan struct{} // semaphore of the sends over TCP
 
@@ -49,7 +49,7 @@ type Node struct {
 	sending     map[string]bool // members with a send under way
 	edition     uint64          // counts our writes
 	wroteAt     time.Time       // time of the last write
-	unsent      bool            // no member has been sent that edition yet
+	unsent      bool            // no member has been sent that revision yet
 	dispatching bool            // nextBroadcast's message is being dispatched
 	changed     chan struct{}   // closed at the next change
 	synced      chan struct{}   // closed once another member's full state has been received
@@ -83,9 +83,9 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// Run takes part in the overlay until ctx ends. Then it sends the last write and announces that it leaves, which
-// takes at most seven seconds, or ten if a member that does not answer is being joined, and returns once everything
-// that it started has ended. The error is nil unless it could not listen. It can be called once.
+// Run takes part in the mesh until ctx ends. Then it sends the last write and announces that it leaves, which takes at
+// most seven seconds, or ten if a member that does not answer is being joined, and returns once everything that it
+// started has ended. The error is nil unless it could not listen. It can be called once.
 //
 // Upstream does not wait for its last probe, which may outlive Run by some seconds without any effect.
 func (n *Node) Run(ctx context.Context) error {

@@ -168,7 +168,7 @@ func TestAMemberWithoutAnybodyKeepsTrying(t *testing.T) {
 		}
 		cancel()
 		late := lab.config(0)
-		late.Seeds = nil // it does not look for anybody
+		late.Seeds = nil // it has no seeds
 		first := lab.start(late)
 		took := lab.until(rejoinInterval+streamTimeout, "they meet", func() bool { return first.holds(apiKey, "10.0.0.1") })
 		<-early.Synced()
@@ -247,7 +247,7 @@ func TestSeedsAreAskedAgainAndTheLastGoodAnswerIsKept(t *testing.T) {
 func TestTwoWritesBeforeAnybodyIsHeardWin(t *testing.T) {
 	inLab(t, func(t *testing.T, lab *lab) {
 		peers := lab.startN(3)
-		// Held with a version ahead of every clock here.
+		// Stored with a version ahead of every clock here.
 		ahead := legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.1", Version: uint64(time.Now().Add(time.Hour).Unix())}}
 		for _, p := range peers {
 			p.handle(func(now time.Time) outcome { out, _ := p.shared.merge(legacy.Append(nil, ahead)); return out })

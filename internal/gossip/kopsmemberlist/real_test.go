@@ -39,7 +39,7 @@ func loopback(t *testing.T, seed ...netip.AddrPort) (*peer, netip.AddrPort) {
 	return p, addr
 }
 
-// holdSoon waits until all hold value.
+// awaitValue waits until all peers have value.
 func holdSoon(t *testing.T, peers []*peer, value string) {
 	t.Helper()
 	limit := time.After(20 * time.Second)
@@ -117,7 +117,7 @@ func TestReadSaysWhatItMet(t *testing.T) {
 				if _, err := far.Read(b); err != nil {
 					t.Error(err)
 				}
-				_, _ = far.Write([]byte(tc.answer)) // the reader may hang up before all is said
+				_, _ = far.Write([]byte(tc.answer)) // the reader may hang up before everything is sent
 			}()
 			addr := netip.MustParseAddrPort("10.0.0.1:4000")
 			dial := func(context.Context, netip.AddrPort) (net.Conn, error) { return near, nil }

@@ -13,15 +13,15 @@ import (
 	"github.com/muster-dev/muster/internal/node/notify"
 )
 
-// The original does not pass on what it hears, and tells a few members of its own changes: the last hears of them in an exchange of full
-// states, more than a minute later. So members of this kind pass on what was new to them, a little later: relayDelay is how long news are
-// collected, on average.
+// relayDelay is how long changes are batched, on average, before they are relayed. Muster's members relay because
+// kOps's do not, and send their own changes to only a few members: the last member gets a change in an exchange of full
+// states, more than a minute later.
 const relayDelay = 200 * time.Millisecond
 
-// noteNews asks keepRelaying to pass on the state.
+// requestRelay asks relayLoop to pass on the state.
 func (n *Node) noteNews() { notify.Send(n.news) }
 
-// keepRelaying passes on what was new here, until ctx ends.
+// relayLoop passes on received changes until ctx ends.
 func (n *Node) keepRelaying(ctx context.Context, ml *hashicorp.Memberlist) {
 	var sends sync.WaitGroup
 	defer sends.Wait()
@@ -59,8 +59,9 @@ func (n *Node) keepRelaying(ctx context.Context, ml *hashicorp.Memberlist) {
 	}
 }
 
-// relays returns the members to tell. In a ring of all, ordered by name, those are the originals between self and the next of this kind, and
-// of this kind those that follow at distances of 1, 2, 4 ... If each does the same, news reach all, and each original once.
+// relayTargets returns the members to relay to. In the ring of all members ordered by name, those are the kOps members
+// between self and the next Muster member, and the Muster members at distances 1, 2, 4 ... If every Muster member does
+// the same, a change reaches all members, and each kOps member once.
 func relays(self string, others []member) (to []member) {
 	first, _ := slices.BinarySearchFunc(others, self, func(m member, name string) int { return strings.Compare(m.node.Name, name) })
 	var ours []member

@@ -85,7 +85,7 @@ func (s *joiner) join(ml *hashicorp.Memberlist, addr netip.AddrPort) {
 		s.node.log.Debug("cannot join a seed", "addr", addr, "error", err)
 		return
 	}
-	// An original peer does not pass on the state that the join gave it.
+	// A kOps member does not pass on the state that the join gave it.
 	s.node.noteNews()
 }
 

@@ -13,13 +13,13 @@ import (
 // maxTies bounds the ties that are remembered.
 const maxTies = 64
 
-// sharedState is the overlay's state, and what is known about it. It is pure: no I/O, no clock.
+// sharedState is the mesh's state and its metadata. It is pure: no I/O, no clock.
 type sharedState struct {
 	state  legacy.State
 	ties   map[string]legacy.Tie
 	synced bool // another member's full state was received
 
-	// early is what was written before that, without knowing the version to exceed.
+	// writtenBeforeSync holds the records written without knowing the version to exceed.
 	early map[string]legacy.Record
 
 	stats Stats
@@ -30,7 +30,7 @@ type outcome struct {
 	changed bool // the state has changed
 	synced  bool // the first full state was received
 	send    bool // a record of ours must be sent
-	news    bool // something was heard that other members may not know
+	news    bool // a change was received that other members may lack
 	errs    []error
 }
 
@@ -67,7 +67,7 @@ func (b *sharedState) receiveMessage(message []byte) outcome {
 		return b.malformed(err)
 	}
 	if p.Key != legacy.Channel {
-		return outcome{} // another user of the overlay
+		return outcome{} // another user of the mesh
 	}
 	out, err := b.merge(p.Data)
 	if err != nil {
@@ -131,7 +131,7 @@ func (b *sharedState) merge(data []byte) (outcome, error) {
 	return outcome{changed: len(merged.Changed) > 0}, nil
 }
 
-// rewriteEarly writes again what was overridden by the state received.
+// rewriteAfterSync rewrites our records that the first full state has overridden.
 func (b *sharedState) rewriteEarly(now time.Time) (out outcome) {
 	early := b.early
 	b.early = nil

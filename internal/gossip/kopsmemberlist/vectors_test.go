@@ -34,7 +34,7 @@ func unhex(t testing.TB, dumps ...string) []byte {
 	return b
 }
 
-// rawMember is one that says what the test makes it say, and nothing else.
+// rawMember is a member that sends only what the test makes it send.
 type rawMember struct {
 	t    *testing.T
 	name string
@@ -105,7 +105,7 @@ func (r *rawMember) join(to netip.AddrPort) {
 	time.Sleep(10 * time.Millisecond) // it is taken in after the answer
 }
 
-// exchange says something over TCP and returns the answer.
+// exchange sends a request over TCP and returns the answer.
 func (r *rawMember) exchange(to netip.AddrPort, said []byte) wire.Exchange {
 	r.t.Helper()
 	conn, err := r.net.DialTimeout(to.String(), time.Second)
@@ -201,7 +201,7 @@ func TestTheCapturedRequestIsAnsweredWithEverythingAndMakesNoMember(t *testing.T
 	})
 }
 
-// A member that says what it likes changes nothing for the others.
+// Arbitrary messages from one member change nothing for the others.
 func TestAMalformedMemberIsDroppedAndTheRestGoesOn(t *testing.T) {
 	inLab(t, func(t *testing.T, lab *lab) {
 		peers := lab.startN(3)

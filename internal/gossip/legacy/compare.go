@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Difference is a key with different values in two overlays' states.
+// Difference is a key with different values in the states of two meshes.
 type Difference struct {
 	Key                string
 	Primary, Secondary *Record // nil if the state has no such key

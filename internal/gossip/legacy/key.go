@@ -9,8 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// Channel identifies the state in both overlays: the gossip channel of weave mesh, the part key of the memberlist
-// overlay.
+// Channel identifies the state in both meshes: it is the gossip channel in weave, and the part key in memberlist.
 const Channel = "dns"
 
 // Zone is the only zone that kOps uses.
@@ -46,8 +45,7 @@ func AddressKey(name string, addr netip.Addr) Key {
 	return k
 }
 
-// ParseKey parses the text form of a key. Readers of the legacy overlays ignore keys that do not parse, and so should
-// ours.
+// ParseKey parses the text form of a key. kOps's readers ignore keys that do not parse, and so should ours.
 func ParseKey(s string) (Key, error) {
 	tokens := strings.Split(s, "/")
 	if len(tokens) != 4 || tokens[0] != "dns" {

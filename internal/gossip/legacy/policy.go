@@ -21,18 +21,19 @@ const DefaultMaxAhead = 5 * time.Minute
 // program on the node reads.
 const maxAddrs = 64
 
-// maxOthers bounds the names that are accepted because of Policy.Below: anybody can make up names, and they all end up in that file.
+// maxExtraNames bounds the names that are accepted because of Policy.Domain: anybody can make up names, and they all
+// end up in the hosts file.
 const maxOthers = 256
 
-// Policy decides which records of a legacy state are accepted. The overlays prove nothing about a writer, so it
-// checks what can be checked from outside: the name, the addresses, the version. The zero value accepts no record.
+// Policy decides which records of a legacy state are accepted. The meshes do not authenticate writers, so it checks
+// what can be checked from outside: the name, the addresses, the version. The zero value accepts no record.
 type Policy struct {
 	// Names are the fully qualified names that are accepted, in any case, with or without trailing dot; all others
 	// are refused. In a state, names must be in lower case without the dot: otherwise two keys would compete for one
 	// name.
 	Names []string
-	// Below also accepts other names below this domain, at most maxOthers: dns-controller publishes one for each Service that is
-	// annotated. Empty accepts none.
+	// Domain also accepts up to maxExtraNames other names below this domain: dns-controller publishes one for each
+	// annotated Service. Empty accepts none.
 	Below string
 	// Networks must contain an address for it to be accepted.
 	Networks []netip.Prefix
@@ -41,7 +42,7 @@ type Policy struct {
 	MaxAhead time.Duration
 }
 
-// PrivateNetworks are where a cluster's addresses are taken to lie if nobody says: RFC 1918, RFC 6598 and unique local addresses.
+// PrivateNetworks returns the default networks of a cluster: RFC 1918, RFC 6598 and unique local addresses.
 func PrivateNetworks() []netip.Prefix {
 	return []netip.Prefix{
 		netip.MustParsePrefix("10.0.0.0/8"),
@@ -128,7 +129,8 @@ func (p Policy) Evaluate(previous LastGood, entries []Entry, now time.Time) ([]V
 	return verdicts, current
 }
 
-// makeRoom drops the names among others that no record has any more, and reports whether there were any. Until the room is needed they stay.
+// evictWithdrawnNames drops the names among others that no longer have a record, and reports whether there were any. It
+// is called only at the limit.
 func makeRoom(current LastGood, others map[string]bool, entries []Entry) bool {
 	live := make(map[string]bool, len(entries))
 	for _, e := range entries {
@@ -177,7 +179,8 @@ func (p Policy) evaluate(allowed map[string]bool, e Entry, now time.Time) Verdic
 	return v
 }
 
-// isBelow reports whether name is a host name below p.Below, in lower case. One that no hosts file can have would keep all others out.
+// isInDomain reports whether name is a valid lower-case host name below p.Domain. A single invalid name would make
+// writing the hosts file fail.
 func (p Policy) isBelow(name string) bool {
 	rest, below := strings.CutSuffix(name, "."+normalName(p.Below))
 	if p.Below == "" || !below || len(name) > 253 {

@@ -13,19 +13,19 @@ import (
 )
 
 // Bounds on a state. A weave peer can send its state only in a single frame of at most 10 MiB, so a larger one could
-// never be passed on; and without a bound anybody in the overlay could fill every node's memory. Records beyond a
-// bound are left out and counted.
+// never be passed on; and without a bound anybody in the mesh could fill every node's memory. Records beyond a bound
+// are left out and counted.
 const (
 	MaxRecordBytes = 64 << 10 // one entry, encoded
 	MaxStateBytes  = 8 << 20  // all entries, encoded
 )
 
-// ErrEarly is returned for a key that somebody has written in this second, or with a version from the future: a greater version would be
-// ahead of the clock, and no writer with plain time could replace it for as long.
+// ErrAheadOfClock is returned for a key that was written in this second or has a version from the future: a greater
+// version would be ahead of the clock, and until then no writer that uses the plain time could replace it.
 var ErrEarly = errors.New("a higher version would be ahead of the clock")
 
-// ErrOutbid is returned for a key with the greatest possible version, which cannot be overwritten in any overlay of
-// this protocol. It goes away only when all peers have been stopped at the same time.
+// ErrMaxVersion is returned for a key with the greatest possible version, which this protocol cannot overwrite. The
+// record goes away only when all peers are stopped at the same time.
 var ErrOutbid = errors.New("version cannot be exceeded")
 
 // Record is one record of the state (KVStateRecord).
@@ -35,8 +35,8 @@ type Record struct {
 	Version   uint64 // by convention Unix seconds
 }
 
-// Ahead returns how far the version lies ahead of the clock. It is negative if a record written now would replace this one; a version that is
-// no time lies a century ahead.
+// Ahead returns how far the version is ahead of the clock, at most a century. It is negative if a record written now
+// would replace this one.
 func (r Record) Ahead(now time.Time) time.Duration {
 	const century = 100 * 365 * 24 * 3600
 	seconds := uint64(max(now.Unix(), 0))
@@ -59,7 +59,7 @@ type Merged struct {
 	Refused int      // records left out because of the bounds above
 }
 
-// Tie is an incoming record with the same version as the one held but other content. By the wire rule each side keeps
+// Tie is an incoming record with the same version as the local one but other content. By the wire rule each side keeps
 // its own, so the two never converge until the key is written again.
 type Tie struct {
 	Held, Other Entry
@@ -67,16 +67,14 @@ type Tie struct {
 
 const maxTies = 64
 
-// State is an overlay's state. The zero value is empty and ready to use. It is
-// not safe for concurrent use.
+// State is the state of a gossip mesh. The zero value is empty and ready to use. It is not safe for concurrent use.
 type State struct {
 	records map[string]Record
 	size    int // bytes of all entries, encoded
 }
 
-// Merge merges an encoded state by the overlays' rule: a record is taken if its key is unknown or its version greater
-// than the one held. If message does not decode, nothing is taken. Nothing is allocated for records that are not
-// taken.
+// Merge merges an encoded state by kOps's rule: a record is taken if its key is unknown or its version greater than the
+// current one. If message does not decode, nothing is taken. Nothing is allocated for records that are not taken.
 func (s *State) Merge(message []byte) (Merged, error) {
 	var m Merged
 	if err := scan(message, func(rawEntry) {}); err != nil {
@@ -99,8 +97,8 @@ func (s *State) Merge(message []byte) (Merged, error) {
 	return m, err
 }
 
-// Put sets the record at key to value, with a version that exceeds the one held: max(now, held+1). It reports whether
-// anything changed; an equal value changes nothing. It fails if the record is too large, or with ErrOutbid.
+// Put sets the record at key to value, with the version max(now, current+1). It reports whether anything changed; an
+// equal value changes nothing. It fails if the record is too large, or with ErrMaxVersion.
 func (s *State) Put(key, value string, now time.Time) (bool, error) {
 	return s.write(key, Record{Value: value}, now)
 }
@@ -110,8 +108,8 @@ func (s *State) Delete(key string, now time.Time) (bool, error) {
 	return s.write(key, Record{Tombstone: true}, now)
 }
 
-// Renew writes the record at key again, with a greater version. It settles a Tie: whoever keeps the other record takes this one. Without
-// a record it does nothing.
+// Renew writes the record at key again with a greater version, which resolves a Tie in its favor. Without a record it
+// does nothing.
 func (s *State) Renew(key string, now time.Time) (bool, error) {
 	held, known := s.records[key]
 	if !known {

@@ -255,7 +255,7 @@ func FuzzMerge(f *testing.F) {
 			entries, err = legacy.Decode(message)
 			m, mergeErr = s.Merge(message)
 		})
-		// The shortest entry has two bytes, what holds it some two hundred.
+		// The shortest entry has two bytes on the wire, and some two hundred in memory.
 		if most := uint64(128<<10 + 512*len(message)); grown > most {
 			t.Fatalf("%d bytes allocated to read %d, at most %d", grown, len(message), most)
 		}

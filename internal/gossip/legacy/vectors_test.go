@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-// unhex reads a hex dump; blanks are for people.
+// unhex reads a hex dump, ignoring white space.
 func unhex(t testing.TB, dump string) []byte {
 	t.Helper()
 	b, err := hex.DecodeString(strings.Join(strings.Fields(dump), ""))

@@ -61,7 +61,8 @@ func interfaces(v4, v6 string) (names []string) {
 	return names
 }
 
-// best returns the interface of the default route with the least metric, which is written to the given base.
+// lowestMetricInterface returns the interface of the default route with the lowest metric. base is the number base of
+// the table's metrics.
 func best(table string, base int, read func(fields []string) (name, metric string, ok bool)) (found string) {
 	least := uint64(0)
 	for line := range strings.Lines(table) {

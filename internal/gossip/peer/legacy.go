@@ -16,8 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/weave"
 )
 
-// NewLegacyOverlay creates the legacy overlay, or the pair of them, that a node in protokube's place takes part in.
-// It is a protokube.OpenFunc.
+// NewLegacyMesh creates the legacy mesh, or the pair of them, that a node joins in protokube's place. It is a
+// protokube.OpenFunc.
 func NewLegacyOverlay(cfg protokube.OverlayConfig) (protokube.Overlay, error) {
 	sides := dual.Config{Primary: side(cfg, cfg.Primary), Logger: cfg.Log}
 	if cfg.Secondary.Protocol != "" {
@@ -51,15 +51,16 @@ func side(cfg protokube.OverlayConfig, g protokube.Gossip) dual.Side {
 	}}
 }
 
-// pair implements protokube.Overlay.
+// pair implements protokube.Mesh.
 type pair struct{ *dual.Pair }
 
-// Publish implements protokube.Overlay.
+// Publish implements protokube.Mesh.
 func (p pair) Publish(key, value string) error { return p.Put(key, value) }
 
-// State implements protokube.Overlay.
+// State implements protokube.Mesh.
 func (p pair) State() protokube.State {
-	// Not the secondary's ties: a publisher would carry their addresses from an overlay without a password into one with.
+	// Not the secondary's ties: a publisher would carry their addresses from a mesh without a secret into one with a
+	// secret.
 	s := protokube.State{Entries: p.Entries(), Ties: p.Primary().Ties()}
 	// Nothing to compare until both have received a peer's state.
 	differences, _ := p.Differences()
@@ -69,10 +70,10 @@ func (p pair) State() protokube.State {
 	return s
 }
 
-// Reaches implements protokube.Overlay.
+// Reaches implements protokube.Mesh.
 func (p pair) Reaches(match func(netip.Addr) bool) bool { return p.Primary().Reaches(match) }
 
-// View implements protokube.Overlay.
+// View implements protokube.Mesh.
 func (p pair) View() (v protokube.View) {
 	v.Members = p.Primary().Members()
 	for _, s := range p.Status() {
@@ -83,8 +84,8 @@ func (p pair) View() (v protokube.View) {
 	return v
 }
 
-// readOwn returns the records that the protokube of this node holds in its primary overlay, over a connection of its own. As with
-// dns-controller, which does the same, no other peer takes notice.
+// readLocalProtokube returns the records in the primary mesh of this node's protokube, over a separate connection. As
+// with dns-controller, which does the same, no other peer notices.
 func readOwn(ctx context.Context, cfg protokube.Config) ([]legacy.Entry, error) {
 	at := cfg.Primary.Listen
 	switch {

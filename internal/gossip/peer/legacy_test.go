@@ -165,8 +165,8 @@ func (g *threeNodes) stopPeer(i int) {
 	}
 }
 
-// expect waits until nodes' hosts files say that the servers of some nodes serve
-// the API. None of them may be without any address meanwhile, once it had one.
+// expect waits until the nodes' hosts files list the given nodes' servers for the API. Meanwhile no node that had an
+// address may be left without one.
 func (g *threeNodes) expect(when string, nodes []int, servers ...int) {
 	g.t.Helper()
 	var want []netip.Addr
@@ -263,8 +263,8 @@ func TestEveryCloudOnWhichKopsSupportsGossipIsThere(t *testing.T) {
 	}
 }
 
-// While a cluster moves from one overlay to the other its nodes have different primaries. A real protokube writes the secondary once, when
-// it writes the primary, and never reacts to it.
+// While a cluster switches from one mesh to the other, its nodes have different primaries. A real protokube writes the
+// secondary once, when it writes the primary, and never reacts to it.
 func TestPublishersWithDifferentPrimariesDoNotFight(t *testing.T) {
 	t.Parallel()
 	g := newThreeNodes(t)
@@ -311,7 +311,7 @@ func TestPublishersWithDifferentPrimariesDoNotFight(t *testing.T) {
 	}
 }
 
-// With one real peer there, which holds the record of another API server.
+// With one real peer, which has the record of another API server.
 func TestAmongRealPeers(t *testing.T) {
 	t.Parallel()
 	g := newThreeNodes(t, "--gossip-protocol-secondary=")

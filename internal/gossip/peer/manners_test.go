@@ -36,7 +36,7 @@ func TestThreePublishersWithAHalfChangedSecret(t *testing.T) {
 		g.startServer(i)
 		g.startPeer(i)
 	}
-	// One write is the same record in both overlays.
+	// One write is the same record in both meshes.
 	writes := make(map[legacy.Record]bool)
 	for last := time.Now(); time.Since(last) < 5*time.Second; time.Sleep(20 * time.Millisecond) {
 		for _, h := range slices.Concat(old.Heard(key), changed.Heard(key), member.Heard(key)) {

@@ -1,4 +1,4 @@
-// Package peer is the part of muster-peer that muster-agent lacks: the gossip overlays, adapted to the node daemon.
+// Package peer is the part of muster-peer that muster-agent lacks: the gossip meshes, adapted to the node daemon.
 package peer
 
 import (
@@ -21,7 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// NewOverlay creates the native overlay of a node. It is a node.OverlayFactory.
+// NewMesh creates the native gossip mesh of a node, for the node daemon.
 func NewOverlay(cfg config.Config, verifier record.Verifier, log *slog.Logger) (node.GossipOverlay, error) {
 	o, err := memberlist.New(memberlist.Config{
 		Cluster:  cfg.Cluster,
@@ -38,7 +38,7 @@ func NewOverlay(cfg config.Config, verifier record.Verifier, log *slog.Logger) (
 	return overlay{o}, nil
 }
 
-// overlay adds the view for status and metrics.
+// nativeMesh adds the view for status and metrics.
 type overlay struct{ *memberlist.Overlay }
 
 // View implements node.GossipOverlay.
@@ -76,8 +76,8 @@ func seedsOf(cfg config.Overlay) func(context.Context) ([]netip.AddrPort, error)
 	}
 }
 
-// Main runs muster-peer and returns its exit code. With protokube's verb or any of its flags it runs in protokube's
-// place, which takeover and release take and give back; otherwise as a node daemon.
+// Main runs muster-peer and returns its exit code. The verbs takeover and release replace and restore protokube. With
+// protokube's verb or any of its flags it runs in protokube's place; otherwise as a node daemon.
 func Main(args []string, stdout, stderr io.Writer) int {
 	if len(args) > 0 && (args[0] == takeover.Take || args[0] == takeover.Release) {
 		return takeover.Main(name, readOwn, clouds(), args, &humanize.Sanitizer{W: stdout}, &humanize.Sanitizer{W: stderr})

@@ -19,9 +19,10 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// An addressTable turns the records of an overlay into the entries of the hosts block. A name keeps the addresses that stand in the
-// hosts file until a record is accepted that has others: nothing heard is not "there is nothing". Names that are not in the file either
-// start with the addresses that were accepted last, which are kept on disk. Safe for concurrent use.
+// An addressTable turns the records of a mesh into the entries of the hosts block. A name keeps its addresses in the
+// hosts file until a record with others is accepted: a missing record does not mean that there are no servers. Names
+// that are not in the file either start with the last accepted addresses, which are saved on disk. Safe for concurrent
+// use.
 type addressTable struct {
 	policy       legacy.Policy
 	publish      []Publication
@@ -31,11 +32,11 @@ type addressTable struct {
 	keepsLeavers bool // set before it is shared, where servers can be checked
 
 	mu       sync.Mutex
-	accepted legacy.LastGood            // guarded by mu; from records that were heard
+	accepted legacy.LastGood            // guarded by mu; from received records
 	tables   map[string]*endpoint.Table // guarded by mu; by name, for this node's own order
 	leavers  []leaver                   // guarded by mu; each has a check running
-	dropped  map[string]bool            // guarded by mu; names that are to leave the hosts file
-	early    map[legacy.Key]string      // guarded by mu; accepted from the future for want of anything else, and why
+	dropped  map[string]bool            // guarded by mu; names to remove from the hosts file
+	early    map[legacy.Key]string      // guarded by mu; accepted because no other address is known, with the reason to refuse them
 	refused  map[string]uint64          // guarded by mu; refusals since the start, by reason
 	records  int                        // guarded by mu
 	future   bool                       // guarded by mu; the last update refused a record as from the future
@@ -43,8 +44,8 @@ type addressTable struct {
 	changed  chan struct{}              // guarded by mu; closed and replaced when accepted changes
 }
 
-// newAddressTable loads what the hosts file has, and for other names the saved addresses. A damaged file is reported and otherwise
-// ignored: the overlay will provide them.
+// newAddressTable loads the addresses in the hosts file, and for other names the saved addresses. A damaged file is
+// reported and otherwise ignored: the mesh will provide them.
 func newAddressTable(cfg Config, log *slog.Logger) *addressTable {
 	t := &addressTable{
 		policy:    cfg.policy(),
@@ -77,8 +78,8 @@ func newAddressTable(cfg Config, log *slog.Logger) *addressTable {
 	return t
 }
 
-// readStanding takes over what stands in the hosts block, for names of which no record was accepted. A file that cannot be read changes
-// nothing; the keeper of the block reports it. The caller holds mu, or has not shared t yet.
+// loadHostsBlock adopts the addresses in the hosts block, for names without an accepted record. An unreadable file
+// changes nothing; the hosts.Keeper reports it. The caller holds mu, or has not shared t yet.
 func (t *addressTable) readStanding() {
 	content, err := os.ReadFile(t.hostsFile)
 	if err != nil {
@@ -97,7 +98,7 @@ func (t *addressTable) readStanding() {
 		}
 	}
 	for name, addrs := range standing {
-		// Loopback is this machine's own balancer, of muster-agent, and ends with that program.
+		// Loopback is muster-agent's node-local balancer, which is gone when that process ends.
 		if lasting := slices.DeleteFunc(slices.Clone(addrs), netip.Addr.IsLoopback); len(lasting) > 0 {
 			t.remember(name, lasting)
 		} else if len(t.table(name).All()) == 0 {
@@ -137,7 +138,7 @@ func (t *addressTable) remember(name string, addrs []netip.Addr) {
 	t.replace(name, endpoint.Disk, addrs)
 }
 
-// learnOwn remembers this node's own server for a name of which nothing is known.
+// fallBackToOwnServer uses this node's own server for a name without any known address.
 func (t *addressTable) learnOwn(name string, addr netip.Addr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -148,14 +149,14 @@ func (t *addressTable) learnOwn(name string, addr netip.Addr) {
 	t.announce()
 }
 
-// announce wakes those who wait for a change. The caller holds mu.
+// notifyChanged wakes the waiters for a change. The caller holds mu.
 func (t *addressTable) announce() {
 	close(t.changed)
 	t.changed = make(chan struct{})
 }
 
-// update judges the current records of the overlay and takes over the accepted addresses. It returns new leavers, which the caller
-// sees off.
+// update evaluates the mesh's current records and adopts the accepted addresses. It returns the newly omitted servers,
+// which the caller must watch.
 func (t *addressTable) update(entries []legacy.Entry, now time.Time) (leavers []leaver) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -171,7 +172,7 @@ func (t *addressTable) update(entries []legacy.Entry, now time.Time) (leavers []
 	is := after.Hosts()
 	changed := false
 	for name := range was {
-		if is[name] == nil { // withdrawn, and its room was needed
+		if is[name] == nil { // withdrawn, and evicted at the limit of names
 			changed = true
 			delete(t.tables, name)
 			t.dropped[name] = true
@@ -219,8 +220,8 @@ func (t *addressTable) acceptedRecords() (map[string]string, <-chan struct{}) {
 	return records, t.changed
 }
 
-// takeEarly accepts records that are refused as from the future, where nothing else is known of a name that nodes need: more likely the clock of this
-// node is late. The caller holds mu.
+// acceptFutureRecords accepts records that were refused as from the future, for required names without any other
+// address: more likely this node's clock is behind. The caller holds mu.
 func (t *addressTable) takeEarly(entries []legacy.Entry, verdicts []legacy.Verdict, after legacy.LastGood, now time.Time) legacy.LastGood {
 	for i, v := range verdicts {
 		key := legacy.Key{Zone: legacy.Zone, Type: v.Type, Name: v.Name}
@@ -300,7 +301,7 @@ const maxLogged = 1000
 func (t *addressTable) hostEntries() ([]hosts.Entry, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// Another program may have written the file until now, or a person while no record says otherwise.
+	// Another process, or an administrator, may have written the file; its entries count until a record is accepted.
 	t.readStanding()
 	var entries []hosts.Entry
 	for _, name := range t.names() {

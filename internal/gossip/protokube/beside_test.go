@@ -76,7 +76,7 @@ func TestATakenStatusPortCostsTheNodeNothingElse(t *testing.T) {
 	}
 }
 
-// Without the watch a change is noticed within five seconds, with the next look.
+// Without the watch a change is noticed within five seconds, at the next poll.
 func TestTheHostsFileIsWatched(t *testing.T) {
 	var f fabric
 	m := newTestNode(t)
@@ -86,7 +86,7 @@ func TestTheHostsFileIsWatched(t *testing.T) {
 	d := bootReal(t, m, f.join("n1"), "--status=off")
 	repaired := func() bool { return len(m.lookup(t, testName)) == 1 }
 	await(t, "the block", repaired)
-	// Looks are five seconds apart, and so would be the repairs; the rest is for a loaded machine.
+	// Polls are five seconds apart, and so would be the repairs; the rest is for a loaded machine.
 	const repairs = 5
 	began := time.Now()
 	for i := range repairs {

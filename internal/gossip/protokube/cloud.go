@@ -28,8 +28,8 @@ type Cloud interface {
 // Clouds are the supported clouds, by kOps's names.
 type Clouds map[cluster.Cloud]Cloud
 
-// check returns an error unless name is a cloud on which kOps gossips, or metal: kOps does not gossip there, but others may, and say so
-// that there is nothing to query.
+// check returns an error unless name is empty, a cloud on which kOps gossips, or metal, which means that there is no
+// cloud API to query.
 func (all Clouds) check(name cluster.Cloud) error {
 	if _, ok := all[name]; ok || name == "" || name == cluster.Metal {
 		return nil
@@ -104,7 +104,7 @@ type cloudError struct{ error }
 
 func (e *cloudError) Unwrap() error { return e.error }
 
-// exitCode tells bad input from failures that may go away by themselves.
+// exitCode distinguishes bad input from transient failures.
 func exitCode(err error) int {
 	if asked := (*cloudError)(nil); errors.As(err, &asked) && !errors.Is(err, cloud.ErrUsage) {
 		return exitFailed

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// fakeCloud is a cloud that answers as it is told.
+// fakeCloud is a cloud with configurable answers.
 type fakeCloud struct {
 	self     cloud.Self
 	err      error
@@ -77,8 +77,7 @@ func TestACloudIsAskedForWhatFlagsLeaveOpen(t *testing.T) {
 	}
 }
 
-// What the cloud does not say now it may say later: only what a person has to mend
-// counts as bad input.
+// A cloud API that fails now may answer later: only errors that need a manual fix count as bad input.
 func TestACloudThatDoesNotAnswer(t *testing.T) {
 	for _, tt := range []struct {
 		err  error

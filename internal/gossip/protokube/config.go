@@ -22,14 +22,14 @@ import (
 type Config struct {
 	// Cloud is kOps's name of the cloud. It may be empty if Node, Cluster and seeds are given.
 	Cloud string
-	// Node names the peer, unique in the overlay. Required.
+	// Node names the peer, unique in the mesh. Required.
 	Node string
 	// Cluster is the cluster's name. Required.
 	Cluster string
 
-	// Duties are those of a control-plane node of kOps 1.35 and older; nil elsewhere.
+	// Addons configures the add-ons and node labels of a control-plane node of kOps 1.35 and older; nil elsewhere.
 	Duties *duties.Config
-	// DutiesOnly says that the node has Duties and does not gossip. Nothing is required then.
+	// AddonsOnly is true if the node has Addons and does not gossip. No other field is required then.
 	DutiesOnly bool
 
 	// Primary is read from and written to. Required.
@@ -40,8 +40,8 @@ type Config struct {
 	// ConnLimit is the greatest number of connections in a mesh; 0 means no limit. kOps's variable for it is GOSSIP_DNS_CONN_LIMIT.
 	ConnLimit int
 
-	// Seeds are addresses of possible peers. The port is that of the primary overlay, and 0 its own; the secondary
-	// uses its own port.
+	// Seeds are addresses of possible peers. The port applies to the primary mesh, and 0 means its listen port; the
+	// secondary uses its own port.
 	Seeds []netip.AddrPort
 	// SeedsFile lists more of them; it is read again on every round.
 	SeedsFile string
@@ -49,12 +49,12 @@ type Config struct {
 	// Networks must contain the addresses in records. Empty means private networks; from a command line also that of this machine.
 	Networks []netip.Prefix
 	// Names are the full names in the hosts block, each one of the three that belong to the cluster. Empty means all
-	// three, and Others.
+	// three, and sets ExtraNames.
 	Names []string
-	// Others also believes every other name below the cluster's, such as those of annotated Services.
+	// ExtraNames also accepts every other name below the cluster's, such as those of annotated Services.
 	Others bool
 
-	// Publish are servers of this node to publish in the overlays.
+	// Publish are servers of this node to publish in the meshes.
 	Publish []Publication
 	// CA is the file with the CA that servers' certificates chain to. Required with Publish. Without it a server leaves the hosts
 	// block as soon as a record lacks it.
@@ -70,7 +70,7 @@ type Config struct {
 	// Verbosity is klog's: 6 or more logs at debug level.
 	Verbosity int
 
-	watch       bool          // notice at once what others do to the hosts file; not where time is not real
+	watch       bool          // watch the hosts file for changes by others; off in fake time
 	secretFlags []string      // flags that carried a secret
 	instances   *instanceList // nil if seeds were given
 	savedSelf   cloud.Self    // the names that the last run saved; used if the cloud does not answer
@@ -78,9 +78,9 @@ type Config struct {
 	allGossip   bool          // the flags are those of kOps 1.35 or older, which runs protokube on every node
 }
 
-// Gossip is one of the two overlays.
+// Gossip configures one of the two meshes.
 type Gossip struct {
-	// Protocol is empty for no overlay.
+	// Protocol is empty for no mesh.
 	Protocol cluster.GossipProtocol
 	// Listen is the address to listen on. kOps's defaults are any address, port 3999 for the primary and 4000 for the
 	// secondary.
@@ -111,7 +111,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// policy decides which records are believed.
+// policy returns the policy that decides which records are accepted.
 func (c Config) policy() legacy.Policy {
 	p := legacy.Policy{Names: c.Names, Networks: c.Networks}
 	if c.Others {
@@ -120,7 +120,7 @@ func (c Config) policy() legacy.Policy {
 	return p
 }
 
-// validate returns all faults of a Config that has its defaults, joined.
+// validate returns all errors of a Config that has its defaults, joined.
 func (c Config) validate() error {
 	var errs []error
 	fault := func(bad bool, format string, args ...any) {

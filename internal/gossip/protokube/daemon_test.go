@@ -67,7 +67,7 @@ func (m testNode) lookup(t *testing.T, name string) (addrs []string) {
 	return addrs
 }
 
-// boot runs a daemon over an overlay until the returned function is called.
+// boot runs a daemon over a mesh until the returned function is called.
 func (m testNode) boot(t *testing.T, name string, o Overlay) (*daemon, func()) {
 	t.Helper()
 	return m.bootLogging(t, name, o, slog.DiscardHandler)

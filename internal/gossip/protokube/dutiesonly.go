@@ -12,8 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// runDutiesOnly is the daemon of a control-plane node that does not gossip, until ctx ends: it listens at no port of gossip, asks no
-// cloud, and leaves the hosts file alone.
+// runAddonsOnly maintains add-ons and node labels on a control-plane node that does not gossip, until ctx ends. It
+// opens no gossip port, calls no cloud API, and leaves the hosts file alone.
 func runDutiesOnly(ctx context.Context, cfg Config, notify func(string), log *slog.Logger) error {
 	log.Info("replacing protokube, without gossip", "cluster", cfg.Cluster, "duties", cfg.Duties.String())
 	keeper, started := duties.NewKeeper(*cfg.Duties, log), time.Now()

@@ -11,16 +11,15 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-// fabric is an overlay of fakes: what one publishes all hold at once, unless they
-// are apart.
+// fabric is a mesh of fakes: a published record reaches all of them at once, unless they are partitioned.
 type fabric struct {
 	mu     sync.Mutex
 	now    time.Time // the zero value is the present
 	peers  []*fake
-	silent bool // they are connected, and say nothing
+	silent bool // they are connected, and send nothing
 }
 
-// fake implements Overlay.
+// fake implements Mesh.
 type fake struct {
 	fabric  *fabric
 	name    string
@@ -54,7 +53,7 @@ func (f *fabric) joinAt(name, addr string) *fake {
 	return p
 }
 
-// settle lets all who hear each other exchange their states. The caller holds mu.
+// settle exchanges the states of all connected fakes. The caller holds mu.
 func (f *fabric) settle() {
 	if f.silent {
 		return
@@ -114,7 +113,6 @@ func (p *fake) part(apart bool) {
 	p.fabric.settle()
 }
 
-// Run implements Overlay.
 func (p *fake) Run(ctx context.Context) error {
 	if p.runErr != nil {
 		return p.runErr
@@ -123,7 +121,6 @@ func (p *fake) Run(ctx context.Context) error {
 	return nil
 }
 
-// Publish implements Overlay.
 func (p *fake) Publish(key, value string) error {
 	p.fabric.mu.Lock()
 	defer p.fabric.mu.Unlock()
@@ -147,7 +144,6 @@ func (p *fake) Publish(key, value string) error {
 	return err
 }
 
-// State implements Overlay.
 func (p *fake) State() State {
 	p.fabric.mu.Lock()
 	defer p.fabric.mu.Unlock()
@@ -158,31 +154,26 @@ func (p *fake) State() State {
 	return s
 }
 
-// Changed implements Overlay.
 func (p *fake) Changed() <-chan struct{} {
 	p.fabric.mu.Lock()
 	defer p.fabric.mu.Unlock()
 	return p.changed
 }
 
-// Synced implements Overlay.
 func (p *fake) Synced() bool {
 	p.fabric.mu.Lock()
 	defer p.fabric.mu.Unlock()
 	return p.synced
 }
 
-// Reaches implements Overlay.
 func (p *fake) Reaches(match func(netip.Addr) bool) bool {
 	p.fabric.mu.Lock()
 	defer p.fabric.mu.Unlock()
 	return !p.apart && slices.ContainsFunc(p.fabric.peers, func(o *fake) bool { return o != p && !o.apart && match(o.addr) })
 }
 
-// Reseed implements Overlay.
 func (p *fake) Reseed() { p.reseeds.Add(1) }
 
-// View implements Overlay.
 func (p *fake) View() View {
 	p.fabric.mu.Lock()
 	defer p.fabric.mu.Unlock()

@@ -2,10 +2,10 @@ package protokube
 
 import "sync/atomic"
 
-// A fault is why something does not succeed at present; the zero value is none. Safe for concurrent use.
+// A lastError is the current error of a recurring operation; the zero value is none. Safe for concurrent use.
 type fault struct{ text atomic.Pointer[string] }
 
-// set replaces the fault with err, or with none if err is nil, and reports whether that changed it.
+// set stores err, which may be nil, and reports whether that is a change.
 func (f *fault) set(err error) (changed bool) {
 	if err == nil {
 		return f.text.Swap(nil) != nil
@@ -15,7 +15,7 @@ func (f *fault) set(err error) (changed bool) {
 	return was == nil || *was != text
 }
 
-// problem returns the fault as a line of a status, empty if there is none. what is what does not succeed.
+// problem returns the error as a status line that begins with what, or "" if there is none.
 func (f *fault) problem(what string) string {
 	text := f.text.Load()
 	if text == nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// A fault is a problem while it lasts and no longer, and one that comes back is logged again.
+// An error is a problem only while it lasts, and is logged again if it comes back.
 func TestAFaultOfTheZoneMarkerIsShownWhileItLasts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f fabric

@@ -193,7 +193,7 @@ func parseArgs(ctx context.Context, args []string, clouds Clouds) (Config, error
 	return parseArgsAt(ctx, args, clouds, netaddr.Uplink)
 }
 
-// parseArgsAt is parseArgs for a machine whose addresses, with their networks, home returns.
+// parseArgsAt is parseArgs with a function that returns this machine's addresses and networks.
 func parseArgsAt(ctx context.Context, args []string, clouds Clouds, home func() ([]netip.Prefix, error)) (Config, error) {
 	p, err := parseFlags(args, home)
 	if err != nil {
@@ -219,7 +219,7 @@ func parseFlags(args []string, home func() ([]netip.Prefix, error)) (*commandLin
 	p.cfg.allGossip = hasOldFlags(f)
 	p.gossip = p.gossips(f)
 	if p.defaultNetworks = len(p.cfg.Networks) == 0; p.gossip && p.defaultNetworks {
-		// Where the machine cannot say where it is, private networks have to do.
+		// If the machine's own networks are unknown, the private networks have to do.
 		p.ownNetworks, _ = home()
 		p.cfg.Networks = defaultNetworks(p.ownNetworks)
 	}
@@ -245,8 +245,9 @@ func (p *commandLine) resolve(ctx context.Context, clouds Clouds) (Config, error
 	return cfg, cfg.checkNetworks(ctx, p.ownNetworks)
 }
 
-// gossips reports whether the node takes part in gossip. kOps 1.35 and older run protokube on the control plane of every cluster, and
-// say --gossip only where that gossips: elsewhere an overlay without a secret would let anybody write the hosts file.
+// isGossipEnabled reports whether the node takes part in gossip. kOps 1.35 and older run protokube on the control plane
+// of every cluster, and pass --gossip only in gossip clusters: elsewhere a mesh without a secret would let anybody
+// write the hosts file.
 func (p *commandLine) gossips(parsed *flag.FlagSet) bool {
 	said := len(p.cfg.Seeds) > 0 || p.cfg.SeedsFile != ""
 	parsed.Visit(func(f *flag.Flag) { said = said || f.Name == "gossip" })

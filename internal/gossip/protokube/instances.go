@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// How long an answer of the cloud is used again, so that both overlays and the daemon share one request. A worker that is launched in
-// the meantime connects to this node itself.
+// How long the cloud's answers are cached, so that both meshes and the daemon share one request. A worker that is
+// launched in the meantime connects to this node itself.
 const (
 	controlPlaneMaxAge = 3 * time.Second
 	workersMaxAge      = time.Minute

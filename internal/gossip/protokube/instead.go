@@ -11,15 +11,16 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// RealVariable is the variable in which the drop-in for protokube's unit says where the real protokube is. The drop-in mounts this
-// program over it, so that kOps's own command line starts this one, with kOps's flags, whatever they are and whenever kOps changes them.
+// RealProtokubeEnv is the environment variable in which the drop-in for protokube's unit gives the path of the real
+// protokube. The drop-in mounts this binary over protokube, so that kOps's own command line starts it, whatever kOps's
+// flags are and whenever they change.
 const RealVariable = "MUSTER_PROTOKUBE"
 
-// argsVariable has this program's own flags, which kOps's command line has not.
+// extraArgsEnv holds this binary's own flags, which are not on kOps's command line.
 const argsVariable = "MUSTER_ARGS"
 
-// watchdogMicros is how long this program may be silent in protokube's unit. It is not in the drop-in, because a real protokube that
-// runs there says nothing at all.
+// watchdogMicros is the systemd watchdog timeout in protokube's unit. It is not set in the drop-in, because a real
+// protokube that runs there never notifies systemd.
 const watchdogMicros = "30000000"
 
 // unitArgs returns the arguments with those that an administrator has added to protokube's unit.
@@ -39,14 +40,14 @@ func startWatchdog(notify func(string)) error {
 	return os.Setenv("WATCHDOG_USEC", watchdogMicros)
 }
 
-// giveWay replaces this program by the real protokube, if it stands in its unit: what this program cannot be started with must not cost
-// the node its gossip. It returns only if there is nobody to give way to.
+// execRealProtokube replaces this process with the real protokube, so that a configuration that Muster cannot start
+// with does not cost the node its gossip. It returns only outside protokube's unit, or if the exec fails.
 func giveWay(name string, cause error, stderr io.Writer) {
 	path := os.Getenv(RealVariable)
 	if path == "" {
 		return
 	}
-	// The real one must not come back here, whatever lies at that path.
+	// Prevent an exec loop, whatever binary is at that path.
 	if err := os.Unsetenv(RealVariable); err != nil {
 		return
 	}

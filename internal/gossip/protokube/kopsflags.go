@@ -28,7 +28,8 @@ func hasOldFlags(parsed *flag.FlagSet) (found bool) {
 	return found
 }
 
-// duties returns those of a node, nil for a worker: its unit has the same flags, and protokube ignores them there.
+// addonsConfig returns the add-on and node label configuration, or nil for a worker: its unit has the same flags, and
+// protokube ignores them there.
 func (k kopsFlags) duties(node string) *duties.Config {
 	if !k.master {
 		return nil

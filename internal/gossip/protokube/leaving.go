@@ -16,19 +16,20 @@ import (
 	"github.com/muster-dev/muster/internal/node/health"
 )
 
-// A leaver is a server that the hosts block has and the newest record lacks. That proves little: the record may come from the far side of
-// a partition, from the other half of a change of password, or from a peer that knows less than this node did before it restarted. So the
-// server stays in the block, behind the recorded ones, while it answers with a certificate of the cluster.
+// An omittedServer is a server that is in the hosts block but not in the newest record. That does not show that it is
+// gone: the record may come from the far side of a partition, from the other half of a secret rotation, or from a peer
+// that knows less than this node did before it restarted. So the server stays in the block, after the recorded ones,
+// while it answers with a certificate of the cluster.
 type leaver struct {
 	name string
 	addr netip.AddrPort
 }
 
 const (
-	// maxStay ends the stay of a server that was taken out on purpose.
+	// maxRetention bounds how long a server that was removed on purpose stays.
 	maxStay = time.Hour
-	// Checks are patient, because a leaver that is found down is not asked again, and clients try it last. One that refuses connections
-	// leaves at once all the same.
+	// Checks are lenient, because an omitted server that is found down is not checked again, and clients try it last. A
+	// server that refuses connections is still removed at once.
 	leaverTimeout = 10 * time.Second
 	leaverFall    = 3
 	leaverCheck   = 2 * leaverTimeout // all probes of one verdict
@@ -58,7 +59,7 @@ func readRoots(path string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// checkLeaversBy makes the daemon keep leavers that answer with a certificate of roots.
+// enableOmittedChecks makes the daemon keep omitted servers that answer with a certificate issued by roots.
 func (d *daemon) checkLeaversBy(roots *x509.CertPool) {
 	d.table.keepsLeavers = true
 	d.newChecker = func(name string) (checker, error) {
@@ -72,7 +73,7 @@ func (d *daemon) checkLeaversBy(roots *x509.CertPool) {
 	}
 }
 
-// seeOff checks a leaver until it has left the block, a record has it again, or ctx ends.
+// watchOmitted checks an omitted server until it is removed from the block, a record has it again, or ctx ends.
 func (d *daemon) seeOff(ctx context.Context, l leaver) {
 	c, err := d.newChecker(l.name)
 	if err != nil {
@@ -105,18 +106,19 @@ func (d *daemon) seeOff(ctx context.Context, l leaver) {
 	}
 }
 
-// mustLeave returns why a leaver cannot stay any longer, or "".
+// removalReason returns why an omitted server must be removed now, or "".
 func mustLeave(r health.Result, stayed time.Duration) string {
 	switch {
 	case stayed >= maxStay:
 		return "missing from the gossip record for " + humanize.Duration(maxStay)
-	case r.Health == endpoint.Up, r.Health == endpoint.Unknown: // no verdict is this node's fault
+	case r.Health == endpoint.Up, r.Health == endpoint.Unknown: // an unknown result is caused by this node
 		return ""
 	}
 	return cmp.Or(r.Reason, "the server does not respond")
 }
 
-// noteLeavers keeps the servers of a name that recorded lacks, and returns those that were not kept before. The caller holds mu.
+// retainOmitted keeps the servers of a name that recorded lacks, and returns those that were not kept before. The
+// caller holds mu.
 func (t *addressTable) noteLeavers(name string, recorded []netip.Addr) (added []leaver) {
 	if !t.keepsLeavers || !slices.Contains(t.policy.Names, name) {
 		return nil
@@ -131,7 +133,7 @@ func (t *addressTable) noteLeavers(name string, recorded []netip.Addr) (added []
 	return added
 }
 
-// servers returns what the block has for a name: the recorded servers, then the leavers. The caller holds mu.
+// servers returns the block's servers for a name: the recorded ones, then the omitted ones. The caller holds mu.
 func (t *addressTable) servers(name string) []endpoint.Endpoint {
 	all := t.table(name).All()
 	for _, l := range t.leavers {
@@ -147,7 +149,7 @@ func (t *addressTable) isRecorded(l leaver) bool {
 	return slices.ContainsFunc(t.table(l.name).All(), func(e endpoint.Endpoint) bool { return e.Addr == l.addr })
 }
 
-// readmit reports whether a record has the server again, which then is no leaver any more.
+// forgetIfRecorded stops tracking the server and returns true if a record has it again.
 func (t *addressTable) readmit(l leaver) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -158,7 +160,7 @@ func (t *addressTable) readmit(l leaver) bool {
 	return true
 }
 
-// dismiss takes a leaver out of the block.
+// removeOmitted removes an omitted server from the block.
 func (t *addressTable) dismiss(l leaver, why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

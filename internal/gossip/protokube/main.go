@@ -37,7 +37,7 @@ func Main(name string, open OpenFunc, clouds Clouds, args []string, stdout, stde
 		fmt.Fprintf(stderr, "%s: %s\n", name, humanize.JoinedErrors(err))
 		return code
 	}
-	// Neither a closed terminal nor a request to reload may cost the node its path to the API.
+	// Neither a closed terminal nor a request to reload may cut the node off from the API.
 	signal.Ignore(syscall.SIGHUP)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -88,8 +88,8 @@ func (c Config) newLogger(to io.Writer) *slog.Logger {
 	return hostdaemon.Logger(config.Log{Level: level.String()}, to)
 }
 
-// prepare returns what confines this process and runs the daemon. That must wait until it is sure to run: a real protokube that runs
-// instead would be confined, too.
+// prepare returns a function that sandboxes this process and runs the daemon. The sandbox must wait until the daemon is
+// sure to run, because a real protokube started instead would inherit it.
 func prepare(cfg Config, open OpenFunc, notify func(string), log *slog.Logger) (run func(context.Context) error, err error) {
 	if cfg.DutiesOnly {
 		return func(ctx context.Context) error {

@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-// defaultNetworks returns the networks in which believed addresses lie if nobody names them: private ones, and that of this machine,
-// given as its addresses there.
+// defaultNetworks returns the networks whose addresses are accepted without --networks: the private ones, and those of
+// this machine.
 func defaultNetworks(own []netip.Prefix) []netip.Prefix {
 	private := Config{Networks: legacy.PrivateNetworks()}
 	all := slices.Clone(private.Networks)
@@ -24,11 +24,12 @@ func defaultNetworks(own []netip.Prefix) []netip.Prefix {
 	return all
 }
 
-// seedsTimeout bounds the question for seeds that comes before the start.
+// seedsTimeout bounds the query for seeds before the start.
 const seedsTimeout = 10 * time.Second
 
-// checkNetworks returns an error if neither this machine nor any seed lies in the networks: then no record could be believed. The
-// machine alone does not tell. On Hetzner its default route has a public address, and the cluster's network is on another interface.
+// checkNetworks returns an error if neither this machine nor any seed is in the networks, because then no record could
+// be accepted. The machine's address alone is not enough: on Hetzner its default route has a public address, and the
+// cluster's network is on another interface.
 func (c Config) checkNetworks(ctx context.Context, own []netip.Prefix) error {
 	var here []netip.Addr
 	for _, p := range own {
@@ -42,7 +43,8 @@ func (c Config) checkNetworks(ctx context.Context, own []netip.Prefix) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, seedsTimeout)
 	defer cancel()
-	// A cloud that is silent now must not keep the addresses that were believed last from the hosts file. The status tells of it.
+	// An unavailable cloud API must not keep the last accepted addresses out of the hosts file. The status reports the
+	// failure.
 	if seeds, err := c.controlPlaneSeeds(ctx); err != nil || slices.ContainsFunc(seeds, func(s netip.AddrPort) bool { return c.allows(s.Addr()) }) {
 		return nil
 	}

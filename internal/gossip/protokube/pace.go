@@ -9,24 +9,26 @@ import (
 )
 
 const (
-	// maxTurns bounds the seconds that a node waits for its turn. Control planes are seldom larger.
+	// maxSlots bounds the seconds that a node waits for its slot. Control planes are seldom larger.
 	maxTurns = 5
 	// turnLength is how much of its second a node may use. The rest is for the write to arrive, and for clocks that differ.
 	turnLength = 500 * time.Millisecond
-	// recountInterval is how often a node that publishes asks who the seeds are, and how long it waits for the answer.
+	// slotRefreshInterval is how often a publishing node queries the seeds, and how long it waits for the answer.
 	recountInterval = time.Minute
 )
 
-// A pace keeps the publishers of all nodes to one write a second, of whatever record: a burst makes original peers end, and two values of
-// one second tie. They may not hear one another, as during a change of password, so they take turns by what they have in common without
-// a word: the clock, and the seeds, which are the control plane. The zero value has every turn. Safe for concurrent use.
+// A writePacer limits the publishers of all nodes to one write a second in total: a burst makes kOps's peers exit, and
+// two values written in one second tie. Nodes may be disconnected, as during a secret rotation, so they derive time
+// slots from what they share without communicating: the clock, and the seeds, which are the control plane. The zero
+// value has every slot. Safe for concurrent use.
 type pace struct {
 	mu          sync.Mutex // guards what follows
-	turn, turns int        // this node has the seconds that leave turn when divided by turns
+	turn, turns int        // this node has the seconds with second%slots == slot
 	last        int64      // the second of its last write
 }
 
-// share gives a node the turn of its place among the seeds. One that is no seed can only guess a free one, by its address.
+// assignSlot gives this node the slot of its position among the seeds. A node that is not a seed guesses a free slot
+// from its address.
 func (p *pace) share(own netip.Addr, seeds []netip.AddrPort) {
 	var all []netip.Addr
 	for _, s := range seeds {
@@ -56,12 +58,13 @@ func (p *pace) take(now time.Time) bool {
 	return true
 }
 
-// pacePublishers closes begin once this node knows its turn and the overlay's state, and then follows the seeds until ctx ends.
+// pacePublishers closes begin once this node knows its slot and the mesh's state, and then follows the seeds until ctx
+// ends.
 func (d *daemon) pacePublishers(ctx context.Context, begin chan<- struct{}) {
 	recount := func() {
 		ctx, cancel := context.WithTimeout(ctx, recountInterval)
 		defer cancel()
-		seeds, _ := d.cfg.controlPlaneSeeds(ctx) // the overlays report it, and those that are known have to do
+		seeds, _ := d.cfg.controlPlaneSeeds(ctx) // the meshes report the error, and the known seeds have to do
 		d.writes.share(d.publishers[0].publication.Addr.Addr(), seeds)
 	}
 	d.awaitSync(ctx)

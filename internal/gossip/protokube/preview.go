@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-// A Preview says what a daemon with a command line would do. It changes nothing.
+// A Preview shows what a daemon with a given command line would do. It changes nothing.
 type Preview struct{ Config Config }
 
 // NewPreview parses a command line of protokube's unit, asking the cloud as a daemon would, and adds the administrator's own flags.
@@ -27,8 +27,8 @@ func (p Preview) Seeds(ctx context.Context) ([]netip.AddrPort, error) {
 	return p.Config.querySeeds(ctx)
 }
 
-// Deaf returns an error if the daemon would refuse the API's record for its networks. The hosts block would stay the same at first, and
-// for ever.
+// CheckAcceptsAPIRecord returns an error if the daemon would reject the API's record as outside its networks. The hosts
+// block would then look right at first, but never be updated.
 func (p Preview) Deaf(records []legacy.Entry, now time.Time) error {
 	api := p.Config.Names[0]
 	verdicts, accepted := p.Config.policy().Evaluate(nil, records, now)
@@ -40,7 +40,7 @@ func (p Preview) Deaf(records []legacy.Entry, now time.Time) error {
 	return nil
 }
 
-// Block returns the addresses of each name in the hosts block that the daemon would write if an overlay had these records.
+// HostsBlock returns the addresses of each name in the hosts block that the daemon would write for these records.
 func (p Preview) Block(records []legacy.Entry, now time.Time) map[string][]netip.Addr {
 	t := newAddressTable(p.Config, slog.New(slog.DiscardHandler))
 	t.update(records, now)

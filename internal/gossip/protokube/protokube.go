@@ -1,13 +1,13 @@
-// Package protokube is muster-peer in the place of kOps's protokube: it takes part in a cluster's legacy gossip, on
-// the same ports and together with real protokubes, and keeps the hosts block of its node.
+// Package protokube is muster-peer in the place of kOps's protokube: it takes part in a cluster's legacy gossip, on the
+// same ports and together with real protokubes, and keeps the hosts block of its node.
 //
-// It is thin: the overlays communicate, package legacy decides which records are accepted, package hosts writes the
-// block. The package adds what is published: the zone marker, and this node's own servers while they answer. In a
-// kOps cluster dns-controller publishes servers, without checking them. What else protokube does on control-plane nodes of
-// kOps 1.35 and older, package duties does.
+// It is thin: the meshes communicate, package legacy decides which records are accepted, package hosts writes the
+// block. This package adds what is published: the zone marker, and this node's own servers while they answer. In a kOps
+// cluster dns-controller publishes servers, without checking them. Package duties maintains add-ons and node labels, as
+// protokube does on control-plane nodes of kOps 1.35 and older.
 //
-// It is no discovery for new clusters, and cannot verify who wrote a record: accepted records are restricted by
-// names, networks and time only.
+// It is not for new clusters, and cannot verify who wrote a record: accepted records are restricted by names, networks
+// and time only.
 //
 // Invariants: the block is never emptied, a record never loses its last address, and the addresses accepted last
 // survive a restart without peers. Secrets are never logged.
@@ -37,13 +37,13 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// Overlay is the gossip network that a daemon takes part in: one legacy overlay, or a pair of them. Implementations
-// are safe for concurrent use.
+// Mesh is the gossip network that a daemon takes part in: one legacy mesh, or a pair of them. Implementations are safe
+// for concurrent use.
 type Overlay interface {
 	// Run takes part until ctx ends. It returns an error only if it cannot.
 	Run(ctx context.Context) error
-	// Publish replaces the value of a key, also of one that peers disagree on. It may be called before Run. It fails with legacy.ErrEarly
-	// if the new version would be ahead of the clock.
+	// Publish replaces the value of a key, even one that peers disagree on. It may be called before Run. It fails with
+	// legacy.ErrAheadOfClock if the new version would be ahead of the clock.
 	Publish(key, value string) error
 	// State returns the current records.
 	State() State
@@ -51,28 +51,28 @@ type Overlay interface {
 	Changed() <-chan struct{}
 	// Synced reports whether the full state of some peer has been received.
 	Synced() bool
-	// View returns the overlay's status, for people.
+	// View returns the mesh's status, for display.
 	View() View
 	// Reaches reports whether another peer within reach is at an address that matches.
 	Reaches(match func(netip.Addr) bool) bool
-	// Reseed makes the overlay query its seeds now.
+	// Reseed makes the mesh query its seeds now.
 	Reseed()
 }
 
-// State is the records of an overlay.
+// State is the records of a mesh.
 type State struct {
-	Entries []legacy.Entry // in the order of keys; of two overlays, the primary's
+	Entries []legacy.Entry // in the order of keys; of two meshes, the primary's
 	Ties    []legacy.Tie   // keys for which peers of the primary have another value with the same version
 	Differ  []string       // keys with another value in the secondary
 }
 
-// View is an overlay's status.
+// View is a mesh's status.
 type View struct {
 	Members  []string // reachable peers
 	Problems []string // one line each
 }
 
-// OverlayConfig configures an overlay.
+// MeshConfig configures a mesh.
 type OverlayConfig struct {
 	Node               string
 	Primary, Secondary Gossip
@@ -84,7 +84,7 @@ type OverlayConfig struct {
 	Log   *slog.Logger
 }
 
-// OpenFunc creates the overlay that a node takes part in.
+// OpenFunc creates the mesh that a node takes part in.
 type OpenFunc func(OverlayConfig) (Overlay, error)
 
 // daemon is one node in protokube's place.
@@ -95,19 +95,19 @@ type daemon struct {
 	started time.Time
 
 	openHosts       func() (*os.File, error)           // nil where this process may write the hosts file itself
-	newChecker      func(name string) (checker, error) // for leavers; nil without a CA
+	newChecker      func(name string) (checker, error) // for omitted servers; nil without a CA
 	dial            dialFunc                           // for probes of the gossip port
 	writeFile       writeFileFunc                      // for the saved addresses
 	overlay         Overlay
 	table           *addressTable
 	keeper          *hosts.Keeper
-	duties          *duties.Keeper // nil without any
+	duties          *duties.Keeper // nil unless the node maintains add-ons or labels
 	publishers      []*publisher
 	writes          pace
 	noWorkerGossips atomic.Bool // the workers refused connections to the gossip port when they were last probed
 	marker          fault       // of publishing the zone marker
-	status          fault       // of the place where the status is served
-	saving          fault       // of the saved addresses
+	status          fault       // of serving the status
+	saving          fault       // of saving the addresses
 }
 
 type writeFileFunc func(path string, data []byte, perm os.FileMode) error
@@ -218,8 +218,9 @@ func (d *daemon) run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// awaitSync waits until the state of a peer was received. Silence is no answer: who publishes without it replaces what others have there,
-// with a greater version. Without a peer nobody would hear it anyway. A node that is its own only seed has nobody to wait for.
+// awaitSync waits until the state of a peer has been received. It has no timeout, because publishing without that state
+// would overwrite other nodes' addresses with a greater version, and without a peer nobody would receive the write
+// anyway. It returns at once on a node that is its own only seed.
 func (d *daemon) awaitSync(ctx context.Context) {
 	if d.cfg.noOtherSeed(ctx) {
 		return
@@ -239,7 +240,7 @@ func (d *daemon) awaitSync(ctx context.Context) {
 // the future, which is accepted once its time has come.
 const refreshInterval = 5 * time.Second
 
-// watchOverlay judges every state of the overlay, and keeps the zone marker in it.
+// watchMesh evaluates every state of the mesh, and keeps the zone marker published.
 func (d *daemon) watchOverlay(ctx context.Context) error {
 	var checks sync.WaitGroup
 	defer checks.Wait()
@@ -282,7 +283,7 @@ func (d *daemon) publishMarker(entries []legacy.Entry) error {
 	return d.overlay.Publish(legacy.MarkerKey, legacy.MarkerValue)
 }
 
-// disagreements says for which names other nodes may read something else.
+// conflictProblems describes the names for which other nodes may read a different value.
 func disagreements(state State, names []string) (problems []string) {
 	concerns := func(text string) bool {
 		key, err := legacy.ParseKey(text)
@@ -302,7 +303,8 @@ func disagreements(state State, names []string) (problems []string) {
 	return problems
 }
 
-// statusNoter returns what notes why the status is not served, nil once it is: the daemon's work matters more.
+// statusErrorHandler returns a callback that records and logs errors of the status endpoint, which must not stop the
+// daemon. A nil error clears the record.
 func statusNoter(status *fault, log *slog.Logger) func(part string, err error) {
 	return func(part string, err error) {
 		if status.set(err) && err != nil {
@@ -311,14 +313,14 @@ func statusNoter(status *fault, log *slog.Logger) func(part string, err error) {
 	}
 }
 
-// noteDuties adds to a report how the duties of a control-plane node stand.
+// reportAddons adds the state of add-ons and node labels to a report.
 func noteDuties(r *status.Report, k *duties.Keeper) {
 	if r.Duties = k.State(); r.Duties != duties.Done {
 		r.Problems = append(r.Problems, r.Duties)
 	}
 }
 
-// program is what reports call the daemon.
+// binaryName is the daemon's name in reports.
 const program = "muster-peer protokube"
 
 // report returns the daemon's current state, in the form common to all node daemons.

@@ -28,10 +28,11 @@ type checker interface {
 }
 
 // A publisher keeps this node's own server in the record of one name while it answers, next to the servers that other
-// nodes put there. The overlays have one value a name and the last writer wins, so every publisher reads, changes and
-// writes the whole list. Each adds its own server; dead ones are removed by one of them, the owner of the record, and by the next if it
-// does not. Only the primary overlay decides: the secondary is written when the primary is, and never reacted to, because publishers with
-// different primaries would otherwise replace one another's values for ever.
+// nodes put there. The meshes have one value per name and the last writer wins, so every publisher reads, changes and
+// writes the whole list. Each adds its own server; dead servers are removed by one publisher, the owner of the record,
+// or by the next if the owner does not. Only the primary mesh decides: the secondary is written when the primary is,
+// and never reacted to, because publishers with different primaries would otherwise replace one another's values
+// forever.
 type publisher struct {
 	publication Publication
 	key         legacy.Key
@@ -56,8 +57,8 @@ type suspect struct {
 	recorded time.Time     // when the record last had it
 }
 
-// How long another node's server must be down before it is removed from the record. If its own node puts it back
-// while it still looks down from here, the fault is in between, and each time the wait doubles.
+// How long another node's server must be down before it is removed from the record. If its own node puts it back while
+// it still looks down from here, the network in between is at fault, and each time the wait doubles.
 const (
 	minRemoval = 3 * time.Second
 	maxRemoval = 10 * time.Minute
@@ -87,8 +88,8 @@ func newPublisher(p Publication, roots *x509.CertPool, t *addressTable, o Overla
 }
 
 // run publishes until ctx ends. It withdraws nothing then: the server goes on serving, and if it stops, other nodes
-// remove it. stateSynced is closed once the overlay's state is known, or there is nobody who could have one:
-// writing earlier would overwrite what others have published.
+// remove it. stateSynced is closed once the mesh's state is known, or there is no peer to get it from: writing earlier
+// would overwrite what others have published.
 func (p *publisher) run(ctx context.Context, stateSynced <-chan struct{}) error {
 	p.checker.SetTargets([]netip.AddrPort{p.publication.Addr})
 	g, ctx := errgroup.WithContext(ctx)
@@ -104,7 +105,7 @@ func (p *publisher) run(ctx context.Context, stateSynced <-chan struct{}) error 
 				waiting = false
 			case <-tick.C:
 				p.pulse.beat(time.Now())
-				// A first node hears nobody, and is to have its own server meanwhile.
+				// The first node has no peers yet, and uses its own server meanwhile.
 				if p.checker.Results()[p.publication.Addr].Health == endpoint.Up {
 					p.table.learnOwn(p.publication.Name, p.publication.Addr.Addr())
 				}
@@ -159,7 +160,7 @@ func (p *publisher) reconcile(now time.Time) {
 		}
 		return
 	} else if ahead >= 0 || !p.writes.take(now) {
-		return // until its next turn
+		return // until its next slot
 	}
 	err := p.overlay.Publish(p.key.String(), text)
 	if errors.Is(err, legacy.ErrEarly) {
@@ -183,7 +184,7 @@ func (p *publisher) reconcile(now time.Time) {
 	}
 }
 
-// maxAhead is how far ahead of the clock a record's version may be before that is a fault. Clocks differ a little.
+// maxAhead is how far ahead of the clock a record's version may be before that is an error. Clocks differ a little.
 const maxAhead = 5 * time.Second
 
 // ahead returns how far the record's version lies ahead of the clock; it is negative if a write would count.

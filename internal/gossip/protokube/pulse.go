@@ -7,14 +7,14 @@ import (
 	"github.com/muster-dev/muster/internal/node/health"
 )
 
-// beatInterval is how often a loop that judges servers comes round at least.
+// tickInterval is the longest normal time between iterations of a loop that evaluates servers.
 const beatInterval = 200 * time.Millisecond
 
-// A pulse tells whether this program gets to run, by whether a loop misses a beat. On a node that is short of processor time or memory,
-// checks time out although the server answers at once.
+// A stallDetector detects that this process is starved, by a loop missing a tick. On a node that is short of CPU or
+// memory, checks time out although the server answers at once.
 type pulse struct {
 	last   time.Time
-	missed time.Time // when it last came too late
+	missed time.Time // when a tick last came late
 }
 
 func (p *pulse) beat(now time.Time) {
@@ -24,7 +24,8 @@ func (p *pulse) beat(now time.Time) {
 	p.last = now
 }
 
-// health returns what a result proves: silence proves nothing until no beat was missed for as long as a whole check takes.
+// effectiveHealth returns the result's health, or Unknown for a timeout if this process stalled within the duration of
+// one check.
 func (p *pulse) health(r health.Result, check time.Duration) endpoint.Health {
 	if r.Silent && !p.missed.IsZero() && p.last.Sub(p.missed) < check {
 		return endpoint.Unknown

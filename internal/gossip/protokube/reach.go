@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// CutOff is the problem in the status of a node that hears no peer on another node, although the cluster may have one. A peer on the node
-// itself, such as dns-controller, does not count.
+// ProblemIsolated is the problem in the status of a node that reaches no peer on another node, although the cluster may
+// have one. A peer on the node itself, such as dns-controller, does not count.
 const CutOff = "no peer on another node is reachable; keeping the last good addresses"
 
 const (
@@ -35,7 +35,7 @@ const (
 	probeTimeout = 3 * time.Second
 )
 
-// isCutOff reports whether the status has the problem CutOff.
+// isIsolated reports whether the status has ProblemIsolated.
 func (d *daemon) isCutOff() bool {
 	own := d.cfg.ownAddrs()
 	return !d.overlay.Reaches(own.lacks) && d.expectsPeers(own)
@@ -55,8 +55,8 @@ func (d *daemon) expectsPeers(own addrSet) bool {
 	return !ok || len(workers) > 0 && !d.noWorkerGossips.Load()
 }
 
-// followControlPlane asks the cloud for seeds again whenever the control plane is out of reach, until ctx ends. The overlays themselves
-// do that once an hour, as long as they have any peer.
+// followControlPlane asks the cloud for seeds again whenever the control plane is out of reach, until ctx ends. The
+// meshes themselves do that once an hour, as long as they have any peer.
 func (d *daemon) followControlPlane(ctx context.Context) {
 	seeds := d.lookUpSeeds(ctx, nil)
 	own := d.cfg.ownAddrs()
@@ -104,7 +104,7 @@ func (d *daemon) reachesControlPlane(own addrSet) bool {
 	return d.overlay.Reaches(func(a netip.Addr) bool { return slices.Contains(controlPlane, a) })
 }
 
-// lookUpSeeds returns the current seeds, and passes them to the overlays if they differ from before.
+// lookUpSeeds returns the current seeds, and passes them to the meshes if they differ from before.
 func (d *daemon) lookUpSeeds(ctx context.Context, before []netip.AddrPort) []netip.AddrPort {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()

@@ -14,7 +14,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
-// restoreTimeout bounds the wait for the lock of the hosts block. A program that holds it longer keeps the block itself.
+// restoreTimeout bounds the wait for the lock of the hosts block. A process that holds it longer maintains the block
+// itself.
 const restoreTimeout = time.Second
 
 // configureStart is parseArgs for a daemon that is about to start. It first restores a lost hosts block, because the cloud may take a

@@ -14,11 +14,11 @@ import (
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
-// overlayCloudTimeout is how long an overlay waits for the cloud if the hosts file has seeds. followControlPlane waits longer, and passes on
-// the answer.
+// meshCloudTimeout is how long a mesh waits for the cloud if the hosts file has seeds. followControlPlane waits longer,
+// and passes on the answer.
 const overlayCloudTimeout = 5 * time.Second
 
-// seeds is querySeeds for an overlay, which a cloud that does not answer must not keep from its peers.
+// meshSeeds is querySeeds with a short timeout, so that an unresponsive cloud API does not keep a mesh from its peers.
 func (c Config) seeds(ctx context.Context) ([]netip.AddrPort, error) {
 	if c.instances == nil || len(c.standingSeeds()) == 0 {
 		return c.querySeeds(ctx)
@@ -28,12 +28,12 @@ func (c Config) seeds(ctx context.Context) ([]netip.AddrPort, error) {
 	return c.querySeeds(ctx)
 }
 
-// querySeeds returns the current addresses of possible peers of the primary overlay.
+// querySeeds returns the current addresses of possible peers of the primary mesh.
 //
-// Up to kOps 1.35, protokube seeds from all instances (v1.35.2:protokube/pkg/protokube/aws_volume.go:140), and in 1.36 from the control
-// plane (v1.36.2:protokube/pkg/gossip/aws/seeds.go:52), on every cloud. Here a control-plane node of 1.36 seeds from all instances too:
-// if it has replaced the only one, workers that run protokube would not look for it for up to an hour
-// (v1.35.2:protokube/pkg/gossip/mesh/gossip.go:153).
+// Up to kOps 1.35, protokube seeds from all instances (v1.35.2:protokube/pkg/protokube/aws_volume.go:140), and in 1.36
+// from the control plane (v1.36.2:protokube/pkg/gossip/aws/seeds.go:52), on every cloud. Here a control-plane node of
+// 1.36 seeds from all instances too: if it has replaced the only one, workers that run protokube would not look for it
+// for up to an hour (v1.35.2:protokube/pkg/gossip/mesh/gossip.go:153).
 func (c Config) querySeeds(ctx context.Context) ([]netip.AddrPort, error) {
 	all, err := c.controlPlaneSeeds(ctx)
 	if c.instances == nil || !c.seedsFromWorkers() {
@@ -84,8 +84,8 @@ func withoutPort(addrs []netip.Addr) []netip.AddrPort {
 	return lists.Map(addrs, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 0) })
 }
 
-// standingSeeds returns the addresses at which the hosts file has the control plane, whose nodes gossip too. They are good enough where the
-// cloud does not say.
+// hostsFileSeeds returns the control plane's addresses from the hosts file. Those nodes gossip too, so they serve as
+// seeds when the cloud API fails.
 func (c Config) standingSeeds() (all []netip.Addr) {
 	content, err := os.ReadFile(c.HostsFile)
 	if err != nil || len(c.Names) == 0 {

@@ -84,8 +84,8 @@ func TestWhatStandsInTheFileBeatsWhatWasSaved(t *testing.T) {
 			time.Sleep(time.Second)
 			m.expect(t, "the second", testName, "10.0.0.8")
 		}
-		// Somebody who knows better writes it by hand, while no peer says anything.
-		time.Sleep(time.Second) // not while the keeper looks
+		// An administrator edits the block while no peer has a record.
+		time.Sleep(time.Second) // not while the keeper reads it
 		m.write(t, "10.0.0.9\t"+testName)
 		time.Sleep(10 * time.Second)
 		m.expect(t, "edited while nothing is heard", testName, "10.0.0.9")

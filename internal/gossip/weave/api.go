@@ -15,7 +15,7 @@ import (
 // Peer is a peer as seen by this one.
 type Peer = mesh.Peer
 
-// Heard says how a record reached this peer.
+// RecordSource describes how a record reached this peer.
 type Heard = mesh.Heard
 
 // Errors of Read that callers may want to tell apart.
@@ -34,9 +34,10 @@ type Stats struct {
 	BytesIn, BytesOut   uint64 // in: contents of frames; out: as written to the sockets
 }
 
-// Publish writes value at key, with a version that exceeds the one held. It returns before the value is sent: see
-// Flush. An equal value changes nothing, unless peers are known to keep another. A value written before the mesh's state was received, and overridden by it,
-// is written again. It fails if the record exceeds the bounds of package legacy, or with legacy.ErrOutbid.
+// Publish writes value at key, with a version that exceeds the current one. It returns before the value is sent: see
+// Flush. An equal value changes nothing, unless peers are known to have another. A value written before the mesh's
+// state was received, and overridden by that state, is written again. Publish fails if the record exceeds the bounds of
+// package legacy, or with legacy.ErrMaxVersion.
 func (n *Node) Publish(key, value string) error {
 	return n.changeMesh("publish to the mesh", func(now time.Time) error { return n.mesh.Put(now, key, value) })
 }

@@ -28,7 +28,7 @@ func benchmarkMesh(b *testing.B, size int) {
 	lab.until(3*time.Minute, func() bool { return settled(nodes) })
 	settledIn := time.Since(start)
 	for i, n := range nodes {
-		// What such clusters hold: an address for each node.
+		// The records of such clusters: an address for each node.
 		if err := n.Publish(fmt.Sprintf("dns/local/A/node-%d.internal.test.k8s.local", i), "10.0.0.1"); err != nil {
 			b.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func heap() uint64 {
 	return m.HeapInuse + m.StackInuse
 }
 
-// usage returns the processor time this process has used.
+// usage returns the CPU time that this process has used.
 func usage(b *testing.B) time.Duration {
 	b.Helper()
 	var u syscall.Rusage

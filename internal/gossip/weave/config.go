@@ -17,8 +17,9 @@ type Config struct {
 	// Required, at most 1024 bytes.
 	NodeName string
 
-	// Incarnation distinguishes this start from others of the same node. To a peer that returns under its old name within a moment, original
-	// peers send no state for up to half a minute; a new name gets it at once. Default: none, and the name is always the same.
+	// Incarnation distinguishes this start from others of the same node. kOps's peers send no state for up to half a
+	// minute to a peer that returns under its old name within a moment; a new name gets it at once. Default: none, and
+	// the name is always the same.
 	Incarnation string
 
 	// Listen is the address on which a full participant accepts connections; port 0 means any free one. A specific
@@ -44,8 +45,8 @@ type Config struct {
 	// how long a leaf can miss a change. Default 5 minutes; negative means never.
 	Refresh time.Duration
 
-	// ConnLimit is the maximum number of connections, whoever dialled; 0 means no limit. Original peers dial every
-	// peer, and retry a full one less and less often.
+	// ConnLimit is the maximum number of connections, inbound and outbound; 0 means no limit. kOps's peers dial every
+	// peer, and retry one that is at its limit less and less often.
 	ConnLimit int
 
 	// Dial is how to connect to an address, for instance through a forwarded port. Default: TCP.

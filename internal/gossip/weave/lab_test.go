@@ -122,8 +122,7 @@ func (lab *meshLab) until(limit time.Duration, ok func() bool) {
 	}
 }
 
-// arrival waits until every node holds value at key and returns how long the
-// last took.
+// arrival waits until every node has value at key and returns how long the last took.
 func arrival(t testing.TB, nodes []*Node, key, value string, limit time.Duration) time.Duration {
 	t.Helper()
 	start := time.Now()

@@ -90,7 +90,6 @@ func (n *Node) runLink(ctx context.Context, l *link, target netip.AddrPort) erro
 	return nil
 }
 
-// handshake performs the handshake.
 func (n *Node) handshake(l *link, target netip.AddrPort) (mesh.Hello, error) {
 	if err := l.conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return mesh.Hello{}, err

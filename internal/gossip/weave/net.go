@@ -12,8 +12,9 @@ import (
 
 const dialTimeout = 10 * time.Second
 
-// Connections accepted in a second, and at once. A handshake is cheap and ends within ten seconds, so this bounds
-// both the work and the connections that strangers can cause; a cluster that starts as a whole gets through.
+// The rate per second and the burst of accepted connections. A handshake is cheap and ends within ten seconds, so this
+// bounds both the work and the connections that unauthenticated clients can cause; a cluster that starts all at once
+// still gets through.
 const (
 	acceptRate  = 50
 	acceptBurst = 100

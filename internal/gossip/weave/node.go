@@ -39,7 +39,7 @@ type Node struct {
 	addr    netip.AddrPort // where it listens
 
 	group        *errgroup.Group // everything that Run has started
-	wake         chan struct{}   // signals tick to reset its timer
+	wake         chan struct{}   // signals tickLoop to reset its timer
 	lastLinkLost chan struct{}   // signals that the last connection has ended
 	reseed       chan struct{}   // signals that the seeds have changed
 
@@ -48,7 +48,7 @@ type Node struct {
 	mu       sync.Mutex // guards the fields below
 	mesh     *mesh.Mesh
 	links    map[mesh.LinkID]*link
-	nextTick time.Time     // when tick's timer fires
+	nextTick time.Time     // when tickLoop's timer fires
 	changed  chan struct{} // closed at the next change
 	synced   chan struct{} // closed once a peer's whole state has been received
 	flushed  chan struct{} // closed when nothing waits to be sent; nil without callers of Flush

@@ -63,8 +63,8 @@ func TestPeersExchangeRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	arrival(t, nodes, apiKey, "10.0.0.2", 5*time.Second)
-	// A broadcast carries what its sender holds when it goes out, so that one of
-	// node-4's that waited may bring the news as well.
+	// A broadcast carries its sender's state at the time it goes out, so a delayed broadcast of node-4 may bring the
+	// change as well.
 	heard, ok := nodes[0].Heard(apiKey)
 	writer := heard.From == wire.NameOf("node-2") || heard.From == wire.NameOf("node-4")
 	if !ok || heard.Origin && !writer {
@@ -188,8 +188,7 @@ func versions(nodes []*Node) map[string]uint64 {
 	return v
 }
 
-// settled reports whether every node has the connections it wants and holds
-// every node's newest record.
+// settled reports whether every node has the connections it wants and every node's newest record.
 func settled(nodes []*Node) bool {
 	newest := versions(nodes)
 	return !slices.ContainsFunc(nodes, func(n *Node) bool {

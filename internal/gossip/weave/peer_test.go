@@ -13,8 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
 )
 
-// rawPeer is a peer made by hand: it says what the test makes it say and
-// nothing by itself.
+// rawPeer is a peer that sends only what the test makes it send.
 type rawPeer struct {
 	t       *testing.T
 	conn    net.Conn

@@ -287,7 +287,7 @@ func TestAClosedConnectionEndsAtOnce(t *testing.T) {
 	cfg := Config{NodeName: "n", Listen: pipeAddr(1), Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 	inFakeTime(t, cfg, func(t *testing.T, n *Node, network *pipeNet) {
 		p := connectPiped(t, network, pipeAddr(1), rawFeatures("other"))
-		for { // what greets us has to be read, or the writer would wait for that
+		for { // the handshake has to be read, or the writer would block
 			if _, err := p.next(time.Second); err != nil {
 				break
 			}

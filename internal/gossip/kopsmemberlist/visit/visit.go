@@ -1,8 +1,8 @@
-// Package visit reads kOps's memberlist overlay over one TCP connection, and sends records to a member, without
-// becoming a member or being noticed by others.
+// Package visit reads kOps's memberlist mesh over one TCP connection, and sends records to a member, without becoming a
+// member or being noticed by others.
 //
-// It is separate from package kopsmemberlist because it does not need upstream: a program that only visits links
-// neither a member nor the templates that upstream's codec brings along.
+// It is separate from package kopsmemberlist because it does not need hashicorp/memberlist: a binary that only visits
+// links neither a member nor the templates that memberlist's codec brings along.
 package visit
 
 import (
@@ -38,9 +38,9 @@ func Read(ctx context.Context, dial Dialer, addr netip.AddrPort) (Reading, error
 	return r, nil
 }
 
-// Push sends records to the member at addr, and returns its previous state. It merges them like another member's:
-// greater versions win. It passes them on only in its exchanges of full states, a minute apart and in large overlays
-// four, so to reach all members send to all. Without a deadline in ctx it takes at most 20 seconds.
+// Push sends records to the member at addr, and returns its previous state. The member merges them like another
+// member's: greater versions win. It passes them on only in its exchanges of full states, a minute apart and in large
+// meshes four, so to reach all members send to all. Without a deadline in ctx Push takes at most 20 seconds.
 func Push(ctx context.Context, dial Dialer, addr netip.AddrPort, entries ...legacy.Entry) (Reading, error) {
 	payload := wire.AppendFullState(nil, wire.Part{Key: legacy.Channel, Data: legacy.Append(nil, entries...)})
 	r, err := visit(ctx, dial, addr, payload)

@@ -15,7 +15,7 @@ import (
 const (
 	MaxStream  = 20 << 20 // bytes received
 	MaxPlain   = 40 << 20 // bytes decompressed
-	MaxMembers = 10_000   // overlays break down far below, by their quadratic costs
+	MaxMembers = 10_000   // meshes break down far below, by their quadratic costs
 )
 
 // Bounds on a member's description, in bytes.
@@ -33,8 +33,8 @@ const (
 	typeLabel      = 244
 )
 
-// ErrEncrypted is returned for a peer with encryption or a label. kOps's programs use neither, so it belongs to
-// another overlay, if any.
+// ErrEncrypted is returned for a peer with encryption or a label. kOps uses neither, so the peer belongs to another
+// mesh, if any.
 var ErrEncrypted = errors.New("the peer uses encryption or a label, which kOps's memberlist mesh never does")
 
 // Status is a member's status as seen by a peer.

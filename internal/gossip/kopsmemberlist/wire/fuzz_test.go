@@ -13,7 +13,7 @@ import (
 
 func newReader(b []byte) *bufio.Reader { return bufio.NewReader(bytes.NewReader(b)) }
 
-// pack wraps a message as kOps does with all that it says over TCP.
+// pack wraps a message as kOps wraps everything that it sends over TCP.
 func pack(t testing.TB, message []byte) []byte {
 	t.Helper()
 	var compressed bytes.Buffer

@@ -16,8 +16,8 @@ const maxDepth = 16
 // maxKey bounds a field's name, in bytes. The longest in use has twelve.
 const maxKey = 64
 
-// decoder reads msgpack as the overlay writes it: maps with field names, integers, booleans, and one family of
-// strings for text and bytes. It also understands later additions to the format.
+// decoder reads msgpack as memberlist writes it: maps with field names, integers, booleans, and one family of strings
+// for text and bytes. It also understands later additions to the format.
 type decoder struct{ in *bufio.Reader }
 
 func (d decoder) byte() (byte, error) {
@@ -96,7 +96,7 @@ func (d decoder) rawSize(tag byte) (size uint64, ok bool, err error) {
 		size, err = d.number(2)
 	case tag == 0xc6, tag == 0xdb:
 		size, err = d.number(4)
-	case tag == 0xc0: // nil: how the original writes an absent byte string
+	case tag == 0xc0: // nil: how kOps writes an absent byte string
 	default:
 		return 0, false, nil
 	}

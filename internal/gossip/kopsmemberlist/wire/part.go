@@ -20,7 +20,7 @@ const (
 
 var errKeyText = errors.New("key is not valid UTF-8")
 
-// Part is the data of one user of the overlay. A message after a change is one Part.
+// Part is the data of one user of the mesh. A message after a change is one Part.
 type Part struct {
 	Key  string // the user; kOps has one, "dns"
 	Data []byte

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 )
 
-// unhex reads a hex dump; blanks are for people.
+// unhex reads a hex dump, ignoring white space.
 func unhex(t testing.TB, dumps ...string) []byte {
 	t.Helper()
 	b, err := hex.DecodeString(strings.Join(strings.Fields(strings.Join(dumps, "")), ""))

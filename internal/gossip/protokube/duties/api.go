@@ -23,13 +23,13 @@ const (
 	maxAnswer = 4 << 20
 )
 
-// api is the node's API server.
+// apiClient is a client of the node's API server.
 type api struct {
 	server *url.URL
 	client *http.Client
 }
 
-// connect returns the API server of a kubeconfig, once it serves what every cluster has.
+// connect returns a client for the API server of a kubeconfig, if that server can return the kube-system namespace.
 func connect(ctx context.Context, path string) (*api, error) {
 	present, err := kubeconfig.Read(path)
 	if err != nil {
@@ -49,7 +49,7 @@ func connect(ctx context.Context, path string) (*api, error) {
 
 func (a *api) close() { a.client.CloseIdleConnections() }
 
-// A refusal is an answer other than 200: a Status of Kubernetes.
+// A statusError is a response other than 200: a Kubernetes Status.
 type refusal struct {
 	code    int
 	Message string `json:"message"`
@@ -71,7 +71,7 @@ func (a *api) request(ctx context.Context, method, object string, patch []byte, 
 	}
 	res, err := a.client.Do(req)
 	if failed := (*url.Error)(nil); errors.As(err, &failed) {
-		err = failed.Err // the caller says what was asked
+		err = failed.Err // the caller describes the request
 	}
 	if err != nil {
 		return err

@@ -28,7 +28,8 @@ func (c Config) applyChannels(ctx context.Context, _ *api, write bool) (updated 
 	return updated, err
 }
 
-// apply runs kOps's program for one channel. What that says is in channels/pkg/cmd/apply_channel.go and channels/cmd/channels/main.go.
+// applyChannel runs kOps's channels binary for one channel. Its output is defined in channels/pkg/cmd/apply_channel.go
+// and channels/cmd/channels/main.go.
 func (c Config) apply(ctx context.Context, channel string, write bool) (updated []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
@@ -38,7 +39,7 @@ func (c Config) apply(ctx context.Context, channel string, write bool) (updated 
 	}
 	var stdout, stderr tail
 	cmd := exec.CommandContext(ctx, c.Program, args...)
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+c.Kubeconfig) // the others have the credentials for the state store
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+c.Kubeconfig) // the inherited variables have the credentials for the state store
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, time.Second
 	err = cmd.Run()
 	for line := range strings.Lines(string(stdout)) {
@@ -87,7 +88,7 @@ func (t *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// lastParagraph returns what follows the last empty line, which is where kOps's program puts its error, after its log.
+// lastParagraph returns what follows the last empty line, which is where channels prints its error, after its log.
 func (t tail) lastParagraph() string {
 	text := strings.TrimSpace(string(t))
 	return strings.TrimSpace(text[max(0, strings.LastIndex(text, "\n\n")):])

@@ -1,9 +1,9 @@
-// Package duties does what protokube of kOps 1.28 to 1.35 does on a control-plane node beside gossip: once the node's API server
-// answers, it applies the cluster's add-ons and keeps the labels by which kops-controller finds the node, each minute
-// (protokube/pkg/protokube/kube_boot.go). From kOps 1.36 on a static pod does both.
+// Package duties maintains add-ons and node labels, as protokube of kOps 1.28 to 1.35 does on a control-plane node:
+// once the node's API server answers, it applies the cluster's add-ons and keeps the labels by which kops-controller
+// finds the node, each minute (protokube/pkg/protokube/kube_boot.go). From kOps 1.36 on a static pod does both.
 //
-// It knows nothing of add-ons: kOps's own program, which nodeup puts beside protokube, applies them. No duty that fails or hangs
-// holds up the other, or gossip.
+// It knows nothing of add-ons: kOps's channels binary, which nodeup installs beside protokube, applies them. A task
+// that fails or hangs blocks neither the other task nor gossip.
 package duties
 
 import (
@@ -24,7 +24,7 @@ const (
 	KopsProgram    = "/opt/kops/bin/channels"
 )
 
-// Config says what a node's duties are.
+// Config specifies the add-ons and node labels to maintain.
 type Config struct {
 	// Channels are the URLs of lists of add-ons, which are applied in this order.
 	Channels []string
@@ -32,11 +32,11 @@ type Config struct {
 	Node string
 	// Kubeconfig is the file with the API server's address and a certificate for it. It is read anew each time. Required.
 	Kubeconfig string
-	// Program is kOps's channels. Required with Channels.
+	// Binary is the path of kOps's channels. Required with Channels.
 	Program string
 }
 
-// String says what is done, for people.
+// String describes the configured tasks.
 func (c Config) String() string {
 	var all []string
 	if c.Node != "" {
@@ -51,7 +51,7 @@ func (c Config) String() string {
 	return strings.Join(all, ", ")
 }
 
-// A duty is one thing to do again and again. Unless write is set, do only finds out whether it could.
+// A task is a periodic job. Unless write is set, do is a dry run.
 type duty struct {
 	name string
 	do   func(ctx context.Context, api *api, write bool) (changes []string, err error)
@@ -67,12 +67,12 @@ func (c Config) duties() (all []duty) {
 	return all
 }
 
-// An earlyError is usual while a node boots.
+// A notReadyError is expected while a node boots.
 type earlyError struct{ error }
 
 func (e earlyError) Unwrap() error { return e.error }
 
-// once does a duty if the API server answers.
+// runTask runs a task once, if the API server answers.
 func (c Config) once(ctx context.Context, d duty, write bool) (changes []string, err error) {
 	api, err := connect(ctx, c.Kubeconfig)
 	if err != nil {
@@ -82,7 +82,7 @@ func (c Config) once(ctx context.Context, d duty, write bool) (changes []string,
 	return d.do(ctx, api, write)
 }
 
-// Check returns why a duty could not be done now. It changes nothing.
+// Check does a dry run of all tasks and returns the first error.
 func (c Config) Check(ctx context.Context) error {
 	for _, d := range c.duties() {
 		if _, err := c.once(ctx, d, false); err != nil {
@@ -92,16 +92,16 @@ func (c Config) Check(ctx context.Context) error {
 	return nil
 }
 
-// Done is the state of a Keeper whose duties all succeeded the last time.
+// Done is the state of a Keeper whose tasks all succeeded the last time.
 const Done = "ok"
 
-// A Keeper does a node's duties. Its methods are safe for concurrent use.
+// A Keeper maintains add-ons and node labels. Its methods are safe for concurrent use.
 type Keeper struct {
 	cfg Config
 	log *slog.Logger
 
 	mu     sync.Mutex
-	faults map[string]string // by duty; empty after a success, missing before the first end
+	faults map[string]string // by task; empty after a success, missing until the first run ends
 }
 
 // NewKeeper returns a Keeper that has done nothing yet.
@@ -109,13 +109,14 @@ func NewKeeper(cfg Config, log *slog.Logger) *Keeper {
 	return &Keeper{cfg: cfg, log: log, faults: make(map[string]string)}
 }
 
-// The pauses between two times, as protokube's: usually, and while the API server or the node is not there yet.
+// The intervals between runs of a task, as in protokube: normally, and while the API server or the Node does not exist
+// yet.
 const (
 	pause      = time.Minute
 	earlyPause = 5 * time.Second
 )
 
-// Run does the duties until ctx ends.
+// Run runs the tasks until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	for _, d := range k.cfg.duties() {
@@ -148,7 +149,7 @@ func (k *Keeper) repeat(ctx context.Context, name string, do func() (changes []s
 	}
 }
 
-// note keeps how a duty has ended, and logs it if that is news.
+// recordResult stores a task's result, and logs it if it has changed.
 func (k *Keeper) note(name string, err error) {
 	fault := ""
 	if err != nil {
@@ -167,7 +168,7 @@ func (k *Keeper) note(name string, err error) {
 	}
 }
 
-// State returns Done, or one line that says what is not.
+// State returns Done, or one line that lists the unfinished and failed tasks.
 func (k *Keeper) State() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()

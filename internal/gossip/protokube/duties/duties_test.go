@@ -25,8 +25,8 @@ import (
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
-// A plane is a control-plane node with stand-ins for its API server (kubernetes.io/docs/reference/using-api/api-concepts) and for kOps's
-// program. TestDutiesOnARealControlPlane in package takeover has the real ones.
+// A plane is a control-plane node with fakes of its API server (kubernetes.io/docs/reference/using-api/api-concepts)
+// and of kOps's channels binary. TestAddonsOnARealControlPlane in package takeover has the real ones.
 type plane struct {
 	Config
 	dir    string
@@ -37,7 +37,7 @@ type plane struct {
 	patches int
 }
 
-// channels says what channels/cmd/channels/main.go and channels/pkg/cmd/apply_channel.go of kOps 1.35.1 say.
+// channels prints what channels/cmd/channels/main.go and channels/pkg/cmd/apply_channel.go of kOps 1.35.1 print.
 const channels = `#!/bin/sh
 echo "$KUBECONFIG $*" >>"$(dirname "$0")/calls"
 case $3 in

@@ -17,7 +17,7 @@ var controlPlaneLabels = []string{
 	"node.kubernetes.io/exclude-from-external-load-balancers",
 }
 
-// labelled is what matters here of a Node.
+// nodeLabels is a Node reduced to its labels.
 type labelled struct {
 	Metadata struct {
 		Labels map[string]string `json:"labels"`

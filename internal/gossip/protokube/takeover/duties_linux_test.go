@@ -147,7 +147,7 @@ func (m *machine) expectLabels(t *testing.T) {
 	}
 }
 
-// awaitDuties waits until the status says something of them.
+// awaitAddons waits until the status reports the wanted state of add-ons and node labels.
 func (m *machine) awaitDuties(t *testing.T, when, want string) {
 	t.Helper()
 	var said string

@@ -16,7 +16,8 @@ import (
 // A machine is a node with protokube's unit.
 type machine struct{ *systemdtest.Machine }
 
-// peerVariable makes the test's program the peer of a control-plane node, which has the records that dns-controller writes.
+// peerVariable makes the test binary act as the peer of a control-plane node, which has the records that dns-controller
+// writes.
 const peerVariable = "MUSTER_TEST_PEER"
 
 // That peer also serves the file download at the address downloads.

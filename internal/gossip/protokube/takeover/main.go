@@ -41,7 +41,7 @@ exit codes: 0 done, 1 failed, 2 usage or bad input, 4 refused as unsafe
 If muster-peer does not become healthy, takeover restores protokube.
 `
 
-// Reader returns the records that the node's own protokube holds.
+// Reader returns the records of the node's own protokube.
 type Reader = func(context.Context, protokube.Config) ([]legacy.Entry, error)
 
 // Main runs one of the commands and returns its exit code.
@@ -110,7 +110,7 @@ func run(ctx context.Context, read Reader, clouds protokube.Clouds, args []strin
 	return p.Take(ctx, *yes)
 }
 
-// awaitUnit waits until protokube's unit runs, or the time is up; what is wrong then, Take says.
+// awaitUnit waits until protokube's unit runs, or the time is up. TakeOver then reports any problem.
 func (p Place) awaitUnit(ctx context.Context, wait time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

@@ -72,7 +72,7 @@ func (m *machine) awaitTakeover(t *testing.T) {
 	})
 }
 
-// who says which program the unit runs.
+// who returns the binary that the unit runs.
 func (m *machine) who() string {
 	out, _ := m.Run("sh", "-c", `pid=$(systemctl show -p MainPID --value protokube)
 for program in /usr/bin/muster-peer /opt/muster/muster-peer /opt/kops/bin/protokube; do
@@ -107,7 +107,8 @@ func (m *machine) resolves(name string) int {
 	return len(hosts.Lookup(content, name))
 }
 
-// watch looks at the hosts file all the time. The function that it returns ends that, and fails if the API had no address at any moment.
+// watch polls the hosts file. The function that it returns stops that, and fails if the API had no address at any
+// moment.
 func (m *machine) watch(t *testing.T) func() {
 	done := make(chan struct{})
 	var watching sync.WaitGroup

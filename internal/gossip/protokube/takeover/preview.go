@@ -19,12 +19,12 @@ import (
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
-// A previewError says why the new program could not be started with protokube's flags.
+// A previewError means that muster-peer could not be started with protokube's flags.
 type previewError struct{ error }
 
 func (e previewError) Unwrap() error { return e.error }
 
-// preview reads the command line and the environment of the running protokube, which the new program will be started with.
+// preview reads the command line and the environment of the running protokube, which muster-peer will be started with.
 func (p Place) preview(ctx context.Context, unit Unit) (protokube.Preview, error) {
 	args, err := readStrings(p.path(fmt.Sprintf("proc/%d/cmdline", unit.MainPID)))
 	if err != nil {
@@ -86,8 +86,8 @@ func (p Place) ownFlags() (flags []string, err error) {
 	return flags, err
 }
 
-// awaitSameBlock waits until the new program would write the hosts block that is there. Right after a change protokube takes some seconds
-// to write it.
+// awaitSameBlock waits until muster-peer would write the same hosts block as the current one. Right after a change
+// protokube takes some seconds to write it.
 func (p Place) awaitSameBlock(ctx context.Context, preview protokube.Preview) error {
 	err := p.await(ctx, "cannot confirm that muster-peer would keep this node's hosts entries", func(ctx context.Context) error {
 		records, err := p.Read(ctx, preview.Config)
@@ -124,8 +124,8 @@ func (p Place) awaitSameBlock(ctx context.Context, preview protokube.Preview) er
 	return nil
 }
 
-// awaitDuties waits until the new program could do what else protokube does here. On a node that boots, protokube has to bring up
-// the control plane first.
+// awaitAddonsDryRun waits until a dry run of the add-ons and node labels succeeds. On a booting node, protokube has to
+// bring up the control plane first.
 func (p Place) awaitDuties(ctx context.Context, d *duties.Config) error {
 	if d == nil {
 		return nil

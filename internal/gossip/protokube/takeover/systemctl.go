@@ -13,7 +13,7 @@ const unitName = "protokube.service"
 // minSystemd has BindReadOnlyPaths and NotifyAccess as the drop-in uses them (systemd's NEWS, version 233).
 const minSystemd = 233
 
-// Systemctl implements Systemd with the program of that name.
+// Systemctl implements Systemd by running systemctl.
 type Systemctl struct{}
 
 // Unit implements Systemd.

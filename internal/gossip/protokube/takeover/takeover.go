@@ -1,8 +1,9 @@
-// Package takeover puts muster-peer into the place of kOps's protokube on a node, and gives the place back.
+// Package takeover replaces kOps's protokube with muster-peer on a node, and restores protokube.
 //
-// It first reads from the running protokube what the node would resolve afterwards, and goes on only if that is what it resolves now.
-// Then a drop-in for protokube's unit is written, which leaves the unit to kOps, and the unit is restarted. The hosts block stays in the
-// file all the time. If the new program does not prove itself, the drop-in goes and protokube runs again.
+// It first reads from the running protokube what the node would resolve afterwards, and goes on only if that is what it
+// resolves now. Then it writes a drop-in for protokube's unit, which leaves the unit itself to kOps, and restarts the
+// unit. The hosts block stays in the file throughout. If muster-peer does not become healthy, the drop-in is removed
+// and protokube runs again.
 //
 // It does not take part in gossip itself; package protokube does.
 package takeover
@@ -28,25 +29,25 @@ import (
 	"github.com/muster-dev/muster/packaging"
 )
 
-// Place is protokube's place on a node. All fields but Timeout are required.
+// Installer replaces and restores protokube on a node. All fields but Timeout are required.
 type Place struct {
 	// Systemd runs protokube's unit.
 	Systemd Systemd
 	// Clouds are asked for what kOps's flags leave open.
 	Clouds protokube.Clouds
-	// Read returns the records that the node's own protokube holds.
+	// Read returns the records of the node's own protokube.
 	Read func(context.Context, protokube.Config) ([]legacy.Entry, error)
 	// Program is the absolute path of muster-peer.
 	Program string
 	// Root is the directory below which the node's files are: "/".
 	Root string
-	// Timeout bounds the wait for equal hosts blocks, and then for the new program; zero means a minute.
+	// Timeout bounds the wait for equal hosts blocks, and then for muster-peer to become healthy; zero means a minute.
 	Timeout time.Duration
-	// Out gets what is done, a line each.
+	// Out receives progress, one line per action.
 	Out io.Writer
 }
 
-// Systemd is what is asked of systemd about protokube's unit.
+// Systemd controls protokube's unit.
 type Systemd interface {
 	// Unit returns the unit's present state.
 	Unit(context.Context) (Unit, error)
@@ -69,12 +70,12 @@ const (
 	packagedPath = "/usr/bin/muster-peer"
 )
 
-// An unsafeError says what would go wrong.
+// An unsafeError refuses a change as unsafe.
 type unsafeError struct{ error }
 
 func (e unsafeError) Unwrap() error { return e.error }
 
-// A usageError is mended by a person.
+// A usageError needs a manual fix.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
@@ -99,7 +100,7 @@ func (p Place) isTaken() (bool, error) {
 	return err == nil, err
 }
 
-// Take puts muster-peer into protokube's place, or without yes only shows what would change.
+// TakeOver replaces protokube with muster-peer, or without yes only shows what would change.
 func (p Place) Take(ctx context.Context, yes bool) error {
 	unit, err := p.Systemd.Unit(ctx)
 	switch {
@@ -143,7 +144,7 @@ func (p Place) Take(ctx context.Context, yes bool) error {
 		p.say("muster-peer has replaced protokube; to undo that, run muster-peer release --yes")
 		return nil
 	}
-	// The way back is owed even if somebody has interrupted us.
+	// Roll back even after an interrupt.
 	back, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.timeout())
 	defer cancel()
 	if backErr := p.giveBack(back); backErr != nil {
@@ -152,7 +153,7 @@ func (p Place) Take(ctx context.Context, yes bool) error {
 	return fmt.Errorf("%w; protokube was restored, and the hosts file kept its entries throughout", err)
 }
 
-// runsHere reports whether the unit's process is this program.
+// runsBinary reports whether the unit's process runs p.Binary.
 func (p Place) runsHere(unit Unit) (bool, error) {
 	ours, err := os.Stat(p.Program)
 	if err != nil {
@@ -188,7 +189,8 @@ func (p Place) write(name, text string) error {
 	return maybe.WriteFile(path, []byte(text), 0o644)
 }
 
-// awaitProof waits until the new program runs, keeps the hosts block, hears another node if there is one, and has done the node's duties once.
+// awaitHealthy waits until muster-peer runs, maintains the hosts block, reaches another node if there is one, and has
+// applied add-ons and node labels once, if configured.
 func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
 	return p.await(ctx, "muster-peer did not become healthy", func(ctx context.Context) error {
 		unit, err := p.Systemd.Unit(ctx)
@@ -222,7 +224,8 @@ func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
 	})
 }
 
-// await asks until there is no error, and returns the last one, after what, when the time is up.
+// pollUntilSuccess calls ask every second until it succeeds. At the timeout it returns the last error, prefixed with
+// what.
 func (p Place) await(ctx context.Context, what string, ask func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout())
 	defer cancel()
@@ -234,7 +237,7 @@ func (p Place) await(ctx context.Context, what string, ask func(context.Context)
 		if err == nil {
 			return nil
 		}
-		if last == nil || ctx.Err() == nil { // that it was cut short says less
+		if last == nil || ctx.Err() == nil { // an error caused by the timeout is less informative
 			last = err
 		}
 		select {
@@ -245,7 +248,7 @@ func (p Place) await(ctx context.Context, what string, ask func(context.Context)
 	}
 }
 
-// Release gives protokube its place back, or without yes only shows what would change.
+// Release restores protokube, or without yes only shows what would change.
 func (p Place) Release(ctx context.Context, yes bool) error {
 	taken, err := p.isTaken()
 	switch {

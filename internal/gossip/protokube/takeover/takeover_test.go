@@ -23,7 +23,7 @@ type fakeSystemd struct {
 func (f *fakeSystemd) Unit(context.Context) (Unit, error) { return f.unit, nil }
 func (f *fakeSystemd) Restart(context.Context) error      { f.restarts++; return nil }
 
-// newPlace is a node on which protokube runs with args, resolves the API at 10.0.0.1, and holds a record that says so.
+// newPlace returns a node on which protokube runs with args, resolves the API to 10.0.0.1, and has the matching record.
 func newPlace(t *testing.T, args ...string) (Place, *fakeSystemd, *strings.Builder) {
 	t.Helper()
 	root := t.TempDir()
@@ -106,7 +106,7 @@ func TestNothingChangesWithoutYes(t *testing.T) {
 	}
 }
 
-// The unit's process stays protokube's: the new program gave way.
+// The unit's process is still protokube: muster-peer fell back to it.
 func TestAProgramThatGivesWayIsTakenBack(t *testing.T) {
 	p, f, _ := newPlace(t)
 	err := p.Take(t.Context(), true)

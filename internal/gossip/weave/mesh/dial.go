@@ -49,8 +49,8 @@ type target struct {
 	notBefore time.Time // before that a seed is left to other peers; zero if it is connected
 }
 
-// SetSeeds replaces the seeds. A port of 0 means our own. An empty list is ignored, because then its source has lost
-// sight of the cluster.
+// SetSeeds replaces the seeds. A port of 0 means our own. An empty list is ignored, because it means that the seed
+// lookup is broken.
 func (m *Mesh) SetSeeds(now time.Time, seeds []netip.AddrPort) {
 	if len(seeds) == 0 {
 		return
@@ -116,7 +116,7 @@ func (m *Mesh) Failed(now time.Time, addr netip.AddrPort, err error) {
 		t.neverDial = true
 		return
 	case errors.Is(err, ErrCollision):
-		// The original never retries such an address. We do, rarely, because the other peer may stop.
+		// kOps never retries such an address. We do, rarely, because the other peer may stop.
 		t.due = now.Add(maxRetry)
 	}
 	expected := errors.Is(err, ErrDuplicate) || errors.Is(err, ErrLimit)

@@ -16,8 +16,8 @@ func (m *Mesh) link(id LinkID) *link {
 	return m.links[i]
 }
 
-// Register adds a connection to the mesh. On an error the caller closes it and, if it dialled, calls Failed. Another
-// connection to the same peer may be closed in its favour.
+// Register adds a connection to the mesh. On an error the caller closes it and, if it dialed, calls DialFailed. Another
+// connection to the same peer may be closed in its favor.
 func (m *Mesh) Register(now time.Time, h Hello) (LinkID, error) {
 	l, err := m.register(now, h)
 	if h.Outbound {

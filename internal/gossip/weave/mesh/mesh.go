@@ -25,8 +25,8 @@ const (
 	maxReplanDelay = 3 * time.Second        // choosing peers to dial, after the first change
 )
 
-// repairBudget bounds what one repair sends, in bytes. It is about the rate at which an original peer repeats the
-// topology of a large mesh.
+// repairBudget bounds what one repair sends, in bytes. It is about the rate at which a kOps peer repeats the topology
+// of a large mesh.
 const repairBudget = 2 << 20
 
 // fullTopologyRounds is the number of rounds of periodic gossip between two full topologies, each sent to one
@@ -123,8 +123,8 @@ type Mesh struct {
 	updated map[wire.Name]struct{} // peers to include in our next update, besides us
 	echo    map[string]struct{}    // keys that came with a broadcast
 
-	// early holds what was written before any peer's state was received, without knowing the version to exceed. If
-	// the first state received overrides it, it is written again.
+	// writtenBeforeSync holds the records written before any peer's state was received, without knowing the version to
+	// exceed. Those that the first state overrides are written again.
 	early  map[string]legacy.Record
 	synced bool
 	own    map[string]struct{} // keys that this peer has written
@@ -140,7 +140,7 @@ type Mesh struct {
 	effects                 Effects
 }
 
-// Heard says how a record reached us.
+// RecordSource describes how a record reached us.
 type Heard struct {
 	// From is the origin of the broadcast that brought it, with Origin set, or else the neighbour that sent it. A
 	// broadcast carries all that its sender has, so its origin need not have written the record.
@@ -153,7 +153,7 @@ type Heard struct {
 type Effects struct {
 	Ready   []LinkID         // links with frames to send
 	Close   []Closing        // links no longer in the mesh
-	Dial    []netip.AddrPort // addresses to dial; see Failed
+	Dial    []netip.AddrPort // addresses to dial; see DialFailed
 	Changed bool             // the state has changed
 	Synced  bool             // the first whole state of a peer was received
 	Notices []string         // for the log

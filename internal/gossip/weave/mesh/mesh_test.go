@@ -117,7 +117,7 @@ func TestAChangeOfOurRecordIsToldAfterASecond(t *testing.T) { // A8
 	h.sent(a)
 	h.sent(c)
 	h.advance(200 * time.Millisecond)
-	// Nobody is told about itself: it knows better.
+	// No peer is sent its own record, for which it is the authority.
 	if diff := cmp.Diff([]string{"4 topology from self: c/4 self/3"}, describe(t, h.sent(a))); diff != "" {
 		t.Errorf("told a (-want +got):\n%s", diff)
 	}

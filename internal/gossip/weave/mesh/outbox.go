@@ -12,8 +12,8 @@ import (
 // merged; kOps sends none.
 const maxForwarded = 1 << 20
 
-// topologyChunk is the size in bytes at which a topology is split into several updates. The original sends it in one
-// frame of at most 10 MiB, which is enough for about 480 peers.
+// topologyChunk is the size in bytes at which a topology is split into several updates. kOps sends it in one frame of
+// at most 10 MiB, which is enough for about 480 peers.
 const topologyChunk = 4 << 20
 
 // outbox is what must be sent over one connection. It says what to send, not in which frames: these are encoded when

@@ -52,9 +52,8 @@ func (m *Mesh) write(now time.Time, key string, r legacy.Record) error {
 	return nil
 }
 
-// sendOwn sends a record of our own: a full participant as a broadcast of its whole state, as the original does,
-// which also repairs what its neighbours have missed; a leaf as gossip, because no broadcast tree has a leaf as its
-// root.
+// sendOwn sends a record of our own: a full participant as a broadcast of its whole state, as kOps does, which also
+// repairs what its neighbors have missed; a leaf as gossip, because no broadcast tree has a leaf as its root.
 func (m *Mesh) sendOwn(now time.Time, key string) {
 	if m.cfg.Leaf {
 		for _, l := range m.links {
@@ -71,7 +70,7 @@ func (m *Mesh) sendOwn(now time.Time, key string) {
 	m.echoLater(now, []string{key})
 }
 
-// rewriteEarly writes again what was written before any state was received, and was overridden by it.
+// rewriteAfterSync rewrites our records that the first received state has overridden.
 func (m *Mesh) rewriteEarly(now time.Time) {
 	early := m.early
 	m.early = nil

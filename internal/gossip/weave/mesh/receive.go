@@ -121,7 +121,7 @@ func (m *Mesh) receiveTopology(now time.Time, l *link, p Packet) error {
 	return nil
 }
 
-// relayTopology relays a topology broadcast, which no known program sends. The original does so even without changes;
+// relayTopology relays a topology broadcast, which no known implementation sends. kOps relays it even without changes;
 // while peers see different topologies, such a broadcast could go in circles.
 func (m *Mesh) relayTopology(now time.Time, l *link, origin wire.Name, a applied) {
 	m.queueTopology(now, nil, l, names(a.fresh))

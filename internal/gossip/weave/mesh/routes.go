@@ -73,8 +73,8 @@ func newRoutes(t *table) *routes {
 	return r
 }
 
-// walk searches breadth-first from start until it visits stop, and reports whether it did. reachedIn tells which
-// peers it has reached by then, until the next walk. It calls step for each peer when it is reached.
+// walk searches breadth-first from start until it visits stop, and reports whether it did. Until the next walk,
+// wasReached tells which peers it reached. It calls step for each peer when it is reached.
 func (r *routes) walk(start, stop int32, step func(from, to int32)) bool {
 	r.walks++
 	r.mark[start] = r.walks

@@ -12,8 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
 )
 
-// world runs any number of peers in virtual time over a network that delivers
-// in order on each connection and late at random. It is deterministic.
+// simulation runs any number of peers in virtual time over a network that delivers in order on each connection, with
+// random delays. It is deterministic.
 type world struct {
 	t      testing.TB
 	now    time.Time

@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
 )
 
-// maxPeers bounds the known peers. Records may contain any names, and anybody in the mesh can send them; the original
-// breaks down before 500 peers.
+// maxPeers bounds the known peers. Records may contain any names, and anybody in the mesh can send them; kOps's
+// implementation breaks down before 500 peers.
 const maxPeers = 4096
 
 // maxEdges bounds the known connections of all peers together, for the same reason. A full mesh of 1000 peers has as
@@ -112,8 +112,8 @@ func (t *table) isNewer(h wire.Head) bool {
 	return h.HasShortID && !p.hasShortID
 }
 
-// supersede handles a record of our own name. One with another UID is of a former instance of ours: others believe it
-// until our version is greater.
+// supersedeOldInstance handles a record of our own name. One with another UID is from a former instance of this peer:
+// others keep it until our version is greater.
 func (t *table) supersede(h wire.Head) bool {
 	if h.UID == t.self.uid || h.Version < t.self.version || h.Version == math.MaxUint64 {
 		return false

@@ -50,7 +50,7 @@ func TestAMeshAtRestIsQuiet(t *testing.T) {
 	}
 }
 
-// What a leaf must be to full participants: no route, no change, no trouble.
+// A leaf must not affect full participants: no route leads through it, and it changes no topology.
 func TestALeafDisturbsNobody(t *testing.T) { // A13 (ii-a)
 	w := newWorld(t, 3)
 	w.mesh(60, 0, 1, 2)
@@ -161,7 +161,7 @@ func TestARestartedPeerIsBelievedAgain(t *testing.T) {
 	}
 }
 
-// Whatever happens, once it stops all live peers hold the same state.
+// Whatever happens, once it stops all live peers have the same state.
 func TestPeersConvergeAfterAnyHistory(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newWorld(t, rapid.Uint64().Draw(rt, "seed"))

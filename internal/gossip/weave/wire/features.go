@@ -12,7 +12,7 @@ const maxNick = 1024
 // Features is what each end sends about itself first.
 type Features struct {
 	Name       Name
-	NickName   string // the node name, for people
+	NickName   string // the node name, for display
 	UID        uint64 // random, new at each start of the peer; never 0
 	ConnID     uint64 // random, new for each connection
 	ShortID    uint16 // less than 4096; nothing in kOps depends on it

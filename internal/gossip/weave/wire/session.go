@@ -30,7 +30,7 @@ const (
 var (
 	// ErrVersion is returned if the other end does not speak version 2.
 	ErrVersion = errors.New("peer does not support version 2 of the protocol")
-	// ErrPlaintext is returned if the other end does not encrypt. All of kOps's programs do: without a secret, they
+	// ErrPlaintext is returned if the other end does not encrypt. All of kOps's components do: without a secret, they
 	// use an empty one.
 	ErrPlaintext = errors.New("peer does not encrypt")
 	// ErrSecret is returned if the other end's first frame does not decrypt.

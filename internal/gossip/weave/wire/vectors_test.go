@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// The vectors below are those of the interoperability specification; each test
-// names the section. Blanks in dumps are for people.
+// The vectors below are those of the interoperability specification; each test names the section. White space in dumps
+// is ignored.
 
 func unhex(t testing.TB, dump ...string) []byte {
 	t.Helper()
@@ -32,7 +32,7 @@ func privateKey(t testing.TB, dump string) *ecdh.PrivateKey {
 	return key
 }
 
-// script is a connection whose other side has said everything already.
+// script is a connection whose other side has sent everything already.
 type script struct {
 	io.Reader
 	sent bytes.Buffer
