@@ -1,13 +1,13 @@
-// Package humanize writes numbers and foreign text as messages, plans and pages show them to people. It is pure, and imports
-// nothing of ours.
+// Package humanize formats numbers and untrusted text for messages, plans and pages. It is pure, and imports no other
+// package of Muster.
 package humanize
 
 import "strings"
 
-// Short shortens a foreign name or value to what fits into a message.
+// Short truncates an untrusted name or value so that it fits into a message.
 func Short[S ~string](s S) string { return Clip(string(s), 80) }
 
-// Line makes one line of a foreign message, short enough to be part of ours.
+// Line turns an external message into one line, short enough to embed in another message.
 func Line(s string) string {
 	return Clip(strings.ToValidUTF8(strings.Join(strings.Fields(s), " "), ""), 240)
 }
@@ -15,7 +15,7 @@ func Line(s string) string {
 // JoinedErrors returns the text of an error on one line, with semicolons where errors.Join puts line breaks.
 func JoinedErrors(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
-// Clip shortens a text that has more than limit bytes to whole characters and three dots.
+// Clip truncates text of more than limit bytes at a character boundary, and appends "...".
 func Clip(s string, limit int) string {
 	if len(s) <= limit {
 		return s

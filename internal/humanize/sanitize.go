@@ -29,8 +29,9 @@ func Escape(text string) string {
 // urlCredentials matches user:password@ in a URL.
 var urlCredentials = regexp.MustCompile(`://[^\s/":]*:[^\s/"]+@`)
 
-// A Sanitizer applies [Escape] to everything that is written to W, and hides the credentials of a URL that comes in one write.
-// The output of all three binaries passes through one, so that no caller has to know which text is foreign. Safe for concurrent use.
+// A Sanitizer applies [Escape] to everything that is written to W, and hides the credentials of a URL that comes in one
+// write. The output of all three binaries passes through one, so that no caller has to know which text is untrusted. It
+// is safe for concurrent use.
 type Sanitizer struct {
 	W io.Writer
 	// KeepCredentials is for data that the user asked to see, such as a manifest.

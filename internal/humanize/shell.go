@@ -2,7 +2,7 @@ package humanize
 
 import "strings"
 
-// Shell returns a word as it is typed into a POSIX shell.
+// Shell quotes a word for a POSIX shell, if it needs quoting.
 func Shell(word string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_@%+=:,./-", r)
