@@ -10,14 +10,14 @@ import (
 
 // Facts are how kOps works on one cloud.
 type Facts struct {
-	// Groups: the cloud makes a group's machines from a template, and those that live stay as they are. Elsewhere kOps makes
-	// each machine itself, and there is no template to look at.
+	// HasTemplates: the cloud creates a group's machines from a template, and running machines are left unchanged.
+	// Elsewhere kOps creates each machine itself, and there is no template to inspect.
 	Groups bool
-	// Versions: earlier templates stay until somebody deletes them.
+	// KeepsOldTemplates: earlier templates remain until they are deleted explicitly.
 	Versions bool
-	// Whole: an update cannot be kept to the groups of one role.
+	// UpdatesAllRoles: an update cannot be limited to the groups of one role.
 	Whole bool
-	// UpdatesAll: after each machine that it deletes kOps runs a whole update, which makes the next one.
+	// UpdatesAfterDelete: after deleting a machine, kOps runs a full update to create its replacement.
 	UpdatesAll bool
 	// ReusesNames: the next machine may get the name of the one that was deleted, and with it a cordoned node.
 	ReusesNames bool
@@ -25,8 +25,8 @@ type Facts struct {
 	Addressed bool
 	// Public: workers get the load balancer's public addresses, too.
 	Public bool
-	// Admits is how long the load balancer's checks take until it sends to a new target, where its API does not say how targets
-	// are; otherwise 0.
+	// HealthCheckDelay is how long the load balancer takes to send traffic to a new target, on clouds whose API does
+	// not report target health; otherwise 0.
 	Admits time.Duration
 	// Direct: kOps's configuration service is not behind the API's load balancer; workers get the control plane's own addresses,
 	// which outlive its machines.
@@ -35,9 +35,9 @@ type Facts struct {
 	NoHairpin bool
 	// Always: kOps makes the API's load balancer whether or not the spec asks for one.
 	Always bool
-	// Machines is the Terraform resource that is one machine or a group of them; empty: kOps writes no Terraform.
+	// TerraformResource is the resource type of one machine or a group of them; empty if kOps generates no Terraform.
 	Machines string
-	// Applied is what `terraform apply` does to live machines when what they boot with changes, or when it replaces one.
+	// Applied is what `terraform apply` does to running machines when their user-data changes, or when it replaces one.
 	Applied Applied
 	// Poll is the default interval between two observations of a cluster, where the cloud's rate limit needs a long one;
 	// otherwise 0.
@@ -50,28 +50,32 @@ type Applied string
 // What happens to live machines.
 const (
 	Kept     Applied = "kept"     // until somebody replaces them
-	Replaced Applied = "replaced" // all destroyed, and made anew
+	Replaced Applied = "replaced" // all destroyed and recreated
 	Reimaged Applied = "reimaged" // one after the other, without being drained
-	Loses    Applied = "loses"    // they stay, with a user-data that they were not born with; one that is replaced may take etcd's volumes along
+	Loses    Applied = "loses"    // their user-data changes in place; replacing one may delete etcd's volumes
 )
 
-// table has the facts of each cloud; [On] says what an absent one means. Lines are those of kOps v1.36.2.
+// factsByCloud has the facts of each cloud; see [On] for absent ones. Line numbers are those of kOps v1.36.2.
 //
-//   - Whole: by UpdatesAll; on GCE an update of workers alone wants the API's backend service empty
-//     (pkg/model/gcemodel/api_loadbalancer.go:165) and fails for it (gcetasks/backend_service.go:138).
-//   - UpdatesAll, ReusesNames: pkg/instancegroups/instancegroups.go:497 and 468.
-//   - Addressed, Public: pkg/nodemodel/nodeupconfigbuilder.go:360 and 346.
-//   - Admits: dotasks/loadbalancer.go:151 (five checks, a minute apart), pkg/model/azuremodel/api_loadbalancer.go:116.
-//   - Direct: pkg/model/openstackmodel/servergroup.go:203 and 349.
-//   - NoHairpin: an NLB that preserves client IPs, the default for instance targets, which kOps leaves (awstasks/targetgroup.go:360).
-//   - Always: pkg/model/hetznermodel/loadbalancer.go:40.
-//   - Machines: upup/pkg/fi/cloudup/apply_cluster.go:85, and the tasks' RenderTerraform.
-//   - Applied: user_data is ForceNew in hcloud_server and digitalocean_droplet; in azurerm_linux_virtual_machine_scale_set it
-//     sets updateInstances, which roll_instances_when_required (by default true) obeys; in scaleway_instance_server it is set
-//     on the live server, and one is deleted by the action terminate, before which kOps detaches etcd's volumes
-//     (scaleway/cloud.go:603); GCE's managers are OPPORTUNISTIC, and so are Auto Scaling groups.
-//   - Poll: Hetzner allows a project 3,600 requests an hour (Hetzner Cloud API reference, "Rate Limiting"), and new nodes
-//     need its cloud controller, which shares them. An observation takes 3 requests or more, and a fleet migrates 3 clusters.
+//   - UpdatesAllRoles: follows from UpdatesAfterDelete; on GCE an update of only the workers expects the API's backend
+//     service to be empty (pkg/model/gcemodel/api_loadbalancer.go:165) and fails (gcetasks/backend_service.go:138).
+//   - UpdatesAfterDelete, ReusesNames: pkg/instancegroups/instancegroups.go:497 and 468.
+//   - WorkersHadAddresses, WorkersGetPublicIPs: pkg/nodemodel/nodeupconfigbuilder.go:360 and 346.
+//   - HealthCheckDelay: dotasks/loadbalancer.go:151 (five checks, a minute apart),
+//     pkg/model/azuremodel/api_loadbalancer.go:116.
+//   - DirectConfigServer: pkg/model/openstackmodel/servergroup.go:203 and 349.
+//   - NoHairpin: an NLB that preserves client IPs, the default for instance targets, which kOps leaves
+//     (awstasks/targetgroup.go:360).
+//   - AlwaysLoadBalancer: pkg/model/hetznermodel/loadbalancer.go:40.
+//   - TerraformResource: upup/pkg/fi/cloudup/apply_cluster.go:85, and the tasks' RenderTerraform.
+//   - Applied: user_data is ForceNew in hcloud_server and digitalocean_droplet; in
+//     azurerm_linux_virtual_machine_scale_set it sets updateInstances, which roll_instances_when_required (by default
+//     true) obeys; in scaleway_instance_server it is set on the running server, which is deleted by the action
+//     terminate, before which kOps detaches etcd's volumes (scaleway/cloud.go:603); GCE's managers are OPPORTUNISTIC,
+//     and so are Auto Scaling groups.
+//   - Poll: Hetzner allows a project 3,600 requests an hour (Hetzner Cloud API reference, "Rate Limiting"), and new
+//     nodes need its cloud controller, which shares them. An observation takes 3 requests or more, and a fleet migrates
+//     3 clusters.
 var table = map[string]Facts{
 	"aws":          {Groups: true, Versions: true, NoHairpin: true, Machines: "aws_autoscaling_group", Applied: Kept},
 	"gce":          {Groups: true, Versions: true, Whole: true, ReusesNames: true, Machines: "google_compute_instance_group_manager", Applied: Kept},
@@ -82,7 +86,7 @@ var table = map[string]Facts{
 	"scaleway":     {Whole: true, UpdatesAll: true, ReusesNames: true, Addressed: true, Public: true, Machines: "scaleway_instance_server", Applied: Loses},
 }
 
-// On returns the facts of a cloud. A cluster without a cloud, as in a lab, is taken for one on AWS.
+// On returns the facts of a cloud. A cluster without a cloud, as in a lab, is treated as one on AWS.
 func On[Cloud ~string](c Cloud) Facts {
 	if f, ok := table[string(c)]; ok || c != "" {
 		return f

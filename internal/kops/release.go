@@ -23,8 +23,8 @@ const (
 	Release137 Release = 37
 )
 
-// AssumedRelease is the release that is taken for granted where nothing says which one configured a cluster. Of those that
-// gossip clusters have it is the one under which most nodes gossip, so that no verdict is greener than the facts.
+// AssumedRelease is assumed when the release that configured a cluster is unknown. Of the releases that run gossip
+// clusters, it has the most nodes gossip, so no verdict is too optimistic.
 const AssumedRelease = Release135
 
 // Releases returns the known release lines, oldest first.

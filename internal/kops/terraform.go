@@ -25,7 +25,7 @@ type ObjectResource struct {
 	FileSuffix string
 }
 
-// ObjectResources returns them for every kind of state store (v1.36.2:util/pkg/vfs, RenderTerraform).
+// ObjectResources returns the resource for every kind of state store (v1.36.2:util/pkg/vfs, RenderTerraform).
 func ObjectResources() []ObjectResource {
 	return []ObjectResource{
 		{"s3", "aws_s3_object", "key", "content"},
