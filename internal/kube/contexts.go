@@ -41,8 +41,8 @@ func loadingRules(kubeconfig string) *clientcmd.ClientConfigLoadingRules {
 	return rules
 }
 
-// Alias returns a value of $KUBECONFIG in which the selected context has another name, for a program that has no --context.
-// That may take a temporary file, which holds only names, and which remove removes.
+// Alias returns a value of $KUBECONFIG in which the selected context has another name, for a tool that has no
+// --context. It may create a temporary file, which contains only names; call remove to delete it.
 func (cfg Config) Alias(name string) (kubeconfig string, remove func(), err error) {
 	rules := loadingRules(cfg.Kubeconfig)
 	files := strings.Join(rules.GetLoadingPrecedence(), string(filepath.ListSeparator))

@@ -91,7 +91,7 @@ func TestAnOverlayIsReadAndWrittenThroughTheAPIServer(t *testing.T) {
 	}
 }
 
-// peer runs a peer of the weave overlay on the node, with one record.
+// peer runs a peer of the weave gossip mesh on the node, with one record.
 func peer(t *testing.T) (*weave.Node, netip.AddrPort) {
 	t.Helper()
 	node, err := weave.New(weave.Config{NodeName: "node-0", Listen: netip.MustParseAddrPort("127.0.0.1:0")})

@@ -1,5 +1,6 @@
-// Package typed has clients for the kinds that a migration uses, called as those of client-go's client set are and built on the
-// same generic client. Each of client-go's own links every type of some fifty API groups, which are megabytes.
+// Package typed has clients for the kinds that a migration uses, with the same call style and generic client as
+// client-go's clientset. Each of client-go's own typed clients links every type of some fifty API groups, which adds
+// megabytes.
 package typed
 
 import (
@@ -92,12 +93,12 @@ func resource[T object, L runtime.Object](g group, name, namespace string, one T
 // Apps is the group apps/v1.
 type Apps struct{ group }
 
-// DaemonSets returns the client of those in a namespace.
+// DaemonSets returns the client for DaemonSets in a namespace.
 func (a Apps) DaemonSets(namespace string) *gentype.ClientWithList[*appsv1.DaemonSet, *appsv1.DaemonSetList] {
 	return resource(a.group, "daemonsets", namespace, &appsv1.DaemonSet{}, &appsv1.DaemonSetList{})
 }
 
-// Deployments returns the client of those in a namespace.
+// Deployments returns the client for Deployments in a namespace.
 func (a Apps) Deployments(namespace string) *gentype.ClientWithList[*appsv1.Deployment, *appsv1.DeploymentList] {
 	return resource(a.group, "deployments", namespace, &appsv1.Deployment{}, &appsv1.DeploymentList{})
 }
@@ -108,17 +109,17 @@ type Core struct{ group }
 // RESTClient returns the client for paths that are no resource.
 func (c Core) RESTClient() rest.Interface { return c.api }
 
-// Events returns the client of those in a namespace.
+// Events returns the client for Events in a namespace.
 func (c Core) Events(namespace string) *gentype.ClientWithList[*corev1.Event, *corev1.EventList] {
 	return resource(c.group, "events", namespace, &corev1.Event{}, &corev1.EventList{})
 }
 
-// Nodes returns their client.
+// Nodes returns the client for Nodes.
 func (c Core) Nodes() *gentype.ClientWithList[*corev1.Node, *corev1.NodeList] {
 	return resource(c.group, "nodes", "", &corev1.Node{}, &corev1.NodeList{})
 }
 
-// Pods returns the client of those in a namespace, or in all if it is empty.
+// Pods returns the client for Pods in a namespace, or in all if it is empty.
 func (c Core) Pods(namespace string) *gentype.ClientWithList[*corev1.Pod, *corev1.PodList] {
 	return resource(c.group, "pods", namespace, &corev1.Pod{}, &corev1.PodList{})
 }
@@ -131,7 +132,7 @@ func (c Core) Logs(namespace, pod string, options *corev1.PodLogOptions) *rest.R
 // Policy is the group policy/v1.
 type Policy struct{ group }
 
-// PodDisruptionBudgets returns the client of those in a namespace.
+// PodDisruptionBudgets returns the client for PodDisruptionBudgets in a namespace.
 func (p Policy) PodDisruptionBudgets(namespace string) *gentype.ClientWithList[*policyv1.PodDisruptionBudget, *policyv1.PodDisruptionBudgetList] {
 	return resource(p.group, "poddisruptionbudgets", namespace, &policyv1.PodDisruptionBudget{}, &policyv1.PodDisruptionBudgetList{})
 }
