@@ -11,14 +11,14 @@ import (
 // This file defines the details of a journal's entries. Package reconcile writes them; a migration's report is made
 // from them. They contain no secrets.
 
-// Direction is the direction of a leg of a migration.
+// Direction is the direction of a pass of a migration.
 type Direction string
 
 // The directions.
 const (
 	Forward Direction = "forward" // along the plan
-	Back    Direction = "back"    // to where the cluster was after an earlier step
-	Abort   Direction = "abort"   // no further: only bridges are removed
+	Back    Direction = "back"    // rollback to the state after an earlier step
+	Abort   Direction = "abort"   // no further: only temporary changes are removed
 )
 
 // Label returns the direction in words.
@@ -52,23 +52,23 @@ type GateResult struct {
 
 // BegunDetail is the detail of an entry that begins or resumes a run.
 type BegunDetail struct {
-	Plan    string `json:"plan"`    // the plan's full ID
-	Program string `json:"program"` // muster's version
-	// Leg counts from 1 and grows with each change of direction; a run that resumes after a stop continues its leg.
-	// Later entries name their step by [StepKey] among the leg's steps.
+	Plan    string `json:"plan"` // the plan's full ID
+	Program string `json:"program"`
+	// Pass counts from 1 and grows with each change of direction; a run that resumes after a stop continues its pass.
+	// Later entries name their step by [StepKey] among the steps of the pass.
 	Leg       int       `json:"leg"`
 	Direction Direction `json:"direction"`
-	// After is the step of the plan after which a leg forward begins, or a leg back ends; 0 is where the plan began.
+	// After is the step of the plan after which a forward pass begins, or a rollback ends; 0 is where the plan began.
 	After int `json:"after"`
-	// Steps are the steps of a leg back or of an abort. Those of a leg forward are the plan's.
+	// Steps are the steps of a rollback or an abort. A forward pass has the plan's steps.
 	Steps []plan.Planned `json:"steps,omitempty"`
-	// Unmeasured are the vantage points that do not measure, and why.
+	// Unmeasured are the probe sources that do not measure, and why.
 	Unmeasured []Unmeasured `json:"unmeasured,omitempty"`
-	// Facts are the state of the cluster at the beginning of the leg.
+	// Facts are the state of the cluster at the beginning of the pass.
 	Facts []plan.Fact `json:"facts,omitempty"`
 	// Nodes are the machines that were alive; nil if the executor cannot list them.
 	Nodes []Machine `json:"nodes,omitempty"`
-	// Failing is what failed cluster validation before the first leg.
+	// Failing is what failed cluster validation before the first pass.
 	Failing []Failure `json:"failing,omitempty"`
 	// Identity is the cluster that this start was verified against; zero for a lab, and in journals of earlier releases.
 	Identity Identity `json:"identity,omitzero"`
@@ -76,7 +76,7 @@ type BegunDetail struct {
 	Flags []Flag `json:"flags,omitempty"`
 }
 
-// Identity tells a cluster from another one of the same name.
+// Identity distinguishes a cluster from another of the same name.
 type Identity struct {
 	// API is a digest of the URL, server name and CA by which its API server was reached.
 	API string `json:"api,omitempty"`
@@ -107,11 +107,11 @@ type Machine struct {
 	Name  string `json:"name"`
 }
 
-// StepKey identifies a step of a leg in a journal's entries. The number is needed because a plan may have the same
+// StepKey identifies a step of a pass in a journal's entries. The number is needed because a plan may have the same
 // kind of step twice.
 func StepKey(s plan.Planned) string { return fmt.Sprintf("%d %s", s.Number, s.ID) }
 
-// Unmeasured is a vantage point that could not measure, and why.
+// Unmeasured is a probe source that could not measure, and why.
 type Unmeasured struct {
 	Vantage string `json:"vantage"`
 	Why     string `json:"why"`
@@ -139,7 +139,8 @@ type OutcomeDetail struct {
 	Availability []probe.Availability `json:"availability,omitempty"`
 	// Facts are the state of the cluster after a step; nil in the outcome of an action.
 	Facts []plan.Fact `json:"facts,omitempty"`
-	// Gone and Born are the machines that went and came since the previous step, whatever the cause; of a step only.
+	// Terminated and Launched are the machines that disappeared and appeared since the previous step, whatever the
+	// cause; set for a step only.
 	Gone []Machine `json:"gone,omitempty"`
 	Born []Machine `json:"born,omitempty"`
 }
@@ -151,10 +152,10 @@ type Asked struct {
 	Took   time.Duration `json:"tookNs"`
 }
 
-// NoteDetail is the detail of a person's command: an approval, a pause.
+// NoteDetail is the detail of an operator's command: an approval, a pause.
 type NoteDetail struct {
 	What string `json:"what"`
-	// Instance is set in the note that announces its termination, which is no person's command.
+	// Instance is set in the note that announces its termination, which is not an operator's command.
 	Instance string `json:"instance,omitempty"`
 }
 

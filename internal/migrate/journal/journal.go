@@ -31,7 +31,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
-// Kind says what an entry is.
+// Kind is the type of an entry.
 type Kind string
 
 // The kinds. Every Intent is followed by an Outcome of the same step and action, unless the process died in between; the
@@ -54,7 +54,7 @@ type Entry struct {
 	Action string    `json:"action,omitempty"`
 	// Result is the outcome's or the gate's verdict in one word.
 	Result string `json:"result,omitempty"`
-	// Detail is for people and for evidence. [Journal.Append] redacts secrets in it.
+	// Detail is for operators and for evidence. [Journal.Append] redacts secrets in it.
 	Detail json.RawMessage `json:"detail,omitempty"`
 	By     string          `json:"by"`    // who holds the lock
 	Token  uint64          `json:"token"` // the lock's fencing token

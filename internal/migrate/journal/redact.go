@@ -44,7 +44,7 @@ func redactStrings(value json.RawMessage) json.RawMessage {
 		if redacted == text {
 			return quoted
 		}
-		quoted, _ = json.Marshal(redacted) // a string always can be
+		quoted, _ = json.Marshal(redacted) // a string always marshals
 		return quoted
 	})
 }

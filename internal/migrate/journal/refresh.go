@@ -8,8 +8,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
-// Refresh reads what another process has appended since, for those who watch a run. It costs one read more than there are
-// new entries.
+// Refresh reads the entries that another process has appended since the last read. It costs one read more than there
+// are new entries.
 func (j *Journal) Refresh(ctx context.Context) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

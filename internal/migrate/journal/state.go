@@ -55,7 +55,7 @@ func (s State) Active() bool {
 // Final reports whether the run has ended.
 func (s State) Final() bool { return s == StateDone || s == StateRolledBack || s == StateAborted }
 
-// RunState is the state of a run at one time, with what every view says about it.
+// RunState is the state of a run at one time, with the details that every view shows.
 type RunState struct {
 	State State     `json:"state,omitempty"`
 	Since time.Time `json:"stateSince,omitzero"`

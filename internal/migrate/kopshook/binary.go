@@ -23,7 +23,7 @@ var unameMachine = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
 // Architectures returns the CPU architectures of kOps's nodes, as Go names them.
 func Architectures() []string { return slices.Sorted(maps.Keys(unameMachine)) }
 
-// HasBinary reports whether c says where nodes download the binary.
+// HasBinary reports whether c has a download URL for the binary.
 func (c Config) HasBinary() bool { return c.URL != "" || len(c.Binaries) > 0 }
 
 var (
@@ -32,7 +32,7 @@ var (
 	plainURL = regexp.MustCompile(`^https?://[A-Za-z0-9.\-:\[\]]+/[A-Za-z0-9._~/+=,@-]+$`)
 )
 
-// validateBinaries returns the errors of the URLs and hashes. None repeats a secret.
+// validateBinaries validates the URLs and hashes. The errors contain no secrets.
 func (c Config) validateBinaries() (errs []error) {
 	if len(c.Binaries) == 0 {
 		return validateDownload(c.URL, c.SHA256)

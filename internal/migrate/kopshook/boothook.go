@@ -29,12 +29,13 @@ type userDataEntry struct {
 	Content string `yaml:"content"`
 }
 
-// isOurs reports whether Boothook wrote an entry. A name alone would not prove it: what is taken for ours is removed.
+// isMusterBoothook reports whether Boothook wrote the entry. The name alone is not enough, since a matching entry is
+// removed.
 func (e userDataEntry) isOurs() bool {
 	return e.Name == bootName && strings.Contains(e.Content, bootMark)
 }
 
-// groupManifest is what matters here of an InstanceGroup.
+// groupManifest has the fields of an InstanceGroup that this package reads.
 type groupManifest struct {
 	Kind string `yaml:"kind"`
 	Spec struct {
@@ -51,12 +52,12 @@ func decodeGroup(manifest []byte) (g groupManifest, err error) {
 }
 
 // Boothook returns the manifest of an InstanceGroup with a boothook added, which cloud-init runs at each boot before
-// nodeup. It writes c.Servers into the node's hosts file unless the names are there already, in the block that kOps would
-// write if it had addresses to give: with topology None and no load balancer it has none, and nodeup finds nobody to ask.
-// Addresses that accept a connection come first. An earlier boothook of ours is replaced.
+// nodeup. Unless the names are there already, the boothook writes c.Servers into kOps's block of the node's hosts file:
+// with DNS mode None and no load balancer kOps has no addresses to write, and nodeup cannot reach kops-controller.
+// Addresses that accept a connection come first. An earlier boothook of Muster's is replaced.
 //
-// A group that has an entry of somebody else's with kops-controller's name is returned as it is, and kept is that
-// entry's name: two would overrule each other.
+// If the group has another entry that contains kops-controller's name, the two would conflict: the manifest is returned
+// unchanged, and kept is that entry's name.
 func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 	if !clusterName.MatchString(c.Cluster) {
 		return nil, "", fmt.Errorf("cluster name %q is not safe to use in a script", c.Cluster)
@@ -104,8 +105,8 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 	return with, "", nil
 }
 
-// runsBoothooks returns an error unless the nodes of an image run boothooks. Those of Flatcar do not come up with any
-// additionalUserData (kOps's docs/instance_groups.md), and an image's id does not say what it is.
+// checkBoothookSupport returns an error unless the nodes of an image run boothooks. Flatcar nodes do not come up with
+// any additionalUserData (kOps's docs/instance_groups.md), and an image ID does not identify the distribution.
 func (c Config) runsBoothooks(image string) error {
 	switch {
 	case cloudinit.IsFlatcar(image):
@@ -118,8 +119,8 @@ func (c Config) runsBoothooks(image string) error {
 	return nil
 }
 
-// UsesStartupScript reports whether a Cluster's nodes on GCE boot by a startup script, which is none any more once a
-// group has additionalUserData.
+// UsesStartupScript reports whether a Cluster's nodes on GCE boot by a startup script, which stops working once a group
+// has additionalUserData.
 func UsesStartupScript(manifest []byte) (bool, error) {
 	var doc struct {
 		Spec struct {
@@ -145,8 +146,8 @@ func removeBoothook(manifest []byte) ([]byte, error) {
 	return spec.Edit(manifest, removals(userData, group.Spec.UserData, userDataEntry.isOurs)...)
 }
 
-// removals returns the changes that take elements out of a list of the spec, and the list itself if nothing else was in
-// it: then it did not exist before Install.
+// removeChanges returns the changes that remove the matching elements from a list of the spec, or the whole list if it
+// has no others: it did not exist before Install.
 func removals[E any](list string, entries []E, ours func(E) bool) []spec.Change {
 	p := appendPath(list)
 	var changes []spec.Change

@@ -17,8 +17,8 @@ const (
 	// caPath is a link to the cluster's CA, which start-agent.sh makes: the file is not
 	// in the same place on all distributions (nodeup/pkg/model/context.go of kOps).
 	caPath = "/run/muster/ca.crt"
-	// kubeconfigPath is the kubelet's, with the certificate that nodeup has got for it.
-	// API servers of kOps let nobody ask anonymously whether they are ready.
+	// kubeconfigPath is the kubelet's kubeconfig, with the certificate that nodeup obtained. kOps's API servers reject
+	// anonymous readiness checks.
 	kubeconfigPath = "/var/lib/kubelet/kubeconfig"
 	// localBalancer is the listen address of the agent's balancer on the node.
 	localBalancer = "127.0.0.1:7443"
@@ -52,7 +52,8 @@ services:
 	return text
 }
 
-// UsesFloatingIPs reports whether a manifest has the owner of a floating IP, or an agent that was installed with [Config.Held].
+// UsesFloatingIPs reports whether a manifest has the owner of a floating IP, or an agent that was installed with
+// [Config.FloatingIPs].
 func UsesFloatingIPs(manifest []byte) bool {
 	config, _ := Entry{List: fileAssets, Name: configName}.Find(manifest) // a manifest that cannot be read has neither
 	content, _ := config.Fields["content"].(string)
@@ -63,10 +64,9 @@ func addrPorts(addrs []netip.Addr, port uint16) string {
 	return "[" + lists.Join(addrs, func(a netip.Addr) string { return strconv.Quote(netip.AddrPortFrom(a, port).String()) }) + "]"
 }
 
-// fetchScript returns the start of a script, which fetches $program unless a file with
-// its hash is present. A program with another hash is never run, nor
-// fetched again until somebody intervenes: the unit does not restart after exit
-// code 78.
+// fetchScript returns the start of a script, which downloads $program unless a file with its hash is present. A binary
+// with another hash is never run, nor downloaded again until an operator intervenes: the unit does not restart after
+// exit code 78.
 func (c Config) fetchScript(name string) string {
 	return fmt.Sprintf(`# Written by muster install. Fetches %s, proves it, and becomes it.
 set -eu

@@ -13,11 +13,13 @@ import (
 const (
 	holderStartName = "muster-address-start"
 	holderStartPath = "/etc/muster/hold-address.sh"
-	// HolderPort is where the holder that [InstallHolder] adds says whether it has its address.
+	// FloatingIPStatusPort is where the owner that [InstallFloatingIPOwner] adds reports whether it has its floating
+	// IP.
 	HolderPort = 7949
 )
 
-// HolderArgs returns the arguments with which muster-agent holds, on AWS, the one of some addresses that is in its subnet.
+// FloatingIPOwnerArgs returns the arguments with which muster-agent claims, on AWS, the floating IP among addrs that is
+// in its subnet.
 func HolderArgs(addrs []netip.Addr) []string {
 	args := []string{"hold", "--on", "aws"}
 	for _, a := range addrs {
@@ -26,8 +28,8 @@ func HolderArgs(addrs []netip.Addr) []string {
 	return args
 }
 
-// InstallHolder returns the manifest of a control-plane group on AWS whose node holds one of c.Servers. An earlier holder is
-// replaced.
+// InstallFloatingIPOwner returns the manifest of a control-plane group on AWS whose node claims one of c.Servers as its
+// floating IP. An earlier installation is replaced.
 func InstallHolder(manifest []byte, c Config) ([]byte, error) {
 	if len(c.Servers) == 0 {
 		return nil, errors.New("no floating IP given")

@@ -42,8 +42,8 @@ const (
 type Config struct {
 	// Cluster is the cluster's name. Required.
 	Cluster string
-	// URL is where nodes fetch the program; SHA256 is its hash, 64
-	// lower-case hexadecimal digits. Nothing with another hash is run. Required without Binaries.
+	// URL is where nodes download the binary; SHA256 is its hash, 64 lowercase hexadecimal digits. Nothing with another
+	// hash is run. Required without Binaries.
 	URL, SHA256 string
 	// Binaries take the place of URL and SHA256. Each node downloads the one for its CPU architecture.
 	Binaries []Binary
@@ -51,18 +51,18 @@ type Config struct {
 	// node, such as those of the control-plane nodes behind a load balancer. One
 	// that cannot present a valid certificate is not used.
 	Servers []netip.Addr
-	// Held says that Servers outlive their nodes, and that kubelets may read the EndpointSlice of the API. The nodes' own
-	// addresses, which it lists, then stand by.
+	// FloatingIPs means that Servers outlive their nodes, and that kubelets may read the EndpointSlice of the API. The
+	// nodes' own addresses, which it lists, are then standbys.
 	Held bool
-	// CloudInit says that cloud-init sets up the groups' images, for [Boothook], where their names do not tell.
+	// CloudInit tells [Boothook] that the groups' images use cloud-init, where their names do not show it.
 	CloudInit bool
 	// Workers restricts the entries to the role Node, for a manifest that applies to
 	// nodes of all roles.
 	Workers bool
 }
 
-// Validate returns every fault of the program and the servers, joined; none repeats
-// a secret. [Install] checks Cluster, too.
+// Validate returns all errors in the downloads and the servers, joined; none contains a secret. [Install] checks
+// Cluster, too.
 func (c Config) Validate() error {
 	errs := c.validateBinaries()
 	for _, a := range c.Servers {
@@ -89,8 +89,8 @@ func Install(manifest []byte, c Config) ([]byte, error) {
 	)
 }
 
-// reinstall replaces what uninstall takes out of a manifest by the additions, which write entries, if uninstall then takes out
-// those and no other byte.
+// reinstall applies uninstall and then the additions, which write entries. It fails unless another uninstall would undo
+// the additions byte for byte.
 func reinstall(manifest []byte, entries Entries, uninstall func([]byte) ([]byte, error), additions ...spec.Change) ([]byte, error) {
 	if err := entries.Conflict(manifest); err != nil {
 		return nil, err

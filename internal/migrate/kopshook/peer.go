@@ -10,7 +10,7 @@ import (
 const (
 	peerStartName = "muster-peer-start"
 	peerStartPath = "/etc/muster/start-peer.sh"
-	// peerHookName is that of the package's unit, so that no node has two that take over.
+	// peerHookName is the name of the packaged unit, so that no node runs two takeovers.
 	peerHookName = "muster-protokube"
 )
 

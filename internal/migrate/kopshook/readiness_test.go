@@ -6,7 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/configtest"
 )
 
-// kOps switches anonymous access off, so that /readyz says 401 whether a server is ready or not.
+// kOps disables anonymous access, so /readyz returns 401 whether a server is ready or not.
 func TestReadinessIsAskedWithTheKubeletsCertificate(t *testing.T) {
 	files, _ := installed(t, testConfig)
 	cfg, err := configtest.Load(t, "node: i-1\n"+files[configPath])

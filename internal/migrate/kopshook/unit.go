@@ -6,8 +6,8 @@ import (
 	"github.com/muster-dev/muster/packaging"
 )
 
-// makeProgramDir makes the directory of fetchScript outside of the sandbox, which can then exempt that alone. systemd 219
-// ignores the line (scylladb/scylladb#12151), and has no sandbox that keeps the script from making it.
+// makeBinaryDir creates fetchScript's directory outside the sandbox, so that only that directory needs to be writable.
+// systemd 219 ignores the line (scylladb/scylladb#12151), but has no sandbox that keeps the script from creating it.
 const makeProgramDir = "ExecStartPre=-+/bin/sh -c 'cd /var/lib/toolbox 2>/dev/null || cd /opt && mkdir -p muster'\n"
 
 // agentUnit returns the unit that muster install writes: packaging/systemd/muster-agent.service,

@@ -29,7 +29,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-// Config says what to show and where, and what keys do.
+// Config configures the output of a View and its keys.
 type Config struct {
 	// Out is the output. Required. Lines are redrawn only if it is a terminal that supports it.
 	Out io.Writer
@@ -49,9 +49,9 @@ type Config struct {
 type Key struct {
 	Rune rune   // ASCII
 	Does string // one or two words, shown with the key
-	// Holding is true for a key that is shown only while the run waits at a hold.
+	// ApprovalOnly is true for a key that is shown only while the run waits for approval.
 	Holding bool
-	// Do does it and returns a message to show. Its context has a deadline of 30 s.
+	// Do handles the key and returns a message to show. Its context has a deadline of 30 s.
 	Do func(ctx context.Context) (message string, err error)
 }
 

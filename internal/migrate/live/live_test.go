@@ -78,7 +78,7 @@ func TestDrawnLines(t *testing.T) {
 		if got := v.model.lines(120, 40, time.Now())[2]; !strings.HasSuffix(got, "   instances: new old (gossip)") {
 			t.Errorf("with more room: %q", got)
 		}
-		// The key of a hold is shown only at a hold.
+		// The approval key is shown only while the run waits for approval.
 		v.Waiting("hold before step 2", "release it")
 		lines := v.model.lines(96, 40, time.Now())
 		if got, want := lines[len(lines)-1], " keys    p pause   h release   q quit"; got != want {

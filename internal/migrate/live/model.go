@@ -74,7 +74,7 @@ func (m *model) setWorld(w reconcile.World) {
 	}
 }
 
-// startLeg begins after the last step that is done: a run that is resumed may wait for approval before it starts a step.
+// startPass begins after the last completed step: a resumed run may wait for approval before it starts a step.
 func (m *model) startLeg(l reconcile.Leg, now time.Time) {
 	if m.leg, m.began = l, now; l.Done > 0 {
 		m.startStep(plan.Planned{Number: l.Steps[l.Done-1].Number})
@@ -147,7 +147,6 @@ func sumPaths(all []probe.Availability) (sent, failed int, longest float64) {
 	return sent, failed, longest
 }
 
-// holding reports whether the run waits for approval.
 func (m *model) holding() bool {
 	next, ok := m.nextStep()
 	return m.waiting != "" && ok && next.Hold

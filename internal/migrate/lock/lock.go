@@ -21,8 +21,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
-// Term is how long a lock lasts without renewal; it is renewed three times per term. A longer term keeps others waiting
-// after a crash; a shorter one loses the lock while the state store is slow.
+// LeaseDuration is how long a lock lasts without renewal; it is renewed three times in that period. A longer lease
+// keeps others waiting after a crash; a shorter one loses the lock while the state store is slow.
 const Term = 2 * time.Minute
 
 // maxObject bounds what is parsed, in bytes: a lock has a few hundred.
@@ -36,13 +36,13 @@ type State struct {
 	Expires  time.Time `json:"expires"`
 	Token    uint64    `json:"token"`
 	Released bool      `json:"released,omitempty"`
-	PIDSpace string    `json:"pidSpace,omitempty"` // where the number of the owner's process is valid
+	PIDSpace string    `json:"pidSpace,omitempty"` // the boot and PID namespace in which the owner's PID is valid
 }
 
 // Held reports whether the lock is held at the given time.
 func (s State) Held(now time.Time) bool { return !s.Released && now.Before(s.Expires) }
 
-// String describes the holder, for people.
+// String describes the holder.
 func (s State) String() string {
 	return fmt.Sprintf("%s since %s (%s), until %s unless renewed",
 		s.Owner, s.Since.Format(time.RFC3339), s.Reason, s.Expires.Format(time.RFC3339))
@@ -65,8 +65,8 @@ func (e *HeldError) Error() string {
 // ErrLost says that the lock expired or was broken while it was held.
 var ErrLost = errors.New("the lock was lost")
 
-// Lock is a lock that is held. Its methods are safe for concurrent use, except
-// that Keep and Release must not overlap.
+// Lock is an acquired lock. Its methods are safe for concurrent use, except that KeepAlive and Release must not
+// overlap.
 type Lock struct {
 	store   store.Store
 	key     string
@@ -85,8 +85,8 @@ const watchInterval = 5 * time.Second
 // Abandoned reports whether the lock has expired without being released, by the given time: [Acquire] watches it first.
 func (s State) Abandoned(now time.Time) bool { return s.Token > 0 && !s.Released && !s.Held(now) }
 
-// Acquire takes the lock at key, or returns a [*HeldError]. It waits only for [WatchTime], and that where the lock has
-// expired without being released.
+// Acquire takes the lock at key, or returns a [*HeldError]. It waits only if the lock has expired without being
+// released, and then for [WatchTime].
 func Acquire(ctx context.Context, s store.Store, key, owner, reason string) (*Lock, error) {
 	state, version, err := read(ctx, s, key)
 	if err != nil {
@@ -118,8 +118,8 @@ func Acquire(ctx context.Context, s store.Store, key, owner, reason string) (*Lo
 	return l, nil
 }
 
-// watch watches a lock that has expired by this machine's clock. It returns the lock as it is once nobody has renewed it
-// for WatchTime, or somebody has released it.
+// confirmAbandoned polls a lock that has expired by this machine's clock. It returns the lock's state once the lock has
+// gone unrenewed for WatchTime, or has been released.
 func watch(ctx context.Context, s store.Store, key string, was State, at store.Version) (State, store.Version, error) {
 	for began := time.Now(); time.Since(began) < WatchTime; {
 		select {

@@ -121,8 +121,8 @@ func (c *Cluster) newObjectIndex() objectIndex {
 	return objectIndex{cluster: c, folders: map[string]listing{}}
 }
 
-// findBootObjects looks for the objects that a group's node configuration names. What a retry would not change, such as a denied
-// listing, is Unread in the result. Any other failure is an error, which comes with what was found up to then.
+// findBootObjects checks which of the objects that a group's node configuration names exist. A permanent failure, such
+// as a denied listing, is recorded in the result. Any other failure is returned as an error, with the partial result.
 func (x objectIndex) findBootObjects(ctx context.Context, group string) (result audit.GroupObjects, _ error) {
 	base := x.cluster.configBase(group)
 	objects, err := audit.BootObjects(x.cluster.raw[group], base)

@@ -40,7 +40,7 @@ func seen(t *testing.T, name string) *observe.Cluster {
 	return c
 }
 
-// A plan has every worker that lives, and says before its first step what Muster cannot do there.
+// A plan covers every running worker, and states before its first step what Muster cannot do on that cloud.
 func TestPlansForWhatKopsMakesElsewhere(t *testing.T) {
 	for _, name := range []string{"1.36/gossip-hetzner", "1.35/minimal_scaleway"} {
 		for _, via := range []plan.Executor{plan.Kops, plan.Terraform} {

@@ -58,7 +58,7 @@ func controllerImages(ctx context.Context, api API, all []addons.Addon, manifest
 		return none, err
 	}
 	var recorded struct{ ManifestHash string }
-	_ = json.Unmarshal([]byte(namespace.Metadata.Annotations[addon.Annotation()]), &recorded) // kOps, too, takes a malformed one for none
+	_ = json.Unmarshal([]byte(namespace.Metadata.Annotations[addon.Annotation()]), &recorded) // kOps also treats a malformed annotation as absent
 	if recorded.ManifestHash != addon.Hash {
 		return none, nil
 	}

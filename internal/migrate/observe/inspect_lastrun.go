@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// inspectLastRun reads whether Muster itself has set the spec back. It needs the result of inspectLastUpdate.
+// inspectLastRun reads whether a rollback by Muster has reverted the spec. It needs the result of inspectLastUpdate.
 func (c *Cluster) inspectLastRun(ctx context.Context, from Sources) {
 	if !c.Audit().NeedsLastRun() {
 		return

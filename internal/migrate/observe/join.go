@@ -19,7 +19,8 @@ func (c *Cluster) NewNodesJoin(ctx context.Context) (verdict journal.Verdict, re
 	return verdict, reason
 }
 
-// NoLinkBroken asks less than [Cluster.NewNodesJoin], for the clouds that do not show every link: there only a canary tells.
+// CheckNoLinkBroken is a weaker [Cluster.CheckNewNodesJoin] for clouds on which not every link of the boot chain can be
+// checked: unknown links pass, and the canary verifies them.
 func (c *Cluster) NoLinkBroken(ctx context.Context) (verdict journal.Verdict, reason string) {
 	verdict, reason, unknownLink := c.checkChain(ctx)
 	if verdict == journal.Pass && unknownLink != "" {

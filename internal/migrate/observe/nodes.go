@@ -23,7 +23,7 @@ const (
 	maxPageBytes = 32 << 20
 	// nodeRequestTimeout bounds the list of nodes, and each read of a log.
 	nodeRequestTimeout = 10 * time.Second
-	// nodesPerGroup is the number of a group's nodes that are tried until one tells.
+	// nodesPerGroup is the number of a group's nodes that are tried until one gives a result.
 	nodesPerGroup = 3
 )
 
@@ -96,7 +96,7 @@ func listNodes(ctx context.Context, api API) (all []node, err error) {
 	}
 }
 
-// nodesOf returns the nodes of an instance group, those of the current generation first.
+// nodesOf returns the nodes of an instance group, those on the current launch template version first.
 func nodesOf(g cloud.Group, nodes []node) []node {
 	var current, older []node
 	for _, i := range g.Living() {
@@ -111,7 +111,7 @@ func nodesOf(g cloud.Group, nodes []node) []node {
 	return append(current, older...)
 }
 
-// inspectGroup returns what the first of a group's nodes shows that tells anything.
+// inspectGroup returns the first conclusive evidence from a group's nodes.
 func (c *Cluster) inspectGroup(ctx context.Context, api API, nodes []node) cloudinit.Evidence {
 	e := cloudinit.Evidence{Source: "the cluster's API has no node of the instance group"}
 	for _, n := range nodes[:min(len(nodes), nodesPerGroup)] {

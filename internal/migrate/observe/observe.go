@@ -39,7 +39,7 @@ type Cluster struct {
 	Configs map[string]describe.NodeConfig
 	// raw are the node configurations undecoded, by group. A missing one does not exist, unless there is a gap about it.
 	raw map[string][]byte
-	// written identifies Configs, for the machines to be judged by.
+	// configVersions has the hash and write time of each of Configs, to compare instances with.
 	written map[string]survey.NodeConfig
 	// scripts are the nodeup scripts of the groups that Karpenter manages.
 	scripts map[string]nodeupScript
@@ -53,7 +53,7 @@ type Cluster struct {
 	// Gaps is what could not be read from the store.
 	Gaps []cloud.Gap
 
-	// Cloud is nil if the cloud could not be observed; Blind then has the reason.
+	// Cloud is nil if the cloud could not be observed; CloudError then has the reason.
 	Cloud *cloud.Observation
 	Blind string
 
@@ -89,8 +89,8 @@ func Stored(ctx context.Context, st store.Store, name string) (*Cluster, error) 
 	return c, nil
 }
 
-// Look observes the cluster in its cloud. It fails if the provider is misconfigured or ctx was cancelled; a cloud that
-// denies access or does not respond leaves Blind.
+// Observe reads the cluster from its cloud. It fails if the provider is misconfigured or ctx was canceled; a cloud that
+// denies access or does not respond sets CloudError.
 func (c *Cluster) Look(ctx context.Context, p cloud.Provider) error {
 	observation, err := p.Observe(ctx)
 	switch {
@@ -232,7 +232,7 @@ func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 			return plan.Problem{}, nil, fmt.Errorf("%w: %w", err, cloud.ErrUsage)
 		}
 		if !last.Has(kops.Gossip) {
-			release = last // it refuses gossip clusters, whatever their nodes were made by
+			release = last // that release refuses gossip clusters, whichever release launched their nodes
 		}
 	}
 	ask.Assumed, ask.Nodes = from == "", c.Nodes

@@ -10,21 +10,22 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// HoldsAddresses reports whether the plan goes along a list whose addresses muster reconcile reserves and has held: by kOps,
-// on AWS, without a load balancer. With one, kOps writes its addresses over any list.
+// ManagesFloatingIPs reports whether muster reconcile reserves and assigns the addresses in the workers' list. It does
+// so via kOps, on AWS, without a load balancer. With a load balancer, kOps overwrites any list with its addresses.
 func (p Problem) HoldsAddresses() bool {
 	balanced := func(s Start) bool { return s.State.Network || s.State.Classic }
 	return p.Endpoints == Addresses && p.Via == Kops && p.Cloud == cluster.AWS && !slices.ContainsFunc(p.Starts, balanced)
 }
 
-// list records whether the workers' groups have a list, and whether control-plane nodes hold all that templates list.
+// observeAddressList records whether the worker groups have an address list, and whether every address in their launch
+// templates is assigned to a control-plane node.
 func (w *observer) list(c *cluster.Cluster) {
 	w.state.Agent = c.WorkersListed()
 	listed, held := false, true
 	for _, g := range w.o.Groups {
 		if b := g.Template.Boot; b != nil && b.Listed {
 			for _, text := range b.APIServerIPs {
-				addr, _ := netip.ParseAddr(text) // nobody holds zero
+				addr, _ := netip.ParseAddr(text) // no instance has the zero address
 				_, has := w.o.Holder(addr)
 				listed, held = true, held && has
 			}
@@ -33,7 +34,7 @@ func (w *observer) list(c *cluster.Cluster) {
 	w.state.Held, w.state.Serves = listed && held, listed && held
 }
 
-// ways returns the plans that a cluster without a load balancer has to choose from, with their costs, one line each.
+// describeAlternatives returns one line for each plan that a cluster without a load balancer can choose, with its cost.
 func (p *Problem) ways(ctx context.Context) (lines []string, err error) {
 	list, balancer := *p, *p
 	list.Endpoints, balancer.CreateBalancer = Addresses, true

@@ -2,9 +2,8 @@ package plan
 
 import "github.com/muster-dev/muster/internal/cluster"
 
-// lowerBound returns the least that reaching the goal from a node can cost, as a
-// weight: each part is work that only one step does. It only speeds up the search;
-// the proof does not rest on it.
+// lowerBound returns a lower bound on the cost of reaching the goal from a search node, as a weight. Each term is work
+// that only one step does. It only speeds up the search; the proof does not depend on it.
 func (s *searcher) lowerBound(n *node) (most uint64) {
 	remaining := s.p.remainingCost
 	if s.target != nil {

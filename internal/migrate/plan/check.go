@@ -24,7 +24,7 @@ type Certificate struct {
 	// Outages announces the API downtime that cannot be avoided, one line for each
 	// step that causes some.
 	Outages []string `json:"outages,omitempty"`
-	// Excused is what was already violated when the plan began, in each of its starts.
+	// Excused lists the violations that already existed when the plan began, in any of its start states.
 	Excused []string `json:"excused,omitempty"`
 	// Assumptions are the limits of the model.
 	Assumptions []string `json:"assumptions"`
@@ -71,7 +71,7 @@ func (p *Problem) assumptions() []string {
 	return all
 }
 
-// proof is the result of walking through a sequence of steps.
+// walkResult is the result of checking a sequence of steps.
 type proof struct {
 	states    int
 	perStep   []int  // states by step
@@ -82,7 +82,7 @@ type proof struct {
 	excused   map[State][]breaches // by start, before each step
 	end       *node
 	nominal   []State // of the first start: before each step, and at the end
-	stuck     int     // the step that can begin in no run, or was not fully explored; -1 if none
+	stuck     int     // the step that no run can start, or that was not fully explored; -1 if none
 	found     []finding
 	beginning *node
 	err       error // why the walk was cut short; nothing is proven then
@@ -94,8 +94,8 @@ type finding struct {
 	start  State
 }
 
-// walk takes steps one after the other and checks every invariant in every state
-// on the way. Unless all is set it ends after the first step with a violation.
+// walkSteps applies the steps in order and checks every invariant in every reachable state. Unless all is set, it stops
+// after the first step with a violation.
 func (p *Problem) walk(ctx context.Context, steps []Step, all bool) proof {
 	s := &searcher{p: p, steps: steps, explorer: newExplorer(ctx, p)}
 	n := s.root(p.Starts)
@@ -141,9 +141,8 @@ func (p *Problem) walk(ctx context.Context, steps []Step, all bool) proof {
 	return w
 }
 
-// check walks through a sequence of steps and returns what it violates, each with
-// its shortest story, the earliest first. None means that the sequence is as safe
-// as a plan. The error is ctx's, or says that there are too many states.
+// findViolations returns the invariants that a sequence of steps violates, earliest first, each with its shortest
+// trace. With none, the sequence is as safe as a plan. It fails if ctx ends or there are too many states.
 func (p *Problem) check(ctx context.Context, steps []Step) ([]Violation, error) {
 	w := p.walk(ctx, steps, true)
 	if w.err != nil {
@@ -169,7 +168,7 @@ func (p *Problem) check(ctx context.Context, steps []Step) ([]Violation, error) 
 	return all, nil
 }
 
-// counterexample finds the shortest way to a violation and describes it.
+// counterexample finds the shortest trace to a violation.
 func (p *Problem) counterexample(ctx context.Context, steps []Step, excused []breaches, f finding) (Violation, error) {
 	e := newExplorer(ctx, p)
 	e.target = func(over int) breaches {

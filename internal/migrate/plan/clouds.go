@@ -9,8 +9,8 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// ByHand returns why muster reconcile cannot carry out plans for the problem, because of what the cloud shows and of how kOps
-// works there, and what to do instead; empty if it can.
+// WhyManual returns why muster reconcile cannot run plans for the problem on its cloud, and what to do instead. It
+// returns "" if it can.
 func (p Problem) ByHand() string {
 	on, why := kops.On(p.Cloud), ""
 	switch {
@@ -29,7 +29,7 @@ func (p Problem) ByHand() string {
 	return fmt.Sprintf("muster reconcile cannot run this plan on %s: %s; run the steps yourself, in order: muster plan --explain STEP shows the commands, and muster describe cluster %s shows the result", p.Cloud, why, p.Cluster)
 }
 
-// cloudBlocker returns why the problem has no plan because of its cloud; empty if that is no reason.
+// cloudBlocker returns why the problem's cloud rules out a plan, or "".
 func (p *Problem) cloudBlocker(c *cluster.Cluster) string {
 	on := kops.On(p.Cloud)
 	switch {
@@ -46,8 +46,9 @@ func (p *Problem) cloudBlocker(c *cluster.Cluster) string {
 	return ""
 }
 
-// healthzBlockers returns why there is no plan while no kops-controller is of kOps 1.36. Azure's load balancer, unlike that of
-// AWS, sends no new connection to a target that fails its check even if all do ("Azure Load Balancer health probes").
+// healthzBlockers returns why there is no plan until a kops-controller of kOps 1.36 runs. Unlike AWS's, Azure's load
+// balancer sends no new connection to a target that fails its check, even if all do ("Azure Load Balancer health
+// probes").
 func (p *Problem) healthzBlockers() []string {
 	if p.Cloud != cluster.Azure || p.To == cluster.Gossip {
 		return nil
@@ -56,12 +57,12 @@ func (p *Problem) healthzBlockers() []string {
 		"with kOps 1.36 and the DNS mode unchanged, run: kops update cluster --name %s --yes && kops rolling-update cluster --name %[1]s --instance-group-roles=control-plane --force --yes; then plan again", p.Cluster)}
 }
 
-// balancerField is what a spec says to have a load balancer that workers can use.
+// balancerField returns the spec setting that creates a load balancer that workers can use.
 func (p *Problem) balancerField() string {
 	if p.Cloud == cluster.AWS || p.Cloud == "" {
 		return "spec.api.loadBalancer.class: Network"
 	}
-	if p.Cloud == cluster.OpenStack { // the first alone closes the API to people (pkg/model/openstackmodel/firewall.go:289)
+	if p.Cloud == cluster.OpenStack { // the first alone cuts off external clients (pkg/model/openstackmodel/firewall.go:289)
 		return "spec.api.loadBalancer.type: Public and spec.cloudConfig.openstack.loadbalancer"
 	}
 	return "spec.api.loadBalancer.type: Public"
@@ -70,29 +71,30 @@ func (p *Problem) balancerField() string {
 // wholeUpdates reports whether each update renders the groups of every role.
 func (p *Problem) wholeUpdates() bool { return p.Via == Kops && kops.On(p.Cloud).Whole }
 
-// keepsVersions reports whether an update leaves the templates of before behind.
+// keepsVersions reports whether an update keeps the previous launch template versions.
 func (p *Problem) keepsVersions() bool {
 	on := kops.On(p.Cloud)
 	return p.Via == Lab || !on.Whole || on.Versions
 }
 
-// applied is needed where kOps updates the cluster whenever it makes a machine.
+// specApplied is a precondition on clouds where kOps updates the cluster whenever it creates a machine.
 var applied = need{"kOps has applied the current spec", func(_ *Problem, s State) bool {
 	return !s.Edited && s.Quiet == s.None && s.Templates.Len() == 1 && s.Templates.has(None, List) == s.None
 }}
 
-// readersFirst holds even where something is broken already: the update to None takes away what gossip needs, for all at once.
+// noGossipWorkersAtNone applies even if the cluster is already broken: the update to None removes what gossip needs
+// from all workers at once.
 var readersFirst = need{"no worker needs gossip when None is applied", func(_ *Problem, s State) bool { return !s.None || s.Quiet || !s.hasReaders() }}
 
-// noCanaryYet begins an update on OpenStack. An outdated worker there, whose user-data is hidden, may be hybrid already; but after
-// the update no look can tell, so that it cannot stand for a canary.
+// assumeOutdatedNeedGossip is the first phase of an update on OpenStack, which hides user data. An outdated worker may
+// be hybrid already, but no observation after the update can tell, so it cannot count as a canary.
 var noCanaryYet = set("the running workers are outdated, and Muster assumes that they need gossip", func(_ *Problem, s *State) {
 	if s.Templates == Set(Gossip) && s.Live.Has(Gossip) {
 		s.Live &^= Set(Hybrid)
 	}
 })
 
-// withWholeUpdates returns the steps as they are where no update can be kept to one role.
+// withAllRoleUpdates adapts the steps to clouds where an update cannot be limited to one role.
 func (p *Problem) withWholeUpdates(steps []Step) []Step {
 	deleteInstance := "kops delete instance NODE --name " + p.Cluster + " --surge=false --yes"
 	for i := range steps {
@@ -124,7 +126,7 @@ func (p *Problem) withWholeUpdates(steps []Step) []Step {
 	return steps
 }
 
-// roleOf returns what a group of machines is for: not every cloud has it, and the spec does.
+// roleOf returns a group's role. It falls back to the spec, since not every cloud records roles.
 func roleOf(c *cluster.Cluster, g cloud.Group) cluster.Role {
 	if g.Role != "" {
 		return g.Role
@@ -137,7 +139,6 @@ func roleOf(c *cluster.Cluster, g cloud.Group) cluster.Role {
 	return ""
 }
 
-// machinesUnseen returns a gap that may hide machines.
 func machinesUnseen(o *cloud.Observation) (cloud.Gap, bool) {
 	for _, g := range o.Gaps {
 		if g.What == cloud.GapInstances || g.What == cloud.GapGroups || g.What == cloud.GapScalingGroups {

@@ -71,7 +71,7 @@ func TestTerraformOnAzureLeavesLiveMachinesAlone(t *testing.T) {
 	}
 }
 
-// A node's name is an address there, and says nothing of its droplet.
+// On DigitalOcean a node's name is an address, which does not identify its droplet.
 func TestTerraformOnDigitalOceanNamesTheDropletsOfEachStep(t *testing.T) {
 	want := map[plan.StepID]string{
 		plan.StepCanary:           "digitalocean_droplet.nodes-vega-k8s-local",

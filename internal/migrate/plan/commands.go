@@ -7,7 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// commands returns how to carry out a step: the commands to type, if any.
+// commands returns a step's commands, with placeholders for the operator's workspace.
 func (p *Problem) commands(id StepID) []string { return p.Commands(id, Workspace{}) }
 
 // Commands returns the commands of a step with what is known of the operator's workspace filled in.

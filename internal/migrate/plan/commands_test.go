@@ -77,8 +77,7 @@ func TestTerraformIsAppliedOnlyAfterItWasPatchedAndChecked(t *testing.T) {
 	}
 }
 
-// Every step says what to type next, in any cloud; a step that observation cannot
-// show ends with how to confirm that it was done.
+// Every step lists its commands, on any cloud. A step that cannot be observed ends with how to confirm it.
 func TestEveryStepViaTerraformSaysWhatToTypeNext(t *testing.T) {
 	for _, endpoints := range []Endpoints{Balancer, Addresses} {
 		for _, on := range []cluster.Cloud{cluster.AWS, cluster.GCE} {

@@ -11,7 +11,7 @@ import (
 // The control plane's part of the model. Its nodes also launch from a launch template, have an IAM role that kOps rewrites, and
 // resolve the API's name from the gossip records. API-server groups count as control plane for the first two.
 
-// controlPlane stands in a [breach] where the class of a worker would.
+// controlPlane takes the place of a worker class in a [breach] of the control plane.
 const controlPlane = classCount
 
 // rewritesRoles reports whether kOps 1.36 rewrites the IAM role of the control plane: with every update, whichever groups that is
@@ -51,8 +51,9 @@ func (p *Problem) describeControlPlaneBreach(i Invariant) string {
 	}
 }
 
-// narrowControlPlaneRole is what an update by kOps 1.36 does to a control plane whose launch templates it leaves alone. Of the
-// permissions that v1.36.2:pkg/model/iam/iam_builder.go no longer grants that role, nodeup 1.35 needs kms:GenerateRandom.
+// removeControlPlanePermissions is what an update by kOps 1.36 does to the control plane's IAM role, even if it leaves
+// the launch templates alone. Of the permissions that v1.36.2:pkg/model/iam/iam_builder.go no longer grants, nodeup
+// 1.35 needs kms:GenerateRandom.
 var narrowControlPlaneRole = set("kOps removes kms:GenerateRandom from the control plane's IAM role", func(_ *Problem, s *State) {
 	s.ControlPlaneDenied = s.ControlPlaneOldNodeup
 })
@@ -96,7 +97,7 @@ func runsAPIServer(role cluster.Role) bool {
 	return role == cluster.RoleControlPlane || role == cluster.RoleAPIServer
 }
 
-// kopsManagesControlPlaneRole reports whether a control-plane or API-server group has an IAM role of kOps.
+// kopsManagesControlPlaneRole reports whether kOps manages the IAM role of a control-plane or API-server group.
 func kopsManagesControlPlaneRole(c *cluster.Cluster) bool {
 	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return runsAPIServer(g.Role) && g.Profile == "" })
 }

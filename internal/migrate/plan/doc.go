@@ -1,33 +1,27 @@
-// Package plan finds an order of steps that takes a cluster from one topology to
-// another so that no node ever loses its last working path to the API, and proves
-// it, or shows by the shortest counterexample why there is none.
+// Package plan finds an order of steps that takes a cluster from one DNS mode to another so that every node can always
+// reach the API. It proves that order safe, or gives the shortest counterexample if there is none.
 //
-// It is a small model checker. A [State] is what matters of a cluster; a [Step]
-// changes it in phases; an event is what the world does meanwhile, between any two
-// phases, any number of times. [Find] searches for the cheapest sequence of
-// steps such that the invariants hold in every state that any interleaving of
-// phases and events can reach, and returns it with a [Certificate]. [WhyNot]
-// checks a sequence that somebody else proposes.
+// It is a small model checker. A [State] is an abstraction of a cluster; a [Step] changes it in phases; an event, such
+// as a node failure, may happen between any two phases, any number of times. [Find] searches for the cheapest sequence
+// of steps such that the invariants hold in every state that any interleaving of phases and events can reach, and
+// returns it with a [Certificate]. [WhyNot] checks a given sequence.
 //
 // Three ideas keep it small:
 //
-//   - What a node needs depends only on what it booted with, and the invariants
-//     quantify over nodes; so a state holds which classes of node there are, not
-//     how many. Ten nodes or ten thousand make the same states.
-//   - The gates of a step are checked before it begins. Where one does not hold
-//     the plan stops, which is safe because that state was checked; see [Step].
-//   - What could not be observed is explored both ways: the search starts from
-//     every state that the observation allows. See [Start].
+//   - What a node needs depends only on what it booted with, and the invariants quantify over nodes. So a state records
+//     which classes of node exist, not how many. Ten nodes or ten thousand have the same states.
+//   - A step's gates are checked before it begins. If one fails the plan stops, which is safe because that state was
+//     checked; see [Step].
+//   - What could not be observed is explored both ways: the search starts from every state that the observation allows.
+//     See [Start].
 //
-// To read it: state.go, steps.go, event.go and invariant.go are the model, search.go finds
-// the order, check.go proves it. observe.go makes a [Problem] of a cluster, and file.go
-// writes and reads the result.
+// state.go, steps.go, event.go and invariant.go are the model, search.go finds the order, and check.go proves it.
+// observe.go derives a [Problem] from a cluster, and file.go writes and reads the result.
 //
-// The package is pure: no I/O and no clock. It carries nothing out.
+// The package is pure: it does no I/O and reads no clock.
 //
-// Workers go first, though the control plane is still kOps 1.35's: its kops-controllers
-// hand out configurations and certificates as those of 1.36 do and lack /healthz alone, so
-// that the load balancer calls all of them unhealthy, and sends to all. Replacing the
-// control plane first, as kOps's reconcile does, would take gossiping workers their
-// publisher before they have another way.
+// Workers are migrated first, while the control plane is still kOps 1.35's. Its kops-controllers serve configurations
+// and certificates as those of 1.36 do and lack only /healthz, so the load balancer marks all of them unhealthy and
+// sends to all. Replacing the control plane first, as kops reconcile does, would stop updates to the gossip records
+// while workers still depend on them.
 package plan

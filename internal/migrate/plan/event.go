@@ -6,17 +6,16 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// A change is a transition from a state to any of several. next appends them to
-// out, and none where there is nothing to change.
+// A transition leads from a state to any of several. next appends those states to out, and appends none if there is
+// nothing to change.
 type change struct {
 	// text describes one such transition.
 	text func(p *Problem, from, to State) string
 	next func(p *Problem, s State, out []State) []State
 }
 
-// events is what the world may do at any moment. A reboot is not among them: it
-// changes nothing, and the boot invariant requires that every node would survive
-// one in every state.
+// events returns what may happen at any moment, outside the plan's control. A reboot is not among them: it changes no
+// state, and the boot invariant requires that every node would survive one in every state.
 func events() []change {
 	return []change{
 		{
@@ -25,7 +24,7 @@ func events() []change {
 			},
 			next: func(_ *Problem, s State, out []State) []State {
 				if s.Away > 0 {
-					return out // no order of steps helps against two deaths
+					return out // no order of steps survives two failures
 				}
 				s.Members.each(func(m Members) {
 					t := s

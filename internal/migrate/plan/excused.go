@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// alreadyBroken describes what is violated before the first step: broken in every start, unknown in some. The latter depends on
-// something that was not observed, as under a control plane of kOps 1.35, whose kops-controller fails the load balancer's health check
-// whether or not it serves. root has a run for each start.
+// existingViolations describes what is violated before the first step: broken if in every start, unknown if only in
+// some. The latter depends on something that was not observed, as with a control plane of kOps 1.35, whose
+// kops-controller fails the load balancer's health check whether or not it serves. root has a run for each start.
 func (p *Problem) alreadyBroken(root *node) (broken, unknown []string) {
 	for b := range root.excused().each {
 		var in []Start
@@ -27,7 +27,7 @@ func (p *Problem) alreadyBroken(root *node) (broken, unknown []string) {
 	return broken, unknown
 }
 
-// commonAssumptions returns what all starts assume; if that is nothing, what the first does.
+// commonAssumptions returns the assumptions that all starts share or, if there are none, those of the first.
 func commonAssumptions(starts []Start) []string {
 	common := slices.DeleteFunc(slices.Clone(starts[0].Assumes), func(a string) bool {
 		return slices.ContainsFunc(starts, func(s Start) bool { return !slices.Contains(s.Assumes, a) })

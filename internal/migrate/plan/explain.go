@@ -28,7 +28,7 @@ func (f File) Explain(s Planned) string {
 	return b.String()
 }
 
-// Details returns everything that a plan says of a step besides its title and its reason.
+// Details returns a step's description apart from its title and its reason.
 func (f File) Details(s Planned) (all []Detail) {
 	add := func(label string, lines ...string) {
 		if len(lines) > 0 {

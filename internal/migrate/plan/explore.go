@@ -7,14 +7,14 @@ import (
 	"slices"
 )
 
-// A run is what one start may have become: the state that the steps alone lead to,
-// and every state that steps and events together can reach.
+// A run tracks one start state through the steps: the state that the steps alone lead to, and every state that steps
+// and events together can reach.
 type run struct {
 	start   State
 	nominal State
 	reach   []uint64 // keys, sorted; closed under events
-	// excused is what was violated at this start and no step has repaired. It excuses
-	// nothing in other runs: what only may be broken must not be broken by a step.
+	// excused has the violations that existed in this start and that no step has repaired. It does not apply to other
+	// runs: a step must not break what only might be broken already.
 	excused breaches
 }
 
@@ -46,7 +46,7 @@ type explorer struct {
 	p      *Problem
 	events []change
 
-	// target returns the breaches to look for during a step. Others are ignored.
+	// target returns the violations to look for during a step. Others are ignored.
 	target func(step int) breaches
 
 	// limit bounds the visits of all explorations together; cutShort is set when
@@ -55,8 +55,8 @@ type explorer struct {
 	cutShort bool
 
 	visits     []visit
-	found      breaches // those of target that occurred
-	violatedAt int32    // the visit in which the first did; -1 if none
+	found      breaches // the violations in target that occurred
+	violatedAt int32    // the visit with the first of them; -1 if none
 	worst      int      // fewest paths of any worker
 	class      Class    // of that worker
 
@@ -86,10 +86,9 @@ func (e *explorer) err() error {
 	return cmp.Or(e.ctx.Err(), errTooManyStates)
 }
 
-// explore visits every point that steps and events can reach from the given
-// states, and returns the states in which all steps may be done, sorted. It visits
-// in order of events needed, then of phases, so that the first violation has the
-// shortest story. Unless all is set it ends there.
+// explore visits every point that steps and events can reach from the given states, and returns the sorted states in
+// which all steps are done. It visits in order of events needed, then of phases, so that the first violation has the
+// shortest trace. Unless all is set, it stops there.
 func (e *explorer) explore(start State, from []uint64, steps []Step, all bool) (ends []uint64) {
 	e.visits, e.found, e.violatedAt, e.worst = e.visits[:0], 0, -1, math.MaxInt
 	e.current, e.next = e.current[:0], e.next[:0]
@@ -149,8 +148,7 @@ func (e *explorer) expand(i int32, v visit, s State, steps []Step) (done bool) {
 	return false
 }
 
-// apply enqueues the states that a change leads to, and reports whether there are
-// any.
+// apply enqueues the states that a transition leads to, and reports whether there are any.
 func (e *explorer) apply(i int32, v visit, c change, cause int16, s State) bool {
 	e.scratch = c.next(e.p, s, e.scratch[:0])
 	for _, t := range e.scratch {

@@ -14,17 +14,15 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// Fact is one observation that a plan rests on. Value is for people, Digest for
-// comparison.
+// Fact is one observation that a plan depends on. Value is for display, Digest for comparison.
 type Fact struct {
 	Subject string `json:"subject"` // a group, a load balancer, a role, or the cluster
 	What    string `json:"what"`
 	Value   string `json:"value"`
 	Digest  string `json:"digest"`
-	// Says is the full content, for people, where Value only identifies it. Digest
-	// covers it.
+	// Description is the full content, for display, where Value only identifies it. Digest covers it.
 	Says []string `json:"says,omitempty"`
-	// Content identifies what a stored spec says, however kOps wrote it, so that a run can resume once a foreign edit is
+	// Content is a digest of a stored spec's normalized content, so that a run can resume once someone else's edit is
 	// undone. Only journals have it.
 	Content string `json:"content,omitempty"`
 }
@@ -102,7 +100,7 @@ func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *c
 	return all
 }
 
-// generations lists the generations of a group's live instances.
+// describeGenerations lists the kinds of running instances in a group, such as "new" and "old (gossip)".
 func generations(g cloud.Group) string {
 	var names []string
 	for _, i := range g.Living() {
@@ -151,7 +149,7 @@ func Changed(then, now []Fact) (lines []string) {
 	return lines
 }
 
-// without returns the facts that have no equal of their own among others.
+// subtractFacts returns the multiset difference of facts and others.
 func without(facts, others []Fact) (left []Fact) {
 	count := make(map[[3]string]int)
 	for _, f := range others {

@@ -35,8 +35,8 @@ func (p Problem) LostSpecChanges(completed []StepID, seen []State) (lost []strin
 	return lost
 }
 
-// contentDigest identifies what a stored manifest says, without its layout and without the metadata that kOps sets whenever it
-// writes an object (v1.36.2:pkg/client/simple/vfsclientset/cluster.go, Update). It is empty if the manifest cannot be read.
+// contentDigest returns a digest of a stored manifest that ignores formatting, and the metadata that kOps sets on every
+// write (v1.36.2:pkg/client/simple/vfsclientset/cluster.go, Update). It is empty if the manifest cannot be parsed.
 func contentDigest(manifest []byte) string {
 	var objects [][]byte
 	for _, d := range spec.Documents(manifest) {

@@ -15,7 +15,7 @@ func (p Problem) ChangedByOthers(step StepID, then, now []Fact) []string {
 	return Changed(slices.DeleteFunc(slices.Clone(then), skip), slices.DeleteFunc(slices.Clone(now), skip))
 }
 
-// mayChange reports whether a fact may change during a step without anybody else's doing.
+// mayChange reports whether a fact is expected to change during a step.
 func (p *Problem) mayChange(step StepID, f Fact) bool {
 	switch f.What {
 	case SpecFact:

@@ -19,8 +19,7 @@ import (
 // that it reads.
 const Format = "muster.dev/plan/v1"
 
-// File is a stored plan: with the facts that it was made from, and sealed by a
-// digest of itself.
+// File is a stored plan, with the facts that it was made from and a checksum.
 type File struct {
 	Format string `json:"format"`
 	// ID is the SHA-256 of everything else in the file, in hexadecimal.
@@ -41,7 +40,7 @@ type FileError struct {
 
 func (e *FileError) Error() string { return fmt.Sprintf("%s: %s; %s", e.Where, e.What, e.Next) }
 
-// Seal returns the file of a plan.
+// NewFile returns the file of a plan, with its checksum as ID.
 func Seal(pl Plan, facts []Fact) File {
 	facts = slices.Clone(facts)
 	for i := range facts {
@@ -52,11 +51,11 @@ func Seal(pl Plan, facts []Fact) File {
 	return f
 }
 
-// Short returns the abbreviated ID, for people.
+// ShortID returns the abbreviated ID, for display.
 func (f File) Short() string { return f.ID[:min(4, len(f.ID))] }
 
-// KopsVersion returns the version of the kOps that had last updated the cluster when
-// the plan was made, which a way back needs; empty if unknown.
+// KopsVersion returns the kOps version that had last updated the cluster when the plan was made, which a rollback
+// needs; empty if unknown.
 func (f File) KopsVersion() string {
 	i := slices.IndexFunc(f.Observed, func(fact Fact) bool { return fact.What == versionFact })
 	if i < 0 {
@@ -126,9 +125,8 @@ func Read(ctx context.Context, where string, data []byte, cluster string) (File,
 	return read(ctx, where, data, cluster, false)
 }
 
-// ReadRecorded is Read for the plan of a run that is to be looked at: it accepts one
-// made with another model of clusters, whose starts then have no State. See
-// [File.Usable].
+// ReadRecorded is [Read] for inspecting a run's plan. It accepts a plan made with another cluster model, whose starts
+// then have no State. See [File.Usable].
 func ReadRecorded(ctx context.Context, where string, data []byte, cluster string) (File, error) {
 	return read(ctx, where, data, cluster, true)
 }

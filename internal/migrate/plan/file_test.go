@@ -140,8 +140,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// Facts compare by the digest of a role's permissions; the permissions themselves
-// are kept for people.
+// Facts compare by the digest of a role's permissions; the permissions themselves are kept for display.
 func TestAFactOfPermissionsSaysWhatTheyAre(t *testing.T) {
 	facts := func(action string) Fact {
 		policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"` + action + `","Resource":"*"}]}`
@@ -170,7 +169,7 @@ func TestWhyNot(t *testing.T) {
 		"update-control-plane before update-workers":  "boot",
 		"remove-policy before roll-workers":           "boot",
 		"without remove-policy":                       "privilege",
-		"prove last":                                  "", // no need of the model, only of the world
+		"prove last":                                  "", // not a precondition in the model, only in a real cluster
 		"set-none first":                              "",
 		"remove-dns-controller before update-workers": "publisher",
 	} {

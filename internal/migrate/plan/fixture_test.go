@@ -7,8 +7,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// gossiping is a cluster on AWS with a network load balancer that serves people
-// only; every node gossips, and workers have the broad role.
+// gossiping returns a cluster on AWS with an NLB that serves only external clients. Every node gossips, and workers
+// have the gossip permissions.
 func gossiping(members, workers int) *Problem {
 	p := &Problem{
 		Cluster: "atlas.k8s.local", Cloud: cluster.AWS, From: cluster.Gossip, To: cluster.None, Via: Kops, Endpoints: Balancer,
@@ -33,8 +33,8 @@ func withoutBalancer(members, workers int) *Problem {
 	return p
 }
 
-// withClassic is a cluster that people reach through a classic load balancer, and
-// whose workers are to get a list of endpoints.
+// withClassic returns a cluster that external clients reach through a Classic Load Balancer, and whose workers will get
+// an address list.
 func withClassic(via Executor) *Problem {
 	p := withoutBalancer(3, 20).starting(func(s *State) { s.Classic = true })
 	p.Via, p.Endpoints, p.CreateBalancer = via, Addresses, true

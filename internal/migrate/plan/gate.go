@@ -8,16 +8,16 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// Need is a gate before a step, and whether it holds.
+// Precondition is a condition that is checked before a step, with the result.
 type Need struct {
-	Says string `json:"says"` // the condition
-	// Holds is Yes if it holds in every state that the cluster may be in, No if it
-	// holds in none, and Unknown otherwise.
+	Says string `json:"says"`
+	// Met is Yes if the condition is true in every state that the cluster may be in, No if in none, and Unknown
+	// otherwise.
 	Holds cloud.Answer `json:"holds"`
 }
 
-// Needs evaluates the needs of a step in the states that a cluster may be in. The
-// error means that the problem's executor has no such step.
+// Preconditions evaluates a step's preconditions in the states that a cluster may be in. It fails if the problem's
+// executor has no such step.
 func (p Problem) Needs(id StepID, seen []State) ([]Need, error) {
 	t, err := p.step(id)
 	if err != nil {
@@ -43,7 +43,6 @@ func (p Problem) Needs(id StepID, seen []State) ([]Need, error) {
 	return needs, nil
 }
 
-// step returns the step with an ID.
 func (p *Problem) step(id StepID) (Step, error) {
 	all := p.steps()
 	i := slices.IndexFunc(all, func(t Step) bool { return t.ID == id })
@@ -53,13 +52,12 @@ func (p *Problem) step(id StepID) (Step, error) {
 	return all[i], nil
 }
 
-// CompleteStates completes observed states with what observation cannot show, such as that
-// an endpoint was proven or that a bridge is up, from the steps that were carried
-// out, in order. begun is a step that may be half done, or empty; each state is
-// then returned both as if it were done and as if it were not.
+// CompleteStates adds to observed states what observation cannot show, such as a verified endpoint or a temporary
+// gossip record. It derives that from the completed steps, in order. begun is a step that may be half done, or empty;
+// each state is then returned both with and without that step's effects.
 //
-// While the bridge policy is attached, it hides what the workers' role itself
-// allows; the role is then taken to allow no more than the steps have left it.
+// The temporary IAM policy hides what the workers' role itself allows. While it is attached, the role is assumed to
+// allow no more than the steps have left it.
 func (p Problem) CompleteStates(carried []StepID, begun StepID, seen []State) ([]State, error) {
 	known := []State{p.origin()}
 	e := &explorer{p: &p}
@@ -88,7 +86,7 @@ func (p Problem) CompleteStates(carried []StepID, begun StepID, seen []State) ([
 	return out, nil
 }
 
-// withKnown returns an observed state completed from one that the steps led to.
+// withKnown adds to an observed state the unobservable facts of the state that the steps led to.
 func (s State) withKnown(known State) State {
 	s.Proven = s.Proven || known.Proven
 	s.Held = s.Held || known.Held

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// The known hazards of kOps's documented way, each as its shortest story.
+// The known hazards of kOps's documented procedure, each as its shortest trace.
 func TestHazardsOfTheDocumentedWay(t *testing.T) {
 	gossip, bare := gossiping(3, 20), withoutBalancer(3, 20)
 	for name, test := range map[string]struct {

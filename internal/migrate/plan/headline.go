@@ -148,7 +148,7 @@ func joinAnd(items []string) string {
 	return strings.Join(items[:len(items)-1], ", ") + " and " + items[len(items)-1]
 }
 
-// Marks returns what an operator has to know of a step at a glance.
+// Labels returns the short notes shown next to a step, such as "needs approval".
 func (f File) Marks(s Planned) (marks []string) {
 	ofRollback := s.Back && f.Problem.To != cluster.Gossip
 	if !ofRollback && s.Number == f.firstWithoutRollback() {

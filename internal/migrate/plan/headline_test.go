@@ -17,8 +17,8 @@ import (
 // listedStep matches a step in the text of a plan: its number, ID and marks, and its reason in the next line.
 var listedStep = regexp.MustCompile(`(?m)^ *(\d+)  \S.* \(([a-z-]+)\)(?:  \[(.*)\])?\n {7}\S.*$`)
 
-// checkHeadline holds the first two lines of a plan's text against the list of steps below them, and against what the search has
-// stored: the rollbacks, the totals and the announced downtime. It does not call [File.Headline].
+// checkHeadline compares the first two lines of a plan's text with the list of steps below them, and with what the
+// search has stored: the rollbacks, the totals and the announced downtime. It does not call [File.Headline].
 func checkHeadline(t *testing.T, f File) {
 	t.Helper()
 	if len(f.Steps) == 0 {

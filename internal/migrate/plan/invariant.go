@@ -16,17 +16,16 @@ const (
 	// Boot: a node that is launched from a group's current template can join, and a
 	// live one that reboots still finds the API and follows its changes.
 	Boot
-	// Publisher: the names that a node resolves from the overlay are published,
-	// or what was last published stays true for as long as workers read it.
+	// Publisher: the gossip records that a node resolves are kept up to date, or stay correct for as long as workers
+	// read them.
 	Publisher
-	// Quorum: at most one control-plane node is away.
+	// Quorum: at most one control-plane node is down.
 	Quorum
-	// Privilege: workers never have more permissions than when the plan began,
-	// except by a bridge that the plan removes.
+	// Privilege: workers never have more permissions than when the plan began, except through a temporary IAM policy
+	// that the plan removes.
 	Privilege
-	// People: where a load balancer gave people an address of the API when the
-	// plan began, one still does. It may be another one: people follow by exporting
-	// their kubeconfig again. A step may leave them without one while it lasts, if
+	// ExternalClients: if a load balancer served the API to external clients when the plan began, one still does. It
+	// may be a different one; clients then export their kubeconfig again. A step may cause downtime while it lasts, if
 	// the plan announces it; see [Step].
 	People
 
@@ -38,7 +37,7 @@ var invariantNames = [invariantCount]string{"steady", "boot", "publisher", "quor
 // String returns the invariant's name.
 func (i Invariant) String() string { return invariantNames[i] }
 
-// consequences says by an invariant's name what it means that it is violated.
+// consequences describes the effect of violating each invariant, by name.
 var consequences = map[string]string{
 	Steady.String():    "a running node loses the API",
 	Boot.String():      "a new or rebooted node cannot join",
@@ -65,7 +64,7 @@ type breach struct {
 // breaches is a set of breaches.
 type breaches uint64
 
-// peopleOutage means that people have no address of the API.
+// externalClientOutage means that external clients cannot reach the API.
 var peopleOutage = breach{invariant: People}.bit()
 
 // subjects is the number of values that a breach's class can have.
@@ -119,7 +118,7 @@ func (p *Problem) margin(s State, target breaches) (fewest int, of Class) {
 	return fewest, of
 }
 
-// describeBreach returns the last line of a story.
+// describeBreach returns the last line of a counterexample.
 func (p *Problem) describeBreach(b breach, s State) string {
 	if b.class == controlPlane {
 		return p.describeControlPlaneBreach(b.invariant)

@@ -5,8 +5,8 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// sideEffects returns what every update of kOps 1.36 does, whichever groups it is
-// told to update: its filter limits templates and nothing else.
+// sideEffects returns what every update by kOps 1.36 does, whichever groups it is limited to: its filter applies only
+// to launch templates.
 func (p *Problem) sideEffects() []change {
 	if p.Via != Kops {
 		return nil
@@ -37,7 +37,7 @@ func (p *Problem) addOnEffects() []change {
 	}
 }
 
-// narrowsAtOnce reports whether narrowing a role affects live workers.
+// permissionRemovalIsImmediate reports whether removing permissions from the workers' role affects running workers.
 func (p *Problem) narrowsAtOnce() bool { return p.Cloud.NarrowsAtOnce() && !p.OwnRoles }
 
 // kopsUpdate is `kops update cluster`, for the control plane's groups or for all;
@@ -68,8 +68,7 @@ func (p *Problem) kopsReconcile() []Step {
 	return []Step{p.kopsUpdate(false), p.kopsRoll(false), p.kopsUpdate(true), p.kopsRoll(true), p.kopsPrune()}
 }
 
-// kopsPrune is `kops update cluster --prune`, which also deletes what it left behind: of
-// load balancers a classic one without targets
+// kopsPrune is `kops update cluster --prune`, which also deletes a Classic Load Balancer without targets
 // (v1.36.2:upup/pkg/fi/cloudup/awstasks/network_load_balancer.go, FindDeletions).
 func (p *Problem) kopsPrune() Step {
 	t := p.kopsUpdate(true)
@@ -98,7 +97,7 @@ func (p *Problem) terraformFirstPass() Step {
 	}
 }
 
-// updateHazards returns what speaks against an update by kOps 1.36 of a spec as it is, beyond what states show.
+// updateHazards returns the risks of updating the unchanged spec with kOps 1.36 that the model's states do not show.
 func updateHazards(c *cluster.Cluster, from cluster.Topology) (all []string) {
 	for _, f := range c.Refusals(c.Topology(kops.Release136), kops.Release136) {
 		if f.KopsAccepts {

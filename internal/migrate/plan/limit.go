@@ -52,7 +52,7 @@ func (p *Problem) workerGroups() (groups []limit.Group) {
 	return groups
 }
 
-// roller is what replaces the workers of a plan. Only Muster goes by --max-away.
+// roller identifies what replaces a plan's workers. Only Muster honors --max-away.
 type roller int
 
 const (
@@ -74,7 +74,7 @@ func (p *Problem) roller() roller {
 	return byMuster
 }
 
-// limits returns the limits that apply when the plan is carried out, if the groups keep their sizes.
+// limits returns the limits that apply when the plan runs, if the groups keep their sizes.
 func (p *Problem) limits() limit.Limits {
 	maxAway := limit.Amount{N: 1}
 	switch p.roller() {
@@ -87,10 +87,10 @@ func (p *Problem) limits() limit.Limits {
 	return limit.Resolve(maxAway, p.workerGroups())
 }
 
-// MostAway returns how many workers are away at once at most when the plan is carried out, if the groups keep their sizes.
+// MaxWorkersAway returns how many workers are replaced at once at most, if the groups keep their sizes.
 func (p Problem) MostAway() int { return p.limits().Total }
 
-// pace returns the limit as the title of a step has it.
+// describePace returns the limit as a phrase for a step's title.
 func (p *Problem) pace() string {
 	if n := p.MostAway(); n > 1 {
 		return "up to " + humanize.Thousands(n) + " at a time"

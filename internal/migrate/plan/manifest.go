@@ -12,13 +12,13 @@ import (
 	"github.com/muster-dev/muster/internal/disk/plaintext"
 )
 
-// ManifestFacts is [SpecFacts] for a file of a person's: they are of what it says, however it was saved.
+// ManifestFacts is [SpecFacts] for an operator's manifest file. The facts do not depend on its formatting or encoding.
 func ManifestFacts(name string, manifest []byte, kopsVersion string) []Fact {
 	return SpecFacts(name, meaning(manifest), kopsVersion)
 }
 
-// FactsOf returns what a plan that was made from a manifest rests on, as a manifest of now has it. Plans of the first
-// release name the bytes of theirs, whose line ends git and editors change.
+// FactsOf returns the facts of a current manifest, in the form that the plan recorded. Plans of the first release have
+// a digest of the raw bytes, whose line endings git and editors change.
 func (f File) FactsOf(manifest []byte) []Fact {
 	lf := bytes.ReplaceAll(manifest, []byte("\r\n"), []byte("\n"))
 	for _, saved := range [][]byte{manifest, lf, bytes.ReplaceAll(lf, []byte("\n"), []byte("\r\n"))} {
@@ -48,7 +48,8 @@ func (f File) SameOptions(now File) bool {
 		(bothDefault || a.Limit() == b.Limit())
 }
 
-// meaning returns a manifest's cluster and groups as JSON, in an order of its own; or the manifest, if JSON cannot say it.
+// normalizeManifest returns a manifest's cluster and groups as sorted JSON, or the manifest itself if it cannot be
+// converted.
 func meaning(manifest []byte) []byte {
 	text, errText := plaintext.Decode(manifest)
 	docs, err := spec.Objects(text)

@@ -30,9 +30,8 @@ func checkModel(model, program string) (what, next string) {
 	return what, "if a run of it has started, finish the run with " + with + "; otherwise make a new plan with muster plan"
 }
 
-// Usable returns a [*FileError] if the plan was made with another model of clusters,
-// so that it can be read but neither carried out, previewed nor rolled back. where
-// names the plan in the error.
+// Usable returns a [*FileError] if the plan was made with another cluster model, so that it can be read but not run,
+// previewed or rolled back. where names the plan in the error.
 func (f File) Usable(where string) error {
 	if what, next := checkModel(f.Model, f.Program); what != "" {
 		return &FileError{Where: where, What: what, Next: next}
@@ -40,9 +39,8 @@ func (f File) Usable(where string) error {
 	return nil
 }
 
-// Reprove walks through the steps of a plan that was read. One that an earlier muster
-// found may not hold by what this one knows; that is a [*FileError], and where names the
-// plan in it.
+// Recheck checks the steps of a loaded plan against this release's model, in which an earlier release's plan may be
+// unsafe. It then returns a [*FileError], in which where names the plan.
 func (f File) Reprove(ctx context.Context, where string) error {
 	refuse := func(why string) error {
 		return &FileError{Where: where, What: "this release finds the plan unsafe: " + why, Next: "make a new plan with muster plan"}

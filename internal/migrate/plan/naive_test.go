@@ -31,14 +31,14 @@ type naiveCluster struct {
 	next         int8 // the next unused address
 	deaths       int  // deaths left: just enough to make every address stale
 	newQuiet     bool
-	record       [2]int8 // addresses in the overlay; -1 for none
+	record       [2]int8 // addresses in the gossip mesh; -1 for none
 	publisher    bool
 	pruning      bool
 	leaf         bool
 	api, conf    bool
 	proven       bool
 	lookup       bool
-	policy       bool // the bridge policy
+	policy       bool // the temporary IAM policy
 	kept         bool // dns-controller is exempt from pruning
 	oldNodeup    bool // in the control plane's launch templates
 	random       bool // the control plane's role allows kms:GenerateRandom
@@ -212,7 +212,7 @@ func (t naiveCluster) away() (n int) {
 	return n
 }
 
-// events returns what the world may do.
+// events returns the states that an event may lead to.
 func (t naiveCluster) events() (next []naiveCluster) {
 	for i := range t.members {
 		u := t

@@ -71,7 +71,7 @@ func (a Options) problem(c *cluster.Cluster, r kops.Release) Problem {
 		p.Endpoints = Balancer
 	}
 	if c.WorkersListed() && !p.CreateBalancer {
-		p.Endpoints = Addresses // it has taken that way
+		p.Endpoints = Addresses // the cluster already uses an address list
 	}
 	if a.Assumed {
 		p.Assumed = r.String()
@@ -81,9 +81,8 @@ func (a Options) problem(c *cluster.Cluster, r kops.Release) Problem {
 	return p
 }
 
-// blockers returns why no order of steps can work: parts of the spec that the one
-// release that can migrate refuses, or a release r that cannot have produced the
-// cluster.
+// blockers returns why no order of steps can work: parts of the spec that kOps 1.36 refuses, or a release r that cannot
+// have produced the cluster.
 func (p *Problem) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	gossips := func(t cluster.Topology) bool { return t == cluster.Gossip || t == cluster.Hybrid }
 	switch bridge := kops.Deadline().Bridge; {
@@ -250,8 +249,8 @@ func class(b *cloud.BootConfig, rendered bool) (c Class, known bool) {
 	return 0, false
 }
 
-// sameTemplate reports whether an instance boots as the next of its group would.
-// Other differences, such as the image, do not change how it finds the API.
+// bootsLikeTemplate reports whether an instance has the boot configuration of its group's launch template. Other
+// differences, such as the image, do not change how it finds the API.
 func sameTemplate(i cloud.Instance, t cloud.Template) bool {
 	if i.Generation == cloud.GenerationNew {
 		return true
@@ -307,8 +306,8 @@ func (w *observer) workers(g cloud.Group) {
 	w.p.Groups = append(w.p.Groups, group)
 }
 
-// waiting records the outdated instances of a warm pool. They are no nodes yet and are not counted, but the next of the
-// group is one of them, and it boots by what it was made with.
+// observeWarmPool records the classes of a warm pool's instances. They are not counted as nodes, but the group's next
+// node is one of them, and boots with the configuration that it was launched with.
 func (w *observer) waiting(g cloud.Group, template Class, readable bool, addressed Class) {
 	for _, i := range g.Warm() {
 		c, known := class(i.Boot, false)
@@ -365,7 +364,7 @@ func (w *observer) controller() {
 	}
 }
 
-// starts returns the product of the forks, at most little more than maxStarts.
+// starts returns the Cartesian product of the forks. It stops early once that exceeds maxStarts.
 func (w *observer) starts() []Start {
 	all := []Start{{State: w.state}}
 	for _, f := range w.forks {
@@ -389,7 +388,6 @@ func (w *observer) starts() []Start {
 	return all
 }
 
-// unseen lists what was not observed.
 func (w *observer) unseen() string {
 	var names []string
 	for _, g := range w.o.Gaps {

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// balancers records which load balancers there are, and what answers through the one that nodes go by.
+// observeBalancers records which load balancers exist, and which ports answer through the one that nodes use.
 func (w *observer) balancers(c *cluster.Cluster) {
 	for _, lb := range w.o.LoadBalancers {
 		if lb.Aside || w.o.ForPeople(lb) {
@@ -58,7 +58,7 @@ func inside(c *cluster.Cluster, a netip.Addr) bool {
 	return slices.ContainsFunc(c.NetworkCIDRs, func(n netip.Prefix) bool { return n.Contains(a) })
 }
 
-// answers records whether services answer through a load balancer, all of them.
+// observePorts records whether all the ports answer through a load balancer, and forks if that is unknown.
 func (w *observer) answers(lb cloud.LoadBalancer, ports []int, set func(s *State, yes bool)) {
 	unclear := 0
 	for _, port := range ports {
@@ -86,7 +86,7 @@ func (w *observer) answer(lb cloud.LoadBalancer, port int) cloud.Answer {
 	case l.Serving() > 0:
 		return cloud.Yes
 	case len(l.Targets) > 0 && kops.On(w.p.Cloud).Admits > 0:
-		return cloud.Yes // no look will ever say more; the step prove asks from a worker before any is sent there
+		return cloud.Yes // health is never reported here; the prove step checks from a worker before any depends on it
 	case l.Targets != nil && !w.o.AnyUnheard(l) && !slices.ContainsFunc(l.Targets, func(t cloud.Target) bool {
 		return t.Health == cloud.TargetUnknown || t.Health == cloud.TargetInitial
 	}):

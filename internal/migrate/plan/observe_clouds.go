@@ -27,13 +27,14 @@ func (w *observer) storedClass(group string) (c Class, known bool) {
 	return Gossip, true
 }
 
-// bornWithAddresses reports whether every worker has the load balancer's addresses, whichever kOps made it.
+// alwaysLaunchedWithAddresses reports whether every worker has the load balancer's addresses, whichever kOps version
+// created it.
 func bornWithAddresses(c *cluster.Cluster) bool {
 	return kops.On(c.Cloud).Addressed && c.API.LoadBalancer != nil
 }
 
-// withOwnAddresses returns the state with the control plane's own addresses in the place of a load balancer's, where kOps gives workers
-// those. It does so once the spec names a load balancer or None.
+// withControlPlaneAddresses models the control plane's addresses as a load balancer, on clouds where kOps gives workers
+// those. It does so once the spec has a load balancer or DNS mode None.
 func (p *Problem) withOwnAddresses(c *cluster.Cluster, s State) State {
 	if p.wholeUpdates() && kops.On(p.Cloud).Direct && p.Endpoints == Balancer {
 		given := c.API.LoadBalancer != nil || s.None
@@ -42,8 +43,8 @@ func (p *Problem) withOwnAddresses(c *cluster.Cluster, s State) State {
 	return s
 }
 
-// withKnownWorkers returns an observed state with what the plan knows of outdated workers on OpenStack. Their user-data is hidden,
-// so that they are taken to need gossip; they do not if none did when the plan was made.
+// withKnownWorkers adds to an observed state what the plan knows about outdated workers on OpenStack. Their user data
+// is hidden, so they are assumed to need gossip, unless no worker did when the plan was made.
 func (p *Problem) withKnownWorkers(s State) State {
 	if p.Cloud == cluster.OpenStack && p.wholeUpdates() && !p.prior().hasReaders() && s.Live.Has(Gossip) && !s.Templates.Has(Gossip) {
 		s.Live, s.Lookup = s.Live&^Set(Gossip)|p.origin().Live, false
@@ -69,8 +70,8 @@ func (w *observer) machineBlockers() (all []string) {
 	return all
 }
 
-// stoppedBlockers names the outdated machines that no roll would take along, because they are stopped and those of their group that
-// run are not outdated. On AWS their group replaces them.
+// stoppedBlockers names the stopped, outdated machines that no roll would replace, because their group's running
+// machines are up to date. On AWS the group replaces them.
 func (w *observer) stoppedBlockers() (all []string) {
 	if !kops.On(w.p.Cloud).Whole || w.p.To == cluster.Gossip || !cluster.IsGossipName(w.p.Cluster) {
 		return nil
@@ -89,10 +90,10 @@ func (w *observer) stoppedBlockers() (all []string) {
 	return all
 }
 
-// Surplus says which group has more machines than kOps keeps, and what to do; empty if none has. kOps makes minSize of them. It
-// deletes others undrained on Scaleway (v1.36.2:upup/pkg/fi/cloudup/scalewaytasks/instance.go:288) and Azure
-// (azuretasks/vmscaleset.go:361), fails on DigitalOcean (dotasks/droplet.go:149), and elsewhere makes none in their place
-// (hetznertasks/servergroup.go:133).
+// SurplusBlocker names a group that has more machines than kOps keeps, and what to do; empty if none has. kOps creates
+// minSize machines. It deletes others undrained on Scaleway (v1.36.2:upup/pkg/fi/cloudup/scalewaytasks/instance.go:288)
+// and Azure (azuretasks/vmscaleset.go:361), fails on DigitalOcean (dotasks/droplet.go:149), and elsewhere does not
+// replace them (hetznertasks/servergroup.go:133).
 func Surplus(c *cluster.Cluster, o *cloud.Observation) string {
 	if !kops.On(c.Cloud).UpdatesAll {
 		return ""

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// permissions records whether workers may discover seeds.
+// observeWorkerPermissions records whether workers are allowed to discover gossip seeds.
 func (w *observer) permissions() {
 	if w.o.Cloud != cluster.AWS {
 		// Elsewhere the permission comes with the node; every one that gossips has it.
@@ -19,7 +19,7 @@ func (w *observer) permissions() {
 		return
 	}
 	if w.p.OwnRoles {
-		w.state.Lookup = true // whatever they allow, they go on allowing; this excuses nothing
+		w.state.Lookup = true // nothing changes the operator's own roles; this excuses no violation
 		return
 	}
 	may := cloud.Unknown
@@ -34,9 +34,9 @@ func (w *observer) permissions() {
 	w.state.Lookup = may == cloud.Yes
 }
 
-// asksForRandomness reports whether a worker that gossips boots by a nodeup up to 1.35, which asks AWS for random numbers at
-// each boot and stops where that is refused (v1.35.1:upup/pkg/fi/nodeup/command.go, seedRNG). kOps 1.36 does neither: its
-// first update takes the permission from the role while those workers live.
+// needsGenerateRandom reports whether a gossip worker runs nodeup 1.35 or older, which calls kms:GenerateRandom at each
+// boot and stops if that is denied (v1.35.1:upup/pkg/fi/nodeup/command.go, seedRNG). nodeup 1.36 does not, and the
+// first update by kOps 1.36 removes the permission while those workers still run.
 func (w *observer) asksForRandomness() cloud.Answer {
 	answer := cloud.No
 	for _, g := range w.o.Groups {
@@ -65,8 +65,8 @@ func (w *observer) asksForRandomness() cloud.Answer {
 	return answer
 }
 
-// lookup reports whether an AWS role may do what a gossiping worker needs to boot: list
-// instances, read its node configuration in the state store and, if random says so, get random numbers.
+// allowsGossipBoot reports whether an IAM role allows what a gossip worker needs to boot: to list instances, to read
+// its node configuration in the state store and, depending on random, to call kms:GenerateRandom.
 func lookup(role cloud.Role, store string, random cloud.Answer) cloud.Answer {
 	policies, err := iam.PoliciesOf(role)
 	if err != nil {

@@ -2,8 +2,8 @@ package plan
 
 import "slices"
 
-// AfterStep returns the states that a step leads to from some states. A rollback from those also undoes a step of which only a
-// part was applied that no observation shows.
+// AfterStep returns the states that a step leads to from the given states. A rollback from those also undoes a partly
+// applied step that observation cannot detect.
 func (p Problem) AfterStep(id StepID, states []State) (after []State, err error) {
 	t, err := p.step(id)
 	if err != nil {

@@ -4,15 +4,14 @@ package plan
 type path uint8
 
 const (
-	byRecords  path = 1 << iota // the overlay's records, as last seen
-	byBridge                    // the load balancer, as our bridge publishes it
+	byRecords  path = 1 << iota // the gossip records, as last seen
+	byBridge                    // the load balancer, through the temporary gossip record
 	byBalancer                  // the load balancer, at an address from the boot configuration
 	byList                      // the control plane's addresses, kept by muster-agent
 )
 
-// effective returns the state in which to evaluate paths. While the only
-// control-plane node is away there is no API to reach; whether a path is lost
-// shows once it is back.
+// effective returns the state in which to evaluate paths. While the only control-plane node is down there is no API to
+// reach; whether a path is lost shows once it is replaced.
 func (s State) effective() State {
 	if s.Members.up() == 0 && s.Away > 0 {
 		return s.returned()
@@ -24,8 +23,8 @@ func (s State) effective() State {
 // all of its current addresses.
 func (s State) balancerServes() bool { return s.Network && s.API }
 
-// servesPeople reports whether a load balancer gives people an address of the
-// API. Without one they use a machine's address, which no step takes away.
+// servesExternalClients reports whether a load balancer serves the API to external clients. Without one they use a
+// machine's address, which no step removes.
 func (s State) servesPeople() bool { return s.Classic && !s.Emptied || s.balancerServes() }
 
 // paths returns the working paths of a live worker of a class.
@@ -33,8 +32,7 @@ func (p *Problem) paths(s State, c Class) (w path) {
 	s = s.effective()
 	switch c {
 	case Gossip:
-		// A record has one value: what the bridge publishes replaces the control
-		// plane's addresses.
+		// A record has one value: the temporary record replaces the control plane's addresses.
 		switch {
 		case s.Bridge && s.balancerServes():
 			w |= byBridge

@@ -17,7 +17,7 @@ func (p *Problem) groups(role cluster.Role) []Group {
 	return slices.DeleteFunc(slices.Clone(p.Groups), func(g Group) bool { return g.Role != role })
 }
 
-// group returns the phrase for a node of a role, for stories.
+// describeNode returns a phrase for a node of a role, for traces.
 func (p *Problem) group(role cluster.Role) string {
 	if all := p.groups(role); len(all) > 0 {
 		return "a node of " + all[0].Name
@@ -67,7 +67,6 @@ func (p *Problem) loadBalancer() string {
 	return "load balancer"
 }
 
-// newLoadBalancer is [Problem.loadBalancer] with an indefinite article.
 func (p *Problem) newLoadBalancer() string {
 	if p.Cloud == cluster.AWS {
 		return "an NLB"
@@ -75,7 +74,6 @@ func (p *Problem) newLoadBalancer() string {
 	return "a load balancer"
 }
 
-// role returns the name of the workers' cloud role.
 func (p *Problem) role() string { return "nodes." + p.Cluster }
 
 // String describes the cluster in one line.

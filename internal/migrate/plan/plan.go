@@ -13,8 +13,7 @@ import (
 
 // Plan is the result of a search: steps and their proof, or why there are none.
 type Plan struct {
-	// Program is the version of the muster that made it, which is told by the caller
-	// of [Find]; empty if unknown.
+	// BinaryVersion is the Muster version that made the plan; empty if unknown. The caller of [Find] sets it.
 	Program string  `json:"program,omitempty"`
 	Problem Problem `json:"problem"`
 	// Steps are in order; empty if there is nothing to do, or if Refused is set.
@@ -36,8 +35,8 @@ type Planned struct {
 	Hold         bool   `json:"hold,omitempty"`
 	Irreversible bool   `json:"irreversible,omitempty"`
 	Undo         StepID `json:"undo,omitempty"`
-	// Back: it restores the prior configuration, on a way back or in a plan to
-	// gossip, so that it may produce nodes that gossip.
+	// Reverts means that the step restores the prior configuration, in a rollback or in a plan to gossip, so it may
+	// launch nodes that gossip.
 	Back bool `json:"back,omitempty"`
 	// Downtime is the API downtime that it causes; see [Problem.Downtime].
 	Downtime Downtime `json:"downtime,omitzero"`
@@ -48,7 +47,7 @@ type Planned struct {
 	Effects []string `json:"effects"`
 	// Meanwhile lists events that may happen during it; all were explored.
 	Meanwhile []string `json:"meanwhile"`
-	// How lists the commands that carry it out.
+	// How lists the step's commands.
 	How []string `json:"how"`
 
 	Cost   Cost `json:"cost"`
@@ -69,13 +68,13 @@ type Replacements struct {
 type Refusal struct {
 	// Invariant is the one that blocks; empty if none does.
 	Invariant string `json:"invariant"`
-	// Story is the shortest counterexample for the direct way.
+	// Trace is the shortest counterexample for kOps's documented procedure.
 	Story []string `json:"story"`
 	// Why is one sentence.
 	Why string `json:"why"`
 	// Settle lists observations that would allow a plan.
 	Settle []string `json:"settle,omitempty"`
-	// Ways lists flags with which there is a plan, and what it costs.
+	// Alternatives lists the flags with which a plan exists, and what each costs.
 	Ways []string `json:"ways,omitempty"`
 }
 
@@ -211,7 +210,6 @@ func (e *explorer) trace(s State, t Step) (lines []string) {
 	return lines
 }
 
-// meanwhile lists the events that are possible in a state.
 func (p *Problem) meanwhile(s State) (names []string) {
 	names = append(names, "any node reboots", "the autoscaler adds or removes a worker")
 	var out []State
@@ -261,7 +259,7 @@ func (p *Problem) replacements(steps []Step, nominal []State) (r Replacements) {
 	return r
 }
 
-// refusal explains why there is no plan, by what the direct way violates.
+// explainRefusal explains why there is no plan, by the invariant that kOps's documented procedure violates.
 func (p *Problem) refusal(ctx context.Context) (Refusal, error) {
 	r := Refusal{Story: []string{}, Why: "no order of steps is safe"}
 	all, err := p.check(ctx, p.direct())

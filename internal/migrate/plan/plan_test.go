@@ -158,8 +158,7 @@ func TestAPlanSaysThatTheClassicLoadBalancerStays(t *testing.T) {
 	}
 }
 
-// That people lost their address while a plan ran does not keep nodes from going
-// back.
+// External clients losing the API during a run does not block a rollback of the nodes.
 func TestALostLoadBalancerLeavesTheWayBack(t *testing.T) {
 	pl := mustPlan(t, withClassic(Kops))
 	n := slices.Index(ids(pl), "add-policy") + 1

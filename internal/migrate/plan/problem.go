@@ -7,14 +7,14 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
-// Executor is what carries a plan out. It determines the side effects of steps.
+// Executor identifies what runs a plan. It determines the side effects of steps.
 type Executor string
 
 // The executors.
 const (
 	// Kops: kOps 1.36 with the cloud's API. Its update is one large step.
 	Kops Executor = "kops"
-	// Terraform: a person applies what kOps 1.36 rendered, target by target.
+	// Terraform: the files that kOps 1.36 generates are applied target by target.
 	Terraform Executor = "terraform"
 	// Lab: steps have no side effects.
 	Lab Executor = "lab"
@@ -62,13 +62,13 @@ type Problem struct {
 	// MaxAwayBySpec says that MaxAway follows from the spec's rollingUpdate, since there was no --max-away.
 	MaxAwayBySpec bool `json:"maxAwayBySpec,omitempty"`
 
-	// OwnRoles says that the workers' roles are their owner's: neither kOps nor a plan changes them.
+	// OwnRoles means that the operator manages the workers' IAM roles: neither kOps nor a plan changes them.
 	OwnRoles bool `json:"ownRoles,omitempty"`
 
 	// APIServers says that the cluster has API-server groups, which are updated with the control plane.
 	APIServers bool `json:"apiServers,omitempty"`
 
-	// Assumed is the release of kOps that is taken to have configured the cluster, where nothing says which did.
+	// Assumed is the kOps release that is assumed to have configured the cluster, if the real one is unknown.
 	Assumed string `json:"assumed,omitempty"`
 
 	// PreserveHosts are the instance groups that get a boothook, since cloud-init rewrites their /etc/hosts at boot, or may.
@@ -96,7 +96,7 @@ type Problem struct {
 	visitLimit   int      // most visits of an explorer; 0 means maxVisits
 }
 
-// Options returns the question that the plan answered, so that a later observation is described in the same terms.
+// Options returns the options that the plan was made with, so that a later observation is modeled the same way.
 func (p Problem) Options() Options {
 	return Options{
 		To: p.To, Via: p.Via, Endpoints: p.Endpoints, NoBridge: p.NoBridge, CreateBalancer: p.CreateBalancer, MaxAway: p.Limit(),
@@ -157,7 +157,6 @@ type Start struct {
 	Key     uint64   `json:"state"` // the State, packed
 }
 
-// workers returns the number of workers.
 func (p *Problem) workers() (n int) {
 	for _, g := range p.Groups {
 		if g.Role == cluster.RoleNode {
@@ -167,7 +166,6 @@ func (p *Problem) workers() (n int) {
 	return n
 }
 
-// members returns the number of control-plane nodes.
 func (p *Problem) members() (n int) {
 	for _, g := range p.Groups {
 		if g.Role == cluster.RoleControlPlane {

@@ -8,11 +8,11 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// releasedModel is the fingerprint of the model of releases 4a151cb and 6817821. This model has all of its steps and packs its states
-// the same way, so their plans are read, proven again and rolled back.
+// releasedModel is the fingerprint of the model of releases 4a151cb and 6817821. The current model has all of its steps
+// and packs states the same way, so their plans can be read, checked again and rolled back.
 const releasedModel = "bfd0e6dac3f1"
 
-// completeReleasedStarts adds to the starts of such a plan what its model did not record.
+// completeReleasedStarts adds to the starts of a [releasedModel] plan what that model did not record.
 func (f *File) completeReleasedStarts() {
 	r, err := kops.ParseRelease(f.KopsVersion())
 	for i := range f.Problem.Starts {
@@ -30,7 +30,7 @@ func (f File) Resumable(ctx context.Context, where, called string, done int) err
 	if refusal == nil || done == 0 {
 		return refusal
 	}
-	// What the plan risked may be over.
+	// The unsafe part of the plan may already be done.
 	at, err := f.Problem.stateAfter(f.Steps[:done])
 	if err != nil {
 		return err

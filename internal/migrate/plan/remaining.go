@@ -59,9 +59,8 @@ func AnyUnresolved(seen []State) bool {
 	return slices.ContainsFunc(seen, func(s State) bool { return s.Templates.Has(Unresolved) })
 }
 
-// Observable reports whether observing a cluster can show that a step was done. Neither
-// the spec nor the cloud records the effects of the others: that an endpoint was
-// proven, that a bridge publishes, which addresses an agent has.
+// Observable reports whether observing a cluster can show that a step was done. Neither the spec nor the cloud records
+// that an endpoint was verified, that a temporary record is published, or which addresses an agent has.
 func (p Problem) Observable(id StepID) bool {
 	concernsWorkers := id.Updates() == cluster.RoleNode && !id.SkipsIAM() || id.Replaces() == cluster.RoleNode
 	return !id.traits().unobservable && (p.Endpoints != Addresses || !concernsWorkers)

@@ -7,7 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// LeftBehind returns what a way back to after a step leaves of the steps behind it, as far as they were taken.
+// LeftBehind returns the resources of later steps that remain after a rollback to the given step, if those steps ran.
 func (pl Plan) LeftBehind(after int) (all []string) {
 	for _, s := range pl.Steps {
 		if what := s.ID.traits().leaves; what != "" && s.Number > after && pl.Problem.Via != Lab {
@@ -17,7 +17,7 @@ func (pl Plan) LeftBehind(after int) (all []string) {
 	return all
 }
 
-// KeepsControlPlane reports whether the plan ends with workers of kOps 1.36 under the control plane that it found.
+// KeepsControlPlane reports whether the plan ends with workers of kOps 1.36 and the original control plane.
 func (pl Plan) KeepsControlPlane() bool {
 	replaces := func(s Planned) bool { return s.ID.Replaces() == cluster.RoleControlPlane }
 	return pl.Problem.To == cluster.Hybrid && pl.Problem.Via != Lab && !slices.ContainsFunc(pl.Steps, replaces)

@@ -8,16 +8,16 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// WayBack is how to return to the initial state from a point of a plan.
+// PlannedRollback is how to return to the initial state after a step of a plan.
 type WayBack struct {
 	After int `json:"after"` // the step after which it starts
-	// Steps are IDs in order; empty if None is set.
+	// Steps are IDs in order; empty if there is no rollback.
 	Steps  []StepID `json:"steps"`
 	States int      `json:"states,omitempty"` // number of states in which it was proven
-	None   string   `json:"none,omitempty"`   // why there is no way back
+	None   string   `json:"none,omitempty"`   // empty if a rollback exists
 }
 
-// rollbacks finds the cheapest proven way back after each step.
+// findRollbacks finds the cheapest safe rollback after each step.
 func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBack {
 	var all []WayBack
 	n := w.beginning
@@ -44,7 +44,7 @@ func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBac
 		}
 		way, states, err := p.searchBack(ctx, begin, origin, p.rollbackSteps())
 		if ctx.Err() != nil {
-			return all // out of time, which does not mean that there is no way
+			return all // out of time, which does not mean that there is no rollback
 		}
 		if err != nil {
 			back.None = p.whyNoRollback(t.ID)
@@ -58,11 +58,11 @@ func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBac
 	return all
 }
 
-// errNoWayBack means that every order of the steps of a way back was tried.
+// errNoRollback means that no order of rollback steps is safe.
 var errNoWayBack = errors.New("there is no rollback in which every node can always reach the API")
 
-// searchBack finds the cheapest proven way from a node to a state that [restored]
-// accepts for target, and the number of states in which it was proven.
+// searchRollback finds the cheapest safe steps from a search node to a state that [isRestored] accepts for target, and
+// the number of states checked.
 func (p *Problem) searchBack(ctx context.Context, begin *node, target State, by []Step) ([]Step, int, error) {
 	s := &searcher{p: p, steps: by, explorer: newExplorer(ctx, p), target: &target}
 	end, err := s.search(begin, func(at State) bool { return restored(target, at) })
@@ -91,8 +91,8 @@ func (p *Problem) prior() State {
 	return s
 }
 
-// rollbackSteps returns the steps that a way back may consist of: those that
-// restore, and the bridges they need.
+// rollbackSteps returns the steps that a rollback may use: those that restore, and the temporary changes that they
+// need.
 func (p *Problem) rollbackSteps() []Step {
 	all := p.stepsUsedIn(inRollback)
 	for i := range all {
@@ -101,7 +101,7 @@ func (p *Problem) rollbackSteps() []Step {
 	return all
 }
 
-// keptNodes describes the nodes that a way back does not replace.
+// describeKeptNodes describes the nodes that a rollback does not replace.
 func (p *Problem) keptNodes() string {
 	if p.Via == Lab || p.Cloud != cluster.AWS {
 		return "nodes that already match the restored launch templates are kept"
@@ -109,7 +109,7 @@ func (p *Problem) keptNodes() string {
 	return "nodes that already match the restored launch templates are kept, although kops rolling-update lists them as NeedsUpdate"
 }
 
-// keptNote describes the nodes that a way back leaves alone, if it replaces any.
+// keptNodesNote describes the nodes that a rollback keeps, if it replaces any.
 func (p *Problem) keptNote(w WayBack) []string {
 	if !slices.ContainsFunc(w.Steps, func(id StepID) bool { return id.Replaces() != "" && !id.IsCanary() }) {
 		return nil
@@ -117,8 +117,7 @@ func (p *Problem) keptNote(w WayBack) []string {
 	return []string{p.keptNodes()}
 }
 
-// forRollback rewords a roll for a way back, where many nodes may never have been
-// replaced.
+// forRollback rewords a roll for a rollback, where many nodes may never have been replaced.
 func (p *Problem) forRollback(t Step) Step {
 	switch {
 	case t.ID.ReplacesAll(cluster.RoleNode):
@@ -131,8 +130,7 @@ func (p *Problem) forRollback(t Step) Step {
 	return t
 }
 
-// Restored reports whether the templates of a role in s are what a restore of the
-// prior configuration makes them.
+// TemplatesRestored reports whether a role's launch templates in s match the prior configuration.
 func (p Problem) Restored(s State, role cluster.Role) bool {
 	if role == cluster.RoleControlPlane {
 		return controlPlaneRestored(p.prior(), s)
@@ -140,7 +138,7 @@ func (p Problem) Restored(s State, role cluster.Role) bool {
 	return s.Templates&^p.prior().Templates == 0
 }
 
-// remainingCostTo is [Problem.remainingCost] for a way back to a state.
+// remainingCostTo is [Problem.remainingCost] for a rollback to origin.
 func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 	if s.Live != origin.Live {
 		t := s
@@ -163,9 +161,8 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 	return c
 }
 
-// restored reports whether s is equivalent to origin for every node: what nodes
-// are and what they read is the same. A port that is still exposed, or an address
-// that is still held, is harmless.
+// isRestored reports whether s is equivalent to origin for every node: the nodes and what they read are the same. A
+// port that is still exposed, or a floating IP that is still assigned, is harmless.
 func restored(origin, s State) bool {
 	return s.None == origin.None && s.Templates == origin.Templates && s.Live == origin.Live &&
 		controlPlaneRestored(origin, s) && (s.Members.quiet() == 0) == (origin.Members.quiet() == 0) &&

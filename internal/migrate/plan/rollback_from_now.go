@@ -5,28 +5,25 @@ import (
 	"fmt"
 )
 
-// Rollback is a proven order of steps that leads back.
+// Rollback is a safe order of steps from the cluster's current state back to an earlier one.
 type Rollback struct {
-	// Steps are numbered from 1. None is a hold: whoever asks for the way back has
-	// already decided.
+	// Steps are numbered from 1. None needs approval: asking for the rollback was the decision.
 	Steps []Planned `json:"steps"`
 	// States is the number of states in which every invariant was checked.
 	States int `json:"states"`
-	// Excused names the invariants that are already violated where the way begins.
+	// Excused names the invariants that are already violated when the rollback begins.
 	Excused []string `json:"excused,omitempty"`
 }
 
-// maxReturn bounds the visits of a search for a way back: a person waits for the
-// answer.
+// maxRollbackVisits bounds the search for a rollback, since the operator is waiting for the result.
 const maxReturn = 1_000_000
 
-// Rollback finds the cheapest proven way from where a cluster is to where it was
-// after a step of the plan, 0 for where the plan began. now are the states that
-// the cluster may be in, completed by [Problem.CompleteStates]; reached is the last step
-// that was begun.
+// FindRollback finds the cheapest safe rollback from the cluster's current state to its state after step to, or to the
+// plan's start if to is 0. now are the states that the cluster may be in, completed by [Problem.CompleteStates];
+// reached is the last step that was started.
 //
-// It starts from the cluster as it is, not from the plan, and so works in the
-// middle of a step too. The error says in one line why there is no way.
+// It starts from the observed cluster, not from the plan, so it also works in the middle of a step. The error explains
+// in one line why there is no rollback.
 func (pl Plan) Rollback(ctx context.Context, now []State, reached, to int) (Rollback, error) {
 	p := pl.Problem
 	p.visitLimit = maxReturn
@@ -82,8 +79,8 @@ func (p *Problem) stateAfter(steps []Planned) (State, error) {
 	return s, nil
 }
 
-// rootIn returns the root of a search that starts in any of some states. Privilege
-// and People still compare with the state in which the plan began.
+// rollbackRoot returns the root of a search that starts in any of the given states. [Privilege] and [ExternalClients]
+// still compare with the state in which the plan began.
 func (p *Problem) rootIn(ctx context.Context, now []State) (*node, error) {
 	var starts []Start
 	for _, s := range now {
@@ -93,13 +90,13 @@ func (p *Problem) rootIn(ctx context.Context, now []State) (*node, error) {
 	n := (&searcher{p: p, explorer: e}).root(starts)
 	for i := range n.runs {
 		n.runs[i].start = p.origin()
-		// That people have lost their address must not keep nodes from going back.
+		// An outage for external clients must not block the rollback of nodes.
 		n.runs[i].excused |= p.violated(p.origin(), n.runs[i].nominal) & peopleOutage
 	}
 	return n, e.err()
 }
 
-// describeFrom describes steps that are taken from a node on.
+// describeRollbackSteps describes a rollback's steps, starting at a search node.
 func (p *Problem) describeFrom(ctx context.Context, steps []Step, begin *node) []Planned {
 	all := make([]Planned, 0, len(steps))
 	s := &searcher{p: p, steps: steps, explorer: newExplorer(ctx, p)}

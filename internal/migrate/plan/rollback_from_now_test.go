@@ -156,8 +156,8 @@ func TestRecallRestoresWhatObservationCannotShow(t *testing.T) {
 	}
 }
 
-// kOps narrows the role while the bridge policy stands in for it: that workers may
-// still list instances must not lead to the policy being removed.
+// kOps removes the role's permissions while the temporary policy grants them. That workers can still list instances
+// must not lead to the policy being removed.
 func TestTheBridgePolicyDoesNotHideANarrowedRole(t *testing.T) {
 	p := gossiping(3, 6)
 	seen := p.origin() // Lookup, by the policy

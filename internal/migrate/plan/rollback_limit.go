@@ -7,8 +7,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// StepsToRun returns the steps, of which the first without a rollback is irreversible, waits for approval and gives the reason. A new
-// plan stores its steps like that. One of an earlier release may not, and its checksum forbids changing it.
+// StepsToRun returns the steps, with the first one that has no rollback marked as irreversible and as needing approval,
+// and with the reason added. A new plan stores its steps like that. An earlier release's plan may not, and its checksum
+// forbids changing it.
 func (pl Plan) StepsToRun() []Planned {
 	i := pl.firstWithoutRollback() - 1
 	if i < 0 || i >= len(pl.Steps) || pl.Steps[i].Irreversible {

@@ -9,8 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// Only a deletion has no way back, whatever the endpoints and the executor, with
-// bridges or without.
+// Only a deletion has no rollback, whatever the endpoints and the executor, with or without temporary changes.
 func TestEveryStepBeforeADeletionHasAWayBack(t *testing.T) {
 	shapes := map[string]func() *Problem{
 		"a network load balancer":          func() *Problem { return gossiping(3, 6) },
@@ -39,8 +38,8 @@ func TestEveryStepBeforeADeletionHasAWayBack(t *testing.T) {
 	}
 }
 
-// A way back from workers with a list removes muster-agent from the spec before the
-// prior templates are rendered, and the control plane gossips before workers do.
+// A rollback from an address list removes muster-agent from the spec before the prior templates are rendered, and the
+// control plane gossips before workers do.
 func TestTheWayBackFromAListTakesTheAgentOut(t *testing.T) {
 	p := with(withoutBalancer(3, 6), func(p *Problem) { p.Endpoints = Addresses })
 	pl := mustPlan(t, p)

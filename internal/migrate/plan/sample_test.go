@@ -152,8 +152,8 @@ func TestEachSampleHasAPlanOrTheRightRefusal(t *testing.T) {
 	}
 }
 
-// No plan leaves people who had a load balancer without one, whatever the options;
-// this checks the states directly, independently of the invariant.
+// No plan leaves external clients without the load balancer that they had, whatever the options. This checks the states
+// directly, independently of the invariant.
 func TestNoPlanTakesThePeoplesLastAddress(t *testing.T) {
 	for _, name := range []string{"gossip-1.35", "gossip-1.35-classic-lb", "gossip-1.35-no-lb", "hybrid-1.36", "hybrid-1.36-empty-endpoints", "none-1.36"} {
 		s := readSample(t, name)

@@ -11,14 +11,14 @@ import (
 // goal reports whether a state satisfies what is searched for.
 type goal func(s State) bool
 
-// reached is the goal of the problem.
+// isGoal reports whether the migration is complete in s.
 func (p *Problem) reached(s State) bool {
 	want := Set(p.goal())
 	if s.Templates != want || s.Live != want || s.Bridge || s.hasPolicy() || s.Kept {
 		return false
 	}
 	classic := s.Classic && !p.keepsClassic(s)
-	s.Lookup = s.Lookup && !p.wholeUpdates() && !p.OwnRoles // else it ends with the machines, or kOps never revokes it
+	s.Lookup = s.Lookup && !p.wholeUpdates() && !p.OwnRoles // in those cases the permission ends with the machines, or kOps never revokes it
 	switch p.To {
 	case cluster.Gossip:
 		return !s.None && !s.Quiet && s.Members.quiet() == 0 && s.Controller && !s.Pruning
@@ -30,18 +30,18 @@ func (p *Problem) reached(s State) bool {
 	}
 }
 
-// keepsClassic reports whether a classic load balancer stays: workers with a list
-// of endpoints need no other, and then it is all that people have.
+// keepsClassic reports whether a Classic Load Balancer stays: workers with an address list need no NLB, and without one
+// it is all that external clients have.
 func (p *Problem) keepsClassic(s State) bool { return p.Endpoints == Addresses && !s.balancerServes() }
 
-// node is a node of the search tree: every state possible after some steps.
+// searchNode is a node of the search tree: every state that is possible after a sequence of steps.
 type node struct {
 	runs   []run
 	cost   Cost
 	bound  uint64 // cost so far plus the lower bound of what is left, as a weight
 	parent *node
 	step   int // index of the step that led here
-	order  int // of insertion; breaks ties
+	order  int // insertion order; breaks ties
 }
 
 // excused returns what is excused in any run.
@@ -115,15 +115,14 @@ func (s *searcher) root(starts []Start) *node {
 	for _, st := range starts {
 		s.explorer.target = func(int) breaches { return ^breaches(0) }
 		reach := s.explorer.explore(st.State, []uint64{st.State.key()}, nil, true)
-		// What an event alone can break is no step's fault.
+		// A violation that events alone can cause is not held against any step.
 		excused := s.p.violated(st.State, st.State) | s.explorer.found
 		n.runs = append(n.runs, run{start: st.State, nominal: st.State, reach: reach, excused: excused})
 	}
 	return n
 }
 
-// search returns the cheapest node in which the goal is reached whatever happened,
-// or nil if there is none.
+// search returns the cheapest node whose states all satisfy the goal, or nil if there is none.
 func (s *searcher) search(begin *node, reached goal) (*node, error) {
 	var open frontier
 	done := make(map[string]bool)
@@ -165,8 +164,8 @@ func (n *node) reachedBy(reached goal) bool {
 	return true
 }
 
-// successor returns the node after one step. It is nil where the step's gates hold
-// in no run, where it changes nothing, or where an invariant would be violated.
+// successor returns the node after one step. It returns nil if no run meets the step's preconditions, if the step
+// changes nothing, or if an invariant would be violated.
 func (s *searcher) successor(n *node, step int) *node {
 	t := s.steps[step]
 	next := &node{parent: n, step: step}
@@ -204,7 +203,7 @@ func (s *searcher) successor(n *node, step int) *node {
 	return next
 }
 
-// stillExcused returns what was excused in a run and is not repaired in all of some states.
+// stillExcused returns a run's excused violations that remain in at least one of the states.
 func (p *Problem) stillExcused(r run, states []uint64) (left breaches) {
 	for _, k := range states {
 		if left == r.excused {
@@ -250,7 +249,7 @@ func (p *Problem) cost(t Step, from State) Cost {
 		case 0:
 			c.Minutes = 0
 		case p.workers():
-		default: // some are new already, so no step canary comes before
+		default: // some workers are new already, so no canary step precedes this one
 			canaries, rest := p.rollMinutes(from.Live &^ from.Templates)
 			c.Minutes = canaries + rest
 		}
@@ -293,8 +292,8 @@ func maxCost(a, b Cost) Cost {
 	return Cost{max(a.Replaced, b.Replaced), max(a.Risk, b.Risk), max(a.Minutes, b.Minutes)}
 }
 
-// reorder swaps neighbours into reading order where both orders are safe and
-// equivalent, so that the plan stays proven at the same cost.
+// reorder swaps adjacent steps into [preferredOrder] where both orders are safe and equivalent, so that the plan stays
+// proven at the same cost.
 func (s *searcher) reorder(begin *node, steps []int) []int {
 	for swapped := true; swapped; {
 		swapped = false

@@ -10,8 +10,7 @@ type Class uint8
 
 // The classes of workers.
 const (
-	// Gossip: reads the state store, finds seeds by cloud tag, and takes the
-	// names from the overlay's records.
+	// Gossip: reads the state store, finds seeds by cloud tag, and resolves names from the gossip records.
 	Gossip Class = iota
 	// Unresolved: requests its configuration from a name that nothing resolves. kOps
 	// renders this when it finds no address; no such node ever joins.
@@ -77,63 +76,65 @@ func (s Classes) String() string {
 	return strings.Join(names, "+")
 }
 
-// State is an abstraction of a cluster at one moment: which classes of worker there
-// are, and how many control-plane nodes of each kind. Two clusters with the same
-// State have the same future. It is comparable, and [State.key] packs it into a
-// number without loss.
+// State is an abstraction of a cluster at one moment: which classes of worker exist, and how many control-plane nodes
+// of each kind. Two clusters with the same State have the same future. It is comparable, and [State.key] packs it into
+// a number without loss.
+//
+// Plan files store that number and the [Model] fingerprint, which covers the names and the order of these fields.
 type State struct {
-	// What the spec asks for; it takes effect with the next update.
-	None   bool // DNS type None
-	Agent  bool // the workers' groups install muster-agent
-	Edited bool // somebody else changed the spec since the plan was made
+	// The spec. A change takes effect with the next update.
+	None   bool // spec.topology.dns.type is None
+	Agent  bool // the worker groups install muster-agent
+	Edited bool // someone else has changed the spec since the plan was made
 
 	// The control plane.
-	Members Members // its nodes that are up
-	Away    uint8   // its nodes that are down and will be replaced
-	Quiet   bool    // a new one would not gossip
-	Held    bool    // a replacement takes over its predecessor's address
-	Serves  bool    // every one serves endpoints to muster-agent
+	Members Members // nodes that are up
+	Away    uint8   // nodes that are down and will be replaced
+	Quiet   bool    // its launch templates do not use gossip
+	Held    bool    // its IPs are stable: a replacement takes over its predecessor's address
+	Serves  bool    // every node answers muster-agent at its listed address
 
 	// The control plane's IAM role, where kOps rewrites it.
 	ControlPlaneOldNodeup bool // a launch template runs nodeup 1.35 or older, which needs kms:GenerateRandom
-	ControlPlaneDenied    bool // it does, and the role itself does not allow that
-	ControlPlanePolicy    bool // the plan's temporary IAM policy allows it
+	ControlPlaneDenied    bool // such a template exists, and the role itself lacks kms:GenerateRandom
+	ControlPlanePolicy    bool // the temporary IAM policy grants kms:GenerateRandom
 
 	// The workers, all groups together.
-	Templates Classes // classes that the groups' templates produce
-	Live      Classes // classes of the workers that are up
+	Templates Classes // classes that the launch templates produce
+	Live      Classes // classes of the running workers
 
 	// The boothook of the instance groups in [Problem.PreserveHosts].
-	BoothookMissing   bool // the spec of one of them lacks it
-	BoothookUnapplied bool // the launch template of a group of workers lacks it
+	BoothookMissing   bool // the spec of at least one group lacks the boothook
+	BoothookUnapplied bool // the launch template of a worker group lacks the boothook
 
-	// The load balancers. The classic one never serves nodes.
-	Classic bool // it serves people
-	Emptied bool // kOps has detached the classic one's targets, for good
+	// The API's load balancers. Nodes never use the Classic Load Balancer. NLB also stands for another cloud's load
+	// balancer that workers can use.
+	Classic bool // a Classic Load Balancer exists, for external clients
+	Emptied bool // kOps has deregistered its targets, permanently
 	Network bool
-	API     bool // the API answers through the network load balancer
-	Config  bool // the configuration service answers through it
-	Moved   bool // an address differs from those in nodes' boot configurations
-	Proven  bool // a worker has reached every new endpoint
+	API     bool // the API answers through the NLB
+	Config  bool // kops-controller answers through the NLB
+	Moved   bool // an NLB address differs from those in nodes' boot configurations
+	Proven  bool // workers have reached every new API address
 
-	// Whether the workers' cloud role may list instances and read the state store,
-	// which only Gossip needs.
+	// Whether the workers' IAM role has the permissions that only gossip needs to boot, such as listing instances and
+	// reading the state store.
 	Lookup       bool
-	PolicyBridge bool // the same, by a temporary policy of the plan
+	PolicyBridge bool // the temporary IAM policy grants those permissions
 
-	// What publishes the API's names in the overlay.
+	// What publishes the API's names in the gossip mesh.
 	Controller bool // dns-controller is deployed
-	Pruning    bool // kOps's add-on no longer has it, so kOps deletes it unless it is Kept
-	Kept       bool // it lacks the label by which kOps prunes
+	Pruning    bool // kOps's add-on no longer has dns-controller, so kOps deletes it unless it is protected
+	Kept       bool // dns-controller is protected: it lacks the label by which kOps prunes
 	Bridge     bool // a temporary gossip record has the load balancer's addresses
 
 	// What the migration leaves behind.
 	Ports bool // gossip ports are open between nodes
-	Old   bool // earlier template versions, and the secrets in them, still exist
+	Old   bool // old launch template versions, and the secrets in them, still exist
 }
 
-// Members counts control-plane nodes by whether they gossip and whether the
-// overlay's records have their current address.
+// ControlPlaneNodes counts control-plane nodes by whether they gossip, and by whether the gossip records have their
+// current address (known) or not (stale).
 type Members struct {
 	GossipKnown, GossipStale, QuietKnown, QuietStale uint8
 }
@@ -171,8 +172,8 @@ func (m Members) with(gossips, known bool) Members {
 	return m
 }
 
-// settled returns the state once immediate consequences have happened: a working
-// publisher corrects the records, and held addresses never make them stale.
+// withRecordsUpdated returns the state with no stale gossip records if a working dns-controller corrects them, or if
+// the control plane's addresses are stable.
 func (s State) settled() State {
 	if s.publishing() || s.Held {
 		m := &s.Members
@@ -182,23 +183,21 @@ func (s State) settled() State {
 	return s
 }
 
-// returned returns the state after a control-plane node from the current template
-// has replaced one that was away.
+// withControlPlaneNodeReplaced returns the state after a node from the current launch template has replaced a
+// control-plane node that was down.
 func (s State) returned() State {
 	s.Away--
 	s.Members = s.Members.with(!s.Quiet, s.Held)
 	return s.settled()
 }
 
-// publishing reports whether dns-controller works for certain. It talks to the
-// gossip peer on its own node, and may be scheduled on any: one control-plane node
-// without a peer is enough to doubt it.
+// isPublishing reports whether dns-controller is certain to work. It talks to the gossip peer on its own node and may
+// be scheduled on any control-plane node, so all of them must gossip.
 func (s State) publishing() bool {
 	return s.Controller && s.Members.gossiping() > 0 && s.Members.quiet() == 0
 }
 
-// hasReaders reports whether any worker, live or about to boot, resolves names from
-// the overlay.
+// hasGossipWorkers reports whether any running worker, or any worker launch template, uses gossip.
 func (s State) hasReaders() bool { return (s.Live | s.Templates).Has(Gossip) }
 
 // hasPolicy reports whether any role has the plan's temporary IAM policy.

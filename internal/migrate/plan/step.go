@@ -8,9 +8,8 @@ import (
 
 // Step is one step of a plan: something that an executor does.
 //
-// Its needs are gates. They are checked against the cluster just before the step
-// begins; where one does not hold the plan stops. That is safe, because every
-// state in which it may stop has been checked.
+// Its preconditions are checked against the cluster just before it begins, and the plan stops if one is not met. That
+// is safe, because every state in which it may stop has been checked.
 type Step struct {
 	ID    StepID
 	Title string
@@ -19,17 +18,17 @@ type Step struct {
 	// Undo is the ID of the step that reverts it; empty if restoring the prior
 	// configuration does, or if nothing can.
 	Undo StepID
-	// Bridge: it exists only while the plan runs.
+	// Temporary means that a later step of the plan undoes its effect.
 	Bridge bool
-	// Hold: the executor waits for a person before it.
+	// NeedsApproval means that a run waits for the operator's approval before it.
 	Hold bool
 	// Irreversible: nothing reverts it.
 	Irreversible bool
 
 	Cost Cost // upper bound, as if every node needed it
 
-	// Outage describes how people lose the API while the step lasts, where that
-	// cannot be avoided; usually empty. The outage must end with the step.
+	// Outage describes unavoidable API downtime for external clients; usually empty. The downtime must end with the
+	// step.
 	Outage string
 
 	needs  []need
@@ -41,9 +40,9 @@ type Step struct {
 	installs    string                   // what it puts on nodes
 }
 
-// need is a gate before a step.
+// condition is a precondition of a step.
 type need struct {
-	text  string // the condition, for people
+	text  string // for display
 	holds func(p *Problem, s State) bool
 }
 
@@ -55,8 +54,7 @@ type Cost struct {
 	Minutes  int `json:"minutes"`  // planning figures, not measurements
 }
 
-// RollbackTitle returns the title of a step of a way back, or its ID if it is not
-// known.
+// RollbackTitle returns the title of a rollback step, or its ID if the step is unknown.
 func (p Problem) RollbackTitle(id StepID) string {
 	steps := p.rollbackSteps()
 	if i := slices.IndexFunc(steps, func(t Step) bool { return t.ID == id }); i >= 0 {
@@ -84,8 +82,8 @@ func (t Step) announcedOutage() breaches {
 	return peopleOutage
 }
 
-// targets returns the breaches to look for, by the number of completed steps: 0
-// while the step is taken, more once it is done.
+// violationsToCheck returns the violations to look for, given the number of completed steps: 0 while the step runs,
+// more once it is done.
 func (t Step) targets(excused breaches) func(done int) breaches {
 	return func(done int) breaches {
 		if done == 0 {
@@ -95,7 +93,7 @@ func (t Step) targets(excused breaches) func(done int) breaches {
 	}
 }
 
-// ready returns the first need that does not hold, or the empty string if all do.
+// unmetPrecondition returns the text of the first precondition that is not met, or "" if all are.
 func (t Step) ready(p *Problem, s State) (missing string) {
 	for _, n := range t.needs {
 		if !n.holds(p, s) {
@@ -120,7 +118,7 @@ func set(text string, f func(p *Problem, s *State)) change {
 	}
 }
 
-// The needs that steps share.
+// The preconditions that steps share.
 var (
 	specUnchanged  = need{"the spec has no changes other than the plan's", func(_ *Problem, s State) bool { return !s.Edited }}
 	allUp          = need{"every control-plane node is up", func(_ *Problem, s State) bool { return s.Away == 0 }}

@@ -58,7 +58,7 @@ func untaggedInterfaces(c *cluster.Cluster, o *cloud.Observation) (all []string)
 	return all
 }
 
-// ListAdvice follows the reasons of [ListBlockers].
+// FloatingIPAdvice is shown after the reasons from [FloatingIPBlockers].
 const ListAdvice = "plan with --create-balancer instead of --endpoints list"
 
 // addStepBlockers adds the blockers that a step of the plan would otherwise be the first to report.

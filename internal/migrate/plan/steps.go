@@ -12,7 +12,7 @@ func (p *Problem) steps() []Step {
 	all := []Step{p.setTopology(), p.unsetTopology()}
 	if p.Endpoints == Addresses {
 		if p.Via != Lab && p.hasClassic() {
-			all = append(all, p.makeBalancer()) // for people
+			all = append(all, p.makeBalancer()) // for external clients
 		}
 		all = append(all, p.holdAddresses(), p.serve(), p.addAgent(), p.removeAgent(), p.prove())
 	} else {

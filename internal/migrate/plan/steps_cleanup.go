@@ -2,7 +2,7 @@ package plan
 
 import "github.com/muster-dev/muster/internal/cluster"
 
-// The steps that take away what only gossip needed, once no node uses it.
+// The steps that remove what only gossip needed, once no node uses it.
 
 // addOnsApplied keeps a control plane without gossip from starting with the add-ons of the old kOps. With Terraform they all change
 // in the step that removes dns-controller.

@@ -25,9 +25,8 @@ func (p *Problem) updateWorkers() Step {
 	}
 }
 
-// updateWorkersHeld is update-workers with kOps told to keep the role's policy. It
-// is riskier than a policy of our own: it lasts only until somebody runs a plain
-// update.
+// updateWorkersSkipIAMStep is update-workers with kOps told not to change IAM role policies. It is riskier than the
+// temporary IAM policy: the next plain update removes the permissions.
 func (p *Problem) updateWorkersHeld() Step {
 	t := p.updateWorkers()
 	t.ID = StepUpdateWorkersHeld

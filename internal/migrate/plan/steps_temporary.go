@@ -2,7 +2,7 @@ package plan
 
 // The steps whose effect lasts only while the plan runs, and those that end it.
 
-// temporarySteps returns those that the problem allows.
+// temporarySteps returns the temporary steps that the problem allows, with those that undo them.
 func (p *Problem) temporarySteps() (all []Step) {
 	if p.CanKeepDNSController() {
 		all = append(all, p.keepController(), p.releaseController())
@@ -16,13 +16,12 @@ func (p *Problem) temporarySteps() (all []Step) {
 	return all
 }
 
-// CanKeepDNSController reports whether a plan may exempt dns-controller from kOps's pruning. That helps only where kOps can update the
-// workers alone; Terraform leaves the add-on in place by itself. NoBridge forbids it unless workers get a list of addresses, which they
-// cannot have in hybrid mode.
+// CanKeepDNSController reports whether a plan may protect dns-controller from kOps's pruning. That helps only where
+// kOps can update the workers alone; Terraform leaves the add-on in place anyway. --no-bridge forbids it unless workers
+// get an address list, which they cannot have in hybrid mode.
 func (p Problem) CanKeepDNSController() bool {
 	return p.Via == Kops && !p.wholeUpdates() && (!p.NoBridge || p.Endpoints == Addresses)
 }
-
 
 // dnsControllerObjects names the objects of kOps's dns-controller add-on.
 const dnsControllerObjects = "dns-controller's Deployment, ServiceAccount, ClusterRole and ClusterRoleBinding"
@@ -38,7 +37,7 @@ func (p *Problem) keepController() Step {
 		needs:  []need{{"dns-controller is deployed", func(_ *Problem, s State) bool { return s.Controller && (s.Kept || !s.Pruning) }}},
 		phases: []change{set("kOps's pruning no longer selects dns-controller", func(_ *Problem, s *State) { s.Kept = true })},
 
-how: []string{"the label app.kubernetes.io/managed-by is removed from " + dnsControllerObjects + "; its pod is not restarted"},
+		how: []string{"the label app.kubernetes.io/managed-by is removed from " + dnsControllerObjects + "; its pod is not restarted"},
 	}
 }
 
@@ -56,11 +55,12 @@ func (p *Problem) releaseController() Step {
 			s.Controller, s.Pruning, s.Kept = s.Controller && !s.Pruning, false, false
 		})},
 
-how: []string{"the label app.kubernetes.io/managed-by=kops is put back on " + dnsControllerObjects},
+		how: []string{"the label app.kubernetes.io/managed-by=kops is put back on " + dnsControllerObjects},
 	}
 }
 
-// publish is in plans of earlier releases only. It is modelled so that those are refused with the reason, and can be rolled back.
+// publishRecordStep occurs only in plans of earlier releases. It is modeled so that those are refused with the reason,
+// and can be rolled back.
 func (p *Problem) publish() Step {
 	return Step{
 		ID:     StepPublish,
@@ -73,7 +73,7 @@ func (p *Problem) publish() Step {
 			func(_ *Problem, s State) bool { return s.hasReaders() && s.balancerServes() && s.Config }}},
 		phases: []change{set("api.internal and kops-controller.internal resolve to the load balancer", func(_ *Problem, s *State) { s.Bridge = true })},
 
-how: []string{"only earlier releases of Muster run this step"},
+		how: []string{"only earlier releases of Muster run this step"},
 	}
 }
 
@@ -87,7 +87,7 @@ func (p *Problem) withdraw() Step {
 		needs:  []need{{"no worker needs the temporary gossip record", func(_ *Problem, s State) bool { return !s.hasReaders() || s.publishing() }}},
 		phases: []change{set("the temporary gossip record is removed", func(_ *Problem, s *State) { s.Bridge = false })},
 
-how: []string{"dns-controller, if it is still deployed, is restarted and publishes its own records"},
+		how: []string{"dns-controller, if it is still deployed, is restarted and publishes its own records"},
 	}
 }
 
@@ -113,13 +113,13 @@ func (p *Problem) addPolicy() Step {
 			}),
 		},
 
-how: p.onAWS("iam:PutRolePolicy: " + p.temporaryPolicyName() + inEachRole),
-terraform: func(w Workspace) []string {
-return []string{
-"muster iam render --topology gossip --kops-version 1.36 " + w.cluster + " > temporary-policy.json",
-w.aws() + " iam put-role-policy " + p.temporaryPolicyFlags() + " --policy-document file://temporary-policy.json",
-}
-},
+		how: p.onAWS("iam:PutRolePolicy: " + p.temporaryPolicyName() + inEachRole),
+		terraform: func(w Workspace) []string {
+			return []string{
+				"muster iam render --topology gossip --kops-version 1.36 " + w.cluster + " > temporary-policy.json",
+				w.aws() + " iam put-role-policy " + p.temporaryPolicyFlags() + " --policy-document file://temporary-policy.json",
+			}
+		},
 	}
 }
 
@@ -136,8 +136,10 @@ func (p *Problem) removePolicy() Step {
 		},
 		phases: []change{set("the temporary IAM policy is deleted", func(_ *Problem, s *State) { s.PolicyBridge, s.ControlPlanePolicy = false, false })},
 
-how: p.onAWS("iam:DeleteRolePolicy: " + p.temporaryPolicyName() + inEachRole),
-terraform: func(w Workspace) []string { return []string{w.aws() + " iam delete-role-policy " + p.temporaryPolicyFlags()} },
+		how: p.onAWS("iam:DeleteRolePolicy: " + p.temporaryPolicyName() + inEachRole),
+		terraform: func(w Workspace) []string {
+			return []string{w.aws() + " iam delete-role-policy " + p.temporaryPolicyFlags()}
+		},
 	}
 }
 
@@ -147,5 +149,5 @@ func (p *Problem) temporaryPolicyName() string { return "muster-bridge." + p.Clu
 
 // temporaryPolicyFlags returns the AWS CLI's flags that name the workers' temporary IAM policy.
 func (p *Problem) temporaryPolicyFlags() string {
-return "--role-name " + p.role() + " --policy-name " + p.temporaryPolicyName()
+	return "--role-name " + p.role() + " --policy-name " + p.temporaryPolicyName()
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// drainNode empties a node before its machine goes.
+// drainNode is the command that drains a node before its machine is deleted.
 const drainNode = "kubectl drain NODE --ignore-daemonsets --delete-emptydir-data --timeout 15m"
 
 // machineCommands returns the commands of a step that replaces machines, on clouds where applying their boot configuration would
@@ -68,7 +68,7 @@ func (p *Problem) machineAddress(g Group) string {
 	return kops.TerraformAddress(kops.On(p.Cloud).Machines, name)
 }
 
-// oneOfEach says which nodes are canaries.
+// canaryHint tells the operator which nodes to choose as canaries.
 func (p *Problem) oneOfEach() string {
 	var names []string
 	for _, g := range p.groups(cluster.RoleNode) {

@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/transcript"
 )
 
-// traits are what the command "cluster" of a transcript may say about one that gossips.
+// traits are the options that a transcript's "cluster" command may apply to a gossip cluster.
 var traits = map[string]func(*Problem){
 	"no-balancer": func(p *Problem) { *p = *withoutBalancer(3, 20) },
 	"classic":     func(p *Problem) { *p = *withoutBalancer(3, 20).starting(func(s *State) { s.Classic = true }) },

@@ -15,9 +15,9 @@ type Proposal struct {
 	Steps      []string    `json:"steps"` // titles, in order
 	Violations []Violation `json:"violations"`
 	Cost       Cost        `json:"cost"`
-	// Arrives reports whether it reaches the plan's goal.
+	// ReachesGoal reports whether the order completes the migration.
 	Arrives bool `json:"arrives"`
-	// Instead is the plan's own, proven order: the IDs of its steps.
+	// SafeOrder has the IDs of the plan's own steps, in order.
 	Instead []StepID `json:"instead"`
 }
 

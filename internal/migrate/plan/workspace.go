@@ -7,10 +7,11 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// Workspace is what the commands of a plan via Terraform need beyond the plan: the operator's paths, and what only a running
-// cluster shows. A field that is not set is printed as a placeholder in capitals, or as the usual name of a program.
+// Workspace is what the commands of a plan via Terraform need beyond the plan: the operator's paths, and what only a
+// running cluster shows. A field that is not set is printed as a placeholder in capitals, or as the binary's usual
+// name.
 type Workspace struct {
-	// Dir is where kOps generates. Root is the directory of the root module, if that is another, and Module the address by
+	// Dir is kOps's output directory. Root is the root module's directory, if different, and Module the address by
 	// which it calls Dir.
 	Dir, Root, Module string
 	// State is the state store, if it is not that of the environment.
@@ -31,7 +32,7 @@ type Workspace struct {
 // Worker is an instance, and the name of its Node.
 type Worker struct{ Instance, Node string }
 
-// withPlaceholders returns the workspace with every value as it is typed.
+// withPlaceholders returns the workspace with shell-quoted values, and placeholders for those that are not set.
 func (w Workspace) withPlaceholders(p *Problem) Workspace {
 	w.Root = humanize.Shell(cmp.Or(w.Root, w.Dir, "DIR"))
 	w.Dir = humanize.Shell(cmp.Or(w.Dir, "DIR"))

@@ -61,8 +61,8 @@ func (c Cluster) SelectContext(ctx context.Context, given kube.Config, before st
 	return unusable[max(0, slices.IndexFunc(unusable, func(a API) bool { return a.Verified }))], nil
 }
 
-// candidates returns at least one. Those with the cluster's CA come first, which usually spares another cluster's exec plugin
-// a login.
+// candidates returns the contexts to try, at least one. Those with the cluster's CA come first, which usually avoids a
+// login by another cluster's exec plugin.
 func (c Cluster) candidates(given kube.Config, before string) []kube.Config {
 	contexts, err := kube.ReadContexts(given.Kubeconfig)
 	if err != nil || given.Context != "" {
@@ -114,7 +114,8 @@ func (c Cluster) otherName(client *kube.Client) string {
 	return ""
 }
 
-// endpointOf returns a digest of where a client connects to and whom it trusts there; empty if it trusts anybody.
+// endpointDigest returns a digest of a client's server URL, TLS server name and CAs; empty if it does not verify the
+// server.
 func endpointOf(client *kube.Client) string {
 	if client.Rest.Insecure || client.Base.Scheme != "https" {
 		return ""

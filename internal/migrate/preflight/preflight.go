@@ -71,7 +71,8 @@ func (c Cluster) VerifyCloud(storeURL string) error {
 	return c.verifyStore(storeURL)
 }
 
-// verifyStore compares only where user data has the URL as it is typed: kOps rewrites those of other vendors.
+// verifyStore checks that the instances boot from storeURL. It compares only S3 and GCS URLs, because kOps rewrites the
+// others in user data.
 func (c Cluster) verifyStore(storeURL string) error {
 	var others []string
 	for _, g := range c.Cloud.Groups {

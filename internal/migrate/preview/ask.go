@@ -1,8 +1,8 @@
-// Package preview has a kops binary judge a cluster's spec, with `kops update cluster` without --yes, and sorts the changes that it
-// lists by their cause.
+// Package preview has a kops binary validate a cluster's spec, with `kops update cluster` without --yes, and sorts the
+// changes that it lists by their cause.
 //
-// It changes nothing in the state store, the cloud or the kubeconfig. kOps's output has the contents of files, which may be secret,
-// so a [Summary] holds only the names of resources and fields, and versions.
+// It changes nothing in the state store, the cloud or the kubeconfig. kOps's output has the contents of files, which
+// may be secret, so a [Summary] contains only the names of resources and fields, and versions.
 package preview
 
 import (
@@ -30,7 +30,7 @@ const (
 	maxStalls = 3
 )
 
-// Request says which spec kOps judges.
+// Request selects the spec to preview.
 type Request struct {
 	Store   store.Store
 	Cluster string
@@ -38,8 +38,8 @@ type Request struct {
 	Edits Edits
 }
 
-// Ask runs kOps's preview and returns the resources that an update would change. If kOps refuses the spec, the error is a
-// [*RefusedError]. Any other error means that the spec was not judged.
+// Run runs kOps's preview and returns the resources that an update would change. If kOps rejects the spec, the error is
+// a [*RefusedError]. Any other error means that the spec was not validated.
 func Ask(ctx context.Context, kops *kopsbin.Kops, r Request) ([]Resource, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -25,7 +25,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// captured returns a shortened preview of kOps 1.36.2, for a gossip cluster of kOps 1.35.1 whose spec says None.
+// captured returns a shortened preview of kOps 1.36.2, for a gossip cluster of kOps 1.35.1 whose spec has DNS mode
+// None.
 func captured(t *testing.T) string {
 	t.Helper()
 	data, err := os.ReadFile("testdata/gossip-to-none.txt")

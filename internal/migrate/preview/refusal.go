@@ -28,7 +28,8 @@ var (
 	panicLine = regexp.MustCompile(`(?m)^panic: .+`)
 	taskError = regexp.MustCompile(`(?m)\] error running task "([^"]+)" \([^)]*\): (.+)`)
 
-	// notJudged matches the reasons that say nothing about the spec: credentials, permissions, limits and the network.
+	// environmentError matches the errors that are unrelated to the spec: credentials, permissions, limits and the
+	// network.
 	notJudged = regexp.MustCompile(`AccessDenied|UnauthorizedOperation|AuthFailure|AuthorizationFailed|ExpiredToken|RequestExpired|` +
 		`InvalidClientTokenId|InvalidAccessKeyId|SignatureDoesNotMatch|Throttl|RequestLimitExceeded|exceeded maximum number of attempts|` +
 		`(?i:(?:status ?(?:code)?|response|error|got):? "?(?:401|403|408|429|5\d\d)\b|(?:retrieve|refresh|find|get|load)\w* (?:\w+ )?credentials|` +
@@ -45,7 +46,8 @@ var (
 	requestID    = regexp.MustCompile(`RequestID: [\w-]+, `)
 )
 
-// classify tells a refusal from a failure to judge, by the output of a kops that failed.
+// classifyFailure returns a *RefusedError if the output of a failed kops shows that it rejected the spec, and a plain
+// error otherwise.
 func classify(output string, exit error) error {
 	reason := reasonIn(output)
 	switch {
@@ -64,7 +66,7 @@ func classify(output string, exit error) error {
 	return &RefusedError{Reason: reason}
 }
 
-// reasonIn returns why kops failed, fit to be shown; empty if it did not say.
+// failureReason returns why kops failed, with secrets redacted; empty if the output has no reason.
 func reasonIn(output string) string {
 	reason := requestID.ReplaceAllString(rawReason(output), "")
 	reason = quotedValue.ReplaceAllString(reason, "$1(secret)")

@@ -12,7 +12,8 @@ import (
 // maxListed bounds the versions and the unapplied changes in a line.
 const maxListed = 6
 
-// nouns are the names of kOps's tasks for people, in the order in which they are counted. Other tasks are other resources.
+// nouns are the display names of kOps's tasks, in the order in which they are counted. Other tasks count as other
+// resources.
 var nouns = []struct {
 	noun  string
 	types []string

@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// Availability is what one vantage point measured on one path to the API.
+// Availability is what one probe source measured on one path to the API.
 type Availability struct {
 	Path    Path   `json:"path"`
 	Vantage string `json:"vantage"`
@@ -41,7 +41,7 @@ func (a *Availability) Count(s Sample, gap time.Duration) {
 	a.Course = withCell(a.Course, cell)
 }
 
-// Add adds what the same vantage point measured on the same path at another time.
+// Add adds what the same probe source measured on the same path at another time.
 func (a *Availability) Add(b Availability) {
 	a.Sent += b.Sent
 	a.Failed += b.Failed
@@ -54,7 +54,7 @@ func (a *Availability) Add(b Availability) {
 	}
 }
 
-// BestPath returns the path of a vantage point whose longest gap is the shortest.
+// BestPath returns the path of a probe source whose longest gap is the shortest.
 func BestPath(all []Availability, vantage string) (best Availability, ok bool) {
 	for _, a := range all {
 		worse := a.Failed == a.Sent && best.Failed < best.Sent

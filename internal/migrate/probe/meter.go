@@ -7,23 +7,21 @@ import (
 	"time"
 )
 
-// Meter aggregates the samples of all vantage points. The zero value is ready to
-// use; it is safe for concurrent use. It has no clock: time comes from the samples.
+// Meter aggregates the samples of all probe sources. The zero value is ready to use; it is safe for concurrent use. It
+// has no clock: time comes from the samples.
 //
-// A gap is defined as in package probe: from the start of the last good probe before
-// it to the start of the first good one after. It counts in every period in which it
-// ended or grew.
+// A gap is defined as in package probe: from the start of the last good probe before it to the start of the first good
+// one after. It counts in every period in which it ended or grew.
 type Meter struct {
-	mu     sync.Mutex // guards tracks
+	mu     sync.Mutex // guards stats
 	tracks map[route]*track
 }
 
-// maxProbeInterval is the longest pause between two probes of a working prober. A
-// longer one means that nobody measured (a laptop slept, a worker was replaced), and
-// is not a gap: what the path did meanwhile is unknown.
+// maxProbeInterval is the longest pause between two probes of a working prober. A longer one means that nothing was
+// measured (a laptop slept, a worker was replaced). That is not a gap: the path's state was unknown.
 const maxProbeInterval = 30 * time.Second
 
-// route is a path from one vantage point.
+// route is a path to the API from one probe source.
 type route struct {
 	vantage string
 	path    Path
@@ -38,7 +36,7 @@ type track struct {
 	downtimeEnd   time.Time // when the last probe of announced downtime began
 }
 
-// Add records a sample of a vantage point.
+// Add records a sample from a probe source.
 func (m *Meter) Add(vantage string, path Path, s Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -73,7 +71,7 @@ func (m *Meter) Add(vantage string, path Path, s Sample) {
 	t.recent.Count(s, gap)
 }
 
-// Streak returns the number of successful probes in a row on the best path of a vantage point.
+// Streak returns the number of successful probes in a row on a probe source's best path.
 func (m *Meter) Streak(vantage string) (n int) {
 	m.visit(vantage, func(t *track) { n = max(n, t.streak) })
 	return n
@@ -84,8 +82,8 @@ func (m *Meter) ResetStreaks(vantage string) {
 	m.visit(vantage, func(t *track) { t.streak = 0 })
 }
 
-// EndDowntime marks the end of announced downtime for a vantage point: no later gap reaches back into it. That matters for a
-// path that is still failing, and for samples that have not been read yet.
+// EndDowntime marks the end of announced downtime for a probe source, so that no later gap reaches back into it. That
+// matters for a path that is still failing, and for samples that have not been read yet.
 func (m *Meter) EndDowntime(vantage string) {
 	m.visit(vantage, func(t *track) {
 		t.downtimeEnd = t.last
@@ -95,7 +93,7 @@ func (m *Meter) EndDowntime(vantage string) {
 	})
 }
 
-// visit calls f, under the lock, for each path of a vantage point.
+// forEachPath calls f, under the lock, for each path of a probe source.
 func (m *Meter) visit(vantage string, f func(*track)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -126,7 +124,7 @@ func (m *Meter) Take() []Availability {
 	return sorted(all)
 }
 
-// Recent returns what Take would, without Course and without resetting it.
+// SinceTake returns the figures since the last [Meter.Take], without Course and without resetting them.
 func (m *Meter) Recent() []Availability {
 	return m.each(func(t *track) Availability {
 		recent := t.recent
@@ -140,7 +138,7 @@ func (m *Meter) Total() []Availability {
 	return m.each((*track).total)
 }
 
-// each returns of's figures for every path, omitting those without probes.
+// collect returns the figures that of computes for every path, omitting those without probes.
 func (m *Meter) each(of func(*track) Availability) (all []Availability) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -28,7 +28,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
-// Path is one way to the API.
+// Path is one network path to the API.
 type Path string
 
 // The paths a worker may have.
@@ -81,8 +81,8 @@ type Sample struct {
 	Began time.Time     `json:"began"`
 	Took  time.Duration `json:"took"` // nanoseconds
 	Err   string        `json:"err,omitempty"`
-	// Passable says of a failed probe that its path worked all the same: the connection was cut, and a new one was
-	// answered at once. The probe had reached a server as it died, or a load balancer chose the one dead target.
+	// RetrySucceeded means that the path worked although the probe failed: the connection was cut, and an immediate
+	// retry was answered. The probe had reached a server as it died, or a load balancer chose the one dead target.
 	Passable bool `json:"passable,omitempty"`
 }
 

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Figures are the figures of one path.
+// Figures are the statistics of one path.
 type Figures struct {
 	Path     Path          `json:"path"`
 	Sent     int           `json:"sent"`
@@ -30,8 +30,8 @@ type Loss struct {
 
 // Tally collects the samples of one node. The zero value is empty and ready to use. Not safe for concurrent use.
 //
-// A path works until a probe of it fails that is not [Sample.Passable], and again from the start of a later one that
-// gets through. A gap is measured from the start of the last good probe before any failure to the start of the first
+// A path works until a probe of it fails without [Sample.RetrySucceeded], and again from the start of the next probe
+// that gets through. A gap is measured from the start of the last good probe before a failure to the start of the first
 // good one after it, so it never understates an outage.
 type Tally struct {
 	paths    map[Path]*pathTally
@@ -114,8 +114,7 @@ func (t *Tally) closeLoss(s Sample) {
 	}
 }
 
-// Restart says that the node was switched off and on again: the time in between is no gap, and paths start without a
-// history.
+// Restart records that the node was rebooted: the time in between is not a gap, and paths start without a history.
 func (t *Tally) Restart() {
 	for _, p := range t.paths {
 		p.lastGood = time.Time{}
@@ -167,8 +166,8 @@ func (t *Tally) Figures() []Figures {
 	return all
 }
 
-// Read adds every complete line of r. An incomplete last line, left by a prober that was killed, is returned as
-// unread, to be read again once the rest has arrived.
+// Read adds every complete line of r. An incomplete last line, left by a prober that was killed, is returned, to be
+// read again once the rest has arrived.
 func (t *Tally) Read(r io.Reader) (unread []byte, err error) {
 	lines := bufio.NewReader(r)
 	for {

@@ -2,14 +2,14 @@ package probe
 
 import "context"
 
-// OperatorVantage is the name of the vantage point that reaches the API as an external client.
+// OperatorProbeSource is the name of the probe source that reaches the API as an external client.
 const OperatorVantage = "operator"
 
-// Vantage is a place from which the API is probed throughout a run: the operator's
-// machine, a worker, a lab. It only measures; the availability gate judges.
+// ProbeSource is a place from which the API is probed throughout a run: the operator's machine, a worker, a lab. It
+// only measures; the availability gate evaluates the samples.
 type Vantage interface {
-	// Name identifies it to people and in the report. It is stable across runs:
-	// "operator", "worker nodes-a/i-0b5".
+	// Name identifies the source in output and in the report. It is stable across runs: "operator", "worker
+	// nodes-a/i-0b5".
 	Name() string
 	// Watch measures until ctx ends and passes every sample to sink, possibly from
 	// several goroutines. It returns nil once ctx has ended, and an error if it

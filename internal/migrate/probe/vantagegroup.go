@@ -2,19 +2,19 @@ package probe
 
 import "sync"
 
-// VantageGroup merges several members into one vantage point, such as the workers of a
-// group. A path works only while it fails for no member, so that a failure of one is
-// not hidden by the others. It is safe for concurrent use.
+// ProbeSourceGroup merges the samples of several probers, such as the workers of a group, into one probe source. A path
+// works only while it fails for none of them, so that one failure is not hidden by the others. It is safe for
+// concurrent use.
 type VantageGroup struct {
 	// Sink receives the merged samples. Required. It is called under a lock, so
 	// never concurrently, and must not call back.
 	Sink func(Path, Sample)
 
 	mu      sync.Mutex               // guards what follows
-	failing map[Path]map[string]bool // members for which a path fails now
+	failing map[Path]map[string]bool // probers for which a path fails now
 }
 
-// Add passes on failures, and successes while the path fails for no other member.
+// Add forwards failures, and forwards successes while the path fails for no other prober.
 func (t *VantageGroup) Add(member string, s Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -38,7 +38,7 @@ func (t *VantageGroup) Add(member string, s Sample) {
 	t.Sink(s.Path, s)
 }
 
-// Remove removes a member and its last state.
+// Remove forgets a prober and its last state.
 func (t *VantageGroup) Remove(member string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -12,8 +12,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// Membership finds the instance group of Nodes by the cloud's instances. Observing the cloud takes some twenty requests, so all
-// vantage points share one Membership, which observes only when a Node is not known yet. It is safe for concurrent use.
+// Membership finds the instance group of Nodes by the cloud's instances. Observing the cloud takes some twenty
+// requests, so all probe sources share one Membership, which observes only when a Node is not known yet. It is safe for
+// concurrent use.
 type Membership struct {
 	// Observe observes the cloud, with a deadline of its own. Required.
 	Observe func(context.Context) (*cloud.Observation, error)

@@ -1,13 +1,12 @@
-// Package probesource implements the vantage points from which the API is probed all the time while a plan is carried out
-// on a real cluster: the operator's machine, and pods on workers. A lab has its own (package bylab).
+// Package probesource implements the sources from which the API is probed continuously while a plan runs on a real
+// cluster: the operator's machine, and pods on workers. A lab has its own (package bylab).
 //
-// It only measures. A vantage point always has something to measure: samples of a few workers are merged, so that it
-// continues while workers come and go.
+// It only measures. The samples of a few workers are merged into one probe source, so that measuring continues while
+// workers come and go.
 //
 // # Invariants
 //
-//   - Pods created for measuring are removed when Watch returns, and those left by a run that was killed are removed
-//     by the next one.
+//   - Probe pods are removed when Watch returns, and those left by a run that was killed are removed by the next run.
 //   - The pods have no permissions in the cluster, no token and no capabilities.
 package probesource
 
@@ -43,9 +42,9 @@ const (
 	probeTimeout = 2 * time.Second
 )
 
-// NewOperator probes the kubeconfig's server and each address once, and returns a vantage point for those that answer. The
-// others are reported as not measured: that an operator's machine cannot reach a private address is no outage. It fails if
-// none answers. Addresses have to present serverName; every is the pause between two probes of a path.
+// NewOperator probes the kubeconfig's server and each address once, and returns a probe source for those that answer.
+// The others are reported as not measured: it is not an outage if an operator's machine cannot reach a private address.
+// It fails if none answers. Addresses must present serverName; interval is the pause between two probes of a path.
 func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string, addresses []probe.Target, every time.Duration) (Operator, []journal.Unmeasured, error) {
 	targets := append([]probe.Target{{Path: Kubeconfig}}, addresses...)
 	configs := []*rest.Config{kubeconfig}

@@ -20,7 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
-// Config configures the vantage point of one group's workers. Fields without a default are required.
+// Config configures the probe source of one group's workers. Fields without a default are required.
 type Config struct {
 	// Client is a client of the cluster's API.
 	Client typed.Client
@@ -34,7 +34,7 @@ type Config struct {
 	Args []string
 	// Namespace is where the pods are created. Default kube-system, which allows pods with host network everywhere.
 	Namespace string
-	// Every is the interval of looking for workers. Default 5 s.
+	// PollInterval is how often workers are listed. Default 5 s.
 	Every time.Duration
 	// Start is how long the first sample may take. Default 2 min, because an image may have to be pulled.
 	Start time.Duration
@@ -46,7 +46,7 @@ type Workers struct{ cfg Config }
 
 var _ probe.Vantage = (*Workers)(nil)
 
-// NewWorkers returns a vantage point.
+// NewWorkers returns a probe source.
 func NewWorkers(cfg Config) *Workers {
 	cfg.Namespace = cmp.Or(cfg.Namespace, "kube-system")
 	cfg.Every = cmp.Or(cfg.Every, 5*time.Second)
@@ -172,7 +172,7 @@ func (w *Workers) removeStalePods(ctx context.Context) error {
 	}
 }
 
-// removePods removes every pod of this vantage point, including those of earlier runs.
+// removePods removes every pod of this probe source, including those of earlier runs.
 func (w *Workers) removePods(ctx context.Context) error {
 	now := int64(0)
 	return w.cfg.Client.CoreV1().Pods(w.cfg.Namespace).DeleteCollection(ctx, metav1.DeleteOptions{GracePeriodSeconds: &now}, metav1.ListOptions{LabelSelector: w.selector()})
@@ -188,7 +188,7 @@ type podSet struct {
 
 	mu        sync.Mutex
 	hasSample bool                     // guarded by mu: a sample was read
-	answered  map[probe.Path]time.Time // guarded by mu: when each path first did
+	answered  map[probe.Path]time.Time // guarded by mu
 }
 
 // setNodes starts and stops measuring so that exactly these nodes measure.
@@ -222,9 +222,9 @@ func (t *podSet) anySample() bool {
 	return t.hasSample
 }
 
-// counts takes note of a sample, and reports whether it says anything about the run. The path by name is the worker's own, and
-// always does. An address does from its first answer on: one in a zone without a target is silent until the load balancer sends
-// across zones, which is no outage.
+// acceptSample records a sample, and reports whether it counts for the run. The path by name is the worker's own, and
+// always counts. An address counts from its first answer on: an address in a zone without a target is silent until the
+// load balancer sends across zones, which is not an outage.
 func (t *podSet) counts(s probe.Sample) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

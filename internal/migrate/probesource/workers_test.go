@@ -135,7 +135,7 @@ func TestAnAPIThatDoesNotAnswerForAWhileDoesNotEndTheWatch(t *testing.T) {
 	w.until("it measures", func() bool { return len(w.seen()) > 0 })
 	c.with(func() { c.broken, c.cut = 503, 1 })
 	c.node("w2", 0)
-	time.Sleep(50 * time.Millisecond) // a few looks in vain; more or fewer change nothing
+	time.Sleep(50 * time.Millisecond) // a few polls without a result; the exact number does not matter
 	c.with(func() { c.broken, c.cut = 0, 0 })
 	w.until("both measure", func() bool { return slices.Equal(c.measuring(), []string{"w1", "w2"}) })
 	w.end()

@@ -45,9 +45,8 @@ func (d *driver) writeIntent(s plan.Planned, a Action) error {
 	return nil
 }
 
-// perform carries out one action and checks its gates. Where it does not succeed,
-// the action's Abort runs, after an interruption too, but not after the
-// loss of the lock.
+// runAction runs one action and checks its gates. If it does not succeed, the action's Abort runs, even after an
+// interruption, but not after the lock is lost.
 func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
 	err := d.announce(ctx, s, a)
 	if err != nil {
@@ -62,7 +61,7 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
 	} else {
 		failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
 	}
-	turn := Result{} // set while it is a person's turn
+	turn := Result{} // set while the run waits for the operator
 	if a.Person && failure != "" && err == nil {
 		if turn, err = resultOf(d.awaitPerson(ctx, s, a, failure)); turn.Ended == "" && err == nil {
 			failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
@@ -96,7 +95,7 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
 	return context.Cause(ctx)
 }
 
-// withEvidence says why an action did not succeed, and what its Abort found.
+// withEvidence describes why an action failed, with what its Abort found.
 func withEvidence(a Action, failure string, out journal.OutcomeDetail) string {
 	if failure == out.Error {
 		failure = a.What + ": " + failure

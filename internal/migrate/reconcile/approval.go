@@ -12,7 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// Release is the stored approval of one step on one leg. A run that is rolled back and goes forward again needs new ones.
+// StoredApproval is the approval of one step in one pass. A run that is rolled back and goes forward again needs new
+// approvals.
 type Release struct {
 	Leg  int    `json:"leg"`
 	Step string `json:"step"` // its [journal.StepKey]
@@ -64,7 +65,7 @@ func (s Status) approved(step plan.Planned) bool {
 	return ok
 }
 
-// NotStarted returns the steps of the leg that have not started.
+// NotStarted returns the steps of the current pass that have not started.
 func (s Status) NotStarted() []plan.Planned {
 	steps := s.Leg.Steps[s.Leg.Done:]
 	if s.Begun {
@@ -94,7 +95,7 @@ func (s Status) NextUnapproved() (plan.Planned, bool) {
 	return plan.Planned{}, false
 }
 
-// LastApproved returns the step of the leg that was approved most recently, started or not; false if there is none.
+// LastApproved returns the most recently approved step of the current pass, started or not; false if there is none.
 func (s Status) LastApproved() (plan.Planned, bool) {
 	for _, r := range slices.Backward(s.Control.Released) {
 		for _, step := range s.Leg.Steps {

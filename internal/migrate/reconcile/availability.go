@@ -15,7 +15,7 @@ import (
 const (
 	// baselineTimeout bounds the wait for the first probes: a pod may have to pull its image.
 	baselineTimeout = 3 * time.Minute
-	// baselineProbes is how many probes each vantage point sends for a baseline.
+	// baselineProbes is how many probes each probe source sends for a baseline.
 	baselineProbes = 20
 	// minTolerance is a gap that no kubelet notices: it renews its lease every ten
 	// seconds and is allowed forty.
@@ -25,16 +25,16 @@ const (
 	availabilityTimeout = 30 * time.Second
 )
 
-// measurement is the background work of a run: its vantage points.
+// measurement is a run's probe sources, running in the background.
 type measurement struct {
 	stop func() // cancels it and waits
 
 	mu     sync.Mutex
-	failed map[string]error // guarded by mu: why a vantage point stopped, by name
+	failed map[string]error // guarded by mu: why a probe source stopped, by name
 }
 
-// measure starts every vantage point. They outlive ctx, so
-// that cleanup after an interruption is measured too; the caller calls stop.
+// startProbes starts every probe source. They outlive ctx, so that the cleanup after an interruption is measured too;
+// the caller must call stop.
 func (d *driver) measure(ctx context.Context) *measurement {
 	w := &measurement{failed: make(map[string]error)}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -67,15 +67,15 @@ func (d *driver) measure(ctx context.Context) *measurement {
 	return w
 }
 
-// failure returns why a vantage point stopped measuring; nil if it has not.
+// failure returns why a probe source stopped; nil if it is still running.
 func (w *measurement) failure(vantage string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.failed[vantage]
 }
 
-// baseline measures before the first action. A vantage point that has no working
-// path even then could not tell whether an action broke one.
+// measureBaseline measures API availability before the first action. It stops the run if a probe source has no working
+// path, since that source could not tell whether an action broke one.
 func (d *driver) baseline(ctx context.Context, w *measurement) error {
 	next, ok := d.next()
 	if !ok || len(d.Vantages) == 0 {
@@ -105,8 +105,7 @@ func (d *driver) baseline(ctx context.Context, w *measurement) error {
 	return nil
 }
 
-// baselineComplete reports whether every vantage point has sent enough probes, or
-// one has failed.
+// baselineComplete reports whether every probe source has sent enough probes, or one has failed.
 func (d *driver) baselineComplete(w *measurement) bool {
 	recent := d.meter.Recent()
 	for _, v := range d.Vantages {
@@ -124,9 +123,8 @@ func longestGap(a probe.Availability) time.Duration {
 	return time.Duration(a.Longest * float64(time.Millisecond))
 }
 
-// availabilityGates returns a gate for each vantage point: since the last outcome
-// some path must have worked throughout, gaps within the tolerance aside, and must
-// work now. Where the step has announced downtime, a path only has to work again.
+// availabilityGates returns a gate for each probe source: some path must work now, and must have worked since the last
+// outcome, apart from gaps within the tolerance. If the step has announced downtime, a path only has to recover.
 func (d *driver) availabilityGates(s plan.Planned) []Gate {
 	gates := make([]Gate, 0, len(d.Vantages))
 	for _, v := range d.Vantages {
@@ -144,7 +142,7 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 	return gates
 }
 
-// judgeAvailability judges what one vantage point measured.
+// checkAvailability evaluates what one probe source measured.
 func judgeAvailability(vantage string, recent, failing []probe.Availability, tolerance time.Duration) (journal.Verdict, string) {
 	fails := make(map[probe.Path]bool)
 	for _, f := range failing {

@@ -15,16 +15,16 @@ import (
 
 // Config configures a run.
 type Config struct {
-	// Plan is the plan to carry out. Required.
+	// Plan is the plan to run. Required.
 	Plan plan.File
 	// Store is the cluster's state store; journal, lock and control are kept in it
 	// too. Required.
 	Store store.Store
-	// Executor carries out the steps. Required.
+	// Executor runs the steps. Required.
 	Executor Executor
 	// Owner identifies the holder of the lock: user, host and process. Required.
 	Owner string
-	// Program is muster's version, for the journal.
+	// BinaryVersion is Muster's version, for the journal.
 	Program string
 	// Called names the cluster in suggested commands, with the flags they need.
 	// Default: the cluster's name.
@@ -33,7 +33,7 @@ type Config struct {
 	Identity journal.Identity
 	Flags    []journal.Flag
 
-	// Direction is forward along the plan, back, or abort. Default forward.
+	// Direction is forward, rollback or abort. Default forward.
 	Direction journal.Direction
 	// To is the step that a rollback returns to; 0 is the state before the plan.
 	To int
@@ -41,19 +41,18 @@ type Config struct {
 	// Wait makes the run block for an approval or a pause. Without it the run ends there
 	// and the next one continues.
 	Wait bool
-	// Poll is how often control is read while waiting. Default 5 s.
+	// Poll is how often [Control] is read while waiting. Default 5 s.
 	Poll time.Duration
 
 	// Gates are the operator's own, checked before each step and after each action.
 	Gates []Gate
-	// StepGates returns further gates that must pass before a step of the plan begins; they do not hold up a rollback
-	// or an abort. Default none.
+	// StepGates returns additional gates that must pass before a step of the plan begins. They do not apply to a
+	// rollback or an abort. Default none.
 	StepGates func(plan.Planned) []Gate
 
-	// Vantages measure throughout the run. Without any, availability is neither
-	// measured nor checked.
+	// ProbeSources probe the API throughout the run. Without any, availability is neither measured nor checked.
 	Vantages []probe.Vantage
-	// Unmeasured are the vantage points that could not be had, for the journal.
+	// Unmeasured are the probe sources that could not be set up, for the journal.
 	Unmeasured []journal.Unmeasured
 
 	// Progress receives events as they happen. Default none.
@@ -63,21 +62,21 @@ type Config struct {
 // Progress receives the events of a run. Its methods are called from several
 // goroutines and must return quickly.
 type Progress interface {
-	// Started is called when a leg has been chosen, before anything is done.
+	// Started is called when a pass has been chosen, before anything is done.
 	Started(Leg)
 	// Looked is called with every observation of the cluster.
 	Looked(World)
 	// Step is called when a step begins or is resumed.
 	Step(s plan.Planned)
-	// Acting is called when an action begins, Said with each line of its output.
+	// Acting is called when an action begins, Output with each line that it logs.
 	Acting(a Action)
 	Said(line string)
 	// Gate is called with every gate's result; node is empty for the whole cluster.
 	Gate(node string, g journal.GateResult)
 	// Outcome is called when an action ends; failure is empty if it succeeded.
 	Outcome(a Action, failure string)
-	// Waiting is called when the run starts to wait for a person: for what, in one line, and how
-	// to continue, which may take several.
+	// Waiting is called when the run starts to wait for the operator. what is the reason, in one line; how explains how
+	// to continue, and may have several lines.
 	Waiting(what, how string)
 	// Note is called with any other line worth showing.
 	Note(text string)
@@ -85,7 +84,7 @@ type Progress interface {
 	Measured([]probe.Availability)
 }
 
-// Leg is a stretch of a migration in one direction.
+// Pass is the part of a run that goes in one direction: forward, rollback or abort.
 type Leg struct {
 	Number    int
 	Direction journal.Direction
@@ -107,12 +106,12 @@ type Result struct {
 	Reached int `json:"reached,omitempty"`
 	// Why says what stopped the run, or what it waits for.
 	Why string `json:"why,omitempty"`
-	// Confirm is the flag that the command which goes on needs, once a person has done
-	// what Why says; usually empty. See [Action.Confirm].
+	// Confirm is the flag to resume with once the operator has done what Why describes; usually empty. See
+	// [Action.Confirm].
 	Confirm string `json:"confirm,omitempty"`
 	// Changed lists facts that differ from what was expected, one line each.
 	Changed []string `json:"changed,omitempty"`
-	// State says what state a run that has stopped leaves the cluster in, one fact a line.
+	// State describes the state in which a stopped run leaves the cluster, one fact per line.
 	State []string `json:"clusterState,omitempty"`
 	// CanRollBack reports whether a migration that is unfinished can be rolled back.
 	CanRollBack bool `json:"canRollBack,omitempty"`
@@ -147,14 +146,14 @@ func (e *RefusedError) Error() string {
 	return e.Why + "; " + e.Next
 }
 
-// MissingError reports what the executor lacks to complete a leg. Nothing was done.
+// MissingError reports what the executor needs to complete a pass and does not have. Nothing was done.
 type MissingError struct{ What []string }
 
 func (e *MissingError) Error() string { return strings.Join(e.What, "; ") }
 
 const defaultPoll = 5 * time.Second
 
-// validate fills in defaults and returns all faults joined.
+// validate fills in defaults and returns all errors joined.
 func (c *Config) validate() error {
 	var errs []error
 	need := func(missing bool, what string) {

@@ -11,14 +11,14 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
-// Control holds people's requests to a run, in progress or not. A run reads it
-// between actions. Writing it takes no lock.
+// Control holds the operators' requests to a run, whether or not it is in progress. A run reads it between actions.
+// Writing it takes no lock.
 type Control struct {
 	// Paused stops the run before the next action; nil if it is not paused.
 	Paused *Request `json:"paused,omitempty"`
-	// Abort makes the run take its bridges down and end.
+	// Abort makes the run remove its temporary changes and end.
 	Abort *Request `json:"abort,omitempty"`
-	// Released are the approvals; see [Control.Approve].
+	// Approvals are the stored approvals; see [Control.Approve].
 	Released []Release `json:"released,omitempty"`
 	// MaxAway replaces the plan's limit on workers that are replaced at once; nil if nobody has changed it.
 	MaxAway *MaxAwayRequest `json:"maxAway,omitempty"`

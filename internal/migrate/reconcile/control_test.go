@@ -20,7 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
-// say steers the scene's run.
+// updateControl sends a request to the scene's run.
 func (s *scene) say(t testing.TB, change func(*Control)) {
 	t.Helper()
 	if err := UpdateControl(context.Background(), s.store, "atlas.k8s.local", RunID(s.plan), change); err != nil {
@@ -134,8 +134,8 @@ func TestAnAbortTakesBridgesDownAndEndsTheRun(t *testing.T) {
 	}
 }
 
-// Workers that still gossip live on the bridge once the templates have changed:
-// an abort must not take it from under them.
+// Once the launch templates have changed, workers that still gossip depend on the temporary changes, so an abort must
+// not remove those.
 func TestAnAbortIsRefusedWhereABridgeIsNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
@@ -261,7 +261,7 @@ func TestADryRunChangesNothingAndSaysWhatWouldBeDone(t *testing.T) {
 	})
 }
 
-// watcher is a vantage point that sees what it is told to.
+// watcher is a probe source whose samples the test controls.
 type watcher struct {
 	every time.Duration
 	sees  func() string // what goes wrong; empty if nothing

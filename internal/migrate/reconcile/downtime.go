@@ -14,8 +14,8 @@ import (
 const (
 	// downtimeTimeout bounds the wait for an API that is down as announced. It covers the boot of a control-plane node.
 	downtimeTimeout = 15 * time.Minute
-	// recoveryTimeout bounds the wait for a vantage point to reach the API again, after the action's own gates have passed.
-	// Kubelets back off during downtime, and the samples of workers are read through them.
+	// recoveryTimeout bounds the wait for a probe source to reach the API again, after the action's own gates have
+	// passed. Kubelets back off during downtime, and the samples of workers are read through them.
 	recoveryTimeout = 5 * time.Minute
 	// recoveryProbes is how many probes in a row must succeed. One is not enough: a load balancer that still has a dead
 	// target fails only some connections.
@@ -26,7 +26,7 @@ const (
 // and journals of earlier releases lack.
 func (d *driver) downtime(s plan.Planned) plan.Downtime { return d.Plan.Problem.Downtime(s.ID) }
 
-// expectsDowntime reports whether a vantage point is expected to lose the API during a step.
+// expectsDowntime reports whether a probe source is expected to lose the API during a step.
 func (d *driver) expectsDowntime(s plan.Planned, v probe.Vantage) bool {
 	expected := d.downtime(s)
 	return !expected.IsZero() && (!expected.ExternalOnly || v.Name() == probe.OperatorVantage)
@@ -41,8 +41,8 @@ func DowntimeNotice(p plan.Problem, stepID plan.StepID) string {
 	return ""
 }
 
-// recoveryGate takes the place of a vantage point's availability gate in a step with announced downtime. It requires only
-// that the API is back. Probes from before the first check do not count: a worker's samples are read through the API, so its
+// recoveryGate replaces a probe source's availability gate in a step with announced downtime. It requires only that the
+// API is back. Probes from before the first check do not count: a worker's samples are read through the API, so its
 // last known one may be a success from before the downtime.
 func (d *driver) recoveryGate(vantage string) Gate {
 	checked := false
@@ -64,7 +64,7 @@ func (d *driver) recoveryGate(vantage string) Gate {
 	}
 }
 
-// explainNoRecovery returns the verdict on a vantage point that has had only streak successful probes in a row.
+// explainNoRecovery returns the verdict on a probe source that has had only streak successful probes in a row.
 func (d *driver) explainNoRecovery(vantage string, streak int) (journal.Verdict, string) {
 	progress := fmt.Sprintf("%d of %d probes in a row have succeeded", streak, recoveryProbes)
 	for _, path := range d.meter.Failing() {
@@ -104,8 +104,8 @@ func (d *driver) readTimeout(s plan.Planned, acted bool) time.Duration {
 	return downtimeTimeout
 }
 
-// kubeconfigAdvice says how to renew a kubeconfig that a step makes useless; empty for other steps. The process has read the
-// old one, so it cannot wait for such a step to be done and has to be started again.
+// kubeconfigAdvice explains how to renew a kubeconfig that a step invalidates; empty for other steps. This process has
+// loaded the old kubeconfig, so it cannot wait for such a step and must be restarted.
 func (d *driver) kubeconfigAdvice(s plan.Planned) string {
 	if d.downtime(s).Cause != plan.ClassicLoadBalancer {
 		return ""

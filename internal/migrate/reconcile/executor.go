@@ -12,11 +12,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// Executor carries out a plan's steps on one kind of cluster: the lab, one managed
-// with kOps, one managed by a person's own pipeline. Its methods are not called
-// concurrently.
+// Executor runs a plan's steps on one kind of cluster: the lab, one managed with kOps, or one managed by the operator's
+// own pipeline. Its methods are not called concurrently.
 type Executor interface {
-	// Look observes the cluster. It changes nothing.
+	// ObserveCluster returns a snapshot of the cluster. It changes nothing.
 	Look(ctx context.Context) (World, error)
 	// Actions returns what is left to do of a step, in order, given the cluster as
 	// it is now; none if the step is done. It changes nothing. Called again after a
@@ -40,21 +39,21 @@ type UnverifiedAction struct {
 	journal.IntentDetail
 }
 
-// PreflightChecker is an executor that may lack what some steps need, such as a binary. It
-// is asked before a leg begins, so that no leg begins that could not be completed.
+// PreflightChecker is an executor that may lack what some steps need, such as a binary. It is called before a pass
+// begins, so that a pass that could not finish never starts.
 type PreflightChecker interface {
 	// Lacks returns what is missing for the steps and how to provide it, one line
 	// each.
 	Lacks(steps []plan.Planned) []string
 }
 
-// ApprovalAdviser is an executor that has something to tell the person who is asked to approve a step.
+// ApprovalAdviser is an executor that has advice for the operator who approves a step.
 type ApprovalAdviser interface {
 	// AdviseApproval returns what to know about the cluster before approving, one line each. It changes nothing.
 	AdviseApproval(ctx context.Context, s plan.Planned) []string
 }
 
-// PartialApplier is an executor some of whose steps can stop half way without the cluster showing any of them.
+// PartialApplier is an executor whose steps can fail halfway without any observable change in the cluster.
 type PartialApplier interface {
 	// MayBePartial reports whether a rollback has to undo a step that was begun even if nothing of it is observed.
 	MayBePartial(step plan.StepID) bool
@@ -64,15 +63,15 @@ type PartialApplier interface {
 type World struct {
 	// Facts are what a plan rests on; see [plan.Changed].
 	Facts []plan.Fact
-	// States are those that the cluster may be in: several where something relevant
-	// could not be observed. A step's needs must hold in each.
+	// States are those that the cluster may be in: several if something relevant could not be observed. A step's
+	// preconditions must be met in each.
 	States []plan.State
-	// Nodes are the living machines; nil where the executor sees none. Replacements
-	// are found by comparing two observations.
+	// Nodes are the running machines; nil if the executor cannot list them. Replacements are found by comparing two
+	// snapshots.
 	Nodes []journal.Machine
 }
 
-// Living lists the living machines of observed groups.
+// RunningMachines lists the running machines of observed groups.
 func Living(groups []cloud.Group) []journal.Machine {
 	all := []journal.Machine{}
 	for _, g := range groups {
@@ -88,12 +87,11 @@ type Action struct {
 	// ID is unique within the step and stable across crashes: the instance to be
 	// replaced, not a sequence number.
 	ID string
-	// What describes the action to people.
+	// What describes the action, for display.
 	What string
-	// Writes is the document that it writes, such as a policy, for people to read
-	// beforehand; empty if there is none.
+	// Writes is the document that the action writes, such as a policy, for review in a dry run; empty if there is none.
 	Writes string
-	// Commands are the main commands that it runs, or that a person has to, for a dry run.
+	// Commands are the main commands that the action or the operator runs, for a dry run.
 	Commands []string
 	// Group and Node are its subject; empty for the whole cluster.
 	Group, Node string
@@ -101,17 +99,17 @@ type Action struct {
 	Canary bool
 	// Replaces counts the nodes that it replaces, 0 or 1.
 	Replaces int
-	// Person marks an action that only a person can do. Gates that do not pass mean
-	// that the run waits for them, not that it failed.
+	// Manual marks an action that only the operator can do. While its gates do not pass, the run waits instead of
+	// failing.
 	Person bool
-	// Confirm is the flag by which a person says that such an action is done, where
-	// its gates cannot find out: the run ends there, even one that waits, and goes on
-	// when it is started with the flag. Default "": the gates find out.
+	// Confirm is the flag with which the operator confirms a manual action that its gates cannot verify. The run ends
+	// there, even with [Config.Wait], and continues when it is restarted with the flag. Default "": the gates verify
+	// it.
 	Confirm string
-	// Limit bounds Do. Default [DefaultLimit].
+	// Timeout bounds Do. Default [DefaultActionTimeout].
 	Limit time.Duration
-	// Do carries out the action, or continues one interrupted by a crash. It reports
-	// progress to say, without secrets. nil for an action that only checks.
+	// Do performs the action, or continues one interrupted by a crash. It logs its progress, without secrets. It is nil
+	// for an action that only checks.
 	Do func(ctx context.Context, say func(line string)) error
 	// Roll takes the place of Do and Abort in the action [RollID].
 	Roll *Roll
@@ -126,7 +124,7 @@ type Action struct {
 // onlyChecks reports whether the action changes nothing.
 func (a Action) onlyChecks() bool { return a.Do == nil && a.Roll == nil }
 
-// DefaultLimit bounds an action without a limit of its own.
+// DefaultActionTimeout applies to an action without its own timeout.
 const DefaultLimit = 15 * time.Minute
 
 // Gate is a condition that must hold. It is checked repeatedly until it passes or

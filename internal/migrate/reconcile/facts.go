@@ -2,8 +2,8 @@ package reconcile
 
 import "github.com/muster-dev/muster/internal/migrate/plan"
 
-// Facts returns the last that a run's journal knows of its cluster: what was observed when a step ended, a leg began or the
-// plan was made.
+// Facts returns the latest facts in a run's journal: those observed when a step ended, a pass began or the plan was
+// made.
 func (r Record) Facts() ([]plan.Fact, error) {
 	p, err := replay(r.Plan, r.Entries)
 	return p.facts, err

@@ -25,7 +25,7 @@ type fakeCluster struct {
 	Flags    plan.State // all but what follows from nodes
 	Workers  []fakeNode
 	Members  []fakeNode
-	Half     map[string]string // old node -> the new one that stands beside it, or "away"
+	Half     map[string]string // old node -> its running replacement, or "away"
 	Serial   int
 	Edits    int            // how often somebody else edited the spec
 	Replaced map[string]int // how often each place of the beginning was filled anew
@@ -178,13 +178,13 @@ type fakeExecutor struct {
 	fuse *killtest.Fuse
 	// hook may alter or break an action before it is returned.
 	hook func(step plan.StepID, a *Action)
-	// lookErr, if set, fails every Look.
+	// observeErr, if set, fails every observation.
 	lookErr error
 	aborted []string
 	calls   int
 }
 
-// change is one change of the world, before and after which a process may die.
+// change makes one change to the cluster, before and after which a process may be killed.
 func (m *fakeExecutor) act(what string, f func(*fakeCluster)) error {
 	return m.fuse.Around(func() error {
 		return m.change(func(t *fakeCluster) {
@@ -203,7 +203,7 @@ func (m *fakeExecutor) Look(ctx context.Context) (World, error) {
 	if err != nil {
 		return World{}, err
 	}
-	// What no look can show: the driver has to know it from its journal.
+	// Observation cannot show these; the driver must derive them from its journal.
 	s := t.state()
 	s.Proven = false
 	s.Lookup = s.Lookup || s.PolicyBridge

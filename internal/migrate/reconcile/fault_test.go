@@ -21,7 +21,7 @@ func (s *scene) during(step plan.StepID, f func(a *Action)) {
 	}
 }
 
-// answers is a gate that answers as a function says.
+// answers returns a gate whose verdict comes from a function.
 func answers(name string, within time.Duration, f func() (journal.Verdict, string)) Gate {
 	return Gate{Name: name, Within: within, Check: func(context.Context) (journal.Verdict, string) { return f() }}
 }
@@ -32,7 +32,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 		name  string
 		spoil func(t *testing.T, s *scene)
 		ended string
-		why   string // part of what is said
+		why   string // part of the message
 		after func(t *testing.T, s *scene)
 	}{
 		{
@@ -237,7 +237,7 @@ func TestAPlanIsRefusedWhenTheClusterHasChangedSince(t *testing.T) {
 func TestAPlanIsRefusedWhileAnotherIsUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
-		s.run(t) // up to the first hold
+		s.run(t) // up to the first approval
 		other := s.cfg
 		other.Plan = plan.Seal(other.Plan.Plan, s.backend.t.facts())
 		if _, err := Run(t.Context(), other); !isRefused(err) || !strings.Contains(err.Error(), RunID(s.plan)) {
@@ -254,7 +254,7 @@ func TestGatesThatStoppedARunAreCheckedAgain(t *testing.T) {
 		s.during("canary", func(a *Action) {
 			a.Gates = append(a.Gates, answers("it joined through the load balancer", 0, func() (journal.Verdict, string) { return verdict, "it says so" }))
 		})
-		for range 2 { // the world shows the canary done, and its gate has not passed
+		for range 2 { // the cluster shows the canary as done, and its gate has not passed
 			if r := s.run(t); r.Ended != EndedStopped || !strings.Contains(r.Why, "joined through") {
 				t.Fatalf("ended %+v; want stopped by the gate", r)
 			}

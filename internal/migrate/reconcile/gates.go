@@ -51,7 +51,7 @@ func (d *driver) stepGates(s plan.Planned) []Gate {
 	return d.StepGates(s)
 }
 
-// explained returns a gate that says what it waits for, at most once a minute and only what is new.
+// withWaitLogging returns a gate that logs what it waits for, at most once a minute and only if that has changed.
 func (d *driver) explained(g Gate) Gate {
 	check, last, told := g.Check, time.Now(), ""
 	g.Check = func(ctx context.Context) (journal.Verdict, string) {

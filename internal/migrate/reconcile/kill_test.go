@@ -14,9 +14,8 @@ import (
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
-// migrate runs a scene's plan in a process that dies at a point, 0 for never, and
-// returns how many points there were. A store or a cluster that is cut off for good
-// is what a killed process looks like from outside: nothing that the driver does
+// migrate runs a scene's plan in a process that is killed at a point, 0 for never, and returns the number of points.
+// The kill is simulated by disconnecting the store and the cluster permanently, so that nothing that the driver does
 // afterwards has any effect.
 func (s *scene) migrate(t *testing.T, at int) (points int) {
 	f := &killtest.Fuse{At: at}
@@ -61,7 +60,7 @@ func killAndResume(t *testing.T, stride int) {
 	t.Logf("%d points, before and after every write to the state store and every change of the world; killed at each %d", points, stride)
 }
 
-// sameEnd compares two clusters and the stories of their journals.
+// sameEnd compares two clusters and the traces of their journals.
 func sameEnd(t testing.TB, what string, story []string, want, got *scene) {
 	t.Helper()
 	if diff := cmp.Diff(want.backend.t.state(), got.backend.t.state()); diff != "" {

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// chooseLeg returns the leg to follow: the one in progress, or a new one.
+// choosePass returns the pass to run: the one in progress, or a new one.
 func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int) (journal.BegunDetail, error) {
 	b := journal.BegunDetail{
 		Plan: d.Plan.ID, Program: d.Program, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags,
@@ -59,7 +59,7 @@ func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int)
 	return b, err
 }
 
-// checkDirection refuses a change of direction that makes no sense.
+// checkDirection refuses a change of direction that the run's state does not allow.
 func (d *driver) checkDirection(to journal.Direction) error {
 	leg, over := d.at.leg, d.at.over()
 	again := "make a new plan: " + d.Plan.Problem.Again(d.Called)
@@ -108,8 +108,7 @@ func (d *driver) beginPlan(ctx context.Context) error {
 	return err
 }
 
-// states returns those that the cluster may be in, with what cannot be observed
-// filled in from the journal.
+// possibleStates returns the states that the cluster may be in, with unobservable facts filled in from the journal.
 func (d *driver) states() ([]plan.State, error) {
 	return d.Plan.Problem.CompleteStates(d.at.completed, d.at.halfDone(), d.world.States)
 }
@@ -143,8 +142,8 @@ func DescribeTarget(step int) string {
 	return fmt.Sprintf("the state after step %d", step)
 }
 
-// abortSteps returns the steps that take the bridges down, newest first. It refuses
-// if anything still needs one of them.
+// abortSteps returns the steps that remove the temporary changes, newest first. It refuses if anything still needs one
+// of them.
 func (d *driver) abortSteps() ([]plan.Planned, error) {
 	states, err := d.states()
 	if err != nil {

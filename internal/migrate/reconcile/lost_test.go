@@ -79,8 +79,7 @@ func TestOnlyOneOfTwoRunsThatBelieveTheyHoldTheLockCanWrite(t *testing.T) {
 	})
 }
 
-// A lock that is lost in the middle of an action ends the action, and nothing is
-// tidied up: somebody else is at it.
+// Losing the lock during an action ends the action without cleanup, since another process now owns the cluster.
 func TestLosingTheLockEndsTheActionWithoutCleanup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()

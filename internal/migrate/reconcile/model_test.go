@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// ofAnotherModel returns a plan as a muster with another model would have sealed it.
+// ofAnotherModel returns a plan file as a release with another model would have written it.
 func ofAnotherModel(t *testing.T, f plan.File) plan.File {
 	t.Helper()
 	f.ID, f.Model, f.Program = "", "0123456789ab", "1.4.0"
@@ -28,8 +28,8 @@ func ofAnotherModel(t *testing.T, f plan.File) plan.File {
 	return f
 }
 
-// A run that a muster with another model has begun can be seen, and its journal and
-// its report be read; nothing is done from what its plan says of states.
+// A run started by a release with another model can be inspected, with its journal and its report, but its plan's
+// states are never used.
 func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()

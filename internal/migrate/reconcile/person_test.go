@@ -52,7 +52,8 @@ func TestAnActionForAPersonHoldsTheRunAndDoesNotFailIt(t *testing.T) {
 	})
 }
 
-// What only a person can say ends a run that waits, too: nobody can say it there.
+// An action that needs the operator's confirmation ends even a waiting run, since the flag cannot be passed to a
+// running process.
 func TestAnActionThatOnlyAPersonCanConfirmEndsTheRun(t *testing.T) {
 	for name, wait := range map[string]bool{"one that waits": true, "one that does not": false} {
 		t.Run(name, func(t *testing.T) {

@@ -13,26 +13,25 @@ import (
 type position struct {
 	leg Leg // number 0 before the first
 
-	// begun reports whether step leg.Done has been begun.
+	// begun reports whether step pass.Done has started.
 	begun bool
 	// open are that step's actions without a successful outcome, in order.
 	open []journal.Entry
-	// facts are those observed when the last step ended, the leg began, or the plan
-	// was made, whichever was last.
+	// facts are those observed when the last step ended, the pass began, or the plan was made, whichever was last.
 	facts []plan.Fact
-	// nodes are the machines living then; nil if none were observed.
+	// nodes are the machines that were running then; nil if none were observed.
 	nodes []journal.Machine
-	// original holds the IDs of the machines that ran when the first leg began; nil if none were observed.
+	// original holds the IDs of the machines that ran when the first pass began; nil if none were observed.
 	original map[string]bool
 	// failedBefore holds the subjects of what failed validation then.
 	failedBefore map[string]bool
 	// terminating holds the IDs of the instances whose termination was journaled since the last step ended.
 	terminating map[string]bool
-	// completed are the IDs of all completed steps of all legs.
+	// completed are the IDs of the completed steps of all passes.
 	completed []plan.StepID
 	// reached is the last step of the plan that was begun and not undone; 0 if none.
 	reached int
-	// bridges are the plan's steps whose bridges may be up, oldest first.
+	// temporary are the steps whose temporary changes may be in place, oldest first.
 	bridges []plan.Planned
 	// ended and why are the last entry's result and reason, if it ended a run.
 	ended, why string
@@ -104,7 +103,7 @@ func (p *position) closeAction(action string) {
 	p.open = slices.DeleteFunc(slices.Clone(p.open), func(e journal.Entry) bool { return e.Action == action })
 }
 
-// begin applies the begin entry of a run.
+// applyBegun applies the entry that starts or resumes a pass.
 func (p *position) begin(f plan.File, e journal.Entry) error {
 	var d journal.BegunDetail
 	if err := detail(e, &d); err != nil {
@@ -114,7 +113,7 @@ func (p *position) begin(f plan.File, e journal.Entry) error {
 	case d.Plan != f.ID:
 		return fmt.Errorf("entry %d belongs to plan %.12s, not to plan %.12s", e.Seq, d.Plan, f.ID)
 	case d.Leg == p.leg.Number && d.Leg > 0:
-		return nil // the leg is resumed
+		return nil // the pass is resumed
 	case d.Leg != p.leg.Number+1:
 		return fmt.Errorf("entry %d has leg %d, which cannot follow leg %d", e.Seq, d.Leg, p.leg.Number)
 	case d.After < 0 || d.After > len(f.Steps):
@@ -201,7 +200,6 @@ func (p *position) updateReached() {
 	}
 }
 
-// legDone reports whether every step of the leg is done.
 func (p *position) legDone() bool { return p.leg.Number > 0 && p.leg.Done == len(p.leg.Steps) }
 
 // over returns how the run as a whole ended; empty while something is left to do.

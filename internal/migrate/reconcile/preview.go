@@ -19,13 +19,13 @@ type Preview struct {
 	Run     string `json:"run"`
 	// Over says why nothing is left to do; empty if something is.
 	Over string `json:"over,omitempty"`
-	// Direction is that of the leg that would be taken.
+	// Direction is the direction of the pass that would run.
 	Direction journal.Direction `json:"direction"`
 	// Steps are the remaining ones, in order.
 	Steps []PreviewStep `json:"steps"`
-	// Control holds people's requests, which a run applies before anything else.
+	// Control holds the operators' requests, which a run applies before anything else.
 	Control Control `json:"control"`
-	// Lacks is what is missing for the run to begin, one line each.
+	// Missing lists what the run needs before it can begin, one line each.
 	Lacks []string `json:"lacks,omitempty"`
 	// Failing is what fails cluster validation before the migration has begun.
 	Failing []journal.Failure `json:"failing,omitempty"`
@@ -51,8 +51,8 @@ type PreviewStep struct {
 	Minutes    int  `json:"minutes"` // estimated
 	// Downtime is the API downtime that it causes.
 	Downtime plan.Downtime `json:"downtime,omitzero"`
-	// Needs are the plan's gates before the step, evaluated now. For steps after the
-	// next one they may change with the steps before.
+	// Preconditions are the step's preconditions, evaluated now. For steps after the next one, earlier steps may change
+	// the result.
 	Needs []plan.Need `json:"needs"`
 	// Actions are what the executor would do, as far as it can tell now.
 	Actions []PreviewAction `json:"actions"`
@@ -159,7 +159,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	return p, err
 }
 
-// previewLeg adds the remaining steps of the leg to a preview, and what would keep the first of them from starting.
+// previewPass adds the remaining steps of the pass to a preview, and what would keep the first of them from starting.
 func (d *driver) previewLeg(ctx context.Context, p *Preview, shadow bool) error {
 	next, ok := d.next()
 	if !ok {
@@ -206,7 +206,7 @@ func evaluate(ctx context.Context, gates []Gate, shadow bool) (results []journal
 	return results
 }
 
-// previewer describes the remaining steps of a leg, in order.
+// previewer describes the remaining steps of a pass, in order.
 type previewer struct {
 	*driver
 	shadow   bool
@@ -281,7 +281,7 @@ func (v *previewer) plannedCommands(s plan.Planned) []string {
 	return p.Commands(s.ID, plan.Workspace{})
 }
 
-// lacks returns what the executor lacks for the rest of a leg.
+// missingInputs returns what the executor needs for the rest of a pass and does not have.
 func (d *driver) lacks(b journal.BegunDetail) []string {
 	e, ok := d.Executor.(PreflightChecker)
 	if !ok {

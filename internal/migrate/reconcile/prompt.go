@@ -98,8 +98,8 @@ func journaledAdvice(entries []journal.Entry, s plan.Planned) []string {
 
 func clockTime(t time.Time) string { return t.UTC().Format("15:04 MST") }
 
-// Lines returns the prompt as text. called identifies the cluster in commands. resume is the command that starts the run
-// again; empty while a process waits.
+// Lines returns the prompt as text. clusterArgs identifies the cluster in commands. resume is the command that starts
+// the run again; empty while a process waits.
 func (p ApprovalPrompt) Lines(called, resume string) []string {
 	downtime := "no API downtime"
 	if !p.Downtime.IsZero() {

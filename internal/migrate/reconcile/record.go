@@ -46,8 +46,8 @@ func Runs(ctx context.Context, s store.Store, cluster string) ([]string, error) 
 	return s.Names(ctx, store.Layout(cluster).Muster("runs"))
 }
 
-// Read reads one run by its ID, also one whose plan was made with another model of
-// clusters and can only be looked at; see [plan.File.Usable].
+// Read reads one run by its ID. That includes a run whose plan was made with another cluster model, which can only be
+// inspected; see [plan.File.Usable].
 func Read(ctx context.Context, s store.Store, cluster, id string) (Record, error) {
 	r := Record{ID: id}
 	key := runKey(cluster, id, "plan.json")
@@ -103,12 +103,12 @@ func underWay(r Record) int {
 	return 1
 }
 
-// Status is a run's progress, for people.
+// Status is a run's progress, for display.
 type Status struct {
 	Cluster string `json:"cluster"`
 	Run     string `json:"run"`
 	Plan    string `json:"plan"` // the plan's whole ID
-	// Leg is the current one.
+	// Pass is the current pass.
 	Leg Leg `json:"-"`
 	// Over is done, returned or aborted; empty while something is left to do.
 	Over string `json:"over,omitempty"`
@@ -119,7 +119,7 @@ type Status struct {
 	Begun bool `json:"begun"`
 	// Reached is the last step of the plan that was begun and not undone; 0 if none.
 	Reached int `json:"reached"`
-	// Up are the bridges that are up, by the IDs of their steps.
+	// Temporary has the IDs of the steps whose temporary changes may be in place.
 	Up []plan.StepID `json:"bridges"`
 	// Lock names who holds the cluster's lock, or held it last.
 	Lock    lock.State `json:"lock"`

@@ -21,7 +21,7 @@ const RollID = "roll"
 type Roll struct {
 	// Expected are the replacements that it would make now; see [ReplacementAction].
 	Expected []Action
-	// New prepares the roll. It calls nothing.
+	// New prepares the roll. It makes no API calls.
 	New func(roll.Supervisor, roll.Journal) Roller
 }
 
@@ -77,7 +77,7 @@ func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller,
 	return a.Roll.New(sup, j), sup, nil
 }
 
-// errRollPaused is how performRoll ends when the operator has asked for a pause or an abort.
+// errRollPaused is returned by runRoll when the operator has requested a pause or an abort.
 var errRollPaused = errors.New("the roll was paused")
 
 // performRoll is [driver.perform] for an action with a roll.

@@ -16,13 +16,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
-// Run carries out a plan, or resumes where an earlier run of it ended or died. It
-// blocks until the plan is done, something stops it, or ctx ends.
+// Run runs a plan, or resumes where an earlier run of it ended or was killed. It blocks until the plan is done,
+// something stops it, or ctx ends.
 //
-// A gate that does not pass is reported in the Result, not as an error. Errors are:
-// bad input, a [*lock.HeldError], a [*RefusedError], a [*MissingError], an unreachable
-// state store, the loss of the lock ([lock.ErrLost], [journal.ErrFenced]), and ctx's
-// own. Once the lock is lost nothing more is done, not even cleanup: somebody else
+// A gate that does not pass is reported in the Result, not as an error. Errors are: bad input, a [*lock.HeldError], a
+// [*RefusedError], a [*MissingError], an unreachable state store, the loss of the lock ([lock.ErrLost],
+// [journal.ErrFenced]), and ctx's own. Once the lock is lost nothing more is done, not even cleanup: another process
 // may hold it.
 func Run(ctx context.Context, cfg Config) (Result, error) {
 	if err := cfg.validate(); err != nil {
@@ -71,7 +70,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 // action's Abort, a journal entry, the release of the lock) and each read attempt.
 const cleanupTimeout = 2 * time.Minute
 
-// driver is one run.
+// driver holds the state of one call of [Run] or [DryRun].
 type driver struct {
 	Config
 	cluster, id string
@@ -84,10 +83,10 @@ type driver struct {
 	at        position
 	world     World // as last observed
 	meter     probe.Meter
-	tolerance map[string]time.Duration // tolerated gap by vantage point, from the baseline
+	tolerance map[string]time.Duration // tolerated gap by probe source, from the baseline
 }
 
-// run chooses a leg and follows it. An abort requested meanwhile is a leg of its own.
+// run chooses a pass and runs it. An abort requested meanwhile is a separate pass.
 func (d *driver) run(ctx context.Context) (Result, error) {
 	if err := d.open(ctx); err != nil {
 		return Result{}, err
@@ -143,7 +142,7 @@ func (d *driver) open(ctx context.Context) (err error) {
 	return nil
 }
 
-// nothingLeft returns the result of a run that has nothing to do; false if it has.
+// nothingLeft returns the result of a run that has nothing to do; false if work remains.
 func (d *driver) nothingLeft() (Result, bool) {
 	over := d.at.over()
 	switch {
@@ -170,10 +169,10 @@ var legNames = map[journal.Direction]string{journal.Forward: "migration", journa
 // describeModes returns "gossip -> None".
 func describeModes(p plan.Problem) string { return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To) }
 
-// begin journals that a leg begins or is resumed.
+// beginPass journals that a pass begins or is resumed.
 func (d *driver) begin(ctx context.Context, b journal.BegunDetail) error {
 	if b.Leg == d.at.leg.Number {
-		b.Facts, b.Nodes = nil, nil // those of the leg's first entry apply
+		b.Facts, b.Nodes = nil, nil // those of the pass's first entry apply
 	}
 	if err := d.write(journal.Entry{Kind: journal.Begun}, b); err != nil {
 		return err
@@ -239,7 +238,7 @@ func (d *driver) end(ctx context.Context, r Result, err error) (Result, error) {
 	return r, inOneLine(err, d.write(journal.Entry{Kind: journal.Ended, Result: r.Ended}, e))
 }
 
-// next returns the leg's next step; false after the last.
+// nextStep returns the next step of the pass; false after the last.
 func (d *driver) next() (plan.Planned, bool) {
 	if d.at.leg.Done >= len(d.at.leg.Steps) {
 		return plan.Planned{}, false
@@ -250,7 +249,7 @@ func (d *driver) next() (plan.Planned, bool) {
 // look observes the cluster, with retries.
 func (d *driver) look(ctx context.Context) error { return d.lookFor(ctx, 0) }
 
-// lookFor is look with retries for at least timeout.
+// observeFor is like observe, but retries for at least timeout.
 func (d *driver) lookFor(ctx context.Context, timeout time.Duration) error {
 	w, err := retryFor(ctx, timeout, d.Executor.Look)
 	if err != nil {

@@ -59,7 +59,7 @@ func (s *scene) position(t testing.TB) position {
 	return p
 }
 
-// release releases every hold of the plan.
+// release approves every step of the plan.
 func (s *scene) release(t testing.TB) {
 	t.Helper()
 	err := UpdateControl(context.Background(), s.store, "atlas.k8s.local", RunID(s.plan), func(c *Control) {

@@ -20,13 +20,13 @@ import (
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
-// The variables by which a test's process is told to be one that dies.
+// The environment variables that make a test process kill itself.
 const (
 	dieDir = "MUSTER_TEST_DIE_DIR"
 	dieAt  = "MUSTER_TEST_DIE_AT"
 )
 
-// TestMain runs a migration in a directory, and dies in it, when it is told to.
+// TestMain runs a migration in a directory and kills itself during it, if the environment asks for that.
 func TestMain(m *testing.M) {
 	dir := os.Getenv(dieDir)
 	if dir == "" {

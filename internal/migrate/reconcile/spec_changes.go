@@ -2,7 +2,7 @@ package reconcile
 
 import "github.com/muster-dev/muster/internal/migrate/journal"
 
-// SpecChangeNotice tells an operator that a run has edited the spec. called identifies the cluster in commands.
+// SpecChangeNotice tells an operator that a run has edited the spec. clusterArgs identifies the cluster in commands.
 func SpecChangeNotice(called string) string {
 	return "the spec was changed; if you keep it in git or in terraform-provider-kops, change it there too, " +
 		"or the next kops replace or terraform apply undoes that: muster reconcile spec-changes " + called

@@ -12,8 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 )
 
-// State computes the state of a run from its journal, its control object and the cluster's lock. No view has a computation of
-// its own. Read the lock before the record: once the lock is free, the journal has how its owner ended.
+// State computes the state of a run from its journal, its control object and the cluster's lock. Every view uses it.
+// Read the lock before the record: once the lock is free, the journal shows how its owner ended.
 func (r Record) State(l lock.State, now time.Time) (journal.RunState, error) {
 	status, err := r.Status(l)
 	if err != nil {
@@ -49,7 +49,8 @@ func (o stateInput) state() (state journal.State, since time.Time, reason string
 	return o.withoutProcess()
 }
 
-// withProcess applies the operator's requests in the order in which [driver.awaitControl] does.
+// stateWithProcess returns the state of a run whose process is alive. It applies the operator's requests in the same
+// order as [driver.awaitControl].
 func (o stateInput) withProcess() (journal.State, time.Time, string) {
 	last, pause, abort := o.last(), o.Control.Paused, o.Control.Abort
 	switch {

@@ -15,7 +15,7 @@ import (
 
 const yes = cloud.Yes
 
-// runLeg carries out the rest of the leg.
+// runPass runs the remaining steps of the pass.
 func (d *driver) runLeg(ctx context.Context) (Result, error) {
 	for {
 		s, ok := d.next()
@@ -36,7 +36,6 @@ func (d *driver) runLeg(ctx context.Context) (Result, error) {
 	}
 }
 
-// runStep carries out one step.
 func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 	if err := d.checkControl(ctx, s); err != nil {
 		return err
@@ -110,9 +109,9 @@ func (d *driver) checkUnchanged(s plan.Planned) error {
 // else may keep undoing.
 const maxRounds = 3
 
-// nextAction asks the executor what is left of a step. It does so after each action,
-// because the cluster changes: the autoscaler adds a node, a node dies. Actions that
-// were begun and are no longer left come first, so that their gates are checked.
+// nextAction asks the executor what is left of a step. It does so after each action, because the cluster changes: the
+// autoscaler adds a node, a node fails. Actions that were done but not verified come first, so that their gates are
+// checked.
 func (d *driver) nextAction(ctx context.Context, s plan.Planned, looked map[string]bool, timeout time.Duration) (Action, bool, error) {
 	left, err := retryFor(ctx, timeout, func(ctx context.Context) ([]Action, error) { return d.actions(ctx, s) })
 	if err != nil {
@@ -126,8 +125,7 @@ func (d *driver) nextAction(ctx context.Context, s plan.Planned, looked map[stri
 	return Action{}, false, nil
 }
 
-// actions returns a step's actions that were begun and are no longer left, and then
-// those that are left.
+// pendingActions returns a step's unverified actions, followed by those that remain to be done.
 func (d *driver) actions(ctx context.Context, s plan.Planned) ([]Action, error) {
 	left, err := d.Executor.Actions(ctx, s)
 	if err != nil {
@@ -191,12 +189,11 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	return d.write(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s)}, journal.IntentDetail{What: s.Title})
 }
 
-// needWithin is how long a need may take to hold, such as until a control-plane node
-// is back.
+// preconditionTimeout bounds the wait for a precondition, such as for a control-plane node to come back.
 const needWithin = 5 * time.Minute
 
-// needs returns the plan's conditions for a step as gates. Each first check uses the
-// current observation; later ones look again.
+// preconditionGates returns a step's preconditions as gates. The first check of each uses the current snapshot; later
+// ones observe again.
 func (d *driver) needs(s plan.Planned) ([]Gate, error) {
 	states, err := d.states()
 	if err != nil {
@@ -222,7 +219,7 @@ func (d *driver) needs(s plan.Planned) ([]Gate, error) {
 	return gates, nil
 }
 
-// need evaluates one need of a step against the last observation.
+// checkPrecondition evaluates a step's i-th precondition against the last snapshot.
 func (d *driver) need(s plan.Planned, i int) (journal.Verdict, string) {
 	states, err := d.states()
 	if err != nil {

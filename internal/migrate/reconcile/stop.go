@@ -9,20 +9,20 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
-// stop ends a leg early although nothing is wrong with the run itself: a gate did not
-// pass, or it is a person's turn. It travels as an error, and [Run] returns it as a Result.
+// stop ends a pass early although the run itself has no error: a gate did not pass, or the run waits for the operator.
+// It is passed up as an error, and [Run] returns it as a Result.
 type stop Result
 
 func (s stop) Error() string { return s.Ended + ": " + s.Why }
 
-// abortRequested is how a leg ends for an abort, which is the next leg.
+// abortRequested is the result of a pass that ends so that an abort can begin.
 const abortRequested = "abort asked for"
 
 func stopf(format string, args ...any) error {
 	return stop{Ended: EndedStopped, Why: redact.Text(fmt.Sprintf(format, args...))}
 }
 
-// stopBlind ends a run that cannot observe the cluster: unknown is not pass.
+// stopUnknown stops a run that cannot observe the cluster, since an unknown state does not count as a pass.
 func stopBlind(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -30,7 +30,7 @@ func stopBlind(ctx context.Context, err error) error {
 	return stopf("%v", err)
 }
 
-// resultOf tells a stop from any other error.
+// resultOf converts a [stop] into a Result, and returns any other error unchanged.
 func resultOf(err error) (Result, error) {
 	if s, ok := errors.AsType[stop](err); ok {
 		return Result(s), nil

@@ -37,7 +37,7 @@ func hasRole(p plan.Problem, group string, role cluster.Role) bool {
 	return slices.ContainsFunc(p.Groups, func(g plan.Group) bool { return g.Name == group && g.Role == role })
 }
 
-// summary is what the journal says about the current leg.
+// summary is what the journal records about the current pass.
 type summary struct {
 	replaced NodeCount
 	// passed are the checks of actions whose latest result is a pass. Those from before the last replacement are
@@ -48,7 +48,7 @@ type summary struct {
 	unfinished map[string]bool // replacements, by the IDs of their actions
 }
 
-// summarize reads the entries of a leg. [replay] has accepted them, so a detail that cannot be read only says nothing.
+// summarize reads the entries of a pass. [replay] has accepted them, so an unreadable detail is skipped.
 func summarize(f plan.File, leg Leg, entries []journal.Entry) summary {
 	sum := summary{passed: []PassedCheck{}, unfinished: map[string]bool{}}
 	current := false
@@ -100,8 +100,8 @@ func (sum *summary) count(s plan.Planned, n int) {
 	}
 }
 
-// describeCluster says what state a run that ends early leaves the cluster in, one fact a line. It goes by the journal, since
-// the cluster may be what cannot be observed.
+// describeCluster describes the state in which a run that ends early leaves the cluster, one fact per line. It uses the
+// journal, since the cluster may be unobservable.
 func (d *driver) describeCluster(s plan.Planned) []string {
 	leg := d.at.leg
 	started := "has not started"
@@ -133,7 +133,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 	return lines
 }
 
-// stepCount returns the number of the leg's last step.
+// stepCount returns the number of the last step of the pass.
 func (d *driver) stepCount() int { return d.at.leg.Steps[len(d.at.leg.Steps)-1].Number }
 
 // urgency says why a step should not stay unfinished for long; empty if it may.

@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// tidied tidies up before a new leg begins, and returns that leg from what is seen
-// then.
+// cleanUpBeforePass cleans up unfinished actions before a new pass begins, and then chooses that pass again from a new
+// snapshot.
 func (d *driver) tidied(ctx context.Context, b journal.BegunDetail, to journal.Direction, after int) (journal.BegunDetail, error) {
 	if b.Leg == d.at.leg.Number {
 		return b, nil
@@ -22,10 +22,9 @@ func (d *driver) tidied(ctx context.Context, b journal.BegunDetail, to journal.D
 	return d.chooseLeg(ctx, to, after)
 }
 
-// tidyUp runs the Abort of each action that the leg in progress has begun and not
-// completed, the last one first, and journals it. A process that was killed has not
-// done so, and a leg in another direction knows nothing of its actions: a node would
-// stay cordoned, or out of the load balancer. tidied reports whether there was any.
+// cleanUpOpenActions runs the Abort of each action that the current pass has begun and not completed, the last one
+// first, and journals it. A killed process has not done so, and a pass in another direction knows nothing of those
+// actions: a node would stay cordoned, or out of the load balancer. cleaned reports whether there was any.
 func (d *driver) tidyUp(ctx context.Context) (tidied bool, err error) {
 	s, ok := d.next()
 	if !ok || !d.at.begun || len(d.at.open) == 0 {
@@ -45,7 +44,7 @@ func (d *driver) tidyUp(ctx context.Context) (tidied bool, err error) {
 		}
 		tidied = true
 	}
-	// A roll is asked whether or not it is open: earlier releases journaled only its replacements.
+	// A roll is cleaned up even if it is not open: earlier releases journaled only its replacements.
 	if i := slices.IndexFunc(actions, func(a Action) bool { return a.Roll != nil }); i >= 0 {
 		roller, _, err := d.newRoller(s, actions[i], &outputLog{progress: d.Progress})
 		if err != nil {
@@ -69,9 +68,8 @@ func (d *driver) abandon(ctx context.Context, s plan.Planned, a Action, cleanUp 
 	return d.write(e, journal.OutcomeDetail{Error: "left unfinished because of a rollback or an abort", Evidence: evidence})
 }
 
-// halfDoneActions returns a step's actions, those that are left and those that are done
-// but unverified. An error counts only where nodes are concerned: what else was begun
-// is undone by the steps of the new leg.
+// halfDoneActions returns a step's remaining and unverified actions. It fails only if an open action concerns a node:
+// the steps of the new pass undo everything else.
 func (d *driver) halfDoneActions(ctx context.Context, s plan.Planned) ([]Action, error) {
 	actions, err := retry(ctx, func(ctx context.Context) ([]Action, error) { return d.actions(ctx, s) })
 	if err == nil || ctx.Err() != nil {

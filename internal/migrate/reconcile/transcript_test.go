@@ -48,7 +48,7 @@ func TestTranscripts(t *testing.T) {
 	})
 }
 
-// told returns the command that runs in a direction.
+// runCommand returns the transcript command that runs in a direction.
 func (s *scene) told(t *testing.T, direction journal.Direction) transcript.Command {
 	return func(string) (string, error) {
 		before := len(s.backend.t.Trace)

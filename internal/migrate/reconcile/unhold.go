@@ -7,15 +7,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// unholds reports whether a way back to after a step ends the holding of addresses. The plan's model calls that harmless
-// and leaves it, but it takes a permission and pods that may change a node's network. It ends where the run is over, and
-// no worker had a list when it began.
+// unassignsFloatingIPs reports whether a rollback to the given step removes the floating IPs. The plan's model
+// considers them harmless, but they need an IAM permission, and pods that may change a node's network. They are removed
+// by a full rollback, if no worker had an address list when the run began.
 func unholds(p plan.Problem, after int) bool {
 	listed := func(s plan.Start) bool { return s.State.Agent || s.State.Held }
 	return after == 0 && p.HoldsAddresses() && p.From == cluster.Gossip && !slices.ContainsFunc(p.Starts, listed)
 }
 
-// withUnhold adds the step that ends it to a way back.
+// withUnassignStep appends the step that removes the floating IPs to a rollback.
 func withUnhold(steps []plan.Planned) []plan.Planned {
 	return append(steps, plan.Planned{
 		Number: len(steps) + 1, ID: plan.StepHoldAddresses, Back: true,
@@ -24,7 +24,7 @@ func withUnhold(steps []plan.Planned) []plan.Planned {
 	})
 }
 
-// LeftBehind returns what the way back leaves of the steps behind it, as far as they were taken.
+// LeftBehind returns the resources of the undone steps that remain after the rollback, if those steps ran.
 func (c Config) LeftBehind() []string {
 	if unholds(c.Plan.Problem, c.To) {
 		return []string{"the reservations of the floating IPs, which keep other instances from getting them (step 1)"}

@@ -11,8 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// checkControl applies people's requests before a step and before each action. It
-// ends the leg for an abort, and ends the run or waits for a pause or an approval.
+// checkControl applies the operators' requests before a step and before each action. An abort ends the pass. For a
+// pause or a missing approval it waits, or ends the run.
 func (d *driver) checkControl(ctx context.Context, s plan.Planned) error {
 	_, err := d.awaitControl(ctx, s)
 	return err
@@ -95,8 +95,7 @@ func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
 	return nil
 }
 
-// waitReason returns what the run must wait for and how a person lifts it; empty if
-// it may continue.
+// waitReason returns what the run must wait for and how the operator ends the wait; empty if it may continue.
 func (d *driver) waitReason(c Control, s plan.Planned) (ended, why, how string) {
 	_, approved := c.Approval(d.at.leg.Number, s)
 	switch {
@@ -120,13 +119,13 @@ func (d *driver) noteContinuation(c Control, s plan.Planned, waited bool) error 
 	return nil
 }
 
-// writeNote journals a person's request.
+// writeNote journals an operator's request.
 func (d *driver) writeNote(s plan.Planned, result, what string) error {
 	return d.write(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: result}, journal.NoteDetail{What: what})
 }
 
-// awaitPerson reports that an action is a person's to do and, with Config.Wait,
-// waits until its gates pass, if they can.
+// awaitManualAction reports that the operator must perform an action. With [Config.Wait] it waits until the action's
+// gates pass, if they can in this process.
 func (d *driver) awaitPerson(ctx context.Context, s plan.Planned, a Action, missing string) error {
 	verdict := `" failed: ` // see describeFailure
 	if a.Confirm != "" {

@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// Watcher reads the run of a plan again and again, each entry of its journal once. It is not safe for concurrent use.
+// Watcher polls the run of a plan, reading each journal entry only once. It is not safe for concurrent use.
 type Watcher struct {
 	Store store.Store
 	Plan  plan.File

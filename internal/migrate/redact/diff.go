@@ -18,8 +18,8 @@ var userinfo = regexp.MustCompile(`(?:://|\bhost["']?:\s+["']?)([^\s/"]+|[^\s/:"
 // fingerprint follows each hidden piece while texts are compared, so that a secret that changes is a line that changes.
 var fingerprint = regexp.MustCompile(`\x00[0-9a-f]{64}`)
 
-// Diff returns a unified diff of two versions of a file for people, who paste diffs into chats and tickets. It hides the values
-// of the YAML keys secret and password, and credentials in URLs. Line numbers are those of the file.
+// Diff returns a unified diff of two versions of a file that is safe to paste into chats and tickets. It hides the
+// values of the YAML keys secret and password, and credentials in URLs. Line numbers are those of the file.
 func Diff(name, before, after string) string {
 	return fingerprint.ReplaceAllString(udiff.Unified(name, name, hideSecrets(before), hideSecrets(after)), "")
 }

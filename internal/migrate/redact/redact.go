@@ -82,8 +82,8 @@ func HasSecret(text string) bool {
 // privateURL matches a URL with a user or a query, either of which may be a credential.
 var privateURL = regexp.MustCompile(`://[^/\s|]*@|://[^\s|]*\?`)
 
-// FlagMayHaveSecret is [HasSecret] for a flag's value that is stored or printed whole, where a doubt is enough not to. If the
-// flag's placeholder has the form NAME=COMMAND, the name is the operator's label, and "check-token=true" is no secret.
+// FlagMayHaveSecret is a stricter [HasSecret], for a flag's value that would be stored or printed whole. If the flag's
+// placeholder has the form NAME=COMMAND, the name is the operator's label, so "check-token=true" is not a secret.
 func FlagMayHaveSecret(placeholder, value string) bool {
 	if _, rest, named := strings.Cut(value, "="); named && strings.Contains(placeholder, "=") {
 		value = rest

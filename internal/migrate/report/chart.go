@@ -20,7 +20,7 @@ const (
 	minLabelShare = 0.022
 )
 
-// availabilityCharts draws all paths over the same time axis: a row for each vantage point, with a thin line where
+// availabilityCharts draws all paths over the same time axis: a row for each probe source, with a thin line where
 // probes succeeded, red blocks as tall as the share that failed, and gaps where nothing was measured. Above them are
 // the steps.
 func (m Migration) availabilityCharts(p *page.Page) {
@@ -72,7 +72,7 @@ func (m Migration) stepBand(p *page.Page) {
 	p.Put("</div></div>\n")
 }
 
-// pathRow draws one path from one vantage point.
+// pathRow draws one path from one probe source.
 func (m Migration) pathRow(p *page.Page, name string, a probe.Availability) {
 	span := m.span()
 	label := fmt.Sprintf("%s from %s: %s sent, %s failed, longest gap %s", name, a.Vantage, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest))

@@ -17,7 +17,7 @@ type Downtime struct {
 	plan.Downtime
 	Direction journal.Direction `json:"direction"`
 	Step      int               `json:"step"` // its number among those of its direction
-	// Measured has, for each vantage point, the path with the shortest gap. It is empty if nothing was measured.
+	// Measured has, for each probe source, the path with the shortest gap. It is empty if nothing was measured.
 	Measured []probe.Availability `json:"measured"`
 }
 
@@ -63,7 +63,7 @@ func (d Downtime) stepLabel() string {
 	return MigrationStep{Direction: d.Direction, Number: d.Step}.label()
 }
 
-// measuredLines describes the measurements, one line for each vantage point.
+// measuredLines describes the measurements, one line for each probe source.
 func (d Downtime) measuredLines() (lines []string) {
 	for _, a := range d.Measured {
 		lines = append(lines, fmt.Sprintf("measured from %s: longest gap %s, %s of %s probes failed", a.Vantage, FormatGap(a.Longest), humanize.Thousands(a.Failed), humanize.Thousands(a.Sent)))

@@ -40,7 +40,7 @@ var pathNames = map[probe.Path]string{
 	probe.LocalBalancer: "through muster-agent on the node",
 }
 
-// describePath returns the name of a path and its totals over all vantage points.
+// describePath returns the name of a path and its totals over all probe sources.
 func describePath(paths []probe.Availability) (name, figures string) {
 	var sum probe.Availability
 	for _, a := range paths {
@@ -194,7 +194,7 @@ func (m Migration) replaced() string {
 	return humanize.Count(m.Replacements.Total, "node") + " replaced, " + m.perWorker()
 }
 
-// label identifies a step for people: one of the plan by its number, others by direction and number.
+// label identifies a step in a report: a step of the plan by its number, others by direction and number.
 func (s MigrationStep) label() string {
 	if s.Direction == journal.Forward {
 		return fmt.Sprint(s.Number)
@@ -266,7 +266,7 @@ func (r Run) endText() string {
 	}
 }
 
-// describe returns the way back as text.
+// describe returns the rollback as text.
 func (r Rollback) describe() string {
 	switch {
 	case r.None != "":

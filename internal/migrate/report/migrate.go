@@ -61,7 +61,7 @@ type builder struct {
 	m      Migration
 	facts  []plan.Fact         // the latest facts
 	routes map[pathKey]int     // indexes into m.Availability
-	leg    journal.BegunDetail // the current leg
+	leg    journal.BegunDetail // the current pass
 	first  int                 // index of its first step in m.Steps
 
 	duringDowntime map[int][]probe.Availability // by index in m.Steps
@@ -121,7 +121,7 @@ func (b *builder) begun(e journal.Entry, d journal.BegunDetail) error {
 	return nil
 }
 
-// stepIndex returns the index in m.Steps of the entry's step; -1 if the current leg has no such step.
+// stepIndex returns the index in m.Steps of the entry's step; -1 if the current pass has no such step.
 func (b *builder) stepIndex(e journal.Entry) int {
 	i := slices.IndexFunc(b.m.Steps[b.first:], func(s MigrationStep) bool { return s.key() == e.Step })
 	if i < 0 {
@@ -130,7 +130,7 @@ func (b *builder) stepIndex(e journal.Entry) int {
 	return b.first + i
 }
 
-// step returns the entry's step, which must be one of the current leg.
+// updateStep records the entry in its step, which must belong to the current pass, and returns the step.
 func (b *builder) step(e journal.Entry) (*MigrationStep, error) {
 	i := b.stepIndex(e)
 	if i < 0 {
@@ -151,8 +151,8 @@ func (b *builder) step(e journal.Entry) (*MigrationStep, error) {
 	return s, nil
 }
 
-// trackBridge records that a step which puts up a bridge has begun, or that one which takes it down is done. As soon
-// as the former has begun, the bridge may be up.
+// trackTemporaryChange records that a step which makes a temporary change has begun, or that a step which removes one
+// is done. The change may be in place as soon as its step has begun.
 func (b *builder) trackBridge(s *MigrationStep, e journal.Entry) {
 	steps := b.file.Steps
 	if b.leg.Direction != journal.Forward {
@@ -174,7 +174,7 @@ func (b *builder) trackBridge(s *MigrationStep, e journal.Entry) {
 	}
 }
 
-// action returns the entry's action and its step.
+// updateAction records the entry in its action and step, and returns both.
 func (b *builder) action(e journal.Entry) (*MigrationAction, *MigrationStep, error) {
 	s, err := b.step(e)
 	if err != nil {
@@ -242,9 +242,9 @@ func (b *builder) outcome(e journal.Entry, d journal.OutcomeDetail) error {
 	return nil
 }
 
-// countExchanged counts machines that were replaced by something other than an action: for each group the smaller of
-// how many went and how many came, without those that actions have counted. A group that shrinks loses machines without
-// replacement.
+// addExternalReplacements counts machines that were replaced by something other than an action: for each group the
+// smaller of how many were terminated and how many launched, without those that actions have counted. A group that
+// shrinks loses machines without replacement.
 func (b *builder) countExchanged(e journal.Entry, d journal.OutcomeDetail) {
 	born := map[string]int{}
 	for _, n := range d.Born {
@@ -267,8 +267,8 @@ func (b *builder) countExchanged(e journal.Entry, d journal.OutcomeDetail) {
 	}
 }
 
-// completeStep is called for each step that is done. After the last one of a rollback, the plan's steps that it
-// covered are marked as taken back.
+// completeStep is called for each step that is done. After the last step of a rollback, it marks the plan's steps that
+// the rollback covered as rolled back.
 func (b *builder) completeStep(at *MigrationStep) {
 	if b.leg.Direction != journal.Back || at != &b.m.Steps[len(b.m.Steps)-1] {
 		return

@@ -25,8 +25,8 @@ type Migration struct {
 	To      string `json:"to"`
 	Via     string `json:"via"`
 	Plan    string `json:"plan"` // the plan's ID
-	// Verdict is pass if every step was done and all its gates passed; fail if the run was stopped, aborted or taken
-	// back; unknown while there is more to come.
+	// Verdict is pass if every step was done and all its gates passed; fail if the run was stopped, aborted or rolled
+	// back; unknown while it is unfinished.
 	Verdict journal.Verdict `json:"verdict"`
 	// RunState is zero in the result of [Migrate], since the journal alone does not decide it. [FromRecord] sets it.
 	journal.RunState
@@ -44,7 +44,7 @@ type Migration struct {
 	Availability []probe.Availability `json:"availability"`
 	// Downtime is the API downtime that the plan announced, as measured.
 	Downtime []Downtime `json:"downtime,omitempty"`
-	// Unmeasured are the vantage points that did not measure.
+	// Unmeasured are the probe sources that did not measure.
 	Unmeasured  []journal.Unmeasured `json:"unmeasured,omitempty"`
 	Permissions []Permission         `json:"permissions"`
 	Bridges     []Bridge             `json:"bridges"`
@@ -67,7 +67,7 @@ type Run struct {
 	Direction journal.Direction `json:"direction"`
 	By        string            `json:"by"`
 	Token     uint64            `json:"token"`
-	Program   string            `json:"program,omitempty"` // muster's version
+	Program   string            `json:"program,omitempty"`
 	Began     time.Time         `json:"began"`
 	Ended     time.Time         `json:"ended"`
 	// Result is how it ended; empty if it was killed or is still running.
@@ -134,7 +134,7 @@ type Node struct {
 	At     time.Time `json:"at"`
 }
 
-// Permission is what a role may do before the first step and after the last one that is done.
+// Permission is what a role is allowed to do before the first step and after the last one that is done.
 type Permission struct {
 	Role   string `json:"role"`
 	Before string `json:"before"` // digest of its policies
@@ -150,26 +150,27 @@ type Permission struct {
 // Changed reports whether the role's permissions changed.
 func (p Permission) Changed() bool { return p.Before != p.After }
 
-// Bridge is a bridge of the plan: something that is in place only while the plan runs.
+// TemporaryChange is a change that is in place only while the plan runs, such as a temporary gossip record or IAM
+// policy.
 type Bridge struct {
 	ID    plan.StepID `json:"id"`
 	Title string      `json:"title"`
 	Step  string      `json:"step"` // the step that put it in place
 	By    string      `json:"by"`
 	Up    time.Time   `json:"up"`            // when that step began
-	Down  time.Time   `json:"down,omitzero"` // when it was removed for certain; zero if it may still be up
+	Down  time.Time   `json:"down,omitzero"` // when it was removed for certain; zero if it may still be in place
 	// TakenDown is the step that removed it.
 	TakenDown string `json:"takenDownIn,omitempty"`
 }
 
-// Rollback is the way back from the state after a step to where the plan began.
+// Rollback is the rollback from the state after a step to where the plan began.
 type Rollback struct {
 	plan.WayBack
 	Titles []string  `json:"titles"` // of its steps
 	At     time.Time `json:"at"`     // when that step ended
 }
 
-// Command is what a person told a run to do.
+// Command is an operator's command to a run, such as an approval.
 type Command struct {
 	At   time.Time `json:"at"`
 	By   string    `json:"by"`
@@ -185,8 +186,8 @@ type JournalRef struct {
 	Head    string `json:"head"` // SHA-256 of the last entry as stored
 }
 
-// ReplacedOnTheWay counts the nodes replaced on the last leg of a direction, by group. A leg back begins with its
-// first step.
+// ReplacedInLastPass counts the nodes replaced in the last pass of a direction, by group. A rollback or an abort begins
+// with its step 1.
 func (m Migration) ReplacedOnTheWay(d journal.Direction) map[string]int {
 	count := map[string]int{}
 	for i := len(m.Steps) - 1; i >= 0; i-- {

@@ -262,8 +262,7 @@ func TestTheVerdictInWords(t *testing.T) {
 	}
 }
 
-// A bridge counts as up from the beginning of its step until it was removed, in whatever
-// direction that was.
+// A temporary change counts as in place from the beginning of its step until its removal, in any direction.
 func TestMigrateSaysHowLongBridgesWereUp(t *testing.T) {
 	at := func(entry int) time.Time { return epoch.Add(time.Duration(entry-1) * time.Minute) }
 	bridged := func() plan.File {
@@ -310,7 +309,7 @@ func having(b Bridge, change func(*Bridge)) Bridge {
 	return b
 }
 
-// A resumed run shows only what was replaced on its leg.
+// A resumed run shows only what was replaced in its pass.
 func TestReplacedOnTheWay(t *testing.T) {
 	d := &journalWriter{t: t, by: "ada@host"}
 	d.begun().action(roll, "i-1", journal.Pass).action(roll, "i-2", journal.Fail).ended("stopped", "")
@@ -404,7 +403,7 @@ func TestTheHTMLPageIsClosedToWhatItShows(t *testing.T) {
 		return m
 	}
 	want := elements(t, build(t, "x").HTML())
-	// Details are two steps, what an action said, and two roles.
+	// Details are two steps, an action's messages, and two roles.
 	if want["svg"] != 1 || want["script"] != 0 || want["details"] != 5 {
 		t.Fatalf("%d drawings, %d scripts, %d details; want 1, 0, 5", want["svg"], want["script"], want["details"])
 	}

@@ -25,7 +25,6 @@ func (m Migration) nodes(p *page.Page) {
 	p.Table([]string{"instance group", "node", "=in step", "=at"}, rows)
 }
 
-// permissions renders how the permissions of each role changed.
 func (m Migration) permissions(p *page.Page) {
 	p.Put("<h2>Permissions</h2>\n")
 	if len(m.Permissions) == 0 {
@@ -63,8 +62,8 @@ func (m Migration) bridges(p *page.Page) {
 	p.Table([]string{"change", "~by", "=made", "=removed", "=removed in step"}, rows)
 }
 
-// waysBack renders the way back from where the cluster is, and from after each earlier step. Consecutive steps with
-// the same way back share a row.
+// renderRollbacks renders the rollback from the current state, and from after each earlier step. Consecutive steps with
+// the same rollback share a row.
 func (m Migration) waysBack(p *page.Page) {
 	p.Put("<h2>Rollback</h2>\n")
 	if len(m.Rollback) == 0 {

@@ -47,7 +47,7 @@ func (s MigrationStep) tags() page.Markup {
 	return all
 }
 
-// commands renders what people told the run at a step.
+// renderCommands renders the operator's commands at a step.
 func (m Migration) commands(p *page.Page, s MigrationStep) {
 	for _, r := range m.Said {
 		if r.Direction == s.Direction && r.Step == s.key() {

@@ -57,7 +57,7 @@ func (m Migration) Text() string {
 	}, b.String())
 }
 
-// permissionChanges renders changed permissions, and bridges.
+// writePermissionChanges renders changed permissions, and temporary changes.
 func (m Migration) permissionChanges(b *strings.Builder) {
 	if len(m.Permissions) > 0 {
 		b.WriteString("\nPERMISSIONS\n")

@@ -19,7 +19,8 @@ const (
 
 	// taint marks a group's outdated nodes, so that evicted pods avoid them and move only once.
 	taint verb = "taint"
-	// withhold and admit keep a new control-plane instance out of the API load balancer until its API server is ready.
+	// withholdTraffic and admitTraffic keep a new control-plane instance out of the API load balancer until its API
+	// server is ready.
 	withhold verb = "withhold"
 	admit    verb = "admit"
 )
@@ -63,7 +64,6 @@ func (a action) String() string {
 	}
 }
 
-// summarize joins the first few of some items.
 func summarize(items []string, separator string) string {
 	const most = 3
 	if len(items) > most {

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// cleanup is what returns one group's nodes to service.
+// cleanup lists the changes that return one group's nodes to service.
 type cleanup struct {
 	group    string
 	uncordon []string
@@ -19,8 +19,8 @@ type cleanup struct {
 	untaint  []string
 }
 
-// cleanups decides how to return the nodes in progress to service. It is a pure function of the view. Whatever has a Node
-// stays, whether or not it works: it may run pods, and somebody may want to examine it.
+// planCleanups decides how to return the nodes in progress to service. It is a pure function of the view. An instance
+// that has a Node is kept even if it is broken: it may run pods, and the operator may want to examine it.
 func cleanups(v *view) (all []cleanup) {
 	for _, g := range v.groups {
 		if !g.rolled {

@@ -34,11 +34,11 @@ type Options struct {
 	// TerminateSerially is for a [Cloud] whose Terminate must not be called concurrently.
 	TerminateSerially bool
 	Journal           Journal
-	// Orders are read from the [Supervisor] before each observation.
+	// Controls are read from the [Supervisor] before each observation.
 	Orders
 }
 
-// Orders are what an operator can change while a roll runs.
+// Controls are the settings that an operator can change while a roll runs.
 type Orders struct {
 	// MaxAway is the limit for workers; zero means the spec's.
 	MaxAway limit.Amount
@@ -90,9 +90,10 @@ type Cloud interface {
 	Terminate(ctx context.Context, i Instance, log func(string)) error
 }
 
-// Supervisor records and steers a roll. An error from any method stops the roll. CheckLock and Log are called concurrently.
+// Supervisor records and controls a roll. An error from any method stops the roll. CheckLock and Log are called
+// concurrently.
 type Supervisor interface {
-	// Orders returns the operator's current orders.
+	// Controls returns the operator's current settings.
 	Orders(ctx context.Context) (Orders, error)
 	// CheckLock fails unless this process holds the cluster's lock. It is called right before each change.
 	CheckLock(ctx context.Context) error

@@ -9,8 +9,8 @@ func (v *view) mayTerminate(g *groupView, i *instanceView) (reason string, ok bo
 	return reason, reason != "" && (!g.ControlPlane || len(v.controlPlaneFailures(i.ID)) == 0)
 }
 
-// evidence says why no pod can be running on an instance; empty if one may be. That an instance has no Node is no evidence
-// by itself: somebody may have deleted the Node of a working machine, or the API server may be another cluster's.
+// whySafeToTerminate returns why no pod can be running on an instance; empty if one may be. A missing Node alone is no
+// evidence: someone may have deleted the Node of a working machine, or the API server may be another cluster's.
 func (v *view) evidence(i *instanceView) string {
 	// Only a snapshot from after the drain shows that the node is still cordoned, and how the rest of the cluster is now.
 	drained := i.did(drain) && !v.Time.Before(i.done[drain])

@@ -21,7 +21,7 @@ type history struct {
 	failed     time.Time // when the cluster as a whole last failed validation, or could not be observed
 }
 
-// record is the history of one instance. Times are zero while they do not apply.
+// instanceHistory is what a roll remembers about one instance. Times are zero while they do not apply.
 type record struct {
 	// fresh instances were launched so recently that they may still be booting.
 	fresh        bool
@@ -140,7 +140,6 @@ func (h *history) isFirst(a action) bool {
 	return a.instance.Outdated && !a.instance.Warm && (r == nil || r.began.IsZero())
 }
 
-// begin records that an action begins.
 func (h *history) begin(a action, now time.Time) {
 	h.running++
 	if a.verb == taint {
@@ -165,7 +164,6 @@ func (h *history) begin(a action, now time.Time) {
 	h.find(id).began = now
 }
 
-// end records that an action has ended.
 func (h *history) end(a action, succeeded bool, now time.Time) {
 	h.running--
 	if a.verb == taint {
@@ -182,11 +180,9 @@ func (h *history) end(a action, succeeded bool, now time.Time) {
 	}
 }
 
-// finish records that a replacement is complete.
 func (h *history) finish(done *replacement, now time.Time) {
 	h.replacements = slices.DeleteFunc(h.replacements, func(r *replacement) bool { return r == done })
 	h.progressed = now
 }
 
-// busy reports whether an action is in progress.
 func (h *history) busy() bool { return h.running > 0 }

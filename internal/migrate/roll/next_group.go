@@ -69,7 +69,7 @@ func (s *groupScheduler) emptyWarmPool() {
 	}
 }
 
-// begin begins the replacement of an instance, if the limits and the state of the cluster allow it.
+// tryBeginReplacement begins to replace an instance, if the limits and the state of the cluster allow it.
 func (s *groupScheduler) begin(i *instanceView) bool {
 	if s.free <= 0 || i.status == available && s.all.blocked {
 		return false
@@ -98,7 +98,7 @@ func (s *groupScheduler) continueReplacements() {
 			s.free = 0
 		case !i.inProgress() || i.running != "":
 		case !i.did(deregister):
-			// This is not held up: for a detached instance the load balancers' delay passes while its replacement boots.
+			// This never waits: for a detached instance the deregistration delay passes while its replacement boots.
 			s.add(deregister, i)
 			s.taintOutdated()
 		case s.all.evidence(i) != "" && i.status != joining:
@@ -117,15 +117,17 @@ func (s *groupScheduler) continueReplacements() {
 	}
 }
 
-// holdsUp reports whether a replacement in progress waits for the capacity that a disposable instance without a Node fails
-// to provide. That instance goes whatever the limit: no place would ever become free for it.
+// blocksReplacement reports whether a replacement in progress waits for the capacity that a disposable instance without
+// a Node fails to provide. That instance is replaced regardless of the limit, since no slot would ever become free for
+// it.
 func (s *groupScheduler) holdsUp(i *instanceView) bool {
 	return i.status == disposable && i.Node == nil && !s.ControlPlane && s.spare <= 0 &&
 		s.count(func(o *instanceView) bool { return o.inProgress() && o.status == available }) > 0
 }
 
-// waitsForItself reports whether the group lacks nothing but the nodes that the roll has taken out of service, and none of
-// them is being worked on. That happens when the limit is lowered below their number; they then go one at a time.
+// isDeadlocked reports whether the group lacks only the nodes that the roll has taken out of service, and none of them
+// has an action in progress. That happens when the limit is lowered below their number; they are then drained one at a
+// time.
 func (s *groupScheduler) waitsForItself() bool {
 	isBusy := func(i *instanceView) bool { return i.running != "" || i.did(drain) }
 	leavingNodes := s.countStatus(leaving)

@@ -22,8 +22,8 @@ var (
 	seed = flag.Uint64("roll.seed", 0, "its only seed, whose transcript is then printed")
 )
 
-// The world checks the invariants: no registered node is terminated undrained or without the lock, etcd keeps its quorum,
-// and no more nodes are away than the limit. Once the faults have ended, the roll must complete.
+// The fake cluster checks the invariants: no registered node is terminated undrained or without the lock, etcd keeps
+// its quorum, and no more nodes are away than the limit. Once the injected faults have ended, the roll must complete.
 func TestRandomFaultsBreakNoInvariant(t *testing.T) {
 	first, last := uint64(1), *runs
 	if *seed != 0 {
@@ -51,7 +51,7 @@ type tally map[string]int
 
 var faultKinds = []string{"cordon", "uncordon", "node fails", "instance dies", "critical pod", "wrong context", "lock stolen", "kill", "limit", "scale"}
 
-// faults drives a random world through random faults.
+// faults injects random faults into a random fake cluster.
 type faults struct {
 	*world
 	rand    *rand.Rand

@@ -38,7 +38,7 @@ type result struct {
 	err error
 }
 
-// New returns a roll. It calls nothing.
+// New returns a roll. It makes no API calls.
 func New(c Config) *Roll {
 	return &Roll{Config: c, history: newHistory(time.Now(), c.Journal.Unfinished), results: make(chan result)}
 }
@@ -124,8 +124,8 @@ func (r *Roll) observe(ctx context.Context) *view {
 	return newView(s, r.history, r.Options)
 }
 
-// scheduleObservation follows an observation that has just ended. On average a roll makes at most two in each interval, and
-// pauses for as long as they take, so that a large cluster's APIs are not asked all the time.
+// scheduleObservation sets the time of the next observation. On average a roll makes at most two in each interval, and
+// pauses for as long as they take, to limit the load on a large cluster's APIs.
 func (r *Roll) scheduleObservation(took time.Duration) {
 	r.due = time.Now().Add(max(r.Interval-took, took))
 	period := max(r.Interval/2, 2*took)
@@ -135,8 +135,8 @@ func (r *Roll) scheduleObservation(took time.Duration) {
 	r.earliest = r.earliest.Add(period)
 }
 
-// await returns when the next observation is due, or sooner if an action has ended or something has passed validation for
-// long enough.
+// awaitNextObservation returns when the next observation is due, or sooner if an action has ended or something has
+// passed validation for long enough.
 func (r *Roll) await(ctx context.Context, v *view) error {
 	earliest := time.Now().Add(max(minPause, time.Until(r.earliest)))
 	due := time.NewTimer(max(time.Until(earliest), time.Until(v.minReadyEnds(r.due))))

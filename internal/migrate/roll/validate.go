@@ -35,7 +35,6 @@ func (g Group) shortage() Failure {
 	return Failure{"instance group " + g.Name, fmt.Sprintf("has %s of %s", humanize.Thousands(g.Desired-g.missing()), humanize.Count(g.Desired, "instance"))}
 }
 
-// unavailable says why an instance is not available.
 func (v *view) unavailable(i *instanceView) Failure {
 	f, fails := i.failure()
 	switch {
@@ -76,8 +75,8 @@ func (v *view) blockers() []Failure {
 	return failures
 }
 
-// watched returns the instances of a group whose failures concern the roll. In a group that is done, these are the ones
-// that the run has launched: a fault of the new launch template may show late.
+// relevantInstances returns the instances of a group whose failures concern the roll. In a finished group, these are
+// the ones that the run has launched: an error in the new launch template may show late.
 func (v *view) watched(g *groupView) []*instanceView {
 	switch {
 	case g.ControlPlane || v.hasWork(g):
@@ -88,8 +87,8 @@ func (v *view) watched(g *groupView) []*instanceView {
 	return nil
 }
 
-// controlPlaneFailures returns why the control plane could not do without an instance, which may be a worker. It must
-// have all its instances, and every other one must be available, so that etcd keeps its quorum.
+// controlPlaneFailures returns why the control plane is not healthy enough for an instance, which may be a worker, to
+// be removed. It must have all its instances, and every other one must be available, so that etcd keeps its quorum.
 func (v *view) controlPlaneFailures(without string) []Failure {
 	failures := v.etcdFailures()
 	for _, g := range v.groups {
@@ -108,7 +107,7 @@ func (v *view) controlPlaneFailures(without string) []Failure {
 	return failures
 }
 
-// pending returns everything that the roll may be waiting for, the gravest first.
+// pendingFailures returns everything that the roll may be waiting for, the most serious first.
 func (v *view) pending(blockers []Failure) []Failure {
 	failures := slices.Clone(blockers)
 	for _, g := range v.groups {
@@ -128,7 +127,7 @@ func (v *view) pending(blockers []Failure) []Failure {
 	return failures
 }
 
-// overdue returns the failures of the watched instances that have not worked for [Options.JoinTimeout].
+// overdueFailures returns the failures of the relevant instances that have not worked for [Options.JoinTimeout].
 func (v *view) overdue() (failures []Failure) {
 	for _, g := range v.groups {
 		for _, i := range v.watched(g) {

@@ -4,15 +4,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
-// status is what an instance means to the roll.
+// status is an instance's state in the roll.
 type status int
 
 const (
 	// available: it has passed validation for [Options.MinReady].
 	available status = iota
-	// joining: it is new and has not been available yet. It takes up a place within the limit, and holds up nothing else.
+	// joining: it is new and has not been available yet. It counts against the limit, but blocks nothing else.
 	joining
-	// failing: it does not pass validation, which holds up the roll.
+	// failing: it does not pass validation, which blocks the roll.
 	failing
 	// disposable: it is outdated, and is stopped, or was launched during the run and never registered, or is a broken node
 	// of the migration that is being rolled back. It is replaced first, whether or not the cluster passes validation.
@@ -30,7 +30,7 @@ type instanceView struct {
 	status status
 }
 
-// detached also holds while the cloud does not show the detachment yet.
+// isDetached is also true while the cloud does not show the detachment yet.
 func (i *instanceView) detached() bool { return i.Detached || i.began(detach) }
 
 // inProgress reports whether the instance's replacement has begun.
@@ -73,8 +73,8 @@ func (g *groupView) outdated() int {
 	return g.count(func(i *instanceView) bool { return i.Outdated && i.status != terminated })
 }
 
-// away counts the nodes that are away, whoever is the cause: those in progress, or the places that no settled node fills.
-// A disposable instance keeps its place until its own turn.
+// awayCount counts the nodes that are away for any reason: those being replaced, or the slots that no available node
+// fills. A disposable instance keeps its slot until its own replacement begins.
 func (g *groupView) away() int {
 	filled := g.count(func(i *instanceView) bool {
 		return (i.status == available || i.status == disposable) && !i.inProgress()
@@ -187,7 +187,6 @@ func (v *view) hasWork(g *groupView) bool {
 	return g.rolled && (v.wantsMore(g) || g.unfinished() > 0 || len(g.warm) > 0)
 }
 
-// wantsMore reports whether further replacements are to begin in a group.
 func (v *view) wantsMore(g *groupView) bool {
 	return g.rolled && g.outdated() > 0 && (!v.Canary || g.newNodes() == 0)
 }

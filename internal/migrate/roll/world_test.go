@@ -15,8 +15,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
-// world is a cluster in virtual time, with groups that behave as Auto Scaling groups do. It is the roll's Cluster, Cloud and
-// Supervisor, and it fails the test when the roll breaks an invariant. It judges by its own state, never by the roll's.
+// fakeCluster is a cluster in virtual time, with groups that behave as Auto Scaling groups do. It is the roll's
+// Cluster, Cloud and Supervisor, and it fails the test when the roll breaks an invariant. It checks against its own
+// state, never the roll's.
 type world struct {
 	t     *testing.T
 	began time.Time
@@ -163,7 +164,7 @@ func (w *world) logf(format string, args ...any) {
 	}
 }
 
-// do changes the world as somebody other than the roll.
+// do changes the cluster from outside the roll.
 func (w *world) do(what string, change func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -65,7 +65,7 @@ func (e envelope) message(digest []byte) []byte {
 	return append([]byte(magic), ssh.Marshal(signed{e.Namespace, e.Reserved, e.Hash, digest})...)
 }
 
-// Sign signs a message for a namespace, and returns an armoured signature with a final newline.
+// Sign signs a message for a namespace, and returns an armored signature with a final newline.
 func Sign(key ssh.Signer, namespace string, message []byte) ([]byte, error) {
 	algorithm, err := algorithmFor(key.PublicKey())
 	if err != nil {
@@ -85,7 +85,7 @@ func Sign(key ssh.Signer, namespace string, message []byte) ([]byte, error) {
 	return armour(append([]byte(magic), ssh.Marshal(e)...), keygenWidth), nil
 }
 
-// Line widths of an armour, in characters.
+// Line widths of an armored signature, in characters.
 const (
 	keygenWidth = 70
 	pemWidth    = 64

@@ -4,6 +4,6 @@ package subprocess
 
 import "syscall"
 
-// processGroup puts a command in its own process group. Without a parent-death signal it
-// outlives a killed parent; meanwhile the term of the cluster's lock keeps others away.
+// processGroup puts a command in its own process group. Without a parent-death signal it outlives a killed parent;
+// meanwhile the lease of the cluster's lock keeps other runs out.
 func processGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

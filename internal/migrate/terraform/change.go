@@ -11,14 +11,13 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
-// Change is a file and what it should be.
+// Change is a file's current and desired content.
 type Change struct {
 	Name     string // below the directory
 	Old, New []byte
 }
 
-// Diff returns a change for people, with packed boot configurations unpacked and without
-// passwords.
+// Diff returns a change as a unified diff, with compressed boot configurations expanded and without passwords.
 func (d *Dir) Diff(c Change) string {
 	return humanize.Escape(redact.Diff(d.Join(c.Name), readable(c.Old), readable(c.New)))
 }

@@ -30,7 +30,7 @@ type ResourceChange struct {
 // Err returns the problems in one line; nil if there are none.
 func (r Result) Err() error { return inOneLine(r.Problems) }
 
-// Check judges whether a saved plan was made from the directory, and applies all of a step and nothing else. The error
+// Check verifies that a saved plan was made from the directory, and applies all of a step and nothing else. The error
 // means that the directory cannot be read.
 func (d *Dir) Check(p *SavedPlan, s Step) (Result, error) {
 	if !Applies(s.ID) {
@@ -57,7 +57,7 @@ func (d *Dir) Check(p *SavedPlan, s Step) (Result, error) {
 	return c.Result, nil
 }
 
-// A checker judges one saved plan.
+// A checker checks one saved plan.
 type checker struct {
 	Result
 	dir       *Dir
@@ -66,7 +66,7 @@ type checker struct {
 	byAddress map[string]*resource // without the module
 	selected  []*resource
 	allowed   map[*resource]bool // what the step may change
-	covered   map[*resource]bool // what the saved plan has looked at
+	covered   map[*resource]bool // what the saved plan includes
 }
 
 func (d *Dir) newChecker(s Step) (*checker, error) {
@@ -97,7 +97,6 @@ func (c *checker) report(p Problem) {
 	}
 }
 
-// check judges what a saved plan does to one resource.
 func (c *checker) check(change plannedChange) {
 	var r *resource
 	if change.ModuleAddress == c.step.Module {
@@ -117,7 +116,8 @@ func (c *checker) check(change plannedChange) {
 	}
 }
 
-// objection returns what speaks against a change, if anything. r is nil if the files do not have the resource.
+// rejectionReason returns why a change is not allowed; an empty code if it is. r is nil if the files do not have the
+// resource.
 func (c *checker) objection(r *resource, change plannedChange, action string) (Code, string) {
 	switch {
 	case action == Delete && r == nil && c.announcesDeletion(change):
@@ -169,7 +169,7 @@ func (c *checker) isDrift(r *resource, action string) bool {
 	return action == Update && !matters && code == EarlierStep
 }
 
-// otherStep objects to a change that belongs to another step.
+// wrongStepReason returns why a change that belongs to another step is not allowed.
 func (c *checker) otherStep(r *resource) (Code, string) {
 	owner := c.step.owner(c.stages, r)
 	switch at, now := slices.Index(c.step.Plan, owner), slices.Index(c.step.Plan, c.step.ID); {

@@ -15,11 +15,11 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// kOps looks up the load balancer's addresses in the cluster's VPC. With Terraform it does not know the ID of a VPC that it made
-// itself (v1.36.2:upup/pkg/fi/cloudup/awstasks/network_load_balancer.go:375), finds none, however often it is run, and has
-// workers ask a name that nothing resolves.
+// kOps looks up the load balancer's addresses in the cluster's VPC. With Terraform it does not know the ID of a VPC
+// that it created itself (v1.36.2:upup/pkg/fi/cloudup/awstasks/network_load_balancer.go:375), so it never finds any,
+// and configures workers with a name that nothing resolves.
 
-// Balancer is what kOps asks AWS about the API's load balancer.
+// Balancer is the information on the API load balancer that kOps would read from AWS.
 type Balancer struct {
 	DNSName string
 	// Addresses are those of its network interfaces. Public IPv4 addresses are ignored,
@@ -93,7 +93,7 @@ func (d *Dir) Complete(lb Balancer) ([]Change, error) {
 	return slices.DeleteFunc(append(scripts, configs...), func(c Change) bool { return bytes.Equal(c.Old, c.New) }), nil
 }
 
-// wanted is what files say where kOps knows the addresses.
+// desiredAddresses are the values that kOps generates when it knows the load balancer's addresses.
 type wanted struct {
 	spec    *cluster.Cluster
 	servers []string // what workers boot with
@@ -177,7 +177,7 @@ func (d *Dir) completeGroup(g group, w wanted) (script, config Change, err error
 	return script, config, nil
 }
 
-// hash is how kOps pins a node configuration.
+// configHash returns the hash by which kOps pins a node configuration.
 func hash(config []byte) string {
 	sum := sha256.Sum256(config)
 	return base64.StdEncoding.EncodeToString(sum[:])

@@ -50,7 +50,7 @@ func editBoot(script []byte, edit func(string) (string, error)) ([]byte, error) 
 		return nil, err
 	}
 	now, err := edit(boot)
-	if err != nil || now == boot { // another gzip may pack the same text otherwise
+	if err != nil || now == boot { // another gzip may compress the same text differently
 		return script, err
 	}
 	return replace(script, at[0], pack(now)), nil
@@ -87,7 +87,7 @@ func pack(text string) []byte {
 	return []byte(base64.StdEncoding.EncodeToString(b.Bytes()))
 }
 
-// withServers has a worker ask addresses, by the name in kops-controller's certificate.
+// withServers points a worker's boot configuration at addresses, with kops-controller's name as the TLS server name.
 func withServers(boot, cluster string, addresses []string) (string, error) {
 	if n := len(bootServers.FindAllString(boot, -1)); n != 1 {
 		return "", fmt.Errorf("kube_env.yaml has %d lists of servers", n)
@@ -108,7 +108,7 @@ func withHash(boot, hash string) (string, error) {
 	return bootHash.ReplaceAllLiteralString(boot, "NodeupConfigHash: "+hash), nil
 }
 
-// withNames gives the API server's certificate names beside its own.
+// withNames sets the additional names of the API server's certificate in a node configuration.
 func withNames(config []byte, names []string) ([]byte, error) {
 	config = certificateNames.ReplaceAllLiteral(config, nil)
 	at := assets.FindAllIndex(config, -1)
@@ -126,7 +126,7 @@ func withoutProtokube(config []byte) []byte { return protokube.ReplaceAllLiteral
 func list(indent string, items []string) string {
 	var b strings.Builder
 	for _, item := range items {
-		text, _ := yaml.Marshal(item) // a string always can be
+		text, _ := yaml.Marshal(item) // a string always marshals
 		b.WriteString(indent + "- " + string(text))
 	}
 	return b.String()

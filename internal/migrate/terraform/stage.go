@@ -63,7 +63,7 @@ func (d *Dir) stages() (stages, error) {
 	return s, nil
 }
 
-// classify sets the stage of a resource that shows it by itself.
+// classify sets the stage of a resource whose key, type or user-data determines it.
 func (s stages) classify(r *resource, byScript map[string]stage) {
 	switch {
 	case r.key != "":

@@ -93,7 +93,7 @@ func (s Step) owner(st stages, r *resource) plan.StepID {
 	}
 	from := st.of[r]
 	if from == addOns && !slices.Contains(s.Plan, stepOf[addOns]) {
-		from = controlPlane // dns-controller stays, so nothing speaks against that
+		from = controlPlane // dns-controller stays, so the add-ons need no step of their own
 	}
 	for ; from <= permissions; from++ {
 		if slices.Contains(s.Plan, stepOf[from]) {
@@ -181,7 +181,7 @@ func (d *Dir) selected(s Step, st stages) []*resource {
 	})
 }
 
-// selects reports whether a step applies a resource for its own sake.
+// selects reports whether a step applies a resource directly, not as a dependency.
 func (s Step) selects(st stages, r *resource) bool {
 	switch {
 	case s.ID == plan.StepMakeBalancer:

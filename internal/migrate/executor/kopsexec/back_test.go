@@ -40,8 +40,8 @@ func (s *scene) until(f plan.File, steps int) []reconcile.Gate {
 	}}}
 }
 
-// watched is a story of which every look asks whether a node is lost: how many
-// there are, and whether each group's next one would join.
+// checkingTrace is a trace that checks at every observation that no node is lost: it counts the nodes, and checks that
+// a new node of each group would join.
 type watched struct {
 	*story
 	s      *scene
@@ -62,8 +62,8 @@ func (w *watched) Looked(reconcile.World) {
 	}
 }
 
-// leg carries a plan out in one direction. by is a person at work beside it: it is
-// asked when the run stops, and reports whether the run may go on.
+// runPass runs a plan in one direction. by plays the operator: it is called when the run stops, and reports whether to
+// resume.
 func (s *scene) leg(f plan.File, c reconcile.Config, by func(reconcile.Result) bool) (reconcile.Result, *story) {
 	s.t.Helper()
 	told := &story{t: s.t}
@@ -153,7 +153,7 @@ var shapes = []struct {
 
 const networkSpec = "    loadBalancer:\n      class: Network\n      type: Public\n"
 
-// makesBalancer is the person who does what the step make-balancer says.
+// makesBalancer plays the operator who follows the instructions of the make-balancer step.
 func makesBalancer(s *scene, p kopstest.FakeAWS) func(reconcile.Result) bool {
 	return func(r reconcile.Result) bool {
 		if !strings.Contains(r.Why, "waiting for you: create an NLB for the API: the API has no Network Load Balancer; set spec.api.loadBalancer.class to Network") {

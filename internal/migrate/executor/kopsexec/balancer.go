@@ -16,8 +16,8 @@ import (
 
 const noBalancer = "the API has no Network Load Balancer"
 
-// makeBalancer returns a wait for a person: a load balancer costs money and changes
-// the network, so they create it with kOps themselves.
+// makeBalancer returns a manual action: a load balancer costs money and changes the network, so the operator creates it
+// with kOps.
 func (e *Executor) makeBalancer(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	made := func(w world) (bool, string) {
 		lb, ok := w.balancer()
@@ -47,8 +47,8 @@ func (e *Executor) howToMakeBalancer() string {
 // healthy: two minutes to be provisioned, then health checks.
 const balancerTimeout = 10 * time.Minute
 
-// awaitServing waits until an existing load balancer serves. The gate afterwards
-// reports a missing one, and one that did not serve in time.
+// awaitBalancerHealthy waits until an existing load balancer has healthy targets. A missing load balancer and a timeout
+// are left for the action's gate to report.
 func (e *Executor) awaitServing(ctx context.Context, made func(world) (bool, string), say func(string)) error {
 	waiting, cancel := context.WithTimeout(ctx, balancerTimeout)
 	defer cancel()
@@ -105,8 +105,9 @@ func (e *Executor) expose(_ context.Context, w world, s plan.Planned) ([]reconci
 	}}, nil
 }
 
-// exposeAgain restores what a kOps of before 1.36 takes from the load balancer with each update: it has it send within
-// zones only, where an address is silent while its zone's control-plane node is away. Workers of the new way still use it.
+// restoreCrossZone enables cross-zone load balancing again, which every update by a kOps before 1.36 disables. Without
+// it, an address of the load balancer is unreachable while its zone's control-plane node is down, and migrated workers
+// still use it.
 func (e *Executor) exposeAgain(ctx context.Context, w world, say func(string)) error {
 	lb, _ := w.balancer()
 	if _, exposed := lb.Listener(kops.ControllerPort); !exposed || e.Infrastructure == nil {
@@ -120,7 +121,7 @@ func (e *Executor) exposeAgain(ctx context.Context, w world, say func(string)) e
 	return e.Infrastructure.Expose(ctx, want)
 }
 
-// exposedPorts returns the ports that workers use on a load balancer beside the API's.
+// exposedPorts returns the load balancer ports that workers use in addition to the API's.
 func exposedPorts(want cloud.Exposure) []int {
 	if want.CiliumEtcd {
 		return []int{kops.ControllerPort, kops.CiliumEtcdPort}
@@ -128,7 +129,8 @@ func exposedPorts(want cloud.Exposure) []int {
 	return []int{kops.ControllerPort}
 }
 
-// exposureOf reads what a load balancer is to serve, and through which security groups, from the spec's documents.
+// exposureOf reads from the cluster's manifest which ports the load balancer must serve, and through which security
+// groups.
 func exposureOf(manifest []byte, balancer string) (cloud.Exposure, error) {
 	want := cloud.Exposure{Balancer: balancer}
 	for _, d := range spec.Documents(manifest) {

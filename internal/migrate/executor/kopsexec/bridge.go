@@ -12,9 +12,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// Earlier releases published a temporary gossip record. No plan does so any more; this file withdraws one that a run of theirs has left.
+// Earlier releases published a temporary gossip record. Current plans do not; this file removes a record that an
+// earlier release left behind.
 
-// bridgeRecord is what such a run stored about its record.
+// temporaryRecord is what an earlier release stored about its temporary gossip record.
 type bridgeRecord struct {
 	Names []string     `json:"names,omitempty"`
 	Addrs []netip.Addr `json:"addresses,omitempty"`
@@ -53,8 +54,8 @@ func (e *Executor) withdraw(ctx context.Context, w world, s plan.Planned) ([]rec
 	}}, nil
 }
 
-// withdrawRecord has dns-controller overwrite the record without a gap: a tombstone would leave a node that boots meanwhile without
-// an address.
+// overwriteTemporaryRecord restarts dns-controller, which overwrites the record without a gap. A tombstone would leave
+// a node that boots meanwhile without an address.
 func (e *Executor) withdrawRecord(ctx context.Context, say func(string)) error {
 	if e.Kube == nil {
 		return errNoKube

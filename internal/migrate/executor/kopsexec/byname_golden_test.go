@@ -26,7 +26,8 @@ import (
 
 var updateGoldens = flag.Bool("update-goldens", false, "rewrite testdata/goldens; commit only what you understand")
 
-// Each file has what describe, audit and plan say of a cluster that kOps renders in its own tests, by its cloud's answers.
+// Each golden file has the output of describe, audit and plan for a cluster from kOps's own tests, given its cloud's
+// API responses.
 func TestElsewhereEveryGoldenIsDescribedAuditedAndPlanned(t *testing.T) {
 	for _, name := range cloudtest.Goldens(t) {
 		t.Run(name, func(t *testing.T) {

@@ -109,7 +109,7 @@ func (s *elsewhere) checkSpare(id string) {
 	}
 }
 
-// carry runs a plan in a new process, with a person beside it who does what it asks of one.
+// runPlan runs a plan in a new process, and plays the operator for its manual actions.
 func (s *elsewhere) carry(f plan.File, c reconcile.Config, want string) reconcile.Result {
 	s.t.Helper()
 	told := &story{t: s.t, afterStep: s.checkLaunches}

@@ -11,8 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// Whoever follows a plan via Terraform, with muster reconcile beside them or without, is shown each step as done once it is, and
-// no sooner.
+// With a plan via Terraform, each step is shown as done as soon as it is done and no sooner, whether or not muster
+// reconcile is running.
 func TestElsewhereAPlanViaTerraformIsFollowedByAPerson(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		via := plan.Options{Via: plan.Terraform}

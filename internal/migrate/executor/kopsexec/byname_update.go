@@ -18,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// nameBalancer returns a wait for a person to put a load balancer into the spec, and to have kOps make it.
+// addBalancerToSpec returns a manual action: the operator adds a load balancer to the spec and creates it with kOps.
 func (e *Executor) nameBalancer(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	serves := func(w world) (bool, string) {
 		_, made := w.Cloud.APIBalancer()
@@ -33,7 +33,7 @@ func (e *Executor) nameBalancer(_ context.Context, w world, s plan.Planned) ([]r
 	return []reconcile.Action{e.personAction("balancer", s.Title, "a load balancer serves the API", serves)}, nil
 }
 
-// updateAll returns the update that renders every group anew.
+// updateAll returns the kOps update of all instance groups.
 func (e *Executor) updateAll(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	none, mode := e.rendersNone(w, s), "the spec's DNS mode"
 	if none {
@@ -46,7 +46,7 @@ func (e *Executor) updateAll(_ context.Context, w world, s plan.Planned) ([]reco
 	return e.wholeUpdate(w, s, mode, rendered, e.update(s)), nil
 }
 
-// restoreAll returns the same for a rollback, by the kOps that made the cluster.
+// restoreAll is updateAll for a rollback. It runs the kOps version that created the cluster.
 func (e *Executor) restoreAll(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	restored := func(s plan.State) bool {
 		return e.Problem.Restored(s, cluster.RoleNode) && e.Problem.Restored(s, cluster.RoleControlPlane)
@@ -64,7 +64,8 @@ func (e *Executor) restoreAll(_ context.Context, w world, s plan.Planned) ([]rec
 	}), nil
 }
 
-// wholeUpdate completes an update after which rendered has to hold; nothing if that is done. mode names its DNS mode.
+// gateFullUpdate adds the checks to an update of all groups, after which rendered must be true. It returns no action if
+// the update is done. mode names the target DNS mode.
 func (e *Executor) wholeUpdate(w world, s plan.Planned, mode string, rendered func(plan.State) bool, update reconcile.Action) []reconcile.Action {
 	if v, _ := e.inAllStates(w, rendered); v == journal.Pass && e.done(s.ID) && !w.begun {
 		return nil
@@ -86,8 +87,8 @@ func (e *Executor) wholeUpdate(w world, s plan.Planned, mode string, rendered fu
 	return []reconcile.Action{update}
 }
 
-// lastKops runs the kOps that last updated the cluster. Whichever makes a machine renders every group anew, so that another one
-// would undo that update.
+// runLastKops runs the kOps version that last updated the cluster. Creating a machine renders every group again, so any
+// other version would undo that update.
 func (e *Executor) lastKops(ctx context.Context, w world, say func(string), args ...string) error {
 	if why := plan.Surplus(w.Spec, w.Cloud); why != "" {
 		return errors.New(why)
@@ -99,7 +100,7 @@ func (e *Executor) lastKops(ctx context.Context, w world, say func(string), args
 		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, kops.Deadline().Bridge)
 }
 
-// lastKopsBinary returns the kOps that last updated the cluster; nil if it is not at hand.
+// lastKopsBinary returns the kOps that last updated the cluster, or nil if it is not available.
 func (e *Executor) lastKopsBinary(w world) *kopsbin.Kops {
 	for _, k := range []*kopsbin.Kops{e.Kops, e.Before} {
 		if k != nil && k.Version == w.Version {
@@ -109,7 +110,8 @@ func (e *Executor) lastKopsBinary(w world) *kopsbin.Kops {
 	return nil
 }
 
-// controlPlaneAddresses returns what stands in a load balancer's place where workers go to the control plane itself.
+// controlPlaneAddresses returns the control plane's addresses as a pseudo load balancer, for clusters whose workers
+// connect to the control plane directly.
 func (w world) controlPlaneAddresses() (cloud.LoadBalancer, bool) {
 	lb := cloud.LoadBalancer{Name: "the control plane"}
 	for _, g := range w.groups(cluster.RoleControlPlane) {

@@ -35,7 +35,7 @@ func newChange(verb reconcile.Verb, kind, name, detail string) reconcile.Change 
 	return reconcile.Change{Verb: verb, Kind: kind, Name: name, Detail: detail}
 }
 
-// balancerName returns the name of the API's load balancer, or else the one by which kOps will know it.
+// balancerName returns the name of the API's load balancer or, if there is none yet, kOps's name for it.
 func (e *Executor) balancerName(w world) string {
 	if lb, ok := w.Cloud.APIBalancer(); ok {
 		return lb.Name
@@ -109,7 +109,7 @@ func (e *Executor) policyChanges(w world, verb reconcile.Verb) ([]reconcile.Chan
 	return inRoles(verb, e.policyName(), slices.Collect(maps.Keys(roles))), err
 }
 
-// inRoles returns the change of an inline policy in each of some IAM roles.
+// inlinePolicyChanges returns one change of an inline policy for each of the IAM roles.
 func inRoles(verb reconcile.Verb, policy string, roles []string) (all []reconcile.Change) {
 	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
 		all = append(all, newChange(verb, "IAM policy", policy, "in role "+role))
@@ -117,7 +117,8 @@ func inRoles(verb reconcile.Verb, policy string, roles []string) (all []reconcil
 	return all
 }
 
-// updateChanges returns what an update of the instance groups with some roles changes. Outside AWS kOps updates all groups at once.
+// updateChanges returns the changes made by updating the instance groups with the given roles. Outside AWS, kOps
+// updates all groups at once.
 func (e *Executor) updateChanges(w world, s plan.Planned, roles ...cluster.Role) (all []reconcile.Change) {
 	if e.Machines == nil {
 		for _, g := range w.Spec.Groups {
@@ -154,7 +155,7 @@ func (e *Executor) rewrittenRoles(w world, s plan.Planned, updated []cluster.Rol
 	return nil
 }
 
-// roleChanges returns an update of the IAM roles that kOps manages for the instance groups with some roles.
+// roleChanges returns updates of the kOps-managed IAM roles of the instance groups with the given roles.
 func (w world) roleChanges(detail string, roles ...cluster.Role) (all []reconcile.Change) {
 	for _, role := range roles {
 		for _, g := range w.groups(role) {

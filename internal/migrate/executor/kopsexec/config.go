@@ -18,13 +18,13 @@ import (
 
 // Machines replaces instances. Its methods are idempotent.
 type Machines interface {
-	// Detach takes an instance out of its group, which then starts another.
+	// Detach removes an instance from its group, which then launches a replacement.
 	Detach(ctx context.Context, id string) error
-	// UndoSurge attaches old instances again, and terminates others in their place, each if confirm allows it.
+	// UndoSurge attaches the instances in old again and terminates those in remove, each only if confirm allows it.
 	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(ctx context.Context, id string) (bool, error)) error
 	// RestoreSize gives a group its former size after an interrupted UndoSurge, for which it may detach old instances.
 	RestoreSize(ctx context.Context, group string, old []string) error
-	// Deregister returns when no load balancer sends to the instance.
+	// Deregister returns when no load balancer sends traffic to the instance.
 	Deregister(ctx context.Context, id string) error
 	// Register undoes a Deregister.
 	Register(ctx context.Context, id string) error
@@ -47,11 +47,11 @@ type Infrastructure interface {
 
 // Config configures an executor.
 type Config struct {
-	// Problem is the plan's. Required.
+	// Problem is the problem that the plan solves. Required.
 	Problem plan.Problem
 	// Steps are the IDs of the plan's steps, in order. Without them a dry run describes each step as if it were the first.
 	Steps []plan.StepID
-	// Called names the cluster in suggested commands, with the flags they need. Default: its name.
+	// ClusterArgs names the cluster in suggested commands, with the flags that they need. Default: the cluster's name.
 	Called string
 	// Store is the cluster's state store. Required.
 	Store store.Store
@@ -59,12 +59,11 @@ type Config struct {
 	Provider cloud.Provider
 	// Kube is the cluster's API. Required for every step that touches nodes.
 	Kube typed.Client
-	// Kops runs the operator's binary. If nil, no leg begins that needs it, and
-	// NoKops says why there is none.
+	// Kops runs the operator's kOps binary. If nil, a pass that needs it does not start, and NoKops gives the reason.
 	Kops   *kopsbin.Kops
 	NoKops error
-	// Before runs the kOps that created the cluster. If nil, no leg begins that
-	// restores what it rendered.
+	// OldKops runs the kOps that created the cluster. If nil, a pass that restores that version's configuration does
+	// not start.
 	Before *kopsbin.Kops
 	// Terraform applies what kOps generates. Required for a plan via Terraform, and nil for others.
 	Terraform *Terraform
@@ -72,14 +71,13 @@ type Config struct {
 	// replaces machines.
 	Machines       Machines
 	Infrastructure Infrastructure
-	// Controllers asks control-plane nodes older than kOps 1.36, whose health the load
-	// balancer cannot see. If nil, its word counts, and no gossip cluster of theirs gets
-	// past the step that exposes port 3988.
+	// Controllers probes kops-controller on control-plane nodes older than kOps 1.36, which fail the load balancer's
+	// health check. If nil, only that health check counts, and such a gossip cluster cannot pass the step that exposes
+	// port 3988.
 	Controllers Controllers
-	// Overlay reads the cluster's gossip mesh. If nil, a plan along a list cannot be
-	// rolled back.
+	// Mesh reads the cluster's gossip mesh. If nil, a plan that uses an address list cannot be rolled back.
 	Overlay Overlay
-	// List is for plans along a list of addresses.
+	// List configures plans that use an address list instead of a load balancer.
 	List List
 
 	// JoinWithin bounds how long a new node, or the cluster, may fail validation. Default

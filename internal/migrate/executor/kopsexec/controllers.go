@@ -23,32 +23,30 @@ import (
 	"github.com/muster-dev/muster/internal/kube/portforward"
 )
 
-// Controllers asks kops-controllers whether they serve, each on its own node. The load
-// balancer cannot tell: its check is for /healthz, which kops-controller has from 1.36 on,
-// and nodes of before 1.36 keep theirs until they are replaced. They serve new workers all
-// the same: what answers at /bootstrap does not differ between 1.35 and 1.36, and while
-// no target is healthy the load balancer sends to all.
+// Controllers probes kops-controller on each control-plane node. The load balancer's health check cannot be used: it
+// requests /healthz, which kops-controller serves only from 1.36 on, and older nodes keep their kops-controller until
+// they are replaced. They still serve new workers: /bootstrap is the same in 1.35 and 1.36, and the load balancer sends
+// to all targets while none is healthy.
 type Controllers interface {
-	// Answering returns those of some control-plane nodes whose kops-controller answers
-	// under its name, by the cluster's certificate authority.
+	// Answering returns the nodes whose kops-controller responds with a certificate for its name from the cluster's CA.
 	Answering(ctx context.Context, nodes []netip.Addr) ([]netip.Addr, error)
 }
 
-// Asked is kops-controllers and what they last answered, for whoever looks at a cluster
-// without an [Executor].
+// ControllerProber probes kops-controllers and caches the results, for callers that observe a cluster without an
+// [Executor].
 type Asked struct {
 	Controllers Controllers
 	answers     answerMemory
 }
 
-// Mark marks the targets of port 3988 that answer, whatever the load balancer's check
-// says of them. The error is why they could not be asked, where that matters.
+// MarkAnswering marks the targets of port 3988 that respond, whatever their health check reports. It returns an error
+// only if a probe was needed and could not be made.
 func (a *Asked) Mark(ctx context.Context, o *cloud.Observation) error {
 	return a.answers.mark(ctx, a.Controllers, o)
 }
 
-// askControllers is [Asked.Mark] for the executor. What cannot be asked stays as the load
-// balancer sees it.
+// probeControllers is [ControllerProber.MarkAnswering] for the executor. A target that cannot be probed keeps the load
+// balancer's health status.
 func (e *Executor) askControllers(ctx context.Context, o *cloud.Observation) {
 	_ = e.answers.mark(ctx, e.Controllers, o)
 }
@@ -95,16 +93,15 @@ func addressOf(o *cloud.Observation, id string) netip.Addr {
 	return netip.Addr{}
 }
 
-// answerMemory keeps answers for a moment: the cluster is looked at every few seconds, and
-// each question takes several round trips.
+// probeCache keeps probe results briefly: the cluster is observed every few seconds, and each probe takes several round
+// trips.
 type answerMemory struct {
-	mu        sync.Mutex // guards what follows; held while nodes are asked
+	mu        sync.Mutex // guards the fields below; held during probes
 	asked     []netip.Addr
 	answering []netip.Addr
 	at        time.Time
 }
 
-// answerLife is how long an answer counts.
 const answerLife = 15 * time.Second
 
 func (m *answerMemory) get(ctx context.Context, c Controllers, nodes []netip.Addr) ([]netip.Addr, error) {
@@ -115,16 +112,15 @@ func (m *answerMemory) get(ctx context.Context, c Controllers, nodes []netip.Add
 	}
 	answering, err := c.Answering(ctx, nodes)
 	if err != nil {
-		answering = nil // not known, which is no answer
+		answering = nil // unknown counts as not answering
 	}
 	m.asked, m.answering, m.at = nodes, answering, time.Now()
 	return answering, err
 }
 
-// Forwarded asks kops-controllers through the cluster's API server, by port-forwards to
-// their nodes. It implements [Controllers].
+// PortForwardControllers implements [Controllers] with port-forwards through the cluster's API server.
 type Forwarded struct {
-	// Cluster is its name. Required.
+	// Cluster is the cluster's name. Required.
 	Cluster string
 	// Via is the kubeconfig. Its certificate authority is kops-controller's, too.
 	Via kube.Config
@@ -170,8 +166,8 @@ func (f Forwarded) Answering(ctx context.Context, nodes []netip.Addr) ([]netip.A
 	return all, nil
 }
 
-// ask returns why a node's kops-controller does not answer. Any answer of HTTP counts: to
-// /healthz it is 200 from kOps 1.36 on and 404 before.
+// probe returns an error if a node's kops-controller does not respond. Any HTTP status counts: /healthz returns 200
+// from kOps 1.36 on and 404 before.
 func (f Forwarded) ask(ctx context.Context, gateway *portforward.Gateway, node netip.Addr, roots *x509.CertPool) error {
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
@@ -195,8 +191,8 @@ func (f Forwarded) ask(ctx context.Context, gateway *portforward.Gateway, node n
 	return answer.Body.Close()
 }
 
-// behindBalancer judges whether each control-plane node answers behind ports of the load
-// balancer.
+// checkBalancerTargets reports whether every control-plane node is a working target of the load balancer on all the
+// ports.
 func (w world) behindBalancer(ports []int) (ok bool, why string) {
 	lb, found := w.balancer()
 	if !found {

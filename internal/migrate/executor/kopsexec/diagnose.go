@@ -44,8 +44,8 @@ func (e *Executor) diagnose(ctx context.Context, role cluster.Role) string {
 	return b.String()
 }
 
-// diagnoseGroup returns the first broken link in the chain from boot to node, the group's boot configuration, and the end
-// of some instances' consoles.
+// diagnoseGroup returns the first unmet requirement for a new node to join, the group's boot configuration, and the end
+// of the instances' console output.
 func (e *Executor) diagnoseGroup(ctx context.Context, w world, g cloud.Group, ids []string) string {
 	var b strings.Builder
 	in := w.AuditBoot(ctx)

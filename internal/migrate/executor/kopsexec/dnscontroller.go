@@ -24,7 +24,6 @@ import (
 // rescheduleWithin bounds the wait for dns-controller's pod. If its node has died, it may have to wait for the replacement.
 const rescheduleWithin = controlPlaneTimeout
 
-// dnsController observes dns-controller in the cluster's API.
 func (e *Executor) dnsController(ctx context.Context) (dnscontroller.Status, error) {
 	if e.Kube == nil {
 		return dnscontroller.Status{}, errNoKube
@@ -32,8 +31,9 @@ func (e *Executor) dnsController(ctx context.Context) (dnscontroller.Status, err
 	return dnscontroller.Observe(ctx, e.Kube)
 }
 
-// withKeptDNSController adds to states whether dns-controller is kept, which only the cluster's API shows. If the API does not answer,
-// or only some objects are kept, each state is returned both ways: a rollback has to work then, too.
+// withKeptDNSController adds to states whether dns-controller is protected from pruning, which only the cluster's API
+// shows. If the API is down or only some objects are protected, both variants of each state are returned: a rollback
+// must work then, too.
 func (e *Executor) withKeptDNSController(ctx context.Context, states []plan.State) []plan.State {
 	if !e.Problem.CanKeepDNSController() || e.Problem.To != cluster.None {
 		return states
@@ -53,7 +53,7 @@ func (e *Executor) withKeptDNSController(ctx context.Context, states []plan.Stat
 	return all
 }
 
-// keepDNSController returns the exemption of dns-controller from kOps's pruning.
+// keepDNSController returns the action that protects dns-controller from kOps's pruning.
 func (e *Executor) keepDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	if status, err := e.dnsController(ctx); err == nil && status.Kept() && !w.begun {
 		return nil, nil
@@ -87,7 +87,7 @@ func (e *Executor) dnsControllerGate() reconcile.Gate {
 
 const dnsControllerUnavailable = "its Deployment has no available pod; see kubectl -n kube-system describe deployment dns-controller"
 
-// lostDNSController returns the error for a dns-controller that is no longer kept, with what to do.
+// unprotectedDNSControllerError explains that dns-controller is no longer protected from pruning, and how to fix that.
 func (e *Executor) lostDNSController(status dnscontroller.Status) error {
 	next := fmt.Sprintf("to make kOps deploy it again, roll back: muster reconcile rollback %s", e.Called)
 	if len(status.Missing) == 0 {
@@ -103,8 +103,8 @@ func (e *Executor) dependsOnKeptDNSController(w world) bool {
 	return e.Problem.CanKeepDNSController() && deployed && gossips && w.Spec.UsesNoneDNS()
 }
 
-// guardedByDNSController makes each action of a step wait until dns-controller is kept and available, and checks that again afterwards.
-// A rollback is never held up.
+// guardedByDNSController makes each action of a step wait until dns-controller is protected and available, and checks
+// that again afterwards. It never delays a rollback.
 func (e *Executor) guardedByDNSController(step layout) layout {
 	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := step(ctx, w, s)
@@ -129,8 +129,8 @@ func (e *Executor) guardedByDNSController(step layout) layout {
 	}
 }
 
-// validateDNSController makes a roll of workers wait until dns-controller is available, and stop if it is no longer kept.
-// A rollback is never held up.
+// validateDNSController makes a roll of workers wait until dns-controller is available, and stop if it is no longer
+// protected from pruning. It never delays a rollback.
 func (c *rollCluster) validateDNSController(ctx context.Context, w world, s *roll.Snapshot) error {
 	if c.step.Back || c.step.ID.Replaces() != cluster.RoleNode || !c.dependsOnKeptDNSController(w) {
 		return nil
@@ -146,7 +146,8 @@ func (c *rollCluster) validateDNSController(ctx context.Context, w world, s *rol
 	return nil
 }
 
-// awaitDNSController waits until dns-controller is available. It fails at once if dns-controller is no longer kept.
+// awaitDNSController waits until dns-controller is available. It fails at once if dns-controller is no longer protected
+// from pruning.
 func (e *Executor) awaitDNSController(ctx context.Context, say func(string)) error {
 	ctx, cancel := context.WithTimeout(ctx, rescheduleWithin)
 	defer cancel()
@@ -173,8 +174,8 @@ func (e *Executor) awaitDNSController(ctx context.Context, say func(string)) err
 	return errors.Join(err, lost)
 }
 
-// releaseDNSController returns the end of the exemption, in a rollback or an abort. kOps does not apply or prune an add-on again while
-// its manifest is unchanged, so this does what kOps would have done.
+// releaseDNSController returns the action that ends the protection from pruning, in a rollback or an abort. kOps
+// neither applies nor prunes an add-on while its manifest is unchanged, so the action does what kOps would have done.
 func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	if w.Controller() == cloud.No {
 		return e.removeDNSController(ctx, w, s)
@@ -203,7 +204,8 @@ func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Pla
 	}}, nil
 }
 
-// removeDNSController returns the deletion of a dns-controller that was kept, and the wait until kOps has pruned one that was not.
+// removeDNSController returns an action that deletes a protected dns-controller, or waits until kOps has pruned an
+// unprotected one.
 func (e *Executor) removeDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	if v, _ := e.dnsControllerGone(ctx, w); v == journal.Pass && !w.begun {
 		return nil, nil

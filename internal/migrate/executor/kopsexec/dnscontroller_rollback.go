@@ -40,7 +40,7 @@ func (p pinningCloud) Terminate(ctx context.Context, i roll.Instance, log func(s
 	return p.cluster.placeDNSController(ctx, log)
 }
 
-// resumePinning places dns-controller if an earlier process ended between a termination and that.
+// resumePinning places dns-controller if an earlier process exited after a termination but before placing it.
 func (r *roller) resumePinning(ctx context.Context) error {
 	if !r.step.Back || !r.ControlPlane || len(r.Journal.Terminating) == 0 {
 		return nil

@@ -39,11 +39,12 @@ func (o *apiOutage) activeOrEndedWithin(d time.Duration) bool {
 	return began != nil && time.Since(*began) < o.length+d
 }
 
-// fakeProber is a vantage point with one path.
+// fakeProber is a probe source with one path.
 type fakeProber struct {
 	name  string
 	fails func() bool
-	// unreadable says whether samples cannot be read now, as a worker's while the API is down. They are delivered later.
+	// unreadable reports whether samples cannot be read now, like a worker's while the API is down. They are delivered
+	// later.
 	unreadable func() bool
 }
 
@@ -132,7 +133,8 @@ func (s *outageScene) mustEnd(f plan.File, c reconcile.Config, want string) reco
 	return r
 }
 
-// checkReportedDowntime checks that the report has the outage, from both vantage points, in each of some directions.
+// checkReportedDowntime checks that the report lists the outage from both probe sources, in each of the given
+// directions.
 func (s *outageScene) checkReportedDowntime(directions ...journal.Direction) {
 	s.t.Helper()
 	record, err := reconcile.Current(s.t.Context(), s.store, s.name)

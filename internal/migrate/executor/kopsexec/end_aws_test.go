@@ -59,8 +59,7 @@ func TestAWSFromGossipToHybridToNone(t *testing.T) {
 	}
 }
 
-// The kOps of before puts the old templates, the role and the add-on back, on the
-// same AWS, and every node that was replaced is replaced once more.
+// The old kOps restores the launch templates, the IAM role and the add-on, and every replaced node is replaced again.
 func TestAWSFromNoneBackToGossip(t *testing.T) {
 	s := fromSample(t, "gossip-1.35")
 	f := s.plan(cluster.None)

@@ -24,9 +24,8 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
-// fakeScene is a scene of lyra on a fake AWS in this process: three
-// control-plane nodes, two workers, of kOps 1.35 and gossiping. change may alter
-// what stands in front of the API, and balancer what the spec says of it.
+// fakeScene returns the cluster lyra on an in-process fake AWS: three control-plane nodes and two workers, with kOps
+// 1.35 and gossip. change may alter the API's load balancer, and balancer its spec.
 func fakeScene(t *testing.T, change func(*kopstest.FakeState), balancer string) (*scene, kopstest.FakeAWS) {
 	t.Helper()
 	s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), change, balancer)
@@ -99,7 +98,7 @@ func scenery(t *testing.T, st store.Store, kube *kubetest.Server, p kopstest.Fak
 	return s
 }
 
-// release lets a plan's run pass every hold, on any leg.
+// release approves every step of a plan, in every pass.
 func (s *scene) release(f plan.File) {
 	s.t.Helper()
 	err := reconcile.UpdateControl(s.t.Context(), s.store, s.name, reconcile.RunID(f), func(c *reconcile.Control) {

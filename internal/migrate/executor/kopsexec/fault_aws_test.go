@@ -194,7 +194,7 @@ func TestAWSANodeOfTheOldGenerationThatIsBornDuringTheRollIsReplaced(t *testing.
 	}
 }
 
-// stuck is a load balancer that does not let go.
+// hangingDeregister simulates a load balancer that never finishes deregistering.
 type stuck struct{ hands }
 
 func (stuck) Deregister(context.Context, string) error {

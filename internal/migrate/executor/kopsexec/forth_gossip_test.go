@@ -29,8 +29,7 @@ func (s *scene) givenUp(a plan.Options, after plan.StepID) {
 	}
 }
 
-// A plan to gossip is a way on and not a way back, and its nodes join by gossip all
-// the same.
+// A plan to gossip runs forward and is not a rollback, yet its nodes join by gossip.
 func TestAPlanToGossipIsCarriedOut(t *testing.T) {
 	for name, from := range map[string]struct {
 		ask   plan.Options
@@ -61,8 +60,8 @@ func TestAPlanToGossipIsCarriedOut(t *testing.T) {
 	}
 }
 
-// kOps 1.36 makes hybrid of a spec with a network load balancer, and its first act is
-// to narrow the role of workers that still gossip.
+// kOps 1.36 renders a spec with an NLB as hybrid, and starts by removing IAM permissions from workers that still
+// gossip.
 func TestARollbackNeedsAKopsThatRendersTheOriginal(t *testing.T) {
 	dir := t.TempDir()
 	version := func(v string) string {
@@ -107,7 +106,7 @@ func TestARollbackNeedsAKopsThatRendersTheOriginal(t *testing.T) {
 	}
 }
 
-// A leg that could not be gone along to its end for want of a kops is not begun.
+// A pass does not start if a kOps binary that it needs is missing.
 func TestALegThatLacksAKopsIsNotBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")

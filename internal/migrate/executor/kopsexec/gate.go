@@ -35,14 +35,13 @@ func (e *Executor) verdictGate(name string, within time.Duration, check func(con
 	}}
 }
 
-// personAction is an action that only a person can do, with a gate that passes once
-// they have.
+// manualAction returns an action for the operator, with a gate that passes once it is done.
 func (e *Executor) personAction(id, what, checkName string, check func(world) (bool, string)) reconcile.Action {
 	return reconcile.Action{ID: id, What: what, Person: true, Gates: []reconcile.Gate{e.boolGate(checkName, 0, check)}}
 }
 
-// inAllStates evaluates a condition in every state that the cluster may be in: true in
-// all is a pass, false in all a fail, anything else unknown. Only unknown has a reason.
+// inAllStates evaluates a condition in every state that the cluster may be in. It passes if the condition is true in
+// all, fails if it is false in all, and is otherwise unknown. Only unknown comes with a reason.
 func (e *Executor) inAllStates(w world, ask func(plan.State) bool) (journal.Verdict, string) {
 	p, _, err := e.withoutPolicy(w.Cluster).Problem(e.Problem.Options())
 	if err != nil {
@@ -87,8 +86,8 @@ func assumed(p plan.Problem) string {
 	return "part of the cluster could not be observed"
 }
 
-// allReplaced reports whether some roles have no instance of the old generation left, a
-// condition for taking away what those need. What waits in a warm pool will be a node, too.
+// allReplaced reports whether the roles have no outdated instance left, which must be true before anything that those
+// need is removed. Warm pool instances count, since they will become nodes.
 func (w world) allReplaced(roles []cluster.Role) (ok bool, left string) {
 	for _, gap := range w.Cloud.Gaps {
 		if gap.What == cloud.GapWarmPool {
@@ -110,7 +109,8 @@ func (w world) allReplaced(roles []cluster.Role) (ok bool, left string) {
 	return true, ""
 }
 
-// ending names an old instance that still runs though its group is ending it: a lifecycle hook gives its node time to drain.
+// describeTerminating names an outdated instance that is still terminating, as when a lifecycle hook gives its node
+// time to drain. It returns "" if there is none.
 func (w world) ending() string {
 	for _, g := range w.Cloud.Groups {
 		for _, i := range g.Instances {

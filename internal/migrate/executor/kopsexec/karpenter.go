@@ -83,7 +83,7 @@ func (g karpenterGroup) unpausedPool() (karpenter.NodePool, bool) {
 	return karpenter.NodePool{}, false
 }
 
-// needsUpdate reports whether one of the two rules is violated.
+// needsUpdate reports whether the group has a stale EC2NodeClass, or an outdated node in a NodePool that is not paused.
 func (g karpenterGroup) needsUpdate() bool {
 	_, unpaused := g.unpausedPool()
 	return unpaused || g.hasStaleClass()
@@ -156,7 +156,7 @@ func (e *Executor) pauseDisruption(ctx context.Context, g karpenterGroup, say fu
 	return nil
 }
 
-// updateNodeClasses establishes the two rules.
+// updateNodeClasses pauses disruption and copies the state store's nodeup script into stale EC2NodeClasses.
 func (e *Executor) updateNodeClasses(ctx context.Context, say func(string)) error {
 	return e.eachKarpenterGroup(ctx, "update Karpenter's EC2NodeClasses", func(ctx context.Context, g karpenterGroup) error {
 		if !g.needsUpdate() {
@@ -224,7 +224,8 @@ func (e *Executor) resumeDisruptionAction(rollback bool) reconcile.Action {
 	}
 }
 
-// resumeDisruption ends the pause in the groups that are settled. A rollback also deletes what kOps 1.36 has added to them.
+// resumeDisruption ends the pause in the groups that are up to date. A rollback also deletes the objects that kOps 1.36
+// generated for them.
 func (e *Executor) resumeDisruption(ctx context.Context, rollback bool, say func(string)) error {
 	return e.eachKarpenterGroup(ctx, "resume Karpenter's disruption", func(ctx context.Context, g karpenterGroup) error {
 		if !g.settled() {

@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
-// withEmptyGroupCanaries adds, before the roll, a canary for each Karpenter group that is scaled to zero. Otherwise a fault of
-// its EC2NodeClass would show only when pods need it, perhaps long after a rollback is possible.
+// withEmptyGroupCanaries adds, before the roll, a canary for each Karpenter group that is scaled to zero. Otherwise an
+// error in its EC2NodeClass would show only when pods need a node, perhaps when a rollback is no longer possible.
 func (e *Executor) withEmptyGroupCanaries(actions []reconcile.Action, groups []karpenterGroup, w world, s plan.Planned) []reconcile.Action {
 	at := slices.IndexFunc(actions, func(a reconcile.Action) bool { return a.Roll != nil })
 	if at < 0 {

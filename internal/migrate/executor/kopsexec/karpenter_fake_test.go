@@ -38,7 +38,7 @@ type fakeKarpenter struct {
 
 	mu      sync.Mutex
 	objects map[string]jsonObject // by path
-	// faults are what would have harmed a real cluster.
+	// violations lists the operations that would have harmed a real cluster.
 	faults []string
 	writes int
 	// afterWrite is called after each change by a client. While down is true, every request for Karpenter's objects fails.

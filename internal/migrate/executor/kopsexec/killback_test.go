@@ -34,8 +34,8 @@ func killAndRollBack(t *testing.T, stride int) {
 	t.Logf("back from %d of %d points; killed at each %dth", back, points, stride)
 }
 
-// killedAndBack kills a migration at a point and rolls it back. It returns 0 where
-// there is no way back: before anything was begun, and once something was deleted.
+// killAtAndRollBack kills a migration at a point and rolls it back. It returns 0 where no rollback is possible: before
+// anything has started, and after something was deleted.
 func killedAndBack(t *testing.T, at int) (back int) {
 	s, p := fakeScene(t, nil, "")
 	before := s.remains(p)

@@ -1,20 +1,17 @@
-// Package kopsexec carries out a plan on a cluster managed with kOps, using the
-// operator's own kops binary, the cloud's API and the cluster's API.
+// Package kopsexec runs a plan on a cluster managed with kOps, using the operator's own kops binary, the cloud's API
+// and the cluster's API.
 //
-// kOps renders: templates, node configurations, roles and add-ons change only
-// through `kops update`, with the flags that the plan shows. Package roll replaces
-// instances: through Auto Scaling on AWS, and through `kops delete instance` elsewhere.
-// For a plan via Terraform, kOps generates files and the operator's Terraform applies them; see [Terraform].
+// Launch templates, node configurations, roles and add-ons change only through `kops update`, with the flags that the
+// plan shows. Package roll replaces instances: through Auto Scaling on AWS, and through `kops delete instance`
+// elsewhere. For a plan via Terraform, kOps generates files and the operator's Terraform applies them; see [Terraform].
 //
-// It does not decide the order of steps: the plan does, and package reconcile follows
-// it.
+// The plan decides the order of steps, and package reconcile follows it.
 //
 // # Invariants
 //
 //   - An observation that may lack instances, groups or load balancers is an error, never a result.
-//   - What an earlier run left half done (an instance detached, a node cordoned, a
-//     temporary IAM policy) is read from the cloud, the cluster or the store, never from memory
-//     alone.
+//   - What an earlier run left half done (an instance detached, a node cordoned, a temporary IAM policy) is read from
+//     the cloud, the cluster or the store, never from memory alone.
 package kopsexec
 
 import (
@@ -37,15 +34,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// Executor carries out a plan. It implements [reconcile.Executor].
+// Executor runs a plan's steps. It implements [reconcile.Executor].
 type Executor struct {
 	Config
 	answers answerMemory
 	recent  atomic.Pointer[recentWorld]
 
 	mu        sync.Mutex           // guards what follows
-	completed map[plan.StepID]bool // steps whose change succeeded in this process, which nothing else shows
-	back      bool                 // the last of them belonged to a rollback
+	completed map[plan.StepID]bool // steps that succeeded in this process; observation cannot show that
+	back      bool                 // the last completed step belonged to a rollback
 }
 
 var (
@@ -53,7 +50,7 @@ var (
 	_ reconcile.PreflightChecker = (*Executor)(nil)
 )
 
-// New returns an executor. It calls nothing.
+// New returns an executor. It makes no API calls.
 func New(c Config) (*Executor, error) {
 	if err := c.validate(); err != nil {
 		return nil, fmt.Errorf("cannot run this plan: %w", err)
@@ -68,7 +65,7 @@ func New(c Config) (*Executor, error) {
 // lookTimeout bounds one observation of the cluster.
 const lookTimeout = 3 * time.Minute
 
-// observe observes the cluster. bridged reports whether any role has the temporary IAM policy.
+// observe observes the cluster, and reports whether any role has the temporary IAM policy.
 func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, bridged bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
@@ -120,7 +117,7 @@ func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 	for _, s := range p.Starts {
 		s.State.PolicyBridge, s.State.ControlPlanePolicy = e.policyHolders(seen)
 		s.State.Proven = proven && (s.State.API && s.State.Config || e.Problem.HoldsAddresses())
-		s.State.Bridge = len(held.Names) > 0 && !e.Problem.HoldsAddresses() // left by an earlier release; see withList
+		s.State.Bridge = len(held.Names) > 0 && !e.Problem.HoldsAddresses() // left by an earlier release; see withFloatingIPSteps
 		w.States = append(w.States, s.State)
 	}
 	w.States = e.withKeptDNSController(ctx, w.States)
@@ -147,14 +144,13 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	return actions, nil
 }
 
-// world is an observation from which a step's actions are derived.
+// snapshot is an observation from which a step's actions are derived.
 type world struct {
 	*observe.Cluster
-	bridged bool // a role has the temporary IAM policy
+	bridged bool // in at least one IAM role
 	begun   bool // include actions already done, whose gates are to be checked
 }
 
-// noKops returns the error for a missing kops binary.
 func (e *Executor) noKops() error {
 	return cmp.Or(e.NoKops, errors.New("no kops binary is set; pass --kops, or set $KOPS"))
 }
@@ -199,8 +195,8 @@ func (w world) balancer() (cloud.LoadBalancer, bool) {
 	return w.Cloud.APIBalancer()
 }
 
-// wait polls until look reports nothing pending, or ctx ends. Errors of look are
-// retried: API servers are unavailable at times, above all while they are replaced.
+// pollUntilDone polls until check reports nothing pending, or ctx ends. Errors are retried: API servers are unavailable
+// at times, above all while they are replaced.
 func (e *Executor) wait(ctx context.Context, what string, look func(context.Context) (pending string, err error)) error {
 	last := "no check has finished"
 	for {

@@ -17,8 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// narrow returns the update that removes the permissions that only gossip needed from
-// the workers' role.
+// removePermissions returns the update that removes the gossip-only permissions from the workers' IAM role.
 func (e *Executor) narrow(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	narrowed := e.stateCheck(func(s plan.State) bool { return !s.Lookup },
 		"the role lacks a permission that such a worker needs", "the role still allows listing instances and reading the state store")
@@ -36,10 +35,12 @@ func (e *Executor) narrow(ctx context.Context, w world, s plan.Planned) ([]recon
 	return []reconcile.Action{a}, nil
 }
 
-// endWithin bounds the wait for nodes that their group is ending: kOps's lifecycle hooks delay that by up to 300 seconds.
+// terminationTimeout bounds the wait for terminating instances, which kOps's lifecycle hooks delay by up to 300
+// seconds.
 const endWithin = 6 * time.Minute
 
-// requireReplaced refuses a change while an old node of some roles lives, and waits for those that are ending.
+// requireReplaced fails if one of the roles still has an outdated node, and waits for outdated nodes that are
+// terminating.
 func (e *Executor) requireReplaced(ctx context.Context, roles ...cluster.Role) error {
 	left := ""
 	look := func(ctx context.Context) (pending string, err error) {
@@ -65,12 +66,11 @@ func (e *Executor) requireReplaced(ctx context.Context, roles ...cluster.Role) e
 	return err
 }
 
-// reopenedNotice warns that kOps's rules between nodes are the same for every
-// topology, so that its next update recreates those removed. No field of the spec
-// prevents it.
+// reopenedNotice warns that kOps's next update recreates the removed rules: its rules between nodes are the same in
+// every DNS mode, and no field of the spec changes that.
 const reopenedNotice = "your next kops update cluster opens these ports again, in any DNS mode; that is harmless, because no node listens on them"
 
-// portsClosed judges by all rules whether workers can reach none of gossip's ports of the control plane.
+// checkPortsClosed checks that no network rule lets workers reach the control plane's gossip ports.
 func portsClosed(w world) (journal.Verdict, string) {
 	for _, port := range kops.GossipPorts() {
 		for _, protocol := range []string{"tcp", "udp"} {
@@ -85,9 +85,9 @@ func portsClosed(w world) (journal.Verdict, string) {
 	return journal.Pass, "no rule allows workers to reach the control plane's gossip ports"
 }
 
-// ownPortsClosed judges the rules that a run closes, and says what others leave open. Those are no reason to stop: kOps lets
-// workers reach every port for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and a company's security groups are
-// not the cluster's to change.
+// checkManagedPortsClosed checks the rules that a run changes, and reports what other rules leave open. Those do not
+// fail the check: kOps lets workers reach every port for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and
+// a company's security groups are not the cluster's to change.
 func (e *Executor) ownPortsClosed(ctx context.Context, w world) (journal.Verdict, string) {
 	switch open, err := e.Infrastructure.Closable(ctx, kops.GossipPorts()); {
 	case err != nil:
@@ -154,7 +154,8 @@ func (e *Executor) deleteClassic(name string) reconcile.Action {
 	return reconcile.Action{
 		ID: "classic/" + name, What: "delete Classic Load Balancer " + name,
 		Do: func(ctx context.Context, say func(string)) error {
-			// The control plane never goes through it, and a plan to hybrid leaves it outdated by the new one's name.
+			// Only workers matter: the control plane never uses it, and in a plan to hybrid stays outdated by the new
+			// load balancer's name.
 			if err := e.requireReplaced(ctx, cluster.RoleNode); err != nil {
 				return err
 			}
@@ -170,9 +171,8 @@ func (e *Executor) deleteClassic(name string) reconcile.Action {
 	}
 }
 
-// scrub returns the deletion of old template versions, after which there is no
-// rollback. The credentials that they carried are named, because only their issuer
-// can renew them.
+// deleteOldTemplateVersions returns the actions that delete old launch template versions, after which there is no
+// rollback. They log the names of credentials in the user data, because only the issuer can rotate them.
 func (e *Executor) scrub(_ context.Context, w world, _ plan.Planned) (all []reconcile.Action, err error) {
 	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
 		for _, g := range w.groups(role) {

@@ -25,18 +25,18 @@ type Reserver interface {
 	Reserve(ctx context.Context, group, instance string) (cloud.Reservation, error)
 }
 
-// List is what a plan needs that [plan.Problem.HoldsAddresses].
+// FloatingIPConfig configures a plan that uses floating IPs instead of a load balancer.
 type List struct {
 	// Subnets reserves the addresses. Required.
 	Subnets Reserver
-	// Agent is the program that new nodes fetch; Cluster and Servers are filled in. Without it no leg begins that adds it.
+	// Agent is the binary that new nodes download; the executor sets Cluster and Servers. Without it, a pass that
+	// installs the agent does not start.
 	Agent kopshook.Config
-	// Image has muster-agent as its entry point, for the control-plane nodes that there are. Without it no leg begins
-	// that starts it.
+	// Image has muster-agent as its entry point, and runs on the existing control-plane nodes. Without it, a pass that
+	// needs the DaemonSet does not start.
 	Image string
 }
 
-// inTurn joins the actions of two layouts.
 func inTurn(first, second layout) layout {
 	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := first(ctx, w, s)
@@ -48,7 +48,7 @@ func inTurn(first, second layout) layout {
 	}
 }
 
-// titled is a step's layout as part of another step.
+// withTitle overrides the title, for actions that run as part of another step.
 func titled(title string, l layout) layout {
 	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 		s.Title = title
@@ -56,7 +56,7 @@ func titled(title string, l layout) layout {
 	}
 }
 
-// reservations are those of the control-plane groups, by name.
+// reservations maps each control-plane group's name to its floating IP.
 type reservations map[string]cloud.Reservation
 
 func (r reservations) addrs() (all []netip.Addr) {
@@ -70,7 +70,7 @@ func (e *Executor) reservationsKey() string {
 	return store.Layout(e.Problem.Cluster).Muster("kops", "addresses.json")
 }
 
-// reserved returns none for a plan that holds no addresses.
+// readReservations returns the stored reservations, or none for a plan without floating IPs.
 func (e *Executor) reserved(ctx context.Context) (r reservations, err error) {
 	if e.Problem.HoldsAddresses() {
 		err = e.readState(ctx, e.reservationsKey(), &r)
@@ -78,7 +78,7 @@ func (e *Executor) reserved(ctx context.Context) (r reservations, err error) {
 	return r, err
 }
 
-// endpoints returns the addresses that workers are to use; none while there are none.
+// endpoints returns the addresses at which workers will reach the API, or none if they do not exist yet.
 func (e *Executor) endpoints(ctx context.Context, w world) ([]netip.Addr, error) {
 	if lb, ok := w.balancer(); ok {
 		return reachableAddresses(w, lb), nil
@@ -87,7 +87,7 @@ func (e *Executor) endpoints(ctx context.Context, w world) ([]netip.Addr, error)
 	return r.addrs(), err
 }
 
-// requireEndpoints is [Executor.endpoints] for who needs some.
+// requireEndpoints is like [Executor.endpoints], but fails if there are none.
 func (e *Executor) requireEndpoints(ctx context.Context, w world) ([]netip.Addr, error) {
 	addrs, err := e.endpoints(ctx, w)
 	if err == nil && len(addrs) == 0 {
@@ -96,7 +96,7 @@ func (e *Executor) requireEndpoints(ctx context.Context, w world) ([]netip.Addr,
 	return addrs, err
 }
 
-// front names whose addresses workers are to use.
+// endpointsOwner names what the endpoints belong to, for messages.
 func (e *Executor) front() string {
 	if e.Problem.HoldsAddresses() {
 		return "the control plane"
@@ -104,11 +104,11 @@ func (e *Executor) front() string {
 	return "the load balancer"
 }
 
-// holdPolicy is the name of the policy by which the control plane takes its addresses.
+// floatingIPPolicyName returns the name of the IAM policy that lets control-plane nodes claim their floating IPs.
 func (e *Executor) holdPolicy() string { return "muster-address." + e.Problem.Cluster }
 
-// reserve returns the reservation of an address for each control-plane group, and the permission to take it. What would
-// stop a later step is found here, before anything is changed.
+// reserveFloatingIPs returns the action that reserves a floating IP for each control-plane group and grants the
+// permission to claim it. It first checks for anything that would block a later step.
 func (e *Executor) reserve(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	if s.Back {
 		return e.unhold(ctx, w, s)
@@ -169,7 +169,8 @@ func (e *Executor) reserveFor(ctx context.Context, groups []cloud.Group, policy 
 	return e.writeState(ctx, e.reservationsKey(), all)
 }
 
-// canList repeats the checks of the plan, which an earlier release may have made, and tries the edit of the instance groups.
+// checkFloatingIPBlockers repeats the planner's checks, since an earlier release may have made the plan, and dry-runs
+// the edit of the instance groups.
 func (e *Executor) canList(ctx context.Context, w world) error {
 	if blockers := plan.ListBlockers(w.Spec, w.Cloud); len(blockers) > 0 {
 		return errors.New(strings.Join(append(blockers, plan.ListAdvice), "; "))

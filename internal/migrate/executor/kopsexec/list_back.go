@@ -17,8 +17,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// unhold returns the end of a way back: the DaemonSet, the role by which nodes read the EndpointSlice and the policy go. An
-// address stays with the node that has it until that ends, and stays reserved: a kubeconfig or a pod's hosts file may name it.
+// rollBackFloatingIPs returns the action that ends a rollback: it deletes the DaemonSet, the EndpointSlice Role and the
+// IAM policy. A floating IP stays on its node until that is terminated, and stays reserved: a kubeconfig or a pod's
+// hosts file may still have it.
 func (e *Executor) unhold(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	if left, err := e.holding(ctx, w); err != nil || left == "" && !w.begun {
 		return nil, err
@@ -37,7 +38,7 @@ func (e *Executor) unhold(ctx context.Context, w world, s plan.Planned) ([]recon
 	}}, nil
 }
 
-// needsHolders says who might still be sent to a held address, and to no other; empty if nobody.
+// whyFloatingIPsNeeded describes what may still depend on the floating IPs alone, or returns "" if nothing does.
 func (e *Executor) needsHolders(ctx context.Context) (string, error) {
 	seen, _, err := e.observe(ctx)
 	if err != nil {
@@ -57,7 +58,8 @@ func (e *Executor) needsHolders(ctx context.Context) (string, error) {
 			}
 		}
 	}
-	// The overlay keeps the list until dns-controller writes over it. That names all addresses of a node, a held one too.
+	// The gossip mesh keeps the floating IPs until dns-controller overwrites the record. Its record has all of a node's
+	// addresses, including a floating IP.
 	var own []netip.Addr
 	for _, g := range w.groups(cluster.RoleControlPlane) {
 		for _, i := range g.Living() {
@@ -73,7 +75,8 @@ func (e *Executor) needsHolders(ctx context.Context) (string, error) {
 	return "", nil
 }
 
-// removeHolding takes the policy out last: while that is there, a later run knows that something may be left.
+// deleteFloatingIPResources deletes the IAM policy last: while that exists, a later run knows that something may be
+// left.
 func (e *Executor) removeHolding(ctx context.Context, w world, say func(string)) error {
 	err := e.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Delete(ctx, holders, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
@@ -82,7 +85,7 @@ func (e *Executor) removeHolding(ctx context.Context, w world, say func(string))
 	if err := e.forbidSlice(ctx, say); err != nil {
 		return err
 	}
-	if err := e.writeState(ctx, e.proofKey(), proof{}); err != nil { // another plan has other holders to prove
+	if err := e.writeState(ctx, e.proofKey(), proof{}); err != nil { // another plan must probe its own floating IPs
 		return err
 	}
 	for _, role := range e.permittedRoles(w.Cloud) {
@@ -94,7 +97,6 @@ func (e *Executor) removeHolding(ctx context.Context, w world, say func(string))
 	return nil
 }
 
-// permittedRoles returns those that have the policy to take addresses.
 func (e *Executor) permittedRoles(o *cloud.Observation) (names []string) {
 	for _, r := range o.Roles {
 		if r.Policies[e.holdPolicy()] != "" {
@@ -104,7 +106,7 @@ func (e *Executor) permittedRoles(o *cloud.Observation) (names []string) {
 	return names
 }
 
-// holding names something that is left of the holding; empty if nothing is.
+// describeFloatingIPLeftover names the IAM policy or the DaemonSet if it still exists, or returns "".
 func (e *Executor) holding(ctx context.Context, w world) (string, error) {
 	if roles := e.permittedRoles(w.Cloud); len(roles) > 0 {
 		return "IAM role " + roles[0] + " still has the policy " + e.holdPolicy(), nil

@@ -21,7 +21,7 @@ func (edit groupEdit) with(list []netip.Addr) manifestEdit {
 	return func(manifest []byte, g cluster.Group) ([]byte, error) { return edit(manifest, g.Role, list) }
 }
 
-// withAgent gives workers the list and muster-agent, and control-plane nodes the holder.
+// withAgent adds the address list and muster-agent to workers, and the floating IP service to control-plane nodes.
 func (e *Executor) withAgent(manifest []byte, role cluster.Role, list []netip.Addr) ([]byte, error) {
 	c := e.List.Agent
 	c.Cluster, c.Servers, c.Held = e.Problem.Cluster, list, true
@@ -39,7 +39,7 @@ func (e *Executor) withAgent(manifest []byte, role cluster.Role, list []netip.Ad
 	return manifest, err
 }
 
-// refuseClusterConflicts refuses entries of the user's in the cluster's spec that those of withAgent would override.
+// refuseClusterConflicts fails if the cluster's spec has user entries that those of withAgent would override.
 func (e *Executor) refuseClusterConflicts(ctx context.Context) error {
 	config, err := e.Store.Get(ctx, store.Layout(e.Problem.Cluster).Config())
 	if err != nil {

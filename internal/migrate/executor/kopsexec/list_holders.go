@@ -22,9 +22,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// holders names the DaemonSet that holds the addresses while the plan runs. It needs no new template, so it works on the
-// nodes that there are, on one that replaces them by accident, and on the way back. It does not stay, because a new pod may
-// have to pass webhooks on workers, which wait for the address.
+// floatingIPDaemonSetName names the DaemonSet that claims the floating IPs while the plan runs. It needs no new launch
+// template, so it works on the existing nodes, on an unplanned replacement, and in a rollback. It is temporary, because
+// a new pod may have to pass webhooks on workers, which wait for the floating IP.
 const holders = "muster-address"
 
 const floatingIPCheck = "a node of each control-plane instance group has the group's floating IP"
@@ -52,7 +52,6 @@ func holderSet(image string, list []netip.Addr) *appsv1.DaemonSet {
 	}
 }
 
-// hasHolders reports whether the DaemonSet is there.
 func (e *Executor) hasHolders(ctx context.Context) (bool, error) {
 	if e.Kube == nil {
 		return false, errNoKube
@@ -64,7 +63,6 @@ func (e *Executor) hasHolders(ctx context.Context) (bool, error) {
 	return err == nil, nil
 }
 
-// startHolders returns the start of the DaemonSet.
 func (e *Executor) startHolders(ctx context.Context, w world, _ plan.Planned) ([]reconcile.Action, error) {
 	there, err := e.hasHolders(ctx)
 	if err != nil && !errors.Is(err, errNoKube) { // a dry run may do without
@@ -98,7 +96,7 @@ func (e *Executor) startHolders(ctx context.Context, w world, _ plan.Planned) ([
 	}}, nil
 }
 
-// addressesHeld judges by the cloud's word whether each group has its address.
+// checkFloatingIPsAssigned checks that the cloud reports each control-plane group's floating IP on one of its nodes.
 func (e *Executor) addressesHeld(ctx context.Context, w world) (journal.Verdict, string) {
 	r, err := e.reserved(ctx)
 	if err != nil {
@@ -119,7 +117,8 @@ func (e *Executor) addressesHeld(ctx context.Context, w world) (journal.Verdict,
 	return journal.Pass, strings.Join(says, ", ")
 }
 
-// problem says that a control-plane node lacks its group's address; empty if it has it, or there is none.
+// problem describes a control-plane node that lacks its group's floating IP. It returns "" if the node has it or none
+// is reserved.
 func (r reservations) problem(group string, i cloud.Instance) string {
 	if own, ok := r[group]; ok && !i.Has(own.Addr) {
 		return "does not have its floating IP " + own.Addr.String()
@@ -127,7 +126,7 @@ func (r reservations) problem(group string, i cloud.Instance) string {
 	return ""
 }
 
-// handOver returns the end of the DaemonSet, once the holders that nodes start by themselves have answered.
+// handOverFloatingIPs returns the action that deletes the DaemonSet once the nodes' own floating IP services respond.
 func (e *Executor) handOver(ctx context.Context, w world, _ plan.Planned) ([]reconcile.Action, error) {
 	if there, err := e.hasHolders(ctx); err != nil || !there && !w.begun {
 		return nil, err

@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// sliceReaders names the role by which workers follow the EndpointSlice of the API, and its binding. Kubernetes does not let
-// kubelets read it by themselves.
+// endpointSliceRoleName names the Role and RoleBinding that let workers watch the API's EndpointSlice, which kubelets
+// may not read by default.
 const sliceReaders = "muster-agent"
 
 const (
@@ -29,7 +29,7 @@ subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "system:node
 `
 )
 
-// fieldManager is who the API server takes for the writer of both.
+// fieldManager is the field manager of the Role and the RoleBinding.
 const fieldManager = "muster"
 
 // sliceRequest points a request at the role or the binding.
@@ -37,7 +37,8 @@ func sliceRequest(r *rest.Request, resource string) *rest.Request {
 	return r.AbsPath("/apis/rbac.authorization.k8s.io/v1").Namespace(metav1.NamespaceDefault).Resource(resource).Name(sliceReaders)
 }
 
-// permitSlice applies both. Those that somebody else has written otherwise are a conflict, and stay.
+// applyEndpointSliceRBAC applies the Role and the RoleBinding. It fails, and changes nothing in an object, if another
+// field manager has set other values.
 func (e *Executor) permitSlice(ctx context.Context) error {
 	for _, o := range []struct{ resource, manifest string }{{"roles", sliceRole}, {"rolebindings", sliceBinding}} {
 		err := sliceRequest(e.Kube.CoreV1().RESTClient().Patch(types.ApplyYAMLPatchType), o.resource).
@@ -49,7 +50,7 @@ func (e *Executor) permitSlice(ctx context.Context) error {
 	return nil
 }
 
-// forbidSlice deletes both, but for one that somebody else has written, too.
+// deleteEndpointSliceRBAC deletes the Role and the RoleBinding, except one that another field manager has changed.
 func (e *Executor) forbidSlice(ctx context.Context, say func(string)) error {
 	api := e.Kube.CoreV1().RESTClient()
 	for _, resource := range []string{"rolebindings", "roles"} {

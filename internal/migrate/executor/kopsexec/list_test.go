@@ -25,8 +25,8 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
-// holding is a fake AWS in which a control-plane node has its group's address while the DaemonSet is there, or if it was
-// born with a holder.
+// floatingIPCloud is a fake AWS in which a control-plane node has its group's floating IP while the DaemonSet exists,
+// or if it was launched with the floating IP service.
 type holding struct {
 	kopstest.FakeAWS
 	daemonSet func(context.Context) bool

@@ -97,7 +97,7 @@ func fromScratch(t *testing.T) (*scene, *awstest.World) {
 	return s, w
 }
 
-// update runs the stand-in kops on all groups.
+// update runs the fake kops on all groups.
 func (s *scene) update(version string) {
 	s.t.Helper()
 	cmd := exec.CommandContext(s.t.Context(), s.kops, "update", "cluster", "--name", s.name, "--create-kube-config=false", "--yes")
@@ -189,7 +189,7 @@ func follow(t *testing.T, e *kopsexec.Executor, step plan.Planned, after func(id
 type follower struct {
 	*outcome
 	after func(id string)
-	mu    sync.Mutex // guards said
+	mu    sync.Mutex // guards logged
 }
 
 func (*follower) Orders(context.Context) (roll.Orders, error) { return roll.Orders{}, nil }

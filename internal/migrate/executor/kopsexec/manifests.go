@@ -16,8 +16,8 @@ import (
 // manifestEdit changes the manifest of an instance group. It is idempotent.
 type manifestEdit func(manifest []byte, g cluster.Group) ([]byte, error)
 
-// unedited returns the objects of the groups that an edit changes, with their new contents and their present versions. The
-// control plane's come first, so that no list of addresses is without its owners.
+// pendingEdits returns the group objects that an edit would change, with their new contents and current versions. The
+// control plane's come first, so that workers never list floating IPs that no node claims.
 func (e *Executor) unedited(ctx context.Context, w world, edit manifestEdit) (left []store.Object, err error) {
 	for _, g := range append(w.Spec.GroupsOf(cluster.RoleControlPlane), w.Spec.GroupsOf(cluster.RoleNode)...) {
 		key := store.Layout(e.Problem.Cluster).Group(g.Name)

@@ -30,8 +30,8 @@ func (e *Executor) gossipNames() []string {
 	return []string{kops.APIInternalPrefix + e.Problem.Cluster, kops.ControllerPrefix + e.Problem.Cluster}
 }
 
-// Gossip reaches the cluster's gossip through its API server: a leaf on the operator's
-// machine, connected by port-forwards to control-plane nodes. It implements [Overlay].
+// Gossip implements [Mesh]. It joins the mesh as a leaf on the operator's machine, through port-forwards to
+// control-plane nodes.
 type Gossip struct {
 	// Spec is the cluster's. Required.
 	Spec *cluster.Cluster
@@ -44,7 +44,8 @@ var _ Overlay = Gossip{}
 // peerTimeout bounds one peer's answer.
 const peerTimeout = 30 * time.Second
 
-// sides lists the nodes to forward through anew each time, because a run replaces them.
+// meshConnections returns a connection to each configured gossip mesh. It lists the control-plane nodes on every call,
+// because a run replaces them.
 func (g Gossip) sides(ctx context.Context) ([]gossip.Side, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()

@@ -20,7 +20,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// policyName is the name of the temporary IAM policy, the same in every role.
 func (e *Executor) policyName() string { return "muster-bridge." + e.Problem.Cluster }
 
 // rolesWithPolicy returns the names of the roles that have the temporary policy.
@@ -33,8 +32,8 @@ func (e *Executor) rolesWithPolicy(o *cloud.Observation) (names []string) {
 	return names
 }
 
-// withoutPolicy returns an observation as the planner takes it: with what the roles allow by themselves. The temporary policy is not
-// among the facts that a plan was made from.
+// withoutPolicy returns a copy of an observation without the temporary IAM policy, which is not among the facts that a
+// plan is made from.
 func (e *Executor) withoutPolicy(seen *observe.Cluster) *observe.Cluster {
 	c, o := *seen, *seen.Cloud
 	c.Cloud, o.Roles = &o, slices.Clone(o.Roles)
@@ -45,7 +44,7 @@ func (e *Executor) withoutPolicy(seen *observe.Cluster) *observe.Cluster {
 	return &c
 }
 
-// policyHolders reports whether the workers' role has the temporary policy, and whether a role of the control plane has.
+// whichRolesHavePolicy reports whether the workers' role, and whether a control-plane role, has the temporary policy.
 func (e *Executor) policyHolders(seen *observe.Cluster) (workers, controlPlane bool) {
 	workersRole, _ := seen.Cloud.WorkersRole(seen.Spec)
 	for _, name := range e.rolesWithPolicy(seen.Cloud) {
@@ -75,7 +74,8 @@ func (e *Executor) rolesNeedingPolicy(w world) (map[string]cluster.Role, error) 
 	return roles, nil
 }
 
-// policy returns the permissions that a node of kOps 1.35 in a gossip cluster needs to boot, and kOps 1.36 no longer grants its role.
+// temporaryPolicyDocument returns the permissions that a node of kOps 1.35 in a gossip cluster needs to boot and that
+// kOps 1.36 no longer grants.
 func (e *Executor) policy(w world, role cluster.Role) (string, error) {
 	state := ""
 	for _, g := range w.Cloud.Groups {

@@ -19,8 +19,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
-// proof records what workers reached. It is stored, so that a run resumed after a crash
-// need not prove it again, and is valid only for the addresses that it names.
+// probeRecord records the addresses that workers reached. It is stored so that a resumed run need not probe again, and
+// is valid only for those addresses.
 type proof struct {
 	Addrs []netip.Addr `json:"addresses,omitempty"`
 	From  []string     `json:"from,omitempty"` // nodes
@@ -42,8 +42,8 @@ func (e *Executor) proven(ctx context.Context, seen *observe.Cluster) (bool, err
 	return len(p.Addrs) > 0 && slices.Equal(p.Addrs, addrs), err
 }
 
-// prove returns the check that only a worker can make: whether it reaches both ports
-// at every address of the load balancer, or of the list.
+// verifyEndpoints returns the action that checks from workers that they reach the ports at every address of the load
+// balancer, or at every floating IP.
 func (e *Executor) prove(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 	ok, err := e.proven(ctx, w.Cluster)
 	if err != nil || ok && !w.begun {
@@ -96,7 +96,7 @@ func joinAddrs(addrs []netip.Addr) string {
 	return strings.Join(texts, ", ")
 }
 
-// proveGroups proves ports of the addresses from one worker of each group.
+// probeFromEachGroup probes the ports of the addresses from one worker of each group, and stores the result.
 func (e *Executor) proveGroups(ctx context.Context, addrs []netip.Addr, ports []int, say func(string)) error {
 	seen, _, err := e.observe(ctx)
 	if err != nil {

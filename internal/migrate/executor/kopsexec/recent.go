@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// recentWorld is an observation after which this process has changed nothing that a step depends on.
+// cachedSnapshot is an observation after which this process has changed nothing that a step depends on.
 //
-// Between two actions a run asks several times what the cluster is like. One observation answers them all until it is as
-// old as the time that it took, since a new one would be little more current.
+// A run observes the cluster several times between two actions. An observation is reused for as long as it took to
+// make, since a new one would hardly be more current.
 type recentWorld struct {
 	world
 	expires time.Time
 }
 
-// observeAndKeep observes the cluster, and keeps the result for [Executor.observeOrReuse]. Whoever changes the cluster
-// afterwards calls [Executor.forgetRecent], or observes again.
+// observeAndCache observes the cluster, and caches the result for [Executor.observeOrReuse]. Code that then changes the
+// cluster must call [Executor.invalidateCache] or observe again.
 func (e *Executor) observeAndKeep(ctx context.Context) (world, error) {
 	e.forgetRecent()
 	began := time.Now()
@@ -28,7 +28,7 @@ func (e *Executor) observeAndKeep(ctx context.Context) (world, error) {
 	return w, nil
 }
 
-// observeOrReuse returns the recent observation, or else a new one.
+// observeOrReuse returns the cached observation, or else a new one.
 func (e *Executor) observeOrReuse(ctx context.Context) (world, error) {
 	if r := e.recent.Load(); r != nil && time.Now().Before(r.expires) {
 		return r.world, nil

@@ -23,7 +23,6 @@ import (
 // updateTimeout bounds one kops update, which may wait for a load balancer.
 const updateTimeout = 30 * time.Minute
 
-// kops runs the operator's binary.
 func (e *Executor) kops(ctx context.Context, args []string, say func(string)) error {
 	if e.Kops == nil {
 		return e.noKops()
@@ -44,8 +43,8 @@ func (e *Executor) kopsBeforeCommand(args []string) string {
 	return cmp.Or(e.Before, &kopsbin.Kops{Path: "OLD_KOPS"}).Command(args)
 }
 
-// keepOutput stores the output of a failed kops or Terraform beside the journal, and adds to the error
-// where that is.
+// storeFailureOutput stores the output of a failed kops or Terraform next to the journal, and adds its location to the
+// error.
 func (e *Executor) keepOutput(ctx context.Context, err error) error {
 	var command, output string
 	var ofKops *kopsbin.RunError
@@ -91,8 +90,7 @@ func (e *Executor) updateWorkers(ctx context.Context, w world, s plan.Planned) (
 	return []reconcile.Action{e.update(s, rendered, e.everyRoleJoins())}, nil
 }
 
-// workersRendered judges whether each group of workers would boot without gossip, from
-// a list of addresses.
+// checkWorkerTemplates checks that each worker group would boot from a list of addresses, without gossip.
 func workersRendered(_ context.Context, w world) (journal.Verdict, string) {
 	for _, g := range w.groups(cluster.RoleNode) {
 		switch path := bootconfig.Path(g.Template.Boot); path {
@@ -135,8 +133,8 @@ func (e *Executor) updateControlPlane(ctx context.Context, w world, s plan.Plann
 	return []reconcile.Action{e.update(s, e.verdictGate(name, time.Minute, rendered), e.everyRoleJoins())}, nil
 }
 
-// controlPlaneRendered judges whether kOps 1.36 has rendered the control plane's launch templates, and with none also
-// whether they are without gossip.
+// checkControlPlaneTemplates checks that kOps 1.36 has rendered the control plane's launch templates and, if none is
+// set, that they do not use gossip.
 func controlPlaneRendered(w world, none bool) (journal.Verdict, string) {
 	groups, old := w.groups(cluster.RoleControlPlane), plan.OldNodeupGroups(w.Spec, w.Cloud)
 	for _, g := range groups {

@@ -15,13 +15,12 @@ import (
 
 const notRestored = "the original launch templates are not restored yet"
 
-// unchanged explains why an instance of another template version stays.
+// describeUnchanged explains why an instance with another launch template version is not replaced.
 func unchanged(g cloud.Group, i cloud.Instance) string {
 	return fmt.Sprintf("%s is not replaced: its launch template version %s has the same contents as version %s", i.ID, i.Version, g.Template.Version)
 }
 
-// rollbackReason explains on a rollback, where some nodes may never have been touched,
-// why an instance is replaced.
+// rollbackReason explains why a rollback replaces an instance, since the migration may not have touched every node.
 func rollbackReason(g cloud.Group, i cloud.Instance) string {
 	switch {
 	case g.Karpenter:
@@ -34,8 +33,8 @@ func rollbackReason(g cloud.Group, i cloud.Instance) string {
 	return ", because it cannot be compared with the current launch template"
 }
 
-// restored judges whether a role's templates are the original ones, and says which
-// instances will be replaced and which stay.
+// checkRestored checks that a role's launch templates are the original ones, and lists which instances will be replaced
+// and which stay.
 func (e *Executor) restored(w world, role cluster.Role) (journal.Verdict, string) {
 	v, why := e.inAllStates(w, func(s plan.State) bool { return e.Problem.Restored(s, role) })
 	if v != journal.Pass {
@@ -58,9 +57,8 @@ func (e *Executor) restored(w world, role cluster.Role) (journal.Verdict, string
 	return journal.Pass, strings.Join(says, "; ")
 }
 
-// requireRestored refuses to replace nodes while a role's templates are not the
-// original ones: the new nodes would be of the kind to be replaced. The actions
-// returned with the error are those to be expected.
+// requireRestored fails while a role's launch templates are not the original ones, since new nodes would need replacing
+// again. With the error it returns the expected actions, for a dry run.
 func (e *Executor) requireRestored(w world, role cluster.Role) (expected []reconcile.Action, err error) {
 	if v, _ := e.restored(w, role); v == journal.Pass {
 		return nil, nil

@@ -24,7 +24,8 @@ import (
 // load balancer targets are healthy. Unlike a worker it has to attach volumes.
 const controlPlaneTimeout = 15 * time.Minute
 
-// replaceInstances lays out the steps that replace instances: one roll, after what has to come before it.
+// replaceInstances returns the actions of a step that replaces instances: one roll, preceded by refills and manual
+// replacements.
 func (e *Executor) replaceInstances(ctx context.Context, w world, s plan.Planned) (actions []reconcile.Action, err error) {
 	role := s.ID.Replaces()
 	if s.Back {
@@ -100,7 +101,7 @@ func (e *Executor) rollAction(s plan.Planned, expected []reconcile.Action) recon
 	}}
 }
 
-// roller is a roll, with what a migration by kOps adds to it.
+// roller wraps a roll with the recovery and diagnosis that this executor adds.
 type roller struct {
 	*roll.Roll
 	e    *Executor

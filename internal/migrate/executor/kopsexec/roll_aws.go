@@ -37,7 +37,7 @@ func (a autoScaling) Attach(ctx context.Context, group string, detached, surplus
 	return a.machines.UndoSurge(ctx, g.ID, detached, surplus, confirm)
 }
 
-// Deregister leaves a single control-plane node registered: there is no other to send to.
+// Deregister leaves a single control-plane node registered, since there is no other target.
 func (a autoScaling) Deregister(ctx context.Context, i roll.Instance, _ func(string)) error {
 	if i.StaysRegistered {
 		return nil

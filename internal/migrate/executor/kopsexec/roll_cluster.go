@@ -22,7 +22,7 @@ type rollCluster struct {
 	step plan.Planned // zero for a validation outside any step
 	// first and last are the first and the latest complete observation.
 	first, last atomic.Pointer[world]
-	// log reports progress of a step, and notChecked has as keys what it has reported as not checked.
+	// log reports a step's progress. notChecked is the set of skipped checks that were already logged.
 	log        func(string)
 	notChecked sync.Map
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
-// blind is a cloud that nobody looks at in these tests.
+// unusedProvider is a cloud provider that these tests never call.
 type blind struct{ cloud.Provider }
 
 func TestADrainRetriesRequestsThatTheAPIServerDoesNotAnswer(t *testing.T) {

@@ -92,8 +92,8 @@ func (w world) checkBalancerObserved() error {
 	return nil
 }
 
-// targetProblem says which load balancer listener does not send to a node; empty if
-// all do. A classic load balancer that kOps has emptied is ignored if there is another.
+// targetProblem names a load balancer listener that does not send traffic to an instance, or returns "". A Classic Load
+// Balancer that kOps has emptied is ignored if there is another load balancer.
 func targetProblem(w world, i cloud.Instance) string {
 	_, other := w.balancer()
 	for _, lb := range w.Cloud.LoadBalancers {
@@ -124,8 +124,8 @@ func isAPITarget(w world, id string) bool {
 	})
 }
 
-// unadmitted says why a load balancer that does not tell how its targets are may not send to a node yet; empty if it has had
-// the time for its checks.
+// healthCheckDelayProblem is for load balancers that do not report target health. It returns a reason until the node
+// has been Ready for as long as their health checks take, and "" afterwards.
 func unadmitted(on cluster.Cloud, n *corev1.Node) string {
 	wait := kops.On(on).Admits
 	for _, c := range n.Status.Conditions {

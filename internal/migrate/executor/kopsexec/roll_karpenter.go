@@ -37,7 +37,8 @@ func (c *rollCluster) readKarpenter(ctx context.Context, s *roll.Snapshot, inv *
 	return nil
 }
 
-// rollGroups returns what an instance group is to the roll: itself, unless Karpenter manages it.
+// rollGroups returns the roll groups of an instance group: the group itself or, with Karpenter, one each for its
+// dynamic and static NodePools.
 func (inv *inventory) rollGroups(whole roll.Group, p limit.Policy) []roll.Group {
 	at := slices.IndexFunc(inv.karpenter, func(g karpenterGroup) bool { return g.Name == whole.Name })
 	if at < 0 {
@@ -71,13 +72,13 @@ func (inv *inventory) rollGroups(whole roll.Group, p limit.Policy) []roll.Group 
 	return []roll.Group{dynamic, static}
 }
 
-// karpenterCloud is the [roll.Cloud] of the groups that Karpenter manages, and passes on all others.
+// karpenterCloud is the [roll.Cloud] for Karpenter's groups. It delegates all other groups.
 type karpenterCloud struct {
 	roll.Cloud
 	cluster *rollCluster
 }
 
-// manages reports whether a group that Karpenter manages had an instance in the last observation.
+// manages reports whether the instance belonged to a Karpenter group in the last observation.
 func (k karpenterCloud) manages(id string) bool {
 	return slices.ContainsFunc(k.cluster.last.Load().Cloud.Groups, func(g cloud.Group) bool {
 		return g.Karpenter && slices.ContainsFunc(g.Instances, func(i cloud.Instance) bool { return i.ID == id })

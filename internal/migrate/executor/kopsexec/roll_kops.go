@@ -30,8 +30,8 @@ func (kopsDelete) Attach(context.Context, string, []string, []string, func(conte
 	return errNoSurge
 }
 
-// Deregister only has kOps look the instance up, so that nothing is drained for a kOps that could not delete it. The instance
-// leaves its load balancers when it is deleted.
+// Deregister only runs kOps without --yes, so that no node is drained that kOps could not delete. The instance leaves
+// its load balancers when it is deleted.
 func (k kopsDelete) Deregister(ctx context.Context, i roll.Instance, log func(string)) error {
 	return k.deleteInstance(ctx, i.ID, log)
 }
@@ -69,8 +69,8 @@ func (e *Executor) deleteInstanceArgs(i cloud.Instance) []string {
 	return []string{"delete", "instance", cmp.Or(i.Link, i.ID), "--name", e.Problem.Cluster, "--cloudonly", "--surge=false"}
 }
 
-// needsRefill reports whether a group lacks instances that only kOps makes, as when kOps was interrupted after it had
-// deleted one.
+// needsRefill reports whether a group lacks instances that only kOps creates, as when kOps was interrupted after
+// deleting one.
 func (e *Executor) needsRefill(w world, g cloud.Group) bool {
 	return kops.On(e.Problem.Cloud).UpdatesAll && len(g.Existing()) < w.desired(g)
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
-// inventory is what the cloud and the API server report, joined.
+// inventory joins what the cloud and the API server report.
 type inventory struct {
 	world
 	// nodes holds the Node of each instance that has one, by instance ID.
@@ -37,7 +37,7 @@ type inventory struct {
 	karpenter []karpenterGroup
 }
 
-// snapshot completes an observation of the cloud with what the API server reports.
+// buildRollSnapshot combines an observation of the cloud with what the API server reports.
 func (c *rollCluster) snapshot(ctx context.Context, w world) (s roll.Snapshot, err error) {
 	if err := w.checkBalancerObserved(); err != nil {
 		return s, err
@@ -138,7 +138,7 @@ func (c *rollCluster) ignores(p *corev1.Pod) bool {
 	})
 }
 
-// addGroups adds the control plane's groups, and those of the workers that are not the operator's to replace.
+// addGroups adds the control-plane groups, and the worker groups that the operator does not replace manually.
 func (c *rollCluster) addGroups(s *roll.Snapshot, inv *inventory) error {
 	policies, err := limit.Policies(inv.Spec)
 	if err != nil {
@@ -198,8 +198,8 @@ func (c *rollCluster) group(inv *inventory, g cloud.Group, p limit.Policy, rolle
 	return group
 }
 
-// desired returns how many instances a group should have. Where kOps makes each machine, the cloud's own number shrinks with
-// each that is deleted.
+// desiredSize returns how many instances a group should have. Where kOps creates each machine, the cloud's own number
+// shrinks with every deletion, so the spec's is used.
 func (w world) desired(g cloud.Group) int {
 	at := slices.IndexFunc(w.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
 	switch {

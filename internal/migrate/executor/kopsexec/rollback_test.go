@@ -63,9 +63,8 @@ func replacedBy(told *story) map[string]int {
 	return all
 }
 
-// checkCanariesAlone judges a way back from after the canaries: what it replaced,
-// what it said before and meanwhile. first is the template version that it all
-// began with.
+// checkCanariesAlone checks a rollback after the canaries: what it replaced, and what it reported before and during the
+// run. first is the original launch template version.
 func checkCanariesAlone(t *testing.T, first int, want map[string]int, before reconcile.Preview, told *story) {
 	t.Helper()
 	if got := replacedBy(told); !maps.Equal(got, want) {
@@ -140,8 +139,8 @@ func TestARollbackReplacesInstancesItCannotCompare(t *testing.T) {
 	})
 }
 
-// A kOps that is not quite the one of before renders templates that lead back, and
-// are still others: then every node really differs.
+// A slightly different old kOps renders launch templates with the original DNS mode but other contents, so every node
+// is replaced.
 func TestARollbackByAnotherKopsReplacesEveryWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")

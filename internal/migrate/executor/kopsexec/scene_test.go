@@ -31,7 +31,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
-// The test program is the stand-in kops, too, where it is called by that name.
+// The test binary acts as the fake kops when it is invoked under that name.
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "kops" {
 		os.Exit(kopstest.Main(os.Args[1:], os.Stdout, os.Stderr))
@@ -39,8 +39,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// scene is a cluster in an emulated AWS, with a Kubernetes, machines that boot
-// and a stand-in kops.
+// scene is a cluster in an emulated AWS, with a Kubernetes API, machines that boot and a fake kops.
 type scene struct {
 	t          *testing.T
 	name       string
@@ -57,7 +56,7 @@ type scene struct {
 	find       func(version string) *kopsbin.Kops // one of a release
 	list       kopsexec.List
 	roles      *roleKeeper   // in front of kube; nil where no roles are written
-	poll       time.Duration // of executors; 0: 250 ms, as long as the emulator takes for a look
+	poll       time.Duration // of executors; 0 means 250 ms, the time that one observation of the emulator takes
 }
 
 // hands are what changes a cloud.
@@ -163,7 +162,7 @@ func (s *scene) planFor(a plan.Options) plan.File {
 	return plan.Seal(found, facts)
 }
 
-// madeBy is the version of the kOps that made what a plan's way back restores.
+// madeBy is the kOps version whose configuration a rollback restores.
 func madeBy(f plan.File) string {
 	if f.Problem.To == cluster.Gossip {
 		return "1.35.2"
@@ -189,7 +188,7 @@ func (s *scene) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.E
 	return e
 }
 
-// run carries a plan out to its end or to what stops it, releasing every hold.
+// run runs a plan until it finishes or stops, approving every step.
 func (s *scene) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *story) {
 	s.t.Helper()
 	ctx, stop := context.WithTimeout(s.t.Context(), 10*time.Minute)
@@ -229,7 +228,7 @@ func (s *scene) checkLaunches(told *story) {
 	}
 }
 
-// story is what a run told.
+// trace records the progress that a run reported.
 type story struct {
 	t         *testing.T
 	afterStep func(*story) // called before each step but the first; may be nil

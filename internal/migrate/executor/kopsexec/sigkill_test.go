@@ -24,7 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
-// The variables by which a test's process is told to be one that dies.
+// The environment variables that make a test process kill itself.
 const (
 	dieIn  = "MUSTER_TEST_DIE_IN"  // a directory with a cluster
 	dieAt  = "MUSTER_TEST_DIE_AT"  // the point
@@ -58,7 +58,7 @@ func TestHelperProcess(t *testing.T) {
 	fmt.Println("points", fuse.Passed())
 }
 
-// inFiles is a scene on the fake AWS that outlives processes, with its plan beside it.
+// inFiles returns a scene on the fake AWS that is stored in files with its plan, so that it outlives processes.
 func inFiles(t *testing.T) (s *scene, p kopstest.FakeAWS, f plan.File, dir string) {
 	t.Helper()
 	dir = t.TempDir()

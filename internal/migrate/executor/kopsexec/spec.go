@@ -11,8 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// setTopology returns the change of the spec's DNS type: one field of one object, with
-// compare-and-swap.
+// setDNSType returns the step that sets spec.topology.dns.type in the cluster's spec, with compare-and-swap.
 func (e *Executor) setTopology(none bool) layout {
 	value, check := "None", "spec.topology.dns.type is None"
 	if !none {

@@ -15,7 +15,7 @@ import (
 
 type layout func(context.Context, world, plan.Planned) ([]reconcile.Action, error)
 
-// steps maps the steps that this executor carries out to their layouts.
+// steps maps each supported step ID to the function that returns its actions.
 func (e *Executor) steps() map[plan.StepID]layout {
 	all := map[plan.StepID]layout{
 		plan.StepSetNone:              e.setTopology(true),
@@ -59,7 +59,7 @@ func (e *Executor) steps() map[plan.StepID]layout {
 	return e.withList(all)
 }
 
-// stepsByName returns the layouts that differ outside AWS, where kOps updates all groups at once.
+// nonAWSSteps returns the steps whose actions differ outside AWS, where kOps updates all groups at once.
 func (e *Executor) stepsByName() map[plan.StepID]layout {
 	return map[plan.StepID]layout{
 		plan.StepMakeBalancer:        e.nameBalancer,
@@ -86,8 +86,8 @@ func (e *Executor) stepsByTerraform() map[plan.StepID]layout {
 	}
 }
 
-// withList adds the steps of a plan along a list. Earlier releases published the held addresses as a temporary gossip record in
-// such a plan, without a step of its own.
+// withFloatingIPSteps adds the steps of a plan that uses floating IPs. In such a plan, earlier releases published the
+// floating IPs as a temporary gossip record, without a separate step.
 func (e *Executor) withList(steps map[plan.StepID]layout) map[plan.StepID]layout {
 	if !e.Problem.HoldsAddresses() {
 		return steps
@@ -168,7 +168,7 @@ func (e *Executor) Lacks(steps []plan.Planned) (what []string) {
 	return append(what, e.List.lacks(uses)...)
 }
 
-// lacks returns what is missing for steps.
+// missingInputs describes the settings that the plan's steps need and that are not set.
 func (l List) lacks(uses func(ids ...plan.StepID) bool) (what []string) {
 	if l.Image == "" && uses(plan.StepServe) {
 		what = append(what, "the current control-plane nodes run muster-agent in a pod, and this build of Muster has no published image of it; "+

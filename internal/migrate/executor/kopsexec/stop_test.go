@@ -190,7 +190,7 @@ func TestARunThatLosesItsLockDuringAnActionDoesNothingMore(t *testing.T) {
 	}
 }
 
-// Bridges come down when a run is aborted, wherever it was.
+// An abort removes the temporary IAM policy, wherever the run was.
 func TestAnAbortTakesBridgesDown(t *testing.T) {
 	for after := 1; after <= 6; after++ {
 		synctest.Test(t, func(t *testing.T) {
@@ -201,7 +201,7 @@ func TestAnAbortTakesBridgesDown(t *testing.T) {
 			if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, after)}, nil); !strings.Contains(r.Why, "the test stops here") {
 				t.Fatalf("forward: %+v\n%s", r, told)
 			}
-			if after == 6 { // the role was narrowed, and workers of before need the bridge
+			if after == 6 { // the role has lost its permissions, and old workers need the temporary policy
 				_, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: journal.Abort, Executor: s.executor(f, nil)})
 				var refused *reconcile.RefusedError
 				if !errors.As(err, &refused) || !strings.Contains(refused.Next, "muster reconcile rollback") {

@@ -29,14 +29,15 @@ type Terraform struct {
 	Plan []plan.StepID
 	// TargetGroups changes what Terraform cannot change alone.
 	TargetGroups TargetGroups
-	// Unusable is the error of [Terraform.Preflight]. If it is set, no run begins that has to apply something.
+	// Unusable is the error from [Terraform.Preflight]. If it is set, a run that has to apply something does not start.
 	Unusable error
 }
 
 // TargetGroups attaches the control plane to the load balancer. kOps makes that an argument of the control plane's Auto Scaling
 // groups, which Terraform would apply together with their launch templates.
 type TargetGroups interface {
-	// AttachTargetGroups attaches those that exist for workers' ports. It is idempotent, and creates nothing.
+	// AttachTargetGroups attaches the existing target groups for the workers' ports. It is idempotent, and creates
+	// nothing.
 	AttachTargetGroups(ctx context.Context, balancer string) error
 }
 
@@ -58,8 +59,8 @@ var ErrNotInitialized = errors.New("could not check whether the Terraform state 
 // preflightTimeout allows for an init that downloads the AWS provider.
 const preflightTimeout = 10 * time.Minute
 
-// Preflight checks that generating changes nothing but files, and that files and Terraform state are the cluster's. Unless it is
-// dry, it initializes a root module that is not.
+// Preflight checks that generating changes nothing but files, and that the files and the Terraform state belong to the
+// cluster. Unless dry is set, it initializes the root module if necessary.
 func (t *Terraform) Preflight(ctx context.Context, p plan.Problem, dry bool) error {
 	if !managesFiles(os.Getenv("KOPS_FEATURE_FLAGS")) {
 		return errors.New("KOPS_FEATURE_FLAGS has -TerraformManagedFiles, with which kOps writes to the state store at once instead of step by step; remove that flag, then generate and apply with the kOps version that last updated the cluster")

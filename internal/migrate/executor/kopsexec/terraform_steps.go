@@ -17,10 +17,10 @@ const applyTimeout = time.Hour
 // waitedForOperator is the ID of the action that a run without --terraform leaves open in the journal.
 const waitedForOperator = "by-hand"
 
-// byTerraform returns a step that has the checks of its counterpart via kOps, and is carried out by apply.
+// viaTerraform returns a step that runs apply, and has the checks of its counterpart via kOps.
 //
-// What the cluster shows does not make it done, since an apply may have failed half way. A process that has not applied the step
-// itself plans it again.
+// The cluster's state does not show that the step is done, since an apply may have failed halfway. A process that has
+// not applied the step itself plans it again.
 func (e *Executor) byTerraform(viaKops layout, apply func(context.Context, plan.Planned, func(string)) error) layout {
 	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
 		if e.done(s.ID) && !w.begun {

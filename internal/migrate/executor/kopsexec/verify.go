@@ -47,7 +47,7 @@ func isOfRoll(s plan.Planned, b reconcile.UnverifiedAction) bool {
 	return s.ID.Replaces() != "" && slices.Contains([]string{reconcile.RollID, "replace", "join", "delete", "warm-pool"}, kind)
 }
 
-// rebuild returns an action as it was before it was done.
+// rebuildAction reconstructs an action that the journal shows as started, so that its gates can be checked.
 func (e *Executor) rebuild(ctx context.Context, w world, s plan.Planned, b reconcile.UnverifiedAction) (reconcile.Action, error) {
 	if e.Terraform != nil && b.ID == waitedForOperator {
 		return reconcile.Action{ID: b.ID}, nil // the step's own actions follow, with their gates

@@ -35,8 +35,8 @@ func (ticking) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) e
 	}
 }
 
-// The whole way: the driver, a person who takes a quarter of an hour for each
-// step and once forgets one, holds that are released, and the report of it all.
+// An end-to-end run: the operator takes 15 minutes for each step and forgets one once, approves steps, and gets a
+// report.
 func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 	pl := found(t)
 	file := plan.Seal(pl, nil)
@@ -130,8 +130,8 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 	})
 }
 
-// rolls says which machines a step that is carried out by hand replaces, of those
-// of the beginning, and that one worker goes for good meanwhile.
+// rolls simulates which of the original machines a manual step replaces, and one worker that is removed permanently
+// meanwhile.
 var rolls = map[plan.StepID][]string{
 	"canary":             {"w1"},
 	"roll-workers":       {"w2", "w3", "-w4"},

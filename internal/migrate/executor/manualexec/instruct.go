@@ -7,12 +7,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
-// Commands returns what the operator has to run for a step. They are this release's, whichever made the plan.
+// Commands returns what the operator has to run for a step. They are this release's commands, whichever release made
+// the plan.
 func (e *Executor) Commands(s plan.Planned) []string {
 	return e.cfg.Problem.Commands(s.ID, e.cfg.Workspace())
 }
 
-// instruct prints what is to be done.
 func (e *Executor) instruct(s plan.Planned, say func(string)) {
 	say("to do: " + s.Title)
 	say("why: " + s.Why)
@@ -21,7 +21,8 @@ func (e *Executor) instruct(s plan.Planned, say func(string)) {
 	}
 }
 
-// filesAdvice says whether the generated files are right for a step; empty if that does not matter, or they are not at hand.
+// filesAdvice describes whether the generated files are right for a step; empty if that does not matter or their
+// directory is unknown.
 func (e *Executor) filesAdvice(s plan.Planned) string {
 	path := e.cfg.Workspace().Dir
 	if path == "" || !terraform.ChangesBoot(s.ID) {

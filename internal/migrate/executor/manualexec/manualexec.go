@@ -1,18 +1,16 @@
-// Package manualexec is the executor of plans that somebody else applies: a person with
-// Terraform, a GitOps pipeline. For each step it prints what has to change and the
-// exact commands, waits until the cluster shows the change, and verifies it.
+// Package manualexec is the executor of plans that someone else applies, such as an operator with Terraform or a GitOps
+// pipeline. For each step it prints what has to change and the exact commands, waits until the cluster shows the
+// change, and verifies it.
 //
-// It never changes a cluster: it has no client that could. So it can be killed and
-// restarted at any time, and apart from dangerous templates a step fails only by
-// timing out.
+// It never changes a cluster: it has no client that could. So it can be killed and restarted at any time, and apart
+// from dangerous launch templates a step fails only by timing out.
 //
 // # Invariants
 //
-//   - A step counts as done by what is observed, never by having been requested. A
-//     step that cannot be observed needs another gate, or the operator's
-//     confirmation, which the journal then records as such.
-//   - A template whose nodes would never join stops the run at once, both before it is
-//     applied, if the generated files can be read, and afterwards.
+//   - A step is done when that is observed, never because it was requested. A step that cannot be observed needs
+//     another gate, or the operator's confirmation, which the journal then records as such.
+//   - A launch template whose nodes would never join stops the run at once, both before it is applied, if the generated
+//     files can be read, and afterwards.
 package manualexec
 
 import (
@@ -34,7 +32,7 @@ import (
 
 // Config configures an executor. Fields without a default are required.
 type Config struct {
-	// Problem is the plan's.
+	// Problem is the problem that the plan solves.
 	Problem plan.Problem
 	// Look observes the cluster as muster plan cluster does.
 	Look func(ctx context.Context) (reconcile.World, error)
@@ -43,30 +41,31 @@ type Config struct {
 	// Workspace returns what to fill into the commands of a step. If it has a directory, the generated files are checked there
 	// before they are applied. Default: placeholders.
 	Workspace func() plan.Workspace
-	// NodesJoin says why a new node of some group might not join; empty if all would. It is called after Look. A step that applies Terraform is not done
-	// until they would: an apply may have failed half way. Default: it is not asked.
+	// NodesJoin returns why a new node of some group might not join; empty if all would. It is called after Observe. A
+	// step that applies Terraform is not done until they would, since an apply may have failed halfway. Default: not
+	// checked.
 	NodesJoin func(ctx context.Context) (whyNot string)
-	// NodesReady says which new instance has no Ready node; empty if all have. It is called after Look. A step that replaces nodes is
-	// not done until they have: the cloud shows an instance long before it has joined. Default: it is not asked.
+	// NodesReady names a new instance that has no Ready node; empty if all have one. It is called after Observe. A step
+	// that replaces nodes is not done until then, since the cloud lists an instance long before it has joined. Default:
+	// not checked.
 	NodesReady func(ctx context.Context) (whyNot string)
-	// Show are gates for steps that cannot be observed, by step ID, such as one that
-	// connects to both ports from a worker for "prove".
+	// Gates verify steps that cannot be observed, by step ID, such as by connecting to both ports from a worker for
+	// "prove".
 	Show map[plan.StepID]reconcile.Gate
-	// Confirmed are the IDs of such steps without a gate that the operator confirms to
-	// be done. That for closing ports counts, too: see [portsNotice].
+	// Confirmed has the IDs of unobservable steps without a gate that the operator confirms are done. close-ports can
+	// be confirmed too; see [portsNotice].
 	Confirmed []plan.StepID
 	// Within is how long a step may take to be applied. Default 2 h. Then the run
 	// stops; started again, it resumes at the same step.
 	Within time.Duration
-	// Every is the interval between looks. Default 30 s: a look makes about twenty
-	// calls to the cloud.
+	// Every is the interval between observations. Default 30 s: an observation makes about twenty cloud API calls.
 	Every time.Duration
 }
 
 // remindEvery is the interval between reminders of what is missing.
 const remindEvery = 5 * time.Minute
 
-// Executor waits for a person. It implements [reconcile.Executor].
+// Executor waits for the operator to apply each step. It implements [reconcile.Executor].
 type Executor struct {
 	cfg    Config
 	passed map[string]bool // steps that cannot be observed and whose gate has passed
@@ -167,8 +166,9 @@ func (e *Executor) unresolved() error {
 	return fmt.Errorf("%w: the applied files lack the load balancer's addresses; %s, and apply the result", errUnresolved, terraform.Remedy(e.cfg.Problem.Cloud, cmp.Or(e.cfg.Workspace().Dir, "DIR")))
 }
 
-// portsNotice is the way on where no look ever shows gossip's ports closed. kOps lets workers reach every port for Amazon VPC
-// CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and a security group that only some workers have leaves the answer open.
+// portsNotice explains how to continue if the gossip ports are never observed to be closed. kOps lets workers reach
+// every port for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and a security group that only some workers
+// have makes the result unknown.
 const portsNotice = "other rules can keep these ports open, such as those for Amazon VPC CNI or in additional security groups. No node listens on the ports, so in that case resume with --confirmed " + string(plan.StepClosePorts)
 
 // waitApplied prints the instructions and waits until the cluster shows the step.
@@ -195,7 +195,7 @@ func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(str
 			return nil
 		case err != nil && ctx.Err() == nil:
 			missing = "a successful observation of the cluster; the last attempt failed: " + err.Error()
-		case err != nil: // the deadline passed during a look
+		case err != nil: // the deadline passed during an observation
 			missing = last
 		}
 		last = missing
@@ -240,7 +240,7 @@ func (e *Executor) nodeCheck(step plan.StepID) (condition string, check func(con
 	return "", nil
 }
 
-// missing says what of a step the cluster does not show yet; empty if nothing.
+// describeMissing lists the changes of a step that the cluster does not show yet; empty if there are none.
 func (e *Executor) missing(ctx context.Context, s plan.Planned) (string, error) {
 	w, err := e.Look(ctx)
 	if err != nil {

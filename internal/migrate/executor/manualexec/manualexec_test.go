@@ -37,7 +37,7 @@ func found(t *testing.T) plan.Plan {
 	return pl
 }
 
-// world is a cluster that people change, and that can be out of sight.
+// fakeCluster is a cluster that the operator changes, and whose observation can fail.
 type world struct {
 	mu     sync.Mutex // guards what follows
 	states []plan.State
@@ -95,7 +95,7 @@ func step(t *testing.T, pl plan.Plan, id plan.StepID) plan.Planned {
 	return plan.Planned{}
 }
 
-// script collects what is said.
+// script collects the logged lines.
 type script struct{ lines []string }
 
 func (s *script) say(line string) { s.lines = append(s.lines, line) }
@@ -314,7 +314,7 @@ func TestAnInterruptedWaitEndsAtOnce(t *testing.T) {
 	})
 }
 
-// A step that no look shows may have a gate of its own.
+// A step that cannot be observed may have its own gate.
 func TestAGateReplacesTheOperatorsConfirmation(t *testing.T) {
 	pl := found(t)
 	gate := reconcile.Gate{Name: "both ports answer from a worker", Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, "seen" }}

@@ -1,7 +1,6 @@
-// Package draw shows a plan as a picture: a page of HTML, or a graph for Mermaid or Graphviz.
+// Package draw renders a plan as an HTML page, or as a graph for Mermaid or Graphviz.
 //
-// It is pure, and decides nothing: all that it shows is in the plan's file. Names of a cluster
-// are foreign text, and escaped.
+// It is pure, and shows only what is in the plan's file. Names from a cluster are untrusted, and are escaped.
 package draw
 
 import (
@@ -44,8 +43,7 @@ func graphOf(f plan.File, story []string) graph {
 	return g
 }
 
-// Mermaid renders the plan as a Mermaid flow chart. story is a counterexample to
-// show beside it, or nil.
+// Mermaid renders the plan as a Mermaid flow chart. trace is a counterexample to show next to it, or nil.
 func Mermaid(f plan.File, story []string) string {
 	g := graphOf(f, story)
 	quote := func(lines ...string) string {

@@ -9,8 +9,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// HTML renders the plan as one self-contained page: the verdict, risks and assumptions, then the steps and the states that they
-// lead through. story is a counterexample to show with them, or nil.
+// HTML renders the plan as one self-contained page: the verdict, risks and assumptions, then the steps and the states
+// that they lead through. trace is a counterexample to show with them, or nil.
 func HTML(f plan.File, story []string) string {
 	var p page.Page
 	g := graphOf(f, story)

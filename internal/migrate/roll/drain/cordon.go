@@ -15,15 +15,14 @@ import (
 	"github.com/muster-dev/muster/internal/kube/typed"
 )
 
-// Markers on a node that Muster cordoned. The annotation distinguishes our cordon
-// from a person's; the label, which kOps also sets when it drains, removes the node
-// from the load balancers of Services.
+// Markers on a node that Muster cordoned. The annotation distinguishes Muster's cordon from an operator's; the label,
+// which kOps also sets when it drains, removes the node from the load balancers of Services.
 const (
 	AnnotationCordoned = "muster.dev/cordoned"
 	labelExclude       = "node.kubernetes.io/exclude-from-external-load-balancers"
 )
 
-// The words of [AnnotationCordoned], which say what to revert.
+// The comma-separated values of [AnnotationCordoned], which record what to revert.
 const (
 	markCordoned = "true"
 	markLabelled = "labelled"
@@ -86,8 +85,8 @@ func Uncordon(ctx context.Context, client typed.Client, name string) error {
 	return nil
 }
 
-// change merges into a node what decide says of it, nothing if spec is nil. It asks again when the node was changed
-// meanwhile, as its kubelet and controllers do all the time.
+// patchNode applies the merge patch that decide returns for a node, or nothing if spec is nil. It retries on a
+// conflict, since the kubelet and controllers change Nodes all the time.
 func change(ctx context.Context, client typed.Client, name string, decide func(*corev1.Node) (meta, spec map[string]any)) error {
 	for {
 		node, err := client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})

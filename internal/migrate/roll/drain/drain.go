@@ -109,10 +109,9 @@ func (b *BlockedError) Unwrap() error { return b.Err }
 // errNodeGone cancels a drain whose node no longer exists.
 var errNodeGone = errors.New("the node is gone")
 
-// Node cordons a node and evicts its pods, except static pods and those of
-// DaemonSets. A node that does not exist, or disappears meanwhile, counts as
-// drained. say receives progress one line at a time, never concurrently. A drain
-// that did not complete returns a [*BlockedError].
+// Node cordons a node and evicts its pods, except static pods and those of DaemonSets. A node that does not exist, or
+// disappears meanwhile, counts as drained. log receives progress one line at a time, never concurrently. A drain that
+// did not complete returns a [*BlockedError].
 func Node(ctx context.Context, c Config, name string, say func(line string)) error {
 	c.Timeout, c.RetryInterval = cmp.Or(c.Timeout, defaultTimeout), cmp.Or(c.RetryInterval, DefaultRetryInterval)
 	within, cancel := context.WithTimeout(ctx, c.Timeout)
@@ -159,7 +158,7 @@ type drainer struct {
 	// unreachable is true while the node's kubelet does not report.
 	unreachable atomic.Bool
 
-	mu  sync.Mutex // serializes calls of say from the pods' goroutines
+	mu  sync.Mutex // serializes calls of log from the pods' goroutines
 	say func(string)
 }
 
@@ -177,7 +176,6 @@ func Evicts(p *corev1.Pod) bool {
 	return !static && (c == nil || c.Kind != "DaemonSet")
 }
 
-// evictable lists the pods to evict.
 func (d *drainer) evictable(ctx context.Context) ([]corev1.Pod, error) {
 	pods, err := Pods(ctx, d.Client, d.node)
 	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !Evicts(&p) }), err

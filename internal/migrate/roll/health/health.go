@@ -1,4 +1,5 @@
-// Package health judges Nodes and pods by the rules of kOps's cluster validation (v1.36.2:pkg/validation). It is pure.
+// Package health evaluates Nodes and pods by the rules of kOps's cluster validation (v1.36.2:pkg/validation). It is
+// pure.
 package health
 
 import (

@@ -1,7 +1,8 @@
-// Package limit says how many workers may be replaced at once. Plan, run and fleet all take the number from here.
+// Package limit computes how many workers may be replaced at once. Plans, runs and fleets all take the number from
+// here.
 //
-// A worker is away from the moment that it is detached from its instance group or drained until it is terminated and its
-// replacement is available.
+// A worker is away from the moment that it is detached from its instance group or drained until it is terminated and
+// its replacement is available.
 package limit
 
 import (

@@ -1,10 +1,11 @@
-// Package dnscontroller keeps kOps's dns-controller running after kOps has removed it from its add-ons, and ends that again.
+// Package dnscontroller keeps kOps's dns-controller running after kOps has removed it from its add-ons, and later
+// releases or deletes it.
 //
-// With DNS mode None, kOps 1.36 deletes dns-controller only by pruning the objects that have both the add-on's name label and
-// app.kubernetes.io/managed-by=kops (v1.36.2:upup/pkg/fi/cloudup/bootstrapchannelbuilder/pruning.go). An object without the second
-// label stays. Keeping does not change the pod template, so the pod is not restarted.
+// With DNS mode None, kOps 1.36 deletes dns-controller only by pruning the objects that have both the add-on's name
+// label and app.kubernetes.io/managed-by=kops (v1.36.2:upup/pkg/fi/cloudup/bootstrapchannelbuilder/pruning.go). An
+// object without the second label stays. Removing it does not change the pod template, so the pod is not restarted.
 //
-// Every function is idempotent, and nothing is remembered outside the objects themselves.
+// Every function is idempotent, and all state is in the objects themselves.
 package dnscontroller
 
 import (
@@ -70,10 +71,10 @@ type Status struct {
 // Kept reports whether all objects exist and are exempt from pruning by [Keep].
 func (s Status) Kept() bool { return len(s.Annotated) == len(objects) && len(s.Prunable) == 0 }
 
-// Marked reports whether anything is left of a [Keep].
+// HasAnnotation reports whether any object still has the [Annotation] that [Keep] sets.
 func (s Status) Marked() bool { return len(s.Annotated) > 0 }
 
-// Lost says why dns-controller is not kept.
+// WhyUnprotected explains why dns-controller is not protected from pruning.
 func (s Status) Lost() string {
 	switch {
 	case len(s.Missing) > 0:
@@ -140,8 +141,9 @@ func Release(ctx context.Context, c typed.Client, log func(string)) error {
 	})
 }
 
-// Delete deletes the objects that were kept. A later rollback relies on kOps to create them again, which it would not do if it had never
-// applied the empty manifest; so its record of the last one is removed first.
+// Delete deletes the objects that [Keep] protected. A later rollback relies on kOps to create them again, which it
+// would not do if it had never applied the empty manifest. So kOps's record of the last applied manifest is removed
+// first.
 func Delete(ctx context.Context, c typed.Client, log func(string)) error {
 	if err := forgetAppliedVersion(ctx, c); err != nil {
 		return err
@@ -185,7 +187,7 @@ func forEachAnnotated(ctx context.Context, c typed.Client, change func(object) e
 	return nil
 }
 
-// observed is what matters of an object. Only the Deployment has a status.
+// partialObject has the fields of an object that this package reads. Only the Deployment has a status.
 type observed struct {
 	metav1.ObjectMeta `json:"metadata"`
 	Status            appsv1.DeploymentStatus `json:"status"`
@@ -206,7 +208,7 @@ func mergePatch(ctx context.Context, c typed.Client, path, patch string) error {
 	return err
 }
 
-// do sends a request for JSON: the client has no types for most of these kinds.
+// sendRequest returns the raw JSON response, since the client has no types for most of these kinds.
 func do(ctx context.Context, r *rest.Request, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

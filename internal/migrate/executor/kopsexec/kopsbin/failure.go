@@ -12,9 +12,9 @@ import (
 type RunError struct {
 	Command string // such as update
 	Err     error  // how the process ended
-	Cause   string // what kops said of it, one line; empty if it said nothing
-	Done    string // how many of its tasks it had done, such as "94 of 110"; empty if it began none
-	Output  string // all that it said, as far as it was kept, with secrets redacted
+	Cause   string // kops's error in one line; empty if it printed nothing
+	Done    string // completed tasks, such as "94 of 110"; empty if it started none
+	Output  string // its output, up to maxKept bytes, with secrets redacted
 }
 
 func (e *RunError) Error() string {
@@ -32,18 +32,18 @@ func (e *RunError) Unwrap() error { return e.Err }
 
 var errDenied = errors.New("interrupted, because a permission is missing")
 
-// maxDenials is how often a task may be denied while no other gets on. kOps tries again every ten seconds, for ten minutes;
-// half a minute is left to a permission that is on its way, and a run that ends too soon can be repeated.
+// maxDenials is how often a task may be denied while no other task completes. kOps retries every ten seconds for ten
+// minutes. Half a minute lets a new permission propagate, and a run that ends too soon can be repeated.
 const maxDenials = 4
 
-// What kOps logs (v1.36.2, upup/pkg/fi/executor.go:113,141), and the codes by which AWS denies.
+// What kOps logs (v1.36.2, upup/pkg/fi/executor.go:113,141), and AWS's error codes for a denied request.
 var (
 	klogHeader = regexp.MustCompile(`^[IWEF]\d{4} \d\d:\d\d:\d\d\.\d+ +\d+ [^]]+\] `)
 	tasksDone  = regexp.MustCompile(`^Tasks: (\d+) done / (\d+) total`)
 	taskDenied = regexp.MustCompile(`^error running task "([^"]+)" .* api error ((?:UnauthorizedOperation|AccessDenied).*)`)
 )
 
-// diagnosis is what the output of kops says about why it fails.
+// diagnosis collects from kops's output why it fails.
 type diagnosis struct {
 	done    string         // see [RunError]
 	denials map[string]int // by task, since done changed
@@ -52,7 +52,6 @@ type diagnosis struct {
 	last    string
 }
 
-// read takes note of a line.
 func (d *diagnosis) read(line string) {
 	line = klogHeader.ReplaceAllString(line, "")
 	d.last = cmp.Or(line, d.last)
@@ -60,7 +59,7 @@ func (d *diagnosis) read(line string) {
 		d.fatal = cmp.Or(d.fatal, "it panicked: "+text)
 	}
 	if text, ok := strings.CutPrefix(line, "Error: "); ok {
-		_, example, _ := strings.Cut(text, "Example error: ") // of a failed task, which says most
+		_, example, _ := strings.Cut(text, "Example error: ") // a failed task's error, which is the most specific
 		d.fatal = cmp.Or(d.fatal, example, text)
 	}
 	if m := tasksDone.FindStringSubmatch(line); m != nil {

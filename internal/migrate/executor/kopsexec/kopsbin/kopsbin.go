@@ -1,7 +1,7 @@
-// Package kopsbin finds the operator's kops and runs it.
+// Package kopsbin finds the operator's kops binary and runs it.
 //
-// It knows nothing of what a command does to a cluster. kops is started directly, never through a shell; secrets are
-// redacted from its output, which is bounded; and why it failed is told in one line.
+// It does not know what a command does to a cluster. kops is started directly, never through a shell. Its output is
+// bounded and redacted, and a failure is summarized in one line.
 package kopsbin
 
 import (
@@ -34,9 +34,9 @@ type Kops struct {
 	// Kubeconfig is passed as KUBECONFIG. `kops update cluster` reads the control plane's version through the context with the
 	// cluster's name (v1.36.2:cmd/kops/update_cluster.go, checkControlPlaneRunningVersion). Default: that of the environment.
 	Kubeconfig string
-	// Start runs it with arguments until it exits, with its output to out. Required.
-	// [Find] sets it to run the binary at Path by package child: on Linux it does
-	// not outlive this process, whereas the cluster's lock does for its term.
+	// Start runs the binary until it exits, and writes its output to out. Required. [Find] sets it to use package
+	// subprocess, so that on Linux kops does not outlive this process, although the cluster's lock does until it
+	// expires.
 	Start func(ctx context.Context, args []string, out io.Writer) error
 }
 
@@ -78,9 +78,8 @@ func FindRelease(ctx context.Context, given, state string, release kops.Release)
 	return k, err
 }
 
-// FindBefore finds the binary that a rollback restores with. Its version must be one
-// that renders what there was: another may remove what live workers need before its
-// templates turn out to be wrong.
+// FindForRollback finds the binary that a rollback restores with. Its version must render the original configuration:
+// another may remove what running workers need before its templates turn out to be wrong.
 func FindBefore(ctx context.Context, given, state string, p plan.Problem, spec *cluster.Cluster, version string) (*Kops, error) {
 	will, err := restoreReleases(p, spec, version)
 	if err != nil {
@@ -97,10 +96,9 @@ func FindBefore(ctx context.Context, given, state string, p plan.Problem, spec *
 	return k, err
 }
 
-// restoreReleases returns the releases whose kOps renders what a rollback restores:
-// the one that had updated the cluster when the plan was made or, if the plan leads to
-// gossip, those that render gossip from the spec. Releases that render hybrid from it
-// would narrow the workers' role first of all.
+// restoreReleases returns the kOps releases that render what a rollback restores: the one that had last updated the
+// cluster when the plan was made or, for a plan to gossip, those that render gossip from the spec. Releases that render
+// hybrid would start by removing the workers' IAM permissions.
 func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]kops.Release, error) {
 	if p.To != cluster.Gossip {
 		r, err := kops.ParseRelease(cmp.Or(version, kops.Release135.String()))
@@ -155,8 +153,7 @@ func (k *Kops) Command(args []string) string {
 	return line
 }
 
-// Run runs kops and passes its output to say line by line, with secrets redacted. That it
-// failed is a [*RunError].
+// Run runs kops and logs its output line by line, with secrets redacted. A failure is a [*RunError].
 func (k *Kops) Run(ctx context.Context, args []string, say func(string)) error {
 	say(k.Command(args) + "   (kOps " + k.Version + ")")
 	running, giveUp := context.WithCancelCause(ctx)

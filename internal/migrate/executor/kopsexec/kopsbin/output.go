@@ -15,21 +15,21 @@ import (
 const (
 	maxLine  = 400       // bytes of a line
 	maxLines = 400       // lines passed on; the rest is only counted
-	maxKept  = 512 << 10 // bytes kept for the case that it fails
+	maxKept  = 512 << 10 // bytes kept for reporting a failure
 )
 
-// Lines passes a text that kOps's programs printed elsewhere, as on a machine's console, to say the way [Kops.Run] does.
+// LogLines logs text that kOps's binaries printed elsewhere, such as on a machine's console, bounded and redacted as by
+// [Kops.Run].
 func Lines(text string, say func(string)) {
 	out := &lineWriter{say: say}
 	_, _ = out.Write([]byte(text)) // never fails
 	out.flush()
 }
 
-// lineWriter passes what is written to it to say, line by line, with secrets redacted.
-// It is safe for concurrent use.
+// lineWriter logs what is written to it line by line, with secrets redacted. It is safe for concurrent use.
 type lineWriter struct {
 	say func(string)
-	// see, if set, gets each line, those beyond the bounds too.
+	// onLine, if set, gets every line, including those beyond the bounds.
 	see func(string)
 
 	mu      sync.Mutex // guards what follows

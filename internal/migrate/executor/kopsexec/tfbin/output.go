@@ -17,7 +17,7 @@ const (
 	maxRawLine = 1 << 20  // bytes of a line that are read
 	maxMessage = 1600     // bytes of a message
 	maxLogged  = 400      // messages logged; the rest is only counted
-	maxKept    = 64 << 10 // bytes kept for the case that it fails
+	maxKept    = 64 << 10 // bytes kept for reporting a failure
 )
 
 // message is a line that plan -json and apply -json print.

@@ -61,7 +61,7 @@ func Find(ctx context.Context, given, root string) (*Binary, error) {
 	return b, nil
 }
 
-// Command returns a command line in the root module, for people.
+// Command returns a command line in the root module, for display.
 func (b *Binary) Command(args ...string) string {
 	return humanize.Shell(b.Path) + " -chdir=" + humanize.Shell(b.Root) + " " + strings.Join(args, " ")
 }
