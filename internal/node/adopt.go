@@ -15,14 +15,13 @@ import (
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
-// adoptEvery is the time between two looks at a hosts file in which nothing to
-// adopt was found: kOps writes it once, while the node boots.
+// adoptInterval is how often the hosts file is polled for addresses to adopt: kOps writes it once, while the node
+// boots.
 const adoptEvery = time.Second
 
-// adopt takes over what kOps wrote into the hosts block, for the services that
-// ask for it: the addresses with which the node came up, so that no address of
-// the configuration, however wrong, can take the place of one that works. Only
-// then does the block change hands.
+// adopt takes over the addresses that kOps wrote into the hosts block, for the services with an AdoptPort. The node
+// came up with them, so a wrong address in the configuration cannot displace one that works. The daemon writes the
+// block only afterward.
 func (n *Node) adopt(ctx context.Context) error {
 	tick := time.NewTicker(adoptEvery)
 	defer tick.Stop()
@@ -37,8 +36,8 @@ func (n *Node) adopt(ctx context.Context) error {
 	return nil
 }
 
-// adoptAll looks into the hosts file once and reports whether every service has
-// what it waits for, from there or from an earlier life.
+// adoptAll reads the hosts file once and reports whether every adopting service has addresses, from the file or from
+// saved state.
 func (n *Node) adoptAll() bool {
 	var content []byte
 	done := true
@@ -99,12 +98,12 @@ func union(a, b []netip.AddrPort) []netip.AddrPort {
 	return all
 }
 
-// A heeder tries what somebody writes into the hosts block while no server that the node
-// knows is up: the only news that reaches a node which has lost all others. What proves
-// itself by its certificate is kept, across restarts too.
+// A hostsFallback tries the addresses that an operator writes into the hosts block while no known server is up: the
+// only way to reach a node that has lost all other sources. A server with a valid certificate is kept, across restarts
+// too.
 type heeder struct {
 	service config.Service
-	names   []string // full
+	names   []string // fully qualified
 	path    string   // of the hosts file
 	view    *discovery.View
 	memory  *memory
@@ -130,11 +129,12 @@ func (h *heeder) run(ctx context.Context) error {
 	}
 }
 
-// look tries the addresses that are news, at each port that the service's servers have.
+// tryNewAddresses verifies the addresses in the hosts block that are not known yet, at each port that the service's
+// servers use.
 func (h *heeder) look(ctx context.Context) error {
 	content, err := os.ReadFile(h.path)
 	if err != nil {
-		return nil // the keeper says why
+		return nil // the hosts file writer logs the error
 	}
 	var ports []uint16
 	var known, news []netip.AddrPort

@@ -107,7 +107,7 @@ status: {socket: status}
 		t.Fatalf("after 5 s the hosts file is\n%s\nwant %q", now, wants)
 	}
 	live(func(hosts func() string) {
-		// Two looks' worth: the configured address alone must not make a block.
+		// Two polls: the configured address alone must not create a block.
 		time.Sleep(adoptEvery + adoptEvery/2)
 		if got := hosts(); strings.Contains(got, "192.0.2") {
 			t.Fatalf("a block was written before there was one to adopt:\n%s", got)
@@ -120,8 +120,7 @@ status: {socket: status}
 	live(func(hosts func() string) { within(hosts, "192.0.2.66\t", "192.0.2.7\t", "192.0.2.8\t") })
 }
 
-// All servers that the node knows are dead, and somebody writes the new one into the
-// block, which is how people mend that.
+// All known servers are dead, and an operator fixes that by writing the new one into the block.
 func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
 	const name = "api.internal"
 	dead, right, wrong := netip.MustParseAddrPort("10.0.0.1:443"), netip.MustParseAddrPort("10.0.0.2:443"), netip.MustParseAddrPort("10.0.0.3:443")
@@ -170,7 +169,7 @@ func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
 		fixture.write("hosts", block("10.0.0.2"), 0o644)
 		wants("an edit while the server is up", "10.0.0.1")
 		time.Sleep(3 * adoptEvery)
-		synctest.Wait() // for the look of this very instant
+		synctest.Wait() // for the poll at this very instant
 		for s := range tried.Range {
 			t.Errorf("tried %v though a server is up", s)
 		}
@@ -178,13 +177,13 @@ func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
 		fixture.write("hosts", block("10.0.0.3"), 0o644)
 		wants("an edit while all is dead", "10.0.0.3")
 		time.Sleep(3 * adoptEvery)
-		synctest.Wait() // for the look of this very instant
+		synctest.Wait() // for the poll at this very instant
 		if _, was := tried.Load(wrong); len(n.view.Known(name)) != 1 || !was {
 			t.Errorf("tried: %v, knows %v; want the wrong address tried and not learned", was, n.view.Known(name))
 		}
 		fixture.write("hosts", block("10.0.0.2"), 0o644)
 		time.Sleep(2 * adoptEvery)
-		synctest.Wait() // for the look of this very instant
+		synctest.Wait() // for the poll at this very instant
 		see(right, endpoint.Up)
 		wants("once it has proven itself", "10.0.0.2")
 		fixture.write("hosts", block("10.0.0.3"), 0o644)

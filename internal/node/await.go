@@ -15,8 +15,9 @@ import (
 	"github.com/muster-dev/muster/internal/node/health"
 )
 
-// clientCertificate is what the checks of a service present. One that cannot be read is
-// no reason to take a server for dead: it is asked anonymously, and the status says so.
+// clientCertificate returns the callback that supplies the client certificate for a service's health checks. If the
+// certificate cannot be read, the checks are anonymous and the status reports it, so that healthy servers are not
+// marked down.
 func (s *service) clientCertificate(log *slog.Logger) func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	return func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		pair, err := config.ReadKeyPair(s.cfg.Certificate, s.cfg.Key)
@@ -34,13 +35,12 @@ func (s *service) clientCertificate(log *slog.Logger) func(*tls.CertificateReque
 	}
 }
 
-// rootsEvery is the time between two looks at a CA's file that is not there yet.
+// caPollInterval is how often a CA file that does not exist yet is polled.
 const rootsEvery = time.Second
 
-// awaitRoots returns how the servers of a service are checked, as soon as their CA can be
-// read; ok is false when ctx ended first. Until then nothing can be checked, and
-// everything that the node was configured with serves unchecked. The file may well come
-// after the daemon: kubeadm writes it when the node joins, perhaps by this very daemon.
+// awaitRoots returns the health check configuration of a service as soon as its CA can be read; ok is false if ctx
+// ended first. Until then the configured servers are used unchecked. The file may appear after the daemon starts:
+// kubeadm writes it when the node joins, perhaps through this daemon.
 func (n *Node) awaitRoots(ctx context.Context, s *service) (cfg health.Config, ok bool) {
 	if n.cfg.Enrols() && (s.cfg.CA == "" || s.cfg.CA == n.cfg.LearntCA()) {
 		select {
@@ -75,12 +75,11 @@ func (n *Node) awaitRoots(ctx context.Context, s *service) (cfg health.Config, o
 	}
 }
 
-// rootsAgain is the time between two looks at a CA's file that has been read: a cluster's
-// CA is renewed while its nodes run.
+// caReloadInterval is how often a CA file is read again: a cluster's CA is renewed while its nodes run.
 const rootsAgain = 10 * time.Second
 
-// checkByPresentRoots checks the servers of a service, and begins anew when the file of
-// their CA has another content. One that is damaged or gone changes nothing.
+// runHealthChecksWithCAReload checks the servers of a service, and restarts the checks when their CA file changes. A
+// damaged or missing file changes nothing.
 func (n *Node) checkByPresentRoots(ctx context.Context, s *service) error {
 	for {
 		cfg, ok := n.awaitRoots(ctx, s)
@@ -105,7 +104,7 @@ func (n *Node) checkByPresentRoots(ctx context.Context, s *service) error {
 	}
 }
 
-// awaitOtherRoots returns when other roots than these can be read, or when ctx ends.
+// awaitRootsChange returns when the CA file has different roots, or when ctx ends.
 func (n *Node) awaitOtherRoots(ctx context.Context, s *service, roots *x509.CertPool) {
 	tick := time.NewTicker(rootsAgain)
 	defer tick.Stop()

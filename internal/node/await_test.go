@@ -90,7 +90,7 @@ func TestCheckAwaitedSaysWhatADaemonWouldWaitFor(t *testing.T) {
 		name   string
 		edits  []string
 		before func(awaiting)
-		want   string // "" for no fault
+		want   string // "" for no error
 	}{
 		{name: "a worker that has all it needs to enrol"},
 		{name: "a service's own CA", edits: ownCA("api.crt")},

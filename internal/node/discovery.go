@@ -66,7 +66,8 @@ func (n *Node) offerEnrolment(mux *http.ServeMux) bool {
 	return err == nil
 }
 
-// offerEnrolmentLater tries that again and again, until ctx ends: the CA's key may come later, or a descriptor to read it with.
+// retryRegisterEnrollment retries until it succeeds or ctx ends: the CA's key may appear later, or a file descriptor
+// become free.
 func (n *Node) offerEnrolmentLater(ctx context.Context, mux *http.ServeMux) {
 	for {
 		select {
@@ -89,24 +90,24 @@ func (n *Node) enrolServer() (*enrol.Server, error) {
 	return enrol.NewServer(enrol.ServerConfig{CA: ca, Tokens: &enrol.TokenStore{Path: d.Tokens}, Ledger: n.ledger, Log: n.log})
 }
 
-// followDiscovery follows the endpoint stream, as whoever the node is.
+// followDiscovery follows the endpoint stream with the node's current identity.
 func (n *Node) followDiscovery(ctx context.Context) error {
 	return n.identity.follow(ctx, func(ctx context.Context, creds *enrol.Credentials) error {
 		return n.stream.Run(ctx, creds.TLSClientConfig(enrol.ServerName(n.cfg.Cluster)))
 	})
 }
 
-// A pinReader knows the caPin that the configuration has now. Safe for concurrent use.
+// A pinReader reloads caPin from the configuration file. Safe for concurrent use.
 type pinReader struct {
 	file string
 
 	mu   sync.Mutex
 	stat fs.FileInfo // of the file when it was read; guarded by mu
-	text string      // guarded by mu; "" means that nothing is known beyond the start
+	text string      // guarded by mu; "" means to use the pin that the daemon started with
 }
 
-// read returns the present pin of the node that has the configuration was. A file that
-// cannot be read, or is another node's, changes nothing, and is read again the next time.
+// read returns the current pin of the node that started with the configuration was. A file that cannot be read, or is
+// another node's, changes nothing, and is read again the next time.
 func (r *pinReader) read(was config.Config) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -126,7 +127,7 @@ func (n *Node) enrolClient() (*enrol.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	// What was learnt by an earlier pin must not stand against this one.
+	// A CA that was learned under an earlier pin must not override this pin.
 	caFile := n.cfg.CA
 	if caFile == "" && pin.IsZero() {
 		caFile = n.cfg.CAFile()
@@ -151,8 +152,8 @@ func (n *Node) enrolClient() (*enrol.Client, error) {
 	return enrol.NewClient(cfg)
 }
 
-// otherControlPlaneNodes returns where those serve discovery, as far as this one can
-// tell: who runs an API server runs that service beside it, at the same port as here.
+// otherControlPlaneNodes returns the presumed discovery addresses of the other control-plane nodes: those of the API
+// servers, with this node's discovery port.
 func (n *Node) otherControlPlaneNodes() (servers []string) {
 	port := uint16(config.DiscoveryPort)
 	if d := n.cfg.Discovery; d != nil && d.Listen.Port() != 0 {

@@ -17,16 +17,14 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// memory is what a node keeps across restarts, so that it can start with every
-// server of its configuration replaced since. It only ever grows better: lists
-// that came from live sources replace older ones, nothing empties them.
-// Safe for concurrent use.
+// endpointCache is what a node keeps across restarts, so that it can start after every configured server has been
+// replaced. Lists from live sources replace older ones; nothing empties them. Safe for concurrent use.
 type memory struct {
 	path string
 
 	mu      sync.Mutex
 	kept    map[string][]netip.AddrPort // by service; guarded by mu
-	unsaved bool                        // guarded by mu; the file has less than kept
+	unsaved bool                        // guarded by mu; the file is out of date
 }
 
 // openMemory reads what an earlier run saved. A damaged file is reported but not
@@ -64,9 +62,8 @@ func (m *memory) lived() bool {
 	return len(m.kept) > 0
 }
 
-// adopt adds addresses to those that were taken over for a service, and returns
-// all of these. They are kept beside the last good ones, the latest maxKept of them: what
-// is stale among them proves nothing by its certificate and harms nobody.
+// adopt adds addresses to those that were adopted for a service, and returns them all. The latest maxCachedAddrs are
+// kept beside the last good ones: a stale address fails certificate verification and does no harm.
 func (m *memory) adopt(service string, addrs []netip.AddrPort) ([]netip.AddrPort, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -78,17 +75,17 @@ func (m *memory) adopt(service string, addrs []netip.AddrPort) ([]netip.AddrPort
 		}
 	}
 	if slices.Equal(all, m.kept[key]) {
-		return all, nil // what could not be saved is for keep to repeat
+		return all, nil // update retries a failed save
 	}
 	m.kept[key] = all
 	return all, m.save()
 }
 
-// maxKept bounds what a hosts file, or DNS, can make the node keep and check. kOps
-// writes an address a zone, or one a control-plane node.
+// maxCachedAddrs bounds the addresses that a hosts file, or DNS, can make the node keep and check. kOps writes one
+// address per zone, or per control-plane node.
 const maxKept = 64
 
-// keep saves what is worth it of every serving set; see merge. vouched is [View.Vouched].
+// update merges every serving set into the cache and saves it; see addrsToCache. trustworthy is [view.isTrustworthy].
 func (m *memory) keep(sets map[string]endpoint.Set, vouched func(service string, set endpoint.Set) bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,11 +105,11 @@ func (m *memory) keep(sets map[string]endpoint.Set, vouched func(service string,
 	return m.save()
 }
 
-// merge returns what to keep of a service: the live servers of a set that is vouched for, without those that are new and
-// have not answered yet. Otherwise nothing that was kept is given up: what is new comes behind it, but for servers that
-// DNS listed and that have proven themselves, so that a node that found its control plane in DNS finds it again without.
+// addrsToCache returns the addresses to keep for a service: the live servers of a trustworthy set, except new ones that
+// have not answered yet. Otherwise the cached addresses stay and new ones are appended. Verified servers from DNS go
+// first, so that a node that found its control plane in DNS finds it again without DNS.
 func merge(kept []netip.AddrPort, set endpoint.Set, vouched bool) []netip.AddrPort {
-	unasked := vouched && !discovery.Proven(set) // and so all there is to go by
+	unasked := vouched && !discovery.Proven(set) // so the live sources are the only information
 	var live, unchecked, found []netip.AddrPort
 	for _, e := range set.Endpoints() {
 		known := slices.Contains(kept, e.Addr)

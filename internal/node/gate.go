@@ -18,7 +18,7 @@ const (
 	// maxStreams is how many endpoint streams one node may have open here. It needs one,
 	// and has another for a moment when it does not trust the first.
 	maxStreams = 4
-	// recheck is how often it is asked whether who reads a stream still may.
+	// revocationCheckInterval is how often the certificate of a stream's client is checked for revocation.
 	recheck = 10 * time.Second
 )
 
@@ -62,8 +62,8 @@ func (n *Node) watchLedger(ctx context.Context) error {
 	}
 }
 
-// pass calls serve for a request that may be served, with a context that ends when it no
-// longer may.
+// authorize calls serve for an authorized request, with a context that ends when the client's certificate expires or is
+// revoked.
 func (g *gate) pass(w http.ResponseWriter, r *http.Request, serve func(context.Context, identity.Identity)) {
 	id, err := enrol.RequireIdentity(r, g.verifier)
 	if err == nil {

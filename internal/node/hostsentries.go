@@ -13,21 +13,20 @@ import (
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
-// A hostsBlock is what the view means for the hosts file. It belongs to the
-// keeper of the file, which calls it from one goroutine.
+// A hostsBlock computes the hosts file's entries from the view. The hosts file writer calls it from one goroutine.
 type hostsBlock struct {
 	view     *discovery.View
 	memory   *memory
-	adopted  <-chan struct{}          // until it is closed, the block is another's
-	settled  <-chan struct{}          // until it is closed, the block of an earlier life is worth more
+	adopted  <-chan struct{}          // until it is closed, kOps owns the block
+	settled  <-chan struct{}          // until it is closed, the previous process's block is kept
 	path     string                   // of the file
 	services []hostsService           // in the order of the file
-	last     map[string][]hosts.Entry // by service: what the block says
+	last     map[string][]hosts.Entry // by service: the block's current entries
 }
 
 type hostsService struct {
 	service string
-	names   []string // full
+	names   []string // fully qualified
 	adopts  bool     // whether it takes over the addresses that kOps wrote
 }
 
@@ -45,9 +44,9 @@ func (s hostsService) entries(set endpoint.Set) []hosts.Entry {
 	return entries
 }
 
-// want returns the entries of the block. A service of which this node can reach
-// no server at all keeps its lines: the fault is more likely here. Then, what a person
-// has written there instead stays as well, for they may know where the API is now.
+// desiredEntries returns the entries of the block, and a channel that is closed when they may have changed. A service
+// with no reachable server keeps its lines, since the cause is more likely on this node. Lines that an operator has
+// written instead then stay too: they may have the API's new address.
 func (b *hostsBlock) want() ([]hosts.Entry, <-chan struct{}) {
 	for _, wait := range []<-chan struct{}{b.adopted, b.settled} {
 		select {
@@ -89,12 +88,11 @@ func (b *hostsBlock) withAdopted(s hostsService, entries []hosts.Entry) []hosts.
 	return entries
 }
 
-// theirs returns a service's lines in the file as they are, if somebody has given it an
-// address there that was not in the block before; nil otherwise.
+// manualEntries returns a service's lines in the file if another writer has added an address to them; nil otherwise.
 func (b *hostsBlock) theirs(s hostsService) (entries []hosts.Entry) {
 	content, err := os.ReadFile(b.path)
 	if err != nil {
-		return nil // the keeper says why
+		return nil // the hosts file writer logs the error
 	}
 	news := false
 	for _, addr := range inBlock(content, s.names...) {
@@ -116,7 +114,7 @@ func (b *hostsBlock) ordered(s hostsService, set endpoint.Set) []hosts.Entry {
 	}
 	content, err := os.ReadFile(b.path)
 	if err != nil {
-		return entries // the keeper reports it
+		return entries // the hosts file writer logs the error
 	}
 	inFile := inBlock(content, s.names...)
 	rank := func(entry hosts.Entry) int {
@@ -133,14 +131,12 @@ func (b *hostsBlock) ordered(s hostsService, set endpoint.Set) []hosts.Entry {
 	return entries
 }
 
-// settleAtMost is how long a block that has the node's names stays as it is while the
-// servers are checked for the first time: longer than it takes to find one dead that
-// does not answer.
+// initialCheckTimeout is how long an existing block stays unchanged while the servers are checked for the first time.
+// It is longer than it takes to detect a silent server.
 const settleAtMost = 3 * time.Second
 
-// settle waits until it is known of each server whether it is up. A daemon that is
-// started anew would otherwise put servers into the block of which its predecessor
-// knew that they are dead, perhaps as the first.
+// awaitInitialChecks waits until the health of every server is known. Otherwise a restarted daemon would write servers
+// that its predecessor knew to be dead into the block, perhaps in first place.
 func (n *Node) settle(ctx context.Context) error {
 	defer close(n.settled)
 	if !n.inHostsBlock() {
@@ -167,7 +163,7 @@ func (n *Node) settle(ctx context.Context) error {
 func (n *Node) inHostsBlock() bool {
 	content, err := os.ReadFile(n.cfg.Hosts.Path)
 	if err != nil {
-		return false // the keeper says why
+		return false // the hosts file writer logs the error
 	}
 	entries := hosts.Parse(content).Entries
 	return !slices.ContainsFunc(n.cfg.Services, func(s config.Service) bool {

@@ -18,15 +18,13 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// enrolPause is the time between two looks at what the node could be identified by: its
-// files, a new token, another pin.
+// identityPollInterval is how often the node checks for new identity files, a new token or another pin.
 const enrolPause = 10 * time.Second
 
-// enrolAtMost bounds one attempt to enrol, so that a token that comes meanwhile is seen.
+// enrollTimeout bounds one enrollment attempt, so that a token that appears meanwhile is seen.
 const enrolAtMost = time.Minute
 
-// A holder has the node's identity once there is one, and tells who waits for it of each
-// that follows. Safe for concurrent use.
+// An identityStore has the node's current identity, and notifies waiters when it changes. Safe for concurrent use.
 type holder struct {
 	mu      sync.Mutex
 	creds   *enrol.Credentials // guarded by mu
@@ -66,7 +64,7 @@ func (h *holder) await(ctx context.Context) *enrol.Credentials {
 	}
 }
 
-// follow runs do with the identity, and anew with each that replaces it, until ctx ends.
+// runWithCurrent runs do with the identity, and restarts it whenever the identity changes, until ctx ends.
 func (h *holder) follow(ctx context.Context, do func(context.Context, *enrol.Credentials) error) error {
 	for h.await(ctx) != nil && ctx.Err() == nil {
 		creds, changed := h.get()
@@ -91,12 +89,11 @@ func (h *holder) follow(ctx context.Context, do func(context.Context, *enrol.Cre
 	return nil
 }
 
-// keepIdentity gets the node an identity, keeps it from expiring, and replaces it when
-// the cluster's authority is another than before. Nothing that it meets stops the
-// daemon: what the node knows serves without an identity, too.
+// maintainIdentity obtains an identity, renews it, and replaces it when the cluster's CA changes. No failure stops the
+// daemon: the known endpoints serve without an identity, too.
 func (n *Node) keepIdentity(ctx context.Context) error {
 	if n.cfg.Role == identity.Worker && !n.cfg.Enrols() {
-		// It needs none, but the API may know it by one that somebody gave it.
+		// The worker needs no identity, but may have been given one for the API.
 		if creds, err := enrol.LoadCredentials(n.cfg.StateDir, n.cfg.Identity(), n.log); err == nil {
 			n.identity.set(creds)
 		}
@@ -117,7 +114,7 @@ func (n *Node) keepIdentity(ctx context.Context) error {
 	return g.Wait()
 }
 
-// keepRenewed renews credentials until ctx ends, from the time that it can tell by whom.
+// keepRenewed renews credentials until ctx ends, as soon as a renewer is available.
 func (n *Node) keepRenewed(ctx context.Context, creds *enrol.Credentials) error {
 	for {
 		by, err := n.renewer()
@@ -154,12 +151,11 @@ func (n *Node) identify(ctx context.Context) {
 	}
 }
 
-// identityOf returns the credentials that the node should have now: was, if nothing
-// speaks against them.
+// obtainCredentials returns the credentials that the node should have now: was, if they are still acceptable.
 func (n *Node) identityOf(ctx context.Context, was *enrol.Credentials) (*enrol.Credentials, error) {
 	if n.cfg.Role == identity.ControlPlane {
 		if was != nil {
-			return was, nil // renewed where it is, and taken from the files if they change
+			return was, nil // renewed in place, and reloaded if the files change
 		}
 		return loadControlPlane(n.cfg, n.log)
 	}
@@ -183,8 +179,8 @@ func (n *Node) identityOf(ctx context.Context, was *enrol.Credentials) (*enrol.C
 	return enrol.LoadOrEnrol(ctx, n.cfg.StateDir, client, n.cfg.Discovery.TokenFile, n.cfg.Identity())
 }
 
-// loadControlPlane reads a control-plane node's identity. One that has expired is renewed
-// where the authority's key is.
+// loadControlPlane reads a control-plane node's identity. An expired certificate is reissued if the node has the CA's
+// key.
 func loadControlPlane(c config.Config, log *slog.Logger) (*enrol.Credentials, error) {
 	creds, err := enrol.LoadCredentials(c.StateDir, c.Identity(), log)
 	if errors.Is(err, enrol.ErrExpired) && c.Discovery != nil && c.Discovery.CAKey != "" {
@@ -204,8 +200,8 @@ func loadControlPlane(c config.Config, log *slog.Logger) (*enrol.Credentials, er
 	return nil, fmt.Errorf("%w; a control-plane node gets its certificate from muster init", err)
 }
 
-// renewer returns who renews the node's certificate: the node itself where the CA's key
-// is, or else the control plane.
+// renewer returns the renewer of the node's certificate: the CA itself if this node has its key, or else an enrollment
+// client.
 func (n *Node) renewer() (enrol.Renewer, error) {
 	if d := n.cfg.Discovery; n.cfg.Role == identity.ControlPlane && d != nil && d.CAKey != "" {
 		if ca, err := enrol.LoadCA(n.cfg.LearntCA(), d.CAKey, n.cfg.Cluster); err == nil {
@@ -215,7 +211,7 @@ func (n *Node) renewer() (enrol.Renewer, error) {
 	return n.enrolClient()
 }
 
-// reportIdentity says who the node is, and what is wrong with that.
+// reportIdentity adds the node's identity and its problems to r.
 func (n *Node) reportIdentity(r *status.Report) {
 	creds, _ := n.identity.get()
 	why := ""

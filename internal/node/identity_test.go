@@ -187,7 +187,7 @@ func TestAnExpiryIsReportedLongBeforeItComes(t *testing.T) {
 	}
 }
 
-// said is an overlay that remembers what this node said.
+// fakeMesh is a gossip mesh that records what this node published.
 type said struct {
 	GossipOverlay
 	records record.Set
@@ -240,7 +240,7 @@ func TestAServerThatAnswersIsNotWithdrawnWhenItsDaemonStops(t *testing.T) {
 	if n := len(overlay.all); n != 1 || overlay.all[0].Withdrawn() {
 		t.Fatalf("said %d times, the last withdrawn: %v; want one record that stays", n, overlay.all[n-1].Withdrawn())
 	}
-	// The next life finds the server dead: what the first one said has to go.
+	// The restarted daemon finds the server dead: the earlier record must be withdrawn.
 	life().state(false, "connection refused")
 	if last := overlay.all[len(overlay.all)-1]; !last.Withdrawn() {
 		t.Error("a server that is down stays published")

@@ -19,8 +19,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// listeners are the sockets that a node could take before anything starts; nil where an
-// address is in use. Those are taken later, see withSocket.
+// listeners are the sockets that a node opened at startup; nil where an address is in use. withSocket opens those
+// later.
 type listeners struct {
 	status    []net.Listener // in the order of statusPlaces
 	discovery net.Listener
@@ -29,11 +29,10 @@ type listeners struct {
 	balance map[string]net.Listener // by service; guarded by mu once the daemon runs
 }
 
-// discoveryPart is the worker-facing API among the troubles.
+// discoveryCondition names the worker-facing API among the node's conditions.
 const discoveryPart = "discovery.listen"
 
-// listen takes what it can. Only a node that has nothing but its balancers cannot do
-// without one of them.
+// listen opens the sockets that it can. A failure is fatal only for a balancer of a node that maintains no hosts file.
 func (n *Node) listen() (l *listeners, err error) {
 	l = &listeners{balance: make(map[string]net.Listener)}
 	defer func() {
@@ -83,19 +82,18 @@ func openBalancer(s config.Service) (net.Listener, error) {
 	return local.Listen(context.Background(), "tcp", s.Balance.String())
 }
 
-// A socket is one that a part of the node listens on.
+// A socket is a listening socket of a component of the node.
 type socket struct {
-	part string       // among the troubles
+	part string       // its name among the node's conditions
 	ln   net.Listener // nil where its address was in use
 	open func() (net.Listener, error)
 }
 
-// listenPause is the time between two attempts to take an address that is in use.
+// listenRetryInterval is the time between two attempts to listen on an address that is in use.
 const listenPause = time.Second
 
-// withSocket runs use as soon as the socket can be had. Any program may take a port above
-// 1023, which must not cost the node more than what is served there.
-// note hears what is wrong with it, nil for nothing.
+// withSocket runs use as soon as the socket can be opened. Any process may take a port above 1023, which must affect
+// only what is served on that port. note receives the error of each attempt, or nil.
 func withSocket(ctx context.Context, s socket, note func(part string, err error), use func(net.Listener) error) error {
 	for s.ln == nil {
 		select {
@@ -129,9 +127,8 @@ func (n *Node) runBalancer(ctx context.Context, s *service, l *listeners) error 
 	})
 }
 
-// takeKept gives the balancers the sockets that were kept for them. Others are closed
-// and removed from the store, since their addresses are in use for as long as they are
-// open.
+// claimInheritedListeners gives the balancers the sockets inherited from the previous process. The others are closed
+// and removed from the file descriptor store, since they keep their addresses in use.
 func (n *Node) takeKept(l *listeners) {
 	stray := slices.Clone(n.opts.Kept)
 	for _, s := range n.cfg.Services {

@@ -27,7 +27,7 @@ func addrOf(ln net.Listener) config.AddrPort {
 	return config.AddrPort{netip.MustParseAddrPort(ln.Addr().String())}
 }
 
-// listening makes a worker with two services, balanced where it is told, and lets it take its sockets.
+// listening creates a worker with two services, with balancers at the given addresses, and opens its sockets.
 func listening(t *testing.T, status, first, second config.AddrPort, kept ...net.Listener) (l *listeners, keeps [][]net.Listener) {
 	t.Helper()
 	cfg := config.Config{

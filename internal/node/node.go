@@ -36,48 +36,41 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// GossipOverlay is what the peer adds. Implementations are safe for concurrent
-// use.
+// GossipMesh is the gossip mesh that muster-peer supplies. Implementations are safe for concurrent use.
 type GossipOverlay interface {
-	// Run takes part in the overlay until ctx ends; what was published last
-	// has left the node when it returns.
+	// Run takes part in the mesh until ctx ends. The last published record has been sent when it returns.
 	Run(ctx context.Context) error
 	// Publish spreads a record of this node.
 	Publish(record.Signed) error
-	// Records returns what the overlay holds.
+	// Records returns the mesh's records.
 	Records() record.Set
 	// Changed receives when Records may have changed.
 	Changed() <-chan struct{}
-	// View describes the overlay for status and metrics.
+	// View describes the mesh for status and metrics.
 	View() *status.OverlayView
 }
 
-// OverlayFactory makes the overlay that a configuration asks for. The verifier
-// decides which records are believed.
+// MeshFactory creates the gossip mesh of a configuration. The verifier decides which records are trusted.
 type OverlayFactory func(config.Config, record.Verifier, *slog.Logger) (GossipOverlay, error)
 
-// Options are what a program decides about its daemon.
+// Options are the settings that a binary passes to its daemon.
 type Options struct {
-	// Program and Version are the program's, for logs and status.
+	// Binary and Version identify the binary in logs and status.
 	Program, Version string
-	// NewOverlay makes the overlay that the configuration asks for. A program
-	// without one leaves it nil and refuses such configurations.
+	// NewMesh creates the configured gossip mesh. If it is nil, a configuration with a mesh is rejected.
 	NewOverlay OverlayFactory
-	// Notify tells the service manager about the daemon's state, in the words
-	// of sd_notify(3). Nil means nobody is told.
+	// Notify sends the daemon's state to the service manager, in the format of sd_notify(3). Optional.
 	Notify func(state string)
 	// ConfigFile is the file that the configuration was read from. If it is given, another
 	// caPin in it is followed without a restart.
 	ConfigFile string
-	// OpenHosts opens the hosts file for writing, where the daemon itself may not. Nil means
-	// that it may.
+	// OpenHosts opens the hosts file for writing, for a daemon that lacks the permission itself. Optional.
 	OpenHosts func() (*os.File, error)
-	// Kept are the sockets that an earlier Run left by Keep. Balancers whose address one
-	// has listen there, and the others are closed.
+	// InheritedListeners are the sockets that an earlier Run passed to StoreListeners. A balancer with the same address
+	// reuses one; the others are closed.
 	Kept []net.Listener
-	// Keep leaves copies of the balancers' sockets, instead of those left before, with
-	// somebody who outlives the daemon. While it is started anew, clients that connect
-	// then wait and are not refused. Nil leaves none.
+	// StoreListeners hands copies of the balancers' sockets to a process that outlives the daemon, replacing those
+	// stored before. During a restart, clients then wait instead of being refused. Optional.
 	Keep func([]net.Listener) error
 	// Log receives the daemon's events.
 	Log *slog.Logger
@@ -104,13 +97,13 @@ type Node struct {
 	settled    chan struct{} // closed once the hosts block may be written
 	identity   *holder
 	ledger     *enrol.Ledger          // control plane only
-	unenrolled atomic.Pointer[string] // why the node has no identity, or not the one that it should, if it has tried
+	unenrolled atomic.Pointer[string] // why the last attempt to obtain the right identity failed
 	pins       pinReader
 	trustable  sync.Once
 	trusted    chan struct{} // closed once the CA's certificate is on disk
 }
 
-// service is one name with what keeps it known.
+// service is the runtime state of one configured Service.
 type service struct {
 	cfg         config.Service
 	checker     atomic.Pointer[health.Checker] // nil until the CA is known
@@ -118,13 +111,12 @@ type service struct {
 	resetter    *resetter                      // nil where not configured, or not possible
 	cannotReset error                          // why it is not possible
 
-	unchecked atomic.Pointer[string] // why there is no checker, where that is a fault
+	unchecked atomic.Pointer[string] // why there is no checker, where that is an error
 	anonymous atomic.Pointer[string] // why checks present no certificate, where they should
 }
 
-// New checks the configuration against the machine and prepares a daemon. It
-// opens no socket and starts nothing. Faults are a [ConfigError] in all but name:
-// the caller knows the file.
+// New checks the configuration against the machine and prepares a daemon. It opens no socket and starts nothing. Errors
+// are configuration errors; the caller, which knows the file, wraps them in a [ConfigError].
 func New(cfg config.Config, opts Options) (*Node, error) {
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
@@ -163,10 +155,9 @@ func New(cfg config.Config, opts Options) (*Node, error) {
 	return n, nil
 }
 
-// prepareFiles finds what is on disk. On a node that has never worked, a file that is
-// missing or no good is a mistake to mend before anything starts. One that has worked goes
-// on with what it knows, and its status says what it lacks: the daemon that stays away for
-// an expired certificate takes the node's way to the API with it.
+// prepareFiles loads the state on disk. On a node that has never worked, a missing or invalid file is fatal. A node
+// that has worked continues with its cached endpoints and reports the problem in its status: a daemon that refused to
+// start over an expired certificate would cut the node off from the API.
 func (n *Node) prepareFiles() (err error) {
 	if n.memory, err = openMemory(n.cfg.StateDir); err != nil {
 		n.log.Error("starting without the last good endpoints", "err", err)
@@ -181,7 +172,7 @@ func (n *Node) prepareFiles() (err error) {
 	if err := tolerate(n.cfg.CheckFiles()); err != nil {
 		return err
 	}
-	// Without room for it, those who write there try again.
+	// If the disk is full, the writers retry later.
 	if err := os.MkdirAll(n.cfg.StateDir, 0o755); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("stateDir: %w", err)
 	}
@@ -196,7 +187,7 @@ func fullNames(cfg config.Config, s config.Service) []string {
 	return names
 }
 
-// remember puts into the view what is known without asking anybody.
+// seedView fills the view from the configuration and the endpoint cache.
 func (n *Node) remember() {
 	learn := func(service string, src endpoint.Source, addrs []netip.AddrPort) {
 		if len(addrs) > 0 {
@@ -210,7 +201,7 @@ func (n *Node) remember() {
 		adopted, _ := n.memory.adopt(s.Name, nil) // nothing new, so nothing to save
 		learn(s.Name, endpoint.Boot, union(s.Addresses, adopted))
 		learn(s.Name, endpoint.Disk, n.last[s.Name])
-		// Until the source itself speaks; see stillThere.
+		// Until the source itself reports; see cachedServersNotDown.
 		if n.overlay != nil {
 			learn(s.Name, endpoint.Overlay, n.last[s.Name])
 		} else if n.slice != nil && n.slice.Service == s.Name {
@@ -239,8 +230,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.remember()
 	n.prepareResets()
 
-	// The overlay outlives everything that publishes into it; one that fails
-	// takes the daemon with it.
+	// The mesh outlives everything that publishes into it; if it fails, the daemon stops.
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	overlayCtx, leave := context.WithCancel(context.WithoutCancel(ctx))
@@ -260,12 +250,12 @@ func (n *Node) Run(ctx context.Context) error {
 		return failed
 	}
 	if errors.Is(err, context.Canceled) {
-		return nil // it was asked to stop
+		return nil // an orderly stop
 	}
 	return err
 }
 
-// runParts runs all that uses the overlay, until ctx ends or one part fails.
+// runComponents runs everything but the mesh, until ctx ends or a component fails.
 func (n *Node) runParts(ctx context.Context, l *listeners) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if n.overlay != nil {

@@ -13,11 +13,11 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// revivePause is the time between two attempts to take part in the overlay.
+// meshRestartInterval is the time between two attempts to join the gossip mesh.
 const revivePause = 5 * time.Second
 
-// A revived overlay is one that is made anew when it fails: a port that is taken, or a
-// keyring that is damaged, must cost the node neither its hosts block nor its balancer.
+// A restartingMesh recreates the gossip mesh when it fails, so that a port in use or a damaged keyring does not affect
+// the hosts block or the balancer.
 type revived struct {
 	make     func() (GossipOverlay, error)
 	troubles *troubles
@@ -28,7 +28,7 @@ type revived struct {
 
 var _ GossipOverlay = (*revived)(nil)
 
-// Run implements GossipOverlay. It ends with ctx alone.
+// Run implements GossipMesh. It returns only when ctx ends.
 func (r *revived) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		err := r.runOnce(ctx)
@@ -57,13 +57,13 @@ func (r *revived) runOnce(ctx context.Context) error {
 		r.current.Store(o)
 	}
 	defer r.current.Store(nil)
-	// Only one that lasts works: a port in use shows at once.
+	// The mesh counts as working once it has run for a moment: a port in use fails at once.
 	works := time.AfterFunc(revivePause/5, func() { r.troubles.note("gossip mesh", nil) })
 	defer works.Stop()
 	return (*o).Run(ctx)
 }
 
-// Publish implements GossipOverlay. What is not published now is with the next refresh.
+// Publish implements GossipMesh. Without a mesh the record is dropped; the next refresh publishes it.
 func (r *revived) Publish(s record.Signed) error {
 	if o := r.current.Load(); o != nil {
 		return (*o).Publish(s)
@@ -71,7 +71,7 @@ func (r *revived) Publish(s record.Signed) error {
 	return nil
 }
 
-// Records implements GossipOverlay.
+// Records implements GossipMesh.
 func (r *revived) Records() (none record.Set) {
 	if o := r.current.Load(); o != nil {
 		return (*o).Records()
@@ -79,8 +79,7 @@ func (r *revived) Records() (none record.Set) {
 	return none
 }
 
-// Changed implements GossipOverlay. It is asked for anew after each change, and at least
-// each second.
+// Changed implements GossipMesh. The caller calls it again after each change, and at least every second.
 func (r *revived) Changed() <-chan struct{} {
 	if o := r.current.Load(); o != nil {
 		return (*o).Changed()
@@ -88,7 +87,7 @@ func (r *revived) Changed() <-chan struct{} {
 	return nil
 }
 
-// View implements GossipOverlay.
+// View implements GossipMesh.
 func (r *revived) View() *status.OverlayView {
 	if o := r.current.Load(); o != nil {
 		return (*o).View()
@@ -96,7 +95,7 @@ func (r *revived) View() *status.OverlayView {
 	return nil
 }
 
-// prepareOverlay makes the overlay that the configuration asks for.
+// prepareMesh creates the gossip mesh, if one is configured.
 func (n *Node) prepareOverlay() error {
 	if n.cfg.Overlay == nil {
 		return nil

@@ -14,9 +14,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/record"
 )
 
-// recordLifetime is how long a published record outlives its publisher. Checks
-// on every reader drop a dead server within seconds; this only bounds how long
-// the overlay remembers it.
+// recordLifetime is how long a published record outlives its publisher. Health checks on every reader drop a dead
+// server within seconds; this only bounds how long the mesh keeps the record.
 const recordLifetime = 30 * time.Second
 
 // A publisher publishes this node's own server of one service while its check
@@ -29,18 +28,16 @@ type publisher struct {
 	view    *discovery.View
 	log     *slog.Logger
 
-	// Without an overlay, as on a control plane that has left gossip, the
-	// node still knows about itself; nil then.
+	// mesh is nil on a control plane that has left gossip; the server is then added to the local view only.
 	overlay GossipOverlay
 	creds   *holder
 
 	published bool
-	said      bool // whether anything was said yet; an earlier run may have published
+	said      bool // whether setState was called; an earlier run may have published
 }
 
-// run publishes and withdraws until ctx ends. What answers then stays published until its
-// record expires: that this program is restarted says nothing about the server, and a
-// withdrawal would have every reader leave it.
+// run publishes and withdraws the server until ctx ends. A healthy server then stays published until its record
+// expires: a restart of the daemon does not affect the server, and a withdrawal would make every reader drop it.
 func (p *publisher) run(ctx context.Context) error {
 	refresh := time.NewTicker(recordLifetime / 3)
 	defer refresh.Stop()
@@ -79,7 +76,7 @@ func (p *publisher) state(up bool, reason string) {
 	p.spread(up)
 }
 
-// spread publishes the server's state in the overlay, under every name.
+// publishAll publishes the server's state in the mesh, under every name.
 func (p *publisher) spread(up bool) {
 	if p.overlay == nil {
 		return
@@ -93,10 +90,10 @@ func (p *publisher) spread(up bool) {
 
 func (p *publisher) publish(name string, up bool) error {
 	now := time.Now()
-	// Asked each time: the certificate is renewed while the node runs.
+	// Read each time: the certificate is renewed while the node runs.
 	creds, _ := p.creds.get()
 	if creds == nil {
-		return nil // the status says why; the next refresh is soon
+		return nil // the status reports why; the next refresh is soon
 	}
 	cert := creds.Current()
 	key, ok := cert.PrivateKey.(crypto.Signer)
@@ -107,13 +104,13 @@ func (p *publisher) publish(name string, up bool) error {
 	if up {
 		r.Addrs = []netip.AddrPort{p.addr}
 	}
-	// An earlier run of this node may have published with a clock that was ahead; the
-	// record must be newer than whatever the overlay still holds.
+	// An earlier run of this node may have published with a clock that was ahead; the record must be newer than any
+	// that the mesh still has.
 	var last record.Clock
 	held := p.overlay.Records()
 	own, ok := held.Get(r.Key())
 	if !ok && !up {
-		return nil // nobody has heard of the server
+		return nil // there is no record to withdraw
 	}
 	if ok {
 		last = own.Clock

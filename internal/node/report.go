@@ -86,7 +86,7 @@ func (n *Node) reportService(s *service) (v status.ServiceView, problems []strin
 	return v, problems
 }
 
-// servers adds what is known of endpoints here.
+// describeServers adds the health check results and connection counts to endpoints.
 func (s *service) servers(endpoints []endpoint.Endpoint) []status.Server {
 	servers := status.Servers(endpoints)
 	var checks map[netip.AddrPort]health.Result

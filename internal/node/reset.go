@@ -37,8 +37,8 @@ type resetter struct {
 	count atomic.Int64 // of established connections that were reset
 }
 
-// prepareResets gives a resetter to the services that want one. Where the node does not allow resets, it only says so:
-// clients then wait for their own timeouts, as they do without the daemon.
+// prepareResets creates a resetter for the services that want one. If the node does not allow resets, it only logs
+// that: clients then wait for their own timeouts, as they do without the daemon.
 func (n *Node) prepareResets() {
 	check := sync.OnceValue(sockdiag.Check)
 	for _, s := range n.services {

@@ -17,11 +17,10 @@ import (
 	"github.com/muster-dev/muster/internal/node/health"
 )
 
-// trustOnce lets the checks start: the CA's certificate is on disk.
+// markCAReady lets the health checks start: the CA's certificate is on disk.
 func (n *Node) trustOnce() { n.trustable.Do(func() { close(n.trusted) }) }
 
-// followOverlay feeds the overlay's records into the view. Time passes too: a
-// record that nobody refreshes stops counting when it expires.
+// followMesh feeds the mesh's records into the view, on each change and every second, since records expire.
 func (n *Node) followOverlay(ctx context.Context) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -45,9 +44,9 @@ func (n *Node) followOverlay(ctx context.Context) error {
 	}
 }
 
-// stillThere returns the servers that an earlier run knew last, without those that are
-// down. A node that has just joined hears of its peers one by one: it would give up all
-// others for the first, and so would every worker that reads its stream.
+// cachedServersNotDown returns the servers that the previous run knew last, without those that are down. A node that
+// has just joined the mesh learns of its peers one by one: without these it would drop all others for the first, and so
+// would every worker that reads its stream.
 func (n *Node) stillThere(service string) []netip.AddrPort {
 	kept := n.last[service]
 	known := n.view.Known(service)
@@ -56,11 +55,9 @@ func (n *Node) stillThere(service string) []netip.AddrPort {
 	})
 }
 
-// savePause is the time between two attempts to save.
 const savePause = 5 * time.Second
 
-// keepMemory saves every good answer. What cannot be saved, as on a full disk, is tried
-// again until it is.
+// persistEndpoints saves the endpoint cache whenever the view changes. A failed save, as on a full disk, is retried.
 func (n *Node) keepMemory(ctx context.Context) error {
 	for {
 		sets, _, changed := n.view.Snapshot()
@@ -79,12 +76,11 @@ func (n *Node) keepMemory(ctx context.Context) error {
 	}
 }
 
-// runService keeps one service known and, where asked for, balanced.
+// runService runs the health checks of one service and, if configured, its balancer.
 func (n *Node) runService(ctx context.Context, s *service, l *listeners) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if s.balancer != nil {
-		// Before the first client, not a moment after: a balancer that knows
-		// no server resets whoever comes.
+		// Before the first client: a balancer without servers resets every connection.
 		if set, ok := n.view.Get(s.cfg.Name); ok {
 			if err := s.balancer.Update(set); err != nil {
 				return err
@@ -208,14 +204,12 @@ func (n *Node) ready() (bool, <-chan struct{}) {
 	return ok, changed
 }
 
-// readyAtLatest is when a daemon counts as started though it knows nothing yet. It is
-// less than the TimeoutStartSec of the units, at which systemd would kill it for the
-// network's sake, again and again, and a peer would leave the overlay each time.
+// readyTimeout is when a daemon reports readiness even without endpoints. It is less than the units' TimeoutStartSec,
+// at which systemd would kill the daemon repeatedly during a network outage, and a peer would leave the mesh each time.
 const readyAtLatest = 45 * time.Second
 
-// Announce tells a service manager, by sd_notify(3), that a daemon is ready once
-// ready says so, or after 45 s; feeds the watchdog; and announces the stop when ctx
-// ends. ready also returns a channel that is closed when its answer may have changed.
+// NotifyServiceManager reports readiness by sd_notify(3) once ready returns true, or after 45 s; feeds the watchdog;
+// and reports the stop when ctx ends. ready also returns a channel that is closed when its result may have changed.
 func Announce(ctx context.Context, notify func(state string), log *slog.Logger, ready func() (ok bool, changed <-chan struct{})) {
 	defer notify("STOPPING=1")
 	known, announced := false, false

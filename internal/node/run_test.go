@@ -67,7 +67,7 @@ func TestADaemonThatKnowsNothingCountsAsStartedInTime(t *testing.T) {
 	}
 }
 
-// A token that is missing is missing every ten seconds; it is said once, and in the status.
+// A missing token is noticed every ten seconds; it is logged once, and shown in the status.
 func TestANodeThatCannotEnrolSaysWhyOnce(t *testing.T) {
 	a := newAwaiting(t)
 	a.remove("token")

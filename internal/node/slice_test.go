@@ -103,8 +103,8 @@ hosts: {disabled: true}
 	}
 }
 
-// An API server that lets nobody ask anonymously says 401 until it knows who asks, and
-// only then that it is not ready.
+// An API server that rejects anonymous requests returns 401, and reports that it is not ready only to an authenticated
+// client.
 func TestServersAreAskedWithACertificateOnceItIsThere(t *testing.T) {
 	dir := t.TempDir()
 	testca.Write(t, dir, "kubernetes")

@@ -20,7 +20,7 @@ const (
 	// srvAfter is how long no server may be up before DNS is asked, and again.
 	// All other sources have had their first answers by then.
 	srvAfter = 5 * time.Second
-	// srvTimeout bounds asking, and proving what was answered.
+	// srvTimeout bounds the DNS query and the verification of its results.
 	srvTimeout = 5 * time.Second
 	// maxSRV bounds how many servers one answer can make the node try.
 	maxSRV = 32
@@ -38,10 +38,10 @@ type srvFinder struct {
 	prove  prover
 
 	proven []netip.AddrPort
-	fault  string // of the last lookup, so that one that lasts is logged once
+	fault  string // so that a lasting error is logged once
 }
 
-// A prover calls found for each server that proves itself, until ctx ends.
+// A verifyFunc calls found for each server that passes verification, until ctx ends.
 type prover func(ctx context.Context, servers []netip.AddrPort, found func(netip.AddrPort)) error
 
 func (f *srvFinder) run(ctx context.Context) error {
@@ -62,10 +62,9 @@ func (f *srvFinder) run(ctx context.Context) error {
 	}
 }
 
-// works reports whether any server that the node knows is up.
 func (f *srvFinder) works() bool { return f.view.AnyUp(f.service.Name) }
 
-// find asks DNS once and learns the servers that prove themselves.
+// find queries DNS once and adds the servers that pass verification to the view.
 func (f *srvFinder) find(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, srvTimeout)
 	defer cancel()
@@ -105,8 +104,8 @@ func lookupSRV(ctx context.Context, name string) (servers []netip.AddrPort, err 
 	return servers, err
 }
 
-// proveBy proves servers by the checks that they would have to pass anyway. A
-// server that is up has shown a certificate of the cluster's CA for its name.
+// verifyByHealthCheck verifies servers with the service's health checks. A server that is up has presented a
+// certificate of the cluster's CA for its name.
 func proveBy(cfg health.Config) prover {
 	return func(ctx context.Context, servers []netip.AddrPort, found func(netip.AddrPort)) error {
 		checker, err := health.New(cfg)

@@ -9,21 +9,20 @@ import (
 	"github.com/muster-dev/muster/internal/node/config"
 )
 
-// troubles are the parts of a node that do not work at the moment, and why. A part that
-// the node can do without fails alone: it is tried again, and the status lists it here.
-// Safe for concurrent use.
+// conditions records which components of a node do not work at the moment, and why. An optional component fails alone:
+// it is retried, and the status lists it. Safe for concurrent use.
 type troubles struct {
 	log *slog.Logger
 
 	mu  sync.Mutex
-	why map[string]string // by part; guarded by mu
+	why map[string]string // by component; guarded by mu
 }
 
 func newTroubles(log *slog.Logger) *troubles {
 	return &troubles{log: log, why: make(map[string]string)}
 }
 
-// note sets what is wrong with a part, nil for nothing, and logs it once.
+// set records a component's error, or nil if it works, and logs each change.
 func (t *troubles) note(part string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -38,7 +37,7 @@ func (t *troubles) note(part string, err error) {
 	}
 }
 
-// list returns a line a part.
+// list returns one line per failing component.
 func (t *troubles) list() (lines []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,19 +1,20 @@
-// Package address holds an address that outlives its node: the node that takes another's place takes its address, too, so
-// that a list of the control plane's addresses stays true.
+// Package address manages a floating IP: the node that replaces another takes over its address, so that a list of the
+// control plane's addresses stays valid.
 //
-// Something outside the nodes decides who has it. On AWS that is the VPC, which delivers an address to one interface
-// (vpc.go). Elsewhere it is the link with its witnesses, asked by ARP or neighbour discovery (link.go). The package is no load
-// balancer and elects no leader: each node of a control plane has an address of its own.
+// An arbiter outside the nodes decides which node owns the address. On AWS that is the VPC, which delivers an address
+// to one interface (vpc.go). Elsewhere it is the link with its witnesses, queried by ARP or neighbor discovery
+// (link.go). The package is not a load balancer and elects no leader: each control-plane node has a floating IP of its
+// own.
 //
 // Invariants:
-//
-//   - a node takes the address only while its own server is ready (readiness.go), and never from one whose server is;
-//   - an owner whose server is not ready keeps the address until a ready node wants it: to give it up sooner would only cut
-//     connections;
-//   - an IPv4 address stays behind the node's own on the interface, since programs take the first for the node's;
-//   - a node that learns that another has the address takes it off its interface;
-//   - a holder that ends leaves the address where it is, so that a restart costs no connection. On a link the kernel
-//     removes it when its lease ends, whatever has become of the holder.
+//   - A node takes the address only while its own server is ready (readiness.go), and never from a node whose server is
+//     ready.
+//   - An owner whose server is not ready keeps the address until a ready node wants it: releasing it sooner would only
+//     cut connections.
+//   - An IPv4 address stays behind the node's own on the interface, since programs take the first for the node's.
+//   - A node that learns that another owns the address removes it from its interface.
+//   - An owner that exits leaves the address in place, so that a restart drops no connection. On a link the kernel
+//     removes it when its lease ends.
 package address
 
 import (
@@ -30,7 +31,7 @@ import (
 	"time"
 )
 
-// Network is what decides who has an address.
+// Network is the kind of network, which decides who owns a floating IP.
 type Network string
 
 // The networks.
@@ -41,15 +42,15 @@ const (
 
 // Config configures a [Holder].
 type Config struct {
-	// Addresses has exactly one address in a subnet of this node, which is held. The others let all nodes share one
-	// configuration. Required.
+	// Addresses has exactly one address in a subnet of this node, which is its floating IP. The others let all nodes
+	// share one configuration. Required.
 	Addresses []netip.Addr
 	// On is the kind of network. Required.
 	On Network
 	// Port is where the node's server is checked. Required.
 	Port uint16
-	// Witnesses are machines on the link, such as its router, and the same on each node. A node holds the address only
-	// while it hears more than half of them, which two sides of a split cannot both do. Required on a link.
+	// Witnesses are machines on the link, such as its router, and the same on each node. A node owns the address only
+	// while it reaches more than half of them, which two sides of a partition cannot both do. Required on a link.
 	Witnesses []netip.Addr
 	// Lease is how long an address on a link outlasts its last renewal, in whole seconds, and the same on each node.
 	// Default 5 s. If too short, a busy node loses it; if too long, a successor waits.
@@ -62,7 +63,7 @@ type Config struct {
 
 const (
 	defaultLease, minLease, maxLease = 5 * time.Second, 2 * time.Second, 5 * time.Minute
-	// round is the time from one question to the network to the next.
+	// roundInterval is how often the arbiter is consulted.
 	round = 500 * time.Millisecond
 )
 
@@ -97,26 +98,26 @@ func (c Config) validate() error {
 	return nil
 }
 
-// A claim says whether the address is this node's, and why.
+// A claim records whether this node owns the address, and why.
 type claim struct {
 	ours bool
 	why  string
 }
 
-// An arbiter decides, once a round, whether the address is this node's. has says that it is on the interface, and server
-// how the node's own server is. An error decides nothing.
+// An arbiter decides, once a round, whether this node owns the address. has is true if the address is on the interface,
+// and server is the health of the node's own server. An error decides nothing.
 type arbiter interface {
 	claim(ctx context.Context, has bool, server health) (claim, error)
 }
 
-// Holder holds one address.
+// Owner claims and maintains one floating IP.
 type Holder struct {
 	config Config
 	place  place
 	state  atomic.Pointer[claim] // as of the last round
 }
 
-// New returns a holder. It changes nothing; an error is a fault of the configuration.
+// New returns an Owner. It changes nothing; an error means that the configuration is invalid.
 func New(c Config) (*Holder, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
@@ -142,7 +143,7 @@ func New(c Config) (*Holder, error) {
 	return h, nil
 }
 
-// Run holds the address, or waits for it, until ctx ends, which is no error.
+// Run maintains the floating IP, or waits for it, until ctx ends, and then returns nil.
 func (h *Holder) Run(ctx context.Context) error {
 	if h.config.On == AWS {
 		owner := newMonitor(netip.AddrPortFrom(h.place.addr, h.config.Port))
@@ -156,7 +157,7 @@ func (h *Holder) Run(ctx context.Context) error {
 	return h.follow(ctx, &link{place: h.place, wire: w, witnesses: h.config.Witnesses, lease: h.config.Lease})
 }
 
-// follow keeps the interface as the arbiter decides.
+// runRounds keeps the interface in line with the arbiter's decisions.
 func (h *Holder) follow(ctx context.Context, a arbiter) error {
 	server := newMonitor(netip.AddrPortFrom(h.place.own.Addr(), h.config.Port))
 	ctx, stop := context.WithCancel(ctx)
@@ -185,7 +186,7 @@ func (h *Holder) runRound(ctx context.Context, a arbiter, server health) error {
 		return err
 	}
 	c, undecided := a.claim(ctx, before.has, server)
-	now, err := h.place.observe() // the arbiter has taken its time
+	now, err := h.place.observe() // the interface may have changed while the arbiter decided
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -229,7 +230,7 @@ func (c claim) verb() string {
 	return "does not own"
 }
 
-// ServeHTTP says in one line whether the address is held, and why; with status 503 if it is not.
+// ServeHTTP reports in one line whether this node owns the address, and why; with status 503 if it does not.
 func (h *Holder) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	c := h.state.Load()
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -239,5 +240,5 @@ func (h *Holder) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintf(w, "%s %s: %s\n", c.verb(), h.place.addr, c.why)
 }
 
-// notServing is the claim of a node that could do nothing with the address.
+// notServing is the claim of a node whose own server is not ready.
 func notServing(server health) claim { return claim{why: "this node's own server " + server.why} }

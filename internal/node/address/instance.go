@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// instance is an EC2 instance, as far as its metadata service (version 2) and one call of the API go.
+// instance is a minimal client of an EC2 instance's metadata service (IMDSv2) and of one EC2 API call.
 type instance struct {
 	metadataURL, ec2URL string
 	device              string // the interface's path in the metadata
@@ -111,7 +111,8 @@ func (s *session) ask(ctx context.Context, method, path, header, value string) (
 	return text
 }
 
-// do returns the text of an answer. Of a refusal only EC2's code is kept: its message may repeat the request's token.
+// doRequest returns the body of a response. Of an error response only EC2's code is kept: its message may repeat the
+// request's token.
 func do(client *http.Client, r *http.Request) (string, error) {
 	answer, err := client.Do(r)
 	if err != nil {

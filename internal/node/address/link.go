@@ -20,13 +20,13 @@ type wire interface {
 	receive(until time.Time) (packet, error)
 }
 
-// lapse is how much longer than its lease an address may stay: it is renewed a round after the witnesses answered, and the
-// kernel looks for expired ones about once a second.
+// leaseMargin is how much longer than its lease an address may stay: it is renewed a round after the witnesses
+// answered, and the kernel removes expired addresses about once a second.
 const lapse = 3 * time.Second
 
-// link decides by what is heard on a link. A holder renews its lease only while it hears the witnesses. So when a node that
-// hears them has not heard the address for longer than a lease, nobody has it: a holder on its side would have answered,
-// and the lease of one on the other side has ended.
+// link is the arbiter on a local network. An owner renews its lease only while the witnesses answer it. So if a node
+// reaches the witnesses and the address has been silent for longer than a lease, it has no owner: an owner on this side
+// of a partition would have answered, and the lease of an owner on the other side has ended.
 type link struct {
 	place     place
 	wire      wire
@@ -34,14 +34,14 @@ type link struct {
 	lease     time.Duration
 
 	last   time.Time     // when the last round ended
-	silent time.Duration // how long the address has not been heard, in rounds that follow one another
+	silent time.Duration // how long the address has not answered, in consecutive rounds
 }
 
-// heard is what one round has brought.
+// roundResult is what one round of probes observed.
 type heard struct {
-	holder    mac  // another that has the address; zero if none
-	rival     mac  // another that wants it, and comes first; zero if none
-	wanted    bool // by any other; only nodes with a ready server ask for an address that they do not have
+	holder    mac  // another node that has the address; zero if none
+	rival     mac  // another node that wants it, and has priority; zero if none
+	wanted    bool // by any other node; only nodes with a ready server probe for an address that they do not have
 	witnesses map[netip.Addr]bool
 }
 
@@ -79,7 +79,7 @@ func (l *link) claim(_ context.Context, has bool, server health) (claim, error) 
 
 func (l *link) me() mac { return mac(l.place.device.HardwareAddr) }
 
-// listen asks for the witnesses and, if the node wants it, for the address, and listens for a round.
+// probeRound queries the witnesses and, if want is set, probes for the address, and collects packets for one round.
 func (l *link) listen(want bool) (h heard, err error) {
 	me, own := l.me(), l.place.own.Addr()
 	h.witnesses = map[netip.Addr]bool{}

@@ -15,7 +15,7 @@ func (m mac) String() string { return net.HardwareAddr(m[:]).String() }
 
 var broadcast = mac{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
 
-// packet is one of ARP (RFC 826) or of IPv6's neighbour discovery (RFC 4861).
+// packet is an ARP (RFC 826) or IPv6 neighbor discovery (RFC 4861) packet.
 type packet struct {
 	link mac // where it goes to, or came from
 	data []byte
@@ -36,7 +36,7 @@ const (
 // arpHeader says that IPv4 is resolved to Ethernet.
 var arpHeader = []byte{0, 1, 8, 0, 6, 4}
 
-// ask asks who has target, in the name of the node's own address.
+// queryPacket asks for target's MAC address, with the node's own address as the sender.
 func ask(me mac, own, target netip.Addr) packet {
 	if target.Is4() {
 		return arpRequest(me, own, target)
@@ -44,7 +44,8 @@ func ask(me mac, own, target netip.Addr) packet {
 	return discovery(own, solicited(target), solicitation, 0, target, append([]byte{1, 1}, me[:]...))
 }
 
-// probe asks who has target in nobody's name, which says that the sender wants it (RFC 5227, RFC 4862).
+// probePacket asks for target's MAC address without a sender address, which signals that the sender wants target (RFC
+// 5227, RFC 4862).
 func probe(me mac, target netip.Addr) packet {
 	if target.Is4() {
 		return arpRequest(me, netip.IPv4Unspecified(), target)
@@ -54,7 +55,7 @@ func probe(me mac, target netip.Addr) packet {
 	return p
 }
 
-// announce tells all neighbours where an address is.
+// announcePacket tells all neighbors that this node has addr.
 func announce(me mac, addr netip.Addr) packet {
 	if addr.Is4() {
 		return arpRequest(me, addr, addr)
@@ -66,7 +67,7 @@ func arpRequest(me mac, sender, target netip.Addr) packet {
 	return packet{broadcast, slices.Concat(arpHeader, []byte{0, 1}, me[:], sender.AsSlice(), make([]byte, len(me)), target.AsSlice())}
 }
 
-// solicited returns the multicast group in which an address is asked for.
+// solicitedNodeAddr returns the multicast group in which an address is queried.
 func solicited(addr netip.Addr) netip.Addr {
 	a := addr.As16()
 	return netip.AddrFrom16([16]byte{0xff, 2, 11: 1, 0xff, a[13], a[14], a[15]})

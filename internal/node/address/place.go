@@ -7,19 +7,20 @@ import (
 	"slices"
 )
 
-// subnet is one that the node is in.
+// subnet is a subnet that the node is in.
 type subnet struct {
 	device net.Interface
 	own    netip.Prefix // the node's own address, with the subnet's length
 }
 
-// place is where an address is held. It has a prefix of its full length there, which tells it from the node's own.
+// binding is a floating IP and the interface that it belongs on. It has a full-length prefix there, which distinguishes
+// it from the node's own address.
 type place struct {
 	subnet
 	addr netip.Addr
 }
 
-// subnets returns those of the node's Ethernet interfaces.
+// localSubnets returns the subnets of the node's Ethernet interfaces.
 func subnets() (all []subnet, err error) {
 	devices, err := net.Interfaces()
 	if err != nil {
@@ -52,7 +53,7 @@ func prefixesOf(d net.Interface) (all []netip.Prefix, err error) {
 	return all, nil
 }
 
-// choose returns the place of the one address that lies in a subnet.
+// chooseBinding returns the binding of the one address that is in a local subnet.
 func choose(subnets []subnet, addrs []netip.Addr) (p place, err error) {
 	for _, s := range subnets {
 		for _, a := range addrs {

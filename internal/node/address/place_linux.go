@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// put puts the address on the interface, or renews it there. The kernel removes it after lease, unless that is 0. It is
+// add adds the address to the interface, or renews it there. The kernel removes it after lease, unless that is 0. It is
 // never preferred, so that the node's own connections do not come from it.
 func (p place) put(lease time.Duration) error {
 	valid := uint32(math.MaxUint32)

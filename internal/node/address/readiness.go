@@ -98,7 +98,7 @@ var errNoResponse = errors.New("no response to /readyz")
 func askReadyz(conn net.Conn, host string) error {
 	conn.SetDeadline(time.Now().Add(checkTimeout))
 	raw := &sniffer{Conn: conn}
-	// The holder has no CA and sends no secret. The kubelet's probes do not verify certificates either.
+	// This process has no CA and sends no secret. The kubelet's probes do not verify certificates either.
 	status, err := getReadyz(tls.Client(raw, &tls.Config{InsecureSkipVerify: true}), host)
 	var op *net.OpError
 	switch {

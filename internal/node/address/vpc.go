@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// assigner is what EC2 knows and does about the addresses of the node's interface.
+// assigner reads and changes the EC2 addresses of the node's interface.
 type assigner interface {
 	assigned(ctx context.Context, addr netip.Addr) (bool, error)
 	// assign asks for the address; with reassign even if another interface has it. It takes effect later.
@@ -16,20 +16,20 @@ type assigner interface {
 const (
 	// askEvery is the pause between two calls to EC2, whose limits the whole account shares.
 	askEvery = 5 * time.Second
-	// truce is how long a node that had the address does not take it from another. Two that cannot see each other would
-	// otherwise take it in turns.
+	// reassignBackoff is how long a node that had the address does not take it from another. Two nodes that cannot
+	// reach each other would otherwise take it in turns.
 	truce = 10 * time.Minute
 )
 
-// vpc decides by what AWS says. The VPC delivers to one interface whatever nodes believe, so the address needs no lease, and
-// stays while the metadata service or EC2 is away.
+// vpc is the arbiter on AWS. The VPC delivers to one interface whatever the nodes assume, so the address needs no
+// lease, and stays while the metadata service or EC2 is unavailable.
 type vpc struct {
 	addr       netip.Addr
 	ec2        assigner
 	checkOwner func(context.Context) health // checks the server at the address
 
-	had, asked time.Time // when it was last this node's, and last asked for
-	refusal    error     // of the last call
+	had, asked time.Time
+	refusal    error // of the last call
 }
 
 func (v *vpc) claim(ctx context.Context, has bool, server health) (claim, error) {

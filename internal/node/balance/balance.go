@@ -1,36 +1,27 @@
-// Package balance is the layer-4 load balancer that a node runs for itself: it
-// accepts TCP connections, normally on loopback, and joins each to one of the
-// API servers in the current endpoint set.
+// Package balance is the node-local layer-4 load balancer: it accepts TCP connections, normally on loopback, and
+// proxies each to one of the API servers in the current endpoint set.
 //
-// It does not look into what it carries, resolves no names and checks nothing
-// by itself. Which servers there are and which of them work comes from outside,
-// by [Balancer.Update]; what it learns by dialling goes back out through
-// [Config.OnDialFailure].
+// It does not inspect traffic, resolve names or run health checks. The servers and their health come from
+// [Balancer.Update]; dial failures are reported through [Config.OnDialFailure].
 //
-// An open connection is worth more than a verdict on its server. A server that
-// leaves the set, because it refuses, fails its checks or is no longer named, gets
-// no new connections. The open ones go on for as long as it says anything on any of
-// them or answers a knock, and are closed little by little while they are quiet,
-// that is without a request under way; a process that dies ends its own. Only when
-// nothing has come from a server for two seconds, while another answers, is it left
-// at once. If its machine still acknowledges, requests under way have until 3.1 s:
-// a program that was stopped for three seconds answers them. The transcripts in
-// testdata show each of these cases second by second.
+// A server that leaves the set, because it refuses connections, fails its checks or is no longer listed, gets no new
+// connections. Its open connections are drained: they continue while the server sends data on any of them or answers a
+// probe, and are closed gradually when they have no request in flight. They are closed at once only when the server has
+// been silent for two seconds while another server answers. If its machine still acknowledges packets, requests in
+// flight have until 3.1 s, so that a process that was paused for three seconds can answer them. The transcripts in
+// testdata show each case second by second.
 //
-// There are two data paths. On Linux a connection begins in package eventloop, and
-// most end there. Goroutines carry the others, and all on other systems. The
-// transcripts run on both.
+// There are two data paths. On Linux a connection begins in package eventloop, and most end there. Goroutines carry the
+// others, and all connections on other systems. The transcripts run on both.
 //
-// What callers rely on besides:
-//
-//   - a new connection fails only if no server of the set can be reached for 9 s.
-//     A server that hangs costs it 250 ms, and one that refuses nothing worth measuring;
-//   - a TLS client is joined to a server that has answered it, not to one whose
-//     kernel still accepts connections while the program behind it is stuck;
-//   - while no server of the set is proven to work nothing is closed, for then the
-//     fault is more likely on this node;
-//   - on Linux, clients never get the last descriptors of the process;
-//   - the set is never empty once there is one.
+// Callers can rely on the following:
+//   - A new connection fails only if no server of the set can be reached for 9 s. A hung server delays it by 250 ms, a
+//     server that refuses it negligibly.
+//   - A TLS client is connected to a server that has answered its ClientHello, never to a hung process whose kernel
+//     still accepts connections.
+//   - While no server of the set is known to work, nothing is closed, because the cause is more likely on this node.
+//   - On Linux, clients never get the last file descriptors of the process.
+//   - After the first Update the set is never empty.
 package balance
 
 import (
@@ -49,11 +40,11 @@ import (
 	"github.com/muster-dev/muster/internal/node/notify"
 )
 
-// suspectTime is how long after a failed dial a server is dialled last. It
-// bridges the time until the health checks have a verdict.
+// suspectTime is how long after a failed dial a server is dialed last. It covers the time until the health checks have
+// a result.
 const suspectTime = 2 * time.Second
 
-// Balancer joins clients to servers. Its methods are safe for concurrent use.
+// Balancer proxies client connections to servers. Its methods are safe for concurrent use.
 type Balancer struct {
 	cfg  settings
 	dial func(context.Context, time.Time, netip.AddrPort) (net.Conn, error)
@@ -63,16 +54,16 @@ type Balancer struct {
 	mu       sync.Mutex // guards all below, and the servers' fields
 	set      endpoint.Set
 	members  []*server                  // in the order of the set
-	servers  map[netip.AddrPort]*server // members of the set, and leavers with connections
-	own      map[netip.AddrPort]bool    // where this balancer listens itself
-	born     time.Time                  // see clock; never changes
+	servers  map[netip.AddrPort]*server // backends, and removed servers that still have connections
+	own      map[netip.AddrPort]bool
+	born     time.Time // see clock; never changes
 	failures uint64
 	outage   outage
-	isolated time.Time     // when the set last became so
+	isolated time.Time     // when all servers last began to look down
 	dialTime time.Duration // of dials that succeed, moving average
 	loops    map[*loop]struct{}
-	moving   chan struct{} // capacity 1; has a token when a server has come into doubt; see inDoubt
-	changed  chan struct{} // closed and replaced when searches should make a new plan
+	moving   chan struct{} // capacity 1; signaled when a server needs the drain loop; see needsMonitoring
+	changed  chan struct{} // closed and replaced when searches should recompute their dial order
 }
 
 // server is what the balancer knows of one server. Balancer.mu guards it.
@@ -83,12 +74,12 @@ type server struct {
 	dialing int
 	links   map[link]*frontend
 
-	// Once it has left the set, see move.go:
+	// After removal from the set, see drain.go:
 	left             time.Time
 	machine, process silence
-	knocked          time.Time // when last
-	knocking         time.Time // since when without an answer; zero if there was one
-	greeting         bool      // a knock waits for an answer to its hello
+	knocked          time.Time
+	knocking         time.Time // start of the unanswered probes; zero after an answer
+	greeting         bool      // a probe waits for the answer to its ClientHello
 
 	total       uint64
 	answered    time.Time // when it last answered a client's hello
@@ -125,14 +116,13 @@ func newBalancer(cfg settings) *Balancer {
 	}
 }
 
-// clock is the time of stream.Traffic: a moment as the time since the balancer was made.
+// clock converts t to the time base of stream.Traffic: the time since the balancer was created.
 func (b *Balancer) clock(t time.Time) int64 { return int64(t.Sub(b.born)) }
 
 func (b *Balancer) moment(clock int64) time.Time { return b.born.Add(time.Duration(clock)) }
 
-// Update replaces the servers. Those that left get no new connections, and lose
-// their open ones as the package comment says. The empty set is refused with
-// endpoint.ErrEmpty and nothing changes.
+// Update replaces the servers. Removed servers get no new connections and are drained as the package comment describes.
+// An empty set is rejected with endpoint.ErrEmpty and changes nothing.
 func (b *Balancer) Update(set endpoint.Set) error {
 	if set.Len() == 0 {
 		return fmt.Errorf("update balancer %q: %w", b.cfg.Name, endpoint.ErrEmpty)
@@ -187,8 +177,7 @@ func (b *Balancer) Update(set endpoint.Set) error {
 	return nil
 }
 
-// forgetIfGone drops a server that is neither member nor in use. Called with mu
-// held.
+// forgetIfGone drops a server that is not in the set and has no connections. Called with mu held.
 func (b *Balancer) forgetIfGone(s *server) {
 	if !s.state.inRotation() && len(s.links) == 0 && b.servers[s.addr] == s {
 		delete(b.servers, s.addr)
@@ -200,9 +189,8 @@ var (
 	errSelf  = errors.New("every known server address is this balancer's own")
 )
 
-// plan returns the servers in the order to dial them now, and a channel that is
-// closed when the plan has changed. It returns no servers while scouts search for this
-// client as well. If trusting is set, recent failures do not count.
+// dialOrder returns the servers in the order to dial them now, and a channel that is closed when that order is
+// outdated. It returns no servers during an outage if other clients occupy all half-open dials.
 func (b *Balancer) plan(client net.Conn, trusting bool) ([]*server, <-chan struct{}, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -223,11 +211,10 @@ func (b *Balancer) plan(client net.Conn, trusting bool) ([]*server, <-chan struc
 	return servers, b.changed, nil
 }
 
-// candidates appends the members as they are now.
+// candidates appends the current backends to to.
 func (b *Balancer) candidates(to []candidate, now time.Time, trusting bool) []candidate {
 	for _, s := range b.members {
-		// Dialling itself, a balancer would use up its file descriptors in a
-		// moment.
+		// A balancer that dialed itself would quickly run out of file descriptors.
 		if b.own[s.addr] {
 			continue
 		}
@@ -241,9 +228,8 @@ func (b *Balancer) candidates(to []candidate, now time.Time, trusting bool) []ca
 	return to
 }
 
-// first returns the first server of a plan made now, and counts it as being dialled. wait
-// reports that scouts search for this client as well. If it returns neither, the client
-// needs a search of its own.
+// pickServer returns the first server of the current dial order, and counts it as being dialed. wait reports that other
+// clients occupy all half-open dials. If it returns neither, the client needs a search of its own.
 func (b *Balancer) first(now time.Time) (s *server, wait bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -260,7 +246,6 @@ func (b *Balancer) first(now time.Time) (s *server, wait bool) {
 	return s, false
 }
 
-// replace puts one link in the place of another.
 func (b *Balancer) replace(s *server, was, is link) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -268,8 +253,7 @@ func (b *Balancer) replace(s *server, was, is link) {
 	delete(s.links, was)
 }
 
-// adopt adds a link to its server. It refuses if the server left the set while it was
-// being dialled.
+// addLink adds a link to its server. It returns false if the server left the set while it was being dialed.
 func (b *Balancer) adopt(s *server, l link, f *frontend) bool {
 	b.mu.Lock()
 	if b.servers[s.addr] != s || !s.state.inRotation() && !b.set.Isolated() {
@@ -287,7 +271,6 @@ func (b *Balancer) adopt(s *server, l link, f *frontend) bool {
 	return true
 }
 
-// release removes a link from its server.
 func (b *Balancer) release(s *server, l link) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -295,7 +278,7 @@ func (b *Balancer) release(s *server, l link) {
 	b.forgetIfGone(s)
 }
 
-// InUse reports whether a client is joined to a server or about to be.
+// InUse reports whether a server has connections or is being dialed.
 func (b *Balancer) InUse(addr netip.AddrPort) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -303,8 +286,7 @@ func (b *Balancer) InUse(addr netip.AddrPort) bool {
 	return s != nil && len(s.links)+s.dialing > 0
 }
 
-// Answered returns when a server last answered a client's TLS hello; zero if it never
-// did since it became a member.
+// Answered returns when a server last answered a client's TLS hello; zero if it has not since it joined the set.
 func (b *Balancer) Answered(addr netip.AddrPort) time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -332,7 +332,7 @@ func testHalfClose(t *testing.T, hello string, size int) {
 	}
 	eventually(t, "the books are closed", func() bool { return b.Stats().Active == 0 })
 	s := b.Stats()
-	// The hello is not counted, for it may be said to several.
+	// The hello is not counted, because it may be sent to several servers.
 	if s.BytesIn != uint64(len(request)) || s.BytesOut != uint64(len(answer)+sha256.Size) {
 		t.Errorf("counted %d bytes in and %d out; want %d and %d", s.BytesIn, s.BytesOut, len(request), len(answer)+sha256.Size)
 	}

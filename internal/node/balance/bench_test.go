@@ -40,8 +40,7 @@ func serveAll(b *testing.B, serve func(net.Conn)) net.Listener {
 	return ln
 }
 
-// BenchmarkConnections opens a connection, says hello, reads an answer and closes, one
-// after the other.
+// BenchmarkConnections sequentially opens a connection, sends a hello, reads an answer and closes.
 func BenchmarkConnections(b *testing.B) {
 	server := serveAll(b, func(conn net.Conn) {
 		if hears(conn) == nil {

@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// Config says how a Balancer works. The zero value is good for API servers.
+// Config configures a Balancer. The zero value suits API servers.
 type Config struct {
-	// Name stands in logs and errors, for nodes with several balancers.
+	// Name identifies the balancer in logs and errors, for nodes with several.
 	Name string
 
 	// Logger receives changes of state once each, and single connections at
 	// debug level. Nil discards.
 	Logger *slog.Logger
 
-	// OnDialFailure, if set, is told of each dial that failed or was overtaken
-	// after hanging until the next was started. It must not block.
+	// OnDialFailure, if set, is called for each dial that failed, or that hung until a later dial won. It must not
+	// block.
 	OnDialFailure func(server netip.AddrPort, err error)
 }
 
-// settings is a Config with what only tests change. Times that are zero take their default.
+// settings is a Config plus the options that only tests change. Zero durations take their defaults.
 type settings struct {
 	Config
 
@@ -54,13 +54,11 @@ type settings struct {
 	// may leave a handshake behind that a server just back spends its time on.
 	connectTimeout time.Duration
 
-	// moveTimeout is how long connections to a server that left the set may go on.
-	// Those that are quiet are closed before, a few at a time. Default 75 s: an API
-	// server gives a request a minute (kube-apiserver --request-timeout).
+	// serverDrainTimeout is how long connections to a removed server may continue. Idle connections are closed earlier,
+	// a few at a time. Default 75 s: an API server gives a request a minute (kube-apiserver --request-timeout).
 	moveTimeout time.Duration
 
-	// drainTimeout is how long open connections may go on after Run was told
-	// to end. Default 500 ms.
+	// shutdownTimeout is how long open connections may continue after Run's context ends. Default 500 ms.
 	drainTimeout time.Duration
 }
 

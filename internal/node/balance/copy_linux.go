@@ -13,9 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/balance/stream"
 )
 
-// reader returns a function that reads what has come over a connection into a buffer
-// that it takes when there is something to read: connections that are quiet, as most
-// are, hold no memory.
+// newReader returns a function that reads from src. It takes a buffer only when data is available, so idle connections,
+// the majority, use no memory.
 func reader(src net.Conn) func() ([]byte, error) {
 	conn, ok := src.(syscall.Conn)
 	if !ok {
@@ -52,15 +51,15 @@ func reader(src net.Conn) func() ([]byte, error) {
 	}
 }
 
-// splicer moves long stretches from one connection to another inside the kernel
-// (splice(2)), through a pipe that it makes when there is one to move.
+// splicer copies bulk data from one connection to another inside the kernel (splice(2)), through a pipe that it creates
+// on first use.
 type splicer struct {
 	dst, src          net.Conn
 	to, from          syscall.RawConn
 	readEnd, writeEnd int // of the pipe; 0 before there is one
 }
 
-// newSplicer returns nil for connections that the kernel does not know.
+// newSplicer returns nil for connections without a file descriptor.
 func newSplicer(dst, src net.Conn) *splicer {
 	d, ok := dst.(syscall.Conn)
 	s, also := src.(syscall.Conn)
@@ -78,11 +77,11 @@ func newSplicer(dst, src net.Conn) *splicer {
 	return &splicer{dst: dst, src: src, to: to, from: from}
 }
 
-// stretch is how much is asked of the kernel at once.
+// spliceSize is the number of bytes requested in one splice call.
 const stretch = 1 << 20
 
-// move splices what comes from src for as long as it comes in bulk, and returns which
-// side failed. The end of src is no failure; the next read sees it.
+// copyBulk splices from src for as long as data arrives in bulk, and returns which side failed. EOF is not a failure;
+// the next read sees it.
 func (s *splicer) move(m meter) (failed net.Conn) {
 	if s == nil || !s.open() {
 		return nil
@@ -92,7 +91,7 @@ func (s *splicer) move(m meter) (failed net.Conn) {
 			return unix.Splice(fd, nil, s.writeEnd, nil, stretch, unix.SPLICE_F_NONBLOCK|unix.SPLICE_F_MOVE)
 		})
 		if errors.Is(err, unix.EINVAL) {
-			return nil // not between these; nothing was moved
+			return nil // splice does not support these connections; nothing was copied
 		}
 		if err != nil {
 			return s.src
@@ -132,7 +131,7 @@ func (s *splicer) splice(wait func(func(fd uintptr) bool) error, once func(fd in
 	return n, err
 }
 
-// open makes the pipe, unless there is one, and reports whether there is.
+// ensurePipe creates the pipe if necessary, and reports whether it exists.
 func (s *splicer) open() bool {
 	if s.writeEnd != 0 {
 		return true

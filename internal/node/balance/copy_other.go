@@ -4,10 +4,10 @@ package balance
 
 import "net"
 
-// reader returns a function that reads what has come over a connection.
+// newReader returns a function that reads from src.
 func reader(src net.Conn) func() ([]byte, error) { return bufferedReader(src) }
 
-// splicer stands for what only Linux has.
+// splicer is a stub: splice(2) exists only on Linux.
 type splicer struct{}
 
 func newSplicer(dst, src net.Conn) *splicer { return nil }

@@ -30,7 +30,7 @@ func NewForTest(c TestConfig) *Balancer {
 	})
 }
 
-// Carriers counts the links in the books by who carries what they say.
+// Carriers counts the registered links by data path.
 func (b *Balancer) Carriers() (loops, goroutines int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

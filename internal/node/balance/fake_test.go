@@ -60,7 +60,7 @@ func mixedSet(t testing.TB, said map[endpoint.Source][]netip.AddrPort, down []ne
 	return endpoint.Set{}
 }
 
-// inOrder reports whether each source's addresses appear in the order said.
+// inOrder reports whether each source's addresses appear in the given order.
 func inOrder(got []netip.AddrPort, said map[endpoint.Source][]netip.AddrPort) bool {
 	for _, want := range said {
 		i := 0

@@ -80,7 +80,7 @@ func (e *echo) control(f func(fd int) error) {
 	}
 }
 
-// socketTo returns what the kernel says of this process's only connection to a server.
+// socketTo returns the kernel's information on this process's only connection to a server.
 func socketTo(server netip.AddrPort) unix.TCPInfo {
 	open, _ := os.ReadDir("/proc/self/fd")
 	for _, entry := range open {

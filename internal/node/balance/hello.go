@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/balance/stream"
 )
 
-// firstRead is what is read of a server's answer to see that it is one.
+// firstRead is the number of bytes read to classify a server's answer to a hello.
 const firstRead = 4 << 10
 
 // answers are pooled: they would be most of the garbage that many short connections make.

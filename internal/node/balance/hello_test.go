@@ -42,10 +42,10 @@ func certificate(t testing.TB) tls.Certificate {
 // A talk is what a server does with a connection that its kernel has accepted.
 type talk func(net.Conn)
 
-// silent accepts and never says anything: the program is stopped, or stuck.
+// silent accepts and never answers, like a stopped or hung process.
 func silent(c net.Conn) { io.Copy(io.Discard, c) }
 
-// greets says its name over TLS, after a while.
+// servesTLS sends its name over TLS after a delay.
 func greets(cert tls.Certificate, name string, after time.Duration) talk {
 	return func(c net.Conn) {
 		time.Sleep(after)
@@ -57,7 +57,7 @@ func greets(cert tls.Certificate, name string, after time.Duration) talk {
 	}
 }
 
-// says answers whatever it is told with some bytes.
+// repliesWith answers any input with fixed bytes.
 func says(answer string) talk {
 	return func(c net.Conn) {
 		c.Read(make([]byte, 4<<10))

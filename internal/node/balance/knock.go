@@ -9,16 +9,16 @@ import (
 	"github.com/muster-dev/muster/internal/node/dialfault"
 )
 
-// silence is how long a server, or its machine, has left questions without any reaction. A question is a dial, or a TLS
-// hello; a reaction is whatever comes back, on any connection.
+// silence tracks how long a server process, or its machine, has not responded. A request is a dial or a TLS hello; a
+// response is anything that comes back, on any connection.
 type silence struct {
-	heard   time.Time // the last reaction
-	since   time.Time // when the first question after it was asked; zero if there is none
-	latest  time.Time // when the last was
-	excused time.Time // until when it does not count, since this node may have been cut off
+	heard   time.Time // the last response
+	since   time.Time // the first request after that response; zero if there is none
+	latest  time.Time // the last request
+	excused time.Time // earlier silence does not count, since this node may have been cut off
 }
 
-// staleAfter is when a question that had no reaction is forgotten unless another follows: it may have been lost alone.
+// staleAfter is when an unanswered request is forgotten unless another follows: it may have been a single lost packet.
 const staleAfter = 5 * time.Second
 
 func (s *silence) asked(at time.Time) {
@@ -42,7 +42,7 @@ func (s *silence) reacted(at time.Time) {
 	}
 }
 
-// lasts returns for how long questions have had no reaction.
+// duration returns how long requests have gone unanswered.
 func (s *silence) lasts(now time.Time) time.Duration {
 	if s.since.IsZero() {
 		return 0
@@ -50,8 +50,8 @@ func (s *silence) lasts(now time.Time) time.Duration {
 	return min(now.Sub(s.since), now.Sub(s.excused))
 }
 
-// excuse has the time in which all servers looked down, from then until now, not count against this one. If its machine
-// reacted meanwhile, the network was there, and the silence of its program stands.
+// ignoreLocalOutage discounts the period in which all servers looked down, since this node's network was the likely
+// cause. If the server's machine responded meanwhile, the network worked, and the silence of its process still counts.
 func (s *server) excuse(from, now time.Time) {
 	s.machine.excused = now
 	if !s.machine.heard.After(from) {
@@ -60,17 +60,17 @@ func (s *server) excuse(from, now time.Time) {
 }
 
 const (
-	// knockEvery is the time between two knocks at a server that does not react.
+	// probeInterval is the time between two probes of a server that does not respond.
 	knockEvery = 150 * time.Millisecond
-	// knockTimeout bounds a connection attempt; the next ones do not wait for it.
+	// tcpProbeTimeout bounds a connection attempt; later probes do not wait for it.
 	knockTimeout = time.Second
-	// greetTimeout bounds the wait for the answer to a hello: longer than a server may take that is not given up yet.
+	// tlsProbeTimeout bounds the wait for the answer to a hello. It outlasts hungTimeout.
 	greetTimeout = hungFor + time.Second
 )
 
-// knock finds out whether a server that has left the set reacts to anything. It connects and waits for an answer to a TLS
-// hello, for the kernel accepts connections also for a program that is stuck. One knock at a time does the latter: the first
-// that gets through, since one that was lost in a gap of the network would make the program seem silent long after.
+// probe checks whether a server responds. It connects and, for a removed server, waits for an answer to a TLS hello,
+// because the kernel also accepts connections for a hung process. Only one probe at a time sends a hello: the first
+// that connects, since a probe lost in a network outage would make the process seem silent long afterward.
 func (b *Balancer) knock(ctx context.Context, s *server) {
 	began := time.Now()
 	conn, err := b.dial(ctx, began.Add(knockTimeout), s.addr)
@@ -92,21 +92,21 @@ func (b *Balancer) knock(ctx context.Context, s *server) {
 	}
 	defer b.greeted(s)
 	if b.cfg.helloTimeout < 0 {
-		b.learn(s, began, true, dialfault.Answer) // it is not said to speak TLS
+		b.learn(s, began, true, dialfault.Answer) // the server is not expected to speak TLS
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
 	defer cancel()
-	// Who answers does not matter, only that somebody does: nothing else is ever said on this connection.
+	// The server's identity does not matter: nothing else is sent on this connection.
 	greeting := tls.Client(hearing{conn, func() { b.learn(s, began, true, dialfault.Answer) }}, &tls.Config{InsecureSkipVerify: true})
-	defer func() { _ = greeting.Close() }() // in order, so that the server has nothing to complain about
+	defer func() { _ = greeting.Close() }() // an orderly close, so that the server logs no error
 	if err := greeting.HandshakeContext(ctx); err != nil && ctx.Err() == nil && dialfault.Of(err) == dialfault.Answer {
 		b.learn(s, began, true, dialfault.Answer) // it hung up
 		b.turnedAway(s)
 	}
 }
 
-// hearing is a connection that says when something has come.
+// readNotifier is a connection that calls onRead when data arrives.
 type hearing struct {
 	net.Conn
 	heard func()
@@ -132,14 +132,14 @@ func (b *Balancer) turnedAway(s *server) {
 	s.transition(stateRefusing, time.Now())
 }
 
-// learn notes what a question showed that was asked then, and whether a connection came about.
+// recordResult updates the server's silence timers with the result of a dial or hello that began at asked.
 func (b *Balancer) learn(s *server, asked time.Time, connected bool, shows dialfault.Meaning) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.learnLocked(s, asked, connected, shows)
 }
 
-// learnLocked is learn for callers that hold mu.
+// recordResultLocked is recordResult for callers that hold mu.
 func (b *Balancer) learnLocked(s *server, asked time.Time, connected bool, shows dialfault.Meaning) {
 	now := time.Now()
 	switch {
@@ -150,7 +150,7 @@ func (b *Balancer) learnLocked(s *server, asked time.Time, connected bool, shows
 	default:
 		s.machine.asked(asked)
 	}
-	// If this node could not even ask, it knows nothing, and the time begins anew.
+	// If this node could not even send the request, nothing is known, and the timer restarts.
 	if shows != dialfault.Silence {
 		s.process.reacted(now)
 	} else {
@@ -179,7 +179,8 @@ func (b *Balancer) dialed(s *server, took time.Duration, answered bool) {
 	}
 }
 
-// dialFailed records that an attempt failed, which is a reason to look at the server unless this node lacked something.
+// recordDialFailure marks the attempt's server as suspect and calls OnDialFailure, unless the cause was local to this
+// node.
 func (b *Balancer) dialFailed(a attempt, err error) {
 	if a.shows == dialfault.Nothing {
 		b.cfg.Logger.Debug("cannot dial", "server", a.server.addr, "reason", err)

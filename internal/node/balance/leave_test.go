@@ -21,10 +21,10 @@ type machine struct {
 	mu       sync.Mutex
 	changed  chan struct{} // closed when one of the below changes
 	away     bool          // no packet gets there
-	stopped  bool          // the program does not run; the kernel accepts and acknowledges
+	stopped  bool          // the process does not run; the kernel accepts and acknowledges
 	deaf     bool          // new connections are accepted and not served
-	refuses  bool          // the program has closed its listener
-	dead     bool          // the program has ended
+	refuses  bool          // the process has closed its listener
+	dead     bool          // the process has exited
 	accepted []net.Conn
 }
 
@@ -198,7 +198,7 @@ func (u *user) fate() (ended time.Time, cut bool) {
 	return u.ended, u.cut
 }
 
-// party is a victim with three users, a server beside it, and a balancer before both.
+// scenario is a failing server with three clients, a second server, and a balancer in front of both.
 type party struct {
 	*balance.Balancer
 	victim, other machine
@@ -383,7 +383,7 @@ func TestNothingEndsWhileNobodyElseIsProven(t *testing.T) {
 	}
 }
 
-// With idle connections alone, only knocks show that the server is back.
+// With only idle connections, only probes show that the server is back.
 func TestAGapInTheNetworkCostsNoIdleConnection(t *testing.T) {
 	for gap := 700 * time.Millisecond; gap <= 1500*time.Millisecond; gap += 100 * time.Millisecond {
 		withParty(t, func(t *testing.T, p *party) {

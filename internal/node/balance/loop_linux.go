@@ -15,9 +15,9 @@ type (
 	kernel = eventloop.Kernel
 )
 
-// newLoops takes a listener over and returns the event loops that will serve it, or none if the test hooks or the kind
-// of listener leave clients to goroutines. What the loops hand off runs in goroutines that spawn starts; searches among
-// it end with dials.
+// newLoops takes over a listener and returns the event loops that will serve it, or none if the test hooks or the
+// listener's type require goroutines. Connections that the loops hand off run in goroutines started by spawn; their
+// searches end with the context dials.
 func (b *Balancer) newLoops(dials context.Context, ln net.Listener, f *frontend, spawn func(func())) ([]*loop, error) {
 	if _, tcp := ln.(*net.TCPListener); b.cfg.kernel == nil && (!tcp || b.cfg.dial != nil || b.cfg.helloTimeout < 0) {
 		return nil, nil
@@ -82,7 +82,7 @@ func (h *loopHandler) Search(client net.Conn, opening stream.Opening, d *eventlo
 	h.spawn(func() { h.b.serve(h.dials, c) })
 }
 
-// finishDial goes on with a loop's dial where the loop left it.
+// finishDial completes a dial that an event loop started.
 func finishDial(ctx context.Context, deadline time.Time, d *eventloop.Dial, hello []byte) attempt {
 	a := attempt{server: d.Server.(*server), began: d.Began}
 	a.conn, a.err = d.Finish(ctx, deadline)

@@ -266,7 +266,6 @@ func TestLackOfDescriptorsPasses(t *testing.T) {
 	}
 }
 
-// knock connects and says something first.
 func knock(t *testing.T, addr, words string) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
@@ -279,7 +278,7 @@ func knock(t *testing.T, addr, words string) net.Conn {
 	return conn
 }
 
-// Most of these are held by a loop, and few search for all.
+// Most of these wait in an event loop, and a few search on behalf of all.
 func TestClientsOfAnOutageAreServedWhenItIsOver(t *testing.T) {
 	const clients, quitters = 100, 30
 	server := newEcho(t, 0)

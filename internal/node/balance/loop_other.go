@@ -7,7 +7,7 @@ import (
 	"net"
 )
 
-// loop and kernel stand for what only Linux has.
+// loop and kernel are stubs: event loops exist only on Linux.
 type (
 	loop   struct{}
 	kernel any

@@ -13,33 +13,35 @@ import (
 
 const (
 	moveTick = 100 * time.Millisecond
-	// moveParts is in how many parts a server's quiet connections are closed: all at once would send all its clients to
-	// the others in one moment.
+	// drainBatches is the number of batches in which a server's idle connections are closed, so that its clients do not
+	// all reconnect at once.
 	moveParts = 50
-	// blip is for how long the connections of a server that refuses new ones are left alone: it may be back in a moment.
+	// refusalGrace is how long the connections of a server that refuses new ones are left open: it may be back in a
+	// moment.
 	blip = 2 * time.Second
-	// recess is the same for one that neither refuses nor drains. After a second without network it takes several until
-	// the checks here, and those of whoever names the server, have all seen it again.
+	// removalGrace is the same for a removed server that neither refuses nor drains. After a second without network,
+	// the local health checks and those of the server's source need several seconds to see it again.
 	recess = 10 * time.Second
-	// A connection is quiet after quietFor; once others have had their turn for patientFor, after briefly.
+	// A connection is idle after idleThreshold, or after shortIdleThreshold once its server has been removed for
+	// shortIdleAfter.
 	quietFor   = time.Second
 	patientFor = 3 * time.Second
 	briefly    = 300 * time.Millisecond
 
-	// lostFor is for how long a machine may leave packets without any reaction before all connections to it are closed.
-	// TCP survives shorter gaps, such as a cable that is plugged in again.
+	// unresponsiveTimeout is how long a machine may leave packets unanswered before all connections to it are closed.
+	// TCP survives shorter outages, such as a replugged cable.
 	lostFor = 2 * time.Second
-	// hungFor is the same for a program whose machine does react. Requests that were sent to it may yet be answered: a
-	// machine that is moved or saved stops for up to three seconds.
+	// hungTimeout is the same for a process whose machine does respond. Its requests may still be answered: a live
+	// migration or snapshot pauses a machine for up to three seconds.
 	hungFor = 3100 * time.Millisecond
-	// provenFor is how recently another server must have been heard: otherwise the fault may be on this node.
+	// referenceMaxAge is how recently another server must have responded; otherwise the cause may be on this node.
 	provenFor = 500 * time.Millisecond
-	// idleFor is how long a server's connections may say nothing before it is knocked at.
+	// probeAfterSilence is how long a server's connections may be silent before it is probed.
 	idleFor = time.Second
 )
 
-// move looks after the connections of servers in doubt, until ctx ends: those of servers that left the set are closed as
-// soon as nobody misses them, and all are ready to go on when a gap in the network ends.
+// runDrainLoop runs until ctx ends. It drains the connections of removed servers, and keeps connections ready to resume
+// when a network outage ends.
 func (b *Balancer) move(ctx context.Context) {
 	var knocks sync.WaitGroup
 	defer knocks.Wait()
@@ -58,7 +60,7 @@ func (b *Balancer) move(ctx context.Context) {
 			}
 			select {
 			case <-ctx.Done():
-				notify.Send(b.moving) // another listener goes on with it
+				notify.Send(b.moving) // another listener's drain loop takes over
 				return
 			case <-b.moving:
 			case <-time.After(time.Until(next)):
@@ -67,16 +69,16 @@ func (b *Balancer) move(ctx context.Context) {
 	}
 }
 
-// departure is which connections of a server end now.
+// closePolicy selects the connections of a server to close now.
 type departure struct {
-	all    bool          // also those with a request under way
-	quiet  time.Duration // how long others must have been
-	most   int           // how many others
+	all    bool          // also those with a request in flight
+	quiet  time.Duration // otherwise, how long a connection must have been idle
+	most   int           // and how many to close at most
 	reason string
 }
 
-// moveSome closes what is due, has servers knocked at, and returns when to look again: never, if no server in doubt has
-// connections.
+// drainOnce closes the connections that are due, starts probes, and returns when to run again: zero if no server needs
+// monitoring.
 func (b *Balancer) moveSome(now time.Time, knock func(s *server)) (next time.Time) {
 	b.mu.Lock()
 	clock := b.clock(now)
@@ -93,18 +95,18 @@ func (b *Balancer) moveSome(now time.Time, knock func(s *server)) (next time.Tim
 			continue
 		}
 		if witness == nil || witness.machine.lasts(now) > 2*knockEvery {
-			// There is nothing better, or this node may be cut off: what is silent now proves nothing.
+			// There is no better server, or this node may be cut off: silence means nothing now.
 			s.left, s.machine, s.process = now, silence{}, silence{}
 			continue
 		}
 		b.listen(s)
 		if s.knocked.Before(s.left) {
 			likely, surely := s.silentSince(clock, b.clock(s.left), b.clock(s.lastHeard()))
-			s.machine.asked(b.moment(likely)) // one that was only away is back for the first knock
+			s.machine.asked(b.moment(likely)) // after a short outage the server answers the first probe
 			s.process.asked(b.moment(surely))
 		}
 		if s.state.draining() {
-			s.machine.reacted(now) // the health checks hear it
+			s.machine.reacted(now) // it answers the health checks
 			s.process.reacted(now)
 		}
 		d := s.departure(now, witness.lastHeard(), b.cfg.moveTimeout)
@@ -134,12 +136,14 @@ func (b *Balancer) moveSome(now time.Time, knock func(s *server)) (next time.Tim
 	return next
 }
 
-// inDoubt reports whether a server has connections though it has left the set, or though all look down. Called with mu held.
+// needsMonitoring reports whether a server has connections although it left the set or all servers look down. Called
+// with mu held.
 func (b *Balancer) inDoubt(s *server) bool {
 	return len(s.links) > 0 && (!s.state.inRotation() || b.set.Isolated())
 }
 
-// hasten hastens the links whose clients wait. Called with Balancer.mu held.
+// resetRetransmitBackoff undoes TCP's backoff on connections with a request in flight, so they resume when the network
+// does. Called with Balancer.mu held.
 func (s *server) hasten() {
 	for l := range s.links {
 		if l.Traffic().Waits.Load() {
@@ -148,7 +152,7 @@ func (s *server) hasten() {
 	}
 }
 
-// parting is a departure with the links that it closes, and when each was last used.
+// closeBatch is a closePolicy with the links that it selected, and when each was last used.
 type parting struct {
 	departure
 	server netip.AddrPort
@@ -171,21 +175,21 @@ func (b *Balancer) part(p parting) {
 }
 
 const (
-	// The health checks take at least foundAfter and at most foundWithin to find that a server is silent.
+	// The bounds of the time that the health checks need to detect a silent server.
 	foundAfter  = 800 * time.Millisecond
 	foundWithin = 3 * time.Second
-	// An answer that is missed may only have been slow, and the server have run on until its next check, checkedWithin
-	// later. That is not believed of manyMissed at once.
+	// A missing answer may only be slow, and the server may have run until its next check, healthCheckInterval later.
+	// That is not assumed when manyMissed answers are missing at once.
 	checkedWithin = time.Second
 	manyMissed    = 3
 )
 
-// silentSince works out since when a server has been silent that has just left, if it is. All times are as in stream.Traffic.
-// A question from before it was last heard does not count: that answer is only slow.
+// silentSince estimates since when a server that was just removed has been silent. All times are as in stream.Traffic.
+// A request from before the server's last response does not count: that answer is only slow.
 func (s *server) silentSince(now, left, heard int64) (likely, surely int64) {
 	found := left - int64(foundAfter)
 	if found <= heard {
-		found = now // it left for another reason, or only just; the knocks will tell
+		found = now // removed for another reason, or only just; the probes will tell
 	}
 	missed := []int64{found}
 	for l := range s.links {
@@ -201,7 +205,7 @@ func (s *server) silentSince(now, left, heard int64) (likely, surely int64) {
 	return missed[0], surely
 }
 
-// departure decides by how long a server that left the set has been silent, and when another was last heard.
+// chooseClosePolicy decides by how long a removed server has been silent, and when another server last responded.
 func (s *server) departure(now, otherHeard time.Time, moveTimeout time.Duration) departure {
 	silent := !s.knocking.IsZero() && s.untilKnocksCount(now) <= 0 && now.Sub(otherHeard) < provenFor
 	some := len(s.links)/moveParts + 1
@@ -225,7 +229,8 @@ func (s *server) departure(now, otherHeard time.Time, moveTimeout time.Duration)
 	}
 }
 
-// untilKnocksCount returns how long the knocks still have for an answer. The first may be lost, unless it is known to have come through.
+// untilProbesOverdue returns how much longer the probes may go unanswered. The first probe may be lost, unless it is
+// known to have connected.
 func (s *server) untilKnocksCount(now time.Time) time.Duration {
 	if s.greeting {
 		return s.knocking.Add(knockEvery).Sub(now)
@@ -233,7 +238,8 @@ func (s *server) untilKnocksCount(now time.Time) time.Duration {
 	return s.knocking.Add(2 * knockEvery).Sub(now)
 }
 
-// untilGivenUp returns when the server's silence reaches a limit, if that is before the next tick: clients wait for it.
+// untilNextDeadline returns the time until the server's silence reaches a limit, or until the next tick if that is
+// sooner. Clients are waiting, so limits are not rounded up to a tick.
 func (s *server) untilGivenUp(now time.Time) time.Duration {
 	wait := moveTick
 	for _, left := range []time.Duration{lostFor - s.machine.lasts(now), hungFor - s.process.lasts(now), s.untilKnocksCount(now)} {
@@ -244,8 +250,8 @@ func (s *server) untilGivenUp(now time.Time) time.Duration {
 	return wait
 }
 
-// witness returns the member that was heard last among those that are proven to work, or nil: what serves now must be
-// better than what left. Called with mu held.
+// referenceServer returns the working backend that responded most recently, or nil. A removed server is drained only
+// while there is a better one. Called with mu held.
 func (b *Balancer) witness() (best *server) {
 	for _, s := range b.members {
 		if b.set.Isolated() || !s.proven() || b.own[s.addr] {
@@ -259,7 +265,7 @@ func (b *Balancer) witness() (best *server) {
 	return best
 }
 
-// proven reports whether the health checks or, where there are none, a client found that the server works.
+// isKnownToWork reports whether the health checks or, where there are none, a client found that the server works.
 func (s *server) proven() bool {
 	return s.state == stateHealthy || s.kind.unchecked && !s.process.heard.IsZero() && !s.failing
 }
@@ -271,7 +277,7 @@ func (s *server) lastHeard() time.Time {
 	return s.machine.heard
 }
 
-// listen notes when the server last said something over its links. Called with mu held.
+// recordLinkActivity counts the latest data on the server's links as a response. Called with mu held.
 func (b *Balancer) listen(s *server) {
 	latest := int64(0)
 	for l := range s.links {
@@ -283,7 +289,7 @@ func (b *Balancer) listen(s *server) {
 	}
 }
 
-// knock has the server knocked at when it has left, and then whenever it has said nothing for a while. Called with
+// probeIfDue probes the server once after its removal, and then whenever it has been silent for a while. Called with
 // Balancer.mu held.
 func (s *server) knock(now time.Time, knock func(s *server)) {
 	patience, heard := idleFor, s.process.heard

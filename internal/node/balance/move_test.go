@@ -65,7 +65,7 @@ func TestADrainingServerLosesItsQuietConnectionsAndNoOthers(t *testing.T) {
 	if !<-talked {
 		t.Error("a connection in use was closed")
 	}
-	// What it is used for is over when the server says so.
+	// A request is over when the server has answered it.
 	update(t, b, withHealth(t, addrs, addrs[0], endpoint.Down))
 	busy.ended(t)
 }
@@ -97,8 +97,8 @@ func TestADrainingServerThatRecoversKeepsItsConnections(t *testing.T) {
 	}
 }
 
-// While no server looks alive, connections are made to whichever answers. That one
-// of them is proven first does not make the others dead.
+// While all servers look down, connections go to whichever answers. The first to pass its checks does not make the
+// others dead.
 func TestTheEndOfAnOutageCostsNoConnectionThatWorks(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		fixture.Missing(t, "only Linux reports when a connection was last active")

@@ -16,11 +16,11 @@ type candidate struct {
 	suspect bool // a dial failed moments ago
 }
 
-// kind is what servers have in common that share the load.
+// serverClass is what servers that share the load have in common.
 type kind struct {
 	balancer  bool // a load balancer's address, which stands for the whole control plane
 	near      bool // in a network that this node prefers
-	unchecked bool // nobody knows whether it works
+	unchecked bool // its health is unknown
 	live      bool // named by a source that follows the control plane
 }
 
@@ -28,17 +28,14 @@ func kindOf(e endpoint.Endpoint) kind {
 	return kind{balancer: e.IsBalancer(), near: e.Near, unchecked: e.Health == endpoint.Unknown, live: e.Live()}
 }
 
-// order returns the addresses in the order to dial them, given the candidates
-// in the order of the set.
+// order returns the addresses in the order to dial them, given the candidates in the order of the set.
 //
-// The set's order is its preference, but only between groups: neighbours that
-// are of one kind share the load. So a
-// load balancer is dialled after every server that the set puts before it,
-// however busy they are, and new connections come back to the servers as soon
-// as there is one (k3s#11319). Equals with the same load keep their order,
-// which differs from node to node.
+// The set's order is a preference only between groups: adjacent servers of one class share the load. So a load balancer
+// is dialed after every server that the set puts before it, however busy they are, and new connections return to the
+// servers as soon as there is one (k3s#11319). Servers of a group with equal load keep their order, which differs from
+// node to node.
 //
-// Suspects come after everybody else but are never left out (k3s#10240).
+// Suspect servers come last but are never left out (k3s#10240).
 func order(candidates []candidate) []netip.AddrPort {
 	type ranked struct {
 		candidate
@@ -68,7 +65,6 @@ func order(candidates []candidate) []netip.AddrPort {
 	return addrs
 }
 
-// neighbours reports whether two that follow each other share the load.
 func (c candidate) neighbours(o candidate) bool { return c.kind == o.kind }
 
 // leader returns the index of the candidate that order would put first. candidates must

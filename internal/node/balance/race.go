@@ -19,10 +19,10 @@ import (
 type attempt struct {
 	server *server
 	conn   net.Conn
-	answer []byte // the start of the server's
+	answer []byte // the start of the server's answer
 	alert  bool   // the answer is a TLS alert
 	err    error
-	shows  dialfault.Meaning // err, of the server
+	shows  dialfault.Meaning // what err indicates about the server
 	began  time.Time
 	took   time.Duration
 
@@ -33,8 +33,7 @@ type attempt struct {
 // found no server is repeated with twice as much.
 const attemptTimeout = 2 * time.Second
 
-// retryPause is the time between two searches that found no server, unless
-// there is news before.
+// retryPause is the time between two searches that found no server, unless the servers change earlier.
 const retryPause = time.Second
 
 var (
@@ -62,7 +61,7 @@ func (b *Balancer) connect(ctx context.Context, c caller) (*server, *relay, erro
 			return nil, nil, err
 		}
 		wait, reason := retryPause, errOutage
-		if servers != nil { // otherwise scouts search for this client as well
+		if servers != nil { // otherwise other clients occupy all half-open dials
 			s, r, err := b.search(ctx, until, servers, changed, pass, c)
 			if err == nil {
 				return s, r, nil
@@ -81,7 +80,7 @@ func (b *Balancer) connect(ctx context.Context, c caller) (*server, *relay, erro
 	}
 }
 
-// caller is a client that is to be joined to a server.
+// pendingClient is a client that is not connected to a server yet.
 type caller struct {
 	frontend *frontend
 	conn     net.Conn
@@ -89,11 +88,11 @@ type caller struct {
 	begun    *begun // nil if no server was dialled for it yet
 }
 
-// begun is an attempt that a loop has begun.
+// startedDial is an attempt that an event loop has started.
 type begun struct {
 	server *server
 	since  time.Time
-	// finish waits for it to end, as [Balancer.attempt] does with one of its own.
+	// finish waits for the attempt to end, as [Balancer.dialServer] does for its own.
 	finish func(ctx context.Context, until time.Time) attempt
 }
 
@@ -103,7 +102,7 @@ func (a *begun) first(servers []*server) []*server {
 	return append([]*server{a.server}, others...)
 }
 
-// search has the servers race for a client once, and joins it to the one that wins.
+// search races the servers once, and connects the client to the winner.
 func (b *Balancer) search(ctx context.Context, until time.Time, servers []*server, changed <-chan struct{}, pass int, c caller) (*server, *relay, error) {
 	began := time.Now()
 	won, err := b.race(ctx, until, servers, c, attemptTimeout<<min(pass, 8), changed)
@@ -127,7 +126,7 @@ func (b *Balancer) search(ctx context.Context, until time.Time, servers []*serve
 // answers it has won.
 type race struct {
 	balancer *Balancer
-	ctx      context.Context // of all attempts; giveUp ends it
+	ctx      context.Context // of all attempts
 	giveUp   context.CancelFunc
 	hello    []byte
 	timeout  time.Duration // of each attempt
@@ -136,7 +135,7 @@ type race struct {
 	last      *server   // the one dialled last
 	since     time.Time // when that was
 	remaining []*server // not dialled yet, best first
-	running   int       // attempts not judged yet
+	running   int       // attempts whose result is not handled yet
 	results   chan attempt
 
 	winner   attempt
@@ -199,7 +198,7 @@ func (r *race) launch() {
 	go func() { r.results <- r.balancer.attempt(r.ctx, s, r.hello, r.timeout) }()
 }
 
-// referee launches and judges attempts until all have ended.
+// awaitAttempts starts attempts and handles their results until all have ended.
 func (r *race) referee(changed <-chan struct{}) {
 	stagger := time.NewTimer(r.stagger)
 	defer stagger.Stop()
@@ -223,14 +222,13 @@ func (r *race) referee(changed <-chan struct{}) {
 	}
 }
 
-// busy reports that the server dialled last has answered others since: it is loaded and
-// does not hang, and dialling another as well would only add to that one's load. It
-// holds for maxStagger at most.
+// isLastServerBusy reports whether the server dialed last has answered other clients since: it is loaded, not hung, and
+// dialing a second server would only add load. It returns false after maxStagger.
 func (r *race) busy() bool {
 	return time.Since(r.since) < maxStagger && r.balancer.Answered(r.last.addr).After(r.since)
 }
 
-// judge takes the result of an attempt, and reports whether to launch another.
+// handleResult records the result of an attempt, and reports whether to dial the next server.
 func (r *race) judge(a attempt) (more bool) {
 	b := r.balancer
 	r.running--
@@ -251,7 +249,7 @@ func (r *race) judge(a attempt) (more bool) {
 			a.shows = dialfault.Silence
 			b.dialFailed(a, fmt.Errorf("no response in %s; %s was faster", humanize.Duration(a.took), r.winner.server.addr))
 		}
-	case r.outdated || errors.Is(r.ctx.Err(), context.Canceled): // giving up proves nothing
+	case r.outdated || errors.Is(r.ctx.Err(), context.Canceled): // a canceled dial shows nothing about the server
 	default:
 		r.failures = append(r.failures, fmt.Sprintf("%s: %s", a.server.addr, a.err))
 		if r.ctx.Err() != nil && a.took < r.stagger {
@@ -343,10 +341,9 @@ func (a *attempt) exchangeHello(ctx context.Context, until time.Time, hello []by
 	}
 }
 
-// past is a deadline that has passed.
 var past = time.Unix(1, 0)
 
-// plain strips from a dial's error what the log line says anyway.
+// simplifyDialError strips from a dial error what the log line already contains.
 func plain(err error, took time.Duration) error {
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {

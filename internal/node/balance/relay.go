@@ -47,7 +47,7 @@ func (r *relay) ResetRetransmitBackoff() { _ = socket.ResetRetransmitBackoff(r.s
 
 func (r *relay) Traffic() *stream.Traffic { return r.passing }
 
-// meter is told of the data of one direction: when some has come, and how much was passed on.
+// meter has the callbacks for one direction: when data arrives, and how much was forwarded.
 type meter struct {
 	came   func()
 	passed func(uint64)
@@ -64,8 +64,7 @@ func (r *relay) copyToClient(m meter) {
 	r.finish(r.client, transfer(r.client, r.server, before, m))
 }
 
-// finish passes on how one direction ended: its end as an end, which leaves the
-// other direction open, and a failure as a failure of both.
+// propagateClose forwards the end of one direction: EOF as a half-close, and a failure as a failure of both directions.
 func (r *relay) finish(dst net.Conn, failed net.Conn) {
 	if failed != nil {
 		r.close(failed)
@@ -137,8 +136,7 @@ func takeBuffer() []byte { return buffers.Get().(*[stream.BufferSize]byte)[:] }
 
 func giveBuffer(buf []byte) { buffers.Put((*[stream.BufferSize]byte)(buf[:stream.BufferSize])) }
 
-// bufferedReader is reader for connections without a descriptor: it holds a buffer while
-// it waits.
+// bufferedReader is newReader for connections without a descriptor: it keeps a buffer while it waits.
 func bufferedReader(src net.Conn) func() ([]byte, error) {
 	return func() ([]byte, error) {
 		buf := takeBuffer()

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// maxScouts is how many clients search at a time during an outage. The others wait for
-// the scouts or the health checks to find a server: a thousand clients that each dial
-// every server would keep one that comes back from serving any of them.
+// maxHalfOpenDials is how many clients search at a time during an outage, as in a half-open circuit breaker. The others
+// wait until those or the health checks find a server: a thousand clients that each dial every server would overload
+// the first that comes back.
 const maxScouts = 16
 
 // outage is a time in which no client finds a server. Balancer.mu guards it.
@@ -18,7 +18,7 @@ type outage struct {
 	scouts map[net.Conn]struct{} // clients that search
 }
 
-// admits reports whether a client may search.
+// tryAdmit reports whether a client may search. During an outage that takes a half-open slot.
 func (o *outage) admits(client net.Conn) bool {
 	if _, is := o.scouts[client]; is || !o.lasts {
 		return true
@@ -33,8 +33,8 @@ func (o *outage) admits(client net.Conn) bool {
 	return true
 }
 
-// noServerFound records that a search which began then failed with every server. That
-// begins an outage, unless another client was joined to a server since.
+// recordFailedSearch starts an outage after a search failed with every server, unless another client has connected
+// since the search began.
 func (b *Balancer) noServerFound(began time.Time, reason error) {
 	b.mu.Lock()
 	begins := !b.outage.lasts && b.outage.joined.Before(began)
@@ -67,7 +67,6 @@ func (b *Balancer) inOutage() bool {
 
 func (b *Balancer) logOutageOver() { b.cfg.Logger.Info("a server is reachable again") }
 
-// searchEnded makes room for another scout if the client was one.
 func (b *Balancer) searchEnded(client net.Conn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -171,7 +171,7 @@ func (b *Balancer) serve(dials context.Context, c caller) {
 	b.carry(s, r)
 }
 
-// carry runs a relay that server.links has already.
+// runRelay runs a relay that is already in server.links.
 func (b *Balancer) carry(s *server, r *relay) {
 	defer b.release(s, r)
 	if r.frontend.closing.Load() {

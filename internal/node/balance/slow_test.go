@@ -7,9 +7,9 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// A question that the server left open while it answered others says nothing of when it fell silent.
+// A request that the server left unanswered while it answered others does not show when it fell silent.
 func TestSlowAnswersNeitherDelayNorHastenTheEndOfAServer(t *testing.T) {
-	// fault plays a fault that comes while three clients, who are used to answers at once, have waited for a second.
+	// injectFault injects a failure while three clients, which usually get immediate answers, have waited for a second.
 	fault := func(t *testing.T, p *party, begin func(*machine), found time.Duration) (slow []*user) {
 		for range 3 {
 			conn := p.join(t)

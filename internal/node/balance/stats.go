@@ -9,8 +9,8 @@ import (
 
 // Stats is what a Balancer has done since it was made.
 type Stats struct {
-	// Servers has the members in the order of the set, then servers that left
-	// and still have connections. A server that comes back starts at zero.
+	// Servers has the backends in the order of the set, then removed servers that still have connections. A server that
+	// comes back starts at zero.
 	Servers []ServerStats
 
 	Active       int    // clients joined to a server now
@@ -33,7 +33,7 @@ type ServerStats struct {
 	LastErrorAt       time.Time
 }
 
-// Stats returns the counters of now.
+// Stats returns the current counters.
 func (b *Balancer) Stats() Stats {
 	b.mu.Lock()
 	defer b.mu.Unlock()

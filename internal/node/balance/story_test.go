@@ -64,7 +64,7 @@ func checkStory(t *testing.T, file, path string) {
 	}
 }
 
-// play returns a story with what comes of its steps now.
+// play runs a transcript's steps and returns it with the actual results.
 func (p *party) play(t *testing.T, story string) string {
 	time.Sleep(3 * time.Millisecond) // nothing orders what happens in the instant in which a client asks
 	began := time.Now()

@@ -287,8 +287,7 @@ func TestLoserOfACloseRaceIsNoSuspect(t *testing.T) {
 	})
 }
 
-// A thousand clients that each knock at every server would keep one that comes back
-// from serving any of them.
+// A thousand clients that each dial every server would overload the first that comes back.
 func TestDuringAnOutageFewSearchAndAllAreJoinedOnceOneHasFound(t *testing.T) {
 	const clients = 200
 	bubble(t, balance.TestConfig{}, three, func(t *testing.T, w *wires, b *balance.Balancer) {

@@ -9,12 +9,11 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// An Admission decides which addresses that others name can be those of servers. One
-// node's mistake must not become every node's: 0.0.0.0 or 127.0.0.1, published once,
-// would have each reader connect to itself.
+// An addressFilter rejects addresses that cannot be those of servers, so that one node's mistake does not spread:
+// 0.0.0.0 or 127.0.0.1, once published, would make every reader connect to itself.
 type Admission struct {
 	balancers []netip.AddrPort // this node's own
-	// OneMachine says that the nodes share a machine, as in a trial, and so its loopback.
+	// oneMachine means that the nodes share a machine, and so its loopback, as in a local trial.
 	OneMachine bool
 }
 
@@ -50,9 +49,8 @@ func (c Config) onOneMachine() bool {
 	return false
 }
 
-// fault says why no server can be at addr; it is empty where one can. configured says
-// that a person wrote the address into this node's own configuration, and so may mean
-// its loopback.
+// rejectionReason returns why addr cannot be a server's; empty if it can. configured means that the address is from
+// this node's own configuration, where loopback is allowed.
 func (a Admission) fault(addr netip.AddrPort, configured bool) string {
 	ip := addr.Addr().Unmap()
 	switch {
@@ -66,13 +64,13 @@ func (a Admission) fault(addr netip.AddrPort, configured bool) string {
 	return ""
 }
 
-// IsOneHost reports whether addr has all that connections, records and hosts files need.
+// isUnicastAddrPort reports whether addr is a unicast address with a port and without a zone.
 func IsOneHost(addr netip.AddrPort) bool {
 	ip := addr.Addr().Unmap()
 	return addr.IsValid() && addr.Port() != 0 && ip.Zone() == "" && !ip.IsUnspecified() && !ip.IsMulticast() && ip != netip.AddrFrom4([4]byte{255, 255, 255, 255})
 }
 
-// Sift returns the addresses that can be servers', and what is wrong with the others.
+// filter returns the acceptable addresses, and a description of the rejected ones.
 func (a Admission) Sift(src endpoint.Source, addrs []netip.AddrPort) (good []netip.AddrPort, faults string) {
 	configured := src == endpoint.Boot || src == endpoint.Balancer || src == endpoint.Self
 	var bad []string

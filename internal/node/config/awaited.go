@@ -14,15 +14,15 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// CheckAwaited reports files that are missing or no good, and that the daemon waits for
-// instead of refusing to start, since what it was configured with may serve until they
-// come. What enrolment writes is not among them, but the token for it is.
+// CheckLateFiles reports missing or invalid files that the daemon waits for instead of refusing to start, since the
+// configured addresses may serve until the files appear. Files that enrollment writes are not checked, but the
+// enrollment token is.
 //
-// With beforeJoin, a file of Kubernetes' that does not exist is no fault but among toCome.
+// With beforeJoin, a Kubernetes file that does not exist yet is returned in pending, not as an error.
 func (c Config) CheckAwaited(beforeJoin bool) (toCome []error, _ error) {
 	var errs []error
 	learns := c.Enrols()
-	shared := false // whether a service's servers prove themselves by the node's CA
+	shared := false // whether any service's servers are verified with the node's CA
 	for i, s := range c.Services {
 		if s.Certificate != "" {
 			if _, err := ReadKeyPair(s.Certificate, s.Key); err != nil {
@@ -69,11 +69,11 @@ func (c Config) CheckAwaited(beforeJoin bool) (toCome []error, _ error) {
 	return toCome, errors.Join(faults...)
 }
 
-// awaitsCA reports whether the node can do its work before its CA's certificate is there:
-// a worker that does not gossip uses its servers unchecked until then.
+// canStartWithoutCA reports whether the node can work before its CA certificate exists: a worker that does not gossip
+// uses its servers unverified until then.
 func (c Config) awaitsCA() bool { return c.Role == identity.Worker && c.Overlay == nil }
 
-// check reports why the slice could not be read now.
+// checkCredentials returns an error if the credentials for the EndpointSlice cannot be read.
 func (s *Slice) check() error {
 	if s.Certificate != "" {
 		_, err := s.KeyPair()
@@ -130,7 +130,7 @@ func ReadRoots(path string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// Roots reads a CA's certificate, and those that are believed beside it for a while.
+// readTrustedRoots reads a CA certificate, and the additional CAs that are trusted during a CA rotation.
 func (c Config) Roots(path string) (*x509.CertPool, error) {
 	roots, err := ReadRoots(path)
 	if err != nil {

@@ -14,8 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// The ports Muster listens on unless told otherwise. None is one of kOps's, so
-// both can run on a node at once.
+// The default ports. kOps uses none of them, so both can run on a node at once.
 const (
 	OverlayPort   = 7946 // gossip among peers
 	DiscoveryPort = 7947 // worker-facing API on control-plane nodes
@@ -27,9 +26,8 @@ const (
 type Config struct {
 	// Cluster is the cluster's name, such as "atlas.k8s.local". Required.
 	Cluster string `yaml:"cluster"`
-	// Node is this node's name, unique in the cluster. Default, for files that
-	// are the same on many nodes: what the machine calls itself (uname -n), in
-	// lower case. Both names are DNS names in lower case, as Kubernetes has them.
+	// Node is this node's name, unique in the cluster. Default, for files that are the same on many nodes: the hostname
+	// (uname -n) in lowercase. Both names are lowercase DNS names, as in Kubernetes.
 	Node string `yaml:"node"`
 	// Role is control-plane or worker. Required.
 	Role identity.Role `yaml:"role"`
@@ -62,7 +60,7 @@ type AddrPort struct{ netip.AddrPort }
 // IsZero reports whether a is not set.
 func (a AddrPort) IsZero() bool { return a == AddrPort{} }
 
-// UnmarshalYAML leaves the field to decode, which knows it.
+// UnmarshalYAML returns errors with the line number only; decode adds the field's name.
 func (a *AddrPort) UnmarshalYAML(n *yaml.Node) (err error) {
 	if a.AddrPort, err = netip.ParseAddrPort(n.Value); err != nil {
 		return &yaml.TypeError{Errors: []string{fmt.Sprintf("line %d: %v", n.Line, err)}}
@@ -73,7 +71,7 @@ func (a *AddrPort) UnmarshalYAML(n *yaml.Node) (err error) {
 // AddrPorts is a list of addresses with ports.
 type AddrPorts []netip.AddrPort
 
-// UnmarshalYAML reads the list element by element, for the sake of its errors.
+// UnmarshalYAML reads the list element by element, for better errors.
 func (l *AddrPorts) UnmarshalYAML(n *yaml.Node) error {
 	var items []AddrPort
 	if err := n.Decode(&items); err != nil {
@@ -99,15 +97,14 @@ func (l *Prefixes) UnmarshalYAML(n *yaml.Node) error {
 	return nil
 }
 
-// Service is one of the cluster's names and how its servers are known.
+// Service is one of the cluster's DNS names and the sources of its servers.
 type Service struct {
 	// Name is the part before the cluster's name: "api.internal" or
 	// "kops-controller.internal". Required.
 	Name string `yaml:"name"`
 	// Aliases are further names for the same servers, such as "api".
 	Aliases []string `yaml:"aliases,omitempty"`
-	// Check is the path whose answer over HTTPS says that a server is ready.
-	// Default /readyz.
+	// Check is the HTTPS path of the readiness check. Default /readyz.
 	Check string `yaml:"check,omitempty"`
 	// ServerName is what a server's certificate must carry. Default: the
 	// service's full name.
@@ -115,24 +112,20 @@ type Service struct {
 	// CA is the file with the CA that the servers' certificates chain to.
 	// Default: the node's CA.
 	CA string `yaml:"ca,omitempty"`
-	// Certificate and Key are files with which the node asks servers whether they are
-	// ready, such as the kubelet's, read at each connection. Without them a server that
-	// lets nobody ask anonymously says 401, ready or not, and counts as up. Default:
-	// ask anonymously.
+	// Certificate and Key are the client certificate files for health checks, such as the kubelet's, read at each
+	// connection. Without them a server that rejects anonymous requests returns 401, ready or not, and counts as up.
+	// Default: anonymous checks.
 	Certificate string `yaml:"certificate,omitempty"`
 	Key         string `yaml:"key,omitempty"`
-	// LoadBalancer are addresses of a load balancer before the servers.
+	// LoadBalancer are addresses of a load balancer in front of the servers.
 	LoadBalancer AddrPorts `yaml:"loadBalancer,omitempty"`
 	// Addresses are the servers known when the node was configured.
 	Addresses AddrPorts `yaml:"addresses,omitempty"`
-	// SRV is the name of DNS records that list servers, such as
-	// _https._tcp.api.example.com, for when all that is known is dead. It is
-	// asked only while no server is up, adds only servers that prove themselves
-	// by certificate, and takes nothing away.
+	// SRV is the name of DNS records that list servers, such as _https._tcp.api.example.com. It is queried only while
+	// no server is up, adds only servers with a valid certificate, and removes none.
 	SRV string `yaml:"srv,omitempty"`
-	// Prefer are networks whose servers this node uses before others, such as
-	// those of its own zone. It is an order among servers that are healthy and
-	// leaves nobody out; nodes that all prefer one server load it alone.
+	// Prefer are networks whose servers this node uses first, such as those of its own zone. It orders the healthy
+	// servers and excludes none; nodes that all prefer one server send all their load to it.
 	Prefer Prefixes `yaml:"prefer,omitempty"`
 	// AdoptPort, if set, makes the node take over the addresses that the block
 	// of the hosts file has for the service when the daemon first finds any
@@ -158,7 +151,7 @@ func (s Service) ResetsConnections() bool {
 	return s.AdoptPort != 0
 }
 
-// Hosts says where the hosts block goes.
+// Hosts configures the hosts file that the node maintains.
 type Hosts struct {
 	// Path is the hosts file. Default /etc/hosts.
 	Path string `yaml:"path,omitempty"`
@@ -166,12 +159,12 @@ type Hosts struct {
 	Disabled bool `yaml:"disabled,omitempty"`
 }
 
-// Overlay configures the gossip overlay. Only muster-peer has one.
+// Mesh configures the gossip mesh. Only muster-peer has one.
 type Overlay struct {
 	// Listen is the address for TCP and UDP. Required; port default 7946.
 	Listen AddrPort `yaml:"listen"`
-	// Keyring is the file with the overlay's keys, one base64 line each, the
-	// first for sending. It is re-read when it changes. Required.
+	// Keyring is the file with the mesh's keys, one base64 line each, the first for sending. It is reloaded when it
+	// changes. Required.
 	Keyring string `yaml:"keyring"`
 	// Seeds are peers to join through.
 	Seeds AddrPorts `yaml:"seeds,omitempty"`
@@ -182,7 +175,7 @@ type Overlay struct {
 	Networks Prefixes `yaml:"networks,omitempty"`
 }
 
-// Discovery configures the worker-facing API: who serves it, who reads it.
+// Discovery configures the server and the client of the worker-facing API.
 type Discovery struct {
 	// Listen makes a control-plane node serve enrolment and endpoints here.
 	Listen AddrPort `yaml:"listen,omitempty"`
@@ -193,12 +186,12 @@ type Discovery struct {
 	// Servers are where a worker finds the API when it boots: a load
 	// balancer, control-plane nodes, or both.
 	Servers AddrPorts `yaml:"servers,omitempty"`
-	// TokenFile is where a worker's one-time token lies.
+	// TokenFile is the file with a worker's one-time token.
 	TokenFile string `yaml:"tokenFile,omitempty"`
 }
 
-// Slice makes the node follow the kubernetes EndpointSlice, which is how a
-// control-plane node knows the others without an overlay.
+// EndpointSlice makes the node watch the kubernetes EndpointSlice, which is how a control-plane node finds the others
+// without a gossip mesh.
 type Slice struct {
 	// Service is the name of the service whose servers are API servers and
 	// whose endpoints the slice lists. Default api.internal.
@@ -230,7 +223,7 @@ type Log struct {
 	Level string `yaml:"level,omitempty"`
 }
 
-// Identity returns who the node is.
+// Identity returns the node's identity.
 func (c Config) Identity() identity.Identity {
 	return identity.Identity{Cluster: c.Cluster, Role: c.Role, Node: c.Node}
 }
@@ -238,8 +231,8 @@ func (c Config) Identity() identity.Identity {
 // FullName returns a service's or alias's name under the cluster's.
 func (c Config) FullName(name string) string { return name + "." + c.Cluster }
 
-// names of the cluster that may reach a hosts file, without the cluster's own.
-// kOps publishes these three and no rule of ours lets a fourth in.
+// clusterNames are the only names that may be written to a hosts file, without the cluster's suffix. kOps publishes
+// these three.
 var clusterNames = []string{"api", "api.internal", "kops-controller.internal"}
 
 // Pin returns the parsed CAPin; zero if there is none.
@@ -265,8 +258,8 @@ func (c Config) CAFile() string {
 // LearntCA is the file that enrolment writes the CA's certificate to.
 func (c Config) LearntCA() string { return filepath.Join(c.StateDir, "ca.crt") }
 
-// alsoCA is a file with further authorities, believed beside the node's own for as long as
-// it is there: while a cluster changes its CA, both kinds of nodes have to know each other.
+// additionalCAFile is a file with further CAs, which are trusted for as long as it exists: during a CA rotation, nodes
+// of the old and the new CA must trust each other.
 func (c Config) alsoCA() string { return filepath.Join(c.StateDir, "ca.also.crt") }
 
 // Enrols reports whether the node gets its identity, and the CA with it, from the
@@ -292,7 +285,7 @@ func (c *Config) MoveWritableDirs(to func(dir string) string) {
 	learnt := c.LearntCA()
 	c.StateDir = to(c.StateDir)
 	for i := range c.Services {
-		if c.Services[i].CA == learnt { // which may be yet to come
+		if c.Services[i].CA == learnt { // which may not exist yet
 			c.Services[i].CA = c.LearntCA()
 		}
 	}

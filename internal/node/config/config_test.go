@@ -283,8 +283,8 @@ func TestPathsAreRelativeToTheFile(t *testing.T) {
 	}
 }
 
-// ParseConfig reads a configuration, fills in defaults and checks it. It asks
-// the machine nothing, so the node's name must stand there.
+// ParseConfig reads a configuration, fills in defaults and validates it. It does not read the hostname, so the node's
+// name must be set.
 func ParseConfig(data []byte) (Config, error) {
 	cfg, err := decode(data)
 	if err != nil {

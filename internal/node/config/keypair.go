@@ -9,8 +9,8 @@ import (
 	"github.com/muster-dev/muster/internal/disk/kubeconfig"
 )
 
-// ReadKeyPair reads a client certificate, from PEM files or from a kubeconfig that stands
-// for both. Errors begin with a path.
+// readKeyPair reads a client certificate from PEM files, or from a kubeconfig given as both paths. Errors begin with a
+// path.
 func ReadKeyPair(certificate, key string) (*tls.Certificate, error) {
 	pair, err := tls.LoadX509KeyPair(certificate, key)
 	if err != nil && certificate == key {

@@ -18,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// A ConfigError is bad input: one line that says what, where and what to do.
+// A ConfigError is an invalid configuration, as one line with the problem, its location and the fix.
 type ConfigError struct {
 	File string
 	Err  error
@@ -35,8 +35,7 @@ func OneLineOf(text string) string {
 // maxConfig bounds a configuration file; the largest sensible one is a few KiB.
 const maxConfig = 1 << 20
 
-// LoadConfig reads and checks a configuration file. Every fault comes back as a
-// [ConfigError], all of them at once.
+// LoadConfig reads and validates a configuration file. It returns all errors at once, as a [ConfigError].
 func LoadConfig(path string) (Config, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -76,7 +75,7 @@ func LoadConfig(path string) (Config, error) {
 	return cfg, nil
 }
 
-// decode reads a configuration as it stands.
+// decode reads a configuration without defaults or validation.
 func decode(data []byte) (Config, error) {
 	cfg, err := strictyaml.Decode[Config](data, "a node's configuration")
 	if errors.Is(err, strictyaml.ErrEmpty) {
@@ -85,8 +84,7 @@ func decode(data []byte) (Config, error) {
 	return cfg, err
 }
 
-// machineName makes a node's name of what the machine calls itself, in lower case as
-// the kubelet does.
+// nodeNameFromHostname lowercases the hostname, as the kubelet does.
 func machineName(name string, err error) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("node is not set, and the hostname is unavailable: %w", err)
@@ -129,7 +127,6 @@ func pathless(err error) error {
 	return err
 }
 
-// complete fills in defaults and checks the whole.
 func (c *Config) complete() error {
 	c.setDefaults()
 	return c.validate()
@@ -168,9 +165,8 @@ func (c Config) secrets() map[string]string {
 	return files
 }
 
-// CheckFiles reports files that the configuration names and that cannot be
-// used, so that a daemon refuses to start rather than limp, or stop after it has
-// joined the overlay.
+// CheckFiles reports files that the configuration names and that cannot be used, so that a daemon refuses to start
+// instead of running degraded, or stopping after it has joined the gossip mesh.
 func (c Config) CheckFiles() error {
 	var errs []error
 	for what, path := range map[string]string{"ca": c.CA, "hosts.path": c.hostsPath()} {
@@ -197,7 +193,7 @@ func (c Config) CheckFiles() error {
 			errs = append(errs, fmt.Errorf("%s: %w", what, err))
 		}
 	}
-	if c.Role == identity.ControlPlane && len(errs) == 0 { // else what is missing is said already
+	if c.Role == identity.ControlPlane && len(errs) == 0 { // otherwise the missing file is reported already
 		if err := c.checkIdentity(); err != nil {
 			errs = append(errs, err)
 		}
@@ -206,12 +202,12 @@ func (c Config) CheckFiles() error {
 	return errors.Join(errs...)
 }
 
-// checkIdentity reports why a control-plane node would have no identity. It cannot
-// enrol: the others know it by what muster init wrote.
+// checkIdentity returns an error if a control-plane node has no usable identity. It cannot enroll: it needs the
+// certificate from muster init.
 func (c Config) checkIdentity() error {
 	_, err := enrol.LoadCredentials(c.StateDir, c.Identity(), nil)
 	if errors.Is(err, enrol.ErrExpired) && c.Discovery != nil && c.Discovery.CAKey != "" {
-		return nil // the daemon has it renewed by the key that is here
+		return nil // the daemon reissues it with the local CA key
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("stateDir: no certificate at %s; copy the node's state directory from muster init", filepath.Join(c.StateDir, "node.crt"))

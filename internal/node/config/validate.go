@@ -120,11 +120,11 @@ func overlap(a, b netip.AddrPort) bool {
 	return a.Addr().Unmap() == b.Addr().Unmap() || a.Addr().IsUnspecified() || b.Addr().IsUnspecified()
 }
 
-// at is how errors call the service that is number i of the list.
+// fieldPath identifies the service at index i in error messages.
 func (s Service) at(i int) string { return fmt.Sprintf("services[%d] %q", i, s.Name) }
 
-// validateIdentity is stricter than what certificates may say: the names end in
-// records, in hosts files and in Kubernetes, which all have them in lower case.
+// validateIdentity is stricter than certificates require: the names end up in records, in hosts files and in
+// Kubernetes, which all use lowercase.
 func (c Config) validateIdentity() (errs []error) {
 	for _, f := range []struct{ field, name, example string }{{"cluster", c.Cluster, "home.example"}, {"node", c.Node, "worker-1"}} {
 		lower := strings.ToLower(f.name)
@@ -210,7 +210,7 @@ func (c Config) validateDiscovery() (errs []error) {
 // field for it is that long, with a zero byte at its end.
 const maxSocketPath = len(syscall.RawSockaddrUnix{}.Path) - 1
 
-// Check reports what is wrong with s wherever it is to be used.
+// Check validates s, without accessing the machine.
 func (s Status) Check() error {
 	if n := len(s.Socket); n > maxSocketPath {
 		return fmt.Errorf("the path has %d bytes, and a socket's may have at most %d; use a shorter one, such as /run/muster/status", n, maxSocketPath)

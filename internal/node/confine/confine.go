@@ -1,8 +1,8 @@
-// Package confine takes rights away from the running process, for good: what it does not need to write, it can no longer
-// write, whoever directs it. A unit's sandbox has to fit every configuration; Landlock (landlock(7)) draws the line
-// from within, around what this one needs.
+// Package confine irreversibly drops write access that the running process does not need. A systemd unit's sandbox has
+// to fit every configuration; Landlock (landlock(7)) lets the process restrict itself to what its own configuration
+// needs.
 //
-// It is no sandbox for reading or for the network, and it does not bind processes that were started before.
+// It restricts neither reading nor the network, and does not affect processes that were started before.
 package confine
 
 import "errors"

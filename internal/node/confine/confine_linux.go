@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What writing is. The rights of later kernels are added in handled.
+// The Landlock rights that count as writing. handledRights adds those of later kernels.
 const (
 	writeFile = unix.LANDLOCK_ACCESS_FS_WRITE_FILE
 	writeDir  = unix.LANDLOCK_ACCESS_FS_REMOVE_DIR | unix.LANDLOCK_ACCESS_FS_REMOVE_FILE |
@@ -43,7 +43,7 @@ func ReadOnly(dir string, writable ...string) error {
 	}
 	file, all := handled(int(version))
 	attr := unix.LandlockRulesetAttr{Handled_access_fs: all}
-	// Its first field alone: older kernels refuse a size with more that is not theirs.
+	// Only its first field: older kernels reject a larger size.
 	fd, _, errno := syscall.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attr)), unsafe.Sizeof(attr.Handled_access_fs), 0)
 	if errno != 0 {
 		return fmt.Errorf("%w: %w", ErrUnavailable, errno)
@@ -66,7 +66,7 @@ func ReadOnly(dir string, writable ...string) error {
 	return enforce(rules)
 }
 
-// beside returns every path that is next to dir or to a directory above it: together they are all but dir.
+// siblingPaths returns the siblings of dir and of its ancestors: together they cover everything but dir.
 func beside(dir string) (paths []string, err error) {
 	for at := dir; at != "/"; at = filepath.Dir(at) {
 		entries, err := os.ReadDir(filepath.Dir(at))
@@ -108,10 +108,10 @@ func allow(rules *os.File, path string, file, all uint64) error {
 	return nil
 }
 
-// enforce binds every thread, which the kernel does one by one.
+// restrictAllThreads applies the rules to every thread: Landlock applies per thread.
 func enforce(rules *os.File) error {
 	if _, _, errno := syscall.AllThreadsSyscall6(unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0, 0); errno != 0 {
-		return fmt.Errorf("%w: %w", ErrUnavailable, errno) // a build with cgo, which nobody ships
+		return fmt.Errorf("%w: %w", ErrUnavailable, errno) // a build with cgo, which is not released
 	}
 	if _, _, errno := syscall.AllThreadsSyscall(unix.SYS_LANDLOCK_RESTRICT_SELF, rules.Fd(), 0, 0); errno != 0 {
 		return errno

@@ -1,7 +1,8 @@
-// Package connlimit serves HTTP on a node's ports, which anybody may reach. Connections are counted before anything is done
-// for them, by source, by node and in all, so that strangers can neither use up the daemon nor keep a node out.
+// Package connlimit serves HTTP on a node's ports, which any client may reach. Connections are limited before any work
+// is done for them, per source, per node and in total, so that unauthenticated clients can neither exhaust the daemon
+// nor lock a node out.
 //
-// It does not decide who may ask for what: that is the handlers' business.
+// It does not authorize requests; the handlers do.
 package connlimit
 
 import (
@@ -15,34 +16,33 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// What strangers may hold open at the worker-facing API and at the status, in connections:
-// 32 KiB each. One address may be that of a load balancer with a whole cluster behind it.
+// The limits on unauthenticated connections to the worker-facing API and the status endpoint, which take 32 KiB each.
+// One address may be a load balancer with a whole cluster behind it.
 const (
 	guestsPerSource = 128
 	guestsAtAll     = 512
 )
 
-// connsPerNode is the same for one node of the cluster: streams, checks and a renewal.
+// connsPerNode is the limit for one authenticated node: streams, checks and a renewal.
 const connsPerNode = 16
 
-// guests is a listener that bounds the connections of whoever has not shown a certificate
-// of the cluster. It counts them before anything is done for them. Where there are too
-// many, the oldest goes: a node is through within moments, and who is still there after
-// many others have come has nothing to show.
+// limitListener limits the connections of clients that have not presented a certificate of the cluster, before any work
+// is done for them. Over the limit, the oldest is closed: a node authenticates within moments, so an old
+// unauthenticated connection is unlikely to be a node's.
 type guests struct {
 	net.Listener
 
 	mu    sync.Mutex
 	here  []*guest                       // oldest first; guarded by mu
-	known map[identity.Identity][]*guest // the same, of those that have shown one
+	known map[identity.Identity][]*guest // authenticated connections, oldest first; guarded by mu
 }
 
-// A guest is a connection of a stranger.
+// A limitedConn is a connection that a limitListener counts.
 type guest struct {
 	net.Conn
 	of     *guests
 	source netip.Prefix
-	node   identity.Identity // once it is known; guarded by of.mu
+	node   identity.Identity // once authenticated; guarded by listener.mu
 }
 
 // Accept implements net.Listener.
@@ -58,7 +58,7 @@ func (g *guests) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// enter adds c and returns who has to go for it, nil for nobody.
+// admit adds c and returns the connection to close to make room for it, or nil.
 func (g *guests) enter(c *guest) *guest {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -79,14 +79,14 @@ func (g *guests) enter(c *guest) *guest {
 	return nil
 }
 
-// know counts c as a node's instead of a stranger's, and returns which of the node's
-// connections has to go for it, nil for none.
+// markAuthenticated counts c as a node's connection, and returns the connection of that node to close to make room for
+// it, or nil.
 func (g *guests) know(c *guest, id identity.Identity) *guest {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	i := slices.Index(g.here, c)
 	if i < 0 {
-		return nil // known already, or closed
+		return nil // authenticated already, or closed
 	}
 	g.here = slices.Delete(g.here, i, i+1)
 	c.node = id
@@ -137,9 +137,9 @@ func sourceOf(addr net.Addr) netip.Prefix {
 	return p
 }
 
-// recognize is an HTTP server's ConnState. From its first request on, a guest with a
-// certificate counts as that node's. Not before: in the handshake a certificate comes
-// ahead of the proof of its key, and that of this node is public.
+// trackAuthentication is an HTTP server's ConnState. From its first request on, a connection with a certificate counts
+// as that node's. Not before: in the handshake a certificate precedes the proof of its key, and this node's certificate
+// is public.
 func recognize(conn net.Conn, state http.ConnState) {
 	secure, ok := conn.(*tls.Conn)
 	if !ok || state != http.StateActive {

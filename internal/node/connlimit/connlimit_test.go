@@ -90,7 +90,7 @@ func TestStrangersAreBoundedAndANodeComesThrough(t *testing.T) {
 	if got := ask(); got != "1" {
 		t.Errorf("a node that comes after them is answered %q", got)
 	}
-	// All strangers were accepted before it.
+	// All unauthenticated clients were accepted before it.
 	g.mu.Lock()
 	if len(g.here) == 0 || len(g.here) > guestsPerSource {
 		t.Errorf("%d strangers of one address have a connection, want 1 to %d", len(g.here), guestsPerSource)

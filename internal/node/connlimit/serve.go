@@ -14,12 +14,12 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// Serve serves plain HTTP until ctx ends. Everybody is a stranger.
+// Serve serves plain HTTP until ctx ends. All clients count as unauthenticated.
 func Serve(ctx context.Context, ln net.Listener, handler http.Handler) error {
 	return serve(ctx, &http.Server{Handler: handler, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}, &guests{Listener: ln})
 }
 
-// ServeTLS serves HTTPS until ctx ends. Who shows a certificate that config verifies is counted as that node.
+// ServeTLS serves HTTPS until ctx ends. A client with a certificate that config verifies is counted as that node.
 func ServeTLS(ctx context.Context, ln net.Listener, handler http.Handler, config *tls.Config, to *slog.Logger) error {
 	srv, bounded := tlsServer(ln, handler, config, to)
 	return serve(ctx, srv, bounded)
@@ -33,8 +33,8 @@ func serve(ctx context.Context, srv *http.Server, ln net.Listener) error {
 	srv.MaxHeaderBytes = 16 << 10
 	srv.BaseContext = func(net.Listener) context.Context { return ctx }
 	stop := context.AfterFunc(ctx, func() {
-		// Handlers see ctx end by themselves; what still talks after this
-		// is cut, since the node has two seconds to stop in all.
+		// Handlers see ctx end by themselves; connections still active after this are closed, since the node has two
+		// seconds to stop in all.
 		grace, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 		defer cancel()
 		if srv.Shutdown(grace) != nil {
@@ -54,7 +54,7 @@ func serve(ctx context.Context, srv *http.Server, ln net.Listener) error {
 	return err
 }
 
-// tlsServer returns a server that tells nodes from strangers, and its listener.
+// tlsServer returns a server that distinguishes nodes from unauthenticated clients, and its listener.
 func tlsServer(ln net.Listener, handler http.Handler, config *tls.Config, to *slog.Logger) (*http.Server, net.Listener) {
 	config = config.Clone()
 	// One request at a time on a connection, which is what nodes need.
@@ -69,11 +69,11 @@ func tlsServer(ln net.Listener, handler http.Handler, config *tls.Config, to *sl
 	return srv, &guests{Listener: ln, known: make(map[identity.Identity][]*guest)}
 }
 
-// summaryEvery is the least time between two lines about strangers.
+// errorLogInterval is the minimum time between two log lines about failed connections.
 const summaryEvery = time.Minute
 
-// summary logs what an HTTP server says of connections that came to nothing, which
-// strangers cause at will: the first, and then one a minute with their number.
+// rateLimitedLog logs an HTTP server's connection errors, which any client can cause at will: the first, and then one a
+// minute with the number suppressed.
 type summary struct {
 	log *slog.Logger
 

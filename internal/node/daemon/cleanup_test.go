@@ -14,8 +14,8 @@ import (
 
 const kopsBlock = "127.0.0.1 localhost\n" + hosts.GuardBegin + "\n10.0.0.1\tapi.internal.home.example\n" + hosts.GuardEnd + "\n"
 
-// cleaned runs cleanup on a node with a configuration and a hosts file, and returns the
-// exit code, what was said, and the hosts file.
+// cleaned runs cleanup on a node with a configuration and a hosts file, and returns the exit code, the output, and the
+// hosts file.
 func cleaned(t *testing.T, dir, hostsSection string, args ...string) (code int, said, content string) {
 	t.Helper()
 	config := filepath.Join(dir, "node.yaml")

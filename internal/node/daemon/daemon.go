@@ -1,5 +1,5 @@
-// Package daemon is the command line of the two node programs. They differ in
-// one value: what makes their gossip overlay.
+// Package daemon is the command line of muster-agent and muster-peer. They differ in one value: the factory of their
+// gossip mesh.
 package daemon
 
 import (
@@ -30,7 +30,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// Exit codes, as every program of Muster has them.
+// Exit codes, the same in all of Muster's binaries.
 const (
 	exitOK     = 0
 	exitFailed = 1
@@ -43,11 +43,9 @@ const (
 // cleanupTimeout bounds the wait for a daemon that is about to stop, in cleanup.
 const cleanupTimeout = 3 * time.Second
 
-// Main runs a node program and returns its exit code. It stops on SIGTERM and
-// SIGINT, within two seconds.
+// Main runs a node binary and returns its exit code. It stops on SIGTERM and SIGINT, within two seconds.
 func Main(name string, newOverlay node.OverlayFactory, args []string, stdout, stderr io.Writer) int {
-	// Neither a terminal that closes nor an attempt to reload may cost the node its way
-	// to the API.
+	// Neither a closed terminal nor an attempt to reload may cut the node off from the API.
 	signal.Ignore(syscall.SIGHUP)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -77,10 +75,10 @@ func isDevice(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// output remembers that something could not be written.
+// errorTrackingWriter records the first write error.
 type output struct {
 	io.Writer
-	err error // the first
+	err error
 }
 
 func (o *output) Write(b []byte) (int, error) {
@@ -104,7 +102,7 @@ func (p program) run(ctx context.Context, args []string) int {
 		verb, args = args[0], args[1:]
 	}
 	if verb == openHostsVerb && len(args) == 1 {
-		// It ends with the daemon, and not before: whoever stops both means the daemon.
+		// The helper ignores ctx: it must outlive the daemon when both get a signal.
 		if err := openHosts(args[0]); err != nil {
 			return p.fail(exitUsage, err)
 		}
@@ -160,8 +158,7 @@ func (p program) run(ctx context.Context, args []string) int {
 	return p.daemon(ctx, cfg, *path)
 }
 
-// misuse says what of a command line that could be parsed means nothing; "" where all
-// of it does.
+// validateFlags returns what is wrong with a parsed command line; "" if nothing.
 func misuse(flags *flag.FlagSet, verb, output string, yes, beforeJoin bool) string {
 	switch {
 	case flags.NArg() > 0:
@@ -258,8 +255,8 @@ func (p program) check(cfg config.Config, path string, beforeJoin bool) int {
 	return exitOK
 }
 
-// cleanup takes out the block that a daemon with this configuration has written, and no
-// other: kOps writes its own between the same guards, and its nodes live by it.
+// cleanup removes the block that a daemon with this configuration has written, and no other: kOps writes its own
+// between the same guards, and its nodes depend on it.
 func (p program) cleanup(ctx context.Context, cfg config.Config, yes bool) int {
 	path := cfg.Hosts.Path
 	if cfg.Hosts.Disabled {
@@ -293,7 +290,7 @@ func (p program) cleanup(ctx context.Context, cfg config.Config, yes bool) int {
 	return exitOK
 }
 
-// status asks the running daemon.
+// status prints the report of the running daemon.
 func (p program) status(ctx context.Context, path, output string) int {
 	cfg, unread := config.LoadConfig(path)
 	if unread != nil {
@@ -326,7 +323,8 @@ func (p program) status(ctx context.Context, path, output string) int {
 
 const defaultConfig = "/etc/muster/node.yaml"
 
-// mayStandForProtokube reports whether a daemon may run here without a configuration, as it does in protokube's place.
+// mayRunAsProtokube reports whether a daemon may be running here without a configuration, as it does in protokube's
+// place.
 func (p program) mayStandForProtokube(path string) bool {
 	_, err := os.Stat(path)
 	return p.newOverlay != nil && path == defaultConfig && errors.Is(err, os.ErrNotExist)
@@ -356,11 +354,10 @@ func newLogger(cfg config.Log, to io.Writer, toJournal bool) *slog.Logger {
 	return slog.New(handler)
 }
 
-// version is that of the packages that the program is built for; the linker sets it.
+// version is the release version; the linker sets it.
 var version string
 
-// Version returns the version that the build was given, or else the module's as git
-// tells it to the build.
+// Version returns the version set by the linker, or else the module's version from the build information.
 func Version() string {
 	if version != "" {
 		return version

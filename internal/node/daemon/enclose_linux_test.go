@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-// role says to a process of this test what it is.
+// role tells a subprocess of this test which part it plays.
 const role = "MUSTER_TEST_ROLE"
 
 // again returns this test as another process.
@@ -28,7 +28,7 @@ func again(t *testing.T, as, etc string) *exec.Cmd {
 	return cmd
 }
 
-// A daemon that somebody has taken over tries to write what decides which programs run.
+// A compromised daemon tries to write files that decide which programs run.
 func TestADaemonWritesNothingInEtcButTheHostsFileAndItsOwn(t *testing.T) {
 	etc := os.Getenv("ETC")
 	switch os.Getenv(role) {

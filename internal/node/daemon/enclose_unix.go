@@ -16,15 +16,16 @@ import (
 	"github.com/muster-dev/muster/internal/node/confine"
 )
 
-// The daemon talks to the network and writes one file in /etc. Whoever took it over must not write there what decides
-// which programs run. So a second process, which hears nothing but its parent's wish, opens the hosts file for it, also
-// the next one that another program puts in its place, and the daemon gives up its own right to write in /etc.
+// The daemon talks to the network and writes one file in /etc. If it is compromised, it must not write files there that
+// decide which programs run. So a helper process, which only answers its parent's requests, opens the hosts file for
+// it, also after another program has replaced the file, and the daemon drops its own write access to /etc.
 
 const etcDir = "/etc"
 
-// Enclose takes this process's right to write in /etc away, for good, but for dirs, and returns what opens the hosts file
-// from then on: nil for no hosts file (""), and where the process can open it itself. If the right stays, log says why,
-// unless the hosts file is not in /etc. The program has to be one that starts [Main].
+// RestrictWrites irreversibly drops this process's write access to /etc, except for dirs, and returns the function that
+// opens the hosts file from then on: nil if there is no hosts file (""), or if the process can open it itself. If the
+// access cannot be dropped, the reason is logged, unless the hosts file is not in /etc. The binary must be one that
+// calls [Main].
 func Enclose(hostsFile string, dirs []string, log *slog.Logger) (openHosts func() (*os.File, error)) {
 	program, _ := os.Executable() // without it the helper does not start, which is reported
 	helper := exec.Command(program, openHostsVerb, hostsFile)
@@ -40,7 +41,8 @@ func Enclose(hostsFile string, dirs []string, log *slog.Logger) (openHosts func(
 		}
 		err = errors.Join(err, dropOuterEtc())
 	}
-	// A mere balancer is often tried at a terminal, where no sandbox is promised. systemd.exec(5) has the variable.
+	// A daemon with only a balancer is often tried at a terminal, where no sandbox is promised. See systemd.exec(5) for
+	// the variable.
 	if err != nil && (hostsFile != "" || os.Getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(os.Getpid())) {
 		log.Warn("cannot restrict this process's writes to /etc; only the limits of its systemd unit apply", "reason", err)
 	}
@@ -50,8 +52,9 @@ func Enclose(hostsFile string, dirs []string, log *slog.Logger) (openHosts func(
 	return opener.open
 }
 
-// enclose makes etc read-only to this process, but for dirs. If that covers the hosts file, it starts helper first, and
-// returns the opener whatever becomes of the rest. Where the hosts file is not in etc, as in a trial, nothing is confined.
+// restrictWrites makes etc read-only to this process, except for dirs. If that covers the hosts file, it starts helper
+// first, and returns the opener even if the rest fails. If the hosts file is not in etc, as in a local trial, nothing
+// is restricted.
 func enclose(etc, hostsFile string, dirs []string, helper *exec.Cmd) (o *opener, err error) {
 	if hostsFile != "" && !within(etc, hostsFile) {
 		return nil, nil
@@ -61,12 +64,12 @@ func enclose(etc, hostsFile string, dirs []string, helper *exec.Cmd) (o *opener,
 		if dir == etc {
 			return nil, fmt.Errorf("the configuration puts writable files directly in %s; use a subdirectory", etc)
 		}
-		// On a first boot it is not there, and could not be made later. Who needs it says why it cannot be had.
+		// On a first boot it does not exist, and could not be created later. Its user reports a failure.
 		if err := os.MkdirAll(dir, 0o755); err == nil && !within(dir, etc) {
 			writable = append(writable, dir)
 		}
 	}
-	// Where the daemon writes, it could leave the opener a link to any file.
+	// In a directory that it can write, the daemon could leave the opener a link to any file.
 	if hostsFile != "" && !slices.ContainsFunc(writable, func(dir string) bool { return within(dir, hostsFile) }) {
 		if o, err = startOpener(helper); err != nil {
 			return nil, err
@@ -75,11 +78,11 @@ func enclose(etc, hostsFile string, dirs []string, helper *exec.Cmd) (o *opener,
 	return o, readOnly(etc, writable)
 }
 
-// programDirs are where kOps's nodes have programs. The unit that muster install writes may write in a part of them, since
-// its script fetches the daemon.
+// binaryDirs are where kOps's nodes have binaries. The unit that muster install writes may write in a part of them,
+// since its script downloads the daemon.
 var programDirs = []string{"/opt", "/var/lib/toolbox"}
 
-// readOnly makes etc read-only, and those of programDirs that are there.
+// makeReadOnly makes etc and the existing binaryDirs read-only.
 func readOnly(etc string, writable []string) error {
 	for _, dir := range programDirs {
 		if _, err := os.Stat(dir); err != nil {

@@ -42,7 +42,8 @@ The command runs until it is stopped. It needs CAP_NET_ADMIN, and with --on link
 also CAP_NET_RAW.
 `
 
-// hold runs the holder of an address. It is a process of its own, so that the daemon needs no right to change the network.
+// runFloatingIP runs the hold command. It is a process of its own, so that the daemon needs no permission to change the
+// network.
 func (p program) hold(ctx context.Context, args []string) int {
 	c, status, err := holdFlags(args)
 	if errors.Is(err, flag.ErrHelp) {

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// A journalHandler begins each line with its priority, as sd-daemon(3) has it, so that
-// journalctl -p warning finds what is one. The handler within writes to its lines.
+// A journalHandler prefixes each line with its sd-daemon(3) priority, so that journalctl -p warning works. The embedded
+// handler writes to lines.
 type journalHandler struct {
 	slog.Handler
 	lines *prioritized
@@ -62,8 +62,7 @@ func priority(l slog.Level) int {
 	return 7
 }
 
-// withoutTime leaves the time to the journal, which has it. People read text there;
-// programs that read JSON want it.
+// withoutTime drops the time from text logs, since the journal records it. JSON logs keep it for their consumers.
 func withoutTime(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) == 0 && a.Key == slog.TimeKey {
 		return slog.Attr{}

@@ -17,20 +17,20 @@ import (
 	"github.com/muster-dev/muster/internal/node/confine"
 )
 
-// openHostsVerb starts the second process. It is no command for people.
+// openHostsVerb starts the helper process. It is an internal command.
 const openHostsVerb = "open-hosts"
 
 // openTimeout bounds the wait for the hosts file.
 const openTimeout = 5 * time.Second
 
-// An opener is the daemon's end of the second process. Safe for concurrent use.
+// An opener is the daemon's connection to the helper process. Safe for concurrent use.
 type opener struct {
-	mu   sync.Mutex // held from a wish to its answer
+	mu   sync.Mutex // held from a request to its response
 	conn *net.UnixConn
-	owed bool // the last wish has no answer yet; guarded by mu
+	owed bool // the last request has no response yet; guarded by mu
 }
 
-// startOpener starts the second process, which gets the socket as descriptor 3 and ends with it.
+// startOpener starts the helper process, which gets the socket as descriptor 3 and exits when it is closed.
 func startOpener(cmd *exec.Cmd) (*opener, error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
@@ -116,7 +116,7 @@ func (o *opener) receive() (*os.File, error) {
 	return os.NewFile(uintptr(fds[0]), "hosts"), nil
 }
 
-// openHosts is the second process: it opens the file at path whenever the daemon asks, until that ends.
+// runOpenHostsHelper is the helper process: it opens the file at path on each request, until the daemon exits.
 func openHosts(path string) error {
 	if err := confine.Conceal(); err != nil {
 		return err

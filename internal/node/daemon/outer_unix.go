@@ -12,9 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Our units mount /etc read-only, but for ownDir. A mount cannot exempt the hosts file for good, since it ends when another
-// program replaces the file. So the units also have systemd open /etc before it builds the sandbox, as standard input. That
-// is a way out: the daemon passes it to the opener, and lets go of it before it talks to anybody.
+// Muster's units mount /etc read-only, except for ownDir. A mount cannot exempt the hosts file permanently, since the
+// mount ends when another program replaces the file. So the units also have systemd open /etc as standard input before
+// it builds the sandbox. That descriptor bypasses the sandbox: the daemon passes it to the opener, and closes it before
+// it talks to the network.
 const (
 	ownDir   = etcDir + "/muster"
 	outerEtc = "/proc/self/fd/0"
@@ -40,15 +41,15 @@ func dropOuterEtc() error {
 	return unix.Dup2(int(null.Fd()), 0)
 }
 
-// sealed reports whether the unit's mounts keep a path from being written that outerEtc leads to. It goes by the name
-// alone: a link in ownDir may be the work of a daemon that was taken over.
+// isSandboxedPath reports whether the unit's mounts make a path read-only that is writable through outerEtc. It goes by
+// the name alone: a link in ownDir may have been made by a compromised daemon.
 func sealed(path string) bool {
 	return within(etcDir, path) && !within(ownDir, path) && hasOuterEtc()
 }
 
 func outer(path string) string { return outerEtc + strings.TrimPrefix(filepath.Clean(path), etcDir) }
 
-// reachFile returns the name by which a file opens for writing.
+// writableFilePath returns the path by which a file can be opened for writing.
 func reachFile(path string) string {
 	if target, err := filepath.EvalSymlinks(path); err == nil && sealed(path) && sealed(target) {
 		return outer(target)
@@ -56,8 +57,8 @@ func reachFile(path string) string {
 	return path
 }
 
-// reachDir returns the name by which files can be made in a directory. A configuration may have one anywhere in /etc, and
-// has to work; the daemon then keeps its way out.
+// writableDirPath returns the path by which files can be created in a directory. A configuration may use a directory
+// anywhere in /etc, and must keep working; the daemon then keeps its access through outerEtc.
 func reachDir(dir string, log *slog.Logger) string {
 	if !sealed(dir) || !errors.Is(errors.Join(os.MkdirAll(dir, 0o755), unix.Access(dir, unix.W_OK)), unix.EROFS) {
 		return dir

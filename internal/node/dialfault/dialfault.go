@@ -1,5 +1,5 @@
-// Package dialfault tells what a failed connection shows about the server at its other end: often nothing, for the fault
-// is on this node. Health checks and the balancer judge by it.
+// Package dialfault classifies what a failed connection shows about the server: often nothing, because the cause is on
+// this node. The health checks and the balancer use it.
 package dialfault
 
 import (
@@ -9,29 +9,29 @@ import (
 	"syscall"
 )
 
-// Meaning is what an error shows.
+// Meaning is the class of an error.
 type Meaning uint8
 
 const (
-	// Answer means that something came back: a refusal, a reset, an end, words that make no sense.
+	// Answer means that something came back: a refusal, a reset, EOF, or invalid data.
 	Answer Meaning = iota
-	// Silence means that nothing came back, or that no way leads there. Whether the server or this node is cut off, only
-	// other servers can tell.
+	// Silence means that nothing came back, or that there is no route. Only other servers can show whether the server
+	// or this node is cut off.
 	Silence
-	// Nothing means that this node could not ask, for lack of descriptors or memory.
+	// LocalFailure means that this node could not try, for lack of descriptors or memory.
 	Nothing
 )
 
 var (
-	// Linux tells in connect(2), socket(2) and ip(7) when it returns which.
+	// See connect(2), socket(2) and ip(7) for when Linux returns each.
 	nothing = []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EAGAIN}
 	silence = []syscall.Errno{
 		syscall.ENETUNREACH, syscall.EHOSTUNREACH, syscall.ENETDOWN, syscall.EHOSTDOWN, syscall.ETIMEDOUT,
-		syscall.EADDRNOTAVAIL, syscall.EPERM, syscall.EACCES, // no address or port of one's own; a packet filter of one's own
+		syscall.EADDRNOTAVAIL, syscall.EPERM, syscall.EACCES, // no local address or port; a local packet filter
 	}
 )
 
-// Of returns what err, of a dial or of a connection, shows.
+// Classify returns the class of an error of a dial or a connection.
 func Of(err error) Meaning {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {

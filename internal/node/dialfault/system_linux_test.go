@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fdtest"
 )
 
-// What the system itself says when it has no descriptor.
+// The error that the system itself returns when it has no descriptor.
 func TestADialWithoutADescriptorShowsNothing(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -32,7 +32,7 @@ type View struct {
 	changed  chan struct{}              // guarded by mu; closed and replaced when anything is learned
 }
 
-// told is who names addresses of what.
+// sourceKey identifies one source of one service's addresses.
 type told struct {
 	service string
 	src     endpoint.Source
@@ -43,7 +43,7 @@ func NewView(cfg config.Config, log *slog.Logger) *View {
 		log:     log,
 		admit:   config.AdmissionOf(cfg),
 		refused: make(map[told]string),
-		blind:   map[string]bool{DiscoveryService: true}, // who reads the stream finds out
+		blind:   map[string]bool{DiscoveryService: true}, // the stream's client finds out whether a server works
 		tables:  make(map[string]*endpoint.Table),
 		serving: make(map[string]endpoint.Set),
 		changed: make(chan struct{}),
@@ -64,9 +64,8 @@ func NewView(cfg config.Config, log *slog.Logger) *View {
 	return v
 }
 
-// Learn records a source's addresses for a service. An empty answer is logged and
-// otherwise ignored: the last good one stays. Addresses that no server can have are left
-// out, and the others count.
+// setAddresses records a source's addresses for a service. An empty list is logged and otherwise ignored: the last good
+// one stays. Invalid addresses are left out.
 func (v *View) Learn(service string, src endpoint.Source, addrs []netip.AddrPort) {
 	addrs, faults := v.admit.Sift(src, addrs)
 	v.refuse(told{service, src}, faults)
@@ -75,7 +74,7 @@ func (v *View) Learn(service string, src endpoint.Source, addrs []netip.AddrPort
 	})
 }
 
-// refuse notes what was left out of what a source said last.
+// recordRejected records the invalid addresses in a source's latest list.
 func (v *View) refuse(by told, faults string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -90,7 +89,7 @@ func (v *View) refuse(by told, faults string) {
 	v.log.Warn("ignoring invalid server addresses", "service", by.service, "source", by.src.String(), "addresses", faults)
 }
 
-// Refusals returns what is left out for a service, one line a source that still says so.
+// describeRejected returns one line for each source that currently lists invalid addresses for a service.
 func (v *View) Refusals(service string) (lines []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -102,14 +101,13 @@ func (v *View) Refusals(service string) (lines []string) {
 	return lines
 }
 
-// Retract drops what a source said about a service.
+// removeSource drops a source's addresses for a service.
 func (v *View) Retract(service string, src endpoint.Source) {
 	v.update(service, fmt.Sprintf("source %s retracted", src), func(t *endpoint.Table) (bool, error) {
 		return true, t.Retract(src)
 	})
 }
 
-// Observe records the results of a service's health checks.
 func (v *View) Observe(service string, results map[netip.AddrPort]health.Result) {
 	v.update(service, "health", func(t *endpoint.Table) (changed bool, err error) {
 		for addr, r := range results {
@@ -119,7 +117,7 @@ func (v *View) Observe(service string, results map[netip.AddrPort]health.Result)
 	})
 }
 
-// SetBlind says whether the servers of a service cannot be checked here, as long as there is no CA for them.
+// setUnverifiable records whether the servers of a service cannot be checked here, because their CA is missing.
 func (v *View) SetBlind(service string, blind bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -131,8 +129,8 @@ func (v *View) SetBlind(service string, blind bool) {
 	v.changed = make(chan struct{})
 }
 
-// Vouched reports whether a serving set may replace what is on disk and what others know: one of its live servers has
-// answered, or none can be asked.
+// isTrustworthy reports whether a serving set may replace what is on disk and what other nodes know: one of its live
+// servers has answered, or none can be checked.
 func (v *View) Vouched(service string, set endpoint.Set) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -171,7 +169,7 @@ func (v *View) update(service, cause string, change func(*endpoint.Table) (bool,
 	v.log.Info("endpoints changed", "service", service, "from", was.String(), "to", set.String(), "isolated", set.Isolated(), "cause", cause)
 }
 
-// Get returns what serves a service now; ok is false as long as nothing does.
+// servingSet returns the endpoints that serve a service now; ok is false as long as there are none.
 func (v *View) Get(service string) (set endpoint.Set, ok bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -222,7 +220,7 @@ func Answers(e endpoint.Endpoint) bool {
 	return e.Health == endpoint.Up || e.Health == endpoint.Draining
 }
 
-// Proven reports whether any live server of a set answers.
+// hasHealthyLiveServer reports whether any live server of a set has passed a check.
 func Proven(set endpoint.Set) bool {
 	return slices.ContainsFunc(set.Endpoints(), func(e endpoint.Endpoint) bool { return e.Live() && Answers(e) })
 }

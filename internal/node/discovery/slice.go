@@ -20,10 +20,9 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// A SliceReader follows the EndpointSlices of the kubernetes service, in which
-// every API server lists itself. It is how the nodes of a control plane know
-// each other once nobody gossips. Written over net/http: a Kubernetes client
-// would double the size of the agent.
+// A sliceReader watches the EndpointSlices of the kubernetes service, in which every API server lists itself. It is how
+// control-plane nodes find each other without gossip. It uses net/http, since a Kubernetes client would double the size
+// of the agent.
 type SliceReader struct {
 	Service   string
 	client    *http.Client
@@ -66,8 +65,7 @@ type watchEvent struct {
 
 const (
 	slicePath = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
-	// watchTime is how long the server is asked to keep one watch; a bounded
-	// watch heals by itself whatever got lost on the way.
+	// watchTime is the timeout requested for one watch; the new list afterward recovers any lost events.
 	watchTime = 5 * time.Minute
 	// maxRefusal bounds what is read of an error, in bytes.
 	maxRefusal = 16 << 10
@@ -127,8 +125,7 @@ func (r *SliceReader) Run(ctx context.Context, tlsConfig *tls.Config) error {
 	return nil
 }
 
-// listAndWatch takes over the present slices and then every change, until the
-// watch ends.
+// listAndWatch applies the current slices and then every change, until the watch ends.
 func (r *SliceReader) listAndWatch(ctx context.Context, addr netip.AddrPort) error {
 	query := url.Values{"labelSelector": {"kubernetes.io/service-name=kubernetes"}}
 	listCtx, cancel := context.WithTimeout(ctx, streamSilence)
@@ -198,7 +195,6 @@ func (r *SliceReader) fail(err error) {
 	}
 }
 
-// plainURL is the reason of a request's failure without the request.
 func plainURL(err error) string {
 	var failed *url.Error
 	if errors.As(err, &failed) {
@@ -219,8 +215,7 @@ func (r *SliceReader) take(slices map[string]endpointSlice) {
 	r.View.Learn(r.Service, endpoint.Slice, addrs)
 }
 
-// refusal is what an API server says about a request that it does not answer: the
-// message of its Status, or whatever it sent.
+// apiErrorMessage returns the message of the Status in an API server's error response, or else the body.
 func refusal(body []byte) string {
 	var status struct {
 		Message string `json:"message"`

@@ -22,8 +22,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// The endpoint stream is how a node without an overlay hears of changes: lines
-// of JSON over one long HTTP response from a control-plane node.
+// The endpoint stream is how a node without a gossip mesh learns of changes: lines of JSON in one long HTTP response
+// from a control-plane node.
 const (
 	StreamPath = "/v1/endpoints"
 	// heartbeat is the interval between lines when nothing changes. A reader that
@@ -83,9 +83,8 @@ func ServeStream(w http.ResponseWriter, r *http.Request, v *View, discoveryPort 
 	}
 }
 
-// describe turns serving sets into what readers may rely on: servers, without
-// this node's own load balancers and memories. A set that is not vouched for is
-// left out before, since this node's view is then worth less than theirs.
+// newStreamMessage returns the live servers of the serving sets, without this node's load balancers and cached
+// addresses. The caller leaves out sets that are not trustworthy, since the readers' own view is then better.
 func describe(sets map[string]endpoint.Set, revision uint64, discoveryPort uint16) streamMessage {
 	m := streamMessage{Revision: revision, Services: make(map[string][]netip.AddrPort)}
 	for name, set := range sets {
@@ -94,7 +93,7 @@ func describe(sets map[string]endpoint.Set, revision uint64, discoveryPort uint1
 				continue
 			}
 			m.Services[name] = append(m.Services[name], e.Addr)
-			// Who runs an API server runs this service beside it.
+			// Every node with an API server also serves discovery.
 			d := netip.AddrPortFrom(e.Addr.Addr(), discoveryPort)
 			if !slices.Contains(m.Services[DiscoveryService], d) {
 				m.Services[DiscoveryService] = append(m.Services[DiscoveryService], d)
@@ -111,7 +110,7 @@ type StreamReader struct {
 	Log    *slog.Logger
 
 	Connected atomic.Pointer[netip.AddrPort] // nil while there is no stream
-	Refused   atomic.Bool                    // whether the last server that answered did not let this node in
+	Refused   atomic.Bool                    // whether the last server that answered rejected this node
 }
 
 // The pause between attempts once every server has failed: jittered, doubling,
@@ -127,8 +126,8 @@ func (s *StreamReader) Run(ctx context.Context, tlsConfig *tls.Config) error {
 	pause := firstPause
 	for ctx.Err() == nil {
 		worked := false
-		// All that are known, not only what serves: nobody checks these
-		// addresses, so every one of them may be the last that works.
+		// All known addresses, not only the serving ones: they have no health checks, so any of them may be the last
+		// that works.
 		for _, e := range s.View.Known(DiscoveryService) {
 			addr := e.Addr
 			began := time.Now()

@@ -22,10 +22,10 @@ var ErrEmpty = errors.New("no address left; keeping the last good endpoints")
 // Source says where an address was learned.
 type Source uint8
 
-// The sources, most trustworthy first. Overlay to Self are live: they follow changes of the control plane. Balancer
-// is one address for the whole control plane. Boot, DNS and Disk are remembered: they were right once.
+// The sources, most trustworthy first. Mesh to Self are live: they follow changes of the control plane. Balancer is one
+// address for the whole control plane. Boot, DNS and Disk are remembered: they were right once.
 const (
-	Overlay  Source = iota // records of the gossip overlay
+	Overlay  Source = iota // records of the gossip mesh
 	Stream                 // the stream of a control-plane node
 	Slice                  // the kubernetes EndpointSlice
 	Self                   // this node's own API server
@@ -84,8 +84,8 @@ func (s Source) configured() bool { return s == Self || s == Balancer || s == Bo
 // Health is the state of one address, from checks and connections.
 type Health uint8
 
-// Unknown counts as usable, after all that are Up: a new node has checked nothing yet. A Draining server answers but wants no new work, like
-// an API server that is shutting down or still starting.
+// Unknown counts as usable, after all that are Up: a new node has checked nothing yet. A Draining server answers but is
+// not ready, like an API server that is shutting down or still starting.
 const (
 	Unknown Health = iota
 	Up

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// named is what each source names, and down what looks down.
+// named is what each source lists, and down what looks down.
 type named map[Source][]string
 
 func tableOf(t *testing.T, s named, down ...string) *Table {
@@ -117,8 +117,7 @@ func TestAnEmptyTableServesNothing(t *testing.T) {
 	}
 }
 
-// When every server seems down at once the fault is more likely on this node,
-// so the order that worked last stays as it was.
+// When every server seems down at once the cause is more likely on this node, so the order that worked last stays.
 func TestIsolationKeepsTheLastOrder(t *testing.T) {
 	table := tableOf(t, named{Overlay: {a, b, c}, Balancer: {lb}, Disk: {d}})
 	for _, e := range table.All() {
@@ -231,8 +230,8 @@ func TestAddingAServerReordersNoOther(t *testing.T) {
 	})
 }
 
-// Whatever sources say, retract and observe, once there was an answer there
-// always is one, without repeats, and only of addresses that somebody names.
+// After any sequence of updates, a set that was once non-empty stays non-empty, without duplicates, and has only
+// addresses that some source lists.
 func TestServingIsNeverEmptyAgain(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		table := NewTable("node-1", netip.Addr{})

@@ -14,7 +14,7 @@ type Set struct {
 	isolated  bool
 }
 
-// Endpoints returns a copy of the set's members in order.
+// Endpoints returns a copy of the set's endpoints in order.
 func (s Set) Endpoints() []Endpoint { return slices.Clone(s.endpoints) }
 
 // Addrs returns the addresses in order.
@@ -26,15 +26,15 @@ func (s Set) Addrs() []netip.AddrPort {
 	return addrs
 }
 
-// Len returns the number of members: zero only for the zero value.
+// Len returns the number of endpoints: zero only for the zero value.
 func (s Set) Len() int { return len(s.endpoints) }
 
 // Draining returns the addresses that are not in the set because they are draining. Their open connections may go on
 // for a while.
 func (s Set) Draining() []netip.AddrPort { return slices.Clone(s.draining) }
 
-// Isolated reports whether addresses look down and none is known to work. The fault is then more likely on this node than
-// on all servers, so callers should change nothing that outlives it.
+// Isolated reports whether addresses look down and none is known to work. The cause is then more likely on this node
+// than on all servers, so callers should make no lasting change.
 func (s Set) Isolated() bool { return s.isolated }
 
 // SameAddrs reports whether both sets hold the same addresses in the same order.

@@ -13,7 +13,7 @@ type Table struct {
 	node    string           // seeds the order of equal endpoints, so that it differs between nodes
 	self    netip.Addr       // first in its tier
 	near    []netip.Prefix   // before others of their tier
-	lasting []netip.AddrPort // see Lasting
+	lasting []netip.AddrPort // see SetFloatingIPs
 	// oneMachine says that all nodes share this machine, and so its loopback.
 	oneMachine bool
 
@@ -37,17 +37,15 @@ func NewTable(node string, self netip.Addr) *Table {
 // none.
 func (t *Table) Prefer(networks []netip.Prefix) { t.near = slices.Clone(networks) }
 
-// Lasting names addresses that outlive the servers behind them. While one of them is up, all others stand by: pods keep
-// the hosts file that they started with, and so should get no address that passes.
+// SetFloatingIPs sets the addresses that outlive the servers behind them. While one of them is up, all others are
+// standbys: pods keep the hosts file that they started with, and so should get no short-lived address.
 func (t *Table) Lasting(addrs []netip.AddrPort) { t.lasting = slices.Clone(addrs) }
 
-// OnOneMachine says that all nodes of the cluster are on this machine, as in a trial: its loopback addresses mean the same
-// to each, whoever names them.
+// AllowLoopback accepts loopback addresses from every source, for a cluster whose nodes all run on this machine.
 func (t *Table) OnOneMachine() { t.oneMachine = true }
 
-// Replace sets the addresses of a source and reports whether they changed. Addresses that cannot serve this node are
-// dropped one by one; see serves. A list without any other is refused with ErrEmpty, and the source's previous addresses
-// stay.
+// Replace sets the addresses of a source and reports whether they changed. Unusable addresses are dropped; see
+// isUsable. A list without a usable address is refused with ErrEmpty, and the source's previous addresses stay.
 func (t *Table) Replace(src Source, addrs []netip.AddrPort) (changed bool, err error) {
 	var clean []netip.AddrPort
 	for _, a := range addrs {
@@ -68,8 +66,8 @@ func (t *Table) Replace(src Source, addrs []netip.AddrPort) (changed bool, err e
 	return true, nil
 }
 
-// serves reports whether an address can be that of a server. One that means "this machine" leads elsewhere on each node,
-// on a worker perhaps to its own balancer: it counts only if this node was configured with it, or if there is no other
+// isUsable reports whether an address can be that of a server. A localhost address leads elsewhere on each node, on a
+// worker perhaps to its own balancer: it counts only if this node was configured with it, or if there is no other
 // machine.
 func (t *Table) serves(src Source, a netip.AddrPort) bool {
 	ip := a.Addr()
@@ -87,8 +85,8 @@ func (t *Table) serves(src Source, a netip.AddrPort) bool {
 	return false
 }
 
-// localhost is what people mean by this machine. The rest of 127.0.0.0/8 is left to clusters that live on one machine, such
-// as those of the lab, whose nodes have a network of it each.
+// localhost is the range that counts as this machine. The rest of 127.0.0.0/8 is left to clusters that run on one
+// machine, such as those of the lab, whose nodes each have a subnet of it.
 var localhost = netip.MustParsePrefix("127.0.0.0/16")
 
 var broadcast = netip.AddrFrom4([4]byte{255, 255, 255, 255})
@@ -206,14 +204,13 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// Serving returns the endpoints to use now, in order of preference. Those that are proven, which is up, come first; an
-// address that nobody has checked yet stands behind them, whoever named it, and takes nobody's place:
-//
-//   - while a [Table.Lasting] one is up, only those count;
-//   - once a live server is up, remembered ones are left out;
-//   - if none is up, draining ones come first: they still answer;
-//   - if none is proven, all are there, those that look down at the end and in the order of the last set. If there are
-//     such, the set is marked [Set.Isolated]: a wrong verdict on all of them must not cut the node off (k3s#10240).
+// Serving returns the endpoints to use now, in order of preference. Those that are up come first; an unchecked address
+// follows them, whatever its source, and displaces none:
+//   - While a floating IP is up, only floating IPs count; see [Table.SetFloatingIPs].
+//   - Once a live server is up, remembered ones are left out.
+//   - If none is up, draining ones come first: they still answer.
+//   - If none answers, all are included, those that look down at the end and in the order of the last set. If any looks
+//     down, the set is marked [Set.Isolated]: a wrong verdict on all of them must not cut the node off (k3s#10240).
 //
 // It fails with ErrEmpty only if no source has ever had an address.
 func (t *Table) Serving() (Set, error) {
@@ -242,7 +239,6 @@ func (t *Table) Serving() (Set, error) {
 	return s, nil
 }
 
-// with returns those of all that have a health.
 func with(all []Endpoint, h Health) []Endpoint {
 	return slices.DeleteFunc(slices.Clone(all), func(e Endpoint) bool { return e.Health != h })
 }

@@ -143,7 +143,7 @@ func newRequest(id identity.Identity, key crypto.Signer) (request, error) {
 	return request{APIVersion: APIVersion, CSR: string(csr)}, nil
 }
 
-// attempt sends the request to one server once, within ClientConfig.PerServer. A refusal is a *fault.
+// attempt sends the request to one server once, within ClientConfig.PerServer. A refusal is an *apiError.
 func (c *Client) attempt(ctx context.Context, server string, cr certRequest) (*Issued, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.PerServer, fmt.Errorf("no response within %s", humanize.Duration(c.cfg.PerServer)))
 	defer cancel()
@@ -203,8 +203,8 @@ func unwrapError(ctx context.Context, err error) error {
 	return err
 }
 
-// readFault decodes an error response. One that is not of this API is no refusal: some other program may be listening
-// there for now.
+// readAPIError decodes an error response. A response that is not of this API is not a refusal: another program may be
+// listening there for now.
 func readFault(status int, data []byte) error {
 	var body errorBody
 	if err := json.Unmarshal(data, &body); err != nil || body.Error.Kind == "" {

@@ -109,7 +109,7 @@ type Client struct {
 	trust trust
 }
 
-// NewClient returns a client, or all faults of the configuration joined. It opens no connection.
+// NewClient returns a client, or all errors in the configuration, joined. It opens no connection.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -202,7 +202,6 @@ func (c *Client) requestAll(ctx context.Context, cr certRequest) (*Issued, error
 	}
 }
 
-// round tries each server once.
 func (c *Client) round(ctx context.Context, cr certRequest) (*Issued, roundError) {
 	servers := c.servers()
 	var failed roundError

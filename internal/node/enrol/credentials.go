@@ -20,8 +20,8 @@ import (
 // authenticated by the certificate itself.
 var ErrExpired = errors.New("certificate has expired")
 
-// ErrUnusable says that what is on disk is no identity that the cluster would accept, as after a change of its
-// authority or with a damaged file. Enrolling again mends it.
+// ErrUnusable means that the files on disk are not an identity that the cluster would accept, as after a change of its
+// CA or with a damaged file. Enrolling again fixes it.
 var ErrUnusable = errors.New("node certificate is unusable")
 
 // unusable marks an error as ErrUnusable without changing its text.
@@ -30,7 +30,7 @@ type unusable struct{ error }
 func (unusable) Is(target error) bool { return target == ErrUnusable }
 func (u unusable) Unwrap() error      { return u.error }
 
-// errNoAuthority says that the authority's certificate alone is missing or damaged. It is public, so it can be had again.
+// errMissingCA means that only the CA certificate is missing or damaged. It is public, so it can be downloaded again.
 var errNoAuthority = errors.New("the CA certificate is missing")
 
 // recheckInterval is the least time between two checks of whether another process has replaced the certificate's
@@ -50,7 +50,7 @@ type Credentials struct {
 	current tls.Certificate
 	stat    fs.FileInfo // of the certificate's file when it was read
 	checked time.Time
-	fault   string // the last error of reloading, logged once
+	fault   string // logged once
 	overdue string // why the certificate could not be renewed when it was due
 }
 
@@ -97,8 +97,8 @@ func (d stateDir) readCA() (*x509.Certificate, error) {
 	return ca, nil
 }
 
-// noAuthority marks an error as errNoAuthority without changing its text. It does not unwrap: a missing authority must
-// not look like a node that has yet to enrol.
+// missingCAError marks an error as errMissingCA without changing its text. It does not unwrap: a missing CA must not
+// look like a node that has yet to enroll.
 type noAuthority struct{ error }
 
 func (noAuthority) Is(target error) bool { return target == errNoAuthority || target == ErrUnusable }
@@ -182,8 +182,8 @@ func (c *Client) Accepts(creds *Credentials) bool {
 	return c.trust.checkPin(creds.ca) == nil && time.Now().Before(creds.Current().Leaf.NotAfter)
 }
 
-// EnrolAnew gets the node another certificate for another key, though the one in dir has not expired: the control plane
-// has revoked it. What is in dir stays until then.
+// EnrolAnew enrolls again with a new key, although the certificate in dir has not expired: the control plane has
+// revoked it. The files in dir stay until the new certificate is issued.
 func EnrolAnew(ctx context.Context, dir string, client *Client, tokenFile string, id identity.Identity) (*Credentials, error) {
 	token, err := readTokenFile(tokenFile)
 	if err != nil {
@@ -281,7 +281,7 @@ func (c *Credentials) reload(now time.Time) {
 	c.current, c.stat, c.fault = *pair, stat, ""
 }
 
-// Overdue says why the certificate could not be renewed the last time that it was due; it is empty if it was.
+// RenewalError returns why the last due renewal failed; empty if it succeeded.
 func (c *Credentials) Overdue() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -55,13 +55,12 @@ func (o IssueOptions) validate(id identity.Identity) error {
 	return errors.Join(errs...)
 }
 
-// Issue returns a certificate, in DER, for a node with the public key pub. The caller has verified that the node
-// holds the key and is who id says.
+// Issue returns a certificate, in DER, for a node with the public key pub. The caller has verified that the node has
+// the private key and the identity id.
 //
-// The identity is the certificate's one URI name; the subject is empty. Every
-// node may authenticate as a client, control-plane nodes as a server too.
-// Certificates stay small because each record in the overlay carries its
-// publisher's, in one UDP packet.
+// The identity is the certificate's one URI name; the subject is empty. Every node may authenticate as a client,
+// control-plane nodes as a server too. Certificates stay small because each gossip record carries its publisher's, in
+// one UDP packet.
 func (ca *CA) Issue(pub crypto.PublicKey, id identity.Identity, o IssueOptions) ([]byte, error) {
 	if err := errors.Join(id.Validate(), checkPublicKey(pub), o.validate(id)); err != nil {
 		return nil, fmt.Errorf("issue certificate for %s: %w", id, err)

@@ -29,8 +29,8 @@ func newNodeKey() (crypto.Signer, error) {
 	return key, err
 }
 
-// checkPublicKey accepts the key types that a node may have. Call it before verifying any signature: the cost of
-// verifying with a stranger's RSA key is the stranger's choice.
+// checkPublicKey accepts the key types that a node may have. Call it before verifying any signature: with RSA, an
+// untrusted client could choose the cost of the verification.
 func checkPublicKey(pub crypto.PublicKey) error {
 	switch k := pub.(type) {
 	case ed25519.PublicKey:

@@ -18,15 +18,15 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// LedgerFile is what a control-plane node calls the file of its [Ledger], beside that of its tokens.
+// LedgerFile is the file name of a control-plane node's [Ledger], in the directory of its tokens.
 const LedgerFile = "certificates.json"
 
 // ErrRevoked says that a certificate is refused though it has not expired.
 var ErrRevoked = errors.New("certificate has been revoked")
 
-// A Ledger is what a control-plane node remembers of workers' certificates: whose are refused, and by which key each was
-// renewed. It is a JSON file of mode 0600, which several processes of one machine may share. Each control-plane node has
-// its own; [Revocations] exchanges the refusals. The zero value remembers nothing. Safe for concurrent use.
+// A Ledger is a control-plane node's record of workers' certificates: which are revoked, and with which key each was
+// renewed. It is a JSON file of mode 0600, which several processes of one machine may share. Each control-plane node
+// has its own; [Revocations] exchanges the revocations. The zero value records nothing. Safe for concurrent use.
 type Ledger struct {
 	// Path is the file. It need not exist; its directory must.
 	Path string
@@ -36,14 +36,15 @@ type Ledger struct {
 	read ledgerFile  // guarded by mu
 }
 
-// A Refusal ends a node's certificates: those that go back to an enrolment until a time, however often they were renewed.
+// A Revocation revokes a node's certificates that stem from an enrollment up to a time, however often they were
+// renewed.
 type Refusal struct {
 	Node   string    `json:"node"`
 	Until  time.Time `json:"until"`
 	Reason string    `json:"reason"`
 }
 
-// renewal is by which key a certificate was renewed.
+// renewal records the key with which a certificate was renewed.
 type renewal struct {
 	KeyHash string    `json:"keyHash"` // SHA-256, hexadecimal
 	Expires time.Time `json:"expires"` // of the certificate that was renewed
@@ -56,11 +57,11 @@ type ledgerFile struct {
 	Renewed map[string]renewal `json:"renewed,omitempty"` // by serial number
 }
 
-// keepRefusals is how long a refusal can matter: a certificate that another control-plane node renewed the moment before
-// lives for a year.
+// revocationRetention is how long a revocation can matter: a certificate that another control-plane node renewed just
+// before it lives for a year.
 const keepRefusals = 2 * DefaultLifetime
 
-// Refuse refuses the certificates of a node that go back to an enrolment until now.
+// Revoke records a revocation.
 func (l *Ledger) Refuse(r Refusal) error {
 	err := l.change(func(f *ledgerFile) { f.refuse(r) })
 	if err != nil {
@@ -69,7 +70,7 @@ func (l *Ledger) Refuse(r Refusal) error {
 	return nil
 }
 
-// Merge adds the refusals of another ledger.
+// Merge adds the revocations of another ledger.
 func (l *Ledger) Merge(refusals []Refusal) error {
 	return l.change(func(f *ledgerFile) {
 		for _, r := range newerThan(refusals, f.Refused) {
@@ -83,7 +84,7 @@ func (f *ledgerFile) refuse(r Refusal) {
 	f.Refused = append(f.Refused, r)
 }
 
-// Refusals returns all refusals, oldest first.
+// Revocations returns all revocations, oldest first.
 func (l *Ledger) Refusals() ([]Refusal, error) {
 	f, err := l.load()
 	if err != nil {
@@ -94,8 +95,8 @@ func (l *Ledger) Refusals() ([]Refusal, error) {
 	return all, nil
 }
 
-// Check returns an error that wraps ErrRevoked if the certificate of id is refused. While the file cannot be read, what was
-// read last counts, or nothing: to refuse all would cut off every worker. [Ledger.Refusals] tells of that.
+// Check returns an error that wraps ErrRevoked if the certificate of id is revoked. While the file cannot be read, the
+// last contents apply, or none: rejecting all would cut off every worker. [Ledger.Revocations] returns the read error.
 func (l *Ledger) Check(id identity.Identity, cert *x509.Certificate) error {
 	if l == nil || l.Path == "" {
 		return nil
@@ -113,13 +114,13 @@ func (f *ledgerFile) check(id identity.Identity, cert *x509.Certificate) error {
 	return nil
 }
 
-// errEarly refuses a renewal long before it is due. Nodes ask at two thirds of a certificate's life; who asks at once is
-// somebody who wants to have a certificate of a year before the theft is noticed, and then the next.
+// errRenewalTooEarly rejects a renewal long before it is due. Nodes renew at two thirds of a certificate's life; a
+// thief would renew at once, to get a fresh year before the theft is noticed.
 var errEarly = errors.New("a certificate cannot be renewed before half of its lifetime has passed")
 
-// renew notes that a certificate is being renewed for a key. A certificate has one successor: if another key asks,
-// two parties have the certificate, nobody can tell which is the node, and both are refused from then on. The same key
-// may ask again, since its answer may have been lost.
+// recordRenewal records that a certificate is being renewed for a key. A certificate has one successor: if a second key
+// asks, two parties have the certificate, the node cannot be identified, and both are revoked. The same key may ask
+// again, since the response may have been lost.
 func (l *Ledger) renew(id identity.Identity, cert *x509.Certificate, key crypto.PublicKey, now time.Time) error {
 	if l == nil || l.Path == "" {
 		return nil
@@ -212,8 +213,8 @@ func (l *Ledger) change(fn func(*ledgerFile)) error {
 	return writeFile(l.Path, append(data, '\n'), 0o600)
 }
 
-// A worker's serial number says when the node enrolled, and each renewal hands that on: it is by its enrolment that a
-// stolen certificate is refused, whatever has become of it since. Serial numbers of other certificates are shorter.
+// A worker's serial number encodes when the node enrolled, and each renewal preserves that, so that a stolen
+// certificate can be revoked with all its renewals. Serial numbers of other certificates are shorter.
 const (
 	serialLen         = 8
 	enrolledSerialLen = 12
@@ -235,8 +236,8 @@ func serialOf(random []byte, enrolled time.Time) *big.Int {
 	return new(big.Int).SetBytes(random)
 }
 
-// enrolledAt returns when the node that has a worker's certificate enrolled. Certificates of before serial numbers said
-// it count from their own issue.
+// enrolledAt returns when the node with a worker's certificate enrolled. For an older certificate, whose serial number
+// does not encode it, that is the time of issue.
 func enrolledAt(cert *x509.Certificate) time.Time {
 	b := cert.SerialNumber.Bytes()
 	if len(b) != enrolledSerialLen || b[0] != enrolledMark {

@@ -157,7 +157,7 @@ func TestARevokedNodeIsRefusedHoweverOftenItRenewed(t *testing.T) {
 	}
 }
 
-// Certificates of before serial numbers said when a node enrolled count from their issue.
+// Older certificates, whose serial numbers lack the enrollment time, count from their issue.
 func TestACertificateOfAnEarlierReleaseCanBeRevoked(t *testing.T) {
 	leaf := *certFor(t, testCA(t, time.Now().Add(-2*time.Hour), 0), controlPlane("cp"), IssueOptions{}).Leaf // has a short serial number
 	if got := enrolledAt(&leaf); !got.Equal(leaf.NotBefore.Add(backdate)) {

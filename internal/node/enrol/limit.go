@@ -8,7 +8,7 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// maxSources bounds the memory that strangers can make the limiter use.
+// maxSources bounds the memory that unauthenticated clients can make the limiter use.
 const maxSources = 4096
 
 // limiter limits the request rate of each source, or of each node where those are the keys. Sources beyond maxSources share one bucket, so a flood from many

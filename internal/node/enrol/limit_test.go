@@ -103,7 +103,7 @@ func TestTheLimiterCountsAHostOnceAndStaysBounded(t *testing.T) {
 	}
 }
 
-// Workers that come through one address, a load balancer's, share it with every stranger there.
+// Workers behind one address, a load balancer's, share it with every unauthenticated client there.
 func TestWhoHasATokenOrACertificateIsCountedApartFromStrangers(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newCluster(t, "cp1")[0]

@@ -81,9 +81,8 @@ type pipeAddr struct{}
 func (pipeAddr) Network() string { return "pipe" }
 func (pipeAddr) String() string  { return "pipe" }
 
-// memConn is one end of a connection in memory. Unlike net.Pipe's it buffers
-// what is written, as a kernel does: two ends of TLS that say goodbye at the
-// same time would wait for each other.
+// memConn is one end of a connection in memory. Unlike net.Pipe it buffers writes, as a kernel does: two ends of TLS
+// that close at the same time would otherwise deadlock.
 type memConn struct {
 	in, out *stream
 

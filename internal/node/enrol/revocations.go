@@ -29,7 +29,8 @@ type revocationList struct {
 type Revocations struct {
 	// Ledger has the node's revocations. Required.
 	Ledger *Ledger
-	// Tokens loses those of a revoked worker, by which it could enrol again. Nil if the node enrols nobody.
+	// Tokens is the store from which a revoked worker's tokens are removed, so that it cannot enroll again. Nil if the
+	// node does not enroll workers.
 	Tokens *TokenStore
 	// Verifier authenticates clients. Required.
 	Verifier identity.Verifier
@@ -119,7 +120,8 @@ func (r *Revocations) record(received []Refusal, now time.Time) (learned []Refus
 	if err != nil {
 		return nil, err
 	}
-	// One from a clock that is far ahead would lock the worker out everywhere, new tokens included, so it waits for its time.
+	// A revocation from a clock that is far ahead would lock the worker out everywhere, new tokens included, so it is
+	// ignored until its time.
 	learned = slices.DeleteFunc(newerThan(received, known), func(l Refusal) bool {
 		return !dnsSafe(l.Node) || l.Until.After(now.Add(backdate)) || now.Sub(l.Until) > keepRefusals
 	})

@@ -148,7 +148,7 @@ func TestASilentServerIsGivenUpAtItsDeadline(t *testing.T) {
 		l := p.listen("silent:1")
 		var conns []net.Conn
 		done := make(chan struct{})
-		go func() { // accepts, then says nothing
+		go func() { // accepts, then never answers
 			defer close(done)
 			for {
 				c, err := l.Accept()

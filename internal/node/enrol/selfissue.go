@@ -27,7 +27,7 @@ func (ca *CA) Readmit(dir string, id identity.Identity) error {
 	if err != nil {
 		return fmt.Errorf("readmit %s: %w", id, err)
 	}
-	// The authority vouches for what it has issued itself, for this very node.
+	// Only a certificate that this CA issued for this node is reissued.
 	was, err := ca.Verifier().Verify(pair.Leaf, pair.Leaf.NotAfter)
 	if err != nil {
 		return fmt.Errorf("readmit %s: %w", id, err)

@@ -82,11 +82,11 @@ type Server struct {
 	cfg       ServerConfig
 	strangers *limiter[netip.Prefix]
 	known     *limiter[string] // by certificate's node or token's ID
-	mentions  *rate.Limiter    // of strangers in the log
+	mentions  *rate.Limiter    // for refusals of unauthenticated clients
 	mux       *http.ServeMux
 }
 
-// NewServer returns a server, or all faults of the configuration joined.
+// NewServer returns a server, or all errors in the configuration, joined.
 func NewServer(cfg ServerConfig) (*Server, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -143,20 +143,20 @@ func (s *Server) handle(what string, decide func(*http.Request, request) (decisi
 	}
 }
 
-// What one node may ask for, by its certificate or its token, a second and at once. It needs one answer.
+// The rate limit of one node, identified by its certificate or token. It needs only one response.
 const (
 	knownRate  = 1
 	knownBurst = 20
 )
 
-// How many refusals of strangers are logged: enough to find a mistyped token, and too few to fill a disk.
+// The limit on logged refusals of unauthenticated clients: enough to find a mistyped token, and too few to fill a disk.
 const (
 	mentionEvery = 10 * time.Second
 	mentionBurst = 20
 )
 
-// allow counts a request before anything is done for it that costs more than reading it. Who has a certificate or a token
-// is counted apart from strangers, who may be behind the same address, that of a load balancer.
+// allow applies the rate limit, before any costly work. A client with a certificate or a token is limited separately
+// from unauthenticated clients, which may share its address behind a load balancer.
 func (s *Server) allow(r *http.Request, req request, now time.Time) (allowed, known bool) {
 	if id, err := RequireIdentity(r, s.cfg.CA.Verifier()); err == nil {
 		return s.known.allow(id.String(), now), true
@@ -167,7 +167,7 @@ func (s *Server) allow(r *http.Request, req request, now time.Time) (allowed, kn
 	return s.strangers.allow(sourceOf(remoteAddr(r)), now), false
 }
 
-// enrol decides about a new worker. The token is checked last, because redeeming it uses it up.
+// decideEnrollment authorizes a new worker. The token is checked last, because redeeming it uses it up.
 func (s *Server) enrol(_ *http.Request, req request) (decision, *fault) {
 	csr, id, refusal := parseCSR(req.CSR)
 	if refusal != nil {
@@ -208,7 +208,7 @@ func (s *Server) checkEnrolment(id identity.Identity) *fault {
 	return nil
 }
 
-// renew decides about a node that still has a valid certificate. It gets one with the same identity and server names
+// decideRenewal authorizes a node that still has a valid certificate to get one with the same identity and server names
 // for another key.
 func (s *Server) renew(r *http.Request, req request) (decision, *fault) {
 	id, err := RequireIdentity(r, s.cfg.CA.Verifier())

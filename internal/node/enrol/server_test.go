@@ -114,8 +114,7 @@ func TestHostileClientsGetNoCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	good := csrFor(t, key, worker("n1").String())
-	// A request whose key was swapped after signing: the sender holds another's
-	// public key, not the private one.
+	// A request whose key was swapped after signing: the sender has another node's public key, not the private one.
 	block, _ := pem.Decode([]byte(good))
 	victim, err := x509.MarshalPKIXPublicKey(mustKey(t).Public())
 	if err != nil {

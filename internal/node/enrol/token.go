@@ -84,7 +84,6 @@ func (t Token) String() string { return t.ID + ".(secret)" }
 // GoString returns the token without its secret.
 func (t Token) GoString() string { return fmt.Sprintf("enrol.Token(%s)", t) }
 
-// hash is what is stored of the secret. Plain SHA-256 rather than bcrypt: a slow hash protects passwords that people
-// chose, but 160 random bits cannot be guessed at any speed, and the server would pay for the slowness whenever a
-// stranger sends it anything.
+// hash is what is stored of the secret. Plain SHA-256 rather than bcrypt: a slow hash protects weak passwords, but 160
+// random bits cannot be guessed at any speed, and any client could make the server pay for the slowness.
 func (t Token) hash() [sha256.Size]byte { return sha256.Sum256(t.secret[:]) }

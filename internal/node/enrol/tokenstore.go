@@ -25,7 +25,7 @@ const (
 	// maxTokens bounds the store's file.
 	maxTokens = 10_000
 	// lockTimeout is how long a change waits for other processes. A change takes milliseconds; a lock held for longer
-	// is a fault to report.
+	// is an error.
 	lockTimeout = 5 * time.Second
 )
 
@@ -37,12 +37,12 @@ type TokenStore struct {
 	Path string
 
 	mu     sync.Mutex
-	stat   fs.FileInfo             // of the file when it was read for guesses; guarded by mu
-	byID   map[string]*storedToken // guarded by mu; nobody changes what it has
+	stat   fs.FileInfo             // of the file when lookup read it; guarded by mu
+	byID   map[string]*storedToken // guarded by mu; its values are read-only
 	failed error                   // of reading it; guarded by mu
 }
 
-// lookup returns a token, nil if there is none. It reads the file when that has changed, and not for each guess.
+// lookup returns a token, nil if there is none. It reads the file only when that has changed, not for each request.
 func (s *TokenStore) lookup(id string) (*storedToken, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,7 +56,7 @@ func (s *TokenStore) lookup(id string) (*storedToken, error) {
 	if s.stat == nil || !sameFile(stat, s.stat) || stat.Mode() != s.stat.Mode() {
 		f, err := s.read()
 		if _, ok := errors.AsType[*fs.PathError](err); ok {
-			return nil, err // the machine's fault and not the file's, such as no descriptor: it may pass
+			return nil, err // an error of the machine, not of the file, such as no descriptor: it may pass
 		}
 		s.stat, s.byID, s.failed = stat, make(map[string]*storedToken), err
 		if err == nil {
@@ -68,7 +68,7 @@ func (s *TokenStore) lookup(id string) (*storedToken, error) {
 	return s.byID[id], s.failed
 }
 
-// holds reports whether text is a token of the store, whatever has become of it, and its ID.
+// recognizes reports whether text is a token of the store, even a used or expired one, and returns its ID.
 func (s *TokenStore) holds(text string) (id string, ok bool) {
 	token, err := ParseToken(text)
 	if err != nil {
@@ -221,16 +221,16 @@ func (s *TokenStore) revokeCovered(refusals []Refusal) error {
 	})
 }
 
-// Redeem uses up a token for a node and its public key (SHA-256 of the SubjectPublicKeyInfo). Of concurrent calls,
-// one key wins. For the same node and key it succeeds again until the token expires, so that a node whose response
-// was lost can retry. The error wraps one of the ErrToken sentinels, or is a fault of the store.
+// Redeem uses up a token for a node and its public key (SHA-256 of the SubjectPublicKeyInfo). Of concurrent calls, one
+// key wins. For the same node and key it succeeds again until the token expires, so that a node whose response was lost
+// can retry. The error wraps one of the ErrToken sentinels, or is an error of the store.
 func (s *TokenStore) Redeem(text, node string, publicKeyHash [sha256.Size]byte, now time.Time) error {
 	token, err := ParseToken(text)
 	if err != nil {
 		return fmt.Errorf("redeem token: %w", ErrTokenUnknown)
 	}
 	key := hex.EncodeToString(publicKeyHash[:])
-	// First without the lock: a stranger's guesses must not hold up the nodes that have a token. The file is replaced
+	// First without the lock: invalid guesses must not delay the nodes that have a token. The file is replaced
 	// atomically, so it is read whole.
 	t, err := s.lookup(token.ID)
 	if err == nil {

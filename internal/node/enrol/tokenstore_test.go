@@ -318,7 +318,7 @@ func TestOfProcessesThatRaceForATokenOneWins(t *testing.T) {
 	}
 	codes := map[int]int{}
 	for _, cmd := range procs {
-		_ = cmd.Wait() // the exit code says it all
+		_ = cmd.Wait() // only the exit code matters
 		codes[cmd.ProcessState.ExitCode()]++
 	}
 	if diff := cmp.Diff(map[int]int{0: 1, 1: n - 1}, codes); diff != "" {

@@ -65,7 +65,7 @@ const (
 	kindInternal     = "internal"
 )
 
-// fault is why a request was not granted, at the server and decoded by the client.
+// apiError is why a request was not granted, at the server and decoded by the client.
 type fault struct {
 	status  int
 	kind    string
@@ -80,7 +80,7 @@ type errorBody struct {
 	} `json:"error"`
 }
 
-// Error describes the fault. The message may come from the network, so it is quoted and truncated.
+// Error implements error. The message may come from the network, so it is quoted and truncated.
 func (f *fault) Error() string { return fmt.Sprintf("%.40s: %.200q", f.kind, f.message) }
 
 // Is maps kinds on the wire to the sentinels that callers branch on.
@@ -117,7 +117,7 @@ func (f *fault) knowsToken() bool {
 	return false
 }
 
-// tokenFault maps an error of the token store to a fault; nil if err is not about the token.
+// tokenAPIError maps an error of the token store to an apiError; nil if err is not about the token.
 func tokenFault(err error) *fault {
 	switch {
 	case errors.Is(err, ErrTokenUnknown):
@@ -156,7 +156,7 @@ func parseCSR(text string) (*x509.CertificateRequest, identity.Identity, *fault)
 		if kind == kindIdentity {
 			status = http.StatusForbidden
 		}
-		// Truncated: the text goes to the log and may quote 16 KiB of a stranger's choosing.
+		// Truncated: the text goes to the log and may quote 16 KiB of untrusted input.
 		return nil, identity.Identity{}, &fault{status, kind, fmt.Sprintf("%.200s", fmt.Sprintf(format, args...))}
 	}
 	der, err := decodeCSR(text)

@@ -20,8 +20,8 @@ type Config struct {
 	// addresses; no name is resolved.
 	ServerName string
 
-	// Roots holds the cluster's certificate authority. It is required: the
-	// system's roots say nothing about a cluster's API servers.
+	// Roots has the cluster's certificate authority. Required: the system's roots do not apply to a cluster's API
+	// servers.
 	Roots *x509.CertPool
 
 	// Path is the path of the requests. Default "/readyz", which an API server fails as soon as it begins to shut
@@ -57,8 +57,8 @@ type Config struct {
 	Rise int
 
 	// ClientCertificate returns the certificate to present to servers that request one. Nil presents none: an API
-	// server without anonymous access then answers 401 even while it is not ready, and counts as up. It is called for
-	// each connection; if set, a server that says 401 is asked over a new one each time.
+	// server without anonymous access then returns 401 even while it is not ready, and counts as up. It is called for
+	// each connection; if set, each check after a 401 uses a new connection.
 	ClientCertificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)
 
 	// Dial opens a TCP connection; it must return soon after the context ends. Nil means net.Dialer.
@@ -83,7 +83,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// validate returns all faults of a Config that has its defaults, joined.
+// validate returns all errors of a Config that has its defaults, joined.
 func (c Config) validate() error {
 	var errs []error
 	fault := func(bad bool, format string, args ...any) {

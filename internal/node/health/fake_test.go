@@ -102,9 +102,9 @@ type server struct {
 	status      int   // what it answers
 	refuses     bool  // new connections are refused
 	vanished    bool  // nothing answers any more, on connections old or new
-	fails       error // what this node's kernel says to a dial; connections end
-	silentSince bool  // connections open, but nothing is said on them, not even TLS
-	swallow     int   // requests that get lost, whatever else holds
+	fails       error // the error of this node's kernel for a dial; connections end
+	silentSince bool  // connections open, but get no response, not even to TLS
+	swallow     int   // requests that get lost, regardless of the other settings
 	closes      bool  // closes each connection once it has been idle for 300 ms
 
 	dials, requests int

@@ -1,23 +1,22 @@
 // Package health checks which API servers are ready.
 //
-// A [Checker] sends an HTTPS request to every target once an interval, on a connection that it keeps open, and at
-// once when a failed connection to the target is reported. A target that is up and not in use on this node is checked
-// every third interval. Certificates are verified against the cluster's own authority and server name, so an address
-// where another program answers is down.
+// A [Checker] sends an HTTPS request to every target once an interval, on a connection that it keeps open, and at once
+// when a failed connection to the target is reported. A target that is up and not in use on this node is checked every
+// third interval. Certificates are verified against the cluster's own CA and server name, so an address where another
+// program answers is down.
 //
 // The package does not decide which servers to use, nor what to do if all are down: package endpoint does.
 //
-// What callers rely on, for servers in use and the default times:
-//
-//   - a server that vanishes is down within 2 s, one that accepts connections but does not respond within 2.5 s, one
-//     that refuses them within 1.5 s; one that is not ready is draining at the next check;
-//   - no single lost probe, closed connection or report makes a server down;
-//   - servers that fall silent together are down together, never one by one, and when this node hears one of them again
-//     the others are unknown until they are checked;
-//   - that this node has no way to a server is a verdict on the server only while it reaches others, and that it has no
-//     descriptor or memory to ask with is none;
-//   - a server that answers on a connection that it has, and on no new one, is draining and not down;
-//   - any response that shows a working server, such as 401, counts as up.
+// Callers can rely on the following, for servers in use and the default times:
+//   - A server that vanishes is down within 2 s, one that accepts connections but does not respond within 2.5 s, one
+//     that refuses them within 1.5 s; one that is not ready is draining at the next check.
+//   - No single lost probe, closed connection or report makes a server down.
+//   - Servers that fall silent together are marked down together, and when one of them responds again the others are
+//     unknown until they are checked.
+//   - An unreachable server is judged on its own only while this node reaches others. A lack of descriptors or memory
+//     on this node yields no verdict.
+//   - A server that answers on an existing connection, but on no new one, is draining, not down.
+//   - Any response that shows a working server, such as 401, counts as up.
 package health
 
 import (
@@ -39,9 +38,9 @@ import (
 type Result struct {
 	// Health is Unknown until the first verdict.
 	Health endpoint.Health
-	// Reason is a short explanation, for people.
+	// Reason is a short explanation of Health.
 	Reason string
-	// Silent says that the verdict rests on nothing having come back in time.
+	// Silent means that the verdict is based on a timeout.
 	Silent bool
 	// Unreachable says that the server is down, and does not even answer a SYN.
 	Unreachable bool
@@ -62,9 +61,9 @@ type Checker struct {
 	mu        sync.Mutex
 	targets   map[netip.AddrPort]*target
 	results   map[netip.AddrPort]Result    // same keys as targets
-	lastHeard map[netip.AddrPort]time.Time // when anything last came from a target
+	lastHeard map[netip.AddrPort]time.Time // when a target last responded in any way
 	withheld  map[*target]verdict          // verdicts not published yet; see publishVerdict
-	heard     chan struct{}                // closed when a target is heard; nil while nobody waits
+	heard     chan struct{}                // closed when a target responds; nil while no goroutine waits
 }
 
 // New returns a Checker without targets. It fails if cfg is not usable.

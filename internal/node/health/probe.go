@@ -107,7 +107,7 @@ func (p *prober) probe(ctx context.Context, addr netip.AddrPort, kept *link, lim
 		return o.classifyError(&fault{p.path, err}, limit), nil, 0
 	}
 	o.kind, o.reason = p.classifyStatus(status)
-	// Who one is, is settled with the connection: a certificate that came or was renewed since is shown on a new one.
+	// The client's identity is fixed per connection: a new or renewed certificate needs a new connection.
 	unknown := status == http.StatusUnauthorized && p.tls.GetClientCertificate != nil
 	if !reusable || unknown || o.kind != answered {
 		l.close()
@@ -124,7 +124,7 @@ func (p *prober) classifyStatus(status int) (kind, string) {
 	switch status {
 	case http.StatusNotFound:
 		// kops-controller has /healthz from kOps 1.36 on (v1.35.2:cmd/kops-controller/pkg/server/server.go:123). Its
-		// certificate has shown what it is.
+		// certificate has identified it.
 		if path == "/healthz" && strings.HasPrefix(p.tls.ServerName, "kops-controller.internal.") {
 			return answered, "/healthz returns 404, which is normal before kOps 1.36"
 		}
@@ -154,8 +154,8 @@ type fault struct {
 func (f *fault) Error() string { return f.stage + ": " + f.err.Error() }
 func (f *fault) Unwrap() error { return f.err }
 
-// classifyError returns o with kind and reason of a failed probe. Reasons have nothing that differs from probe to
-// probe, so that a lasting fault is logged once.
+// classifyError returns o with the kind and reason of a failed probe. Reasons contain nothing that differs from probe
+// to probe, so that a lasting error is logged once.
 func (o outcome) classifyError(f *fault, limit time.Duration) outcome {
 	var verify *tls.CertificateVerificationError
 	if errors.As(f.err, &verify) {

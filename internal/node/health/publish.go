@@ -17,18 +17,18 @@ type verdict struct {
 	rtt         time.Duration
 	silentSince time.Time // start of the first probe without any response; zero if the last had one
 	lost        bool      // see outcome
-	witnessed   bool      // another server had been heard since silentSince when the last probe began
+	witnessed   bool      // when the last probe began, another server had responded since silentSince
 }
 
 // publishVerdict makes a verdict on t its result, unless t is no longer a target.
 //
-// The verdict that a server has fallen silent is withheld until another server has been heard since, or all have
-// fallen silent: then the fault is more likely here, and all must become Down at once. Otherwise a node whose network
+// The verdict that a server has fallen silent is withheld until another server has responded since, or all have fallen
+// silent: then the cause is more likely on this node, and all must become Down at once. Otherwise a node whose network
 // fails for a moment, or a control plane too busy to answer any check in time, would lose one server after the other,
 // each with all its connections (k3s#10240).
 //
-// When such a node hears somebody again, what it thought of the others is worth nothing: they are Unknown and checked
-// at once, for their silence was this node's.
+// When such a node gets a response again, the other unreachable servers become Unknown and are checked at once, since
+// this node's network caused their silence.
 func (c *Checker) publishVerdict(t *target, v verdict) {
 	c.mu.Lock()
 	if c.targets[t.addr] != t {
@@ -63,8 +63,7 @@ func (c *Checker) allDown() bool {
 	return true
 }
 
-// forgetSilence makes the servers Unknown that are down for their silence alone, but for heard, and has them checked
-// now. The caller holds mu.
+// resetUnreachable makes the unreachable servers, except heard, Unknown, and has them checked now. The caller holds mu.
 func (c *Checker) forgetSilence(heard *target) (news bool) {
 	for _, t := range c.targets {
 		if t != heard && t.lost {
@@ -75,7 +74,6 @@ func (c *Checker) forgetSilence(heard *target) (news bool) {
 	return news
 }
 
-// markHeard records that something came from a target now.
 func (c *Checker) markHeard(t *target) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,14 +86,14 @@ func (c *Checker) markHeard(t *target) {
 	}
 }
 
-// heardOther reports whether a server other than t has been heard since a time that is not zero.
+// otherRespondedSince reports whether a server other than t has responded since the given time; false if that is zero.
 func (c *Checker) heardOther(t *target, since time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !since.IsZero() && c.othersHeard(t, since)
 }
 
-// othersHeard is heardOther for callers that hold mu.
+// otherRespondedSinceLocked is otherRespondedSince for callers that hold mu.
 func (c *Checker) othersHeard(t *target, since time.Time) bool {
 	for addr, at := range c.lastHeard {
 		if addr != t.addr && at.After(since) {
@@ -108,8 +106,8 @@ func (c *Checker) othersHeard(t *target, since time.Time) bool {
 // witnessDelay is how long the second probe of a silent server waits for another server's answer.
 const witnessDelay = 100 * time.Millisecond
 
-// awaitWitness waits a moment until another server is heard, which proves that this node's network works before t is
-// probed once more.
+// awaitOtherResponse waits briefly until another server responds, which shows that this node's network works before t
+// is probed again.
 func (c *Checker) awaitWitness(ctx context.Context, t *target) {
 	late := time.NewTimer(witnessDelay)
 	defer late.Stop()
@@ -180,7 +178,7 @@ func (c *Checker) releaseWithheld() (news bool) {
 
 // setResult makes a verdict the result of t, logs a change, and reports whether there was one. The caller holds mu.
 func (c *Checker) setResult(t *target, v verdict) (news bool) {
-	// Whether the kernel or a time-out says that nothing comes back changes from probe to probe, and means the same.
+	// Whether the kernel or a timeout reports an unreachable server changes from probe to probe, and means the same.
 	same := t.lost && v.lost
 	t.lost = v.lost && v.health == endpoint.Down
 	was := c.results[t.addr]

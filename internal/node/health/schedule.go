@@ -13,7 +13,7 @@ import (
 const unusedEvery = 3
 
 // tick starts the checks that are due. All start together, because most of the cost of a check on an idle machine is
-// waking up. Whether a target is in use is looked at on every tick: once it is, it must be checked like any other.
+// waking up. Whether a target is in use is evaluated on every tick: once it is, it must be checked like any other.
 func (c *Checker) tick() {
 	unused := c.unused()
 	c.mu.Lock()

@@ -52,7 +52,7 @@ func (t *target) run(ctx context.Context, c *Checker) {
 			return
 		}
 		if o.noConn && c.answeredOthers(t, began) {
-			// It is busy, and has answered others meanwhile.
+			// The server is busy: it has answered other clients meanwhile.
 			t.silentSince = time.Time{}
 			c.markHeard(t)
 			sleep(ctx, recheckDelay)
@@ -108,7 +108,7 @@ func (t *target) closeKept() {
 	}
 }
 
-// setAside has the next probe open a new connection, and keeps the old one for servesOlder.
+// retireConn makes the next probe open a new connection, and keeps the old one for answersOnOldConn.
 func (t *target) setAside() {
 	if t.keptConn != nil {
 		t.closeOlder()
@@ -123,8 +123,8 @@ func (t *target) closeOlder() {
 	}
 }
 
-// servesOlder reports whether a server that is silent on new connections answers on one from before. Then it is too busy
-// to accept, or told to end, and does not hang.
+// answersOnOldConn reports whether a server that is silent on new connections answers on an older one. Then it is not
+// hung, but too busy to accept, or shutting down.
 func (t *target) servesOlder(ctx context.Context, c *Checker) bool {
 	if t.olderConn == nil {
 		return false

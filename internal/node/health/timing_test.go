@@ -83,9 +83,8 @@ func becomes(t *testing.T, c *health.Checker, want endpoint.Health) time.Duratio
 	return time.Since(began)
 }
 
-// The promise of the package comment, for faults at every moment between two
-// checks and a server that leaves no connection to ask over. The jitter differs
-// from run to run; the bounds must hold for all.
+// The promise of the package comment, for failures at every moment between two checks and a server that leaves no
+// connection to reuse. The jitter differs from run to run; the bounds must hold for all.
 func TestVerdictComesInTime(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -291,8 +290,7 @@ func TestAServerThatIsNotInUseIsAskedEveryThirdTimeWhileItIsUp(t *testing.T) {
 	})
 }
 
-// The promise of how soon a dead server is found holds from the moment that
-// somebody uses it, wherever that falls between two turns.
+// The bound on detecting a dead server applies from the moment that it is used, wherever that falls between two ticks.
 func TestAServerThatComesIntoUseIsWatchedAsAnyOther(t *testing.T) {
 	var longest time.Duration
 	for offset := time.Duration(0); offset < 3*time.Second; offset += 100 * time.Millisecond {
@@ -429,7 +427,7 @@ func TestReportsDoNotSpeedUpChecksOfServersThatAreDown(t *testing.T) {
 func TestLastingFaultIsLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := newAuthority(t)
-		// What Go says about an ended certificate holds the time of day.
+		// Go's error for an expired certificate contains the current time.
 		n := newNetwork(ca.server(serverName, time.Now().Add(-time.Hour)), first)
 		var log bytes.Buffer
 		c, err := health.New(health.Config{

@@ -11,10 +11,10 @@ type kind uint8
 
 const (
 	answered kind = iota // it works
-	declined             // it responded that it wants no new work
+	declined             // it responded with a status of 500 or above
 	impostor             // something else responded: wrong certificate or unknown path
 	silent               // no response: refused, broken or timed out
-	unasked              // this node had no descriptor or memory to ask with: no verdict on anybody
+	unasked              // this node had no descriptor or memory for the probe: no verdict
 )
 
 // outcome is the result of one probe.
@@ -22,7 +22,7 @@ type outcome struct {
 	kind     kind
 	reason   string
 	kept     bool // over a connection that had worked before
-	timedOut bool // silent because nothing came back, or because no way leads there
+	timedOut bool // silent because nothing came back, or because there is no route
 	noConn   bool // timedOut before the connection was established
 	lost     bool // timedOut, and not even the machine's kernel answered
 }

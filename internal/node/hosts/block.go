@@ -23,7 +23,7 @@ import (
 // span is a range of bytes, made of whole lines.
 type span struct{ start, end int }
 
-// layout says which parts of a hosts file are ours; the rest is foreign.
+// sections records which parts of a hosts file Muster manages; the rest is foreign.
 type layout struct {
 	// ours are the spans that we own, in file order and without overlap: blocks, and strays with their runs.
 	ours []span
@@ -33,7 +33,7 @@ type layout struct {
 	blocks int
 	// lines are the lines in ours that are not guards, without line ends.
 	lines []string
-	// faults says what is broken, one clause each.
+	// problems describes what is broken, one clause each.
 	faults []string
 }
 

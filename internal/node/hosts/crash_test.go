@@ -122,7 +122,7 @@ func TestACallThatFailsLeavesTheOldOrTheNewFile(t *testing.T) {
 			w.checkRestart(s, before, when)
 			return true
 		}
-		opening := fsys.hit // what goes wrong with the state directory then is for the first write to mend
+		opening := fsys.hit // the first write fixes what goes wrong with the state directory then
 		res, err := s.act(t, f)
 		if got := w.content(); got != old && got != next || res.Changed && got != next {
 			t.Fatalf("%s with %v: result %+v, the file is\n%q", when, err, res, got)

@@ -38,8 +38,8 @@ func (e Entry) validate() error {
 	return errors.Join(faults...)
 }
 
-// valid returns the entries that a block can have, and what is wrong with the others: one that cannot be written must
-// not keep the rest out of the file.
+// filterValid returns the valid entries, and the errors of the others: an invalid entry must not keep the rest out of
+// the file.
 func valid(entries []Entry) (good []Entry, faults error) {
 	for _, e := range entries {
 		if err := e.validate(); err != nil {
@@ -81,8 +81,7 @@ func isNameByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_'
 }
 
-// blockLines returns the lines that stand between the guards, without line ends, or all faults of the entries
-// joined.
+// blockLines returns the lines between the guards, without line ends, or all errors of the entries, joined.
 func blockLines(entries []Entry) ([]string, error) {
 	if len(entries) == 0 {
 		return nil, ErrEmpty

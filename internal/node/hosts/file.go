@@ -31,8 +31,8 @@ type Config struct {
 	Create bool
 	// OpenFile, if set, opens the hosts file for writing instead of this process, which may lack the right to.
 	OpenFile func() (*os.File, error)
-	// Watch lets a Keeper notice at once that another program has replaced or written the file, where the system can
-	// tell. Otherwise, and besides, it looks every five seconds.
+	// Watch lets a Keeper notice at once that another program has replaced or written the file, where the system
+	// supports that. The Keeper also polls every five seconds.
 	Watch bool
 	// WriteBeforeSync makes a change visible before anything is synced to disk, which can take seconds on a busy node. The
 	// journal still repairs a write that was killed. It does not repair one that the kernel had begun to flush by itself when
@@ -55,7 +55,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// validate returns all faults of a Config that has its defaults.
+// validate returns all errors of a Config that has its defaults.
 func (c Config) validate() error {
 	var faults []error
 	if !filepath.IsAbs(c.Path) {
@@ -85,7 +85,7 @@ type File struct {
 	journalPending bool
 	// unrecorded says that last is in the file, but its record is not on disk.
 	unrecorded bool
-	// looked is the file when Check last found nothing wrong with it.
+	// lastChecked is the file's metadata when Check last found it intact.
 	looked looked
 	closed bool
 }
@@ -209,8 +209,8 @@ func (f *File) Remove(ctx context.Context) error {
 	return nil
 }
 
-// Foreign reports whether the file has a block of which the state directory knows nothing: one that kOps wrote, or
-// protokube, and that programs of theirs may depend on. A file that is missing has none.
+// HasForeignBlock reports whether the file has a block of which the state directory has no record: one that kOps or
+// protokube wrote, and that their programs may depend on. A missing file has none.
 func (f *File) Foreign() (bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -265,15 +265,15 @@ func (f *File) Check() (drifted bool, err error) {
 	return false, nil
 }
 
-// looked is what a file was like at a time.
+// statSnapshot is a file's metadata at one time.
 type looked struct {
 	info fs.FileInfo
 	at   time.Time
 }
 
-// isStill reports whether the file that is info now has not changed since, so that a large one need not be read every
-// few seconds. A file that was written within a second of the look may have been written again in the same tick of the
-// file system's clock.
+// isUnchanged reports whether the file, now described by info, has not changed since the snapshot, so that a large file
+// need not be read every few seconds. A file that was written within a second of the snapshot may have been written
+// again in the same tick of the file system's clock.
 func (l looked) isStill(fsys fileSystem, info fs.FileInfo) bool {
 	return l.info != nil && fsys.SameFile(l.info, info) && l.info.Size() == info.Size() &&
 		!info.ModTime().IsZero() && l.info.ModTime().Equal(info.ModTime()) && l.at.Sub(info.ModTime()) > time.Second

@@ -36,7 +36,7 @@ type handle interface {
 
 type osFS struct {
 	hosts string                   // the file that open opens for writing
-	open  func() (*os.File, error) // nil where this process may
+	open  func() (*os.File, error) // nil if this process may open it itself
 }
 
 func (o osFS) OpenFile(name string, flag int, perm fs.FileMode) (handle, error) {

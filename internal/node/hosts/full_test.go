@@ -31,7 +31,7 @@ func TestTheBlockIsWrittenThoughTheStateDirectoryIsFull(t *testing.T) {
 	old, next := growing.contents(t)
 	fsys := &fullFS{w.base, w.cfg.StateDir, true}
 	f := w.mustOpen(fsys)
-	for range 3 { // it says so each time, and does nothing else
+	for range 3 { // it reports that each time, and does nothing else
 		if _, err := growing.act(t, f); !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "the hosts block was written") {
 			t.Errorf("got error %v, want one that says what is and what is not done", err)
 		}

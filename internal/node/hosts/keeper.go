@@ -73,7 +73,8 @@ func (k *Keeper) Run(ctx context.Context) error {
 	return nil
 }
 
-// writeWithoutLock leaves the state as it is, which says why there is no lock.
+// writeWithoutLock writes the block without the state directory. It does not change the Keeper's state, which has the
+// reason for the missing lock.
 func (k *Keeper) writeWithoutLock(ctx context.Context, entries []Entry) {
 	if entries, _ = valid(entries); len(entries) == 0 || !writeOnce(ctx, k.cfg, entries) {
 		return
@@ -84,12 +85,12 @@ func (k *Keeper) writeWithoutLock(ctx context.Context, entries []Entry) {
 	k.status.Written++
 }
 
-// keep keeps the block until ctx ends, or somebody has removed the lock file, which then keeps nobody out.
+// maintain keeps the block up to date until ctx ends, or until the lock file is removed, which voids the lock.
 func (k *Keeper) keep(ctx context.Context, file *File) (err error) {
 	defer func() { err = errors.Join(err, file.Close()) }()
 	check := time.NewTicker(checkEvery)
 	defer check.Stop()
-	var touched <-chan struct{} // by whomever
+	var touched <-chan struct{} // by any process
 	if k.cfg.Watch {
 		w, watchErr := watch(k.cfg.Path)
 		if watchErr != nil {

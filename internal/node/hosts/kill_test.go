@@ -35,8 +35,8 @@ func childConfig(dir string) Config {
 	return Config{Path: filepath.Join(dir, "hosts"), StateDir: filepath.Join(dir, "state")}
 }
 
-// writeForEver is the life of the child: it writes the two blocks in turn and says so after each, until it is
-// killed. It ends by itself when its standard input does, so that it never outlives the test.
+// writeForEver is the child process: it writes the two blocks in turn and reports each, until it is killed. It exits
+// when its standard input is closed, so that it never outlives the test.
 func writeForEver(dir string) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	gone := make(chan struct{})
@@ -121,7 +121,7 @@ func killWriter(t *testing.T, dir string, writes int, delay time.Duration) {
 	lines := bufio.NewScanner(stdout)
 	for range writes {
 		if !lines.Scan() {
-			break // it ended by itself; Wait below says why
+			break // it exited by itself; Wait below reports why
 		}
 	}
 	time.Sleep(delay)

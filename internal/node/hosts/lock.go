@@ -45,7 +45,7 @@ func tryLock(path string) (*lock, error) {
 		err = ErrLocked
 	}
 	if err == nil {
-		// The process id is for people; the lock does not depend on it, nor on room for it on the disk.
+		// The process ID is informational; the lock depends neither on it nor on disk space for it.
 		_ = errors.Join(file.Truncate(0), writeAt(file, strconv.Itoa(os.Getpid())+"\n"))
 	}
 	if errors.Is(err, ErrLocked) {

@@ -12,19 +12,19 @@ import (
 	"github.com/muster-dev/muster/internal/disk/flock"
 )
 
-// hasNoLock reports whether the state directory is without a lock file, which nobody can hold then.
+// hasNoLock reports whether the state directory has no lock file.
 func (c Config) hasNoLock() bool {
 	_, err := os.Stat(c.lockPath())
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// writeOnce makes entries the block where no lock file can be made, as on a disk without a free inode: the node needs its names more
-// than its state. Those who write so keep apart by a lock on the hosts file itself, for the time of one write. It reports
-// whether the file has changed; if not, it had the block or cannot be written either.
+// writeOnce makes entries the block where no lock file can be created, as on a disk without a free inode: the node
+// needs its names more than its state. Such writers exclude each other by a lock on the hosts file itself, for the time
+// of one write. It reports whether the file has changed; if not, it had the block already or cannot be written either.
 func writeOnce(ctx context.Context, cfg Config, entries []Entry) (changed bool) {
-	cfg.Logger = slog.New(slog.DiscardHandler) // it would say the same of the state directory each time
+	cfg.Logger = slog.New(slog.DiscardHandler) // it would log the same error of the state directory each time
 	file, err := open(cfg, osFS{hosts: cfg.Path, open: cfg.OpenFile}, func(cfg Config) (io.Closer, error) {
-		// Without waiting, which opening a pipe would.
+		// Non-blocking, in case the path is a pipe.
 		f, err := os.OpenFile(cfg.Path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 		if err != nil {
 			return nil, err
@@ -38,6 +38,6 @@ func writeOnce(ctx context.Context, cfg Config, entries []Entry) (changed bool) 
 		return false
 	}
 	defer file.Close()
-	result, _ := file.Write(ctx, entries) // it fails at least by its journal
+	result, _ := file.Write(ctx, entries) // writing the journal always fails here
 	return result.Changed
 }

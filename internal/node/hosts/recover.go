@@ -8,12 +8,11 @@ import (
 	"os"
 )
 
-// stateFault is a fault of the state directory alone, which must not keep the block out of the hosts file.
+// stateDirError is an error of the state directory alone, which must not keep the block out of the hosts file.
 type stateFault struct{ error }
 
 func (s stateFault) Unwrap() error { return s.error }
 
-// ofState marks an error as a stateFault.
 func ofState(err error) error {
 	if err == nil {
 		return nil
@@ -58,7 +57,8 @@ func (f *File) resume() error {
 	}
 }
 
-// recoverJournal is resume for an open File. After a stateFault the journal stays pending, and the block can be written.
+// recoverJournal is resume for an open File. After a stateDirError the journal stays pending, and the block can be
+// written.
 func (f *File) recoverJournal() error {
 	err := f.resume()
 	if errors.As(err, new(stateFault)) {
@@ -169,7 +169,7 @@ func (f *File) saveRecord(content []byte) error {
 	return nil
 }
 
-// forget removes the record of the last write.
+// removeRecord removes the record of the last write.
 func (f *File) removeRecord() error {
 	if err := removeFile(f.fsys, f.cfg.recordPath()); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 // Render returns content with its block replaced by one of the entries, in the order given, and in repaired what was
 // wrong with the old block ("" if nothing). Everything outside the block is kept byte for byte. Rendering the result
 // again with the same entries changes nothing. Names of one address share a line where that keeps the order of each
-// name's addresses. An empty list is refused with ErrEmpty; the faults of all entries are joined. content is not
+// name's addresses. An empty list is refused with ErrEmpty; the errors of all entries are joined. content is not
 // modified.
 func Render(content []byte, entries []Entry) (out []byte, repaired string, err error) {
 	lines, err := blockLines(entries)
@@ -115,7 +115,7 @@ func (l layout) shadowing(content []byte, entries []Entry) []string {
 	var found []string
 	outside := l.rewrite(content, nil)
 	if !mentions(outside, entries) {
-		return nil // as a file with a hundred thousand lines mostly does
+		return nil // the usual case, and cheap for a file with a hundred thousand lines
 	}
 	for _, line := range splitLines(outside) {
 		e, ok := parseLine(string(line))

@@ -14,12 +14,12 @@ import (
 	"github.com/muster-dev/muster/internal/node/notify"
 )
 
-// touchPause is the least time between two notices, so that two programs which undo each other's changes do not keep a
-// processor busy.
+// touchPause is the minimum time between two notifications, so that two programs which undo each other's changes do not
+// keep a CPU busy.
 const touchPause = 200 * time.Millisecond
 
-// A watcher notices that somebody has written a file to its end, or put another in its place. A write that is under way
-// is no notice: to repair the block then would mix with it.
+// A watcher notices when a file is closed after writing, or replaced. It ignores a write in progress, with which a
+// repair of the block would interleave.
 type watcher struct {
 	touched chan struct{} // has at most one notice waiting
 

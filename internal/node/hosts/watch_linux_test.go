@@ -62,7 +62,7 @@ func TestAFileThatIsReplacedHasTheBlockAgainAtOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		// Far less than the time between two looks, and enough for a busy machine.
+		// Far less than the poll interval, and enough for a busy machine.
 		awaitBlock(t, cfg, checkEvery/2)
 		if got := content(t, cfg); !strings.HasPrefix(got, text) {
 			t.Errorf("lines of others are lost:\n%s", got)

@@ -154,8 +154,8 @@ func (f *File) replace(c change) (applied bool, err error) {
 	defer h.Close()
 	// Set before the write: even if it fails the journal may exist, when only the fsync after the rename failed.
 	f.journalPending = true
-	// Without one, a crash within the next few system calls may cost lines of the hosts file. Not to write would cost
-	// the node its way to the API for as long as the disk is full.
+	// Without a journal, a crash within the next few system calls may lose lines of the hosts file. Not writing would
+	// cut the node off from the API for as long as the disk is full.
 	unjournaled := f.writeJournal(c)
 	if f.cfg.WriteBeforeSync && unjournaled == nil {
 		h = syncHook{h, func() { unjournaled = syncFile(f.fsys, f.cfg.journalPath()) }}

@@ -1,4 +1,4 @@
-// Package identity says who a node is: which cluster, which role, which name.
+// Package identity defines a node's identity: its cluster, role and name.
 //
 // In a certificate, an identity is a URI subject alternative name of the form muster://CLUSTER/ROLE/NODE; neither the
 // common name nor an address ever counts. The package is pure: it parses, compares and verifies identities. Package

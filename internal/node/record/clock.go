@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// Clock is a hybrid logical clock reading: milliseconds since 1970 in the upper
-// 47 bits, a counter in the lower 16. Readings compare as integers.
+// Clock is a hybrid logical clock reading: milliseconds since 1970 in the upper 47 bits, a counter in the lower 16.
+// Readings compare as integers.
 //
-// Wall seconds, which the legacy overlays use, lose the second of two writes within one second for good, as each side
-// keeps its own. A hybrid clock always moves past the readings it has seen, so two writes of a publisher never tie,
-// and it stays close to wall time, so that it can be bounded and read by people.
+// Wall seconds, which the legacy gossip protocols use, permanently lose the second of two writes within one second, as
+// each side keeps its own. A hybrid clock always moves past the readings it has seen, so two writes of a publisher
+// never tie, and it stays close to wall time, so that it can be bounded and is readable.
 type Clock int64
 
 const counterBits = 16

@@ -1,10 +1,10 @@
-// Package record defines the records that an overlay distributes: signed statements of the form
-// "this control-plane node serves this name at these addresses until then".
+// Package record defines the records that a gossip mesh distributes: signed statements of the form "this control-plane
+// node serves this name at these addresses until then".
 //
 // A [Record] is such a statement; a [Signed] is a record with the publisher's certificate and signature, the only form
-// that crosses a network; a [Set] is an overlay's state. Sets merge by taking, for each publisher and name, the
-// greater record in one total order. So merging is commutative, associative and idempotent, and peers converge
-// whatever the order of messages.
+// that is sent over a network; a [Set] is a mesh's state. Sets merge by taking, for each publisher and name, the
+// greater record in one total order. So merging is commutative, associative and idempotent, and peers converge whatever
+// the order of messages.
 //
 // The package is pure: no I/O, and time is an argument. A [Verifier] decides which publishers are accepted; nothing
 // unverified enters a Set.

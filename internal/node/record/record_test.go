@@ -238,8 +238,8 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// FuzzDecode holds Decode to its promises on any input: no panic, nothing beyond
-// the bounds, and only the one encoding of each statement is accepted.
+// FuzzDecode checks on any input: no panic, nothing beyond the bounds, and only the canonical encoding of each record
+// is accepted.
 func FuzzDecode(f *testing.F) {
 	now := time.Now()
 	node := recordtest.NewCA(f).ControlPlane(f, cluster, "cp-a")

@@ -16,7 +16,7 @@ type Key struct {
 // Key returns r's key in a Set.
 func (r Record) Key() Key { return Key{r.Name, r.Publisher} }
 
-// Set is an overlay's state: for each key the greatest record by [Signed.Compare]. The zero value is empty and ready
+// Set is a gossip mesh's state: for each key the greatest record by [Signed.Compare]. The zero value is empty and ready
 // to use. Not safe for concurrent use.
 type Set struct {
 	records map[Key]Signed
@@ -57,9 +57,9 @@ func (t Set) Equal(o Set) bool {
 }
 
 // Expire drops the records that have expired at time now, and reports whether one of them had addresses. Withdrawals
-// are kept until they expire as well: without them, an older record still on its way would bring the addresses back.
-// Records from further ahead than MaxSkew go, too. They are this node's own, from before its clock was corrected; nobody
-// else believes them, and nothing that it says now could replace them.
+// are kept until they expire as well: without them, an older record still in transit would bring the addresses back.
+// Records more than MaxSkew in the future are dropped too. They are this node's own, from before its clock was
+// corrected; no other node accepts them, and no new record could replace them.
 func (t *Set) Expire(now time.Time) (lost bool) {
 	for k, s := range t.records {
 		if !s.Expired(now) && s.Clock.Time().Sub(now) <= MaxSkew {

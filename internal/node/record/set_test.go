@@ -23,7 +23,7 @@ func statements(t *testing.T, base time.Time) *rapid.Generator[record.Signed] {
 	for _, p := range publishers {
 		nodes[p] = ca.ControlPlane(t, cluster, p)
 	}
-	// A renewed certificate says the same with other bytes.
+	// A renewed certificate gives the same record other bytes.
 	renewed := ca.ControlPlane(t, cluster, "cp-a")
 	return rapid.Custom(func(t *rapid.T) record.Signed {
 		publisher := rapid.SampledFrom(publishers).Draw(t, "publisher")

@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// Reasons for rejecting a record. The overlay counts rejections by their text, so the set is closed.
+// Reasons for rejecting a record. The gossip mesh counts rejections by their text, so the set is closed.
 var (
 	ErrIdentity  = errors.New("publisher is not a control-plane node of this cluster")
 	ErrSignature = errors.New("signature does not match")

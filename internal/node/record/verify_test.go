@@ -46,7 +46,7 @@ func TestVerify(t *testing.T) {
 	verifier := ca.Verifier(cluster, name, "api.atlas.k8s.local")
 	verifier.Networks = []netip.Prefix{netip.MustParsePrefix("172.20.0.0/16"), netip.MustParsePrefix("fd00::/8")}
 
-	// say signs a statement that change has been at.
+	// signWith signs a record after applying change to it.
 	say := func(n recordtest.Node, change func(*record.Record)) record.Signed {
 		r := statement("cp-a", now)
 		change(&r)
@@ -61,7 +61,7 @@ func TestVerify(t *testing.T) {
 	tests := []struct {
 		name string
 		said record.Signed
-		want error // nil: believed
+		want error // nil: accepted
 	}{
 		{"a control-plane node about its cluster's name", say(node, asIs), nil},
 		{"a withdrawal", say(node, func(r *record.Record) { r.Addrs = nil }), nil},
@@ -142,8 +142,7 @@ func payloadOf(t *testing.T, payload []byte, change func(*looseRecord)) []byte {
 	return der(r)
 }
 
-// Any flipped bit, wherever it is, must cost the record its credit: it does not
-// decode, or it is not believed.
+// Any flipped bit must invalidate the record: it does not decode, or it does not verify.
 func TestARecordWithAFlippedBitIsRejected(t *testing.T) {
 	now := time.Now()
 	ca := recordtest.NewCA(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/config"
 )
 
-// Ask reads the report of the daemon that serves its status at the given place.
+// FetchReport reads the report from a daemon's status endpoint.
 func Ask(ctx context.Context, at config.Status) (Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

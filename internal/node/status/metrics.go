@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// NewRegistry returns the metrics of a daemon that can be had from its report.
+// NewRegistry returns a registry with the metrics that derive from a daemon's report.
 func NewRegistry(report func() Report) *prometheus.Registry {
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(
@@ -100,13 +100,13 @@ func (report reported) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// Unreported turns what a node has beyond its report into samples.
+// nodeCollector collects the metrics that are not in a node's report.
 type Unreported struct {
 	StreamConnected func() bool                  // nil on a node that reads no endpoint stream
 	Balancers       map[string]*balance.Balancer // by the full name of the service
 }
 
-// Describe implements prometheus.Collector; see reported.
+// Describe implements prometheus.Collector; see reportCollector.
 func (Unreported) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

@@ -22,7 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
-// Report is what a node says about itself: the body of /status.
+// Report is a node's status: the body of /status.
 type Report struct {
 	Program  string        `json:"program"`
 	Version  string        `json:"version,omitempty"`
@@ -39,7 +39,7 @@ type Report struct {
 	Repairs  int           `json:"hostsRepairs"`     // foreign edits of the block overwritten
 	Stream   string        `json:"stream,omitempty"` // the server that the endpoint stream comes from
 	Overlay  *OverlayView  `json:"overlay,omitempty"`
-	Duties   string        `json:"duties,omitempty"` // protokube's on a control-plane node: "ok", or what is not done
+	Duties   string        `json:"duties,omitempty"` // protokube's tasks on a control-plane node: "ok", or what is not done
 }
 
 // ServiceView is one service as the node sees it.
@@ -59,8 +59,8 @@ type Resets struct {
 	Unavailable string `json:"unavailable,omitempty"` // why none can be reset on this node
 }
 
-// Server is one known server of a service, with what checks and the local balancer have
-// to say of it.
+// Server is one known server of a service, with the state of its health checks and its connections through the local
+// balancer.
 type Server struct {
 	endpoint.Endpoint
 	Since       *time.Time `json:"since,omitempty"`       // when Health took its value; nil where nothing is checked
@@ -78,15 +78,15 @@ func Servers(endpoints []endpoint.Endpoint) []Server {
 	return servers
 }
 
-// OverlayView is the overlay as the node sees it.
+// MeshView is the gossip mesh as the node sees it.
 type OverlayView struct {
 	Members []string          `json:"members"`
 	Records int               `json:"records"`
 	Dropped map[string]uint64 `json:"dropped,omitempty"` // by reason
 }
 
-// listed returns r with its lists empty where there is nothing to list: in JSON a reader
-// can go through [], and not through null.
+// withEmptyLists returns r with empty lists in place of nil ones: readers of the JSON can iterate over [], but not over
+// null.
 func (r Report) listed() Report {
 	r.Problems = orEmpty(r.Problems)
 	r.Services = slices.Clone(orEmpty(r.Services))
@@ -109,7 +109,7 @@ func orEmpty[E any](s []E) []E {
 	return s
 }
 
-// NoteHosts takes over what the keeper of the hosts block has to say.
+// SetHostsStatus copies the status of the hosts block into r.
 func (r *Report) NoteHosts(s hosts.KeeperStatus) {
 	r.Hosts, r.Written, r.Repairs = s.State, s.Written, s.Repairs
 	if s.State != "ok" {
@@ -117,8 +117,7 @@ func (r *Report) NoteHosts(s hosts.KeeperStatus) {
 	}
 }
 
-// ServeStatus serves /metrics, /healthz, /livez and /status on ln until ctx
-// ends, from what report says at the moment of each request.
+// ServeStatus serves /metrics, /healthz, /livez and /status on ln until ctx ends, calling report for each request.
 func ServeStatus(ctx context.Context, ln net.Listener, report func() Report, metrics prometheus.Gatherer) error {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
@@ -144,8 +143,7 @@ func ServeStatus(ctx context.Context, ln net.Listener, report func() Report, met
 	return connlimit.Serve(ctx, ln, mux)
 }
 
-// Plain returns text for a terminal: what would control it is written out. A reason may
-// quote a name from a stranger's certificate.
+// EscapeControlChars makes text safe for a terminal. A reason may quote a name from an untrusted certificate.
 func Plain(text string) string {
 	var b strings.Builder
 	for _, r := range text {

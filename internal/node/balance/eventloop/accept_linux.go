@@ -76,11 +76,12 @@ func (l *Loop) stopListening() {
 	l.listener.release()
 }
 
-// eventsPerAccept is for how many events of a turn one more client is accepted, so that a busy loop does not starve new
-// ones. Otherwise a turn takes one, and epoll says if there are more: to find none, accept(2) makes a socket and destroys it.
+// eventsPerAccept is the number of events in a turn for which one more client is accepted, so that a busy loop does not
+// starve new clients. Otherwise a turn accepts one, and epoll reports if there are more: an accept(2) that finds none
+// still creates and destroys a socket.
 const eventsPerAccept = 16
 
-// accept admits clients in a turn with so many events.
+// accept accepts clients, more of them the more events the turn has.
 func (l *Loop) accept(events int, now time.Time) {
 	for range 1 + events/eventsPerAccept {
 		// unix.Accept4 makes another system call, for the protocol.

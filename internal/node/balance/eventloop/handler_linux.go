@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/balance/stream"
 )
 
-// Config says how loops work. All fields but Kernel are required.
+// Config configures the loops. All fields but Kernel are required.
 type Config struct {
 	HelloTimeout   time.Duration // after which a client without a whole TLS hello is handed off
 	StaggerDelay   time.Duration // after which a client whose server has not answered is handed off

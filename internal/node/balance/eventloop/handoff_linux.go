@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/balance/stream"
 )
 
-// This file is how a loop hands clients off to its handler, with the work begun for them.
+// This file hands clients off from a loop to its handler, with the work begun for them.
 
 // fail hands the client off to a search that begins with the failure of this server.
 func (p *pair) fail(why error) {
@@ -54,8 +54,8 @@ func (p *pair) handOffSearch(opening stream.Opening, dial *Dial) {
 	p.loop.handler.Search(client, opening, dial)
 }
 
-// handOff has the handler carry a joined pair. unsent is what came from one side and has
-// not been sent to the other.
+// handOffRelay hands a joined pair off to the handler. unsent is what came from one side and has not been sent to the
+// other.
 func (p *pair) handOff(from int, unsent []byte) {
 	rest := Joined{Client: p.takeConn(p.clientFD, remote(p.peer)), Server: p.takeConn(p.serverFD, p.server.Addr())}
 	if from == p.clientFD {

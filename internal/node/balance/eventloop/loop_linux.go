@@ -27,7 +27,7 @@ type Loop struct {
 	queues  [tuned]queue  // by stage
 	buf     [stream.BufferSize]byte
 	clock   int64 // the time of the events that are being handled; see stream.Traffic
-	streak  int   // turns in a row that came within briskTurn of the one before
+	streak  int   // turns in a row that came within busyTurnGap of the one before
 	spareP  bool  // other goroutines have a P while the loops keep theirs
 
 	listener  *listenSocket
@@ -126,7 +126,7 @@ func (l *Loop) close() {
 	}
 }
 
-// Wake has the loop look whether an outage is over. Any goroutine may call it.
+// Wake makes the loop check whether an outage is over. Any goroutine may call it.
 func (l *Loop) Wake() { l.wake() }
 
 // wake ends the loop's wait, and has it end pairs. Any goroutine may call it.
@@ -139,13 +139,13 @@ func (l *Loop) wake(end ...*pair) {
 	}
 }
 
-// leaver is a pair that is to end unless anybody has spoken since it was asked to.
+// idleCloseRequest asks for a pair to be closed unless it has carried data since the request.
 type leaver struct {
 	*pair
 	spoken int64
 }
 
-// askToLeave has the loop end a pair as stream.Link.EndIfIdle says.
+// requestIdleClose has the loop close a pair as stream.Link.EndIfIdle describes.
 func (l *Loop) askToLeave(p *pair, spoken int64) {
 	l.mu.Lock()
 	l.leaves = append(l.leaves, leaver{p, spoken})
@@ -189,7 +189,8 @@ func (l *Loop) Run(ctx context.Context) error {
 	return nil
 }
 
-// A loop is busy after busyAfter turns, each within briskTurn of the one before: more than a single connection or request takes.
+// A loop is busy after busyAfter turns, each within busyTurnGap of the one before: more than a single connection or
+// request takes.
 const (
 	briskTurn = briefWait / 2
 	busyAfter = 16
@@ -207,7 +208,6 @@ func (l *Loop) hasClients() bool {
 	return slices.ContainsFunc(l.counts[:gone], func(pairs int) bool { return pairs > 0 })
 }
 
-// expire runs the timers that are due.
 func (l *Loop) expire(now time.Time) {
 	if !l.acceptAt.IsZero() && !now.Before(l.acceptAt) {
 		l.acceptAt = time.Time{}
@@ -233,7 +233,7 @@ func (l *Loop) nextTimer() time.Time {
 	return next
 }
 
-// endRequested ends the pairs that wake and askToLeave were given.
+// closeRequestedPairs closes the pairs that were passed to wake and requestIdleClose.
 func (l *Loop) endRequested() {
 	l.mu.Lock()
 	pairs, leaves := l.toEnd, l.leaves
@@ -256,9 +256,8 @@ func (l *Loop) endRequested() {
 	}
 }
 
-// resumeHeld dials for held clients once an outage is over, maxDialing at a time: a
-// server that has just come back would be slow to answer all at once, and its health
-// checks would wait behind them.
+// resumeWaiting dials for waiting clients once an outage is over, maxDialing at a time: a server that has just come
+// back would be slow to answer all at once, and its health checks would queue behind them.
 func (l *Loop) resumeHeld(now time.Time) {
 	for l.counts[held] > 0 && l.counts[dialing] < maxDialing && !l.handler.InOutage() {
 		p := l.queues[held].pop()
@@ -269,7 +268,7 @@ func (l *Loop) resumeHeld(now time.Time) {
 	}
 }
 
-// maxDialing is how many held clients a loop dials for at a time.
+// maxDialing is how many waiting clients a loop dials for at a time.
 const maxDialing = 32
 
 // resetUnjoined resets the clients that are not joined to a server yet.

@@ -27,7 +27,6 @@ const (
 	gone                 // closed, or handed off
 )
 
-// none stands for a descriptor that is not there.
 const none = -1
 
 // pair is a client that a loop serves and, in time, the client's server. Only the
@@ -43,10 +42,10 @@ type pair struct {
 	opening  stream.Opening
 
 	server     Server
-	serverFD   int // or none
+	serverFD   int // or noFD
 	helloSent  bool
-	halfClosed int         // the descriptor of the side that has ended its stream, or none
-	successor  stream.Link // it was handed off to
+	halfClosed int         // the descriptor of the side that has ended its stream, or noFD
+	successor  stream.Link // the link that it was handed off to
 	passing    stream.Traffic
 }
 
@@ -159,7 +158,7 @@ func (p *pair) readHello(now time.Time) {
 		}
 		opening, whole := p.buf.Add(n)
 		if !whole {
-			continue // what has come already makes no further event
+			continue // edge-triggered: data that has already arrived causes no further event
 		}
 		switch p.opening = opening; {
 		case opening.Hello == nil || len(opening.Rest) > 0:
@@ -174,7 +173,7 @@ func (p *pair) readHello(now time.Time) {
 	}
 }
 
-// dial connects to the first server of the plan and sends it the hello.
+// dial connects to the server that the handler picks and sends it the hello.
 func (p *pair) dial(now time.Time) {
 	server, wait := p.loop.handler.Pick(now)
 	if wait {
@@ -251,7 +250,7 @@ func (p *pair) readAnswer(events uint32, now time.Time) {
 	}
 	p.join(buf[:n], now)
 	if p.stage == joined && (n == len(buf) || events&hangUp != 0) {
-		p.forward(p.serverFD, p.clientFD, events) // what has come already makes no further event
+		p.forward(p.serverFD, p.clientFD, events) // edge-triggered: data that has already arrived causes no further event
 	}
 }
 

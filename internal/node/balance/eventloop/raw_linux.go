@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file has the system calls that carry a request, made without telling Go's scheduler. From a goroutine that is in
-// announced calls all the time the runtime's monitor takes the P every 10 ms, and then looks again every 20 us for a while
-// (retake and sysmon in runtime/proc.go). That delays more than one request in a hundred.
+// This file has the system calls on a request's path, made without notifying Go's scheduler. If a goroutine is
+// constantly in ordinary system calls, the runtime's monitor takes its P every 10 ms, and then polls every 20 us for a
+// while (retake and sysmon in runtime/proc.go). That delays more than one request in a hundred.
 
 // Read makes one call on a socket, which does not block; n is valid only without an error. It is exported for the
 // connections that were handed off.
@@ -38,7 +38,7 @@ func socketCall(call uintptr, fd int, buf []byte, flags uintptr) (int, error) {
 	}
 }
 
-// briefWait is the longest that a loop waits with its P in hand: the time slice of any goroutine.
+// briefWait is the longest that a loop waits without releasing its P: the time slice of any goroutine.
 const briefWait = 10 * time.Millisecond
 
 // epollWaitBriefly is unix.EpollWait for at most briefWait. To the scheduler the goroutine computes meanwhile; the signal
@@ -54,15 +54,13 @@ func epollWaitBriefly(fd int, events []unix.EpollEvent, ms int) (int, error) {
 	return int(n), nil
 }
 
-// hungUp reports that the other side has ended its stream and nothing is left to read.
-// After a restart, clients that gave up before they were accepted would cost servers as
-// much as all others.
+// hasHungUp reports whether the other side has ended its stream and nothing is left to read. After a restart, clients
+// that gave up before they were accepted would otherwise cost the servers as much as live ones.
 func hungUp(fd int) bool {
 	n, err := peek(fd)
 	return n == 0 && err == nil || err != nil && !errors.Is(err, unix.EAGAIN)
 }
 
-// unread reports that there is something to read.
 func unread(fd int) bool {
 	n, err := peek(fd)
 	return n > 0 && err == nil

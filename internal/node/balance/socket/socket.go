@@ -8,13 +8,13 @@ import "time"
 // that is over sooner is spared the four system calls.
 const TuneAfter = 500 * time.Millisecond
 
-// userTimeout is how long a server may leave data or keep-alive probes without acknowledgement, or data unread, before the
-// kernel breaks the connection. It is the last line: while another server works, the balancer leaves a dead one long
-// before, and while none does, this node's own network may be away for as long without a connection lost.
+// userTimeout is how long a server may leave data or keep-alive probes unacknowledged, or data unread, before the
+// kernel breaks the connection. It is the last resort: while another server works, the balancer drops a dead one much
+// earlier, and while none does, connections survive an outage of this node's network for this long.
 const userTimeout = 15 * time.Second
 
-// probeEvery is the time between keep-alive probes. A machine that was started anew answers the first with a reset.
-// Several fit into userTimeout, or the loss of one would break the connection.
+// keepAliveInterval is the time between keep-alive probes. A rebooted machine answers the first with a reset. Several
+// fit into userTimeout, or the loss of one would break the connection.
 const probeEvery = 2 * time.Second
 
 // AcceptBackoff returns how long to wait after a failure to accept, such as for lack of descriptors or memory. last is

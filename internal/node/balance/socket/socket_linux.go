@@ -40,8 +40,8 @@ func Dial(ctx context.Context, until time.Time, addr netip.AddrPort) (net.Conn, 
 	return Connected(ctx, until, fd, addr)
 }
 
-// Connect returns a descriptor that is being connected to addr. If the caller speaks first, the last packet of TCP's
-// handshake waits for what it says: one packet less, and the server wakes up once.
+// Connect starts a non-blocking connect to addr and returns the descriptor. With speaksFirst, the last packet of the
+// TCP handshake is delayed until the caller sends data: one packet less, and the server wakes up once.
 func Connect(addr netip.AddrPort, speaksFirst bool) (fd int, err error) {
 	to, family := sockaddr(addr)
 	fd, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.IPPROTO_TCP)
@@ -56,7 +56,7 @@ func Connect(addr netip.AddrPort, speaksFirst bool) (fd int, err error) {
 	if speaksFirst {
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0)
 	}
-	_ = unix.Connect(fd, to) // whoever waits for it learns the outcome
+	_ = unix.Connect(fd, to) // the result is read later
 	return fd, nil
 }
 
@@ -104,7 +104,7 @@ func sockaddr(addr netip.AddrPort) (unix.Sockaddr, int) {
 	return to, unix.AF_INET6
 }
 
-// LocalAddr implements net.Conn. Nobody needs it.
+// LocalAddr implements net.Conn. It returns an empty address, which saves a system call.
 func (s *conn) LocalAddr() net.Addr { return &net.TCPAddr{} }
 
 // RemoteAddr implements net.Conn.

@@ -13,7 +13,7 @@ import (
 // userTimeout, idle or not.
 func Tune(conn net.Conn) error { return control(conn, TuneFD) }
 
-// ResetRetransmitBackoff has what a server has not acknowledged sent again soon; see ResetRetransmitBackoffFD.
+// ResetRetransmitBackoff makes the kernel retransmit unacknowledged data soon; see ResetRetransmitBackoffFD.
 func ResetRetransmitBackoff(conn net.Conn) error { return control(conn, ResetRetransmitBackoffFD) }
 
 // control calls f with a connection's descriptor, if it has one.
@@ -41,16 +41,16 @@ func TuneFD(fd int) error {
 	set("TCP_KEEPIDLE", unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, int(probeEvery.Seconds()))
 	set("TCP_KEEPINTVL", unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, int(probeEvery.Seconds()))
 	set("SO_KEEPALIVE", unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
-	// After a gap, a request goes on sooner: the kernel would wait twice as long after each retransmission. Both are
-	// only for the better; kernels before 6.15 lack the second.
+	// These let a request resume sooner after an outage: the kernel would double the wait after each retransmission.
+	// Both are optional; kernels before 6.15 lack the second.
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1)
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_RTO_MAX_MS, 1000)
 	return errors.Join(errs...)
 }
 
-// ResetRetransmitBackoffFD takes back what the kernel has added to the time between retransmissions, if it retransmits: done every
-// 100 ms, that keeps them 0.4 s apart. No option is made for it. But from Linux 6.19 on, a change of TCP_TX_DELAY has
-// that time worked out anew (commit 1c51450f1aff); to older kernels it means nothing.
+// ResetRetransmitBackoffFD undoes the kernel's retransmission backoff, if it is retransmitting: called every 100 ms, it
+// keeps retransmissions 0.4 s apart. There is no socket option for this, but from Linux 6.19 on, a change of
+// TCP_TX_DELAY recomputes the timeout (commit 1c51450f1aff). On older kernels it has no effect.
 func ResetRetransmitBackoffFD(fd int) error {
 	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	if err != nil || info.Retransmits == 0 {

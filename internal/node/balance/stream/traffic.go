@@ -5,18 +5,17 @@ import (
 	"time"
 )
 
-// Traffic is when data last came over a link and who spoke last. Whoever carries the link writes it, anybody reads it.
-// Its times are nanoseconds since a moment that the balancer chooses.
+// Traffic records when data last passed over a link, and in which direction. The link's data path writes it; any
+// goroutine may read it. Its times are nanoseconds since the balancer's epoch.
 type Traffic struct {
-	Spoken atomic.Int64 // when either side last spoke
-	Heard  atomic.Int64 // when the server did
-	// Waits means that the client spoke last. It may have asked for something, so that to close the link would cut a
-	// request.
+	Spoken atomic.Int64 // when either side last sent data
+	Heard  atomic.Int64
+	// AwaitingResponse means that the client sent data last, so closing the link may cut a request.
 	Waits atomic.Bool
 	asked atomic.Int64 // when the client began to wait, if it does
 	usual atomic.Int64 // the longest that it has waited for an answer, in nanoseconds; 0 before the first
-	pause atomic.Int64 // how long the client was silent before it last asked, in nanoseconds
-	// Delivers means that the client has yet to take what the server said.
+	pause atomic.Int64 // how long the link was idle before the last request, in nanoseconds
+	// Delivering means that the server's data has yet to be written to the client.
 	Delivers atomic.Bool
 }
 
@@ -40,7 +39,7 @@ func (t *Traffic) FromServer(clock int64) {
 	t.Waits.Store(false)
 }
 
-// Missed returns when the client asked for something that the server, going by the answers before, should have answered
+// OverdueRequest returns when the client sent a request that, judging by earlier latencies, should have been answered
 // long ago.
 func (t *Traffic) Missed(clock int64) (asked int64, ok bool) {
 	asked = t.asked.Load()
@@ -48,8 +47,8 @@ func (t *Traffic) Missed(clock int64) (asked int64, ok bool) {
 	return asked, t.Waits.Load() && usual > 0 && clock-asked >= 2*usual+int64(500*time.Millisecond)
 }
 
-// Quiet reports whether the link has no request under way, as far as one can tell, and has been silent for so long. A
-// client that asks again and again is not about to: what it sends while its connection is being closed would be lost.
+// IsIdle reports whether the link has no request in flight, as far as can be seen, and has been silent for the given
+// time. It is false when a polling client's next request is due: a request sent during the close would be lost.
 func (t *Traffic) Quiet(clock int64, silent time.Duration) bool {
 	idle, pause := clock-t.Spoken.Load(), t.pause.Load()
 	soon := idle > pause-int64(aboutToAsk) && idle < 2*pause
@@ -57,9 +56,10 @@ func (t *Traffic) Quiet(clock int64, silent time.Duration) bool {
 	return !waits && !t.Delivers.Load() && idle >= int64(silent) && !soon
 }
 
-// longestRequest is after how long a client that spoke last no longer waits for an answer: an API server gives a request a
-// minute (kube-apiserver --request-timeout). It may watch, and have acknowledged what came last.
+// longestRequest is the time after which a client that sent data last no longer counts as waiting: an API server gives
+// a request a minute (kube-apiserver --request-timeout). The client may be watching, and have only acknowledged the
+// last event.
 const longestRequest = 62 * time.Second
 
-// aboutToAsk is how long before a question the connection is left alone, if the client keeps its rhythm.
+// nextRequestMargin is how long before a polling client's expected request its connection stops counting as idle.
 const aboutToAsk = 150 * time.Millisecond

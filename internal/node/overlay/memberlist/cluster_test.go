@@ -96,7 +96,7 @@ func seeds(at ...netip.AddrPort) func(context.Context) ([]netip.AddrPort, error)
 	return func(context.Context) ([]netip.AddrPort, error) { return at, nil }
 }
 
-// peer is a running overlay.
+// peer is a running member of the mesh.
 type peer struct {
 	*Overlay
 	t      testing.TB
@@ -106,7 +106,7 @@ type peer struct {
 	done   chan error
 }
 
-// start runs an overlay until the test ends or stop is called.
+// start runs a member until the test ends or stop is called.
 func (c *cluster) start(cfg Config) *peer {
 	c.t.Helper()
 	o, err := New(cfg)
@@ -141,7 +141,7 @@ func (p *peer) stop() {
 	}
 }
 
-// say signs a record of p that lives for a minute; no address withdraws.
+// sign signs a record of p that lives for a minute; without addresses it is a withdrawal.
 func (p *peer) say(at ...string) record.Signed {
 	p.t.Helper()
 	r := record.Record{Name: apiName, Publisher: p.cfg.Node, Expires: time.Now().Add(time.Minute)}
@@ -153,7 +153,7 @@ func (p *peer) say(at ...string) record.Signed {
 	return p.id.Sign(p.t, r)
 }
 
-// publish says and publishes.
+// publish signs and publishes.
 func (p *peer) publish(at ...string) record.Signed {
 	p.t.Helper()
 	s := p.say(at...)
@@ -163,7 +163,7 @@ func (p *peer) publish(at ...string) record.Signed {
 	return s
 }
 
-// holds reports whether p holds exactly that statement.
+// hasRecord reports whether p has exactly that record.
 func (p *peer) holds(s record.Signed) bool {
 	got, ok := p.Records().Get(s.Key())
 	return ok && got.Compare(s) == 0

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/record"
 )
 
-// DefaultPort is the overlay's port, TCP and UDP.
+// DefaultPort is the gossip mesh's port, TCP and UDP.
 const DefaultPort = 7946
 
 // Tuning; see the package comment.
@@ -57,7 +57,7 @@ const (
 // maxCluster is the longest cluster name, in bytes, that leaves room for a record in a packet.
 const maxCluster = packetSize - packetOverhead - record.MaxEncoded
 
-// Config configures an overlay.
+// Config configures a Mesh.
 type Config struct {
 	// Cluster is the cluster's name, at most 164 bytes. Packets with another name are refused. Required.
 	Cluster string
@@ -86,7 +86,7 @@ type Config struct {
 	// Verifier decides which records are accepted. Required.
 	Verifier record.Verifier
 
-	// Logger gets the overlay's log. Nil discards it.
+	// Logger gets the mesh's log. Nil discards it.
 	Logger *slog.Logger
 
 	// Transport replaces the network, in tests. Bind is then not opened.
@@ -109,7 +109,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// validate returns all faults of c, joined.
+// validate returns all errors of c, joined.
 func (c Config) validate() error {
 	var errs []error
 	fault := func(bad bool, format string, args ...any) {

@@ -126,11 +126,11 @@ func TestRecordsAreTheCallers(t *testing.T) {
 	}
 }
 
-// A node's clock was an hour ahead, as after a boot with a wrong hardware clock, and is then corrected. Nobody else
-// has believed what it published meanwhile.
+// A node's clock was an hour ahead, as after a boot with a wrong hardware clock, and is then corrected. No other node
+// has accepted what it published meanwhile.
 func TestANodeWhoseClockWasAheadPublishesAgain(t *testing.T) {
 	o, id := offline(t)
-	say := func(now time.Time) record.Signed { // as package node does: later than what the overlay holds
+	say := func(now time.Time) record.Signed { // as package node does: later than the mesh's record
 		r := fresh()
 		held := o.Records()
 		last, _ := held.Get(r.Key())

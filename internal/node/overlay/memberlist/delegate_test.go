@@ -11,8 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/recordtest"
 )
 
-// offline returns an overlay of node cp-0 that does not run, and the node's
-// certificate.
+// offline returns a Mesh of node cp-0 that does not run, and the node's certificate.
 func offline(t testing.TB) (*Overlay, recordtest.Node) {
 	t.Helper()
 	ca := recordtest.NewCA(t)
@@ -33,8 +32,8 @@ func fresh() record.Record {
 	}
 }
 
-// believed fails unless everything that o holds is believed, and unless another
-// node that is sent o's state comes to hold the same.
+// checkAllVerified fails unless all of o's records verify, and another node that is sent o's state ends up with the
+// same records.
 func believed(t *testing.T, o, other *Overlay) {
 	t.Helper()
 	for _, s := range o.Records().All() {

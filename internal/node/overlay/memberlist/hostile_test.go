@@ -18,11 +18,10 @@ import (
 	"github.com/muster-dev/muster/internal/testing/recordtest"
 )
 
-// intruder is upstream without any of this package's checks: a member that holds
-// the key and says whatever it likes.
+// intruder is upstream without any of this package's checks: a member that has the key and sends arbitrary data.
 type intruder struct {
 	ml    *hashicorp.Memberlist
-	state atomic.Pointer[[]byte] // what it says in full exchanges
+	state atomic.Pointer[[]byte] // what it sends in full exchanges
 }
 
 func (*intruder) NodeMeta(int) []byte             { return nil }

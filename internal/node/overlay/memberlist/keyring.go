@@ -74,8 +74,8 @@ func parseKeys(path string, content []byte) ([][]byte, error) {
 	return keys, nil
 }
 
-// reload reads the file again. If it is missing, empty or invalid, the keys in use stay, and each fault is logged
-// once. Contents are compared because time and size can stay the same when keys are reordered.
+// reload reads the file again. If it is missing, empty or invalid, the keys in use stay, and each error is logged once.
+// Contents are compared because time and size can stay the same when keys are reordered.
 func (k *keyring) reload(log *slog.Logger) {
 	content, err := secretfile.Read(k.path, maxKeyFile)
 	if err == nil && bytes.Equal(content, k.read) && k.fault == "" {

@@ -120,8 +120,8 @@ func TestAKeyFileMayHoldCommentsAndKeysOfEverySize(t *testing.T) {
 	}
 }
 
-// Whatever becomes of the file, the running keys stay until it is good again,
-// and each fault is told once however often the file is looked at.
+// Whatever happens to the file, the running keys stay until it is valid again, and each error is logged once however
+// often the file is read.
 func TestAKeyFileThatGoesBadLeavesTheKeysInUse(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "gossip.key")
 	write := func(content string, mode os.FileMode) func() error {

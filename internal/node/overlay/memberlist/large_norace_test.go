@@ -2,5 +2,5 @@
 
 package memberlist
 
-// large is a large overlay.
+// large is the size of a large mesh.
 const large = 60

@@ -2,6 +2,5 @@
 
 package memberlist
 
-// large is a large overlay. The race detector makes 60 nodes take a quarter of
-// a minute.
+// large is the size of a large mesh. The race detector makes 60 nodes take a quarter of a minute.
 const large = 30

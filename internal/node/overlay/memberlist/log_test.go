@@ -86,7 +86,7 @@ func TestMembersThatComeAndGoAreToldOnce(t *testing.T) {
 
 var _ slog.Handler = reentrant{}
 
-// reentrant asks the overlay from within its log, which would deadlock if a lock of the overlay were held while logging.
+// reentrant calls the Mesh from within its log, which would deadlock if a lock of the Mesh were held while logging.
 type reentrant struct{ o *Overlay }
 
 func (h reentrant) Enabled(context.Context, slog.Level) bool { return true }

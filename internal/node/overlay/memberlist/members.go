@@ -35,7 +35,7 @@ func (s State) String() string {
 // MarshalText encodes the state's name, for JSON.
 func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// A Member is a node of the overlay as seen by this node.
+// A Member is a node of the mesh as seen by this node.
 type Member struct {
 	Name  string         `json:"name"`
 	Addr  netip.AddrPort `json:"addr"`
@@ -43,8 +43,8 @@ type Member struct {
 	Since time.Time      `json:"since"` // of State
 }
 
-// Members returns the nodes of the overlay by name, including this one once Run has begun. Gone nodes are listed for
-// as long as a record of theirs can live.
+// Members returns the nodes of the mesh by name, including this one once Run has begun. Gone nodes are listed for as
+// long as a record of theirs can live.
 func (o *Overlay) Members() []Member {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -56,7 +56,6 @@ func (o *Overlay) Members() []Member {
 	return all
 }
 
-// others returns the alive members other than this node.
 func (o *Overlay) others() []Member {
 	return slices.DeleteFunc(o.Members(), func(m Member) bool { return m.State != Alive || m.Name == o.cfg.Node })
 }

@@ -27,7 +27,7 @@ const (
 // [record.Clock.Next] of that one.
 var ErrStale = errors.New("this node has already published a newer record")
 
-// An Overlay is one node of the overlay. Its methods are safe for concurrent use.
+// A Mesh is this node's member of the gossip mesh. Its methods are safe for concurrent use.
 type Overlay struct {
 	cfg   Config
 	log   *slog.Logger
@@ -69,10 +69,10 @@ func New(cfg Config) (*Overlay, error) {
 	return o, nil
 }
 
-// Run takes part in the overlay until ctx ends, then returns nil. Before that it leaves: this node's latest records
-// are sent to every member, so a withdrawal published before ctx ends is out when Run returns. That takes at most a
-// second, and up to four more while a seed that does not answer is being joined. Run fails at once if it cannot
-// listen. It may be called once.
+// Run takes part in the mesh until ctx ends, then returns nil. Before that it leaves: this node's latest records are
+// sent to every member, so a withdrawal published before ctx ends has been sent when Run returns. That takes at most a
+// second, and up to four more while a seed that does not answer is being joined. Run fails at once if it cannot listen.
+// It may be called once.
 //
 // Upstream does not wait for its last probe, which may outlive Run by up to 1.4 s without any effect.
 func (o *Overlay) Run(ctx context.Context) error {
@@ -105,7 +105,7 @@ func (o *Overlay) Run(ctx context.Context) error {
 	return nil
 }
 
-// create makes upstream's part of the node, on the network unless a test has another transport.
+// createMemberlist starts upstream's memberlist, on the network unless a test has another transport.
 func (o *Overlay) create() (*hashicorp.Memberlist, error) {
 	u := o.upstream()
 	if u.Transport != nil {
@@ -247,7 +247,7 @@ func (o *Overlay) Records() record.Set {
 	return s
 }
 
-// Stats are numbers about the overlay.
+// Stats are the mesh's counters.
 type Stats struct {
 	Members int // alive, including this node
 	Records int // including withdrawals

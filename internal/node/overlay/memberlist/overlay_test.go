@@ -249,8 +249,8 @@ func TestAReplacedNodeComesBackUnderItsName(t *testing.T) {
 				time.Sleep(time.Second)
 				tt.end(c, peers[2])
 
-				// The replacement starts at once, with a name that others may still
-				// hold for alive, and a clock behind the old one's.
+				// The replacement starts at once, with a name that others may still consider alive, and a clock behind
+				// the old node's.
 				again := c.start(c.config("cp-2", addrOf(8)))
 				now := []*peer{peers[0], peers[1], again}
 				c.until(30*time.Second, "all see the new address", func() bool {

@@ -11,13 +11,14 @@ import (
 	hashicorp "github.com/hashicorp/memberlist"
 )
 
-// A node that exchanges its whole state with another opens a stream for it. Upstream reads a stream of up to 20 MiB into
-// memory before it looks for the key, so whoever reaches the port could fill it. Here strangers are bounded before that.
+// A node that exchanges its whole state with another opens a stream for it. Upstream reads up to 20 MiB of a stream
+// into memory before it checks the key, so any client that reaches the port could exhaust memory. Streams are therefore
+// limited before that.
 const (
 	// maxStream is how much of a stream is read, in bytes: more than maxState records and the names of ten thousand
 	// members take.
 	maxStream = 3 << 20
-	// How many streams may be open: of one address, of all that are not members, and at all.
+	// The limits on open streams: per address, from all non-members, and in total.
 	streamsPerSource   = 8
 	streamsOfStrangers = 16
 	streamsAtAll       = 64
@@ -133,7 +134,7 @@ func (t *boundedTransport) admit(conn net.Conn) *boundedStream {
 	}}
 }
 
-// boundedStream is a connection of which no more than left bytes are read.
+// boundedStream is a connection with a limit on the bytes read.
 type boundedStream struct {
 	net.Conn
 	left  int
