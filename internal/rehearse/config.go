@@ -19,23 +19,22 @@ type Config struct {
 	File string
 	// Cluster is the spec. Required.
 	Cluster *cluster.Cluster
-	// Overlay is what the cluster gossips over initially. Required.
+	// Mesh is the gossip mesh that the cluster runs initially. Required.
 	Overlay lab.Overlay
-	// Plan is the plan to rehearse, to hybrid or none. Required.
+	// Plan is the plan to rehearse, to hybrid or None. Required.
 	Plan *plan.Plan
-	// Audit is that of the cluster itself; nil if only its spec is known. A lab has no
-	// network rules, roles and targets of a cloud, so the audit answers for those.
+	// Audit is the audit of the real cluster; nil if only its spec is known. It covers the cloud's network rules, IAM
+	// roles and load balancer targets, which a lab lacks.
 	Audit *audit.Report
 	// Fault is the kind of fault to inject, see [fault.Kinds]; empty for none.
 	Fault string
 	// Dir receives the lab's files. Required; must be empty.
 	Dir string
-	// Programs to run. Required.
+	// Binaries to run. Required.
 	Programs lab.Programs
 	// Netns gives every node a network namespace.
 	Netns bool
-	// Kubernetes are the programs of a real control plane; the zero value uses the
-	// lab's built-in API servers.
+	// Kubernetes are the binaries of a real control plane; the zero value uses the lab's built-in API servers.
 	Kubernetes lab.Kubernetes
 	// Log receives the lab's own events; nil discards.
 	Log *slog.Logger
@@ -91,7 +90,7 @@ func (c Config) Evidence() evidence.Rehearsal {
 	return e
 }
 
-// atRisk returns what the audit says against the cluster's nodes, a finding a line.
+// nodesAtRisk returns the audit's findings that put nodes at risk, one per line.
 func (c Config) atRisk() (lines []string) {
 	if c.Audit == nil {
 		return nil

@@ -34,8 +34,8 @@ var (
 	}
 )
 
-// inspectPrograms reads the linked modules from the binaries that the plan runs on nodes. Those that only play the part of
-// kOps's components in the simulation are left out.
+// inspectBinaries reads the linked modules from the binaries that the plan runs on nodes. Binaries that only simulate
+// kOps's components are left out.
 func (c Config) inspectPrograms() ([]evidence.Program, error) {
 	p := c.Programs
 	if c.kopsWorkers() {

@@ -37,7 +37,7 @@ func (r *rehearsal) pulse() Pulse {
 		p.Workers++
 		o, err := r.measured(w.Name, nil)
 		if err != nil {
-			continue // conclude reports it
+			continue // finishEvidence reports it
 		}
 		for _, path := range o.Working {
 			p.Working[path]++
@@ -74,7 +74,7 @@ func (r *rehearsal) recordStart(layout lab.Layout) error {
 	return r.noteStranded()
 }
 
-// gossipOn returns what gossips on a node, under the name that it has in the cluster.
+// gossipOn returns the processes that gossip on a node, named as they would be in the real cluster.
 func (r *rehearsal) gossipOn(node string) (evidence.Gossip, error) {
 	g, err := labgate.GossipOn(r.lab, node)
 	if r.cfg.Plan.Problem.Via != plan.Lab {
@@ -85,7 +85,7 @@ func (r *rehearsal) gossipOn(node string) (evidence.Gossip, error) {
 	return g, err
 }
 
-// A measurement is what the probers have measured in a worker's place: its own and those of its successors.
+// A measurement is the probe results of a worker and of its replacements.
 type measurement struct {
 	lab.Observation
 	stalledLosses []probe.Loss // those that the stalls explain; they are not in Losses

@@ -12,7 +12,7 @@ import (
 )
 
 // A recorder is the [reconcile.Progress] that writes steps, actions and gates into the evidence and shows them. A run
-// without vantage points calls it from one goroutine.
+// without probe sources calls it from one goroutine.
 type recorder struct {
 	*rehearsal
 	acting func(reconcile.Action) // called before each action
@@ -22,7 +22,8 @@ type recorder struct {
 
 func (r *recorder) step() *evidence.Step { return &r.evidence.Steps[len(r.evidence.Steps)-1] }
 
-// action returns the step's last action. Gates that are asked before the first make one of their own.
+// currentAction returns the step's last action. Gates that are checked before the first action get an action of their
+// own.
 func (r *recorder) action() *evidence.Action {
 	s := r.step()
 	if len(s.Actions) == 0 {
@@ -31,7 +32,7 @@ func (r *recorder) action() *evidence.Action {
 	return &s.Actions[len(s.Actions)-1]
 }
 
-// where says how far the run has come.
+// position describes the current step and action.
 func (r *recorder) where() string {
 	if len(r.evidence.Steps) == 0 {
 		return "the start"
@@ -41,7 +42,7 @@ func (r *recorder) where() string {
 
 func (r *recorder) Step(s plan.Planned) {
 	if len(r.cfg.Plan.Steps) == 0 {
-		s.ID = "" // it is none of the plan's
+		s.ID = "" // the step is not in the plan
 	}
 	r.evidence.Steps, r.stepBegan = append(r.evidence.Steps, evidence.Step{ID: s.ID, Title: s.Title, Why: s.Why}), time.Now()
 	r.cfg.Progress.Step(s.Number, s.Title)

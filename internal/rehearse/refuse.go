@@ -6,8 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// Refusal returns why the plan is not rehearsed; empty if it is. Whether a cluster can move is
-// for the plan to say.
+// RefusalReason returns why the plan cannot be rehearsed, or "". The planner decides whether the cluster can migrate.
 func (c Config) Refusal() string {
 	switch pl := c.Plan; {
 	case pl.Refused != nil:

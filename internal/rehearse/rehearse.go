@@ -1,10 +1,10 @@
-// Package rehearse moves a cluster off gossip in the lab: with the operator's own
-// spec, real processes, and the [reconcile.Run] that moves real clusters, while
-// a prober on every worker calls the API continuously. The result is evidence.
+// Package rehearse migrates a cluster off gossip in the lab: with the operator's own spec, real processes, and the
+// [reconcile.Run] that migrates real clusters, while a prober on every worker calls the API continuously. The result is
+// an evidence report.
 //
-// A rehearsal passes only if every gate passed and every rule held from the first
-// probe to the last. What could not be measured does not count as held. What a stall of
-// this machine explains does not count as broken either: the rehearsal is inconclusive.
+// A rehearsal passes only if every gate passed and every rule was met from the first probe to the last. A rule that
+// could not be measured does not count as met. A failure that a stall of this machine explains does not count as a
+// violation either: the rehearsal is inconclusive.
 package rehearse
 
 import (
@@ -119,7 +119,8 @@ func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Cl
 	return r.conclude()
 }
 
-// unattended returns the plan without its holds. One without steps gets a canary, which shows that workers come back.
+// planWithoutApprovals returns the plan with all approvals removed. A plan without steps gets a canary, which shows
+// that workers come back.
 func (c Config) unattended() plan.File {
 	pl := *c.Plan
 	pl.Steps = slices.Clone(pl.Steps)
@@ -132,7 +133,7 @@ func (c Config) unattended() plan.File {
 	return plan.Seal(pl, nil)
 }
 
-// disturb starts the fault, if there is one and an action that begins is its moment.
+// maybeInjectFault starts the configured fault when the first action that replaces a worker begins.
 func (r *rehearsal) disturb(ctx context.Context, a reconcile.Action) {
 	f, layout, n := r.evidence.Fault, r.lab.Layout(), len(r.evidence.Steps)
 	if f == nil || r.strike != nil {
@@ -140,7 +141,7 @@ func (r *rehearsal) disturb(ctx context.Context, a reconcile.Action) {
 	}
 	step := r.evidence.Steps[n-1]
 	moving := moved(layout, step.ID, a)
-	if moving == "" && n < len(r.cfg.Plan.Steps) { // a plan that moves nobody is disturbed in its last step
+	if moving == "" && n < len(r.cfg.Plan.Steps) { // a plan that replaces no worker gets the fault in its last step
 		return
 	}
 	r.strike = r.fault.Aim(layout, moving)
@@ -153,7 +154,8 @@ func (r *rehearsal) disturb(ctx context.Context, a reconcile.Action) {
 	})
 }
 
-// moved returns the worker that an action of a step replaces; a canary only where all workers are canaries.
+// replacedWorker returns the worker that an action of a step replaces, or "". A canary counts only if all workers are
+// canaries.
 func moved(layout lab.Layout, step plan.StepID, a reconcile.Action) string {
 	workers := layout.Workers()
 	if step.ReplacesAll(cluster.RoleNode) || a.Canary && len(workers) == len(layout.Groups(identity.Worker)) {

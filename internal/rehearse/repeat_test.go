@@ -27,7 +27,7 @@ func outcome(e evidence.Rehearsal) string {
 }
 
 func TestVerdictsOnAMachineThatStalls(t *testing.T) {
-	// Nothing is held up for as long as a probe may take.
+	// Nothing is delayed for as long as a probe may take.
 	slow := stall.History{{Began: second(100), Lasts: 20 * time.Second, Delay: time.Second}}
 	stoppedAt := func(ended int, gate *journal.GateResult) func(*rehearsal) {
 		return func(r *rehearsal) {

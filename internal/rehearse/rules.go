@@ -11,8 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
-// judge evaluates the rules that apply. A rule for which nothing was measured is broken:
-// unknown is not pass.
+// evaluateRules evaluates the rules that apply. A rule for which nothing was measured is not met.
 func (r *rehearsal) judge(failures []probe.Sample, gossiping []string) []evidence.Rule {
 	rules := []evidence.Rule{r.everyGate(), r.steady(), r.neverEmpty(failures), r.gossipGone(gossiping)}
 	if !r.cfg.kopsWorkers() { // these are about muster-agent
@@ -31,7 +30,7 @@ func rule(name string, held bool, format string, args ...any) evidence.Rule {
 	return evidence.Rule{Name: name, Held: held, Detail: fmt.Sprintf(format, args...)}
 }
 
-// unknown returns a rule that could not be judged.
+// unknownRule returns a rule that could not be evaluated.
 func unknown(name, format string, args ...any) evidence.Rule {
 	return evidence.Rule{Name: name, Unknown: true, Detail: fmt.Sprintf(format, args...)}
 }
@@ -99,7 +98,7 @@ func describeLoss(l probe.Loss) string {
 	return "for " + humanize.Duration(l.Lasts) + " from " + began
 }
 
-// joins: that nodes join in the lab is worth nothing while they do not in the cluster.
+// joinsRule requires that the real cluster's nodes can join: otherwise their joining in the lab means nothing.
 func (r *rehearsal) joins() evidence.Rule {
 	const name = "joins: new and rebooted nodes of the real cluster can reach the API"
 	if lines := r.cfg.atRisk(); len(lines) > 0 {
@@ -108,9 +107,8 @@ func (r *rehearsal) joins() evidence.Rule {
 	return rule(name, len(r.cfg.Audit.Groups) > 0, "%s audited", humanize.Count(len(r.cfg.Audit.Groups), "instance group"))
 }
 
-// balancer: no new connection through a worker's local balancer failed. Probes in
-// flight when a fault was injected are not new: the server that they had reached
-// may be gone.
+// balancerRule requires that no new connection through a worker's local balancer failed. Probes in flight when a fault
+// was injected are not new: the server that they had reached may be gone.
 func (r *rehearsal) balancer(failures []probe.Sample) evidence.Rule {
 	const name = "balancer: no new connection through the local load balancer of muster-agent failed"
 	sent, failed, inFlight, stalled := 0, 0, 0, 0
@@ -165,7 +163,7 @@ func (r *rehearsal) neverEmpty(failures []probe.Sample) evidence.Rule {
 	return rule(name, lookups > 0, "%s", humanize.Count(lookups, "lookup"))
 }
 
-// faultInjected: a rehearsal whose fault did not happen proves nothing about it.
+// faultRule requires that the fault was injected: otherwise the rehearsal shows nothing about it.
 func (r *rehearsal) faultInjected() evidence.Rule {
 	const name = "fault: the requested fault was injected"
 	f := r.evidence.Fault

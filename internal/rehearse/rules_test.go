@@ -17,7 +17,7 @@ import (
 
 func onALab() Config { return Config{Plan: &plan.Plan{Problem: plan.Problem{Via: plan.Lab}}} }
 
-// perfect returns a rehearsal in which every rule held.
+// perfect returns a rehearsal in which every rule is met.
 func perfect() *rehearsal {
 	r := &rehearsal{complete: true, cfg: onALab()}
 	r.evidence = evidence.New("f", "t.k8s.local", "none")

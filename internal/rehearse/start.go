@@ -14,9 +14,9 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 )
 
-// Start returns the topology in which the lab starts: none if the spec is None and
-// no control-plane node of the plan's starts gossips; hybrid if the plan starts
-// there, or if the spec is None and some still do; otherwise gossip.
+// StartMode returns the DNS mode in which the lab starts: None if the spec is None and no control-plane node gossips in
+// any start state of the plan; hybrid if the plan starts there, or if the spec is None and some still gossip; otherwise
+// gossip.
 func (c Config) Start() cluster.Topology {
 	none, hybrid, gossips := c.Cluster.UsesNoneDNS(), c.Plan.Problem.From == cluster.Hybrid, false
 	for _, s := range c.Plan.Problem.Starts {
@@ -32,20 +32,20 @@ func (c Config) Start() cluster.Topology {
 	}
 }
 
-// kopsWorkers reports whether workers boot as kOps's do; otherwise they run Muster's programs.
+// usesKopsWorkers reports whether workers boot as kOps's do; otherwise they run Muster's binaries.
 func (c Config) kopsWorkers() bool {
 	return c.Plan.Problem.Via != plan.Lab && c.Plan.Problem.Endpoints != plan.Addresses
 }
 
-// holds reports whether the rehearsal shows how addresses are held, which takes interfaces.
+// usesFloatingIPs reports whether the rehearsal exercises floating IPs, which needs network namespaces.
 func (c Config) holds() bool {
 	return c.Netns && slices.ContainsFunc(c.Plan.Steps, reservesFloatingIPs)
 }
 
 func reservesFloatingIPs(s plan.Planned) bool { return s.ID == plan.StepHoldAddresses }
 
-// lab returns the lab that stands for the cluster. It has a load balancer if the plan's workers go through one, also
-// where the plan has yet to make it.
+// labConfig returns the configuration of the lab that simulates the cluster. It has a load balancer if the plan's
+// workers use one, even if the plan has yet to create it.
 func (c Config) lab() lab.Config {
 	spec := *c.Cluster
 	cfg := lab.Config{
@@ -66,7 +66,7 @@ func (c Config) lab() lab.Config {
 	return cfg
 }
 
-// origin returns the state in which the plan starts. Of several it is the first, without permissions that are uncertain.
+// startState returns the plan's first start state, without the permissions that another start state lacks.
 func (c Config) origin() plan.State {
 	s := c.Plan.Problem.Starts[0].State
 	for _, other := range c.Plan.Problem.Starts {
@@ -75,8 +75,8 @@ func (c Config) origin() plan.State {
 	return s
 }
 
-// born returns the classes of the living workers of each group. One that no group counts, as that of a warm pool, may
-// be in any.
+// launchedWith returns the templates of the running workers of each group. A class that no group counts, such as a warm
+// pool's, is added to every group.
 func (c Config) born() map[string][]lab.Template {
 	counted := make(map[plan.Class][]string)
 	for class := range c.origin().Live.Each {
@@ -108,7 +108,7 @@ func (c Config) groupsWith(class plan.Class) (names []string) {
 	return names
 }
 
-// template returns what the next worker of a group is born as: of the plan's classes the one that boots as the audit
+// nextTemplate returns the template of a group's next worker: of the plan's classes the one whose boot path the audit
 // saw, or else the first.
 func (c Config) template(group string) (t lab.Template) {
 	paths := map[plan.Class]cloud.BootPath{plan.Gossip: cloud.BootGossip, plan.Unresolved: cloud.BootName}
@@ -120,7 +120,7 @@ func (c Config) template(group string) (t lab.Template) {
 	return t
 }
 
-// declare makes a lab declare what the cluster does at the start.
+// declareStartState sets the lab's declared state to the cluster's at the start.
 func (c Config) declare(d *lab.Declared) {
 	labexec.Declare(d, c.origin())
 	for g := range d.Templates {
@@ -128,7 +128,7 @@ func (c Config) declare(d *lab.Declared) {
 	}
 }
 
-// verdict returns the audit's on the next node of a group; zero if there is none.
+// auditVerdict returns the audit's verdict on the next node of a group; zero if there is none.
 func (c Config) verdict(group string) audit.Verdict { return c.audited(group).Verdict }
 
 // audited returns the audit's verdicts on a group; zero if there are none.
@@ -143,7 +143,7 @@ func (c Config) audited(group string) audit.Group {
 	return audit.Group{}
 }
 
-// flaws are what a booting worker meets where a link is broken. A lab has no counterpart of the other links.
+// bootFailures maps the audit's broken links to the failures that simulate them. A lab cannot simulate the other links.
 var flaws = map[string]lab.Flaw{
 	audit.LinkEndpoints:   lab.DeadServer,
 	audit.LinkNetwork:     lab.ClosedPort,
@@ -153,7 +153,7 @@ var flaws = map[string]lab.Flaw{
 	audit.LinkAPI:         lab.DeadAPI,
 }
 
-// flaw returns what the next worker of a group would meet, as far as a lab can have it.
+// bootFailure returns the failure that a group's next worker would meet, as far as a lab can simulate it.
 func (c Config) flaw(group string) lab.Flaw {
 	if v := c.verdict(group); c.kopsWorkers() && v.Path == cloud.BootAddresses {
 		return flaws[v.BrokenLink]
@@ -161,7 +161,7 @@ func (c Config) flaw(group string) lab.Flaw {
 	return lab.Sound
 }
 
-// describeBoots says how the workers of a cluster that was observed boot, one line a group.
+// describeBoots describes how the workers of an audited cluster boot, one line per group.
 func (c Config) describeBoots() (lines []string) {
 	if c.Audit == nil || !c.kopsWorkers() {
 		return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
-// A stranding is the time in which a worker that never joined has no path. No probe shows
-// it: a worker's prober starts when the worker has joined.
+// An unjoinedPeriod is the time in which a worker that has never joined cannot reach the API. No probe shows it,
+// because a worker's prober starts when the worker has joined.
 type stranding struct {
 	began, ended time.Time
 	until        int // the step in which it ended; 0 while it lasts
@@ -37,7 +37,7 @@ func (r *rehearsal) noteStranded() error {
 	return nil
 }
 
-// noteRescues records which of them have a path by now.
+// recordLateJoins records which of the unjoined workers can reach the API by now.
 func (r *rehearsal) noteRescues(step int) {
 	for name, s := range r.stranded {
 		if o, err := r.measured(name, nil); s.until == 0 && err == nil && len(o.Working) > 0 {
@@ -46,7 +46,7 @@ func (r *rehearsal) noteRescues(step int) {
 	}
 }
 
-// strandedUntil says when the last of them got a path.
+// lastJoinStep names the step in which the last unjoined worker joined.
 func (r *rehearsal) strandedUntil() string {
 	last := 0
 	for _, s := range r.stranded {

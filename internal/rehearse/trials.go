@@ -14,17 +14,17 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labgate"
 )
 
-// trials is a lab's executor, with what nobody would try on a real cluster added to its steps: workers are given the
-// cluster's flaws, canaries reboot, a whole control plane is replaced at once.
+// stressExecutor is a lab's executor that adds to the steps tests that are too risky for a real cluster: workers boot
+// with the cluster's audited failures, canaries reboot, and the whole control plane is replaced at once.
 type trials struct {
 	reconcile.Executor
 	cfg Config
 	lab *lab.Lab
 
-	begun  bool               // the trials before the plan are laid out
-	closed int                // the number of the last step whose trials are
-	left   []reconcile.Action // those of them that have not been begun
-	err    error              // of laying them out
+	begun  bool               // the actions before the plan have been queued
+	closed int                // the number of the last step whose extra actions have been queued
+	left   []reconcile.Action // queued actions that have not begun
+	err    error              // from building the actions
 }
 
 // Actions implements [reconcile.Executor].
@@ -38,7 +38,7 @@ func (t *trials) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Actio
 		if err != nil || slices.ContainsFunc(own, func(a reconcile.Action) bool { return a.Do != nil }) {
 			return own, err
 		}
-		for _, look := range own { // those that change nothing are left for ever
+		for _, look := range own { // the executor never reports check-only actions as done
 			t.once(look)
 		}
 		t.closed = s.Number
@@ -47,7 +47,7 @@ func (t *trials) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Actio
 	return t.left, t.err
 }
 
-// once adds an action that is left until it is begun.
+// enqueue adds an action that stays pending until it begins.
 func (t *trials) once(a reconcile.Action) {
 	do := a.Do
 	a.Do = func(ctx context.Context, say func(string)) error {
@@ -60,7 +60,7 @@ func (t *trials) once(a reconcile.Action) {
 	t.left = append(t.left, a)
 }
 
-// trial returns an action on a node, or on the cluster if node is empty; with a nil do, one that only looks.
+// newAction returns an action on a node, or on the cluster if node is empty. With a nil do it only checks the gates.
 func (t *trials) trial(node, what string, do func(context.Context) error, gates ...labgate.Kind) reconcile.Action {
 	a := reconcile.Action{ID: node + " " + what, Node: node, What: what, Limit: 2 * time.Minute}
 	if do != nil {
@@ -73,7 +73,7 @@ func (t *trials) trial(node, what string, do func(context.Context) error, gates 
 	return a
 }
 
-// boot returns a trial after which a worker has to join.
+// newBootAction returns an action after which a worker has to join.
 func (t *trials) boot(node, what string, do func(context.Context) error) reconcile.Action {
 	up := labgate.DaemonReady
 	if t.cfg.kopsWorkers() {
@@ -84,10 +84,11 @@ func (t *trials) boot(node, what string, do func(context.Context) error) reconci
 	return a
 }
 
-// flawedBoot is how long a worker with a flaw is waited for. A sound one joins in under three seconds.
+// failingBootTimeout is how long to wait for a worker with a boot failure. A healthy one joins in under three seconds.
 const flawedBoot = 10 * time.Second
 
-// beforePlan boots a worker with what the audit found broken on its way, as autoscaling may before any step has mended it.
+// enqueueBeforePlan boots a worker with the failure that the audit found, as autoscaling may before any step has fixed
+// it.
 func (t *trials) beforePlan() {
 	for _, n := range t.newest() {
 		if flaw := t.cfg.flaw(n.Group); flaw != lab.Sound {
@@ -109,7 +110,8 @@ func (t *trials) newest() (nodes []lab.Node) {
 	return nodes
 }
 
-// after adds the trials that end a step. The last looks at every node, also where the step concerns the cloud alone.
+// enqueueAfterStep adds the actions that end a step. The last one checks every node, even if the step changes only the
+// cloud.
 func (t *trials) after(s plan.Planned) {
 	gates := []labgate.Kind{labgate.Healthy, labgate.AllWork}
 	switch {
@@ -130,7 +132,8 @@ func (t *trials) after(s plan.Planned) {
 	t.once(t.trial("", "check that every worker can reach the API", nil, gates...))
 }
 
-// succeed replaces the whole control plane while no worker looks, so that only their list can lead them to it.
+// replaceControlPlaneUnseen replaces the whole control plane while all workers are off, so that only their address list
+// can lead them to it.
 func (t *trials) succeed(ctx context.Context) error {
 	layout := t.lab.Layout()
 	for _, n := range layout.Workers() {

@@ -36,7 +36,8 @@ type Rule struct {
 	Name   string `json:"name"`
 	Held   bool   `json:"held"`
 	Detail string `json:"detail"`
-	// Unknown says that a rule that is not Held could not be judged: the machine stalled, or the rehearsal stopped first.
+	// Unknown means that a rule that is not Satisfied could not be evaluated: the machine stalled, or the rehearsal
+	// stopped first.
 	Unknown bool `json:"unknown,omitempty"`
 }
 
@@ -70,13 +71,13 @@ type Worker struct {
 	StalledLosses []probe.Loss `json:"stalledLosses,omitempty"`
 }
 
-// Program is the composition of a role's program, read from the binary.
+// Binary describes what is linked into a role's binary.
 type Program struct {
 	Role     string   `json:"role"`
 	Program  string   `json:"program"`
 	Bytes    int64    `json:"bytes"`
 	Modules  []string `json:"modules"`
-	Overlays []string `json:"overlays"` // gossip libraries among the modules
+	Overlays []string `json:"overlays"` // among the modules
 	Clouds   []string `json:"clouds"`   // cloud SDKs among the modules
 }
 
@@ -101,10 +102,10 @@ type Rehearsal struct {
 	Cluster  string          `json:"cluster"`
 	From     string          `json:"from"`
 	To       string          `json:"to"`
-	Overlay  string          `json:"overlay,omitempty"` // the gossip overlay; empty if none
+	Overlay  string          `json:"overlay,omitempty"` // the gossip mesh; empty if none
 	Verdict  journal.Verdict `json:"verdict"`
 	Refused  string          `json:"refused,omitempty"` // why it was not rehearsed
-	Assumed  []string        `json:"assumed,omitempty"` // what was taken for granted
+	Assumed  []string        `json:"assumed,omitempty"` // the rehearsal's assumptions
 	Probes   Probes          `json:"probes"`
 	Lost     int             `json:"lostPaths"` // workers that had no working path at some time
 	Workers  int             `json:"workers"`

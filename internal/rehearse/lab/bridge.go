@@ -11,12 +11,12 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
-// Gossips reports whether the lab's overlays are kOps's, into which a leaf can publish.
+// UsesKopsGossip reports whether the lab's meshes are kOps's, into which a leaf can publish.
 func (l *Lab) Gossips() bool { return l.legacy() }
 
-// PublishBalancer adds the load balancer to the records of the legacy overlays, as a leaf that joins, writes and
-// leaves. The control plane's own addresses stay in the records: its peers keep them there, and keep the balancer too
-// while it answers. A leaf that wrote the balancer alone would only be corrected.
+// PublishBalancer adds the load balancer to the records of the legacy meshes, as a leaf that joins, writes and leaves.
+// The control plane's own addresses stay in the records: its peers keep them there, and keep the balancer too while it
+// answers. A record with the balancer alone would only be corrected.
 func (l *Lab) PublishBalancer(ctx context.Context) error {
 	layout := l.Layout()
 	if err := l.publish(ctx, layout.addrs(APIPort), layout.balancer(APIPort)); err != nil {
@@ -56,8 +56,8 @@ func (l *Lab) publish(ctx context.Context, members, balancer []netip.AddrPort) e
 	for _, a := range balancer {
 		addrs = append(addrs, a.Addr().String())
 	}
-	// With two overlays the peers copy to the secondary what they read from the primary, and would undo what was
-	// written to the secondary alone.
+	// With two meshes the peers copy to the secondary what they read from the primary, and would undo what was written
+	// to the secondary alone.
 	overlay := Weave
 	primary, _ := l.overlays()
 	if primary == cluster.ProtocolMemberlist {
@@ -87,7 +87,7 @@ func (l *Lab) publish(ctx context.Context, members, balancer []netip.AddrPort) e
 	return nil
 }
 
-// isRunning reports whether a program runs on the node.
+// isRunning reports whether a component runs on the node.
 func (m *machine) isRunning(p Program) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

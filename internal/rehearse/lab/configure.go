@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
-// nodeConfig returns the configuration of a node program on m. The caller holds m.mu.
+// nodeConfig returns the configuration of a node daemon on m. The caller holds m.mu.
 func (l *Lab) nodeConfig(m *machine, p Program) config.Config {
 	layout := l.Layout()
 	cfg := config.Config{
@@ -53,7 +53,7 @@ func (l *Lab) nodeConfig(m *machine, p Program) config.Config {
 		cfg.Services[0].Balance = config.AddrPort{AddrPort: m.balancerAddr(l)}
 	}
 	if m.Role == identity.ControlPlane && m.discovery {
-		// Other control-plane nodes may have left the overlay and still serve.
+		// Other control-plane nodes may have left the mesh and still serve.
 		cfg.Slice = &config.Slice{}
 		if l.cfg.Kubernetes.Real() {
 			cfg.Slice.Certificate, cfg.Slice.Key = l.path("pki/slice.crt"), l.path("pki/slice.key")
@@ -62,7 +62,7 @@ func (l *Lab) nodeConfig(m *machine, p Program) config.Config {
 	return cfg
 }
 
-// hostsFile returns the path of the hosts file for the node's programs.
+// hostsFile returns the path of the hosts file for the node's processes.
 func (m *machine) hostsFile() string {
 	if m.space != nil {
 		return "/etc/hosts"
@@ -84,7 +84,7 @@ func (m *machine) socket(p Program) string {
 	return m.path("agent.sock")
 }
 
-// configFile returns the path of a program's configuration. It is written when the program first starts and then
+// configFile returns the path of a component's configuration. It is written when the component first starts and then
 // kept: a node that reboots has its original configuration, whatever has changed meanwhile. See removeConfigs.
 func (m *machine) configFile(p Program) string {
 	switch {
@@ -96,7 +96,7 @@ func (m *machine) configFile(p Program) string {
 	return m.path(strings.Fields(string(p))[0] + ".yaml")
 }
 
-// removeConfigs makes the next start of the programs write a new configuration.
+// removeConfigs makes the next start of the components write a new configuration.
 func (m *machine) removeConfigs(programs ...Program) error {
 	for _, p := range programs {
 		if err := os.Remove(m.configFile(p)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -106,7 +106,7 @@ func (m *machine) removeConfigs(programs ...Program) error {
 	return nil
 }
 
-// spec writes a program's configuration, unless it exists, and returns how to start it.
+// processSpec writes a component's configuration, unless it exists, and returns how to start it.
 func (m *machine) spec(l *Lab, p Program) (proc.Spec, error) {
 	name := strings.Fields(string(p))[0]
 	spec := proc.Spec{Name: m.Name + " " + p.Display(), Path: l.cfg.Programs.Muster, LogFile: m.path(name + ".log")}

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// Template is what the next worker of a group is created as. Its values are the names of the planner's classes.
+// Template is the launch template of a worker. Its values are the names of the planner's classes.
 type Template string
 
 // The templates. To the lab the last three are the same: a worker with whatever addresses the cluster has.
@@ -34,23 +34,23 @@ func (t Template) programs() []Program {
 }
 
 // Declared is state that on a real cluster is in the state store and the cloud and not in any process. Templates,
-// Lookup and Policy affect workers that boot, and Controller the overlay's records; the rest is only recorded.
+// Lookup and Policy affect workers that boot, and Controller the gossip records; the rest is only recorded.
 type Declared struct {
 	None  bool // spec.topology.dns.type
 	Agent bool // the workers' groups have muster-agent
-	// BoothookMissing and BoothookUnapplied: the spec and the launch templates of the cluster that the lab stands for lack the
-	// boothook that preserves the hosts block.
+	// BoothookMissing and BoothookUnapplied mean that the spec and the launch templates, respectively, of the simulated
+	// cluster lack the boothook that preserves the hosts block.
 	BoothookMissing   bool
 	BoothookUnapplied bool
 	Quiet             bool                // the control plane's templates do not gossip
-	Templates         map[string]Template // what the next worker of a group is created as
+	Templates         map[string]Template // the launch template of each group
 	Before            *Declared           // versions before the last update; nil if there was none
-	Lookup            bool                // workers may look for the overlay's seeds
+	Lookup            bool                // workers may list instances to find gossip seeds
 	Policy            bool                // the same, by a temporary policy
 	Controller        bool                // dns-controller is deployed
 	Kept              bool                // it is exempt from kOps's pruning
 	AddonEmpty        bool                // it runs only because it is kept
-	Bridge            bool                // the load balancer is in the overlay's records
+	Bridge            bool                // the load balancer is in the gossip records
 	Ports             bool                // gossip ports are open
 	Cloud             CloudBalancer       // zero unless the lab stands for a real cluster
 
@@ -64,7 +64,8 @@ type ControlPlaneRole struct {
 	Policy    bool // a temporary policy grants it
 }
 
-// CloudBalancer is how far a real cluster's load balancer has come. The lab's own is there from the start or not at all.
+// CloudBalancer is the setup progress of a real cluster's load balancer. The lab's own exists from the start or not at
+// all.
 type CloudBalancer struct{ Made, API, Config bool }
 
 func (d Declared) clone() Declared {
@@ -76,7 +77,7 @@ func (d Declared) clone() Declared {
 	return d
 }
 
-// declared returns what a lab of this topology starts with.
+// initialDeclared returns the declared state of a lab that starts in this DNS mode.
 func (l Layout) declared(start cluster.Topology) Declared {
 	gossips := start != cluster.None
 	d := Declared{
@@ -131,8 +132,8 @@ func (l *Lab) mayBoot() bool {
 	return d.Lookup || d.Policy
 }
 
-// restartPublishers makes the control plane's peers begin or cease to publish its names in kOps's overlays, which they
-// do in dns-controller's place. Without it the records stay, and nobody corrects them.
+// restartPublishers makes the control plane's peers begin or cease to publish its names in kOps's meshes, which they do
+// in dns-controller's place. Without it the records stay, and nobody corrects them.
 func (l *Lab) restartPublishers(ctx context.Context) error {
 	if !l.legacy() {
 		return nil

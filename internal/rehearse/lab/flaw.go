@@ -7,10 +7,10 @@ import (
 	"github.com/muster-dev/muster/internal/node/enrol"
 )
 
-// A Flaw is what is wrong on the way of a worker of kOps's that boots with addresses.
+// A BootFailure is a simulated reason why a kOps worker that boots with addresses cannot join.
 type Flaw string
 
-// The flaws.
+// The boot failures.
 const (
 	Sound            Flaw = ""
 	DeadServer       Flaw = "its address of kops-controller is not in use"
@@ -19,7 +19,7 @@ const (
 	DeadAPI          Flaw = "api.internal resolves to an address without an API server"
 )
 
-// userData is what such a worker boots with.
+// userData is what a kOps worker with addresses boots with.
 type userData struct {
 	server     netip.AddrPort // has its configuration
 	serverName string         // in that server's certificate

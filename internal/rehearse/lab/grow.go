@@ -76,7 +76,8 @@ func (l *Lab) install(ctx context.Context, group, name string) (*machine, error)
 	return m, nil
 }
 
-// equip gives a worker that has not booted yet the programs of its template. Those of kOps's get theirs from nodeup.
+// setWorkerComponents gives a worker that has not booted yet the components of its template. kOps workers get theirs
+// from nodeup.
 func (l *Lab) equip(m *machine) error {
 	if l.cfg.Kops || m.stranded {
 		return nil
@@ -149,7 +150,7 @@ func (l *Lab) Departed() map[string]Observation {
 	return all
 }
 
-// Tail returns the ends of the logs of a node's programs.
+// Tail returns the ends of the logs of a node's processes.
 func (l *Lab) Tail(name string) (string, error) {
 	m, err := l.machine(name)
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"strconv"
 )
 
-// Holder keeps a control-plane node's held address on its interface.
+// FloatingIPDaemon keeps a control-plane node's floating IP on its interface.
 const Holder Program = "floating-ip daemon"
 
-// hold gives each control-plane node an address to hold.
+// assignFloatingIPs gives each control-plane node a floating IP.
 func (l *Layout) hold() {
 	for i := range l.ControlPlane() {
 		b := l.Nodes[i].Addr.As4()
@@ -42,12 +42,14 @@ func (n Node) listen() netip.Addr {
 	return n.Addr
 }
 
-// holderArgs has a long lease, because all nodes share this machine's processors.
+// floatingIPArgs returns the arguments of the FloatingIPDaemon. The lease is long, because all nodes share this
+// machine's CPUs.
 func (l *Lab) holderArgs(m *machine) []string {
 	return []string{"hold", "--on", "link", "--address", m.Held.String(), "--witness", l.Layout().witness().String(), "--port", strconv.Itoa(APIPort), "--lease", "10s"}
 }
 
-// HoldAddresses starts a holder on each control-plane node of a lab with [Config.Hold], and on its successors.
+// StartFloatingIPs starts a FloatingIPDaemon on each control-plane node of a lab with [Config.FloatingIPs], and on its
+// replacements.
 func (l *Lab) HoldAddresses(ctx context.Context) error {
 	layout := l.Layout()
 	if _, err := l.addNamespace(ctx, "witness.lab", layout.witness(), l.path("witness.hosts")); err != nil {

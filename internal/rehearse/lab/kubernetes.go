@@ -24,7 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
-// Kubernetes are the programs of a real control plane. The zero value means the lab's built-in API servers.
+// Kubernetes are the binaries of a real control plane. The zero value means the lab's built-in API servers.
 type Kubernetes struct {
 	APIServer string `json:"apiServer,omitempty"` // kube-apiserver
 	Etcd      string `json:"etcd,omitempty"`
@@ -33,7 +33,7 @@ type Kubernetes struct {
 // Real reports whether the API servers are real ones.
 func (k Kubernetes) Real() bool { return k.APIServer != "" }
 
-// FindKubernetes finds both programs: by flag, by the environment ($KUBE_APISERVER, $ETCD), or in PATH.
+// FindKubernetes finds both binaries: by flag, by the environment ($KUBE_APISERVER, $ETCD), or in PATH.
 func FindKubernetes(apiServer, etcd string) (k Kubernetes, err error) {
 	if k.APIServer, err = findProgram("kube-apiserver", "--kube-apiserver", apiServer, "KUBE_APISERVER"); err != nil {
 		return Kubernetes{}, err
@@ -215,7 +215,7 @@ func (l *Lab) issueClient(base, user, group string) error {
 	return writeKeyPair(base, der, key)
 }
 
-// flagsFile returns a program's original command line, one flag a line, and writes it first if the file does not
+// flagsFile returns a component's original command line, one flag per line, and writes it first if the file does not
 // exist.
 func flagsFile(path string, make func() []string) ([]string, error) {
 	data, err := os.ReadFile(path)

@@ -1,10 +1,10 @@
 // Package lab runs a cluster on one machine: every node of a spec as real processes with its own address, a load
 // balancer, and an API server on each control-plane node. Rehearsals run on it.
 //
-// The node programs are the real ones, unchanged and configured by files as on a real node. The API server is built
-// in and small, and says so, or is the real one with an etcd of the lab's; see [Kubernetes]. Its client, the "kubelet
-// stand-in", registers a Node and keeps it ready. Without network namespaces every node is an address of 127.0.0.0/8;
-// with them (Linux, root) each node also has its own network and /etc/hosts.
+// The node binaries are the real ones, unchanged and configured by files as on a real node. The API server is a small
+// built-in fake, or the real one with the lab's own etcd; see [Kubernetes]. Its client, a fake kubelet, registers a
+// Node and keeps it ready. Without network namespaces every node is an address of 127.0.0.0/8; with them (Linux, root)
+// each node also has its own network and /etc/hosts.
 //
 // Nothing outlives a lab: [Run] owns every process, and the kernel ends them even if Run's process is killed.
 package lab
@@ -33,10 +33,10 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/stall"
 )
 
-// Programs are the paths of the programs that a lab runs.
+// Binaries are the paths of the binaries that a lab runs.
 type Programs struct{ Muster, Peer, Agent string }
 
-// FindPrograms finds the node programs next to the running muster.
+// FindBinaries finds the node binaries next to the running muster.
 func FindPrograms() (Programs, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -45,7 +45,7 @@ func FindPrograms() (Programs, error) {
 	return ProgramsIn(filepath.Dir(self))
 }
 
-// ProgramsIn returns the programs in a directory; the error says which is missing.
+// BinariesIn returns the binaries in a directory; the error says which is missing.
 func ProgramsIn(dir string) (Programs, error) {
 	p := Programs{
 		Muster: filepath.Join(dir, "muster"),
@@ -64,28 +64,30 @@ func ProgramsIn(dir string) (Programs, error) {
 type Config struct {
 	// Cluster is the spec of the cluster. Required.
 	Cluster *cluster.Cluster
-	// Start is the topology to start in: gossip, hybrid (the control plane
-	// gossips, the workers do not) or none. Required.
+	// Start is the DNS mode to start in: gossip, hybrid (the control plane gossips, the workers do not) or None.
+	// Required.
 	Start cluster.Topology
-	// Kops makes the workers kOps's own, which boot as nodeup does. Otherwise they run Muster's programs.
+	// Kops makes the workers kOps's own, which boot as nodeup does. Otherwise they run Muster's binaries.
 	Kops bool
-	// Born is what the first workers of a group were created as, in turn. Start decides for groups without an entry.
+	// LaunchedWith lists the templates of each group's first workers, assigned round-robin. Start decides for groups
+	// without an entry.
 	Born map[string][]Template
-	// Overlay is the gossip overlay. Empty means that of OverlayOf.
+	// Mesh is the gossip mesh. Empty means that of MeshOf.
 	Overlay Overlay
 	// Dir is for configuration, state and logs. It must be empty or missing.
 	Dir string
-	// Programs are the programs to run. Required.
+	// Binaries are the binaries to run. Required.
 	Programs Programs
 	// Netns gives every node a network namespace. It needs root on Linux.
 	Netns bool
-	// Hold gives workers a list of addresses that control-plane nodes hold from [Lab.HoldAddresses] on. It needs Netns.
+	// FloatingIPs gives workers a list of floating IPs, which control-plane nodes own from [Lab.StartFloatingIPs] on.
+	// It needs Netns.
 	Hold bool
-	// Kubernetes are the programs of a real control plane, which needs Netns: Kubernetes refuses API servers that
+	// Kubernetes are the binaries of a real control plane, which needs Netns: Kubernetes refuses API servers that
 	// advertise a loopback address. The zero value means the built-in API server.
 	Kubernetes Kubernetes
-	// Bare omits the kubelet stand-ins: nothing calls the API and nothing is probed or monitored. For benchmarks of
-	// the node programs alone.
+	// Bare omits the fake kubelets: nothing calls the API and nothing is probed or monitored. For benchmarks of the
+	// node daemons alone.
 	Bare bool
 	// Log gets the starts and ends of processes; nil discards.
 	Log *slog.Logger
@@ -101,7 +103,7 @@ type Lab struct {
 	ca            *enrol.CA
 	loopbackClaim net.Listener // reserves the lab's addresses against other labs
 
-	overlayKey    string      // of the native overlay; set before anything runs
+	overlayKey    string      // of the native mesh; set before anything runs
 	balancerSpace *netns.Node // set before anything runs; nil without namespaces
 
 	mu       sync.Mutex // guards the fields below; never held while waiting
@@ -114,7 +116,7 @@ type Lab struct {
 	removed  map[string]*machine // workers that were removed
 }
 
-// startTimeout bounds the start of a lab on a busy machine. Each real API server needs seconds of processor time.
+// startTimeout bounds the start of a lab on a busy machine. Each real API server needs seconds of CPU time.
 func (l *Lab) startTimeout() time.Duration {
 	if l.cfg.Kubernetes.Real() {
 		return 4 * time.Minute
@@ -214,7 +216,7 @@ func newLab(cfg Config) (*Lab, error) {
 	return l, nil
 }
 
-// UsageError is a fault of the requested lab.
+// UsageError is an error in the requested lab's configuration.
 type UsageError struct{ Err error }
 
 func (e *UsageError) Error() string { return e.Err.Error() }
@@ -260,7 +262,7 @@ func (l *Lab) machine(name string) (*machine, error) {
 // ErrNoNode says that the lab has no node of that name.
 var ErrNoNode = errors.New("the lab has no node")
 
-// writeSecrets creates the CA, every control-plane node's identity, the API servers' certificates and the overlay's
+// writeSecrets creates the CA, every control-plane node's identity, the API servers' certificates and the mesh's
 // keyring.
 func (l *Lab) writeSecrets() error {
 	var nodes []enrol.ControlPlaneNode
@@ -320,8 +322,8 @@ func (l *Lab) addNamespace(ctx context.Context, name string, addr netip.Addr, ho
 	return l.net.AddNode(ctx, netns.NodeSpec{Name: name, HostsFile: hosts, IPv4: addr})
 }
 
-// writeSeeds writes the addresses of the overlay's control-plane members, as a cloud's instance list would have them,
-// for the nodes that may read it.
+// writeSeeds writes the addresses of the mesh's control-plane members, as a cloud's instance list would have them, for
+// the nodes that may read it.
 func (l *Lab) writeSeeds() error {
 	var seeds []byte
 	for _, n := range l.Layout().ControlPlane() {

@@ -23,7 +23,7 @@ type Node struct {
 	Group string
 	Role  identity.Role
 	Addr  netip.Addr
-	Held  netip.Addr `json:",omitzero"` // outlives a control-plane node; zero without [Config.Hold]
+	Held  netip.Addr `json:",omitzero"` // the floating IP, which outlives a control-plane node; zero without [Config.FloatingIPs]
 }
 
 // Layout is the nodes of a lab: those of the spec, each with an address.
@@ -131,11 +131,12 @@ func (l Layout) balancer(port uint16) []netip.AddrPort {
 	return []netip.AddrPort{netip.AddrPortFrom(l.LoadBalancer, port)}
 }
 
-// Program is a program on a node.
+// Component is a kind of process on a node.
 type Program string
 
-// The programs of a lab. Their names are keys in the JSON of muster lab status; [Program.Display] is for messages. Kubelet
-// represents everything on a worker that calls the API; APIServer is the small built-in one, and KubeAPIServer the real one.
+// The components of a lab. Their names are keys in the JSON of muster lab status; [Component.Display] is for messages.
+// Kubelet represents everything on a worker that calls the API; APIServer is the small built-in one, and KubeAPIServer
+// the real one.
 const (
 	Peer         Program = "muster-peer"
 	Agent        Program = "muster-agent"

@@ -45,9 +45,9 @@ type machine struct {
 	split     bool // its legacy peer is separated from most others
 	probes    probeTally
 	template  Template // what a worker was created from
-	stranded  bool     // it is one of the first workers, and has no way to join
+	stranded  bool     // it is one of the first workers, and cannot join
 
-	flaw       Flaw   // of a worker of kOps's
+	flaw       Flaw   // of a kOps worker
 	waitingFor string // what its boot waits for; "" once its kubelet runs
 	bootID     int    // counts its boots
 }
@@ -71,7 +71,7 @@ func (m *machine) network() (*netns.Node, netip.Addr) {
 
 func (m *machine) path(name string) string { return filepath.Join(m.dir, name) }
 
-// want sets what a boot of the node starts.
+// setComponents sets the components that a boot of the node starts.
 func (m *machine) want(programs ...Program) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -81,7 +81,7 @@ func (m *machine) want(programs ...Program) {
 	}
 }
 
-// stateDir returns the state directory of the node programs. Both share it, as on a real node: whoever holds its lock
+// stateDir returns the state directory of the node daemons. Both share it, as on a real node: whoever holds its lock
 // owns the hosts block.
 func (m *machine) stateDir(l *Lab) string {
 	if m.Role == identity.ControlPlane {
@@ -125,8 +125,8 @@ func newOverlayKey() (string, error) {
 }
 
 // boot starts everything in the node's template in the order of a real boot: the API server before the daemon that
-// publishes it, and the programs that use names once the daemon reports ready, as its systemd unit would have it. A
-// worker of kOps's is only switched on: runNodeups does the rest.
+// publishes it, and the components that use names once the daemon reports ready, as its systemd unit would have it. A
+// kOps worker is only switched on: runNodeups does the rest.
 func (m *machine) boot(ctx context.Context, l *Lab) error {
 	m.mu.Lock()
 	m.off = false
@@ -158,7 +158,7 @@ func (m *machine) boot(ctx context.Context, l *Lab) error {
 	return nil
 }
 
-// startWanted starts a program of the template that does not run.
+// startWanted starts a component of the template that is not running.
 func (m *machine) startWanted(ctx context.Context, l *Lab, p Program) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -194,8 +194,8 @@ func (m *machine) awaitDaemons(ctx context.Context) error {
 	return nil
 }
 
-// program returns the process of a program that the template has, nil if none was started, and an error that makes
-// poll give up if it has ended. wanted is false if the node is off or the template does not have it.
+// processOf returns the process of a component, nil if none was started, and an error that makes poll give up if it has
+// ended. wanted is false if the node is off or its template lacks the component.
 func (m *machine) program(p Program) (process *proc.Process, wanted bool, err error) {
 	m.mu.Lock() // a restart holds it until the new process is there
 	defer m.mu.Unlock()
@@ -206,7 +206,7 @@ func (m *machine) program(p Program) (process *proc.Process, wanted bool, err er
 	return process, wanted, err
 }
 
-// endedProgram returns an error that makes poll give up if a program of the template has ended.
+// checkProcessesRun returns an error that makes poll give up if a component of the template has ended.
 func (m *machine) endedProgram() error {
 	for _, p := range []Program{Peer, Agent, Kubelet} {
 		if _, _, err := m.program(p); err != nil {
@@ -216,12 +216,12 @@ func (m *machine) endedProgram() error {
 	return nil
 }
 
-// hostsReady reports whether the hosts block is written, or owned by another program.
+// hostsReady reports whether the hosts block is written, or owned by another process.
 func (m *machine) hostsReady(r status.Report) bool {
 	return r.Hosts == "ok" || strings.HasPrefix(r.Hosts, hosts.Waiting)
 }
 
-// start starts one program. The caller holds m.mu.
+// start starts one component. The caller holds m.mu.
 func (m *machine) start(ctx context.Context, l *Lab, p Program) error {
 	spec, err := m.spec(l, p)
 	if err != nil {
@@ -238,7 +238,7 @@ func (m *machine) start(ctx context.Context, l *Lab, p Program) error {
 	return nil
 }
 
-// alive reports whether a program runs. The caller holds m.mu.
+// isRunningLocked reports whether a component runs. The caller holds m.mu.
 func (m *machine) alive(p Program) bool {
 	process := m.running[p]
 	if process == nil {
@@ -252,11 +252,11 @@ func (m *machine) alive(p Program) bool {
 	}
 }
 
-// stopGrace is how long a program may take to stop: the two seconds that the node programs promise, and some for a
-// busy machine.
+// stopGrace is how long a process may take to stop: the two seconds that the node daemons promise, and some for a busy
+// machine.
 const stopGrace = 4 * time.Second
 
-// stop stops one program in order and removes it from the template.
+// stop stops one component gracefully and removes it from the template.
 func (m *machine) stop(ctx context.Context, p Program) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

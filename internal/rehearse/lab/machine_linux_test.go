@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
-// The agent holds a pipe open, and the kubelet says when that closes. Killing other programs takes the time that a
+// The agent holds a pipe open, and the kubelet reports when that closes. Killing other processes takes the time that a
 // busy machine would.
 func TestNoProberSeesItsOwnNodeLosePower(t *testing.T) {
 	l, m := supervised(t, Peer, "exec sleep 600")

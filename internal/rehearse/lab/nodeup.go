@@ -102,7 +102,7 @@ func (m *machine) duringBoot(bootID int, do func() error) error {
 	return do()
 }
 
-// startDuring starts a program unless it runs, in the given boot only.
+// startDuring starts a component unless it runs, in the given boot only.
 func (m *machine) startDuring(ctx context.Context, l *Lab, bootID int, p Program) error {
 	return m.duringBoot(bootID, func() error {
 		m.wanted[p] = true
@@ -146,7 +146,7 @@ func (m *machine) setBootResult(bootID int, err error) {
 	}) // results of an earlier boot are dropped
 }
 
-// Boot returns what a worker of kOps's waits for between power-on and its kubelet; empty once that runs.
+// BootStatus returns what a kOps worker waits for between power-on and its kubelet; empty once that runs.
 func (l *Lab) Boot(name string) (waitingFor string, err error) {
 	m, err := l.machine(name)
 	if err != nil {

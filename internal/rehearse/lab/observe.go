@@ -134,7 +134,7 @@ func (m *machine) restartTally() {
 	m.probes.Restart()
 }
 
-// Programs returns those of the lab's programs that run on a node. Unlike [Lab.Running] it does not read the kernel's
+// RunningComponents returns the lab's components that run on a node. Unlike [Lab.Running] it does not read the kernel's
 // tables of sockets, which probes make long.
 func (l *Lab) Programs(name string) (alive []Program, err error) {
 	m, err := l.machine(name)
@@ -151,7 +151,7 @@ func (l *Lab) Programs(name string) (alive []Program, err error) {
 	return alive, nil
 }
 
-// Running is one program on a node, according to the kernel.
+// Running is one process on a node, according to the kernel.
 type Running struct {
 	Node    string
 	Program Program
@@ -160,8 +160,8 @@ type Running struct {
 	Sockets []proc.Socket
 }
 
-// Running returns the programs that run on a node now. Other programs that listen on a gossip port of the node are
-// included as Stranger, so that gossip is noticed whoever does it.
+// Running returns the processes that run on a node now. Foreign processes that listen on a gossip port of the node are
+// included as UnknownProcess, so that gossip is noticed whoever does it.
 func (l *Lab) Running(name string) ([]Running, error) {
 	m, err := l.machine(name)
 	if err != nil {
@@ -175,7 +175,7 @@ func (l *Lab) Running(name string) ([]Running, error) {
 		}
 	}
 	m.mu.Unlock()
-	// Read before those of each process, so that a socket opened in between is not taken for a stranger's.
+	// Read before those of each process, so that a socket opened in between is not attributed to an unknown process.
 	listening, err := m.listeners(processes)
 	if err != nil {
 		return nil, err
@@ -226,10 +226,10 @@ func (m *machine) listeners(processes map[Program]*proc.Process) ([]proc.Socket,
 	return all, err
 }
 
-// gossipPorts are the ports of overlays: Muster's own and kOps's four.
+// gossipPorts are the ports of gossip meshes: Muster's own and kOps's four.
 var gossipPorts = []uint16{config.OverlayPort, kops.DNSControllerMemberlistPort, kops.DNSControllerWeavePort, kops.ProtokubeWeavePort, kops.ProtokubeMemberlistPort}
 
-// Gossips reports whether r is a gossip program or listens on a gossip port. Peer is one whatever protocol it speaks.
+// Gossips reports whether r is muster-peer, whatever protocol it speaks, or listens on a gossip port.
 func (r Running) Gossips() bool { return r.Program == Peer || len(r.GossipSockets()) > 0 }
 
 // GossipSockets returns the sockets of r on gossip ports.
@@ -242,7 +242,7 @@ func (r Running) GossipSockets() (sockets []proc.Socket) {
 	return sockets
 }
 
-// Report returns the status of a node program.
+// Report returns the status of a node daemon.
 func (l *Lab) Report(ctx context.Context, name string, p Program) (status.Report, error) {
 	at, err := l.Socket(name, p)
 	if err != nil {

@@ -121,7 +121,7 @@ func (l *Lab) StopPeer(ctx context.Context, name string) error {
 	return m.stop(ctx, Peer)
 }
 
-// restart restarts a program with a new configuration. A node that is off gets the new configuration when it boots.
+// restart restarts a component with a new configuration. A node that is off gets the new configuration when it boots.
 func (l *Lab) restart(ctx context.Context, m *machine, p Program) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -304,11 +304,11 @@ func (l *Lab) readdress(ctx context.Context, m *machine, addr netip.Addr) error 
 	return m.removeConfigs(APIServer, KubeAPIServer, Peer, Agent)
 }
 
-// SplitOverlay splits the overlay in two: the named nodes reach each other and nobody else. The network itself is not
+// SplitMesh splits the gossip mesh in two: the named nodes reach each other and nobody else. The network itself is not
 // changed. heal undoes it.
 //
-// On the native overlay they get another key, so that every datagram from the other side is refused. Legacy overlays
-// have no keys; there the peers of the named nodes are restarted on other ports, with each other as seeds.
+// In the native mesh they get another key, so that every datagram from the other side is refused. Legacy meshes have no
+// keys; there the peers of the named nodes are restarted on other ports, with each other as seeds.
 func (l *Lab) SplitOverlay(ctx context.Context, names ...string) (heal func(context.Context) error, err error) {
 	var undo []func(context.Context) error
 	heal = func(ctx context.Context) error {
@@ -381,7 +381,7 @@ func (l *Lab) HostsFile(name string) (string, error) {
 	return m.path("hosts"), nil
 }
 
-// Socket returns the address of a node program's status.
+// Socket returns the address of a node daemon's status.
 func (l *Lab) Socket(name string, p Program) (config.Status, error) {
 	m, err := l.machine(name)
 	if err != nil {

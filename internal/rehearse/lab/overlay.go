@@ -11,11 +11,10 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// Overlay is the overlay over which the nodes of a lab gossip before they leave gossip.
+// Mesh is the gossip mesh that the nodes of a lab run before they leave gossip.
 type Overlay string
 
-// The overlays. With all but Native every node runs muster-peer in the place of kOps's protokube, on kOps's own
-// ports.
+// The meshes. With all but Native every node runs muster-peer in the place of kOps's protokube, on kOps's own ports.
 const (
 	Native         Overlay = "native"          // Muster's own
 	Weave          Overlay = "weave"           // kOps's mesh
@@ -23,7 +22,7 @@ const (
 	Both           Overlay = "both"            // a primary that is read, and a secondary that is written too
 )
 
-// ParseOverlay parses the name of an overlay.
+// ParseMesh parses the name of a mesh.
 func ParseOverlay(s string) (Overlay, error) {
 	switch o := Overlay(s); o {
 	case Native, Weave, KopsMemberlist, Both:
@@ -32,8 +31,7 @@ func ParseOverlay(s string) (Overlay, error) {
 	return "", fmt.Errorf("%q; want %s, %s, %s or %s", s, Native, Weave, KopsMemberlist, Both)
 }
 
-// OverlayOf returns the default overlay of a lab of the cluster: Native, or that of the spec's gossipConfig if it has
-// one.
+// MeshOf returns the default mesh of a lab of the cluster: Native, or that of the spec's gossipConfig if it has one.
 func OverlayOf(c *cluster.Cluster) Overlay {
 	if c.Gossip == nil {
 		return Native
@@ -41,7 +39,7 @@ func OverlayOf(c *cluster.Cluster) Overlay {
 	return KopsOverlayOf(c)
 }
 
-// KopsOverlayOf returns the overlay of kOps's own nodes of the cluster.
+// KopsMeshOf returns the mesh that kOps's own nodes of the cluster run.
 func KopsOverlayOf(c *cluster.Cluster) Overlay {
 	primary, secondary := protocols(c)
 	switch {
@@ -53,7 +51,7 @@ func KopsOverlayOf(c *cluster.Cluster) Overlay {
 	return Weave
 }
 
-// protocols returns the protocols of the primary and the secondary overlay of a kOps cluster, with kOps's defaults.
+// specProtocols returns the protocols of the primary and the secondary mesh of a kOps cluster, with kOps's defaults.
 func protocols(c *cluster.Cluster) (primary, secondary cluster.GossipProtocol) {
 	primary, secondary = cluster.ProtocolMesh, cluster.ProtocolMemberlist
 	if g := c.Gossip; g != nil {
@@ -76,7 +74,7 @@ const splitOffset = 10000
 // legacy reports whether the lab's nodes gossip as kOps's do.
 func (l *Lab) legacy() bool { return l.cfg.Overlay != Native }
 
-// overlays returns the protocols of the lab's legacy overlays, primary first; the second is empty if there is only
+// meshProtocols returns the protocols of the lab's legacy meshes, primary first; the second is empty if there is only
 // one.
 func (l *Lab) overlays() (primary, secondary cluster.GossipProtocol) {
 	switch l.cfg.Overlay {
@@ -153,7 +151,7 @@ func (l *Lab) gossipSecrets() map[string]cluster.Secret {
 	return secrets
 }
 
-// writeGossipSecrets writes the overlays' secrets for a node.
+// writeGossipSecrets writes the meshes' secrets for a node.
 func (l *Lab) writeGossipSecrets(m *machine) error {
 	for flag, secret := range l.gossipSecrets() {
 		if err := os.WriteFile(m.path(flag), []byte(secret.Reveal()+"\n"), 0o600); err != nil {

@@ -47,8 +47,7 @@ func TestOverlayFollowsTheSpec(t *testing.T) {
 	}
 }
 
-// legacyLab is a lab of a control-plane node and a worker on an overlay. Nothing
-// runs.
+// legacyLab is a lab of a control-plane node and a worker in a mesh. Nothing runs.
 func legacyLab(t *testing.T, o Overlay) *Lab {
 	t.Helper()
 	c := spec(true, group("cp", cluster.RoleControlPlane, 1), group("w", cluster.RoleNode, 1))

@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
-// supervised returns a lab with one worker on which a shell script runs in place of a program.
+// supervised returns a lab with one worker on which a shell script runs in place of a component.
 func supervised(t *testing.T, p Program, script string) (*Lab, *machine) {
 	t.Helper()
 	dir := t.TempDir()
@@ -51,7 +51,7 @@ func supervised(t *testing.T, p Program, script string) (*Lab, *machine) {
 	}, m
 }
 
-// What has ended is not started again, so that nothing is gained by waiting for it: its last words are said at once.
+// A process that has ended is not restarted, so waiting is pointless: its last log lines are reported at once.
 func TestAProgramThatHasEndedIsWaitedForNoLonger(t *testing.T) {
 	const script = "echo it cannot bind 127.80.1.2:7947 >&2; exit 3"
 	for name, test := range map[string]struct {

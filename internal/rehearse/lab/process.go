@@ -26,11 +26,11 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/loadbalancer"
 )
 
-// ProcessVerb is the hidden subcommand of muster for the lab's own programs: the API server, the load balancer and
-// the kubelet stand-in.
+// ProcessVerb is the hidden subcommand of muster for the lab's own components: the API server, the load balancer and
+// the fake kubelet.
 const ProcessVerb = "lab-process"
 
-// ProcessMain runs one of the lab's own programs until ctx ends. args are its name and the path of its configuration.
+// ProcessMain runs one of the lab's own components until ctx ends. args are its name and the path of its configuration.
 func ProcessMain(ctx context.Context, args []string, log *slog.Logger) error {
 	if len(args) != 2 {
 		return fmt.Errorf("want COMPONENT CONFIG, got %d arguments", len(args))
@@ -75,7 +75,7 @@ func (l *Lab) apiServerConfig(m *machine) apiserver.Config {
 	}
 }
 
-// apiServer returns the program that serves the API on control-plane nodes.
+// apiServer returns the component that serves the API on control-plane nodes.
 func (l *Lab) apiServer() Program {
 	if l.cfg.Kubernetes.Real() {
 		return KubeAPIServer
@@ -126,15 +126,15 @@ func (l *Lab) writeBalancer(ctx context.Context) error {
 	return err
 }
 
-// issueServer issues the certificate of a control-plane node's API server. It has no addresses, because clients
-// verify the name. For legacy overlays it has kops-controller's name as well.
+// issueServer issues the certificate of a control-plane node's API server. It has no addresses, because clients verify
+// the name. For legacy meshes it has kops-controller's name as well.
 func (l *Lab) issueServer(m *machine) error {
 	name := l.cfg.Cluster.Name
 	id := identity.Identity{Cluster: name, Role: identity.ControlPlane, Node: m.Name}
 	return l.issue(m.path("apiserver"), id, enrol.IssueOptions{DNSNames: []string{kops.APIInternalPrefix + name, kops.APIPrefix + name, kops.ControllerPrefix + name}})
 }
 
-// issueKubelet issues the certificate of a worker's kubelet stand-in: a node's, which may register itself only.
+// issueKubelet issues the certificate of a worker's fake kubelet: a node's, which may register itself only.
 func (l *Lab) issueKubelet(m *machine) error {
 	return l.issueClient(m.path("kubelet"), "system:node:"+m.Name, "system:nodes")
 }
@@ -192,6 +192,6 @@ func (l *Lab) kubeletConfig(m *machine) kubelet.Config {
 	return cfg
 }
 
-// kubernetesPause is the pause between two probes with real API servers: each response takes those milliseconds of
-// processor time, and all run on one machine.
+// kubernetesPause is the pause between two probes with real API servers: each response costs them milliseconds of CPU
+// time, and all run on one machine.
 const kubernetesPause = 500 * time.Millisecond

@@ -60,7 +60,7 @@ func (l *Lab) startAll(ctx context.Context) error {
 	return l.awaitWorkers(ctx)
 }
 
-// controlPlanePrograms returns the initial programs of a control-plane node.
+// controlPlaneComponents returns the initial components of a control-plane node.
 func (l *Lab) controlPlanePrograms() []Program {
 	switch {
 	case l.cfg.Start == cluster.None:
@@ -72,7 +72,7 @@ func (l *Lab) controlPlanePrograms() []Program {
 	}
 }
 
-// startWorker starts a worker with its initial programs.
+// startWorker starts a worker with its initial components.
 func (l *Lab) startWorker(ctx context.Context, name string) error {
 	m, err := l.machine(name)
 	if err != nil {

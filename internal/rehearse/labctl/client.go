@@ -101,7 +101,7 @@ func (c Client) Status(ctx context.Context) (st Status, err error) {
 	return st, err
 }
 
-// Outline is Status without what only the kernel knows of processes, which is slow to read.
+// BriefStatus is Status without the kernel's data about processes, which is slow to read.
 func (c Client) Outline(ctx context.Context) (st Status, err error) {
 	err = c.call(ctx, statusTimeout, http.MethodGet, "/status?outline", nil, &st)
 	return st, err

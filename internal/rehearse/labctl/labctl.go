@@ -25,12 +25,12 @@ type Status struct {
 	Cluster  string       `json:"cluster"`
 	Manifest string       `json:"manifest"` // the file that the lab was built from
 	Dir      string       `json:"dir"`
-	API      string       `json:"apiServer"` // the program that serves the API
+	API      string       `json:"apiServer"` // the component that serves the API
 	Since    time.Time    `json:"since"`
 	Faults   []string     `json:"faults"` // those injected so far
 	Nodes    []NodeStatus `json:"nodes"`
 	Balancer *Balancer    `json:"loadBalancer,omitempty"` // nil for a cluster without
-	// Bridges reports whether a leaf can write the overlay's records.
+	// KopsGossip reports whether the mesh is kOps's, so that a leaf can write its records.
 	Bridges bool `json:"bridges"`
 	// Kops reports whether workers boot as kOps's do.
 	Kops bool `json:"kopsWorkers,omitempty"`
@@ -85,7 +85,7 @@ func Supervise(ctx context.Context, dir, manifest string, cfg lab.Config) error 
 	})
 }
 
-// With runs a lab while use does, which gets it and a client of its control socket.
+// WithLab runs a lab for the duration of use, which gets the lab and a client of its control socket.
 func With(ctx context.Context, cfg lab.Config, use func(context.Context, *lab.Lab, Client) error) error {
 	return lab.Run(ctx, cfg, func(ctx context.Context, l *lab.Lab) error {
 		ln, err := net.Listen("unix", SocketPath(cfg.Dir))
@@ -268,7 +268,7 @@ func (s *supervisor) nodeStatus(n lab.Node, outline bool) (NodeStatus, []probe.L
 	return ns, o.Losses, err
 }
 
-// running returns what runs on a node; for an outline only the names.
+// running returns what runs on a node; if brief is set, only the names.
 func (s *supervisor) running(node string, outline bool) (all []lab.Running, err error) {
 	if !outline {
 		return s.lab.Running(node)

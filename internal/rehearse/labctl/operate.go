@@ -201,7 +201,7 @@ func (c Client) Samples(ctx context.Context) (files map[string]string, err error
 	return files, err
 }
 
-// Tail returns the ends of the logs of a node's programs.
+// Tail returns the ends of the logs of a node's processes.
 func (c Client) Tail(ctx context.Context, node string) (tail string, err error) {
 	err = c.call(ctx, callTimeout, http.MethodGet, "/tail?"+url.Values{"node": {node}}.Encode(), nil, &tail)
 	return tail, err

@@ -9,8 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
-// Also before anything was restored: a dry run of the way back names whom it will
-// replace, and what for, and nobody else.
+// Even before anything was restored, a dry run of the rollback names exactly the nodes that it will replace, and why.
 func TestTheWayBackFromAfterACanaryReplacesItAlone(t *testing.T) {
 	f := gossiping(t)
 	e := executor(t, f)

@@ -21,7 +21,7 @@ type Executor struct {
 	lab     labctl.Client
 	problem plan.Problem
 	file    plan.File
-	standIn bool // the lab stands for a real cluster
+	standIn bool // the lab simulates a real cluster
 }
 
 var _ reconcile.Executor = (*Executor)(nil)
@@ -35,13 +35,14 @@ func New(client labctl.Client, file plan.File) (*Executor, error) {
 	return &Executor{lab: client, problem: file.Problem, file: file}, nil
 }
 
-// StandIn returns an executor of any plan, on a lab that stands for the plan's cluster. Steps have the side effects that
-// they would have there. What the lab declares must be where the plan starts; see [Declare].
+// NewSimulated returns an executor of any plan, on a lab that simulates the plan's cluster. Steps have the side effects
+// that they would have there. The lab's declared state must be the plan's start state; see [Declare].
 func StandIn(client labctl.Client, p plan.Problem) *Executor {
 	return &Executor{lab: client, problem: p, standIn: true}
 }
 
-// Declare makes d say what a state says of spec, roles, add-ons and cloud. An add-on that kOps is about to prune is gone, unless it is kept.
+// Declare copies the spec, roles, add-ons and cloud of a planner state into d. An add-on that kOps is about to prune
+// counts as gone, unless it is kept.
 func Declare(d *lab.Declared, s plan.State) {
 	d.None, d.Agent, d.Quiet, d.Ports = s.None, s.Agent, s.Quiet, s.Ports
 	d.Lookup, d.Policy, d.Controller = s.Lookup, s.PolicyBridge, s.Controller && (s.Kept || !s.Pruning)
@@ -120,7 +121,6 @@ func (v view) withRole(role identity.Role) []labctl.NodeStatus {
 	return slices.DeleteFunc(slices.Clone(v.Nodes), func(n labctl.NodeStatus) bool { return n.Role != string(role) })
 }
 
-// gossips reports whether the node runs a program that gossips.
 func gossips(n labctl.NodeStatus) bool {
 	for _, p := range n.Programs {
 		if p.Gossip {

@@ -22,7 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 
-// fakeLab answers at a control socket as a lab does, and notes what it is told.
+// fakeLab answers at a control socket as a lab does, and records the requests.
 type fakeLab struct {
 	mu       sync.Mutex // guards what follows
 	status   labctl.Status

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
-// standIn returns a lab that stands for a cluster where its plan starts, and its executor.
+// newSimulated returns a lab that simulates a cluster at the start of its plan, and its executor.
 func standIn(t *testing.T, p plan.Problem) (*fakeLab, *Executor) {
 	t.Helper()
 	f := gossiping(t)

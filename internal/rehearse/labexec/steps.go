@@ -122,7 +122,7 @@ func (l *layout) serve() {
 }
 
 func (l *layout) expose() {
-	l.serve() // a lab's control plane serves workers once it is told to
+	l.serve() // a lab's control plane serves workers only on request
 	if l.Balancer == nil {
 		l.err = cmp.Or(l.err, fmt.Errorf("the lab of %s has no load balancer", l.Cluster))
 		return
@@ -143,9 +143,8 @@ func (l *layout) prove() {
 	}
 }
 
-// bridge adds the load balancer to the overlay's records, or removes it. Muster's own
-// overlay accepts writes from control-plane nodes only, so there the action just
-// checks.
+// addTemporaryRecord adds the action that puts the load balancer into the gossip records, or removes it if up is false.
+// Muster's own mesh accepts writes from control-plane nodes only, so there the action just checks.
 func (l *layout) bridge(up bool) {
 	a := reconcile.Action{
 		ID: "publish", What: "add the load balancer to the gossip records", Do: l.publish,
@@ -167,8 +166,8 @@ func (l *layout) bridge(up bool) {
 	l.add(a)
 }
 
-// publish publishes the load balancer, and once more if that does not last: peers take out an address that is slow to
-// answer, and the lab's leaf does not stay to hold it.
+// publishBalancer publishes the load balancer, and once more if the record does not last: peers remove an address that
+// is slow to answer, and the lab's leaf does not stay to republish it.
 func (l *layout) publish(ctx context.Context, _ func(string)) error {
 	up, err := l.lab.Gate(l.Cluster, labgate.Bridged, "")
 	if err != nil {
@@ -181,7 +180,6 @@ func (l *layout) publish(ctx context.Context, _ func(string)) error {
 	return l.lab.Operate(ctx, labctl.PublishBalancer, "", "")
 }
 
-// bridges reports whether a bridge can be put up.
 func (v view) bridges() bool { return v.Bridges && v.Balancer != nil }
 
 // saveBefore saves the current declaration to return to, unless one is saved already.
@@ -200,7 +198,7 @@ func (l *layout) after(s plan.Planned) plan.State {
 	return after
 }
 
-// inCloud adds what a step does in the cloud of the cluster that the lab stands for, if it stands for one.
+// addCloudEffects adds a step's effects on the simulated cluster's cloud, if the lab simulates a real cluster.
 func (l *layout) inCloud(s plan.Planned) {
 	if l.standIn {
 		after := l.after(s)
@@ -216,7 +214,7 @@ func (l *layout) addPolicy(s plan.Planned) {
 	})
 }
 
-// update adds an update of templates, with all that it changes besides.
+// addUpdate adds an update of the launch templates, with its side effects.
 func (l *layout) update(s plan.Planned) {
 	after := l.after(s)
 	rendered := l.problem.Renders(after)
@@ -257,7 +255,7 @@ func restoreControlPlane(d *lab.Declared, before lab.Declared) {
 	d.ControlPlaneRole.OldNodeup, d.ControlPlaneRole.Denied = before.ControlPlaneRole.OldNodeup && !before.ControlPlaneRole.Denied, false
 }
 
-// rollControlPlane exchanges node programs, one node at a time.
+// rollControlPlane exchanges node daemons, one node at a time.
 func (l *layout) rollControlPlane() {
 	for _, n := range l.controlPlane() {
 		a := reconcile.Action{ID: "replace " + n.Name, Group: n.Group, Node: n.Name, Replaces: 1}
@@ -272,7 +270,6 @@ func (l *layout) rollControlPlane() {
 	}
 }
 
-// runs reports whether a program runs on the node.
 func runs(n labctl.NodeStatus, p lab.Program) bool {
 	_, up := n.Programs[p]
 	return up

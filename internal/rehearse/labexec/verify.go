@@ -87,8 +87,7 @@ func (l *layout) actionGates(id string) []gateRef {
 	return nil
 }
 
-// replacedGates returns the gates of a control-plane node whose programs were
-// exchanged.
+// replacedGates returns the gates of a control-plane node whose daemons were exchanged.
 func (l *layout) replacedGates(node string) []gateRef {
 	gates := []gateRef{{labgate.Gossips, node}}
 	if l.declared.Quiet {

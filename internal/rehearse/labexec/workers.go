@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 
-// canaries replaces one worker in each group that has none of its template yet.
+// addCanaries replaces one worker in each group that has no worker from its target template yet.
 func (l *layout) canaries() {
 	for _, group := range l.groups() {
 		old := l.outdated(group)
@@ -117,7 +117,7 @@ func (l *layout) successor(n labctl.NodeStatus) string {
 	}
 }
 
-// Place returns the name of the first worker of those that replaced one another.
+// OriginalWorker returns the name of the first worker in the chain of replacements that name belongs to.
 func Place(group, name string) string {
 	if name == group {
 		return name

@@ -22,18 +22,18 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
-// World is what gates observe. It is read-only.
+// Observer is the read-only view of a lab that gates check.
 type World interface {
 	Layout() lab.Layout
 	// Observe returns what a worker's prober has measured.
 	Observe(node string) (lab.Observation, error)
 	// Running returns the processes on a node, as the kernel lists them.
 	Running(node string) ([]lab.Running, error)
-	// Programs returns those of the lab's own that run on a node.
+	// RunningComponents returns the lab's own components that run on a node.
 	Programs(node string) ([]lab.Program, error)
-	// Boot returns what a worker of kOps's waits for; empty once its kubelet runs.
+	// BootStatus returns what a kOps worker waits for; empty once its kubelet runs.
 	Boot(node string) (string, error)
-	// Report asks a node program for its status.
+	// Report asks a node daemon for its status.
 	Report(ctx context.Context, node string, p lab.Program) (status.Report, error)
 	// Call makes one HTTPS request from a node. The certificate is verified against
 	// serverName, whatever the address.
@@ -48,8 +48,8 @@ type gates struct {
 	cluster string
 }
 
-// provenProbes is the number of consecutive successful probes that prove a path: at
-// ten per second and path, two seconds without a failure.
+// requiredProbes is the number of consecutive successful probes that verify a path: at ten per second and path, two
+// seconds without a failure.
 const provenProbes = 20
 
 // pollInterval is the pause between two checks of a gate.
@@ -73,8 +73,7 @@ func fail(format string, args ...any) (journal.Verdict, string) {
 // unknown is the verdict if the observation itself failed.
 func unknown(err error) (journal.Verdict, string) { return journal.Unknown, err.Error() }
 
-// nodeReport returns the status of the node program on a node: the agent's where
-// both run, since it is the one that stays.
+// nodeReport returns the status of a node's daemon: the agent's where both run, since the agent stays.
 func (g gates) nodeReport(ctx context.Context, name string) (status.Report, error) {
 	r, err := g.world.Report(ctx, name, lab.Agent)
 	if err != nil {
@@ -83,8 +82,7 @@ func (g gates) nodeReport(ctx context.Context, name string) (status.Report, erro
 	return r, nil
 }
 
-// serves: a control-plane node's worker-facing service answers and its daemon
-// reports no problem.
+// servesWorkersGate checks that a control-plane node's worker-facing service answers and its daemon reports no problem.
 func (g gates) serves(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " accepts requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		at := netip.AddrPortFrom(g.current(n).Addr, config.DiscoveryPort)
@@ -102,8 +100,8 @@ func (g gates) serves(n lab.Node) reconcile.Gate {
 	}}
 }
 
-// problems returns the problems that a daemon reports, except that another program
-// still owns the hosts block: that one is about to be replaced.
+// blockingProblems returns the problems that a daemon reports, except that another process still owns the hosts block:
+// that process is about to be replaced.
 func problems(r status.Report) []string {
 	return slices.DeleteFunc(slices.Clone(r.Problems), func(p string) bool { return strings.Contains(p, hosts.Waiting) })
 }
@@ -118,8 +116,8 @@ func (g gates) current(n lab.Node) lab.Node {
 	return n
 }
 
-// healthy: every API server is ready and every control-plane node knows every
-// other, so that none is away when the next is touched.
+// healthyGate checks that every API server is ready and every control-plane node knows every other, so that none is
+// down when the next is replaced.
 func (g gates) healthy() reconcile.Gate {
 	return reconcile.Gate{Name: "the control plane is healthy", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		nodes := g.world.Layout().ControlPlane()
@@ -157,8 +155,8 @@ func serving(r status.Report, addr netip.AddrPort) bool {
 	return false
 }
 
-// proven: the API and the worker-facing service answer a worker on every address
-// that it will be given, each individually.
+// endpointsGate checks that a worker can reach the API and the worker-facing service at each address that it will be
+// given.
 func (g gates) proven(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " can reach the API and the bootstrap port at every address", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		layout := g.world.Layout()
@@ -182,7 +180,7 @@ func (g gates) proven(n lab.Node) reconcile.Gate {
 	}}
 }
 
-// balanced: the worker-facing service answers a worker through the load balancer.
+// loadBalancerGate checks that a worker can reach the worker-facing service through the load balancer.
 func (g gates) balanced() reconcile.Gate {
 	return reconcile.Gate{Name: "the load balancer forwards requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		layout := g.world.Layout()
@@ -194,8 +192,8 @@ func (g gates) balanced() reconcile.Gate {
 	}}
 }
 
-// bridged: every node that still gossips serves the load balancer among the API's
-// addresses; with want unset, none does.
+// temporaryRecordGate checks that every node that still gossips has the load balancer among the API's addresses; with
+// want unset, that none does.
 func (g gates) bridged(want bool) reconcile.Gate {
 	name := "the gossip record of the API includes the load balancer"
 	if !want {
@@ -233,7 +231,7 @@ func servesAddr(r status.Report, addr netip.Addr) bool {
 	return len(r.Services) > 0 && slices.ContainsFunc(r.Services[0].Serving, func(e endpoint.Endpoint) bool { return e.Addr.Addr() == addr })
 }
 
-// joined: a worker of kOps's has booted, and its kubelet runs.
+// bootedGate checks that a kOps worker has booted and its kubelet runs.
 func (g gates) joined(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " has booted", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
 		waits, err := g.world.Boot(n.Name)
@@ -247,7 +245,7 @@ func (g gates) joined(n lab.Node) reconcile.Gate {
 	}}
 }
 
-// ownsHosts: the agent has taken over the hosts block.
+// ownsHostsGate checks that the agent has taken over the hosts block.
 func (g gates) ownsHosts(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "/etc/hosts no longer depends on gossip on " + n.Name, Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := g.world.Report(ctx, n.Name, lab.Agent)
@@ -261,8 +259,7 @@ func (g gates) ownsHosts(n lab.Node) reconcile.Gate {
 	}}
 }
 
-// noFailures is the verdict on whether the last provenProbes probes of a node
-// succeeded on each of the paths.
+// checkProbeStreak checks that the last requiredProbes probes of a node succeeded on each of the paths.
 func (g gates) noFailures(n lab.Node, paths []probe.Path) (journal.Verdict, string) {
 	o, err := g.world.Observe(n.Name)
 	if err != nil {
@@ -276,7 +273,6 @@ func (g gates) noFailures(n lab.Node, paths []probe.Path) (journal.Verdict, stri
 	return pass("%d consecutive probes succeeded on %s", provenProbes, humanize.Count(len(paths), "path"))
 }
 
-// nodeReady: the API reports the worker's Node as ready.
 func (g gates) nodeReady(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "Node " + n.Name + " is Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		ready, err := g.world.NodesReady(ctx)
@@ -290,7 +286,7 @@ func (g gates) nodeReady(n lab.Node) reconcile.Gate {
 	}}
 }
 
-// gossipGone: the kernel lists no gossip process and no gossip port on the nodes.
+// noGossipGate checks that the kernel lists no gossip process and no gossip port on the nodes.
 func (g gates) gossipGone(nodes []lab.Node) reconcile.Gate {
 	what := fmt.Sprintf("no gossip on %d nodes", len(nodes))
 	if len(nodes) == 1 {
@@ -328,7 +324,8 @@ func GossipOn(w World, name string) (evidence.Gossip, error) {
 	return g, nil
 }
 
-// held: an API server answers at each held address. A holder first waits for any predecessor's lease to end.
+// floatingIPsGate checks that an API server answers at each floating IP. A new owner first waits for its predecessor's
+// lease to end.
 func (g gates) held() reconcile.Gate {
 	return reconcile.Gate{Name: "the API responds at every floating IP", Within: gateTimeout + time.Minute, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		nodes := g.world.Layout().ControlPlane()

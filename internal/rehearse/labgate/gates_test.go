@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
-// world is a fake cluster, healthy until a test changes it.
+// fakeObserver is a fake cluster, healthy until a test changes it.
 type world struct {
 	layout      lab.Layout
 	observation lab.Observation

@@ -25,11 +25,11 @@ const (
 	Serves       Kind = "serves"        // a control-plane node serves workers
 	Balanced     Kind = "balanced"      // the worker-facing service answers on the load balancer
 	Proven       Kind = "proven"        // every endpoint answers a worker
-	Bridged      Kind = "bridged"       // the overlay leads to the load balancer
-	Unbridged    Kind = "unbridged"     // the overlay no longer does
-	DaemonReady  Kind = "daemon-ready"  // a worker's node program serves every control-plane node
-	Booted       Kind = "booted"        // a worker of kOps's has come as far as its kubelet
-	Held         Kind = "held"          // the API answers at every held address
+	Bridged      Kind = "bridged"       // the gossip record includes the load balancer
+	Unbridged    Kind = "unbridged"     // the gossip record no longer does
+	DaemonReady  Kind = "daemon-ready"  // a worker's daemon knows every control-plane node
+	Booted       Kind = "booted"        // a kOps worker's kubelet runs
+	Held         Kind = "held"          // the API answers at every floating IP
 	WorkersQuiet Kind = "workers-quiet" // nothing gossips on any worker
 	OwnsHosts    Kind = "owns-hosts"    // a node's agent writes the hosts block
 	WaysWork     Kind = "ways-work"     // a worker calls the API on every path that it has
@@ -81,8 +81,8 @@ func Of(w World, cluster string, kind Kind, node string) (reconcile.Gate, error)
 	return one(), nil
 }
 
-// daemonReady: the worker's node program, agent or peer, reports no problem and
-// serves every control-plane node.
+// daemonReadyGate checks that the worker's daemon, agent or peer, reports no problem and knows every control-plane
+// node.
 func (g gates) daemonReady(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "Muster's daemon is ready on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := g.nodeReport(ctx, n.Name)
@@ -101,8 +101,8 @@ func (g gates) daemonReady(n lab.Node) reconcile.Gate {
 	}}
 }
 
-// allPathsWork: the worker's last provenProbes calls of the API succeeded, by name
-// and, where it has one, through its local balancer.
+// reachesAPIGate checks that the worker's last requiredProbes calls of the API succeeded, by name and, if it has one,
+// through its local balancer.
 func (g gates) allPathsWork(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
 		running, err := g.world.Programs(n.Name)
@@ -117,8 +117,8 @@ func (g gates) allPathsWork(n lab.Node) reconcile.Gate {
 	}}
 }
 
-// allWorkersWork: allPathsWork holds for every worker but those that were stranded before anything was done, which a
-// plan may be there to replace.
+// allReachAPIGate applies reachesAPIGate to every worker except those that could not join from the start, which the
+// plan may be meant to replace.
 func (g gates) allWorkersWork() reconcile.Gate {
 	return reconcile.Gate{Name: "every worker can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		workers, working := g.world.Layout().Workers(), 0
@@ -141,7 +141,7 @@ func (g gates) allWorkersWork() reconcile.Gate {
 	}}
 }
 
-// nodeGone: the API no longer lists the worker as ready.
+// nodeGoneGate checks that the API no longer lists the worker as ready.
 func (g gates) nodeGone(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "Node " + n.Name + " is no longer Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		ready, err := g.world.NodesReady(ctx)
@@ -155,7 +155,7 @@ func (g gates) nodeGone(n lab.Node) reconcile.Gate {
 	}}
 }
 
-// gossips: a gossip program runs on the node and reports no problem.
+// gossipRunsGate checks that muster-peer runs on the node and reports no problem.
 func (g gates) gossips(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "gossip runs on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := g.world.Report(ctx, n.Name, lab.Peer)
@@ -169,14 +169,12 @@ func (g gates) gossips(n lab.Node) reconcile.Gate {
 	}}
 }
 
-// allQuiet: nothing gossips on any node.
 func (g gates) allQuiet() reconcile.Gate {
 	return reconcile.Gate{Name: "no gossip on any node", Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		return g.gossipGone(g.world.Layout().Nodes).Check(ctx)
 	}}
 }
 
-// workersQuiet: nothing gossips on any worker.
 func (g gates) workersQuiet() reconcile.Gate {
 	return reconcile.Gate{Name: "no gossip on any worker", Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		return g.gossipGone(g.world.Layout().Workers()).Check(ctx)

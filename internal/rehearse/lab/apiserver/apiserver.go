@@ -179,7 +179,7 @@ type server struct {
 	store    *store
 	stopping atomic.Bool
 	draining chan struct{}            // closed when watches must end
-	latest   atomic.Pointer[snapshot] // what watches send; register replaces it
+	latest   atomic.Pointer[snapshot] // what watches send; leaseLoop replaces it
 
 	mu       sync.Mutex
 	notReady string // guarded by mu; the reason last logged, "" for ready

@@ -123,8 +123,8 @@ func (s *server) withdraw(ctx context.Context) error {
 	return nil
 }
 
-// publish makes a snapshot the latest, and wakes the watches if it has another slice. Only register's goroutine calls
-// it.
+// publishSnapshot makes a snapshot the latest, and wakes the watches if it has another slice. Only leaseLoop's
+// goroutine calls it.
 func (s *server) publish(now snapshot) {
 	former := s.latest.Load()
 	now.changed = former.changed
@@ -137,8 +137,8 @@ func (s *server) publish(now snapshot) {
 	}
 }
 
-// renew writes the server's lease. It fails with errDisagree if another live server could not share a slice with this
-// one.
+// renewLease writes the server's lease. It fails with errIncompatibleServers if another live server could not share a
+// slice with this one.
 func (s *server) renew(tx *transaction) error {
 	others, err := readLeases(tx)
 	if err != nil {

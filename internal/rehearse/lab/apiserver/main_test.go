@@ -326,7 +326,7 @@ func (l *lab) spawn(t *testing.T, cfg apiserver.Config) *exec.Cmd {
 	return cmd
 }
 
-// eventually waits until what holds.
+// eventually waits until the condition is true.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(waitTimeout)

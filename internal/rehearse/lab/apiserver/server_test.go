@@ -163,7 +163,7 @@ func TestAServerThatIsStoppedLeavesBeforeItGoes(t *testing.T) {
 	if got := stays.endpoints(t); !cmp.Equal(got, []string{"10.213.1.1"}) {
 		t.Errorf("endpoints %v, want the one that stays", got)
 	}
-	// It serves on, and says that it is about to go.
+	// It keeps serving, and reports that it is shutting down.
 	got, err := goes.try(goes.client, "GET", "/readyz", "", "")
 	if err != nil || got.code != 503 || got.text != "not ready: shutting down" {
 		t.Errorf("got %d %q, %v; want 503 shutting down", got.code, got.text, err)

@@ -1,5 +1,5 @@
-// Package fault disturbs a lab as failures disturb a cluster, and repairs it as its cloud or a person would. What that
-// costs the nodes is for others to measure.
+// Package fault injects failures into a lab, and repairs them as the cloud or an operator would. It does not measure
+// their effect on the nodes.
 package fault
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
-// Lab is what faults happen to.
+// Lab is the lab that faults are injected into.
 type Lab interface {
 	PowerOff(ctx context.Context, node string) error
 	PowerOn(ctx context.Context, node string) error
@@ -38,11 +38,11 @@ type Kind struct {
 	Name     string
 	What     string
 	kopsOnly bool // needs workers that are kOps nodes
-	// target picks the node to disturb; moving is the one that the current action
-	// moves. Empty if the fault concerns no node.
+	// target picks the node to inject into; moving is the node that the current action replaces. It returns "" if the
+	// fault concerns no node.
 	target func(layout lab.Layout, moving string) string
-	// inject causes the fault and returns once it is complete; repair undoes it,
-	// duration later. A nil repair means that there is nothing to undo.
+	// inject causes the fault and returns once it is complete; repair undoes it, repairDelay later. A nil repair means
+	// that there is nothing to undo.
 	inject func(ctx context.Context, s Lab, layout lab.Layout, target string) (repair func(context.Context) error, err error)
 }
 
@@ -50,7 +50,7 @@ func firstControlPlane(layout lab.Layout, _ string) string { return layout.Contr
 func movingNode(_ lab.Layout, node string) string          { return node }
 func noTarget(lab.Layout, string) string                   { return "" }
 
-// otherWorker returns a worker that is not being moved, if there is another.
+// otherWorker returns a worker that is not being replaced, if there is another.
 func otherWorker(layout lab.Layout, moving string) string {
 	workers := layout.Workers()
 	i := slices.IndexFunc(workers, func(n lab.Node) bool { return n.Name != moving })
@@ -142,18 +142,18 @@ func (k Kind) Fits(cfg lab.Config) error {
 	return nil
 }
 
-// A Strike is one occurrence of a fault.
+// An Injection is one occurrence of a fault.
 type Strike struct {
 	Kind
 	Target string // the node; empty if it concerns none
-	// Began and Complete are when it began to strike and when it had. Probes in flight then had reached what is gone; no
-	// balancer can save those.
+	// Began and Complete are the start and the end of injecting the fault. No balancer can save probes that are in
+	// flight then, because they have reached a server that is gone.
 	Began, Complete time.Time
 
 	layout lab.Layout
 }
 
-// Aim prepares a strike while a worker is being moved; the first one if moving is empty.
+// Prepare returns an injection for while the worker moving is being replaced; empty means the first worker.
 func (k Kind) Aim(layout lab.Layout, moving string) *Strike {
 	return &Strike{Kind: k, Target: k.target(layout, cmp.Or(moving, layout.Workers()[0].Name)), layout: layout}
 }

@@ -43,10 +43,10 @@ type Config struct {
 }
 
 // clientRetries is how often a kubelet repeats a read whose connection was cut (k8s.io/client-go, rest/request.go). It
-// waits a second each time; the stand-in does not, so that a short outage is still seen.
+// waits a second each time; the fake does not, so that a short outage is still seen.
 const clientRetries = 10
 
-// heartbeatInterval is how often the stand-in reports its node ready.
+// heartbeatInterval is how often the fake kubelet reports its node ready.
 const heartbeatInterval = time.Second
 
 // joinInterval is how often the fake kubelet tries to register its node until it has joined.

@@ -143,7 +143,7 @@ func (b *bench) ask(t *testing.T) (string, error) {
 	return conversation(conn.(*net.TCPConn), "")
 }
 
-// conversation says something to a target and returns the whole answer.
+// conversation sends text to a target and returns the whole answer.
 func conversation(conn *net.TCPConn, text string) (string, error) {
 	if _, err := io.WriteString(conn, text); err != nil {
 		return "", err
@@ -155,8 +155,7 @@ func conversation(conn *net.TCPConn, text string) (string, error) {
 	return string(answer), err
 }
 
-// backend is a target. It greets with its name and then, once the client has
-// said all it has to say, repeats that.
+// backend is a target. It sends its name and then, once the client has finished sending, echoes what it received.
 type backend struct {
 	name     string
 	address  netip.AddrPort
@@ -214,7 +213,7 @@ func shortDir(t *testing.T) string {
 	return dir
 }
 
-// eventually waits until what holds.
+// eventually waits until the condition is true.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(waitTimeout)
@@ -254,7 +253,7 @@ func TestConnectionsGoToHealthyTargetsInTurn(t *testing.T) {
 func TestALostConnectionIsNotRetried(t *testing.T) {
 	well := newBackend(t, "well", "127.0.0.1:0")
 	listener := tcpListener(porttest.Loopback(t))
-	listener.HealthCheck.Port = well.address.Port() // which says that the target is well
+	listener.HealthCheck.Port = well.address.Port() // which reports the target as healthy
 	lb := run(t, listener)
 	lb.awaitStates(t, loadbalancer.Healthy)
 	listener.Targets = append(listener.Targets, well.address)

@@ -132,7 +132,7 @@ func (s *Settings) setDefaults() {
 	}
 }
 
-// validate returns all faults, joined. Zero values are valid.
+// validate returns all errors, joined. Zero values are valid.
 func (s *Settings) validate() error {
 	var faults []error
 	if s.Interval < 0 || s.Timeout < 0 || s.HealthyThreshold < 0 || s.UnhealthyThreshold < 0 {

@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// The subcommands that [Config].Self must have. They are the first argument, and hidden, because they are not for
-// people.
+// The subcommands that [Config].Self must have. They are the first argument, and hidden, because they are for internal
+// use.
 const (
 	HoldVerb  = "netns-hold"
 	EnterVerb = "netns-enter"

@@ -44,7 +44,7 @@ func hasCapability(capability uint) bool {
 }
 
 // HoldMain is the subcommand [HoldVerb]; args are those after it: the hosts file, or "". It mounts that file as the
-// /etc/hosts of its mount namespace, for people who enter it, and runs until its standard input ends.
+// /etc/hosts of its mount namespace, for users who enter it, and runs until its standard input ends.
 func HoldMain(args []string) error {
 	if len(args) != 1 {
 		return fmt.Errorf("%s: usage: HOSTS-FILE", HoldVerb)

@@ -30,7 +30,7 @@ func createBridge(ctx context.Context, bridge *holder) error {
 func (n *Network) connectNode(ctx context.Context, node *Node) error {
 	err := n.bridge.ip(ctx, node.holder,
 		"link add name "+node.port+" type veth peer name eth0 netns "+peerNamespace,
-		// A port's name has at most 15 bytes; the alias tells people whose it is.
+		// A port's name has at most 15 bytes, so the alias carries the node's name.
 		"link set dev "+node.port+" alias "+node.Name,
 		"link set dev "+node.port+" master br0",
 		"link set dev "+node.port+" up",

@@ -67,7 +67,7 @@ func enterOffTheMainThread(args []string) error {
 	return <-failed
 }
 
-// serve greets and then echoes whoever connects to port 7000.
+// serve sends a greeting to whoever connects to port 7000, and then echoes.
 func serve() error {
 	listener, err := net.Listen("tcp", ":7000")
 	if err != nil {
@@ -279,7 +279,7 @@ func inNamespace(t *testing.T, p *proc.Process, argv ...string) string {
 	return string(output)
 }
 
-// eventually waits until what holds.
+// eventually waits until the condition is true.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(waitTimeout)

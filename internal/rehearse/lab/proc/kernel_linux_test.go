@@ -93,7 +93,6 @@ func TestListenersAreThoseOfTheProcess(t *testing.T) {
 	}
 }
 
-// held returns the listeners of a process.
 func held(pid int) ([]proc.Socket, error) {
 	all, err := proc.NamespaceListeners(pid)
 	if err != nil {

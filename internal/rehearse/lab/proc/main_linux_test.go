@@ -68,7 +68,7 @@ func show() int {
 	return 0
 }
 
-// burn holds 48 MiB and uses processor time until it is killed.
+// burn allocates 48 MiB and uses CPU time until it is killed.
 func burn() int {
 	held := make([]byte, 48<<20)
 	for n := 0; n < len(held); n += 1024 {
@@ -80,8 +80,8 @@ func burn() int {
 	}
 }
 
-// listen opens one of each kind of socket and prints the addresses that
-// strangers can reach, sorted as the package does.
+// listen opens one of each kind of socket and prints the addresses that any client can reach, sorted as the package
+// does.
 func listen() int {
 	tcp4, err4 := net.Listen("tcp", "127.0.0.1:0")
 	tcp6, err6 := net.Listen("tcp", "[::1]:0")
@@ -204,7 +204,7 @@ func awaitLog(t *testing.T, p *proc.Process, prefix string) string {
 	return log
 }
 
-// eventually waits until what holds.
+// eventually waits until the condition is true.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(graceTimer)

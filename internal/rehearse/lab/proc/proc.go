@@ -59,7 +59,7 @@ type Spec struct {
 	Isolate bool
 }
 
-// validate returns all faults of the spec, joined.
+// validate returns all errors of the spec, joined.
 func (s Spec) validate() error {
 	var faults []error
 	if s.Name == "" {

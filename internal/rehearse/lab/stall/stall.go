@@ -72,8 +72,8 @@ func (h History) Describe(from, to time.Time) string {
 	return fmt.Sprintf("this machine stalled for %s of %s", humanize.Duration(h.Between(from, to)), humanize.Duration(to.Sub(from)))
 }
 
-// Unobserved returns the first stall after a time that held a process up for as long as a probe may take. An outage could
-// have come and gone in it without a probe failing.
+// FirstLongStall returns the first stall after a time that delayed a process for as long as a probe may take. An outage
+// could have come and gone in it without a probe failing.
 func (h History) Unobserved(after time.Time) (Stall, bool) {
 	for _, s := range h {
 		if s.Delay >= probe.DefaultTimeout && s.ended().After(after) {
