@@ -41,7 +41,7 @@ type Booter struct {
 	// Kubelets is where the kubelets of all nodes listen, for what the API asks of
 	// them. The zero value: nowhere.
 	Kubelets netip.AddrPort
-	// Every is the pause between two looks. 0: half a second.
+	// Every is the pause between two observations. 0: half a second.
 	Every time.Duration
 	// World plays machines and the network between them in more detail. If nil, a model
 	// of nodeup on AWS decides whether an instance joins.
@@ -53,9 +53,9 @@ type Booter struct {
 
 	mu     sync.Mutex // guards what follows
 	nodes  int
-	births int // nodes that joined since the first look
+	births int // nodes that joined since the first observation
 	looks  int
-	fault  error // of the last look
+	fault  error // of the last observation
 }
 
 // World is where machines stand.
