@@ -1,6 +1,5 @@
-// Command muster-agent is the node daemon without gossip: workers of a hybrid
-// cluster, and every node of a cluster that has left gossip. It links no overlay
-// and no cloud SDK, and a test keeps it so.
+// Command muster-agent is the node daemon without gossip: workers of a hybrid cluster, and every node of a cluster that
+// has left gossip. It links no gossip library and no cloud SDK, and a test keeps it so.
 package main
 
 import (

@@ -1,6 +1,5 @@
-// Command muster-peer is the node daemon with the gossip overlay: control-plane
-// nodes of gossip and hybrid clusters, and workers of gossip clusters. With
-// protokube's flags it takes protokube's place in a kOps cluster.
+// Command muster-peer is the node daemon with gossip: control-plane nodes of gossip and hybrid clusters, and workers of
+// gossip clusters. With protokube's flags it takes protokube's place in a kOps cluster.
 package main
 
 import (

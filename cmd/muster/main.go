@@ -1,6 +1,5 @@
-// Command muster is the operator's program: it looks at clusters, plans and rehearses
-// their way off gossip, and carries it out. ARCHITECTURE.md follows a command from here
-// to its first call of a cloud.
+// Command muster is the operator's CLI: it inspects clusters, and plans, rehearses and carries out their migration off
+// gossip. ARCHITECTURE.md follows a command from here to its first call of a cloud.
 package main
 
 import (
