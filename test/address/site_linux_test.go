@@ -73,7 +73,7 @@ func serveTLS(l net.Listener, name string) *httptest.Server {
 	return server
 }
 
-// site is a switch with two nodes that may hold one address, and a worker, which is their witness.
+// site is a switch with two nodes that may own one floating IP, and a worker, which is their witness.
 type site struct {
 	*testing.T
 	network    *netns.Network
@@ -160,7 +160,7 @@ func (s *site) start(m *member, args ...string) *proc.Process {
 	return p
 }
 
-// hold starts a node's holder.
+// startDaemon starts a node's floating IP daemon.
 func (s *site) hold(m *member) {
 	on := []string{"--on", "link", "--witness", s.worker.IPv4.String()}
 	switch {

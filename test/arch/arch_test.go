@@ -73,7 +73,7 @@ func (f forbidden) hits(paths []string) (hits []string) {
 	return hits
 }
 
-// deps returns the packages that a program links, as go list has them.
+// deps returns the packages that a binary links, as go list has them.
 func deps(t *testing.T, program string) []string {
 	t.Helper()
 	cmd := exec.Command("go", "list", "-deps", "./cmd/"+program)
@@ -86,7 +86,7 @@ func deps(t *testing.T, program string) []string {
 	return strings.Fields(string(out))
 }
 
-// built builds a program as a release has it.
+// built builds a binary as a release has it.
 func built(t *testing.T, program string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), program)

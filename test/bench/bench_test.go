@@ -22,7 +22,7 @@ import (
 
 const rounds = 5
 
-// builtPrograms returns the programs to measure.
+// builtBinaries returns the binaries to measure.
 func builtPrograms(t *testing.T) lab.Programs {
 	t.Helper()
 	dir := fixture.Env(t, "MUSTER_BIN")

@@ -20,8 +20,7 @@ const (
 	owner = "ada@bastion.example process 4711"
 )
 
-// planned is a plan with all that a report sets apart: a bridge, holds, a canary,
-// a step that nothing takes back.
+// planned is a plan with all that a report highlights: a temporary record, approvals, a canary, an irreversible step.
 func planned() plan.File {
 	steps := []plan.Planned{
 		{ID: "expose", Title: "expose port 3988 on the load balancer", Why: "new workers get their configuration there"},

@@ -40,7 +40,7 @@ const (
 
 var names = []string{ourName, theirName}
 
-// A world is a cluster in two zones. One goroutine uses it.
+// A testCluster is a cluster in two zones. One goroutine uses it.
 type world struct {
 	*testing.T
 	program, ca string
@@ -48,7 +48,7 @@ type world struct {
 	zones       [2]zone
 	nodes       []*node
 	counts      map[string]int // of what happened, by kind
-	lookedAt    time.Time      // when the last look at all hosts files began
+	lookedAt    time.Time      // when the last read of all hosts files began
 	parted      bool
 	joinedAt    time.Time // when the last partition ended
 }
@@ -64,7 +64,7 @@ type node struct {
 	server   *http.Server            // while it runs
 	listener net.Listener            // the server's
 	backAt   time.Time               // when the server last came back
-	entries  map[string][]netip.Addr // in the hosts file at the last look
+	entries  map[string][]netip.Addr // in the hosts file at the last read
 }
 
 func newWorld(t *testing.T, program string) *world {

@@ -39,7 +39,7 @@ type controlPlane struct {
 	typed    typed.Client
 }
 
-// programs are the programs of a control plane and the environment variables with their paths.
+// binaries are the binaries of a control plane and the environment variables with their paths.
 var programs = map[string]string{"etcd": "ETCD", "kube-apiserver": "KUBE_APISERVER", "kube-controller-manager": "KUBE_CONTROLLER_MANAGER"}
 
 func program(t *testing.T, name string) string {

@@ -36,7 +36,7 @@ func newCrossing(t *testing.T, sample string) *realScene {
 // stand starts the cluster's control plane and its machines.
 func (s *realScene) stand() { s.standIn(func() kopstest.World { return s.site }) }
 
-// standIn is stand with machines that boot in a world which builds on the site.
+// standWith is stand with machines that boot in an environment which builds on the site.
 func (s *realScene) standIn(world func() kopstest.World) {
 	s.Helper()
 	ca := s.clusterCA()

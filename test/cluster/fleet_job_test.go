@@ -29,7 +29,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet"
 )
 
-// Three labs cross as an Indexed Job, in a namespace that admits only restricted pods.
+// Three labs migrate as an Indexed Job, in a namespace that admits only restricted pods.
 func TestFleetAsAnIndexedJob(t *testing.T) {
 	host := startControlPlane(t, "host", nil)
 	run(t, "kube-controller-manager", "--kubeconfig="+host.admin, "--controllers=job-controller", "--leader-elect=false", "--secure-port=0")

@@ -47,7 +47,7 @@ type listSite struct {
 	vpc      addresstest.VPC
 	machines map[string]*machine // by instance; the booter's alone
 	born     int
-	held     atomic.Pointer[relay] // the API at the held address
+	held     atomic.Pointer[relay] // the API at the floating IP
 
 	mu      sync.Mutex                // guards what follows
 	samples map[string][]probe.Sample // through local balancers, by instance
@@ -59,7 +59,7 @@ type machine struct {
 	stops   []func()
 	aws     string // URL of its metadata and EC2
 	stopPod func() // nil while it runs none of the DaemonSet
-	serves  bool   // at a held address
+	serves  bool   // at a floating IP
 }
 
 func (m *machine) end() {
@@ -79,7 +79,7 @@ func newListSite(s *realScene) *listSite {
 	return l
 }
 
-// Look implements [kopstest.World].
+// Prepare implements [kopstest.Environment].
 func (l *listSite) Look(ctx context.Context, seen *observe.Cluster) error {
 	living := map[string]bool{}
 	for _, g := range seen.Cloud.Groups {
@@ -149,7 +149,7 @@ func shell(script string) error {
 	return nil
 }
 
-// fileAsset returns a file of the node configuration that an instance was born with; empty if there is none.
+// fileAsset returns a file of the node configuration that an instance was launched with; empty if there is none.
 func fileAsset(config []byte, boot *cloud.BootConfig, path string) string {
 	var c struct {
 		Assets []struct{ Path, Content string } `yaml:"FileAssets"`

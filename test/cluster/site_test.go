@@ -76,7 +76,7 @@ func (s *site) close() {
 	}
 }
 
-// Look implements [kopstest.World].
+// Prepare implements [kopstest.Environment].
 func (s *site) Look(ctx context.Context, seen *observe.Cluster) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

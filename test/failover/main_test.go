@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 	os.Exit(1)
 }
 
-// programs returns the directory of the built programs, and skips the test where they cannot run in namespaces.
+// binariesDir returns the directory of the built binaries, and skips the test where they cannot run in namespaces.
 func programs(t testing.TB) string {
 	t.Helper()
 	bin := fixture.Env(t, "MUSTER_BIN")

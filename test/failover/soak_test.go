@@ -81,7 +81,7 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-// soak is a world with random faults.
+// soak is a testbed with random faults.
 type soak struct {
 	*world
 	rand       *rand.Rand
