@@ -24,8 +24,8 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-// deb is what a Debian package holds: the modes of files by path, the texts of its pages,
-// and those of its control part.
+// deb is the content of a Debian package: the modes of files by path, the texts of its pages, and those of its control
+// part.
 type deb struct {
 	files   map[string]string
 	pages   map[string]string

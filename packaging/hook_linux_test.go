@@ -19,7 +19,7 @@ import (
 // byNodeup is the block that the agent waits for on kOps's nodes.
 const byNodeup = hosts.GuardBegin + "\n10.0.0.2\tapi.internal.home.example kops-controller.internal.home.example\n" + hosts.GuardEnd + "\n"
 
-// What muster install makes of the agent's unit fetches the program, and cannot write kOps's.
+// The unit that muster install derives from the agent's fetches the binary, and cannot write kOps's binaries.
 func TestOnSystemdTheHookWritesNothingButItsOwn(t *testing.T) {
 	m, self := boot(t)
 	program, err := os.ReadFile(self)

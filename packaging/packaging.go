@@ -1,4 +1,4 @@
-// Package packaging has the files for installing Muster. Programs link only what they install themselves.
+// Package packaging has the files for installing Muster. Binaries link only the files that they install themselves.
 package packaging
 
 import _ "embed"

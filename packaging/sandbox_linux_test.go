@@ -25,8 +25,8 @@ import (
 // findings is where the daemon of this test lists what it can write.
 const findings = "/run/muster/writable"
 
-// TestMain makes the test's program a node daemon where it has the name of one, so that the units run it as they are. On
-// SIGUSR1 it lists what it can write.
+// TestMain makes the test binary act as a node daemon when it has the name of one, so that the units run it unchanged.
+// On SIGUSR1 it lists what it can write.
 func TestMain(m *testing.M) {
 	name := filepath.Base(os.Args[0])
 	if _, ok := units[name+".service"]; !ok {
@@ -105,7 +105,7 @@ hosts: {disabled: %t}
 // withoutLandlock is a drop-in under which a daemon fares as on a kernel that has none.
 const withoutLandlock = "[Service]\nSystemCallFilter=~landlock_create_ruleset\n"
 
-// boot starts a systemd, and returns the test's program with it.
+// boot starts a systemd, and returns it with the test binary.
 func boot(t *testing.T) (m *systemdtest.Machine, self string) {
 	t.Helper()
 	self, err := os.Executable()
@@ -200,7 +200,7 @@ func start(t *testing.T, m *systemdtest.Machine, unit, dropIn string) {
 	m.Must(t, "systemctl", "start", unit)
 }
 
-// wantBlockKept waits for the block in a hosts file, and in the one that another program puts in its place.
+// wantBlockKept waits for the block in a hosts file, and in the file that another process replaces it with.
 func wantBlockKept(t *testing.T, m *systemdtest.Machine, hosts string) {
 	t.Helper()
 	awaitText(t, m, hosts, "api.internal.home.example")

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// What the scripts do is seen with a systemctl that only says how it was called.
+// The scripts run against a fake systemctl that only records its arguments.
 func TestScriptsStartNothingAndStopOnRemovalOnly(t *testing.T) {
 	for _, tt := range []struct {
 		name, script, arg string

@@ -50,7 +50,7 @@ var units = map[string]struct{ exec, capabilities, needs string }{
 
 const dropIn = "protokube.service.d/muster.conf"
 
-// sandboxed are the files that say what a daemon may do.
+// sandboxed are the files that define a daemon's sandbox.
 var sandboxed = []string{"muster-agent.service", "muster-peer.service", dropIn}
 
 func TestEveryUnitIsTested(t *testing.T) {
@@ -147,8 +147,8 @@ func TestWhoRunsProgramsCannotBeAsked(t *testing.T) {
 	}
 }
 
-// The command line is kOps's: muster-peer is mounted over protokube's program. A real protokube, which runs if muster-peer is missing
-// or gives way, says nothing to a watchdog.
+// The command line is kOps's: muster-peer is mounted over protokube's binary. A real protokube, which runs if
+// muster-peer is missing or falls back to it, never notifies a watchdog.
 func TestProtokubesDropInLeavesTheUnitToKops(t *testing.T) {
 	got, want := readUnit(t, dropIn), readUnit(t, "muster-peer.service")
 	for key := range want {
@@ -191,8 +191,8 @@ func TestNoUnitStopsProtokube(t *testing.T) {
 	}
 }
 
-// A unit behind kops-configuration.service and before the kubelet, which that
-// service starts, would hold up a boot for ever.
+// A unit after kops-configuration.service and before the kubelet, which that service starts, would block the boot
+// forever.
 func TestNoUnitWaitsForWhatStartsTheKubelet(t *testing.T) {
 	for _, name := range append(slices.Clone(sandboxed), "muster-protokube.service") {
 		u := readUnit(t, name)
@@ -215,7 +215,7 @@ func TestSystemdAcceptsTheUnits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Neither program nor manual page is installed where tests run.
+		// Neither the binary nor its manual page is installed where tests run.
 		text := strings.NewReplacer("=/usr/bin/muster-agent ", "=/bin/true ", "=/usr/bin/muster-peer ", "=/bin/true ", "Documentation=", "#").Replace(string(data))
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {

@@ -107,7 +107,8 @@ func (b build) checksums(dir string) (release.Checksums, error) {
 	return sums, err
 }
 
-// verify checks that the second build of the node binaries gave what muster was told after the first.
+// verifyChecksums checks that the second build of the node binaries has the checksums that were linked into muster
+// after the first.
 func (b build) verify(dir, linked string) error {
 	sums, err := b.checksums(dir)
 	if err == nil && sums.String() != linked {

@@ -1,7 +1,6 @@
-// Command manual writes the manual pages of Muster's programs, from the same texts
-// as --help: one page for each command of muster (section 1), one for each node
-// program (section 8). It also writes muster's shell completions. It is part of packaging;
-// no program links it.
+// Command manual writes the manual pages of Muster's binaries, from the same texts as --help: one page for each command
+// of muster (section 1), one for each node daemon (section 8). It also writes muster's shell completions. It is part of
+// packaging; no binary of Muster links it.
 //
 // The texts are typeset verbatim: a Markdown converter would take names such as *.k8s.local and [+] for markup.
 package main
