@@ -51,5 +51,5 @@ func ReadAcceptances(data []byte) ([]Acceptance, error) {
 	return all, nil
 }
 
-// Last returns the last day on which the acceptance is valid, as YYYY-MM-DD.
-func (a Acceptance) Last() string { return a.Until.AddDate(0, 0, -1).Format(time.DateOnly) }
+// LastDay returns the last day on which the acceptance is valid, as YYYY-MM-DD.
+func (a Acceptance) LastDay() string { return a.Until.AddDate(0, 0, -1).Format(time.DateOnly) }

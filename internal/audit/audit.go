@@ -27,7 +27,7 @@ type Finding struct {
 	// Blocks is the next stage that the finding blocks.
 	Blocks Stage `json:"blocks"`
 	// ResolvedBy is the DNS mode whose migration resolves the finding, or [Unresolved].
-	GoneAfter cluster.Topology `json:"goneAfter"`
+	ResolvedBy cluster.Topology `json:"goneAfter"`
 	// Accepted is set while an acceptance covers the finding.
 	Accepted *Acceptance `json:"accepted,omitempty"`
 }
@@ -43,11 +43,11 @@ func (f Finding) Summary(clusterName string) string {
 
 // Report is the result of an audit.
 type Report struct {
-	Cluster  string           `json:"cluster"`
-	Topology cluster.Topology `json:"topology"`
+	Cluster string           `json:"cluster"`
+	DNSMode cluster.Topology `json:"topology"`
 	// DNSModeBefore136 is the DNS mode if a kOps before 1.36 configured the cluster. It is set only if 1.36 would
 	// choose another mode and the version is unknown.
-	TopologyBefore136 cluster.Topology `json:"topologyBefore136,omitempty"`
+	DNSModeBefore136  cluster.Topology `json:"topologyBefore136,omitempty"`
 	KopsVersion       string           `json:"kopsVersion"`                 // empty if unknown
 	KubernetesVersion string           `json:"kubernetesVersion,omitempty"` // of the spec
 	Cloud             cluster.Cloud    `json:"cloud"`
@@ -76,26 +76,26 @@ type Certificate struct {
 // Run evaluates the input. Accepted findings stay in the report, marked as such.
 func Run(in Input, accepted []Acceptance) Report {
 	r := in.newReport()
-	r.Groups, r.Certificates, r.Assumed, r.Unknown = in.Verdicts(), in.certificates(), in.assumed(), in.unobserved()
-	r.run(in, accepted, slices.Concat(dnsChecks, upgradeChecks))
-	r.run(in, accepted, []func(Input, *Report){planRefusals})
+	r.Groups, r.Certificates, r.Assumed, r.Unknown = in.Verdicts(), in.certificates(), in.assumptions(), in.unobserved()
+	r.runChecks(in, accepted, slices.Concat(dnsChecks, upgradeChecks))
+	r.runChecks(in, accepted, []func(Input, *Report){checkPlanRefusals})
 	return r
 }
 
 // dnsChecks are about how nodes find the API.
 var dnsChecks = []func(Input, *Report){
-	planEffects, deadline, migration, permissions, overlay, exposure, dependents, supplyChain, joinability, rebootFindings, unknownRelease,
+	reportPlanEffects, checkGossipDeadline, checkMigrationBlockers, checkWorkerPermissions, checkMesh, checkControllerExposure, checkGossipDependents, checkProtokubeNodes, checkJoinability, checkReboots, mergeUnknownReleaseFindings,
 }
 
 func (in Input) newReport() Report {
 	return Report{
-		Cluster: in.Spec.Name, Topology: in.Topology(), TopologyBefore136: in.TopologyBefore136(), KopsVersion: in.Version, Cloud: in.Spec.Cloud,
+		Cluster: in.Spec.Name, DNSMode: in.DNSMode(), DNSModeBefore136: in.DNSModeBefore136(), KopsVersion: in.Version, Cloud: in.Spec.Cloud,
 		KubernetesVersion: in.Spec.KubernetesVersion, Findings: []Finding{},
 	}
 }
 
-// run adds the findings of the checks, worst first.
-func (r *Report) run(in Input, accepted []Acceptance, checks []func(Input, *Report)) {
+// runChecks adds the findings of the checks, worst first.
+func (r *Report) runChecks(in Input, accepted []Acceptance, checks []func(Input, *Report)) {
 	for _, check := range checks {
 		check(in, r)
 	}
@@ -106,8 +106,8 @@ func (r *Report) run(in Input, accepted []Acceptance, checks []func(Input, *Repo
 			cmp.Compare(a.sortKey(), b.sortKey()), cmp.Compare(a.Subject, b.Subject))
 	})
 	for i := range r.Findings {
-		in.setOutlook(&r.Findings[i])
-		r.Findings[i].Accepted = accept(r.Findings[i], accepted, in.Now)
+		in.applyRuleDefaults(&r.Findings[i])
+		r.Findings[i].Accepted = findAcceptance(r.Findings[i], accepted, in.Now)
 	}
 }
 
@@ -130,8 +130,8 @@ func (r *Report) addFinding(id, subject, format string, args ...any) *Finding {
 	return &r.Findings[len(r.Findings)-1]
 }
 
-// Open returns the findings of at least the given severity that are not accepted.
-func (r Report) Open(least Severity) []Finding {
+// UnacceptedFindings returns the findings of at least the given severity that are not accepted.
+func (r Report) UnacceptedFindings(least Severity) []Finding {
 	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool {
 		return f.Accepted != nil || !f.Severity.AtLeast(least)
 	})
@@ -169,26 +169,26 @@ func (in Input) unobserved() []string {
 	if in.Probes == nil || in.Probes.TLSNames == nil && len(in.Probes.Gaps) == 0 {
 		list = append(list, "serving certificates: they can be read only from inside the cluster's network")
 	}
-	if in.gossips() && in.Overlay == nil {
+	if in.usesGossip() && in.Mesh == nil {
 		list = append(list, "gossip records: pass --gossip with the output of muster gossip inspect -o json")
 	}
 	switch {
 	case in.Workloads != nil:
 		list = append(list, gapLines(in.Workloads.Gaps)...)
-	case in.gossips():
+	case in.usesGossip():
 		list = append(list, "pods that depend on /etc/hosts or protokube, and Services with DNS annotations: pass --kubeconfig or --context")
 	}
 	if groups := in.unknownHostsAtBoot(); len(groups) > 0 {
 		list = append(list, "whether cloud-init rewrites /etc/hosts in "+strings.Join(groups, ", ")+": pass --kubeconfig or --context")
 	}
-	if text := in.unreadHosts(); text != "" {
+	if text := in.describeUnreadHosts(); text != "" {
 		list = append(list, text+": pass copies of the files with --hosts")
 	}
 	return list
 }
 
-// unreadHosts says which hosts files were not read; empty if all were.
-func (in Input) unreadHosts() string {
+// describeUnreadHosts says which hosts files were not read; empty if all were.
+func (in Input) describeUnreadHosts() string {
 	if in.Cloud == nil || len(in.Hosts) == 0 {
 		return "/etc/hosts of the nodes"
 	}
@@ -240,7 +240,7 @@ type Acceptance struct {
 }
 
 // findAcceptance returns the unexpired acceptance that covers f, or nil.
-func accept(f Finding, accepted []Acceptance, now time.Time) *Acceptance {
+func findAcceptance(f Finding, accepted []Acceptance, now time.Time) *Acceptance {
 	for _, a := range accepted {
 		if a.ID == f.ID && (a.Subject == "" || a.Subject == f.Subject) && now.Before(a.Until) {
 			return &a

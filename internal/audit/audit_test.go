@@ -47,7 +47,7 @@ func TestALoadBalancerAsideDecidesNothing(t *testing.T) {
 	if len(r.Findings) > 0 || r.Groups[len(r.Groups)-1].Joinable != Joins {
 		t.Errorf("beside the API's: findings %+v, groups %+v", r.Findings, r.Groups)
 	}
-	if got := (&chain{in: in}).balancers(); len(got) != 1 || got[0].Name != "api" {
+	if got := (&bootCheck{in: in}).balancers(); len(got) != 1 || got[0].Name != "api" {
 		t.Errorf("a node without an address goes by %+v, want api", got)
 	}
 
@@ -101,7 +101,7 @@ spec: {role: Node, minSize: 1, maxSize: 1, subnets: [a]}
 func findingCases(t *testing.T) map[string]struct{ with, without change } {
 	none := func(*Input) {}
 	secret := secretSpec(t)
-	world := func(port int) change {
+	openToInternet := func(port int) change {
 		return func(in *Input) {
 			in.Cloud.Network.Rules = append(in.Cloud.Network.Rules, cloud.Rule{From: cloud.PartyWorld, To: partyControl, Protocol: "tcp", Low: port, High: port})
 		}
@@ -137,9 +137,9 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU311": {hybrid, both(hybrid, func(in *Input) { in.Spec.Gossip = secret })},
 		"MU312": {both(hybrid, func(in *Input) { in.Spec.Gossip = secret }), hybrid},
 		"MU313": {both(hybrid, fromWorkers(3999)), both(gossiping, fromWorkers(3998))},
-		"MU314": {both(hybrid, world(4000)), both(hybrid, world(4001))},
-		"MU315": {world(3988), world(3987)},
-		"MU320": {both(hybrid, func(in *Input) { in.Overlay["www.example.com"] = []netip.Addr{nowhere} }), hybrid},
+		"MU314": {both(hybrid, openToInternet(4000)), both(hybrid, openToInternet(4001))},
+		"MU315": {openToInternet(3988), openToInternet(3987)},
+		"MU320": {both(hybrid, func(in *Input) { in.Mesh["www.example.com"] = []netip.Addr{nowhere} }), hybrid},
 		"MU321": {func(in *Input) { in.Hosts["i-2"] = hostsOf(nowhere) },
 			func(in *Input) { in.Hosts["i-2"] = hostsOf(cpAddr) }},
 		"MU322": {func(in *Input) {
@@ -241,7 +241,7 @@ func TestEveryFindingHasAPage(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		for _, want := range []string{"# " + rule.ID + ": " + rule.Title, "\n" + rule.Outlook() + "\n", "## What it means", "## Why it matters", "## How to fix it", rule.Link} {
+		for _, want := range []string{"# " + rule.ID + ": " + rule.Title, "\n" + rule.ImpactSummary() + "\n", "## What it means", "## Why it matters", "## How to fix it", rule.Link} {
 			if !strings.Contains(string(page), want) {
 				t.Errorf("docs/findings/%s.md lacks %q", rule.ID, want)
 			}
@@ -327,7 +327,7 @@ func TestAnAcceptedFindingStaysAndDoesNotCount(t *testing.T) {
 		hybrid(&in)
 		in.Now = day(now).Add(23 * time.Hour)
 		r := Run(in, accepted)
-		if got := slices.ContainsFunc(r.Open(High), func(f Finding) bool { return f.ID == "MU310" }); got != open {
+		if got := slices.ContainsFunc(r.UnacceptedFindings(High), func(f Finding) bool { return f.ID == "MU310" }); got != open {
 			t.Errorf("on %s MU310 is open: %v; want %v", now, got, open)
 		}
 		if !slices.Contains(ids(r), "MU310") {
@@ -337,7 +337,7 @@ func TestAnAcceptedFindingStaysAndDoesNotCount(t *testing.T) {
 	in := healthy()
 	hybrid(&in)
 	in.Now, accepted[0].Subject = day("2026-12-01"), "another"
-	if !slices.ContainsFunc(Run(in, accepted).Open(High), func(f Finding) bool { return f.ID == "MU310" }) {
+	if !slices.ContainsFunc(Run(in, accepted).UnacceptedFindings(High), func(f Finding) bool { return f.ID == "MU310" }) {
 		t.Error("an acceptance for another subject hides MU310")
 	}
 }

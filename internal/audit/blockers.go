@@ -46,7 +46,7 @@ func (r Report) Verdict() string {
 	}
 	count := humanize.Count(len(blockers), "blocker")
 	const why = " kOps 1.37 does not support gossip."
-	switch gossips := r.Topology == cluster.Gossip || r.Topology == cluster.Hybrid; {
+	switch gossips := r.DNSMode == cluster.Gossip || r.DNSMode == cluster.Hybrid; {
 	case !gossips && len(blockers) > 0:
 		return "The cluster does not use gossip, and has " + count + "."
 	case !gossips:
@@ -81,9 +81,9 @@ func (f Finding) putsNodesAtRisk() bool {
 // IsAboutUpgrade reports whether a finding is about the upgrade that comes with a migration, and not about DNS.
 func (f Finding) IsAboutUpgrade() bool { return strings.HasPrefix(f.ID, "MU7") }
 
-// planRefusals keeps the audit from calling a cluster ready that the planner refuses. It runs last: most of the planner's
+// checkPlanRefusals keeps the audit from calling a cluster ready that the planner refuses. It runs last: most of the planner's
 // reasons have a finding of their own.
-func planRefusals(in Input, r *Report) {
+func checkPlanRefusals(in Input, r *Report) {
 	if len(r.Blockers()) > 0 {
 		return
 	}
@@ -95,19 +95,19 @@ func planRefusals(in Input, r *Report) {
 	}
 }
 
-// planEffects says what every migration does to a running cluster.
-func planEffects(in Input, r *Report) {
+// reportPlanEffects says what every migration does to a running cluster.
+func reportPlanEffects(in Input, r *Report) {
 	if in.Plan.Replaced == 0 {
 		return
 	}
 	for _, text := range in.Plan.Downtime {
-		r.expect("API downtime", "%s", text)
+		r.addExpectation("API downtime", "%s", text)
 	}
 	if len(in.Plan.Downtime) == 0 {
-		r.expect("API downtime", "none")
+		r.addExpectation("API downtime", "none")
 	}
-	r.expect("Nodes replaced", "%s, workers first", humanize.Thousands(in.Plan.Replaced))
-	if release, _ := in.Applied(); release.Has(kops.WorkersAlwaysGossip) {
-		r.expect("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; a dry run of muster reconcile lists them", kops.Release136)
+	r.addExpectation("Nodes replaced", "%s, workers first", humanize.Thousands(in.Plan.Replaced))
+	if release, _ := in.AppliedRelease(); release.Has(kops.WorkersAlwaysGossip) {
+		r.addExpectation("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; a dry run of muster reconcile lists them", kops.Release136)
 	}
 }

@@ -15,10 +15,10 @@ type BootChain struct {
 	// Addons are the entries of the bootstrap channel, and Mismatches those whose manifest is missing or has another hash.
 	Addons     []addons.Addon
 	Mismatches []addons.Mismatch
-	// AddonsUnread says why a manifest could not be read; empty if all were.
-	AddonsUnread string
-	// Copy is true if the state store was read from local files, and nodes read it from elsewhere.
-	Copy bool
+	// AddonsReadError says why a manifest could not be read; empty if all were.
+	AddonsReadError string
+	// IsLocalCopy is true if the state store was read from local files, and nodes read it from elsewhere.
+	IsLocalCopy bool
 	// Controller is zero unless the cluster has recorded the stored kops-controller manifest as applied.
 	Controller ControllerImages
 }
@@ -29,18 +29,18 @@ type GroupObjects struct {
 	Found, Missing []string
 	// Elsewhere are the URLs outside that folder.
 	Elsewhere []string
-	// Unread says why the others could not be looked for; empty if there are none.
-	Unread string
+	// ReadError says why the others could not be looked for; empty if there are none.
+	ReadError string
 }
 
 // ControllerImages are the images of kops-controller in its stored manifest and in its DaemonSet.
 type ControllerImages struct{ Stored, Running string }
 
-// Unread returns why a part of the chain could not be read; empty if all of it was.
-func (b BootChain) Unread() string {
-	why := b.AddonsUnread
+// ReadError returns why a part of the chain could not be read; empty if all of it was.
+func (b BootChain) ReadError() string {
+	why := b.AddonsReadError
 	for _, g := range b.Groups {
-		why = max(why, g.Unread) // max makes the choice deterministic
+		why = max(why, g.ReadError) // max makes the choice deterministic
 	}
 	return why
 }
@@ -57,8 +57,8 @@ func isSecret(path string) bool { return !isManifest(path) && !strings.HasPrefix
 
 func isMissing(m addons.Mismatch) bool { return m.Missing }
 
-// hasNone reports whether node configurations name objects of a kind, and none of them exists.
-func (b BootChain) hasNone(kind func(path string) bool) bool {
+// lacksAll reports whether node configurations name objects of a kind, and none of them exists.
+func (b BootChain) lacksAll(kind func(path string) bool) bool {
 	named := false
 	for _, g := range b.Groups {
 		if slices.ContainsFunc(g.Found, kind) {
@@ -72,7 +72,7 @@ func (b BootChain) hasNone(kind func(path string) bool) bool {
 // isPartialCopy reports whether the state store is a copy that was made without keys, as for a review or an emulator. What such a copy
 // lacks says nothing about the cluster. A bucket that has every add-on and no key has lost its keys.
 func (b BootChain) isPartialCopy() bool {
-	return b.hasNone(isControlPlaneKeyset) && (b.Copy || slices.ContainsFunc(b.Mismatches, isMissing))
+	return b.lacksAll(isControlPlaneKeyset) && (b.IsLocalCopy || slices.ContainsFunc(b.Mismatches, isMissing))
 }
 
 // missingObjects returns the objects that a group's nodes would not find at boot.
@@ -81,7 +81,7 @@ func (b BootChain) missingObjects(group string) []string {
 	if !b.isPartialCopy() {
 		return missing
 	}
-	return slices.DeleteFunc(slices.Clone(missing), func(path string) bool { return !isManifest(path) || b.hasNone(isManifest) })
+	return slices.DeleteFunc(slices.Clone(missing), func(path string) bool { return !isManifest(path) || b.lacksAll(isManifest) })
 }
 
 // addonMismatches returns the add-ons that the control plane cannot apply as the bootstrap channel describes them.
@@ -94,22 +94,22 @@ func (b BootChain) addonMismatches() []addons.Mismatch {
 
 const partialCopy = "the state store has none of the control plane's keysets, so it is assumed to be a partial copy"
 
-// objects evaluates whether the objects exist that the group's node configuration names.
-func (c *chain) objects() {
+// evaluateObjects evaluates whether the objects exist that the group's node configuration names.
+func (c *bootCheck) evaluateObjects() {
 	b := c.in.Inspection.Boot
 	g, read := b.Groups[c.group.Name]
 	switch missing := b.missingObjects(c.group.Name); {
 	case !read:
 	case len(missing) > 0:
-		c.add(LinkObjects, Broken, "%s", describeMissing(missing))
-	case g.Unread != "":
-		c.add(LinkObjects, Undecided, "%s", g.Unread)
+		c.addLink(LinkObjects, Broken, "%s", describeMissing(missing))
+	case g.ReadError != "":
+		c.addLink(LinkObjects, Undecided, "%s", g.ReadError)
 	case len(g.Missing) > 0:
-		c.add(LinkObjects, Unseen, partialCopy)
+		c.addLink(LinkObjects, Unobservable, partialCopy)
 	case len(g.Elsewhere) > 0:
-		c.add(LinkObjects, Unseen, "outside the cluster's folder of the state store: %s", firstFew(g.Elsewhere, ", "))
+		c.addLink(LinkObjects, Unobservable, "outside the cluster's folder of the state store: %s", joinFirstFew(g.Elsewhere, ", "))
 	default:
-		c.add(LinkObjects, Holds, "the state store has all %d objects that the node reads at boot", len(g.Found))
+		c.addLink(LinkObjects, Satisfied, "the state store has all %d objects that the node reads at boot", len(g.Found))
 	}
 }
 

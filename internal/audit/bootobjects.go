@@ -34,7 +34,7 @@ func BootObjects(nodeConfig []byte, configBase string) ([]BootObject, error) {
 		} `yaml:"APIServerConfig"`
 	}
 	if err := yaml.Unmarshal(nodeConfig, &c); err != nil {
-		return nil, fmt.Errorf("read the node configuration: %s", oneLine(err))
+		return nil, fmt.Errorf("read the node configuration: %s", summarizeYAMLError(err))
 	}
 	var objects []BootObject
 	// The first channel is kOps's own. A node works without the others, which are spec.addons.

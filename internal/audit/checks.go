@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// deadline reports what the next kOps releases do to the cluster.
-func deadline(in Input, r *Report) {
+// checkGossipDeadline reports what the next kOps releases do to the cluster.
+func checkGossipDeadline(in Input, r *Report) {
 	release, known := in.release()
 	if !known {
 		text := "is unknown"
@@ -23,19 +23,19 @@ func deadline(in Input, r *Report) {
 		}
 		r.addFinding("MU103", in.Spec.Name, "the kOps version %s", text)
 	}
-	if in.noneIsAhead() {
-		f := r.addFinding("MU104", in.Spec.Name, "spec.topology.dns.type is None, but the control plane is still configured for gossip; the audit treats the cluster as %s", ModeName(in.Topology()))
+	if in.isNoneUnapplied() {
+		f := r.addFinding("MU104", in.Spec.Name, "spec.topology.dns.type is None, but the control plane is still configured for gossip; the audit treats the cluster as %s", ModeName(in.DNSMode()))
 		if in.workersHaveNone() {
 			f.Why, f.Next = "a migration has applied None to the workers, and not yet to the control plane", "continue the migration, or roll it back"
 		}
 	}
-	release, _ = in.Applied()
-	if in.gossips() {
+	release, _ = in.AppliedRelease()
+	if in.usesGossip() {
 		d := kops.Deadline()
-		text := fmt.Sprintf("the DNS mode is %s (kOps %s), which kOps %s does not support", in.Topology(), in.nameRelease(release), d.Refused)
+		text := fmt.Sprintf("the DNS mode is %s (kOps %s), which kOps %s does not support", in.DNSMode(), in.nameRelease(release), d.Refused)
 		r.addFinding("MU101", in.Spec.Name, "%s", text)
 	}
-	if in.Topology() == cluster.Gossip && release.Has(kops.WorkersAlwaysGossip) && in.Spec.Topology(kops.Release136) == cluster.Hybrid {
+	if in.DNSMode() == cluster.Gossip && release.Has(kops.WorkersAlwaysGossip) && in.Spec.Topology(kops.Release136) == cluster.Hybrid {
 		r.addFinding("MU102", in.Spec.Name, "the DNS mode is gossip with kOps %s, and an update with kOps %s would change it to hybrid", in.nameRelease(release), kops.Release136)
 	}
 }
@@ -49,9 +49,9 @@ func (in Input) workersHaveNone() bool {
 }
 
 // checkMigrationBlockers reports what blocks the migration to DNS mode None.
-func migration(in Input, r *Report) {
+func checkMigrationBlockers(in Input, r *Report) {
 	spec := in.Spec
-	if in.Topology() == cluster.Public || in.Topology() == cluster.Private {
+	if in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private {
 		return // Muster does not migrate from hosted DNS
 	}
 	release, _ := in.release()
@@ -63,7 +63,7 @@ func migration(in Input, r *Report) {
 			r.addFinding("MU601", spec.Name, "%s: %s; the plan replaces it with an NLB", f.Path, f.Why)
 		case cluster.CodeEndsTLS:
 			f := r.addFinding("MU609", spec.Name, "%s is set", f.Path)
-			r.blocksIfBroken(in, f, LinkAPI)
+			r.setBlocksFromLinks(in, f, LinkAPI)
 		case cluster.CodeAPIServerRole:
 			r.addFinding("MU604", f.Path, "%s", f.Why)
 		case cluster.CodeGossipFields: // reported below as MU605, whatever the release
@@ -83,28 +83,28 @@ func migration(in Input, r *Report) {
 		r.addFinding("MU606", spec.Name, "spec.target.terraform is set")
 	}
 	for _, f := range spec.Refusals(cluster.Gossip, kops.Release136) {
-		if f.Code == cluster.CodeWorkersStripped && in.gossips() {
+		if f.Code == cluster.CodeWorkersStripped && in.usesGossip() {
 			r.addFinding("MU608", spec.Name, "%s", f.Why)
 		}
 	}
-	observedBalancers(in, r)
+	checkLeftoverClassicBalancers(in, r)
 }
 
-// observedBalancers reports classic load balancers that the spec no longer has.
-func observedBalancers(in Input, r *Report) {
+// checkLeftoverClassicBalancers reports classic load balancers that the spec no longer has.
+func checkLeftoverClassicBalancers(in Input, r *Report) {
 	if in.Cloud == nil || in.Spec.Cloud != cluster.AWS || in.Spec.API.LoadBalancer == nil || in.Spec.API.LoadBalancer.Class != cluster.LoadBalancerNetwork {
 		return
 	}
 	for _, lb := range in.Cloud.LoadBalancers {
 		if lb.Class == classic && !lb.Aside {
 			f := r.addFinding("MU601", lb.Name, "the spec has class Network, but this Classic Load Balancer still exists")
-			f.Severity, f.GoneAfter, f.Next = Low, Stays, "delete it once no kubeconfig uses it"
+			f.Severity, f.ResolvedBy, f.Next = Low, Unresolved, "delete it once no kubeconfig uses it"
 		}
 	}
 }
 
 // checkWorkerPermissions reports excess and missing permissions of the workers' roles.
-func permissions(in Input, r *Report) {
+func checkWorkerPermissions(in Input, r *Report) {
 	if in.Cloud == nil {
 		return
 	}
@@ -117,7 +117,7 @@ func permissions(in Input, r *Report) {
 			continue
 		}
 		if isUnknownRelease(in.Version) {
-			unknownNeeds(in, r, role, terms)
+			checkRoleOfUnknownRelease(in, r, role, terms)
 			continue
 		}
 		held, err := iam.CompareRole(in.Spec.Cloud, role, terms)
@@ -125,27 +125,27 @@ func permissions(in Input, r *Report) {
 			r.addFinding("MU204", role.Name, "%v", err)
 			continue
 		}
-		policyFindings(in, r, role, terms, held)
+		checkRolePolicy(in, r, role, terms, held)
 	}
-	secrets(in, r)
+	checkUserDataSecrets(in, r)
 }
 
 // workerTerms returns the terms under which a worker role is evaluated. ok is false with hosted DNS, which Muster does
 // not manage.
 func (in Input) workerTerms(role cloud.Role) (t iam.Terms, ok bool) {
-	t = in.Permissions().Terms(role)
+	t = in.PermissionFacts().Terms(role)
 	return t, t.Topology != cluster.Public && t.Topology != cluster.Private && t.Check() == nil
 }
 
 // PermissionFacts returns the facts that determine which permissions nodes need.
-func (in Input) Permissions() iam.Facts {
+func (in Input) PermissionFacts() iam.Facts {
 	release, _ := in.release()
-	return iam.Facts{Cluster: in.Spec.Name, Topology: in.Topology(), Release: release, Spec: in.Manifest.Permissions, Seen: in.Cloud}
+	return iam.Facts{Cluster: in.Spec.Name, Topology: in.DNSMode(), Release: release, Spec: in.Manifest.Permissions, Seen: in.Cloud}
 }
 
 // bootConfigsOf returns the boot configurations of a group's launch template and live instances. An element is nil if
 // it was not read; an instance's is also nil if it equals the launch template's.
-func bootsOf(g cloud.Group) []*cloud.BootConfig {
+func bootConfigsOf(g cloud.Group) []*cloud.BootConfig {
 	all := []*cloud.BootConfig{g.Template.Boot}
 	for _, i := range g.Living() {
 		all = append(all, i.Boot)
@@ -156,15 +156,15 @@ func bootsOf(g cloud.Group) []*cloud.BootConfig {
 const describeInstances = "ec2:DescribeInstances"
 
 // checkRolePolicy reports the differences between the permissions that a worker role has and those that it needs.
-func policyFindings(in Input, r *Report, role cloud.Role, terms iam.Terms, held iam.Comparison) {
-	excess, wider, unclear, unrevoked := splitHoldings(role, held)
+func checkRolePolicy(in Input, r *Report, role cloud.Role, terms iam.Terms, held iam.Comparison) {
+	excess, wider, unclear, unrevoked := classifyExcess(role, held)
 	if in.Spec.Cloud == cluster.AWS {
-		readPermissions(in, r, role, terms)
+		checkExcessReadAccess(in, r, role, terms)
 	}
 	if len(excess)+len(wider) > 0 {
-		r.addFinding("MU202", role.Name, "%s", describeExcess(excess, wider)).GoneAfter = in.goneOnceNarrowed(role, func(rest cloud.Role) bool {
+		r.addFinding("MU202", role.Name, "%s", describeExcess(excess, wider)).ResolvedBy = in.modeRemovingPermissions(role, func(rest cloud.Role) bool {
 			held, err := iam.CompareRole(in.Spec.Cloud, rest, terms)
-			excess, wider, _, _ := splitHoldings(rest, held)
+			excess, wider, _, _ := classifyExcess(rest, held)
 			return err != nil || len(excess)+len(wider) > 0
 		})
 	}
@@ -174,16 +174,16 @@ func policyFindings(in Input, r *Report, role cloud.Role, terms iam.Terms, held 
 	if len(unclear) > 0 {
 		r.addFinding("MU204", role.Name, "unknown whether needed: %s", strings.Join(unclear, ", "))
 	}
-	why, unread := in.gap(cloud.GapPermissions, role.Name)
+	why, unread := in.gapReason(cloud.GapPermissions, role.Name)
 	if unread {
 		r.addFinding("MU204", role.Name, "%s", why)
 	}
 	for _, n := range held.Missing {
 		if len(role.Managed) == 0 && !unread {
 			f := r.addFinding("MU203", role.Name, "the role lacks %s: %s %s", strings.Join(n.Actions, ", "), n.Caller, n.Why)
-			r.blocksIfBroken(in, f, LinkPermissions)
-			if neededLater(terms, n) {
-				f.GoneAfter = Stays
+			r.setBlocksFromLinks(in, f, LinkPermissions)
+			if isNeededWithoutGossip(terms, n) {
+				f.ResolvedBy = Unresolved
 			}
 		}
 	}
@@ -204,7 +204,7 @@ func describeExcess(excess, wider []string) string {
 
 // classifyExcess sorts the permissions that a role has beyond its needs: excess ones, those that are wider than needed,
 // those that could not be evaluated, and bindings that kOps created and does not revoke.
-func splitHoldings(role cloud.Role, held iam.Comparison) (excess, wider, unclear, unrevoked []string) {
+func classifyExcess(role cloud.Role, held iam.Comparison) (excess, wider, unclear, unrevoked []string) {
 	for _, h := range held.Holdings {
 		switch {
 		case h.Standing == iam.Unclear, h.Standing == iam.Unknown:
@@ -221,32 +221,32 @@ func splitHoldings(role cloud.Role, held iam.Comparison) (excess, wider, unclear
 	return excess, wider, unclear, unrevoked
 }
 
-func neededLater(t iam.Terms, n iam.Need) bool {
+func isNeededWithoutGossip(t iam.Terms, n iam.Need) bool {
 	t.Topology = cluster.None
 	return slices.ContainsFunc(iam.Needs(t), func(later iam.Need) bool { return later.Name == n.Name })
 }
 
-// readPermissions reports what workers can read beyond what they need.
-func readPermissions(in Input, r *Report, role cloud.Role, terms iam.Terms) {
+// checkExcessReadAccess reports what workers can read beyond what they need.
+func checkExcessReadAccess(in Input, r *Report, role cloud.Role, terms iam.Terms) {
 	list := policy.Request{Action: describeInstances, Resource: "*"}
-	if network := listsInstances(terms); network != "" && allows(role, list) {
+	if network := instanceLister(terms); network != "" && roleAllows(role, list) {
 		f := r.addFinding("MU201", role.Name, "can list every instance in the account (%s on *), which %s requires", describeInstances, network)
-		f.Severity, f.GoneAfter = Info, Stays
-	} else if allows(role, list) {
-		r.addFinding("MU201", role.Name, "can list every instance in the account (%s on *)", describeInstances).GoneAfter = in.goneOnceNarrowed(role, func(rest cloud.Role) bool {
-			return allows(rest, list)
+		f.Severity, f.ResolvedBy = Info, Unresolved
+	} else if roleAllows(role, list) {
+		r.addFinding("MU201", role.Name, "can list every instance in the account (%s on *)", describeInstances).ResolvedBy = in.modeRemovingPermissions(role, func(rest cloud.Role) bool {
+			return roleAllows(rest, list)
 		})
 	}
-	if object := storeRead(in, role); object != "" {
-		r.addFinding("MU205", role.Name, "can read %s", object).GoneAfter = in.goneOnceNarrowed(role, func(rest cloud.Role) bool {
-			return storeRead(in, rest) != ""
+	if object := unneededReadableObject(in, role); object != "" {
+		r.addFinding("MU205", role.Name, "can read %s", object).ResolvedBy = in.modeRemovingPermissions(role, func(rest cloud.Role) bool {
+			return unneededReadableObject(in, rest) != ""
 		})
 	}
 }
 
 // instanceLister returns the component that lists instances on workers even without gossip, such as the CNI plugin;
 // empty if there is none.
-func listsInstances(t iam.Terms) string {
+func instanceLister(t iam.Terms) string {
 	t.Topology = cluster.None
 	for _, n := range iam.Needs(t) {
 		if slices.Contains(n.Actions, describeInstances) {
@@ -256,9 +256,9 @@ func listsInstances(t iam.Terms) string {
 	return ""
 }
 
-// storeRead returns the URL of an object in the state store that a role may read and
+// unneededReadableObject returns the URL of an object in the state store that a role may read and
 // workers do not need; empty if there is none.
-func storeRead(in Input, role cloud.Role) string {
+func unneededReadableObject(in Input, role cloud.Role) string {
 	policies, _ := iam.PoliciesOf(role) // CompareRole has parsed them
 	base := ""
 	for _, g := range in.Cloud.Groups {
@@ -276,14 +276,14 @@ func storeRead(in Input, role cloud.Role) string {
 	return ""
 }
 
-// secrets reports credentials in workers' user-data.
-func secrets(in Input, r *Report) {
+// checkUserDataSecrets reports credentials in workers' user-data.
+func checkUserDataSecrets(in Input, r *Report) {
 	for _, g := range in.Cloud.Groups {
 		if g.Role == cluster.RoleControlPlane || g.Role == cluster.RoleAPIServer {
 			continue
 		}
 		var names []string
-		for _, b := range bootsOf(g) {
+		for _, b := range bootConfigsOf(g) {
 			if b != nil {
 				names = append(names, b.Credentials...)
 			}

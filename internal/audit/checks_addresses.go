@@ -19,30 +19,30 @@ type Capacity struct {
 	Surge map[string]int
 }
 
-// balancerAddresses is how many free addresses AWS requires in each subnet of a new NLB, unless it is internal and is given its
+// minFreeAddressesForNLB is how many free addresses AWS requires in each subnet of a new NLB, unless it is internal and is given its
 // address there (Network Load Balancer guide, "Update the Availability Zones for your Network Load Balancer").
-const balancerAddresses = 8
+const minFreeAddressesForNLB = 8
 
-func freeAddresses(in Input, r *Report) {
+func checkFreeAddresses(in Input, r *Report) {
 	capacity := in.Inspection.Run.Capacity
 	if capacity == nil || in.Cloud == nil {
 		return
 	}
 	for _, g := range in.Cloud.Groups {
 		if surge := min(capacity.Surge[g.Name], len(g.Living())); surge > 0 {
-			surgeAddresses(in, r, g, surge)
+			checkSurgeAddresses(in, r, g, surge)
 		}
 	}
 	if _, exists := in.Cloud.APIBalancer(); !exists {
-		if _, unknown := in.gap(cloud.GapLoadBalancers, ""); !unknown {
-			newBalancerAddresses(in, r)
+		if _, unknown := in.gapReason(cloud.GapLoadBalancers, ""); !unknown {
+			checkNewBalancerAddresses(in, r)
 		}
 	}
 }
 
 // checkSurgeAddresses reports a group whose subnets have too few free addresses for its surge. That is a blocker only
 // if no instance can launch, since a node's need beyond its first address depends on its pods.
-func surgeAddresses(in Input, r *Report, g cloud.Group, surge int) {
+func checkSurgeAddresses(in Input, r *Report, g cloud.Group, surge int) {
 	subnets := slices.DeleteFunc(slices.Clone(in.Inspection.Run.Capacity.Subnets), func(s cloud.Subnet) bool { return !slices.Contains(g.Subnets, s.ID) })
 	if len(subnets) == 0 || len(subnets) < len(g.Subnets) {
 		return // an IPv6-only subnet does not run out
@@ -58,7 +58,7 @@ func surgeAddresses(in Input, r *Report, g cloud.Group, surge int) {
 	f.Next = fmt.Sprintf("free up addresses, add a subnet to the instance group, or replace its nodes without a surge by setting spec.rollingUpdate.maxSurge to 0: "+
 		"kops edit instancegroup %s --name %s", g.Name, in.Spec.Name)
 	if free > 0 {
-		r.warnOfAddresses(f)
+		r.downgradeAddressFinding(f)
 	}
 }
 
@@ -75,28 +75,28 @@ func addressesPerNode(g cloud.Group) int {
 
 // checkNewBalancerAddresses reports subnets with too few free addresses for a new NLB. That is a blocker only if the
 // spec has a load balancer; otherwise the plan may not need one.
-func newBalancerAddresses(in Input, r *Report) {
+func checkNewBalancerAddresses(in Input, r *Report) {
 	var full []cloud.Subnet
 	for _, wanted := range in.balancerSubnets() {
 		at := slices.IndexFunc(in.Inspection.Run.Capacity.Subnets, func(s cloud.Subnet) bool {
 			return s.ID == wanted.At("id").Text() || !wanted.At("id").IsSet() && s.CIDR.String() == wanted.At("cidr").Text()
 		})
-		if at >= 0 && in.Inspection.Run.Capacity.Subnets[at].Free < balancerAddresses {
+		if at >= 0 && in.Inspection.Run.Capacity.Subnets[at].Free < minFreeAddressesForNLB {
 			full = append(full, in.Inspection.Run.Capacity.Subnets[at])
 		}
 	}
 	if len(full) == 0 {
 		return
 	}
-	f := r.addFinding("MU711", "spec.api.loadBalancer", "a new NLB needs %d free IP addresses in each of its subnets: %s", balancerAddresses, describeSubnets(full))
+	f := r.addFinding("MU711", "spec.api.loadBalancer", "a new NLB needs %d free IP addresses in each of its subnets: %s", minFreeAddressesForNLB, describeSubnets(full))
 	f.Next = "free up addresses, or choose other subnets in spec.api.loadBalancer.subnets: kops edit cluster --name " + in.Spec.Name
 	if in.Spec.API.LoadBalancer == nil {
-		r.warnOfAddresses(f)
+		r.downgradeAddressFinding(f)
 	}
 }
 
-// warnOfAddresses turns a blocker into a warning.
-func (r *Report) warnOfAddresses(f *Finding) {
+// downgradeAddressFinding turns a blocker into a warning.
+func (r *Report) downgradeAddressFinding(f *Finding) {
 	f.Severity, f.Blocks = Medium, Nothing
 	r.warn("IP addresses", f.Observed+" (MU711)")
 }
@@ -114,7 +114,7 @@ func (in Input) balancerSubnets() (chosen []upgrade.Field) {
 		})
 	}
 	slices.SortFunc(subnets, func(a, b upgrade.Field) int {
-		return cmp.Or(cmp.Compare(in.balancerScore(b), in.balancerScore(a)), cmp.Compare(a.At("name").Text(), b.At("name").Text()))
+		return cmp.Or(cmp.Compare(in.subnetScore(b), in.subnetScore(a)), cmp.Compare(a.At("name").Text(), b.At("name").Text()))
 	})
 	type place struct {
 		zone     string
@@ -131,8 +131,8 @@ func (in Input) balancerSubnets() (chosen []upgrade.Field) {
 	return chosen
 }
 
-// balancerScore ranks the subnets of a zone (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go, chooseBestSubnetForELB).
-func (in Input) balancerScore(subnet upgrade.Field) int {
+// subnetScore ranks the subnets of a zone (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go, chooseBestSubnetForELB).
+func (in Input) subnetScore(subnet upgrade.Field) int {
 	score := map[string]int{"DualStack": 2, "Utility": 3}[subnet.At("type").Text()]
 	if slices.ContainsFunc(in.Spec.GroupsOf(cluster.RoleControlPlane), func(g cluster.Group) bool { return slices.Contains(g.Subnets, subnet.At("name").Text()) }) {
 		score++

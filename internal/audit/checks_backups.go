@@ -58,14 +58,14 @@ func backupProblems(backups []Backup) string {
 
 // checkEtcdBackups warns of missing or old backups. They are no blocker: etcd's data stays on its volumes, and the
 // operator may have backups that Muster cannot see.
-func etcdBackups(in Input, r *Report) {
+func checkEtcdBackups(in Input, r *Report) {
 	backups := in.Inspection.Run.Backups
 	text, recent := DescribeBackups(backups)
 	switch {
 	case !recent:
 		r.warn("etcd backup", text+". Fix that before the control plane is replaced (MU712)")
 	case text != "":
-		r.expect("etcd backup", "%s", text)
+		r.addExpectation("etcd backup", "%s", text)
 	}
 	if problems := backupProblems(backups); problems != "" {
 		if f := r.addFinding("MU712", in.Spec.Name, "%s", problems); recent {

@@ -16,27 +16,27 @@ const (
 	addonNotApplied = "MU732"
 )
 
-// bootObjects reports the groups whose next node would not find an object in the state store.
-func bootObjects(in Input, r *Report) {
+// checkBootObjects reports the groups whose next node would not find an object in the state store.
+func checkBootObjects(in Input, r *Report) {
 	b := in.Inspection.Boot
 	var elsewhere, unread []string
 	for _, group := range slices.Sorted(maps.Keys(b.Groups)) {
 		if missing := b.missingObjects(group); len(missing) > 0 {
-			r.addFinding(objectMissing, group, "%s", describeMissing(missing)).Next = in.RestoreObjects(group)
+			r.addFinding(objectMissing, group, "%s", describeMissing(missing)).Next = in.RestoreObjectsAdvice(group)
 		}
 		elsewhere = append(elsewhere, b.Groups[group].Elsewhere...)
-		if why := b.Groups[group].Unread; why != "" {
+		if why := b.Groups[group].ReadError; why != "" {
 			unread = append(unread, why)
 		}
 	}
 	for _, why := range slices.Compact(unread) {
-		r.notChecked("objects that the control plane reads at boot: %s", why)
+		r.addNotChecked("objects that the control plane reads at boot: %s", why)
 	}
 	if slices.Sort(elsewhere); len(elsewhere) > 0 {
-		r.notChecked("objects that the control plane reads at boot from outside the state store: %s", firstFew(slices.Compact(elsewhere), ", "))
+		r.addNotChecked("objects that the control plane reads at boot from outside the state store: %s", joinFirstFew(slices.Compact(elsewhere), ", "))
 	}
 	if b.isPartialCopy() {
-		r.notChecked("objects that the control plane reads at boot: %s", partialCopy)
+		r.addNotChecked("objects that the control plane reads at boot: %s", partialCopy)
 	}
 }
 
@@ -44,18 +44,18 @@ func describeMissing(paths []string) string {
 	return "the state store lacks " + strings.Join(paths, ", ") + ", which a new node reads at boot"
 }
 
-// RestoreObjects says how to get back the objects whose absence breaks [LinkObjects] of a group.
-func (in Input) RestoreObjects(group string) string {
+// RestoreObjectsAdvice says how to get back the objects whose absence breaks [LinkObjects] of a group.
+func (in Input) RestoreObjectsAdvice(group string) string {
 	missing := in.Inspection.Boot.missingObjects(group)
 	if secrets := slices.DeleteFunc(slices.Clone(missing), func(p string) bool { return !isSecret(p) }); len(secrets) > 0 {
-		return "restore " + firstFew(secrets, ", ") + " from an earlier object version or a backup before any kops update cluster, " +
+		return "restore " + joinFirstFew(secrets, ", ") + " from an earlier object version or a backup before any kops update cluster, " +
 			"which would replace a missing keyset with a new one"
 	}
 	var names []string
 	for _, p := range missing {
 		names = append(names, in.taskName(p))
 	}
-	return in.writeObjects(names)
+	return in.regenerateObjectsAdvice(names)
 }
 
 // taskName returns the name that kOps gives a generated object, and its Terraform resource.
@@ -70,9 +70,9 @@ func (in Input) taskName(object string) string {
 	}
 }
 
-// writeObjects says how to write generated objects again. It names no kOps command line: an update with other flags or by another
+// regenerateObjectsAdvice says how to write generated objects again. It names no kOps command line: an update with other flags or by another
 // release would do more than that, in the middle of a migration.
-func (in Input) writeObjects(taskNames []string) string {
+func (in Input) regenerateObjectsAdvice(taskNames []string) string {
 	scheme, _, _ := strings.Cut(in.Manifest.Spec.Cluster.At("configBase").Text(), "://")
 	apply := "terraform apply"
 	for _, name := range taskNames {
@@ -84,11 +84,11 @@ func (in Input) writeObjects(taskNames []string) string {
 	return "repeat the last kops update cluster, with the same kOps version and flags; or, with Terraform: " + apply
 }
 
-// addonManifests reports a bootstrap channel that does not describe the manifests beside it.
-func addonManifests(in Input, r *Report) {
+// checkAddonManifests reports a bootstrap channel that does not describe the manifests beside it.
+func checkAddonManifests(in Input, r *Report) {
 	b := in.Inspection.Boot
-	if b.AddonsUnread != "" {
-		r.notChecked("add-on manifests: %s", b.AddonsUnread)
+	if b.AddonsReadError != "" {
+		r.addNotChecked("add-on manifests: %s", b.AddonsReadError)
 	}
 	if observed, next := in.AddonProblem(); observed != "" {
 		f := r.addFinding(addonMismatch, in.Spec.Name, "%s", observed)
@@ -114,24 +114,24 @@ func (in Input) AddonProblem() (observed, next string) {
 	if len(lines) == 0 {
 		return "", ""
 	}
-	observed, next = firstFew(lines, "; "), in.writeObjects(append(tasks, in.taskName("addons/bootstrap-channel.yaml")))
+	observed, next = joinFirstFew(lines, "; "), in.regenerateObjectsAdvice(append(tasks, in.taskName("addons/bootstrap-channel.yaml")))
 	if len(changed) > 0 {
 		observed += "; the control plane would record the add-on as up to date without applying the right manifest"
-		next += ". Then have the add-ons applied again: " + reapply(changed)
+		next += ". Then have the add-ons applied again: " + reapplyCommand(changed)
 	}
 	return observed, next
 }
 
 // checkStaleAddons reports add-ons that were recorded as applied during a manifest mismatch that has since been fixed
 // in the state store. It compares image tags, since admission webhooks rewrite registries and add digests.
-func staleAddons(in Input, r *Report) {
+func checkStaleAddons(in Input, r *Report) {
 	b := in.Inspection.Boot
 	stored, running := imageTag(b.Controller.Stored), imageTag(b.Controller.Running)
 	if stored == "" || running == "" || stored == running {
 		return
 	}
 	f := r.addFinding(addonNotApplied, in.Spec.Name, "the cluster has recorded the manifest of kops-controller %s as applied, but its DaemonSet has %s", stored, running)
-	f.Next = "have all add-ons applied again, since the others may be as old: " + reapply(b.Addons)
+	f.Next = "have all add-ons applied again, since the others may be as old: " + reapplyCommand(b.Addons)
 }
 
 // imageTag returns the tag of an image reference; empty if it has none.
@@ -141,9 +141,9 @@ func imageTag(image string) string {
 	return tag
 }
 
-// reapply returns the command that removes the record of some add-ons, after which the control plane applies them as if they were new
+// reapplyCommand returns the command that removes the record of some add-ons, after which the control plane applies them as if they were new
 // (v1.36.2:channels/pkg/channels/addon.go:128).
-func reapply(all []addons.Addon) string {
+func reapplyCommand(all []addons.Addon) string {
 	command := "kubectl annotate namespace kube-system"
 	for _, a := range all {
 		command += " " + a.Annotation() + "-"

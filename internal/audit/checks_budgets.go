@@ -29,8 +29,8 @@ type Budget struct {
 
 func (b Budget) String() string { return b.Namespace + "/" + b.Name }
 
-// neverAllows says why the budget would refuse evictions even with every pod healthy; empty if it would not.
-func (b Budget) neverAllows() string {
+// permanentBlockReason says why the budget would refuse evictions even with every pod healthy; empty if it would not.
+func (b Budget) permanentBlockReason() string {
 	switch {
 	case b.SyncError != "":
 		return "Kubernetes cannot compute its status (" + b.SyncError + ")"
@@ -46,11 +46,11 @@ func (b Budget) neverAllows() string {
 	return ""
 }
 
-func disruptionBudgets(in Input, r *Report) {
+func checkDisruptionBudgets(in Input, r *Report) {
 	var waiting, delegated []string
 	for _, b := range in.Inspection.Run.Budgets {
 		var f *Finding
-		switch why := b.neverAllows(); {
+		switch why := b.permanentBlockReason(); {
 		case b.SharedPod != "":
 			f = r.addFinding("MU710", b.String(), "PodDisruptionBudgets %s and %s both cover pod %s, and Kubernetes evicts no pod that has more than one", b, b.SharedWith, b.SharedPod)
 			f.Next = fmt.Sprintf("delete one of them, or change its selector: kubectl -n %s edit pdb %s", b.Namespace, b.Name)
@@ -77,6 +77,6 @@ func disruptionBudgets(in Input, r *Report) {
 
 func expectBlockedDrains(r *Report, budgets []string, until string) {
 	if len(budgets) > 0 {
-		r.expect("Drains", "these PodDisruptionBudgets allow no eviction %s, and the run stops after --drain-timeout: %s", until, firstFew(budgets, ", "))
+		r.addExpectation("Drains", "these PodDisruptionBudgets allow no eviction %s, and the run stops after --drain-timeout: %s", until, joinFirstFew(budgets, ", "))
 	}
 }

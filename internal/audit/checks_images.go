@@ -18,11 +18,11 @@ import (
 func checkImages(in Input, r *Report) { in.checkImagesUpTo(kops.Release137, r) }
 
 // checkImageReadiness adds a blocker to out for each image that out's kOps release cannot boot.
-func (in Input) readyImages(out *Readiness) {
+func (in Input) checkImageReadiness(out *Readiness) {
 	var r Report
 	in.checkImagesUpTo(out.Release, &r)
 	for _, f := range r.Findings {
-		out.block("%s", f.Summary(in.Spec.Name))
+		out.addBlocker("%s", f.Summary(in.Spec.Name))
 	}
 	out.NotChecked = append(out.NotChecked, r.NotChecked...)
 }
@@ -37,12 +37,12 @@ func (in Input) checkImagesUpTo(last kops.Release, r *Report) {
 		if c.reportUnusableAMI() || c.os.known && (c.reportUnsupportedOS() || c.reportOldGlibc()) || c.reportDeprecatedAMI() {
 			continue
 		}
-		if what, why := c.doubt(); why != "" {
+		if what, why := c.unverifiedAspect(); why != "" {
 			doubts = append(doubts, cloud.Gap{What: what, Subject: g.Name, Why: why})
 		}
 	}
 	for _, line := range gapLines(doubts) {
-		r.notChecked("%s", line)
+		r.addNotChecked("%s", line)
 	}
 }
 
@@ -63,7 +63,7 @@ func (c imageCheck) addFinding(next, format string, args ...any) *Finding {
 
 // templateAMI returns the AMI of the group's launch template; the zero image if it was not described.
 func (c imageCheck) templateAMI() (id string, ami cloud.Image) {
-	seen, _ := c.in.observed(c.group.Name)
+	seen, _ := c.in.observedGroup(c.group.Name)
 	return seen.Template.Image, c.in.Inspection.Images[seen.Template.Image]
 }
 
@@ -72,14 +72,14 @@ func (c imageCheck) reportUnusableAMI() bool {
 	wanted := c.in.Inspection.Images[c.group.Image]
 	switch {
 	case wanted.Unusable != "":
-		c.addFinding(c.changeImage(), "no instance can be launched: spec.image %s %s", c.group.Image, wanted.Unusable)
+		c.addFinding(c.changeImageAdvice(), "no instance can be launched: spec.image %s %s", c.group.Image, wanted.Unusable)
 	case ami.Unusable == "":
 		return false
-	case resolvesAnew(c.group.Image) || isAMI(c.group.Image):
+	case isDynamicImage(c.group.Image) || isAMI(c.group.Image):
 		next := fmt.Sprintf("update the launch template with %s: %s", c.currentKops(), c.in.updateCommands())
 		c.addFinding(next, "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
 	default:
-		c.addFinding(c.changeImage(), "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
+		c.addFinding(c.changeImageAdvice(), "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
 	}
 	return true
 }
@@ -97,10 +97,10 @@ func (c imageCheck) reportDeprecatedAMI() bool {
 
 func (c imageCheck) reportUnsupportedOS() bool {
 	switch {
-	case !c.os.SupportedBy(kops.Release136) && (!c.os.SupportedBy(c.last) || c.in.progress() != cluster.None):
-		c.addFinding(c.changeImage(), "kOps 1.36 cannot boot %s (%s)", c.os.OS, c.os.source)
+	case !c.os.SupportedBy(kops.Release136) && (!c.os.SupportedBy(c.last) || c.in.reachedDNSMode() != cluster.None):
+		c.addFinding(c.changeImageAdvice(), "kOps 1.36 cannot boot %s (%s)", c.os.OS, c.os.source)
 	case !c.os.SupportedBy(c.last):
-		c.addFinding(c.changeImage(), "kOps 1.37 cannot boot %s (%s)", c.os.OS, c.os.source).Blocks = ToKops137
+		c.addFinding(c.changeImageAdvice(), "kOps 1.37 cannot boot %s (%s)", c.os.OS, c.os.source).Blocks = ToKops137
 	default:
 		return false
 	}
@@ -120,9 +120,9 @@ func (c imageCheck) reportOldGlibc() bool {
 	const text = "kOps %s installs containerd 2.1 or later, which needs a newer glibc than %s has (%s)"
 	switch {
 	case c.installsContainerd21(kops.Release136):
-		c.addFinding(c.changeImage(), text, kops.Release136, c.os.OS, c.os.source)
+		c.addFinding(c.changeImageAdvice(), text, kops.Release136, c.os.OS, c.os.source)
 	case c.last.Has(kops.RequiresContainerd21):
-		c.addFinding(c.changeImage(), text, kops.Release137, c.os.OS, c.os.source).Blocks = ToKops137
+		c.addFinding(c.changeImageAdvice(), text, kops.Release137, c.os.OS, c.os.source).Blocks = ToKops137
 	default:
 		return false
 	}
@@ -131,20 +131,20 @@ func (c imageCheck) reportOldGlibc() bool {
 
 // lacksGlibc reports whether the group gets containerd's release binary, and its system cannot run that of 2.1.
 func (c imageCheck) lacksGlibc() bool {
-	return !c.os.RunsContainerd(2, 1) && !c.containerd("skipInstall").IsTrue() && !c.containerd("packages").IsSet()
+	return !c.os.RunsContainerd(2, 1) && !c.containerdField("skipInstall").IsTrue() && !c.containerdField("packages").IsSet()
 }
 
 // installsContainerd21 reports whether a release up to 1.36 gives the group containerd 2.1 or later. That is the default from
 // kOps 1.34 and Kubernetes 1.32 on (v1.34.0:pkg/model/components/containerd.go).
 func (c imageCheck) installsContainerd21(r kops.Release) bool {
-	if major, minor, pinned := majorMinor(c.containerd("version").Text()); pinned {
+	if major, minor, pinned := majorMinor(c.containerdField("version").Text()); pinned {
 		return major > 2 || major == 2 && minor >= 1
 	}
 	return r.Has(kops.DefaultsToContainerd21) && c.in.kubernetesMinor() >= 32
 }
 
-// containerd returns a field of the group's spec.containerd, or else of the cluster's.
-func (c imageCheck) containerd(key string) upgrade.Field {
+// containerdField returns a field of the group's spec.containerd, or else of the cluster's.
+func (c imageCheck) containerdField(key string) upgrade.Field {
 	if f := c.spec().At("containerd", key); f.IsSet() {
 		return f
 	}
@@ -162,7 +162,7 @@ func (c imageCheck) spec() upgrade.Field {
 // unverifiedAspect returns what could not be verified about an image that has no finding, and why; empty if nothing. A
 // containerd or a kubelet that the upgrade does not change is no blocker: if the group works today, its image differs
 // from the distribution's.
-func (c imageCheck) doubt() (what, why string) {
+func (c imageCheck) unverifiedAspect() (what, why string) {
 	const verify = "; verify that a new instance joins"
 	switch {
 	case !c.os.known:
@@ -177,8 +177,8 @@ func (c imageCheck) doubt() (what, why string) {
 	return "", ""
 }
 
-// changeImage returns the commands that move the group to a supported image.
-func (c imageCheck) changeImage() string {
+// changeImageAdvice returns the commands that move the group to a supported image.
+func (c imageCheck) changeImageAdvice() string {
 	image := upgrade.SupportedImage(c.in.Spec.Cloud, c.isARM())
 	_, applied, known := majorMinor(c.in.Version)
 	if !known { // the upgrade path assumes the kOps that was released for the cluster's Kubernetes

@@ -48,7 +48,7 @@ func (s imageScene) input(t *testing.T) Input {
 
 func imageReport(in Input) Report {
 	r := in.newReport()
-	r.run(in, nil, []func(Input, *Report){checkImages})
+	r.runChecks(in, nil, []func(Input, *Report){checkImages})
 	return r
 }
 
@@ -127,7 +127,7 @@ func TestReadyForAsksOnlyWhatItsReleaseCannotBoot(t *testing.T) {
 		in := healthy()
 		in.Spec.KubernetesVersion, in.Spec.Groups[1].Image = "1.31.9", image
 		for i, release := range []kops.Release{kops.Release136, kops.Release137} {
-			why := ReadyFor(in, Run(in, nil), release).InTheWay
+			why := ReadyFor(in, Run(in, nil), release).Blockers
 			if boots := !strings.Contains(strings.Join(why, "\n"), "MU707"); boots != want[i] {
 				t.Errorf("%s, kOps %s: %q; want that it boots: %v", image, release, why, want[i])
 			}

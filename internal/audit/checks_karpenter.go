@@ -27,9 +27,9 @@ type Karpenter struct {
 	Unreadable string
 }
 
-// karpenterGroups finds what keeps Muster from migrating the groups that Karpenter manages.
-func karpenterGroups(in Input, r *Report) {
-	if !in.hasGossipToLeave() {
+// checkKarpenterGroups finds what keeps Muster from migrating the groups that Karpenter manages.
+func checkKarpenterGroups(in Input, r *Report) {
+	if !in.stillUsesGossip() {
 		return
 	}
 	var migrated []string
@@ -38,9 +38,9 @@ func karpenterGroups(in Input, r *Report) {
 			continue
 		}
 		c := karpenterCheck{in: in, r: r, group: g, Karpenter: in.Inspection.Karpenter}
-		if c.supported() {
-			c.instances()
-			c.objects()
+		if c.checkSupported() {
+			c.checkInstances()
+			c.checkObjects()
 			migrated = append(migrated, g.Name)
 		}
 	}
@@ -49,8 +49,8 @@ func karpenterGroups(in Input, r *Report) {
 	}
 }
 
-// hasGossipToLeave reports whether the cluster is before or in a migration: its spec or a node configuration has gossip.
-func (in Input) hasGossipToLeave() bool {
+// stillUsesGossip reports whether the cluster is before or in a migration: its spec or a node configuration has gossip.
+func (in Input) stillUsesGossip() bool {
 	if !cluster.IsGossipName(in.Spec.Name) {
 		return false
 	}
@@ -72,23 +72,23 @@ type karpenterCheck struct {
 	group cluster.Group
 }
 
-func (c karpenterCheck) block(next, format string, args ...any) {
+func (c karpenterCheck) addBlocker(next, format string, args ...any) {
 	c.r.addFinding("MU720", c.group.Name, format, args...).Next = next
 }
 
 // removeGroupAdvice describes the workaround that always works: to migrate without the group.
-func (c karpenterCheck) withoutGroup() string {
+func (c karpenterCheck) removeGroupAdvice() string {
 	return fmt.Sprintf("move the pods to an instance group without spec.manager, delete the NodePools and the group "+
 		"(kops delete instancegroup %s --name %s --yes), and create them again after the migration", c.group.Name, c.in.Spec.Name)
 }
 
-func (c karpenterCheck) supported() bool {
+func (c karpenterCheck) checkSupported() bool {
 	switch {
 	case slices.Contains(c.Legacy, c.group.Name):
-		c.block("kOps cannot upgrade this Karpenter: "+c.withoutGroup(),
+		c.addBlocker("kOps cannot upgrade this Karpenter: "+c.removeGroupAdvice(),
 			"the state store has no nodeup script for %s: it is a Karpenter group of kOps before 1.34, with a launch template", c.group.Name)
 	case c.NotServed:
-		c.block("if Karpenter is not installed, set spec.karpenter.enabled and apply it; otherwise "+c.withoutGroup(),
+		c.addBlocker("if Karpenter is not installed, set spec.karpenter.enabled and apply it; otherwise "+c.removeGroupAdvice(),
 			"the cluster does not serve karpenter.sh/v1 and karpenter.k8s.aws/v1, the only versions of Karpenter's API that Muster knows")
 	default:
 		return true
@@ -96,22 +96,22 @@ func (c karpenterCheck) supported() bool {
 	return false
 }
 
-func (c karpenterCheck) instances() {
-	g, ok := c.in.observed(c.group.Name)
+func (c karpenterCheck) checkInstances() {
+	g, ok := c.in.observedGroup(c.group.Name)
 	if !ok {
 		return
 	}
-	why, unreadable := c.in.gap(cloud.GapUserData, g.Name)
+	why, unreadable := c.in.gapReason(cloud.GapUserData, g.Name)
 	_, rolesUnreadable := c.in.gapOfKind(cloud.GapPermissions)
 	switch {
 	case g.ID != "":
-		c.block(fmt.Sprintf("drain its nodes, then: aws autoscaling delete-auto-scaling-group --auto-scaling-group-name %s --force-delete", g.ID),
+		c.addBlocker(fmt.Sprintf("drain its nodes, then: aws autoscaling delete-auto-scaling-group --auto-scaling-group-name %s --force-delete", g.ID),
 			"%s has spec.manager Karpenter and still has the Auto Scaling group %s, which kOps no longer updates", g.Name, g.ID)
 	case unreadable:
-		c.block("allow ec2:DescribeInstanceAttribute (muster iam operator-policy); if kOps did not write the node's user data, delete the node",
+		c.addBlocker("allow ec2:DescribeInstanceAttribute (muster iam operator-policy); if kOps did not write the node's user data, delete the node",
 			"it is unknown which nodes of %s are outdated: %s", g.Name, why)
 	case g.Template.Permissions == "" && len(g.Instances) == 0 && !rolesUnreadable:
-		c.block("have Karpenter launch a node of the group, and keep it during the migration",
+		c.addBlocker("have Karpenter launch a node of the group, and keep it during the migration",
 			"%s has no instance, and no other instance group shows the IAM role that its nodes get", g.Name)
 	}
 }
@@ -125,48 +125,48 @@ func (in Input) gapOfKind(what string) (cloud.Gap, bool) {
 	return in.Cloud.Gaps[at], true
 }
 
-// objects checks the group's EC2NodeClasses and NodePools.
-func (c karpenterCheck) objects() {
+// checkObjects checks the group's EC2NodeClasses and NodePools.
+func (c karpenterCheck) checkObjects() {
 	name := c.group.Name
 	if c.Objects == nil {
-		c.r.notChecked("the EC2NodeClasses and NodePools of %s: %s", name, cmp.Or(c.Unreadable, "pass --kubeconfig or --context"))
+		c.r.addNotChecked("the EC2NodeClasses and NodePools of %s: %s", name, cmp.Or(c.Unreadable, "pass --kubeconfig or --context"))
 		return
 	}
 	own := c.Objects.Of(name)
 	if len(own.Classes) == 0 {
-		c.block(fmt.Sprintf("create one as %soperations/karpenter/ describes, or delete the group: kops delete instancegroup %s --name %s --yes", kopsDocs, name, c.in.Spec.Name),
+		c.addBlocker(fmt.Sprintf("create one as %soperations/karpenter/ describes, or delete the group: kops delete instancegroup %s --name %s --yes", kopsDocs, name, c.in.Spec.Name),
 			"no EC2NodeClass has the nodeup script of %s or the tag %s=%[1]s", name, karpenter.GroupTag)
 	}
 	// A run that was interrupted between kOps's update and its own change has left the previous script.
 	interrupted := slices.ContainsFunc(own.Pools, karpenter.NodePool.Marked)
 	for _, class := range own.Classes {
 		if own.InUse(class) {
-			c.nodeClass(class, interrupted)
+			c.checkNodeClass(class, interrupted)
 		}
 	}
-	c.nameConflicts()
+	c.checkNameConflicts()
 }
 
-func (c karpenterCheck) nodeClass(class karpenter.NodeClass, interrupted bool) {
+func (c karpenterCheck) checkNodeClass(class karpenter.NodeClass, interrupted bool) {
 	script, known := c.Scripts[c.group.Name]
 	paste := fmt.Sprintf("copy %s from the state store into spec.userData unchanged (kubectl edit ec2nodeclass %s); put your own commands "+
 		"before or after it, or into spec.hooks. Karpenter then replaces the nodes", store.Layout(c.in.Spec.Name).NodeupScript(c.group.Name), class.Name)
 	switch _, recognized := class.WithScript(script); {
 	case !recognized:
-		c.block(paste, "spec.userData of EC2NodeClass %s does not contain kOps's nodeup script in plain text, so Muster cannot replace it", class.Name)
+		c.addBlocker(paste, "spec.userData of EC2NodeClass %s does not contain kOps's nodeup script in plain text, so Muster cannot replace it", class.Name)
 	case known && !class.HasScript(script) && !class.Generated() && !interrupted:
-		c.block(paste, "the nodeup script in EC2NodeClass %s differs from the one in the state store: it is outdated or was edited", class.Name)
+		c.addBlocker(paste, "the nodeup script in EC2NodeClass %s differs from the one in the state store: it is outdated or was edited", class.Name)
 	}
 	if tags := class.Spec.Tags; tags[karpenter.ClusterTag] != c.in.Spec.Name || tags[karpenter.GroupTag] != c.group.Name {
-		c.block(fmt.Sprintf(`kubectl patch ec2nodeclass %s --type merge -p '{"spec":{"tags":{%q:%q,%q:%q}}}'; Karpenter then replaces the nodes`,
+		c.addBlocker(fmt.Sprintf(`kubectl patch ec2nodeclass %s --type merge -p '{"spec":{"tags":{%q:%q,%q:%q}}}'; Karpenter then replaces the nodes`,
 			class.Name, karpenter.ClusterTag, c.in.Spec.Name, karpenter.GroupTag, c.group.Name),
 			"EC2NodeClass %s does not tag its instances as members of %s, so neither kOps nor Muster finds them", class.Name, c.group.Name)
 	}
 }
 
-// nameConflicts finds the operator's objects that the add-on of kOps 1.36 would overwrite. It applies by force, and first takes
+// checkNameConflicts finds the operator's objects that the add-on of kOps 1.36 would overwrite. It applies by force, and first takes
 // over the fields that kubectl has set, so that those which it lacks are removed (v1.36.2:pkg/applylib/applyset/managedfields.go).
-func (c karpenterCheck) nameConflicts() {
+func (c karpenterCheck) checkNameConflicts() {
 	var kinds []string
 	conflicts := func(m karpenter.Metadata) bool { return m.Name == c.group.Name && !m.Generated() }
 	if slices.ContainsFunc(c.Objects.Classes, func(class karpenter.NodeClass) bool { return conflicts(class.Metadata) }) {
@@ -178,7 +178,7 @@ func (c karpenterCheck) nameConflicts() {
 	if len(kinds) == 0 || !c.in.hasKarpenterAddon() {
 		return
 	}
-	c.block(fmt.Sprintf("create a copy under another name, drain the nodes of the original, and delete it; or let kOps overwrite it: kubectl label %s %s %s=%s",
+	c.addBlocker(fmt.Sprintf("create a copy under another name, drain the nodes of the original, and delete it; or let kOps overwrite it: kubectl label %s %s %s=%s",
 		strings.ToLower(strings.Join(kinds, ",")), c.group.Name, karpenter.AddonLabel, karpenter.Addon),
 		"kOps 1.36 would overwrite your %s %s with one that it generates from the instance group", strings.Join(kinds, " and "), c.group.Name)
 }
@@ -186,7 +186,7 @@ func (c karpenterCheck) nameConflicts() {
 // expectKarpenter tells what a migration does to the groups that Karpenter manages.
 func expectKarpenter(in Input, r *Report, groups []string) {
 	names := strings.Join(groups, ", ")
-	r.expect("Karpenter", "Muster updates the EC2NodeClasses of %s, and drains their nodes, also those with karpenter.sh/do-not-disrupt. "+
+	r.addExpectation("Karpenter", "Muster updates the EC2NodeClasses of %s, and drains their nodes, also those with karpenter.sh/do-not-disrupt. "+
 		"Drift and consolidation are paused meanwhile. Suspend any GitOps sync of Karpenter's objects first.", names)
 	if release, _ := in.release(); release.Has(kops.KarpenterObjects) || !in.hasKarpenterAddon() {
 		return
@@ -197,7 +197,7 @@ func expectKarpenter(in Input, r *Report, groups []string) {
 			fmt.Fprintf(&static, " The NodePool of %s launches its minSize of %s at once.", g.Name, size)
 		}
 	}
-	r.expect("New NodePools", "kOps 1.36 adds an EC2NodeClass and a NodePool for %s, which can launch nodes without the limits of your own.%s", names, &static)
+	r.addExpectation("New NodePools", "kOps 1.36 adds an EC2NodeClass and a NodePool for %s, which can launch nodes without the limits of your own.%s", names, &static)
 }
 
 func (in Input) hasKarpenterAddon() bool {

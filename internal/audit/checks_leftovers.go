@@ -12,20 +12,20 @@ type Leftover struct {
 	KubectlArgs string `json:"kubectlArgs"`
 }
 
-// Removal says how to remove a leftover. kubectl is the command with the flags that select the cluster.
-func (l Leftover) Removal(kubectl string) string {
+// RemovalAdvice says how to remove a leftover. kubectl is the command with the flags that select the cluster.
+func (l Leftover) RemovalAdvice(kubectl string) string {
 	if l.Before != "" {
 		return l.Before + ", then: " + kubectl + " " + l.KubectlArgs
 	}
 	return kubectl + " " + l.KubectlArgs
 }
 
-// leftovers reports what is left of gossip in a cluster that no longer uses it.
-func leftovers(in Input, r *Report) {
-	if in.Topology() != cluster.None {
+// checkLeftovers reports what is left of gossip in a cluster that no longer uses it.
+func checkLeftovers(in Input, r *Report) {
+	if in.DNSMode() != cluster.None {
 		return
 	}
 	for _, l := range in.Workloads.Leftovers {
-		r.addFinding("MU329", l.Object, "kOps created it for gossip, and no longer uses or updates it").Next = l.Removal("kubectl")
+		r.addFinding("MU329", l.Object, "kOps created it for gossip, and no longer uses or updates it").Next = l.RemovalAdvice("kubectl")
 	}
 }

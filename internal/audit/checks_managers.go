@@ -10,45 +10,45 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// otherManagers finds the instances on AWS that Muster could not replace, because neither an Auto Scaling group of kOps's nor
+// checkOtherManagers finds the instances on AWS that Muster could not replace, because neither an Auto Scaling group of kOps's nor
 // Karpenter launches them. They would lose the API with the last control-plane node that gossips.
-func otherManagers(in Input, r *Report) {
-	if in.Spec.Cloud != cluster.AWS || !in.hasGossipToLeave() {
+func checkOtherManagers(in Input, r *Report) {
+	if in.Spec.Cloud != cluster.AWS || !in.stillUsesGossip() {
 		return
 	}
-	reported := otherManagersInSpec(in, r)
+	reported := checkOtherManagersInSpec(in, r)
 	if in.Cloud == nil {
 		return
 	}
 	if gap, incomplete := in.Cloud.Incomplete(); incomplete {
-		r.notChecked("whether an Auto Scaling group or Karpenter launches every instance: %s", gap)
+		r.addNotChecked("whether an Auto Scaling group or Karpenter launches every instance: %s", gap)
 		return
 	}
 	for _, g := range in.Cloud.Groups {
 		if !reported[g.Name] && g.Role != cluster.RoleBastion {
-			unmanagedInstances(in, r, g)
+			checkUnmanagedInstances(in, r, g)
 		}
 	}
 }
 
-// otherManagersInSpec reports the groups whose spec names another manager, unless they do have an Auto Scaling group.
-func otherManagersInSpec(in Input, r *Report) (reported map[string]bool) {
+// checkOtherManagersInSpec reports the groups whose spec names another manager, unless they do have an Auto Scaling group.
+func checkOtherManagersInSpec(in Input, r *Report) (reported map[string]bool) {
 	reported = map[string]bool{}
 	config := in.Manifest.Spec.Cluster.At("cloudConfig")
 	spotinst := config.At("spotinstProduct").Text() != "" || config.At("spotinstOrientation").Text() != ""
 	for _, g := range in.Manifest.Spec.Groups {
-		seen, _ := in.observed(g.Name)
+		seen, _ := in.observedGroup(g.Name)
 		manager := g.Spec.At("manager").Text()
 		switch {
 		case seen.ID != "" || manager == cloud.ManagerKarpenter || g.Spec.At("role").Text() == string(cluster.RoleBastion):
 			continue
 		case manager != "" && manager != "CloudGroup":
-			r.addFinding("MU721", g.Name, "%s has spec.manager %q; Muster knows CloudGroup and Karpenter", g.Name, humanize.Short(manager)).Next = replaceGroup(in, g.Name)
+			r.addFinding("MU721", g.Name, "%s has spec.manager %q; Muster knows CloudGroup and Karpenter", g.Name, humanize.Short(manager)).Next = replaceGroupAdvice(in, g.Name)
 		case spotinst && in.Cloud == nil:
-			r.notChecked("whether Spotinst manages %s, as spec.cloudConfig suggests; Muster cannot migrate such a group", g.Name)
+			r.addNotChecked("whether Spotinst manages %s, as spec.cloudConfig suggests; Muster cannot migrate such a group", g.Name)
 			continue
 		case spotinst:
-			r.addFinding("MU721", g.Name, "%s has no Auto Scaling group, and spec.cloudConfig configures Spotinst", g.Name).Next = replaceGroup(in, g.Name)
+			r.addFinding("MU721", g.Name, "%s has no Auto Scaling group, and spec.cloudConfig configures Spotinst", g.Name).Next = replaceGroupAdvice(in, g.Name)
 		default:
 			continue
 		}
@@ -57,26 +57,26 @@ func otherManagersInSpec(in Input, r *Report) (reported map[string]bool) {
 	return reported
 }
 
-func replaceGroup(in Input, name string) string {
+func replaceGroupAdvice(in Input, name string) string {
 	return fmt.Sprintf("create an instance group with an Auto Scaling group in its place (kops create instancegroup), drain the nodes of %s, and delete it "+
 		"(kops delete instancegroup %[1]s --name %s --yes); create it again after the migration", name, in.Spec.Name)
 }
 
-// launchedBy reports whether a group has launched an instance, and would replace it. That includes one that is detached from
+// isLaunchedBy reports whether a group has launched an instance, and would replace it. That includes one that is detached from
 // its Auto Scaling group, as during a surge.
-func launchedBy(g cloud.Group, i cloud.Instance) bool {
+func isLaunchedBy(g cloud.Group, i cloud.Instance) bool {
 	if g.Karpenter {
 		return i.Manager == cloud.ManagerKarpenter
 	}
 	return (g.ID != "" || g.Template.ID != "") && (!i.Detached || i.Manager == "")
 }
 
-// unmanagedInstances reports the instances of a group that nothing would replace.
-func unmanagedInstances(in Input, r *Report, g cloud.Group) {
+// checkUnmanagedInstances reports the instances of a group that nothing would replace.
+func checkUnmanagedInstances(in Input, r *Report, g cloud.Group) {
 	var ids []string
 	manager := ""
 	for _, i := range g.Instances {
-		if !launchedBy(g, i) {
+		if !isLaunchedBy(g, i) {
 			ids, manager = append(ids, i.ID), max(manager, i.Manager)
 		}
 	}
@@ -90,7 +90,7 @@ func unmanagedInstances(in Input, r *Report, g cloud.Group) {
 		r.addFinding("MU721", g.Name, "Karpenter launched %s outside any instance group with spec.manager Karpenter", instances).Next =
 			"create such a group, and put its nodeup script and its name (tag kops.k8s.io/instancegroup) into the EC2NodeClass; or drain these nodes and delete their NodePool"
 	case manager != "" && inSpec && g.ID == "":
-		r.addFinding("MU721", g.Name, "%s launched %s", manager, instances).Next = replaceGroup(in, g.Name)
+		r.addFinding("MU721", g.Name, "%s launched %s", manager, instances).Next = replaceGroupAdvice(in, g.Name)
 	case manager != "":
 		r.addFinding("MU721", g.Name, "%s launched %s", manager, instances).Next =
 			"drain these nodes and scale them to zero in " + manager + "; after the migration, launch them with the new boot configuration"

@@ -60,7 +60,7 @@ func TestInstancesThatNothingWouldReplaceAreBlockers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			in := healthy()
 			both(gossiping, c.change)(&in)
-			wantOnly(t, otherManagers, in, c.want)
+			wantOnly(t, checkOtherManagers, in, c.want)
 		})
 	}
 }
@@ -102,7 +102,7 @@ func TestKarpenterObjectsThatCannotBeMigratedAreBlockers(t *testing.T) {
 				Scripts: map[string]string{"burst": script}, Objects: &karpenter.Objects{Classes: []karpenter.NodeClass{class}, Pools: []karpenter.NodePool{pool}},
 			}
 			c.change(&in.Inspection.Karpenter)
-			wantOnly(t, karpenterGroups, in, c.want)
+			wantOnly(t, checkKarpenterGroups, in, c.want)
 		})
 	}
 }

@@ -18,13 +18,13 @@ import (
 )
 
 // checkMesh reports weaknesses of the gossip mesh, and wrong records in it.
-func overlay(in Input, r *Report) {
-	if in.gossips() {
-		passwords(in, r)
+func checkMesh(in Input, r *Report) {
+	if in.usesGossip() {
+		checkGossipSecrets(in, r)
 	}
-	ports(in, r)
+	checkGossipPorts(in, r)
 	var foreign []string
-	for name := range in.Overlay {
+	for name := range in.Mesh {
 		// kOps also publishes spec.masterPublicName, which may be in any domain.
 		public := in.Spec.API.PublicName != "" && strings.EqualFold(strings.TrimSuffix(name, "."), strings.TrimSuffix(in.Spec.API.PublicName, "."))
 		if !cluster.OwnsName(in.Spec.Name, name) && !public {
@@ -34,18 +34,18 @@ func overlay(in Input, r *Report) {
 	if slices.Sort(foreign); len(foreign) > 0 {
 		r.addFinding("MU320", in.Spec.Name, "gossip has records for %s", strings.Join(foreign, ", "))
 	}
-	apiNames(in, r)
-	deadAddresses(in, r)
+	checkHostsAPIEntry(in, r)
+	checkStaleHostsEntries(in, r)
 }
 
 // checkHostsAPIEntry reports nodes whose hosts file has no working API address. With hosted DNS the file needs none.
-func apiNames(in Input, r *Report) {
-	if in.Cloud == nil || in.Topology() == cluster.Public || in.Topology() == cluster.Private {
+func checkHostsAPIEntry(in Input, r *Report) {
+	if in.Cloud == nil || in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private {
 		return
 	}
 	for _, node := range slices.Sorted(maps.Keys(in.Hosts)) {
 		file := in.Hosts[node]
-		if slices.ContainsFunc(file.API, in.mayServe) {
+		if slices.ContainsFunc(file.API, in.mayServeAPI) {
 			continue
 		}
 		name := kops.APIInternalPrefix + in.Spec.Name
@@ -55,12 +55,12 @@ func apiNames(in Input, r *Report) {
 		} else if file.Malformed != "" {
 			seen = fmt.Sprintf("the line %q for %s in /etc/hosts is malformed", file.Malformed, name)
 		}
-		r.addFinding("MU327", node, "%s", seen).GoneAfter = in.goneOnceReplaced(in.roleOf(node))
+		r.addFinding("MU327", node, "%s", seen).ResolvedBy = in.modeReplacingRole(in.roleOf(node))
 	}
 }
 
 // checkGossipSecrets reports weak settings of the gossip protocols and secrets.
-func passwords(in Input, r *Report) {
+func checkGossipSecrets(in Input, r *Report) {
 	g := in.Spec.Gossip
 	switch {
 	case g == nil, !g.Secret.Set():
@@ -92,36 +92,36 @@ func passwords(in Input, r *Report) {
 }
 
 // checkGossipPorts reports gossip ports of the control plane that are needlessly open to workers or to the internet.
-func ports(in Input, r *Report) {
+func checkGossipPorts(in Input, r *Report) {
 	if in.Cloud == nil {
 		return
 	}
 	// Gossiping workers write to the mesh by design: closing dns-controller's ports to them would not keep them out.
-	if open := openPorts(in, partyWorkers, kops.GossipPorts()); len(open) > 0 && in.Topology() == cluster.Hybrid && !in.workersGossip() {
+	if open := openPorts(in, partyWorkers, kops.GossipPorts()); len(open) > 0 && in.DNSMode() == cluster.Hybrid && !in.anyWorkerGossips() {
 		r.addFinding("MU313", in.Spec.Name, "the control plane's gossip ports %s are open to workers", portList(open))
 	}
 	if open := openPorts(in, cloud.PartyWorld, kops.GossipPorts()); len(open) > 0 {
 		f := r.addFinding("MU314", in.Spec.Name, "the control plane's ports %s are open to every address", portList(open))
-		if !in.gossips() {
+		if !in.usesGossip() {
 			f.Severity = Medium
 		}
 	}
 }
 
 // checkControllerExposure reports a kops-controller that is open to the internet.
-func exposure(in Input, r *Report) {
+func checkControllerExposure(in Input, r *Report) {
 	if in.Cloud != nil && in.Cloud.Network.Allows(cloud.PartyWorld, partyControl, "tcp", kops.ControllerPort) == cloud.Yes {
 		r.addFinding("MU315", in.Spec.Name, "the control plane's port %d (kops-controller) is open to every address", kops.ControllerPort)
 	}
 }
 
-// workersGossip reports whether any living worker gossips, or the next one would.
-func (in Input) workersGossip() bool {
+// anyWorkerGossips reports whether any living worker gossips, or the next one would.
+func (in Input) anyWorkerGossips() bool {
 	for _, g := range in.Cloud.Groups {
 		if g.Role != cluster.RoleNode {
 			continue
 		}
-		for _, b := range bootsOf(g) {
+		for _, b := range bootConfigsOf(g) {
 			if bootconfig.Path(b) == cloud.BootGossip {
 				return true
 			}
@@ -144,9 +144,9 @@ func portList(ports []int) string {
 	return lists.Join(ports, strconv.Itoa)
 }
 
-// deadAddresses reports hosts blocks with addresses that no instance or load balancer
+// checkStaleHostsEntries reports hosts blocks with addresses that no instance or load balancer
 // has.
-func deadAddresses(in Input, r *Report) {
+func checkStaleHostsEntries(in Input, r *Report) {
 	if in.Cloud == nil {
 		return
 	}
@@ -154,7 +154,7 @@ func deadAddresses(in Input, r *Report) {
 	if !known {
 		return // the address may be a load balancer's
 	}
-	if _, missing := in.instancesUnread(); missing {
+	if _, missing := in.instancesUnreadable(); missing {
 		return // or that of an instance
 	}
 	for _, g := range in.Cloud.Groups {
@@ -172,31 +172,31 @@ func deadAddresses(in Input, r *Report) {
 			}
 		}
 		if len(dead) > 0 {
-			r.addFinding("MU321", node, "/etc/hosts has stale entries: %s", strings.Join(dead, ", ")).GoneAfter = in.goneOnceReplaced(in.roleOf(node))
+			r.addFinding("MU321", node, "/etc/hosts has stale entries: %s", strings.Join(dead, ", ")).ResolvedBy = in.modeReplacingRole(in.roleOf(node))
 		}
 	}
 }
 
-// dependents reports what depends on parts that a migration removes or changes.
-func dependents(in Input, r *Report) {
-	staticAddresses(in, r)
-	if in.Topology() == cluster.None && in.Store != nil {
+// checkGossipDependents reports what depends on parts that a migration removes or changes.
+func checkGossipDependents(in Input, r *Report) {
+	checkStaleBootAddresses(in, r)
+	if in.DNSMode() == cluster.None && in.Store != nil {
 		for _, a := range in.Store.Addons {
 			if a.Name == addonDNS && !a.Empty {
 				r.addFinding("MU323", a.Name, "the bootstrap channel still installs this add-on")
 			}
 		}
 	}
-	if in.gossips() && in.Manifest.Cilium && !in.ciliumMountsHosts() {
+	if in.usesGossip() && in.Manifest.Cilium && !in.ciliumMountsHosts() {
 		r.addFinding("MU324", "Cilium", "its pods copy /etc/hosts when they start, and miss later changes of the API's addresses")
 	}
-	if in.Topology() == cluster.Public || in.Topology() == cluster.Private {
+	if in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private {
 		return
 	}
 	if len(in.Manifest.ProtokubeRefs) > 0 {
 		r.addFinding("MU326", in.Spec.Name, "protokube is mentioned in %s", strings.Join(in.Manifest.ProtokubeRefs, ", "))
 	}
-	workloads(in, r)
+	checkWorkloads(in, r)
 }
 
 // ciliumMountsHosts reports whether the cluster's kOps mounts /etc/hosts of the node
@@ -207,19 +207,19 @@ func (in Input) ciliumMountsHosts() bool {
 	return err == nil && patch >= 2
 }
 
-// workloads reports pods that depend on the hosts file or on protokube.
-func workloads(in Input, r *Report) {
+// checkWorkloads reports pods that depend on the hosts file or on protokube.
+func checkWorkloads(in Input, r *Report) {
 	if in.Workloads == nil {
 		return
 	}
-	leftovers(in, r)
+	checkLeftovers(in, r)
 	for _, w := range in.Workloads.Pods {
 		subject := w.Namespace + "/" + w.Owner
-		if w.HostNetwork && !w.MountsHosts && len(w.Names) > 0 && in.gossips() {
+		if w.HostNetwork && !w.MountsHosts && len(w.Names) > 0 && in.usesGossip() {
 			r.addFinding("MU325", subject, "%s is looked up in a copy of /etc/hosts by %s", strings.Join(w.Names, ", "), humanize.Count(w.Pods, "host-network pod"))
 		}
 		published := slices.DeleteFunc(slices.Clone(w.Published), func(n string) bool { return n == in.Spec.API.PublicName })
-		if len(published) > 0 && in.gossips() {
+		if len(published) > 0 && in.usesGossip() {
 			r.addFinding("MU328", subject, "dns-controller publishes %s for it", strings.Join(published, ", "))
 		}
 		if w.Protokube {
@@ -228,22 +228,22 @@ func workloads(in Input, r *Report) {
 	}
 }
 
-// staticAddresses reports addresses in boot configurations that neither a load
+// checkStaleBootAddresses reports addresses in boot configurations that neither a load
 // balancer nor a control-plane node has.
-func staticAddresses(in Input, r *Report) {
+func checkStaleBootAddresses(in Input, r *Report) {
 	balancers, known := in.balancerAddrs()
 	if !known || len(balancers) == 0 {
 		return
 	}
-	if _, missing := in.instancesUnread(); missing {
+	if _, missing := in.instancesUnreadable(); missing {
 		return
 	}
-	for _, i := range in.controlPlane() {
+	for _, i := range in.controlPlaneInstances() {
 		balancers = append(append(balancers, i.Addr), i.Held...)
 	}
 	for _, g := range in.Cloud.Groups {
 		var stale []string
-		for _, b := range bootsOf(g) {
+		for _, b := range bootConfigsOf(g) {
 			if b == nil {
 				continue
 			}
@@ -256,16 +256,16 @@ func staticAddresses(in Input, r *Report) {
 		slices.Sort(stale)
 		if stale = slices.Compact(stale); len(stale) > 0 {
 			f := r.addFinding("MU322", g.Name, "the user data has API addresses that no load balancer or control-plane node has: %s", strings.Join(stale, ", "))
-			r.blocksIfBroken(in, f, LinkEndpoints)
+			r.setBlocksFromLinks(in, f, LinkEndpoints)
 		}
 	}
 }
 
-// supplyChain reports how many nodes run protokube, according to their boot
+// checkProtokubeNodes reports how many nodes run protokube, according to their boot
 // configurations. A node whose configuration is not known counts.
-func supplyChain(in Input, r *Report) {
+func checkProtokubeNodes(in Input, r *Report) {
 	release, _ := in.release()
-	if !in.gossips() || !release.Has(kops.Gossip) {
+	if !in.usesGossip() || !release.Has(kops.Gossip) {
 		return
 	}
 	if in.Cloud == nil {
@@ -287,13 +287,13 @@ func supplyChain(in Input, r *Report) {
 	}
 }
 
-// joinability reports the verdicts that are not [Joins].
-func joinability(in Input, r *Report) {
+// checkJoinability reports the verdicts that are not [Joins].
+func checkJoinability(in Input, r *Report) {
 	for _, g := range r.Groups {
 		switch g.Joinable {
 		case DoesNotJoin:
 			at := slices.IndexFunc(g.Evidence, func(l Link) bool {
-				return l.State == Broken && l.Name != LinkObjects && !in.reportedAsSuspended(g.Name, l) // those have findings of their own
+				return l.State == Broken && l.Name != LinkObjects && !in.isReportedAsSuspended(g.Name, l) // those have findings of their own
 			})
 			if at >= 0 {
 				r.addFinding("MU501", g.Name, "%s: %s", g.Evidence[at].Name, g.Evidence[at].Detail)
@@ -305,16 +305,16 @@ func joinability(in Input, r *Report) {
 			}
 		}
 	}
-	unhealthyListeners(in, r)
+	checkListenerHealth(in, r)
 }
 
-// unhealthyListeners reports listeners without a target that is or may be healthy.
-func unhealthyListeners(in Input, r *Report) {
+// checkListenerHealth reports listeners without a target that is or may be healthy.
+func checkListenerHealth(in Input, r *Report) {
 	if in.Cloud == nil {
 		return
 	}
 	for _, lb := range in.Cloud.LoadBalancers {
-		if lb.Aside && !in.bootsBy(lb) {
+		if lb.Aside && !in.isUsedAtBoot(lb) {
 			continue
 		}
 		for _, l := range lb.Listeners {
@@ -326,7 +326,7 @@ func unhealthyListeners(in Input, r *Report) {
 					why = ": " + l.Targets[0].Reason
 				}
 				f := r.addFinding("MU505", lb.Name, "none of %d targets of port %d is healthy%s", len(l.Targets), l.Port, why)
-				if r.blocksIfBroken(in, f, LinkAPI, LinkController); lb.Class == classic || l.Port != kops.APIPort && l.Port != kops.ControllerPort {
+				if r.setBlocksFromLinks(in, f, LinkAPI, LinkController); lb.Class == classic || l.Port != kops.APIPort && l.Port != kops.ControllerPort {
 					f.Blocks = Nothing // nodes do not use it
 				}
 			}

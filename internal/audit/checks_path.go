@@ -14,31 +14,31 @@ import (
 // TooOld is the finding of a cluster that has a [Report.UpgradePath].
 const TooOld = "MU706"
 
-// oldVersions reports a cluster whose kOps or Kubernetes is too old for a migration to start.
-func oldVersions(in Input, r *Report) {
-	if !in.gossips() {
+// checkOldVersions reports a cluster whose kOps or Kubernetes is too old for a migration to start.
+func checkOldVersions(in Input, r *Report) {
+	if !in.usesGossip() {
 		return
 	}
 	if _, ok := in.Spec.KubernetesMinor(); !ok {
-		r.notChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q is not a version number", humanize.Short(in.Spec.KubernetesVersion))
+		r.addNotChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q is not a version number", humanize.Short(in.Spec.KubernetesVersion))
 	}
 	goal := upgrade.MigrationMinimum()
-	if r.UpgradePath = in.pathTo(goal); r.UpgradePath == nil {
+	if r.UpgradePath = in.upgradePathTo(goal); r.UpgradePath == nil {
 		return
 	}
 	if minor, _ := in.appliedSpec().KubernetesMinor(); minor < goal.Kubernetes {
-		r.notChecked("whether workloads or the spec use APIs or feature gates that Kubernetes removes on the upgrade path")
+		r.addNotChecked("whether workloads or the spec use APIs or feature gates that Kubernetes removes on the upgrade path")
 	}
 	r.Assumed = append(r.Assumed, r.UpgradePath.Assumed...)
-	f := r.addFinding(TooOld, in.Spec.Name, "the cluster has %s, and a migration needs at least kOps %s and Kubernetes 1.%d", in.versions(), goal.Kops, goal.Kubernetes)
+	f := r.addFinding(TooOld, in.Spec.Name, "the cluster has %s, and a migration needs at least kOps %s and Kubernetes 1.%d", in.describeVersions(), goal.Kops, goal.Kubernetes)
 	if f.Next = r.UpgradePath.Summary(); len(r.UpgradePath.Stages) > 0 {
 		f.Next += " (muster audit cluster prints the upgrade path)"
 	}
 }
 
-// pathTo returns the upgrade path to at least the given versions; nil if the cluster has them.
-func (in Input) pathTo(goal upgrade.Versions) *upgrade.Path {
-	return upgrade.FindPath(upgrade.Start{Cluster: in.appliedSpec(), Spec: in.Manifest.Spec, KopsVersion: in.Version, Systems: in.systemsByGroup}, goal)
+// upgradePathTo returns the upgrade path to at least the given versions; nil if the cluster has them.
+func (in Input) upgradePathTo(goal upgrade.Versions) *upgrade.Path {
+	return upgrade.FindPath(upgrade.Start{Cluster: in.appliedSpec(), Spec: in.Manifest.Spec, KopsVersion: in.Version, Systems: in.osByGroup}, goal)
 }
 
 // appliedSpec returns the spec with the Kubernetes version that the control plane has, if a newer one was never applied: a path
@@ -54,9 +54,9 @@ func (in Input) appliedSpec() *cluster.Cluster {
 	return &spec
 }
 
-// systemsByGroup returns the operating system of each instance group that runs nodeup, if it is known. A group without
+// osByGroup returns the operating system of each instance group that runs nodeup, if it is known. A group without
 // spec.image follows kOps's default, and needs no change.
-func (in Input) systemsByGroup() map[string]upgrade.OS {
+func (in Input) osByGroup() map[string]upgrade.OS {
 	systems := map[string]upgrade.OS{}
 	for _, g := range in.Spec.Groups {
 		if os := in.osOfGroup(g); os.known && g.Image != "" && g.Role != cluster.RoleBastion {
@@ -66,8 +66,8 @@ func (in Input) systemsByGroup() map[string]upgrade.OS {
 	return systems
 }
 
-// versions names the cluster's versions, as far as they are known.
-func (in Input) versions() string {
+// describeVersions names the cluster's versions, as far as they are known.
+func (in Input) describeVersions() string {
 	var known []string
 	if r, err := kops.ParseAnyRelease(in.Version); err == nil {
 		known = append(known, "kOps "+r.String())

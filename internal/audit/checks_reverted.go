@@ -31,7 +31,7 @@ type LastRun struct {
 // NeedsLastRun reports whether the last run can change a finding. A journal is too long to be read for every audit.
 func (in Input) NeedsLastRun() bool {
 	outdated := func(i cloud.Instance) bool { return i.Generation != cloud.GenerationNew }
-	return len(in.reverts()) > 0 || in.specGossips() && slices.ContainsFunc(in.controlPlane(), outdated)
+	return len(in.findReverts()) > 0 || in.specGossips() && slices.ContainsFunc(in.controlPlaneInstances(), outdated)
 }
 
 // revert is a change of a migration that the cluster has and its spec lacks.
@@ -40,15 +40,15 @@ type revert struct {
 	observed, next string
 }
 
-// revertedSpec reports the changes of a migration that the next update would undo.
-func revertedSpec(in Input, r *Report) {
-	for _, v := range in.reverts() {
+// checkRevertedSpec reports the changes of a migration that the next update would undo.
+func checkRevertedSpec(in Input, r *Report) {
+	for _, v := range in.findReverts() {
 		f := r.addFinding(specReverted, cmp.Or(v.group, in.Spec.Name), "%s", v.observed)
 		f.Next = "do not update the cluster. " + v.next
 	}
 }
 
-func (in Input) reverts() (all []revert) {
+func (in Input) findReverts() (all []revert) {
 	if !cluster.IsGossipName(in.Spec.Name) || in.Inspection.LastRun.Reverting {
 		return nil
 	}
@@ -65,26 +65,26 @@ func (in Input) reverts() (all []revert) {
 
 // isReverted reports whether an instance group's spec has lost a change of the migration.
 func (in Input) isReverted(group string) bool {
-	return slices.ContainsFunc(in.reverts(), func(v revert) bool { return v.group == group })
+	return slices.ContainsFunc(in.findReverts(), func(v revert) bool { return v.group == group })
 }
 
 func (in Input) specGossips() bool {
 	return !in.Spec.UsesNoneDNS() && cluster.IsGossipName(in.Spec.Name)
 }
 
-// configuredForNone reports whether the last update of an instance group was for None (v1.36.2:pkg/apis/nodeup/config.go:248).
-func (in Input) configuredForNone(g cluster.Group) bool {
+// isConfiguredForNone reports whether the last update of an instance group was for None (v1.36.2:pkg/apis/nodeup/config.go:248).
+func (in Input) isConfiguredForNone(g cluster.Group) bool {
 	return bytes.Contains(in.Inspection.LastUpdate.NodeConfigs[g.Name], []byte("\nusesNoneDNS: true"))
 }
 
-// noneIsReverted reports whether the spec says gossip again, and the control plane is still configured for None. It is the
-// opposite of [Input.noneIsAhead].
-func (in Input) noneIsReverted() bool {
+// isNoneReverted reports whether the spec says gossip again, and the control plane is still configured for None. It is the
+// opposite of [Input.isNoneUnapplied].
+func (in Input) isNoneReverted() bool {
 	if !in.specGossips() || in.Inspection.LastRun.Reverting || in.Inspection.LastUpdate.NodeConfigs == nil {
 		return false
 	}
 	groups := in.Spec.GroupsOf(cluster.RoleControlPlane)
-	return len(groups) > 0 && !slices.ContainsFunc(groups, func(g cluster.Group) bool { return !in.configuredForNone(g) })
+	return len(groups) > 0 && !slices.ContainsFunc(groups, func(g cluster.Group) bool { return !in.isConfiguredForNone(g) })
 }
 
 // evidenceOfNone names what shows None although the spec says gossip; empty if nothing does. updated is true if an update has
@@ -94,11 +94,11 @@ func (in Input) evidenceOfNone() (evidence string, updated bool) {
 		return "", false
 	}
 	completed, run := in.Inspection.LastUpdate.Completed, in.Inspection.LastRun
-	configured := slices.DeleteFunc(slices.Clone(in.Spec.Groups), func(g cluster.Group) bool { return !in.configuredForNone(g) })
-	migrated := slices.DeleteFunc(in.controlPlane(), func(i cloud.Instance) bool { return i.Launched.IsZero() || !i.Launched.Before(run.ReachedNone) })
+	configured := slices.DeleteFunc(slices.Clone(in.Spec.Groups), func(g cluster.Group) bool { return !in.isConfiguredForNone(g) })
+	migrated := slices.DeleteFunc(in.controlPlaneInstances(), func(i cloud.Instance) bool { return i.Launched.IsZero() || !i.Launched.Before(run.ReachedNone) })
 	switch {
 	case len(configured) > 0:
-		return "the node configuration of " + humanize.Count(len(configured), "instance group") + " has None", !run.ReachedNone.IsZero() && !in.noneIsReverted()
+		return "the node configuration of " + humanize.Count(len(configured), "instance group") + " has None", !run.ReachedNone.IsZero() && !in.isNoneReverted()
 	case completed != nil && completed.DNSType() == cluster.DNSNone && !run.Reverted: // Terraform may not have applied it in a rollback
 		return "cluster-completed.spec has None", false
 	case len(migrated) > 0:
@@ -107,9 +107,9 @@ func (in Input) evidenceOfNone() (evidence string, updated bool) {
 	return "", false
 }
 
-// lostLoadBalancer returns the assignments that restore the load balancer with which the last update was made. kOps refuses None
+// loadBalancerRestoreArgs returns the assignments that restore the load balancer with which the last update was made. kOps refuses None
 // with a Classic Load Balancer, and gives workers no address without any.
-func (in Input) lostLoadBalancer() (assignments []string) {
+func (in Input) loadBalancerRestoreArgs() (assignments []string) {
 	completed, lb := in.Inspection.LastUpdate.Completed, in.Spec.API.LoadBalancer
 	if completed == nil {
 		return nil
@@ -133,7 +133,7 @@ func (in Input) workersBootByLoadBalancer() bool {
 // revertOfCluster finds a DNS type or a load balancer that was set back. kOps 1.36 goes by the spec alone
 // (v1.36.2:pkg/apis/kops/cluster.go:949), and 1.37 refuses gossip (v1.37.0:pkg/apis/kops/validation/validation.go:600).
 func (in Input) revertOfCluster() (v revert, ok bool) {
-	assignments := in.lostLoadBalancer()
+	assignments := in.loadBalancerRestoreArgs()
 	evidence, updated := in.evidenceOfNone()
 	switch {
 	case evidence != "":
@@ -149,18 +149,18 @@ func (in Input) revertOfCluster() (v revert, ok bool) {
 	default:
 		return v, false
 	}
-	v.next = fmt.Sprintf("Restore the spec: kops edit cluster --name %s --set %s. %s", in.Spec.Name, strings.Join(assignments, " --set "), changeItsSource)
+	v.next = fmt.Sprintf("Restore the spec: kops edit cluster --name %s --set %s. %s", in.Spec.Name, strings.Join(assignments, " --set "), changeSourceAdvice)
 	if updated {
 		v.next += ". Then migrate again, starting with muster plan cluster " + in.Spec.Name
 	}
 	return v, true
 }
 
-const changeItsSource = "Make the same change in git or in terraform-provider-kops, if you keep the spec there"
+const changeSourceAdvice = "Make the same change in git or in terraform-provider-kops, if you keep the spec there"
 
 // revertOfGroup finds a boothook that an instance group's nodes have and need, and that its spec has lost.
 func (in Input) revertOfGroup(g cluster.Group) (v revert, ok bool) {
-	seen, _ := in.observed(g.Name)
+	seen, _ := in.observedGroup(g.Name)
 	boot := seen.Template.Boot
 	edit := "kops edit instancegroup " + g.Name + " --name " + in.Spec.Name
 	switch {
@@ -169,22 +169,22 @@ func (in Input) revertOfGroup(g cluster.Group) (v revert, ok bool) {
 	case boot.Listed && !g.Listed && in.Spec.API.LoadBalancer == nil:
 		v.observed = fmt.Sprintf("the launch template of %s has the boothook %s, but its spec does not: after the next update, new nodes would have no API address", g.Name, cluster.Boothook)
 		v.next = "Restore the entries of muster-agent from an earlier version of the state store, or add them with muster install --via kops --instance-group " + g.Name
-	case boot.PreservesHosts && !g.PreservesHosts && !in.Manifest.hasAgent(g.Name) && in.Topology() != cluster.Gossip && in.hostsAtBoot(seen, g.Hosts).Hosts != cloudinit.Kept:
+	case boot.PreservesHosts && !g.PreservesHosts && !in.Manifest.hasAgent(g.Name) && in.DNSMode() != cluster.Gossip && in.hostsAtBoot(seen, g.Hosts).Hosts != cloudinit.Kept:
 		v.observed = fmt.Sprintf("the launch template of %s has the boothook %s, but its spec does not: after the next update, new nodes could lose the API at a reboot", g.Name, cluster.HostsBoothook)
 		v.next = "Add the entry that muster explain MU506 prints: " + edit
 	default:
 		return v, false
 	}
-	v.group, v.next = g.Name, v.next+". "+changeItsSource
+	v.group, v.next = g.Name, v.next+". "+changeSourceAdvice
 	return v, true
 }
 
 // blockIfReverted adds a blocker to out if the cluster's spec was reverted, and reports whether it was. Any further
 // result would describe a spec that must not be applied.
-func readyIfReverted(r Report, out *Readiness) (reverted bool) {
+func blockIfReverted(r Report, out *Readiness) (reverted bool) {
 	for _, f := range r.Findings {
 		if f.ID == specReverted {
-			out.block("%s", f.Summary(r.Cluster))
+			out.addBlocker("%s", f.Summary(r.Cluster))
 			out.Becomes, reverted = "unknown until the spec is restored", true
 		}
 	}

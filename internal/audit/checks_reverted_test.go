@@ -21,18 +21,18 @@ func revertedFindings(in Input) []Finding {
 	return slices.DeleteFunc(Run(in, nil).Findings, func(f Finding) bool { return f.ID != specReverted })
 }
 
-func TestAMigratedClusterWhoseSpecSaysGossipIsBlocked(t *testing.T) {
+func TestAMigratedClusterWithGossipInItsSpecIsBlocked(t *testing.T) {
 	in := withUnappliedEdits(t, "none-1.36", "type: None", "type: Private")
 	r := Run(in, nil)
 	if want := append([]string{specReverted}, ids(Run(withUnappliedEdits(t, "none-1.36"), nil))...); !slices.Equal(slices.Sorted(slices.Values(ids(r))), slices.Sorted(slices.Values(want))) {
 		t.Errorf("findings %v; want %v", ids(r), want)
 	}
 	f := r.Findings[0]
-	if r.Topology != cluster.None || f.Severity != Critical || !f.IsBlocker() || !strings.Contains(f.Next, "kops edit cluster --name atlas.k8s.local --set spec.topology.dns.type=None.") {
-		t.Errorf("%s: %+v", r.Topology, f)
+	if r.DNSMode != cluster.None || f.Severity != Critical || !f.IsBlocker() || !strings.Contains(f.Next, "kops edit cluster --name atlas.k8s.local --set spec.topology.dns.type=None.") {
+		t.Errorf("%s: %+v", r.DNSMode, f)
 	}
 	for _, release := range []kops.Release{kops.Release136, kops.Release137} {
-		if got := ReadyFor(in, r, release); got.Ready || got.Plan != "" || len(got.InTheWay) != 1 || !strings.HasPrefix(got.InTheWay[0], specReverted) {
+		if got := ReadyFor(in, r, release); got.Ready || got.Plan != "" || len(got.Blockers) != 1 || !strings.HasPrefix(got.Blockers[0], specReverted) {
 			t.Errorf("%s: %+v", release, got)
 		}
 	}

@@ -26,24 +26,24 @@ type Health struct {
 }
 
 // checkRunPreconditions finds what would stop a migration in a later step.
-func runChecks(in Input, r *Report) {
-	if !in.MigrationAhead() {
+func checkRunPreconditions(in Input, r *Report) {
+	if !in.NeedsMigration() {
 		return
 	}
 	for _, check := range []func(Input, *Report){
-		etcdBackups, disruptionBudgets, freeAddresses, suspendedProcesses, validation, cordonedGroups, manualGroups, runInspectionMissing,
+		checkEtcdBackups, checkDisruptionBudgets, checkFreeAddresses, checkSuspendedProcesses, checkClusterValidation, checkCordonedGroups, reportManualGroups, reportSkippedRunChecks,
 	} {
 		check(in, r)
 	}
 }
 
-// MigrationAhead reports whether the cluster has yet to reach DNS mode None.
-func (in Input) MigrationAhead() bool { return in.progress() != cluster.None }
+// NeedsMigration reports whether the cluster has yet to reach DNS mode None.
+func (in Input) NeedsMigration() bool { return in.reachedDNSMode() != cluster.None }
 
 // stageReplacing returns the next stage that replaces the workers, or else the control plane. Only None replaces the control plane.
 func (in Input) stageReplacing(workers bool) Stage {
 	if workers {
-		return in.nextStage(moves)
+		return in.nextStage(migrationStages)
 	}
 	return ToNone
 }
@@ -60,13 +60,13 @@ func (r *Report) warn(topic, text string) {
 }
 
 // reportSkippedRunChecks lists the checks that need more than a manifest. A failed read is reported as a gap instead.
-func runInspectionMissing(in Input, r *Report) {
+func reportSkippedRunChecks(in Input, r *Report) {
 	if in.Store == nil {
-		r.notChecked("etcd backups, free IP addresses, PodDisruptionBudgets and cluster validation: a manifest does not show them; run muster audit cluster %s", in.Spec.Name)
+		r.addNotChecked("etcd backups, free IP addresses, PodDisruptionBudgets and cluster validation: a manifest does not show them; run muster audit cluster %s", in.Spec.Name)
 	}
 }
 
-func suspendedProcesses(in Input, r *Report) {
+func checkSuspendedProcesses(in Input, r *Report) {
 	if in.Spec.Cloud != cluster.AWS {
 		return
 	}
@@ -99,34 +99,34 @@ func isSuspended(g cloud.Group) bool {
 	return len(g.Suspended) > 0 && g.Role != cluster.RoleBastion && g.Desired+len(g.Living()) > 0
 }
 
-// reportedAsSuspended reports whether MU713 covers a broken link of a group.
-func (in Input) reportedAsSuspended(group string, l Link) bool {
-	return l.Name == LinkScaling && in.MigrationAhead() &&
+// isReportedAsSuspended reports whether MU713 covers a broken link of a group.
+func (in Input) isReportedAsSuspended(group string, l Link) bool {
+	return l.Name == LinkScaling && in.NeedsMigration() &&
 		slices.ContainsFunc(in.Cloud.Groups, func(g cloud.Group) bool { return g.Name == group && isSuspended(g) })
 }
 
 // checkClusterValidation warns of validation failures. They are no blocker: they are often transient, and a run can be
 // told to ignore a pod.
-func validation(in Input, r *Report) {
+func checkClusterValidation(in Input, r *Report) {
 	health := in.Inspection.Run.Health
 	if health == nil || len(health.Failures) == 0 {
 		return
 	}
-	failures := firstFew(health.Failures, "; ")
+	failures := joinFirstFew(health.Failures, "; ")
 	r.addFinding("MU714", in.Spec.Name, "%s", failures)
 	r.warn("Validation", "the cluster does not validate, which stops a run when it replaces nodes: "+failures+" (MU714)")
 }
 
-// cordonedGroups finds the groups on which the step prove could not run its pod. Only a cluster that gossips has that step.
-func cordonedGroups(in Input, r *Report) {
-	if health := in.Inspection.Run.Health; health != nil && in.progress() == cluster.Gossip {
+// checkCordonedGroups finds the groups on which the step prove could not run its pod. Only a cluster that gossips has that step.
+func checkCordonedGroups(in Input, r *Report) {
+	if health := in.Inspection.Run.Health; health != nil && in.reachedDNSMode() == cluster.Gossip {
 		for _, group := range health.Cordoned {
 			r.addFinding("MU715", group, "every node of %s is cordoned, so Muster cannot verify that the instance group can reach the API without gossip", group)
 		}
 	}
 }
 
-func manualGroups(in Input, r *Report) {
+func reportManualGroups(in Input, r *Report) {
 	var names []string
 	for _, g := range in.Spec.Groups {
 		if g.RollingUpdate.Manual && g.Size() > 0 && (g.Role == cluster.RoleNode || g.Role == cluster.RoleControlPlane) {
@@ -134,12 +134,12 @@ func manualGroups(in Input, r *Report) {
 		}
 	}
 	if len(names) > 0 {
-		r.expect("Manual steps", "the run waits until you have replaced the nodes of %s yourself, because rollingUpdate.drainAndTerminate is false", firstFew(names, ", "))
+		r.addExpectation("Manual steps", "the run waits until you have replaced the nodes of %s yourself, because rollingUpdate.drainAndTerminate is false", joinFirstFew(names, ", "))
 	}
 }
 
-// firstFew joins the first items of a list, and counts the rest.
-func firstFew(items []string, separator string) string {
+// joinFirstFew joins the first items of a list, and counts the rest.
+func joinFirstFew(items []string, separator string) string {
 	const shown = 3
 	if len(items) <= shown {
 		return strings.Join(items, separator)

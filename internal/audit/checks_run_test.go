@@ -37,10 +37,10 @@ func outcome(c change, to cluster.Topology) string {
 	in := healthy()
 	c(&in)
 	r := in.newReport()
-	runChecks(in, &r)
+	checkRunPreconditions(in, &r)
 	var lines []string
 	for _, f := range r.Findings {
-		if in.setOutlook(&f); f.BlocksMigrationTo(to) {
+		if in.applyRuleDefaults(&f); f.BlocksMigrationTo(to) {
 			lines = append(lines, "blocker "+f.ID+": "+f.Observed+"; "+f.Next)
 		}
 	}
@@ -129,7 +129,7 @@ func TestAnOldBackupWarnsAndNeverBlocks(t *testing.T) {
 
 func TestWarningsComeBeforeOtherExpectations(t *testing.T) {
 	var r Report
-	r.expect("c", "")
+	r.addExpectation("c", "")
 	r.warn("a", "")
 	r.warn("b", "")
 	if got := r.Expect[0].Topic + r.Expect[1].Topic + r.Expect[2].Topic; got != "abc" {

@@ -16,20 +16,20 @@ const (
 	specBreaks  = "MU702"
 )
 
-// specDifferences reports what kOps 1.36, with which a cluster migrates, and kOps 1.37 do with the spec apart from DNS.
-func specDifferences(in Input, r *Report) {
+// checkSpecCompatibility reports what kOps 1.36, with which a cluster migrates, and kOps 1.37 do with the spec apart from DNS.
+func checkSpecCompatibility(in Input, r *Report) {
 	var first []upgrade.Problem
-	if in.progress() != cluster.None {
-		first = in.problems(kops.Release136)
-		in.reportProblems(r, first, in.nextStage(moves))
+	if in.reachedDNSMode() != cluster.None {
+		first = in.specProblems(kops.Release136)
+		in.reportProblems(r, first, in.nextStage(migrationStages))
 		in.describeUpgrade(r, first, kops.Release136)
 	}
-	later := slices.DeleteFunc(in.problems(kops.Release137), func(p upgrade.Problem) bool { return slices.ContainsFunc(first, p.Same) })
+	later := slices.DeleteFunc(in.specProblems(kops.Release137), func(p upgrade.Problem) bool { return slices.ContainsFunc(first, p.Same) })
 	in.reportProblems(r, later, ToKops137)
 }
 
 // specProblems returns the problems that the spec has under a kOps release; nil if there is no manifest.
-func (in Input) problems(release kops.Release) []upgrade.Problem {
+func (in Input) specProblems(release kops.Release) []upgrade.Problem {
 	if !in.Manifest.Spec.Cluster.IsSet() {
 		return nil
 	}
@@ -47,7 +47,7 @@ func (in Input) reportProblems(r *Report, problems []upgrade.Problem, blocks Sta
 
 // fixOf returns what to change, and the commands.
 func (in Input) fixOf(p upgrade.Problem) string {
-	if in.gossips() && in.pathTo(upgrade.MigrationMinimum()) != nil { // the cluster's kOps may refuse the change
+	if in.usesGossip() && in.upgradePathTo(upgrade.MigrationMinimum()) != nil { // the cluster's kOps may refuse the change
 		return "follow the upgrade path of " + TooOld + " first, and audit again"
 	}
 	return p.Fix + ". With the cluster's current kOps: " + strings.Join(p.Commands(in.Spec.Name, in.Manifest.Spec), " && ")
@@ -66,27 +66,27 @@ func (in Input) describeUpgrade(r *Report, problems []upgrade.Problem, release k
 		}
 		switch {
 		case p.Kind == upgrade.Changes && p.Since > current:
-			r.expect("kOps upgrade", "%s", text)
+			r.addExpectation("kOps upgrade", "%s", text)
 		case p.Kind == upgrade.Unknown:
-			r.notChecked("%s", text)
+			r.addNotChecked("%s", text)
 		}
 	}
-	r.notChecked("whether your own add-ons, hooks and workloads work with what kOps %s upgrades", release)
+	r.addNotChecked("whether your own add-ons, hooks and workloads work with what kOps %s upgrades", release)
 }
 
 // checkSpecReadiness adds to out how its kOps release treats the spec, apart from DNS, and the nodes' IAM roles.
-func (in Input) readySpec(out *Readiness) {
+func (in Input) checkSpecReadiness(out *Readiness) {
 	var r Report
-	problems := in.problems(out.Release)
+	problems := in.specProblems(out.Release)
 	in.reportProblems(&r, problems, Nothing)
 	for _, f := range r.Findings {
-		out.block("%s %s; %s", f.ID, f.Observed, f.Next)
+		out.addBlocker("%s %s; %s", f.ID, f.Observed, f.Next)
 	}
-	if slices.ContainsFunc(in.problems(kops.Release136), func(p upgrade.Problem) bool { return p.Kind.Blocks() }) {
+	if slices.ContainsFunc(in.specProblems(kops.Release136), func(p upgrade.Problem) bool { return p.Kind.Blocks() }) {
 		out.Plan = "" // no plan exists until the spec is fixed
 	}
 	in.describeUpgrade(&r, problems, out.Release)
-	unappliedChanges(in, &r)
+	checkUnappliedChanges(in, &r)
 	in.describeRemovedPermissions(&r, out.Release)
 	out.Expect, out.NotChecked = append(out.Expect, r.Expect...), append(out.NotChecked, r.NotChecked...)
 }

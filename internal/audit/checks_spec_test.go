@@ -79,7 +79,7 @@ func TestReadyForNamesWhatTheReleaseRefusesOnce(t *testing.T) {
 		in := healthy()
 		withFields(t, tt.fields)(&in)
 		got := ReadyFor(in, Run(in, nil), tt.release)
-		if got.Ready != (tt.want == "") || len(got.InTheWay) > 1 || !strings.Contains(strings.Join(got.InTheWay, ""), tt.want) {
+		if got.Ready != (tt.want == "") || len(got.Blockers) > 1 || !strings.Contains(strings.Join(got.Blockers, ""), tt.want) {
 			t.Errorf("%s, kOps %s: %+v; want one blocker with %q", tt.fields, tt.release, got, tt.want)
 		}
 	}

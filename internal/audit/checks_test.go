@@ -31,8 +31,8 @@ func TestAKopsThatIsNotKnownIsJudgedByTheNearestThatIs(t *testing.T) {
 			t.Errorf("kOps %q: %+v; want MU103 with %q", tt.version, r.Findings, tt.observed)
 		}
 		// To kOps 1.36 the spec is hybrid, for its load balancer; its nodes show what it is.
-		if r.Topology != cluster.Gossip || r.TopologyBefore136 != "" {
-			t.Errorf("kOps %q: topology %s", tt.version, r.Topology)
+		if r.DNSMode != cluster.Gossip || r.DNSModeBefore136 != "" {
+			t.Errorf("kOps %q: topology %s", tt.version, r.DNSMode)
 		}
 		if !slices.Contains(ids(r), "MU201") {
 			t.Errorf("kOps %q: permissions were not judged: %v", tt.version, ids(r))
@@ -41,7 +41,7 @@ func TestAKopsThatIsNotKnownIsJudgedByTheNearestThatIs(t *testing.T) {
 }
 
 // Without these permissions new pods get no addresses, so the audit must not advise removing them.
-func TestWhatTheNetworkOfPodsNeedsIsNoFault(t *testing.T) {
+func TestPermissionsOfThePodNetworkAreNotExcess(t *testing.T) {
 	in := healthy()
 	in.Manifest.Permissions = iam.Spec{Read: true}.With(iam.Calico, iam.AmazonVPC)
 	in.Cloud.Roles[1].Policies = map[string]string{workersRole: `{"Version":"2012-10-17","Statement":[
@@ -72,7 +72,7 @@ func TestASecretThatMemberlistIgnoresIsNoPassword(t *testing.T) {
 func TestThePublicNameIsNoForeignName(t *testing.T) {
 	in := healthy()
 	hybrid(&in)
-	in.Overlay["api.example.com"] = []netip.Addr{cpAddr}
+	in.Mesh["api.example.com"] = []netip.Addr{cpAddr}
 	if !slices.Contains(ids(Run(in, nil)), "MU320") {
 		t.Error("a name that the spec does not have: no MU320")
 	}
@@ -183,28 +183,28 @@ func TestATemplateHasToPinTheStoredNodeConfiguration(t *testing.T) {
 }
 
 // kOps writes kops-version.txt before it changes anything else (1.36.2, pkg/model/config.go:39).
-func TestHalfAnUpdateDoesNotChangeTheTopology(t *testing.T) {
+func TestAPartialUpdateDoesNotChangeTheDNSMode(t *testing.T) {
 	in := healthy()
 	gossiping(&in)
 	in.Version = "1.36.2"
-	if r := Run(in, nil); r.Topology != cluster.Gossip {
-		t.Errorf("every node gossips, and the topology is %s", r.Topology)
+	if r := Run(in, nil); r.DNSMode != cluster.Gossip {
+		t.Errorf("every node gossips, and the topology is %s", r.DNSMode)
 	}
 	nodes(&in).Template.Boot.KopsVersion = "" // a mirror's URL does not show the version
-	if r := Run(in, nil); r.Topology != cluster.Gossip {
-		t.Errorf("every node gossips, the templates do not say by which kOps, and the topology is %s", r.Topology)
+	if r := Run(in, nil); r.DNSMode != cluster.Gossip {
+		t.Errorf("every node gossips, the templates do not say by which kOps, and the topology is %s", r.DNSMode)
 	}
 	nodes(&in).Template.Boot = byAddress()
-	if r := Run(in, nil); r.Topology != cluster.Hybrid {
-		t.Errorf("new workers go by addresses, and the topology is %s", r.Topology)
+	if r := Run(in, nil); r.DNSMode != cluster.Hybrid {
+		t.Errorf("new workers go by addresses, and the topology is %s", r.DNSMode)
 	}
 }
 
-func TestAnOverlayWithoutTheAPILetsNoWorkerJoin(t *testing.T) {
+func TestAMeshWithoutTheAPILetsNoWorkerJoin(t *testing.T) {
 	const api = "api.internal." + name
 	for what, tt := range map[string]struct {
-		overlay map[string][]netip.Addr
-		joins   bool
+		mesh  map[string][]netip.Addr
+		joins bool
 	}{
 		"not seen":            {nil, true},
 		"a live address":      {map[string][]netip.Addr{api: {nowhere, cpAddr}}, true},
@@ -213,7 +213,7 @@ func TestAnOverlayWithoutTheAPILetsNoWorkerJoin(t *testing.T) {
 	} {
 		in := healthy()
 		gossiping(&in)
-		in.Overlay = tt.overlay
+		in.Mesh = tt.mesh
 		if found := Run(in, nil).NodesAtRisk(); (len(found) == 0) != tt.joins || !tt.joins && !strings.Contains(found[0].Observed, "gossip has no API server address") {
 			t.Errorf("%s: got %+v; want workers that join: %v", what, found, tt.joins)
 		}

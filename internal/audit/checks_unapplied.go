@@ -34,7 +34,7 @@ func (in Input) UnappliedChanges() (changes []unapplied.Change, err error) {
 	if last.Completed != nil {
 		changes, err = last.Completed.Compare(in.Manifest.Spec.Cluster)
 	}
-	changes = in.withoutBuiltBalancer(changes)
+	changes = in.withoutExistingBalancer(changes)
 	groups := unapplied.CompareGroups(in.Manifest.Spec.Groups, last.NodeConfigs, in.Cloud)
 	// A group whose node configuration could not be read is not new.
 	groups = slices.DeleteFunc(groups, func(c unapplied.Change) bool {
@@ -43,9 +43,9 @@ func (in Input) UnappliedChanges() (changes []unapplied.Change, err error) {
 	return append(changes, groups...), err
 }
 
-// withoutBuiltBalancer drops the addition of an API load balancer that exists: terraform apply -target creates it, and leaves
+// withoutExistingBalancer drops the addition of an API load balancer that exists: terraform apply -target creates it, and leaves
 // cluster-completed.spec for a later step.
-func (in Input) withoutBuiltBalancer(changes []unapplied.Change) []unapplied.Change {
+func (in Input) withoutExistingBalancer(changes []unapplied.Change) []unapplied.Change {
 	const balancer = "spec.api.loadBalancer."
 	added := slices.ContainsFunc(changes, func(c unapplied.Change) bool { return c.Field == balancer+"type" && c.Kind == unapplied.Added })
 	if !added || in.Cloud == nil {
@@ -57,11 +57,11 @@ func (in Input) withoutBuiltBalancer(changes []unapplied.Change) []unapplied.Cha
 	return slices.DeleteFunc(changes, func(c unapplied.Change) bool { return strings.HasPrefix(c.Field, balancer) })
 }
 
-// unappliedChanges lists the edits that the next update will apply along with whatever it is run for.
-func unappliedChanges(in Input, r *Report) {
+// checkUnappliedChanges lists the edits that the next update will apply along with whatever it is run for.
+func checkUnappliedChanges(in Input, r *Report) {
 	changes, err := in.UnappliedChanges()
 	if err != nil {
-		r.notChecked("unapplied changes: cluster-completed.spec: %v", err)
+		r.addNotChecked("unapplied changes: cluster-completed.spec: %v", err)
 	}
 	if len(changes) == 0 {
 		return
@@ -71,18 +71,18 @@ func unappliedChanges(in Input, r *Report) {
 	if more := len(all) - maxListedChanges; more > 0 {
 		all = append(all[:maxListedChanges], fmt.Sprintf("and %d more (MU705)", more))
 	}
-	r.expect("Unapplied changes", "the next update also applies: %s", strings.Join(all, "; "))
+	r.addExpectation("Unapplied changes", "the next update also applies: %s", strings.Join(all, "; "))
 }
 
-// pendingKubernetesVersion blocks a migration unless the control plane runs the spec's Kubernetes version. A migration replaces
+// checkPendingKubernetesVersion blocks a migration unless the control plane runs the spec's Kubernetes version. A migration replaces
 // workers first, and a kubelet must not be newer than the API server.
-func pendingKubernetesVersion(in Input, r *Report) {
+func checkPendingKubernetesVersion(in Input, r *Report) {
 	want := unapplied.Version(in.Spec.KubernetesVersion)
 	applied := in.appliedKubernetesVersion(want)
 	if want == "" || applied == "" || !cluster.IsGossipName(in.Spec.Name) {
 		return
 	}
-	migrated := in.progress() == cluster.None
+	migrated := in.reachedDNSMode() == cluster.None
 	add := func(next, format string, args ...any) {
 		f := r.addFinding("MU704", in.Spec.Name, format, args...)
 		if f.Next = next; migrated {
@@ -90,7 +90,7 @@ func pendingKubernetesVersion(in Input, r *Report) {
 		}
 	}
 	if applied != want {
-		add(in.applyOrRevert(want, applied), "spec.kubernetesVersion is %s, but the control plane is configured for %s", want, applied)
+		add(in.applyOrRevertAdvice(want, applied), "spec.kubernetesVersion is %s, but the control plane is configured for %s", want, applied)
 		return
 	}
 	kubelets := in.Inspection.LastUpdate.Kubelets
@@ -102,9 +102,9 @@ func pendingKubernetesVersion(in Input, r *Report) {
 			return
 		}
 	}
-	for _, i := range in.controlPlane() {
+	for _, i := range in.controlPlaneInstances() {
 		if !migrated && kubelets[i.ID] == "" && i.Generation != cloud.GenerationNew {
-			r.notChecked("Kubernetes version of control-plane instance %s, which may have been launched before the last update: "+
+			r.addNotChecked("Kubernetes version of control-plane instance %s, which may have been launched before the last update: "+
 				"pass --kubeconfig or --context", i.ID)
 			return
 		}
@@ -129,13 +129,13 @@ func (in Input) appliedKubernetesVersion(want string) (applied string) {
 	return applied
 }
 
-// applyOrRevert returns the commands that resolve a pending Kubernetes version. Applying it is offered only for an upgrade that the
+// applyOrRevertAdvice returns the commands that resolve a pending Kubernetes version. Applying it is offered only for an upgrade that the
 // cluster's kOps supports, and only if that update does not start the migration.
-func (in Input) applyOrRevert(want, applied string) string {
+func (in Input) applyOrRevertAdvice(want, applied string) string {
 	revert := fmt.Sprintf("revert it: kops edit cluster --name %s --set spec.kubernetesVersion=%s", in.Spec.Name, applied)
 	last := versionNumbers(cmp.Or(in.templatesVersion(), in.Version))
 	to, from := versionNumbers(want), versionNumbers(applied)
-	if !isOlderVersion(applied, want) || to[1] > last[1] || to[1] > from[1]+1 || in.noneIsAhead() {
+	if !isOlderVersion(applied, want) || to[1] > last[1] || to[1] > from[1]+1 || in.isNoneUnapplied() {
 		return revert
 	}
 	apply := "kops reconcile cluster --name " + in.Spec.Name + " --yes"

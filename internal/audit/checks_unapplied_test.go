@@ -84,7 +84,7 @@ func TestPendingKubernetesVersionBlocks(t *testing.T) {
 	if in.Inspection.LastUpdate.Completed.KubernetesVersion = "1.35.1"; pendingVersionBlocker(in).ID == "" {
 		t.Error("a version that was applied to workers only does not block")
 	}
-	if r := Run(withUnappliedEdits(t, "none-1.36", "1.34.2", "1.35.1"), nil); slices.ContainsFunc(r.Open(Low), func(f Finding) bool { return f.ID == "MU704" }) || !slices.Contains(ids(r), "MU705") {
+	if r := Run(withUnappliedEdits(t, "none-1.36", "1.34.2", "1.35.1"), nil); slices.ContainsFunc(r.UnacceptedFindings(Low), func(f Finding) bool { return f.ID == "MU704" }) || !slices.Contains(ids(r), "MU705") {
 		t.Errorf("a cluster that has migrated: %v", ids(r))
 	}
 }

@@ -24,77 +24,77 @@ func serverAddr(server string) (netip.Addr, bool) {
 	return a, err == nil
 }
 
-// endpoints evaluates where the node looks for the control plane.
-func (c *chain) endpoints() {
+// evaluateEndpoints evaluates where the node looks for the control plane.
+func (c *bootCheck) evaluateEndpoints() {
 	switch c.path {
 	case cloud.BootGossip, PathStore:
-		c.seeds()
+		c.evaluateSeeds()
 	case cloud.BootAddresses:
-		c.addresses()
+		c.evaluateAddresses()
 	case cloud.BootName:
-		c.serverNames()
+		c.evaluateServerNames()
 	}
 }
 
-// seeds evaluates the control-plane instances that a gossiping node can join.
-func (c *chain) seeds() {
-	n := len(c.in.controlPlane())
+// evaluateSeeds evaluates the control-plane instances that a gossiping node can join.
+func (c *bootCheck) evaluateSeeds() {
+	n := len(c.in.controlPlaneInstances())
 	switch {
-	case c.controlPlane():
-		c.add(LinkEndpoints, Holds, "reads %s, and runs its own API server", c.boot.ConfigBase)
+	case c.runsAPIServer():
+		c.addLink(LinkEndpoints, Satisfied, "reads %s, and runs its own API server", c.boot.ConfigBase)
 	case n == 0:
-		if why, missing := c.in.instancesUnread(); missing {
-			c.add(LinkEndpoints, Undecided, "%s", why)
+		if why, missing := c.in.instancesUnreadable(); missing {
+			c.addLink(LinkEndpoints, Undecided, "%s", why)
 			return
 		}
-		c.add(LinkEndpoints, Broken, "no control-plane instance is running, so there is no gossip seed")
-	case c.path == cloud.BootGossip && c.in.overlayLacksAPI():
-		c.add(LinkEndpoints, Broken, "gossip has no API server address for api.internal.%s; check dns-controller's log", c.in.Spec.Name)
+		c.addLink(LinkEndpoints, Broken, "no control-plane instance is running, so there is no gossip seed")
+	case c.path == cloud.BootGossip && c.in.meshLacksAPI():
+		c.addLink(LinkEndpoints, Broken, "gossip has no API server address for api.internal.%s; check dns-controller's log", c.in.Spec.Name)
 	case n == 1:
-		c.add(LinkEndpoints, Holds, "gossip: 1 control-plane instance as a seed")
+		c.addLink(LinkEndpoints, Satisfied, "gossip: 1 control-plane instance as a seed")
 	default:
-		c.add(LinkEndpoints, Holds, "gossip: %d control-plane instances as seeds", n)
+		c.addLink(LinkEndpoints, Satisfied, "gossip: %d control-plane instances as seeds", n)
 	}
 }
 
 // meshLacksAPI reports whether the gossip records were read and have no address of an API server.
-func (in Input) overlayLacksAPI() bool {
-	for name, addrs := range in.Overlay {
-		if strings.EqualFold(strings.TrimSuffix(name, "."), kops.APIInternalPrefix+in.Spec.Name) && slices.ContainsFunc(addrs, in.mayServe) {
+func (in Input) meshLacksAPI() bool {
+	for name, addrs := range in.Mesh {
+		if strings.EqualFold(strings.TrimSuffix(name, "."), kops.APIInternalPrefix+in.Spec.Name) && slices.ContainsFunc(addrs, in.mayServeAPI) {
 			return false
 		}
 	}
-	return in.Overlay != nil
+	return in.Mesh != nil
 }
 
-// server is the evaluation of one server of a boot configuration.
-type server struct {
+// serverResult is the evaluation of one server of a boot configuration.
+type serverResult struct {
 	state  State
 	detail string     // empty for a working address
 	addr   netip.Addr // zero for a name
 	direct bool       // the address is a control-plane node's
 }
 
-// addresses evaluates servers of which at least one is an address. Up to kOps 1.36 a
+// evaluateAddresses evaluates servers of which at least one is an address. Up to kOps 1.36 a
 // node never tries its second server, so the first one decides; since 1.37 it tries
 // them in turn, so one that works is enough, though a dead first one delays the node.
-func (c *chain) addresses() {
+func (c *bootCheck) evaluateAddresses() {
 	release, err := kops.ParseRelease(c.boot.KopsVersion)
 	firstOnly := (err != nil || !release.Has(kops.TriesAllConfigServers)) && !c.boot.Listed // all addresses of one name are tried
 	urls := bootconfig.Servers(&c.boot)
-	servers := make([]server, len(urls))
+	servers := make([]serverResult, len(urls))
 	for i, text := range urls {
-		servers[i] = c.server(text, i == 0 && firstOnly)
+		servers[i] = c.evaluateServer(text, i == 0 && firstOnly)
 	}
 	deciding := servers[0]
-	for _, want := range []State{Undecided, Holds} {
-		i := slices.IndexFunc(servers, func(s server) bool { return s.state == want })
+	for _, want := range []State{Undecided, Satisfied} {
+		i := slices.IndexFunc(servers, func(s serverResult) bool { return s.state == want })
 		if !firstOnly && i >= 0 {
 			deciding = servers[i]
 		}
 	}
-	if deciding.state != Holds {
-		c.add(LinkEndpoints, deciding.state, "%s", deciding.detail)
+	if deciding.state != Satisfied {
+		c.addLink(LinkEndpoints, deciding.state, "%s", deciding.detail)
 		return
 	}
 	c.direct = deciding.direct
@@ -111,11 +111,11 @@ func (c *chain) addresses() {
 	if first := servers[0]; first.state == Broken && first.addr.IsValid() {
 		detail += c.firstAddressDelay(first.addr)
 	}
-	c.add(LinkEndpoints, Holds, "%s", detail)
+	c.addLink(LinkEndpoints, Satisfied, "%s", detail)
 }
 
 // firstAddressDelay describes what a dead first address costs a node that goes on to the next one. nodeup has no dial timeout.
-func (c *chain) firstAddressDelay(addr netip.Addr) string {
+func (c *bootCheck) firstAddressDelay(addr netip.Addr) string {
 	delay := fmt.Sprintf("; a new node may wait several minutes for the first address, %s, to time out", addr)
 	switch {
 	case c.boot.ProbesList:
@@ -127,21 +127,21 @@ func (c *chain) firstAddressDelay(addr netip.Addr) string {
 }
 
 // evaluateServer evaluates one server URL. only is true if the node tries no other.
-func (c *chain) server(text string, only bool) (s server) {
+func (c *bootCheck) evaluateServer(text string, only bool) (s serverResult) {
 	addr, ok := serverAddr(text)
 	if !ok {
-		s.state, s.detail = c.serverName(text)
+		s.state, s.detail = c.evaluateServerName(text)
 		if only {
 			s.detail += ", and a node does not try the second server"
 		}
 		return s
 	}
-	s = server{state: Holds, addr: addr}
+	s = serverResult{state: Satisfied, addr: addr}
 	balancers, known := c.in.balancerAddrs()
-	unread, missing := c.in.instancesUnread()
+	unread, missing := c.in.instancesUnreadable()
 	switch {
 	case slices.Contains(balancers, addr):
-	case slices.ContainsFunc(c.in.controlPlane(), func(i cloud.Instance) bool { return i.Has(addr) }):
+	case slices.ContainsFunc(c.in.controlPlaneInstances(), func(i cloud.Instance) bool { return i.Has(addr) }):
 		s.direct = true
 	case !known:
 		s.state, s.detail = Undecided, fmt.Sprintf("%s does not belong to a control-plane node, and the load balancer's addresses are unknown", addr)
@@ -155,39 +155,39 @@ func (c *chain) server(text string, only bool) (s server) {
 	return s
 }
 
-// serverNames evaluates servers that are all names, by the first one.
-func (c *chain) serverNames() {
-	c.direct = c.hosted() // the records are those of the control-plane nodes
-	state, detail := c.serverName(c.boot.Servers[0])
-	c.add(LinkEndpoints, state, "%s", detail)
+// evaluateServerNames evaluates servers that are all names, by the first one.
+func (c *bootCheck) evaluateServerNames() {
+	c.direct = c.usesHostedDNS() // the records are those of the control-plane nodes
+	state, detail := c.evaluateServerName(c.boot.Servers[0])
+	c.addLink(LinkEndpoints, state, "%s", detail)
 }
 
-func (c *chain) hosted() bool {
-	return c.in.Topology() == cluster.Public || c.in.Topology() == cluster.Private
+func (c *bootCheck) usesHostedDNS() bool {
+	return c.in.DNSMode() == cluster.Public || c.in.DNSMode() == cluster.Private
 }
 
-// serverName evaluates a server that is a name. A new node can resolve only names
+// evaluateServerName evaluates a server that is a name. A new node can resolve only names
 // that hosted DNS has.
-func (c *chain) serverName(server string) (State, string) {
+func (c *bootCheck) evaluateServerName(server string) (State, string) {
 	u, err := url.Parse(server)
 	if err != nil || u.Hostname() == "" {
 		return Broken, fmt.Sprintf("%q is not a valid server URL", server)
 	}
 	host := u.Hostname()
-	if cluster.OwnsName(c.in.Spec.Name, host) && !c.hosted() {
+	if cluster.OwnsName(c.in.Spec.Name, host) && !c.usesHostedDNS() {
 		return Broken, fmt.Sprintf("the user data has no API address, only the name %s, which a new node cannot resolve", host)
 	}
-	switch addrs, ok := c.resolved(host); {
+	switch addrs, ok := c.resolvedAddrs(host); {
 	case !ok:
 		return Undecided, fmt.Sprintf("the name %s was not looked up", host)
 	case len(addrs) == 0:
 		return Broken, host + " does not resolve"
 	}
-	return Holds, server + " resolves"
+	return Satisfied, server + " resolves"
 }
 
-// resolved returns the addresses of a name, if it was looked up.
-func (c *chain) resolved(host string) (addrs []netip.Addr, ok bool) {
+// resolvedAddrs returns the addresses of a name, if it was looked up.
+func (c *bootCheck) resolvedAddrs(host string) (addrs []netip.Addr, ok bool) {
 	if c.in.Probes == nil {
 		return nil, false
 	}
@@ -195,28 +195,28 @@ func (c *chain) resolved(host string) (addrs []netip.Addr, ok bool) {
 	return addrs, ok
 }
 
-// apiAddresses evaluates where api.internal leads on a node that boots by addresses: nodeup
+// evaluateAPIAddresses evaluates where api.internal leads on a node that boots by addresses: nodeup
 // writes those of the boot configuration into the hosts file, and nothing corrects them.
-func (c *chain) apiAddresses() {
-	if c.path != cloud.BootAddresses || c.controlPlane() || c.hosted() {
+func (c *bootCheck) evaluateAPIAddresses() {
+	if c.path != cloud.BootAddresses || c.runsAPIServer() || c.usesHostedDNS() {
 		return
 	}
 	mayAnswer := func(text string) bool {
 		addr, err := netip.ParseAddr(text)
-		return err == nil && c.in.mayServe(addr)
+		return err == nil && c.in.mayServeAPI(addr)
 	}
 	switch ips := c.boot.APIServerIPs; {
 	case len(ips) == 0:
-		c.add(LinkNames, Broken, "the user data has no address for api.internal, so the kubelet finds no API server")
+		c.addLink(LinkNames, Broken, "the user data has no address for api.internal, so the kubelet finds no API server")
 	case !slices.ContainsFunc(ips, mayAnswer):
-		c.add(LinkNames, Broken, "api.internal points to %s, which is neither the load balancer nor a control-plane node", strings.Join(ips, " "))
+		c.addLink(LinkNames, Broken, "api.internal points to %s, which is neither the load balancer nor a control-plane node", strings.Join(ips, " "))
 	}
 }
 
 // mayServeAPI reports whether the API may answer at an address. It is true unless the observations rule that out.
-func (in Input) mayServe(addr netip.Addr) bool {
+func (in Input) mayServeAPI(addr netip.Addr) bool {
 	balancers, known := in.balancerAddrs()
-	if _, missing := in.instancesUnread(); missing || !known || addr.IsLoopback() || slices.Contains(balancers, addr) {
+	if _, missing := in.instancesUnreadable(); missing || !known || addr.IsLoopback() || slices.Contains(balancers, addr) {
 		return true
 	}
 	for _, g := range in.Cloud.Groups {
@@ -231,7 +231,7 @@ func (in Input) mayServe(addr netip.Addr) bool {
 }
 
 // configPort returns the port at which the node asks for its configuration.
-func (c *chain) configPort() int {
+func (c *bootCheck) configPort() int {
 	for _, server := range c.boot.Servers {
 		if u, err := url.Parse(server); err == nil {
 			if port, err := strconv.Atoi(u.Port()); err == nil {

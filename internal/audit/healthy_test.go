@@ -123,7 +123,7 @@ func gossiping(in *Input) {
 	in.Store.NodeConfigs[workers] = NodeConfig{Hash: "old", Gossip: true}
 	in.Cloud.Roles[1].Policies = map[string]string{workersRole: gossipPolicy}
 	in.Store.Addons = []Addon{{Name: addonDNS}}
-	in.Overlay = map[string][]netip.Addr{"api.internal." + name: {cpAddr}}
+	in.Mesh = map[string][]netip.Addr{"api.internal." + name: {cpAddr}}
 	in.Cloud.Network.Rules = append(in.Cloud.Network.Rules,
 		cloud.Rule{From: partyWorkers, To: partyControl, Protocol: "tcp", Low: 3999, High: 4000},
 		cloud.Rule{From: partyWorkers, To: partyControl, Protocol: "tcp", Low: 443, High: 443},
@@ -134,7 +134,7 @@ func gossiping(in *Input) {
 func hybrid(in *Input) {
 	in.Spec.DNSType = cluster.DNSPrivate
 	in.Store.Addons = []Addon{{Name: addonDNS}}
-	in.Overlay = map[string][]netip.Addr{"api.internal." + name: {cpAddr}}
+	in.Mesh = map[string][]netip.Addr{"api.internal." + name: {cpAddr}}
 }
 
 // old turns one worker into a gossiping one of an older generation.

@@ -31,7 +31,7 @@ func (in Input) osOfGroup(g cluster.Group) identifiedOS {
 			return identifiedOS{os, true, "spec.image is empty, and this is kOps's default for the cluster's Kubernetes version"}
 		}
 	}
-	seen, _ := in.observed(g.Name)
+	seen, _ := in.observedGroup(g.Name)
 	ami, described := in.Inspection.Images[seen.Template.Image]
 	applied := described && namesAMI(g.Image, ami)
 	running := in.osOfLaunchTemplate(seen)
@@ -39,22 +39,22 @@ func (in Input) osOfGroup(g cluster.Group) identifiedOS {
 	switch {
 	case applied && (running.known || !named):
 		return running
-	case named && !described && !resolvesAnew(g.Image) && running.known && supports(running.OS) && !supports(os):
+	case named && !described && !isDynamicImage(g.Image) && running.known && isSupportedOS(running.OS) && !isSupportedOS(os):
 		return identifiedOS{source: fmt.Sprintf("its name indicates %s, but %s; the edit may not have been applied", os, running.source)}
 	case named:
 		return identifiedOS{os, true, "spec.image is " + humanize.Clip(g.Image, maxImageName)}
-	case described && !resolvesAnew(g.Image): // the launch template has another image
-		return identifiedOS{source: silentName}
+	case described && !isDynamicImage(g.Image): // the launch template has another image
+		return identifiedOS{source: uninformativeImageName}
 	}
 	return running
 }
 
 const (
-	maxImageName = 160
-	silentName   = "its name does not identify the operating system"
+	maxImageName           = 160
+	uninformativeImageName = "its name does not identify the operating system"
 )
 
-func supports(os upgrade.OS) bool { return os.SupportedBy(kops.Release136) }
+func isSupportedOS(os upgrade.OS) bool { return os.SupportedBy(kops.Release136) }
 
 // osOfLaunchTemplate identifies the system that an instance launched now would have.
 func (in Input) osOfLaunchTemplate(g cloud.Group) identifiedOS {
@@ -65,7 +65,7 @@ func (in Input) osOfLaunchTemplate(g cloud.Group) identifiedOS {
 	if os := in.osOfNodes(current); os.known {
 		return os
 	}
-	return identifiedOS{source: silentName}
+	return identifiedOS{source: uninformativeImageName}
 }
 
 // osOfAMI identifies an AMI's system by the Nodes that run it, else by its name and description.
@@ -107,8 +107,8 @@ func (in Input) osOfNodes(instances []cloud.Instance) identifiedOS {
 
 func isAMI(image string) bool { return strings.HasPrefix(image, "ami-") }
 
-// resolvesAnew reports whether each kops update may find another image for a spec.image.
-func resolvesAnew(image string) bool {
+// isDynamicImage reports whether each kops update may find another image for a spec.image.
+func isDynamicImage(image string) bool {
 	return image == "" || strings.HasPrefix(image, "ssm:") || strings.ContainsAny(image, "*?")
 }
 

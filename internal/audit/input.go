@@ -31,7 +31,7 @@ type Input struct {
 	// Workloads are read from the cluster's API.
 	Workloads *Workloads
 	// Mesh has the addresses in the gossip records, by name; nil if they were not read.
-	Overlay map[string][]netip.Addr
+	Mesh map[string][]netip.Addr
 	// Hosts has the nodes' /etc/hosts, by instance ID. A file that is missing was not read.
 	Hosts map[string]HostsFile
 	// Nodes holds what a running node shows of cloud-init, by instance group; nil if none was inspected.
@@ -41,7 +41,7 @@ type Input struct {
 	// Plan is zero if there is nothing to migrate, or the planner was not asked.
 	Plan PlanOutline
 
-	// Strict makes a verdict unknown if any of its links is [Unseen].
+	// Strict makes a verdict unknown if any of its links is [Unobservable].
 	Strict bool
 	// Now is the time at which acceptances must still be valid.
 	Now time.Time
@@ -148,8 +148,8 @@ func (in Input) gossipPort() int {
 	return kops.ProtokubeWeavePort
 }
 
-// gap returns the reason if a part of the observation is missing.
-func (in Input) gap(what, subject string) (why string, missing bool) {
+// gapReason returns the reason if a part of the observation is missing.
+func (in Input) gapReason(what, subject string) (why string, missing bool) {
 	if in.Cloud == nil {
 		return "the cloud was not read", true
 	}
@@ -161,9 +161,9 @@ func (in Input) gap(what, subject string) (why string, missing bool) {
 	return "", false
 }
 
-// absent returns the reason if the cloud answered that a part of the observation
+// absenceReason returns the reason if the cloud answered that a part of the observation
 // does not exist.
-func (in Input) absent(what, subject string) (why string, absent bool) {
+func (in Input) absenceReason(what, subject string) (why string, absent bool) {
 	for _, g := range in.Cloud.Gaps {
 		if g.What == what && g.Subject == subject && g.Absent {
 			return g.Why, true
@@ -172,9 +172,9 @@ func (in Input) absent(what, subject string) (why string, absent bool) {
 	return "", false
 }
 
-// instancesUnread returns the reason if the observation may lack instances. An
+// instancesUnreadable returns the reason if the observation may lack instances. An
 // address that no observed instance has may then still be in use.
-func (in Input) instancesUnread() (why string, missing bool) {
+func (in Input) instancesUnreadable() (why string, missing bool) {
 	for _, g := range in.Cloud.Gaps {
 		if g.What == cloud.GapInstances || g.What == cloud.GapGroups {
 			return g.Why, true
@@ -183,15 +183,15 @@ func (in Input) instancesUnread() (why string, missing bool) {
 	return "", false
 }
 
-func (in Input) role(name string) (cloud.Role, bool) {
+func (in Input) findRole(name string) (cloud.Role, bool) {
 	if in.Cloud == nil {
 		return cloud.Role{}, false
 	}
 	return lists.Find(in.Cloud.Roles, func(r cloud.Role) bool { return r.Name == name })
 }
 
-// controlPlane returns the control-plane instances that run or start.
-func (in Input) controlPlane() []cloud.Instance {
+// controlPlaneInstances returns the control-plane instances that run or start.
+func (in Input) controlPlaneInstances() []cloud.Instance {
 	if in.Cloud == nil {
 		return nil
 	}
@@ -206,9 +206,9 @@ func (in Input) controlPlane() []cloud.Instance {
 
 // isUsedAtBoot reports whether the boot configuration of a node or a launch template has one of lb's addresses. Such a
 // load balancer matters even if kOps does not manage it as the API's.
-func (in Input) bootsBy(lb cloud.LoadBalancer) bool {
+func (in Input) isUsedAtBoot(lb cloud.LoadBalancer) bool {
 	for _, g := range in.Cloud.Groups {
-		for _, b := range bootsOf(g) {
+		for _, b := range bootConfigsOf(g) {
 			if b == nil {
 				continue
 			}
@@ -228,7 +228,7 @@ func (in Input) balancerAddrs() (addrs []netip.Addr, known bool) {
 	if in.Cloud == nil {
 		return nil, false
 	}
-	_, missing := in.gap(cloud.GapLoadBalancers, "")
+	_, missing := in.gapReason(cloud.GapLoadBalancers, "")
 	known = !missing
 	for _, lb := range in.Cloud.LoadBalancers {
 		addrs = append(addrs, lb.Addresses...)

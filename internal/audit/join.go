@@ -25,10 +25,10 @@ type State string
 // The states of a link. Undecided: it could not be read, so the verdict is unknown. Unobservable: it cannot be observed
 // from where the audit runs, and counts only with [Input.Strict].
 const (
-	Holds     State = "holds"
-	Broken    State = "broken"
-	Undecided State = "unknown"
-	Unseen    State = "unseen"
+	Satisfied    State = "holds"
+	Broken       State = "broken"
+	Undecided    State = "unknown"
+	Unobservable State = "unseen"
 )
 
 // Link is one precondition for a booting machine to join the cluster.
@@ -86,52 +86,52 @@ func (in Input) Verdicts() []Group {
 		if g.Role == cluster.RoleBastion {
 			continue
 		}
-		all = append(all, in.group(g.Name, g.Role))
+		all = append(all, in.evaluateGroup(g.Name, g.Role))
 	}
 	if in.Cloud != nil {
 		for _, g := range in.Cloud.Groups {
 			if !seen[g.Name] && g.Role != cluster.RoleBastion {
-				all = append(all, in.group(g.Name, g.Role))
+				all = append(all, in.evaluateGroup(g.Name, g.Role))
 			}
 		}
 	}
 	return all
 }
 
-func (in Input) group(name string, role cluster.Role) Group {
+func (in Input) evaluateGroup(name string, role cluster.Role) Group {
 	out := Group{Name: name, Role: role}
-	seen, ok := in.observed(name)
+	seen, ok := in.observedGroup(name)
 	if !ok {
-		why, missing := in.gap(cloud.GapScalingGroups, name)
+		why, missing := in.gapReason(cloud.GapScalingGroups, name)
 		if !missing {
-			why, missing = in.gap(cloud.GapGroups, name)
+			why, missing = in.gapReason(cloud.GapGroups, name)
 		}
 		if !missing {
 			why = "the instance group does not exist in the cloud"
 		}
-		out.Verdict = conclude(cloud.BootUnknown, []Link{{LinkTemplate, Undecided, why}}, in.Strict)
+		out.Verdict = verdictFromLinks(cloud.BootUnknown, []Link{{LinkTemplate, Undecided, why}}, in.Strict)
 		return out
 	}
-	foreign, isForeign := in.gap(cloud.GapForeignBoot, name)
-	absent, isAbsent := in.absent("boot configuration", name)
+	foreign, isForeign := in.gapReason(cloud.GapForeignBoot, name)
+	absent, isAbsent := in.absenceReason("boot configuration", name)
 	switch {
 	case isForeign && isUnknownRelease(in.Version): // its user-data may have another form
-		out.Verdict = conclude(cloud.BootUnknown, []Link{{LinkRelease, Undecided, unknownReleaseDetail(in.Version)}, {LinkBoot, Undecided, foreign}}, in.Strict)
+		out.Verdict = verdictFromLinks(cloud.BootUnknown, []Link{{LinkRelease, Undecided, unknownReleaseDetail(in.Version)}, {LinkBoot, Undecided, foreign}}, in.Strict)
 	case isForeign:
-		out.Verdict = conclude(cloud.BootUnknown, []Link{in.template(seen), {LinkBoot, Broken, foreign}}, in.Strict)
+		out.Verdict = verdictFromLinks(cloud.BootUnknown, []Link{in.evaluateTemplate(seen), {LinkBoot, Broken, foreign}}, in.Strict)
 	case isAbsent && seen.Template.ID == "":
-		out.Verdict = conclude(cloud.BootUnknown, []Link{{LinkTemplate, Broken, absent}}, in.Strict)
+		out.Verdict = verdictFromLinks(cloud.BootUnknown, []Link{{LinkTemplate, Broken, absent}}, in.Strict)
 	case isAbsent:
-		out.Verdict = conclude(cloud.BootUnknown, []Link{in.template(seen), {LinkBoot, Broken, absent}}, in.Strict)
+		out.Verdict = verdictFromLinks(cloud.BootUnknown, []Link{in.evaluateTemplate(seen), {LinkBoot, Broken, absent}}, in.Strict)
 	default:
-		out.Verdict = in.firstBoot(seen)
+		out.Verdict = in.evaluateFirstBoot(seen)
 	}
-	out.Reboots = in.reboots(seen)
+	out.Reboots = in.evaluateReboots(seen)
 	return out
 }
 
-// observed returns the group as the cloud has it.
-func (in Input) observed(name string) (cloud.Group, bool) {
+// observedGroup returns the group as the cloud has it.
+func (in Input) observedGroup(name string) (cloud.Group, bool) {
 	if in.Cloud == nil {
 		return cloud.Group{}, false
 	}
@@ -139,9 +139,9 @@ func (in Input) observed(name string) (cloud.Group, bool) {
 }
 
 // evaluateTemplate evaluates whether a group has a launch template for its next instance.
-func (in Input) template(g cloud.Group) Link {
+func (in Input) evaluateTemplate(g cloud.Group) Link {
 	if g.Template.ID == "" {
-		why, missing := in.gap("template", g.Name)
+		why, missing := in.gapReason("template", g.Name)
 		if !missing {
 			why = "the instance group has no launch template"
 		}
@@ -151,48 +151,48 @@ func (in Input) template(g cloud.Group) Link {
 	if g.Template.Version != "" {
 		detail += " version " + g.Template.Version
 	}
-	return Link{LinkTemplate, Holds, detail}
+	return Link{LinkTemplate, Satisfied, detail}
 }
 
-// firstBoot evaluates all links of a new instance of a group.
-func (in Input) firstBoot(g cloud.Group) Verdict {
-	c := chain{in: in, group: g, links: []Link{in.template(g)}}
+// evaluateFirstBoot evaluates all links of a new instance of a group.
+func (in Input) evaluateFirstBoot(g cloud.Group) Verdict {
+	c := bootCheck{in: in, group: g, links: []Link{in.evaluateTemplate(g)}}
 	if err := g.CheckReplaces(); err != nil {
-		c.add(LinkScaling, Broken, "%v", err)
+		c.addLink(LinkScaling, Broken, "%v", err)
 	}
-	if c.start(g.Template.Boot) {
-		c.endpoints()
-		c.names()
-		c.apiAddresses()
-		c.network()
-		c.targets()
-		c.certificate()
-		c.permissions()
-		c.hash()
-		c.objects()
+	if c.loadBootConfig(g.Template.Boot) {
+		c.evaluateEndpoints()
+		c.evaluateNames()
+		c.evaluateAPIAddresses()
+		c.evaluateNetwork()
+		c.evaluateTargets()
+		c.evaluateCertificate()
+		c.evaluatePermissions()
+		c.evaluateConfigHash()
+		c.evaluateObjects()
 	}
-	if !c.doubtRelease(in.Version) {
-		c.doubtRelease(c.boot.KopsVersion)
+	if !c.markUnknownRelease(in.Version) {
+		c.markUnknownRelease(c.boot.KopsVersion)
 	}
-	return conclude(c.path, c.links, in.Strict)
+	return verdictFromLinks(c.path, c.links, in.Strict)
 }
 
-// start evaluates the boot configuration, and reports whether it is known.
-func (c *chain) start(boot *cloud.BootConfig) bool {
+// loadBootConfig evaluates the boot configuration, and reports whether it is known.
+func (c *bootCheck) loadBootConfig(boot *cloud.BootConfig) bool {
 	c.path = bootconfig.Path(boot)
 	if boot == nil {
-		why, missing := c.in.gap(cloud.GapBoot, c.group.Name)
+		why, missing := c.in.gapReason(cloud.GapBoot, c.group.Name)
 		if !missing {
 			why = "the user data was not read"
 		}
-		c.add(LinkBoot, Undecided, "%s", why)
+		c.addLink(LinkBoot, Undecided, "%s", why)
 		return false
 	}
 	c.boot = *boot
-	if c.path == cloud.BootGossip && c.controlPlane() && !c.in.gossips() {
+	if c.path == cloud.BootGossip && c.runsAPIServer() && !c.in.usesGossip() {
 		c.path = PathStore
 	}
-	c.bootConfiguration()
+	c.evaluateBootConfig()
 	return true
 }
 
@@ -200,13 +200,13 @@ func (c *chain) start(boot *cloud.BootConfig) bool {
 // the state store and uses its own API server.
 const PathStore cloud.BootPath = "state-store"
 
-func conclude(path cloud.BootPath, links []Link, strict bool) Verdict {
+func verdictFromLinks(path cloud.BootPath, links []Link, strict bool) Verdict {
 	v := Verdict{Joinable: Joins, Path: path, Evidence: links}
 	has := func(s State) bool { return slices.ContainsFunc(links, func(l Link) bool { return l.State == s }) }
 	switch i := slices.IndexFunc(links, func(l Link) bool { return l.State == Broken }); {
 	case i >= 0:
 		v.Joinable, v.BrokenLink = DoesNotJoin, links[i].Name
-	case has(Undecided), strict && has(Unseen):
+	case has(Undecided), strict && has(Unobservable):
 		v.Joinable = Unknown
 	}
 	return v
@@ -237,12 +237,12 @@ func (v Verdict) undecidedLink() Link {
 	if l := v.firstLink(Undecided); l.Name != "" {
 		return l
 	}
-	return v.firstLink(Unseen)
+	return v.firstLink(Unobservable)
 }
 
-// Deciding returns in one line what decides the verdict: the broken link, the unknown
+// DecidingReason returns in one line what decides the verdict: the broken link, the unknown
 // one, or where a node that joins finds the control plane.
-func (v Verdict) Deciding() string {
+func (v Verdict) DecidingReason() string {
 	var l Link
 	switch v.Joinable {
 	case DoesNotJoin:

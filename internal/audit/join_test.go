@@ -300,7 +300,7 @@ var classical = both(gossiping, func(in *Input) { in.Spec.API.LoadBalancer.Class
 
 // What blocks hybrid and None does not block an upgrade to kOps 1.36, under which such a
 // cluster keeps gossiping.
-func TestReadyForSaysWhatTheReleaseMakesOfTheCluster(t *testing.T) {
+func TestReadyForDescribesTheClusterAfterTheUpdate(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		change  change
@@ -360,9 +360,9 @@ func TestReadyFor(t *testing.T) {
 			tt.change(&in)
 			got := ReadyFor(in, Run(in, nil), tt.release)
 			if got.Ready != tt.want {
-				t.Errorf("ready %v; want %v: %q, unknown %q", got.Ready, tt.want, got.InTheWay, got.Unknown)
+				t.Errorf("ready %v; want %v: %q, unknown %q", got.Ready, tt.want, got.Blockers, got.Unknown)
 			}
-			if !got.Ready && len(got.InTheWay)+len(got.Unknown) == 0 {
+			if !got.Ready && len(got.Blockers)+len(got.Unknown) == 0 {
 				t.Error("not ready, and nothing is in the way")
 			}
 		})
@@ -392,7 +392,7 @@ func TestADeadFirstAddressIsADelayUnlessTheBoothookProbes(t *testing.T) {
 		in := healthy()
 		tt.boot(nodes(&in).Template.Boot)
 		v := groupNamed(t, Run(in, nil), workers)
-		if got := v.Deciding(); v.Joinable != Joins || !strings.Contains(got, tt.want) || tt.want == "" && strings.Contains(got, "may wait") {
+		if got := v.DecidingReason(); v.Joinable != Joins || !strings.Contains(got, tt.want) || tt.want == "" && strings.Contains(got, "may wait") {
 			t.Errorf("%s: %s, %q; want that it joins, and %q", tt.name, v.Joinable, got, tt.want)
 		}
 	}

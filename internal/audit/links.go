@@ -14,7 +14,7 @@ import (
 )
 
 // bootCheck evaluates the preconditions (links) of one boot of a node.
-type chain struct {
+type bootCheck struct {
 	in    Input
 	group cloud.Group
 	boot  cloud.BootConfig
@@ -27,74 +27,74 @@ type chain struct {
 	direct bool
 }
 
-func (c *chain) add(name string, state State, format string, args ...any) {
+func (c *bootCheck) addLink(name string, state State, format string, args ...any) {
 	c.links = append(c.links, Link{name, state, fmt.Sprintf(format, args...)})
 }
 
-func (c *chain) controlPlane() bool {
+func (c *bootCheck) runsAPIServer() bool {
 	return c.group.Role == cluster.RoleControlPlane || c.group.Role == cluster.RoleAPIServer
 }
 
 // usesController reports whether the node gets its configuration from
 // kops-controller.
-func (c *chain) usesController() bool {
+func (c *bootCheck) usesController() bool {
 	return c.path == cloud.BootAddresses || c.path == cloud.BootName
 }
 
-// bootConfiguration evaluates whether the boot configuration is the group's.
-func (c *chain) bootConfiguration() {
+// evaluateBootConfig evaluates whether the boot configuration is the group's.
+func (c *bootCheck) evaluateBootConfig() {
 	b := c.boot
 	switch {
 	case c.path == cloud.BootUnknown:
-		c.add(LinkBoot, Broken, "the user data names neither a state store nor a configuration server")
+		c.addLink(LinkBoot, Broken, "the user data names neither a state store nor a configuration server")
 	case b.Cluster != c.in.Spec.Name:
-		c.add(LinkBoot, Broken, "the user data is for cluster %q", b.Cluster)
+		c.addLink(LinkBoot, Broken, "the user data is for cluster %q", b.Cluster)
 	case b.Group != "" && b.Group != c.group.Name:
-		c.add(LinkBoot, Broken, "the user data is for instance group %q", b.Group)
+		c.addLink(LinkBoot, Broken, "the user data is for instance group %q", b.Group)
 	case b.Role != "" && b.Role != c.group.Role:
-		c.add(LinkBoot, Broken, "the user data is for role %s, but the instance group has role %s", b.Role, c.group.Role)
+		c.addLink(LinkBoot, Broken, "the user data is for role %s, but the instance group has role %s", b.Role, c.group.Role)
 	default:
-		c.add(LinkBoot, Holds, "the user data is for this cluster and instance group")
+		c.addLink(LinkBoot, Satisfied, "the user data is for this cluster and instance group")
 	}
 }
 
 // evaluateNames evaluates whether anything publishes api.internal, which a gossiping worker needs.
-func (c *chain) names() {
-	if c.path != cloud.BootGossip || c.controlPlane() {
+func (c *bootCheck) evaluateNames() {
+	if c.path != cloud.BootGossip || c.runsAPIServer() {
 		return
 	}
-	if why, missing := c.in.instancesUnread(); missing && c.in.Topology() == cluster.None {
-		c.add(LinkNames, Undecided, "it is unknown whether any control-plane node still uses gossip: %s", why)
+	if why, missing := c.in.instancesUnreadable(); missing && c.in.DNSMode() == cluster.None {
+		c.addLink(LinkNames, Undecided, "it is unknown whether any control-plane node still uses gossip: %s", why)
 		return
 	}
 	of := func(g cloud.Generation) bool {
-		return slices.ContainsFunc(c.in.controlPlane(), func(i cloud.Instance) bool { return i.Generation == g })
+		return slices.ContainsFunc(c.in.controlPlaneInstances(), func(i cloud.Instance) bool { return i.Generation == g })
 	}
 	switch {
-	case c.in.Topology() != cluster.None, of(cloud.GenerationOld):
+	case c.in.DNSMode() != cluster.None, of(cloud.GenerationOld):
 	case of(cloud.GenerationUnknown):
-		c.add(LinkNames, Undecided, "it is unknown whether any control-plane node still uses gossip: outdated nodes cannot be told from up-to-date ones")
+		c.addLink(LinkNames, Undecided, "it is unknown whether any control-plane node still uses gossip: outdated nodes cannot be told from up-to-date ones")
 		return
 	default:
-		c.add(LinkNames, Broken, "the control plane no longer uses gossip, so the node cannot learn the address of api.internal")
+		c.addLink(LinkNames, Broken, "the control plane no longer uses gossip, so the node cannot learn the address of api.internal")
 		return
 	}
 	if c.in.Store == nil || c.in.Store.Addons == nil {
-		c.add(LinkNames, Undecided, "the add-ons in the state store were not read, so it is unknown whether dns-controller publishes api.internal")
+		c.addLink(LinkNames, Undecided, "the add-ons in the state store were not read, so it is unknown whether dns-controller publishes api.internal")
 		return
 	}
 	for _, a := range c.in.Store.Addons {
 		if a.Name == addonDNS && !a.Empty {
-			c.add(LinkNames, Holds, "dns-controller publishes api.internal and kops-controller.internal")
+			c.addLink(LinkNames, Satisfied, "dns-controller publishes api.internal and kops-controller.internal")
 			return
 		}
 	}
-	c.add(LinkNames, Broken, "dns-controller is no longer installed, so api.internal is not published")
+	c.addLink(LinkNames, Broken, "dns-controller is no longer installed, so api.internal is not published")
 }
 
 // evaluateNetwork evaluates the firewall rules between the node and the control plane.
-func (c *chain) network() {
-	if c.controlPlane() {
+func (c *bootCheck) evaluateNetwork() {
+	if c.runsAPIServer() {
 		return
 	}
 	type hop struct {
@@ -114,7 +114,7 @@ func (c *chain) network() {
 		hops = slices.DeleteFunc(hops, func(h hop) bool { return h.port == kops.ControllerPort })
 	}
 	if c.in.Cloud == nil {
-		c.add(LinkNetwork, Undecided, "the cloud was not read")
+		c.addLink(LinkNetwork, Undecided, "the cloud was not read")
 		return
 	}
 	var open, ports []string
@@ -126,7 +126,7 @@ func (c *chain) network() {
 		}
 		switch allowed {
 		case cloud.No:
-			c.add(LinkNetwork, Broken, "no firewall rule allows %s", text)
+			c.addLink(LinkNetwork, Broken, "no firewall rule allows %s", text)
 			return
 		case cloud.Unknown:
 			open = append(open, text)
@@ -136,10 +136,10 @@ func (c *chain) network() {
 		}
 	}
 	if len(open) > 0 {
-		c.add(LinkNetwork, Undecided, "not all firewall rules were read: %s", strings.Join(open, ", "))
+		c.addLink(LinkNetwork, Undecided, "not all firewall rules were read: %s", strings.Join(open, ", "))
 		return
 	}
-	c.add(LinkNetwork, Holds, "ports %s", strings.Join(ports, ", "))
+	c.addLink(LinkNetwork, Satisfied, "ports %s", strings.Join(ports, ", "))
 }
 
 // meshDialsWorkers reports whether the control plane's protokube connects to that of
@@ -158,35 +158,35 @@ func (in Input) meshDialsWorkers() cloud.Answer {
 	return answer
 }
 
-// targets evaluates the API and kops-controller behind the load balancer separately:
+// evaluateTargets evaluates the API and kops-controller behind the load balancer separately:
 // the health of one says nothing about the other (kops#10139).
-func (c *chain) targets() {
-	if c.controlPlane() {
+func (c *bootCheck) evaluateTargets() {
+	if c.runsAPIServer() {
 		return
 	}
 	if c.path == cloud.BootGossip || c.direct {
-		c.add(LinkAPI, Unseen, "the API servers can be checked only from inside the cluster's network")
+		c.addLink(LinkAPI, Unobservable, "the API servers can be checked only from inside the cluster's network")
 		return
 	}
 	balancers := c.balancers()
 	if len(balancers) == 0 {
-		if why, missing := c.in.gap(cloud.GapLoadBalancers, ""); missing {
-			c.add(LinkAPI, Undecided, "%s", why)
+		if why, missing := c.in.gapReason(cloud.GapLoadBalancers, ""); missing {
+			c.addLink(LinkAPI, Undecided, "%s", why)
 		} else {
-			c.add(LinkAPI, Broken, "the API has no load balancer")
+			c.addLink(LinkAPI, Broken, "the API has no load balancer")
 		}
 		return
 	}
-	c.target(LinkAPI, kops.APIPort, balancers)
+	c.evaluatePort(LinkAPI, kops.APIPort, balancers)
 	if !c.live {
-		c.target(LinkController, c.configPort(), balancers)
+		c.evaluatePort(LinkController, c.configPort(), balancers)
 	}
 }
 
 // balancers returns the load balancers that the node connects through: those with
 // the address or name of its first server, or else all but classic ones, which never
 // serve nodes.
-func (c *chain) balancers() []cloud.LoadBalancer {
+func (c *bootCheck) balancers() []cloud.LoadBalancer {
 	if c.in.Cloud == nil {
 		return nil
 	}
@@ -215,7 +215,7 @@ func (c *chain) balancers() []cloud.LoadBalancer {
 // TerminatesTLS reports whether a load balancer's listener terminates TLS. Nodes cannot use such a listener, however
 // healthy its targets are: they trust only the cluster's CA, and their client certificates do not get past the load
 // balancer.
-func EndsTLS(on cluster.Cloud, l cloud.Listener) bool {
+func TerminatesTLS(on cluster.Cloud, l cloud.Listener) bool {
 	switch strings.ToUpper(l.Protocol) {
 	case "TLS", "SSL", "TERMINATED_HTTPS":
 		return true
@@ -227,10 +227,10 @@ func EndsTLS(on cluster.Cloud, l cloud.Listener) bool {
 
 // TLSTerminatingListeners returns one line for each listener that migrated workers use and that terminates TLS,
 // regardless of the spec.
-func (in Input) ListenersThatEndTLS() (lines []string) {
+func (in Input) TLSTerminatingListeners() (lines []string) {
 	for _, lb := range in.Cloud.LoadBalancers {
 		for _, port := range []int{kops.APIPort, kops.ControllerPort} {
-			if l, ok := lb.Listener(port); ok && lb.Class != classic && !lb.Aside && EndsTLS(in.Spec.Cloud, l) {
+			if l, ok := lb.Listener(port); ok && lb.Class != classic && !lb.Aside && TerminatesTLS(in.Spec.Cloud, l) {
 				lines = append(lines, fmt.Sprintf("port %d of %s terminates TLS with a certificate that nodes reject; change it to a TCP listener", port, lb.Name))
 			}
 		}
@@ -238,30 +238,30 @@ func (in Input) ListenersThatEndTLS() (lines []string) {
 	return lines
 }
 
-// target evaluates one port of load balancers, by the one with most healthy targets.
-func (c *chain) target(link string, port int, balancers []cloud.LoadBalancer) {
+// evaluatePort evaluates one port of load balancers, by the one with most healthy targets.
+func (c *bootCheck) evaluatePort(link string, port int, balancers []cloud.LoadBalancer) {
 	var best *cloud.Listener
 	name, ends := "", ""
 	for _, lb := range balancers {
 		l, ok := lb.Listener(port)
-		if ok && EndsTLS(c.in.Spec.Cloud, l) {
+		if ok && TerminatesTLS(c.in.Spec.Cloud, l) {
 			ends = lb.Name
 		} else if ok && (best == nil || l.Serving() > best.Serving()) {
 			best, name = &l, lb.Name
 		}
 	}
 	if best == nil && ends != "" {
-		c.add(link, Broken, "port %d of %s terminates TLS with its own certificate, but nodes trust only the cluster's CA", port, ends)
+		c.addLink(link, Broken, "port %d of %s terminates TLS with its own certificate, but nodes trust only the cluster's CA", port, ends)
 		return
 	}
 	if best == nil {
 		for _, lb := range balancers {
-			if why, missing := c.in.gap(cloud.GapListeners, lb.Name); missing {
-				c.add(link, Undecided, "%s", why)
+			if why, missing := c.in.gapReason(cloud.GapListeners, lb.Name); missing {
+				c.addLink(link, Undecided, "%s", why)
 				return
 			}
 		}
-		c.add(link, Broken, "no load balancer listens on port %d", port)
+		c.addLink(link, Broken, "no load balancer listens on port %d", port)
 		return
 	}
 	serving, undecided := best.Serving(), 0
@@ -270,52 +270,52 @@ func (c *chain) target(link string, port int, balancers []cloud.LoadBalancer) {
 			undecided++
 		}
 	}
-	switch why, missing := c.in.gap(cloud.GapHealth, name); {
+	switch why, missing := c.in.gapReason(cloud.GapHealth, name); {
 	case best.Healthy() > 0:
-		c.add(link, Holds, "%d of %d targets healthy on port %d (%s)", serving, len(best.Targets), port, best.Check)
+		c.addLink(link, Satisfied, "%d of %d targets healthy on port %d (%s)", serving, len(best.Targets), port, best.Check)
 	case serving > 0:
-		c.add(link, Holds, "%d of %d targets answer on port %d; none passes the health check (%s), so the load balancer sends traffic to all", serving, len(best.Targets), port, best.Check)
+		c.addLink(link, Satisfied, "%d of %d targets answer on port %d; none passes the health check (%s), so the load balancer sends traffic to all", serving, len(best.Targets), port, best.Check)
 	case best.Targets == nil && missing:
-		c.add(link, Undecided, "target health: %s", why)
+		c.addLink(link, Undecided, "target health: %s", why)
 	case best.Targets == nil:
-		c.add(link, Undecided, "the targets of port %d were not read", port)
+		c.addLink(link, Undecided, "the targets of port %d were not read", port)
 	case undecided > 0:
-		c.add(link, Undecided, "the health of %d of %d targets on port %d is unknown", undecided, len(best.Targets), port)
+		c.addLink(link, Undecided, "the health of %d of %d targets on port %d is unknown", undecided, len(best.Targets), port)
 	case len(best.Targets) == 0:
-		c.add(link, Broken, "port %d has no target", port)
+		c.addLink(link, Broken, "port %d has no target", port)
 	case c.in.Cloud.AnyUnheard(*best):
-		c.add(link, Undecided, "none of %d targets passes the health check on port %d (%s), which is expected before kOps 1.36; the load balancer then sends traffic to all", len(best.Targets), port, best.Check)
+		c.addLink(link, Undecided, "none of %d targets passes the health check on port %d (%s), which is expected before kOps 1.36; the load balancer then sends traffic to all", len(best.Targets), port, best.Check)
 	default:
-		c.add(link, Broken, "none of %d targets is healthy on port %d", len(best.Targets), port)
+		c.addLink(link, Broken, "none of %d targets is healthy on port %d", len(best.Targets), port)
 	}
 }
 
-// hash evaluates whether the boot configuration pins the node configuration that the
+// evaluateConfigHash evaluates whether the boot configuration pins the node configuration that the
 // store has, by its SHA-256: nodeup refuses any other, wherever it reads it from.
-func (c *chain) hash() {
+func (c *bootCheck) evaluateConfigHash() {
 	if c.in.Store == nil {
-		c.add(LinkHash, Undecided, "the state store was not read")
+		c.addLink(LinkHash, Undecided, "the state store was not read")
 		return
 	}
 	config, ok := c.in.Store.NodeConfigs[c.group.Name]
 	if !ok {
 		for _, g := range c.in.Store.Gaps {
 			if g.Subject == c.group.Name || g.Subject == "" {
-				c.add(LinkHash, Undecided, "%s", g.Why)
+				c.addLink(LinkHash, Undecided, "%s", g.Why)
 				return
 			}
 		}
-		c.add(LinkHash, Broken, "the state store has no node configuration for the instance group")
+		c.addLink(LinkHash, Broken, "the state store has no node configuration for the instance group")
 		return
 	}
 	switch {
 	case c.boot.ConfigHash == "" && !c.usesController():
-		c.add(LinkHash, Holds, "the state store has the node configuration, and the user data requires no particular hash")
+		c.addLink(LinkHash, Satisfied, "the state store has the node configuration, and the user data requires no particular hash")
 	case c.boot.ConfigHash == "":
-		c.add(LinkHash, Undecided, "the user data has no hash of the node configuration")
+		c.addLink(LinkHash, Undecided, "the user data has no hash of the node configuration")
 	case config.Hash == c.boot.ConfigHash:
-		c.add(LinkHash, Holds, "%s", config.Hash)
+		c.addLink(LinkHash, Satisfied, "%s", config.Hash)
 	default:
-		c.add(LinkHash, Broken, "the node configuration has hash %s, but the launch template expects %s, so nodeup rejects it and retries forever; update the cluster with kOps", config.Hash, c.boot.ConfigHash)
+		c.addLink(LinkHash, Broken, "the node configuration has hash %s, but the launch template expects %s, so nodeup rejects it and retries forever; update the cluster with kOps", config.Hash, c.boot.ConfigHash)
 	}
 }

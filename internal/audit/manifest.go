@@ -47,8 +47,8 @@ func ReadManifest(data []byte) (m Manifest, err error) {
 		return m, err
 	}
 	for _, n := range objects {
-		if err := m.read(n); err != nil {
-			return m, fmt.Errorf("read the manifest: %s", oneLine(err))
+		if err := m.addObject(n); err != nil {
+			return m, fmt.Errorf("read the manifest: %s", summarizeYAMLError(err))
 		}
 	}
 	m.Spec = upgrade.NewSpec(objects)
@@ -57,9 +57,9 @@ func ReadManifest(data []byte) (m Manifest, err error) {
 	return m, err
 }
 
-// read adds a Cluster or an InstanceGroup. Add-on objects may have fields of the same names
+// addObject adds a Cluster or an InstanceGroup. Add-on objects may have fields of the same names
 // and other types.
-func (m *Manifest) read(n *yaml.Node) error {
+func (m *Manifest) addObject(n *yaml.Node) error {
 	var head struct {
 		Kind string `yaml:"kind"`
 	}
@@ -70,7 +70,7 @@ func (m *Manifest) read(n *yaml.Node) error {
 	if err := n.Decode(&doc); err != nil {
 		return err
 	}
-	m.add(doc)
+	m.addDocument(doc)
 	return nil
 }
 
@@ -89,7 +89,7 @@ type document struct {
 	} `yaml:"spec"`
 }
 
-func (m *Manifest) add(d document) {
+func (m *Manifest) addDocument(d document) {
 	network, cilium := d.Spec.Networking["cilium"]
 	var own struct {
 		Etcd bool `yaml:"etcdManaged"`
@@ -126,11 +126,11 @@ func mentions(n *yaml.Node, word string) bool {
 	return slices.ContainsFunc(n.Content, func(c *yaml.Node) bool { return mentions(c, word) })
 }
 
-// oneLine returns the first problem of a YAML error, without Go types.
-func oneLine(err error) string {
+// summarizeYAMLError returns the first problem of a YAML error, without Go types.
+func summarizeYAMLError(err error) string {
 	text := strings.TrimPrefix(err.Error(), "yaml: ")
-	if faults, ok := errors.AsType[*yaml.TypeError](err); ok && len(faults.Errors) > 0 {
-		text, _, _ = strings.Cut(faults.Errors[0], " in type ")
+	if typeErr, ok := errors.AsType[*yaml.TypeError](err); ok && len(typeErr.Errors) > 0 {
+		text, _, _ = strings.Cut(typeErr.Errors[0], " in type ")
 	}
 	text, _, _ = strings.Cut(text, "\n")
 	return text

@@ -39,35 +39,35 @@ func (s Stage) String() string {
 }
 
 // Unresolved is the ResolvedBy of findings that no migration resolves.
-const Stays cluster.Topology = "stays"
+const Unresolved cluster.Topology = "stays"
 
 // reachedDNSMode returns the DNS mode that the cluster's nodes have reached: that of the spec, or gossip while any
 // worker gossips or a new one would.
-func (in Input) progress() cluster.Topology {
-	t := in.Topology()
+func (in Input) reachedDNSMode() cluster.Topology {
+	t := in.DNSMode()
 	switch {
 	case t == cluster.Public, t == cluster.Private:
 		return cluster.None // nothing is left to migrate
-	case in.Cloud != nil && in.workersGossip():
+	case in.Cloud != nil && in.anyWorkerGossips():
 		return cluster.Gossip
 	}
 	return t
 }
 
 // applyRuleDefaults sets Blocks and ResolvedBy of a finding to those of its rule, unless the check has set them.
-func (in Input) setOutlook(f *Finding) {
+func (in Input) applyRuleDefaults(f *Finding) {
 	rule, _ := RuleOf(f.ID)
 	if f.Blocks == "" {
 		f.Blocks = in.nextStage(rule.Blocks)
 	}
-	if f.GoneAfter == "" {
-		f.GoneAfter = in.goneAfter(rule.GoneAfter)
+	if f.ResolvedBy == "" {
+		f.ResolvedBy = in.resolvingMode(rule.ResolvedBy)
 	}
 }
 
 // nextStage returns the first of the stages that is still ahead, or [Nothing].
 func (in Input) nextStage(stages []Stage) Stage {
-	at := in.progress()
+	at := in.reachedDNSMode()
 	for _, s := range stages {
 		if s == ToHybrid && at != cluster.Gossip || s == ToNone && at == cluster.None {
 			continue
@@ -79,10 +79,10 @@ func (in Input) nextStage(stages []Stage) Stage {
 
 // resolvingMode returns the DNS mode that will resolve a finding which t resolves in general. It returns [Unresolved]
 // if the cluster has reached t and still has the finding.
-func (in Input) goneAfter(t cluster.Topology) cluster.Topology {
+func (in Input) resolvingMode(t cluster.Topology) cluster.Topology {
 	order := []cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None}
-	if slices.Index(order, in.progress()) >= slices.Index(order, t) {
-		return Stays
+	if slices.Index(order, in.reachedDNSMode()) >= slices.Index(order, t) {
+		return Unresolved
 	}
 	if in.Spec.UsesNoneDNS() || in.Spec.Topology(kops.Release136) == cluster.Gossip {
 		return cluster.None // it will not pass through hybrid
@@ -90,20 +90,20 @@ func (in Input) goneAfter(t cluster.Topology) cluster.Topology {
 	return t
 }
 
-// blocksIfBroken sets Blocks of a finding: new nodes only if one of the given links
+// setBlocksFromLinks sets Blocks of a finding: new nodes only if one of the given links
 // is what keeps them from joining, otherwise the rule's other stages.
-func (r *Report) blocksIfBroken(in Input, f *Finding, links ...string) {
+func (r *Report) setBlocksFromLinks(in Input, f *Finding, links ...string) {
 	rule, _ := RuleOf(f.ID)
 	broken := slices.ContainsFunc(r.Groups, func(g Group) bool { return slices.Contains(links, g.BrokenLink) })
 	f.Blocks = in.nextStage(slices.DeleteFunc(slices.Clone(rule.Blocks), func(s Stage) bool { return s == NewNodes && !broken }))
 }
 
 // modeReplacingRole returns the DNS mode whose migration replaces the nodes of a role.
-func (in Input) goneOnceReplaced(role cluster.Role) cluster.Topology {
+func (in Input) modeReplacingRole(role cluster.Role) cluster.Topology {
 	if role == cluster.RoleNode {
-		return in.goneAfter(cluster.Hybrid)
+		return in.resolvingMode(cluster.Hybrid)
 	}
-	return in.goneAfter(cluster.None)
+	return in.resolvingMode(cluster.None)
 }
 
 // roleOf returns the role of a living instance; empty if there is no such instance.
@@ -118,7 +118,7 @@ func (in Input) roleOf(id string) cluster.Role {
 
 // withoutMigratedPolicies returns the role without the policies that a migration rewrites or removes: kOps's own, and
 // Muster's temporary policy.
-func (in Input) manualPolicies(role cloud.Role) cloud.Role {
+func (in Input) withoutMigratedPolicies(role cloud.Role) cloud.Role {
 	kept := map[string]string{}
 	for name, text := range role.Policies {
 		own := name == role.Name && strings.HasPrefix(name, "nodes.")
@@ -132,14 +132,14 @@ func (in Input) manualPolicies(role cloud.Role) cloud.Role {
 
 // modeRemovingPermissions returns the DNS mode in which kOps removes the policies that cause a finding. hasFinding
 // reports whether a role has the finding.
-func (in Input) goneOnceNarrowed(role cloud.Role, holds func(cloud.Role) bool) cluster.Topology {
-	if in.Spec.Cloud != cluster.AWS || holds(in.manualPolicies(role)) {
-		return Stays // kOps revokes nothing on other clouds
+func (in Input) modeRemovingPermissions(role cloud.Role, hasFinding func(cloud.Role) bool) cluster.Topology {
+	if in.Spec.Cloud != cluster.AWS || hasFinding(in.withoutMigratedPolicies(role)) {
+		return Unresolved // kOps revokes nothing on other clouds
 	}
-	return in.goneAfter(cluster.Hybrid)
+	return in.resolvingMode(cluster.Hybrid)
 }
 
-func allows(role cloud.Role, request policy.Request) bool {
+func roleAllows(role cloud.Role, request policy.Request) bool {
 	policies, err := iam.PoliciesOf(role)
 	return err == nil && policy.Evaluate(policies, request) == policy.Allowed
 }

@@ -31,7 +31,7 @@ func reached(to cluster.Topology) change {
 		in.Hosts = nil
 		in.Spec.Groups[1].PreservesHosts, nodes(in).Template.Boot.PreservesHosts = true, true
 		if to == cluster.None {
-			in.Spec.DNSType, in.Overlay = cluster.DNSNone, nil
+			in.Spec.DNSType, in.Mesh = cluster.DNSNone, nil
 			in.Store.Addons = []Addon{{Name: addonDNS, Empty: true}}
 			if lb := in.Spec.API.LoadBalancer; lb != nil {
 				lb.Class = cluster.LoadBalancerNetwork
@@ -43,7 +43,7 @@ func reached(to cluster.Topology) change {
 
 // Checks ResolvedBy against the cluster after each migration: a finding disappears in that DNS mode and not before, and
 // an unresolved one remains. In None all findings are unresolved.
-func TestFindingsAreGoneAfterTheirTopology(t *testing.T) {
+func TestFindingsAreResolvedByTheirDNSMode(t *testing.T) {
 	// reached replaces boot configurations, and so resolves what is wrong with them.
 	boots := []string{"MU322", "MU501", "MU502"}
 	seen := map[string]bool{}
@@ -64,24 +64,24 @@ func TestFindingsAreGoneAfterTheirTopology(t *testing.T) {
 				}
 				seen[id] = true
 				none := slices.Contains(after(reached(cluster.None)), id)
-				hybrid := r.Topology != cluster.None && slices.Contains(after(reached(cluster.Hybrid)), id)
+				hybrid := r.DNSMode != cluster.None && slices.Contains(after(reached(cluster.Hybrid)), id)
 				switch f := r.Findings[i]; {
-				case in.progress() == cluster.None:
-					if f.GoneAfter != Stays {
-						t.Errorf("said to be gone after %s, in a cluster that has nowhere to cross", f.GoneAfter)
+				case in.reachedDNSMode() == cluster.None:
+					if f.ResolvedBy != Unresolved {
+						t.Errorf("said to be gone after %s, in a cluster that has nowhere to cross", f.ResolvedBy)
 					}
-				case f.GoneAfter == cluster.Hybrid && (hybrid || none):
+				case f.ResolvedBy == cluster.Hybrid && (hybrid || none):
 					t.Errorf("said to be gone after hybrid; there in hybrid: %v, in none: %v", hybrid, none)
-				case f.GoneAfter == cluster.None && none:
+				case f.ResolvedBy == cluster.None && none:
 					t.Error("said to be gone after none, and there in it")
-				case f.GoneAfter == cluster.None && r.Topology != cluster.None && in.Spec.Topology(kops.Release136) == cluster.Hybrid && !hybrid:
+				case f.ResolvedBy == cluster.None && r.DNSMode != cluster.None && in.Spec.Topology(kops.Release136) == cluster.Hybrid && !hybrid:
 					t.Error("said to be gone after none, and gone in hybrid")
 				case id == TooOld, id == specReverted: // no migration starts while it is there
-				case f.GoneAfter == Stays && strings.HasPrefix(id, "MU71"): // only checked while a run is ahead
-				case f.GoneAfter == Stays && !none && !slices.Contains(boots, id) && id != "MU700": // another blocker hides that one
+				case f.ResolvedBy == Unresolved && strings.HasPrefix(id, "MU71"): // only checked while a run is ahead
+				case f.ResolvedBy == Unresolved && !none && !slices.Contains(boots, id) && id != "MU700": // another blocker hides that one
 					t.Error("said to stay, and gone in none")
-				case f.GoneAfter == "" || f.Blocks == "":
-					t.Errorf("blocks %q, gone after %q", f.Blocks, f.GoneAfter)
+				case f.ResolvedBy == "" || f.Blocks == "":
+					t.Errorf("blocks %q, gone after %q", f.Blocks, f.ResolvedBy)
 				}
 			})
 		}
@@ -118,28 +118,28 @@ func TestWhatAFindingBlocksDependsOnFacts(t *testing.T) {
 	}{
 		{"kOps's own policy goes with gossip", gossiping, "MU201", Nothing, cluster.Hybrid},
 		{"so does Muster's bridge", both(gossiping, extra("muster-bridge."+name)), "MU201", Nothing, cluster.Hybrid},
-		{"what somebody added by hand stays", both(gossiping, extra("additional."+workersRole)), "MU201", Nothing, Stays},
-		{"a role that kOps did not make keeps all", both(gossiping, func(in *Input) { in.Cloud.Roles[1].Name = "shared"; nodes(in).Template.Permissions = "shared" }), "MU201", Nothing, Stays},
-		{"nobody takes it away in hybrid", both(hybrid, extra(workersRole)), "MU201", Nothing, Stays},
+		{"what somebody added by hand stays", both(gossiping, extra("additional."+workersRole)), "MU201", Nothing, Unresolved},
+		{"a role that kOps did not make keeps all", both(gossiping, func(in *Input) { in.Cloud.Roles[1].Name = "shared"; nodes(in).Template.Permissions = "shared" }), "MU201", Nothing, Unresolved},
+		{"nobody takes it away in hybrid", both(hybrid, extra(workersRole)), "MU201", Nothing, Unresolved},
 		{"without a load balancer nodes leave gossip for none", both(gossiping, func(in *Input) { in.Spec.API.LoadBalancer = nil }), "MU205", Nothing, cluster.None},
 		{"workers that still gossip in none are on their way", both(old, func(in *Input) { in.Cloud.Roles[1].Policies = map[string]string{workersRole: gossipPolicy} }), "MU201", Nothing, cluster.None},
 		{"a new worker that lacks a permission does not join", both(gossiping, func(in *Input) { in.Cloud.Roles[1].Policies = map[string]string{workersRole: workerPolicy} }), "MU203", NewNodes, cluster.Hybrid},
 		{"an old one that lacks it keeps no new one out", both(hybrid, old), "MU203", Nothing, cluster.Hybrid},
 		{"what every worker needs does not come back by itself", both(gossiping, func(in *Input) {
 			in.Cloud.Roles[1].Policies = map[string]string{workersRole: replaced(t, gossipPolicy, `"ec2:DescribeInstanceTypes",`, "")}
-		}), "MU203", NewNodes, Stays},
-		{"a service that new nodes boot by", unhealthy, "MU505", NewNodes, Stays},
-		{"a service that they will boot by", both(gossiping, unhealthy), "MU505", ToHybrid, Stays},
-		{"a classic balancer, which no node goes through", both(gossiping, unhealthy, func(in *Input) { in.Cloud.LoadBalancers[0].Class = classic }), "MU505", Nothing, Stays},
-		{"a port of somebody else's", both(gossiping, unhealthy, func(in *Input) { in.Cloud.LoadBalancers[0].Listeners[1].Port = 22 }), "MU505", Nothing, Stays},
+		}), "MU203", NewNodes, Unresolved},
+		{"a service that new nodes boot by", unhealthy, "MU505", NewNodes, Unresolved},
+		{"a service that they will boot by", both(gossiping, unhealthy), "MU505", ToHybrid, Unresolved},
+		{"a classic balancer, which no node goes through", both(gossiping, unhealthy, func(in *Input) { in.Cloud.LoadBalancers[0].Class = classic }), "MU505", Nothing, Unresolved},
+		{"a port of somebody else's", both(gossiping, unhealthy, func(in *Input) { in.Cloud.LoadBalancers[0].Listeners[1].Port = 22 }), "MU505", Nothing, Unresolved},
 		{"a classic balancer that is left over", both(hybrid, func(in *Input) {
 			in.Cloud.LoadBalancers = append(in.Cloud.LoadBalancers, cloud.LoadBalancer{Name: "old", Class: classic})
-		}), "MU601", Nothing, Stays},
-		{"API servers of their own before None", both(hybrid, group(cluster.RoleAPIServer)), "MU604", ToNone, Stays},
-		{"and in it", group(cluster.RoleAPIServer), "MU604", ToKops137, Stays},
-		{"a script that calls protokube before workers leave it", both(gossiping, func(in *Input) { in.Manifest.ProtokubeRefs = []string{"a hook"} }), "MU326", ToHybrid, Stays},
-		{"before the control plane does", both(hybrid, func(in *Input) { in.Manifest.ProtokubeRefs = []string{"a hook"} }), "MU326", ToNone, Stays},
-		{"and after", func(in *Input) { in.Manifest.ProtokubeRefs = []string{"a hook"} }, "MU326", Nothing, Stays},
+		}), "MU601", Nothing, Unresolved},
+		{"API servers of their own before None", both(hybrid, group(cluster.RoleAPIServer)), "MU604", ToNone, Unresolved},
+		{"and in it", group(cluster.RoleAPIServer), "MU604", ToKops137, Unresolved},
+		{"a script that calls protokube before workers leave it", both(gossiping, func(in *Input) { in.Manifest.ProtokubeRefs = []string{"a hook"} }), "MU326", ToHybrid, Unresolved},
+		{"before the control plane does", both(hybrid, func(in *Input) { in.Manifest.ProtokubeRefs = []string{"a hook"} }), "MU326", ToNone, Unresolved},
+		{"and after", func(in *Input) { in.Manifest.ProtokubeRefs = []string{"a hook"} }, "MU326", Nothing, Unresolved},
 		{"an old control-plane node goes last", both(gossiping, func(in *Input) {
 			cps(in).Instances[0].Generation, cps(in).Instances[0].Version = cloud.GenerationOld, "2"
 		}), "MU504", Nothing, cluster.None},
@@ -153,8 +153,8 @@ func TestWhatAFindingBlocksDependsOnFacts(t *testing.T) {
 			if i < 0 {
 				t.Fatalf("no %s among %v", tt.id, outlooks(r))
 			}
-			if f := r.Findings[i]; f.Blocks != tt.blocks || f.GoneAfter != tt.gone {
-				t.Errorf("%s blocks %s, gone after %s; want %s, %s", tt.id, f.Blocks, f.GoneAfter, tt.blocks, tt.gone)
+			if f := r.Findings[i]; f.Blocks != tt.blocks || f.ResolvedBy != tt.gone {
+				t.Errorf("%s blocks %s, gone after %s; want %s, %s", tt.id, f.Blocks, f.ResolvedBy, tt.blocks, tt.gone)
 			}
 		})
 	}

@@ -19,8 +19,8 @@ type Readiness struct {
 	// Plan is the DNS mode to plan a migration to, if a plain update by the release would lose nodes or be refused;
 	// empty if no plan is needed.
 	Plan cluster.Topology `json:"plan,omitempty"`
-	// InTheWay is what must change first, one line each.
-	InTheWay []string `json:"inTheWay"`
+	// Blockers is what must change first, one line each.
+	Blockers []string `json:"inTheWay"`
 	// Unknown is what could not be observed but matters; it makes Ready false.
 	Unknown []string `json:"unknown"`
 	// Expect is what the update changes without blocking it.
@@ -34,60 +34,60 @@ type Readiness struct {
 // ReadyFor evaluates whether anything breaks if kOps of the given release, 1.36 or
 // 1.37, updates the cluster now. r is the report on the same input.
 func ReadyFor(in Input, r Report, release kops.Release) Readiness {
-	out := Readiness{Release: release, InTheWay: []string{}, Unknown: []string{}}
-	if readyIfReverted(r, &out) {
+	out := Readiness{Release: release, Blockers: []string{}, Unknown: []string{}}
+	if blockIfReverted(r, &out) {
 		return out
 	}
 	target := in.Spec.Topology(release)
 	if !release.Has(kops.Gossip) && target == cluster.Gossip {
 		target = cluster.None // so that only other refusals are added below
-		out.block("the DNS mode is %s, which kOps %s does not support; migrate to None with kOps %s first", ModeName(in.Topology()), release, kops.Release136)
+		out.addBlocker("the DNS mode is %s, which kOps %s does not support; migrate to None with kOps %s first", ModeName(in.DNSMode()), release, kops.Release136)
 		out.Plan = cluster.None
 	}
-	leaves := release.Has(kops.Hybrid) && target == cluster.Hybrid && in.Topology() == cluster.Gossip
-	switch cut := in.Spec.CutOffByUpdate(in.Topology()); {
-	case in.noneIsAhead() && release.Has(kops.Hybrid):
+	leaves := release.Has(kops.Hybrid) && target == cluster.Hybrid && in.DNSMode() == cluster.Gossip
+	switch cut := in.Spec.CutOffByUpdate(in.DNSMode()); {
+	case in.isNoneUnapplied() && release.Has(kops.Hybrid):
 		out.Plan = target
-		out.block("the spec has DNS mode None, which was never applied; kops update cluster would start the migration, and nodes that use gossip would lose the API (MU104)")
+		out.addBlocker("the spec has DNS mode None, which was never applied; kops update cluster would start the migration, and nodes that use gossip would lose the API (MU104)")
 	case leaves && in.Spec.Cloud.NarrowsAtOnce() && !in.Spec.WorkersBringRoles():
 		out.Plan = target
-		out.block("kops update cluster removes IAM permissions that gossip workers still need; a new gossip worker would not join, and a rebooted one would stop updating /etc/hosts (MU102)")
+		out.addBlocker("kops update cluster removes IAM permissions that gossip workers still need; a new gossip worker would not join, and a rebooted one would stop updating /etc/hosts (MU102)")
 	case release.Has(kops.Hybrid) && cut != "":
-		out.block("%s", cut)
+		out.addBlocker("%s", cut)
 		if leaves {
 			out.Plan = target
 		}
 	}
-	out.Becomes = in.becomes(target, release, out.Plan != "")
-	if why, path := in.outOfReach(r, release); len(why) > 0 {
-		out.InTheWay, out.Plan, out.UpgradePath = append(why, out.InTheWay...), "", path
+	out.Becomes = in.describeAfterUpdate(target, release, out.Plan != "")
+	if why, path := in.versionBlockers(r, release); len(why) > 0 {
+		out.Blockers, out.Plan, out.UpgradePath = append(why, out.Blockers...), "", path
 		out.Becomes = "unknown until the blockers are fixed"
 	}
-	if in.noneIsAhead() && !release.Has(kops.Gossip) {
-		out.block("the spec has DNS mode None, which was never applied; finish the migration with kOps %s first", kops.Release136)
+	if in.isNoneUnapplied() && !release.Has(kops.Gossip) {
+		out.addBlocker("the spec has DNS mode None, which was never applied; finish the migration with kOps %s first", kops.Release136)
 	}
 	if current, known := in.release(); known && current > release {
-		out.block("kOps %s has already updated the cluster", current)
+		out.addBlocker("kOps %s has already updated the cluster", current)
 	}
-	if before := in.TopologyBefore136(); before != "" && release.Has(kops.Hybrid) {
+	if before := in.DNSModeBefore136(); before != "" && release.Has(kops.Hybrid) {
 		out.Unknown = append(out.Unknown, fmt.Sprintf("the kOps version that last updated the cluster: if it is older than 1.36, the DNS mode is %s and the update changes it; pass --kops-version", before))
 	}
 	for _, f := range in.Spec.Refusals(target, release) {
-		out.block("%s", f)
+		out.addBlocker("%s", f)
 		out.Plan = "" // no plan exists until that is fixed
 	}
-	in.readySpec(&out)
-	in.readyImages(&out)
+	in.checkSpecReadiness(&out)
+	in.checkImageReadiness(&out)
 	for _, f := range r.Findings {
 		switch f.ID {
 		case "MU501", "MU503", objectMissing:
-			out.block("%s: %s (%s)", f.Subject, f.Title, f.Observed)
+			out.addBlocker("%s: %s (%s)", f.Subject, f.Title, f.Observed)
 		case "MU704":
-			out.block("%s", f.Summary(r.Cluster))
+			out.addBlocker("%s", f.Summary(r.Cluster))
 			out.Plan = "" // no plan exists until the version is applied or reverted
 		case "MU506":
-			if leaves && f.GoneAfter == cluster.Hybrid {
-				out.block("%s: %s (MU506)", f.Subject, f.Observed)
+			if leaves && f.ResolvedBy == cluster.Hybrid {
+				out.addBlocker("%s: %s (MU506)", f.Subject, f.Observed)
 			}
 		case "MU502":
 			out.Unknown = append(out.Unknown, f.Subject+": "+f.Observed)
@@ -96,15 +96,15 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 	if in.Cloud == nil {
 		out.Unknown = append(out.Unknown, "the cloud was not read, so it is unknown which nodes run and whether new ones can join; audit the cluster itself, without -f")
 	} else {
-		in.readyCloud(&out, target)
+		in.checkCloudReadiness(&out, target)
 	}
-	out.Ready = len(out.InTheWay) == 0 && len(out.Unknown) == 0
+	out.Ready = len(out.Blockers) == 0 && len(out.Unknown) == 0
 	return out
 }
 
 // versionBlockers returns why neither the release nor a plan can start from the cluster's versions, and the upgrade
 // path if they are too old.
-func (in Input) outOfReach(r Report, release kops.Release) (why []string, path *upgrade.Path) {
+func (in Input) versionBlockers(r Report, release kops.Release) (why []string, path *upgrade.Path) {
 	if own, err := kops.ParseAnyRelease(in.Version); err == nil && own.TooNew() {
 		_, err := kops.ParseRelease(in.Version)
 		return []string{err.Error()}, nil
@@ -113,17 +113,17 @@ func (in Input) outOfReach(r Report, release kops.Release) (why []string, path *
 		return []string{r.Findings[i].Summary(r.Cluster)}, nil // the audit prints the path
 	}
 	oldest := kops.OldestKubernetes(release)
-	if path = in.pathTo(upgrade.Versions{Kubernetes: oldest}); path != nil {
-		why = []string{fmt.Sprintf("the cluster has %s, and kOps %s needs at least Kubernetes 1.%d; %s", in.versions(), release, oldest, path.Summary())}
+	if path = in.upgradePathTo(upgrade.Versions{Kubernetes: oldest}); path != nil {
+		why = []string{fmt.Sprintf("the cluster has %s, and kOps %s needs at least Kubernetes 1.%d; %s", in.describeVersions(), release, oldest, path.Summary())}
 	}
 	return why, path
 }
 
-// becomes describes the cluster after an update by the release.
-func (in Input) becomes(target cluster.Topology, release kops.Release, needsPlan bool) string {
-	was, mode := in.Topology(), ModeName(target)
+// describeAfterUpdate describes the cluster after an update by the release.
+func (in Input) describeAfterUpdate(target cluster.Topology, release kops.Release, needsPlan bool) string {
+	was, mode := in.DNSMode(), ModeName(target)
 	switch lb := in.Spec.API.LoadBalancer; {
-	case in.noneIsAhead():
+	case in.isNoneUnapplied():
 		return fmt.Sprintf("%s, as in the spec; the update would start the migration, so use muster plan --to none", mode)
 	case !release.Has(kops.Gossip) && was != target:
 		return "unchanged, because kOps refuses the cluster"
@@ -142,14 +142,14 @@ func (in Input) becomes(target cluster.Topology, release kops.Release, needsPlan
 	}
 }
 
-func (r *Readiness) block(format string, args ...any) {
-	r.InTheWay = append(r.InTheWay, fmt.Sprintf(format, args...))
+func (r *Readiness) addBlocker(format string, args ...any) {
+	r.Blockers = append(r.Blockers, fmt.Sprintf(format, args...))
 }
 
-// readyCloud checks the cloud for what the release needs. kOps writes the load
+// checkCloudReadiness checks the cloud for what the release needs. kOps writes the load
 // balancer's addresses into the workers' templates; if it finds none, it writes a name
 // that nothing resolves.
-func (in Input) readyCloud(out *Readiness, target cluster.Topology) {
+func (in Input) checkCloudReadiness(out *Readiness, target cluster.Topology) {
 	if target == cluster.Hybrid || target == cluster.None {
 		api := in // with the load balancers that kOps looks at
 		seen := *in.Cloud
@@ -158,17 +158,17 @@ func (in Input) readyCloud(out *Readiness, target cluster.Topology) {
 		addrs, known := api.balancerAddrs()
 		switch {
 		case len(seen.LoadBalancers) == 0:
-			if why, missing := in.gap(cloud.GapLoadBalancers, ""); missing {
+			if why, missing := in.gapReason(cloud.GapLoadBalancers, ""); missing {
 				out.Unknown = append(out.Unknown, "load balancers: "+why)
 			} else if in.Spec.API.LoadBalancer != nil {
-				out.block("the spec has a load balancer that does not exist in the cloud, so workers would get no API address")
+				out.addBlocker("the spec has a load balancer that does not exist in the cloud, so workers would get no API address")
 			}
 		case len(addrs) == 0 && !known:
-			out.block("the load balancer's addresses cannot be found, so workers would get a name that they cannot resolve")
+			out.addBlocker("the load balancer's addresses cannot be found, so workers would get a name that they cannot resolve")
 		}
 	}
 	if !out.Release.Has(kops.Gossip) {
-		if why, missing := in.instancesUnread(); missing {
+		if why, missing := in.instancesUnreadable(); missing {
 			out.Unknown = append(out.Unknown, "whether outdated nodes are left: "+why)
 		}
 		for _, g := range in.Cloud.Groups {
@@ -179,7 +179,7 @@ func (in Input) readyCloud(out *Readiness, target cluster.Topology) {
 				machines = g.Existing()
 			}
 			if moved && slices.ContainsFunc(machines, func(i cloud.Instance) bool { return i.Generation != cloud.GenerationNew }) {
-				out.block("%s still has outdated nodes; replace them with kOps %s first", g.Name, kops.Release136)
+				out.addBlocker("%s still has outdated nodes; replace them with kOps %s first", g.Name, kops.Release136)
 			}
 		}
 	}

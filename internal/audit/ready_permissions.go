@@ -35,7 +35,7 @@ func (in Input) describeRemovedPermissions(r *Report, release kops.Release) {
 			if n.Caller != "nodeup" {
 				harm = "Until the nodes are replaced, " + n.Caller + " " + n.Why
 			}
-			r.expect("IAM permissions", "kOps %s removes %s from the role of %s instance groups at once. %s. To keep it, allow it in spec.additionalPolicies.%s",
+			r.addExpectation("IAM permissions", "kOps %s removes %s from the role of %s instance groups at once. %s. To keep it, allow it in spec.additionalPolicies.%s",
 				release, strings.Join(n.Actions, ", "), role.Role, harm, role.policy)
 		}
 	}

@@ -25,7 +25,7 @@ func TestReadyForKnowsTheVersionsThatNothingStartsFrom(t *testing.T) {
 		in := healthy()
 		tt.change(&in)
 		got := ReadyFor(in, Run(in, nil), tt.release)
-		if got.Ready != (tt.want == "") || !strings.Contains(strings.Join(got.InTheWay, "\n"), tt.want) || got.Plan != "" || strings.Contains(got.Becomes, "muster plan") {
+		if got.Ready != (tt.want == "") || !strings.Contains(strings.Join(got.Blockers, "\n"), tt.want) || got.Plan != "" || strings.Contains(got.Becomes, "muster plan") {
 			t.Errorf("%s: got %+v; want %q in the way, and no word of a plan", name, got, tt.want)
 		}
 	}
@@ -34,7 +34,7 @@ func TestReadyForKnowsTheVersionsThatNothingStartsFrom(t *testing.T) {
 func TestAnOldKopsWithoutGossipBlocksNothingButIsNotKnownToBeReady(t *testing.T) {
 	in := healthy()
 	in.Version, in.Spec.KubernetesVersion = "1.33.0", "1.33.1"
-	if got := ReadyFor(in, Run(in, nil), kops.Release136); got.Ready || len(got.InTheWay) != 0 || len(got.Unknown) != 1 {
+	if got := ReadyFor(in, Run(in, nil), kops.Release136); got.Ready || len(got.Blockers) != 0 || len(got.Unknown) != 1 {
 		t.Errorf("got %+v; want no blocker, and one reason why it is unknown", got)
 	}
 }

@@ -30,12 +30,12 @@ type Reboot struct {
 	Verdict
 }
 
-// Deciding returns in one line what decides the verdict.
-func (r Reboot) Deciding() string {
+// DecidingReason returns in one line what decides the verdict.
+func (r Reboot) DecidingReason() string {
 	if l := r.Link(LinkHostsFile); r.Joinable == Joins && l.Name != "" {
 		return l.Detail
 	}
-	return r.Verdict.Deciding()
+	return r.Verdict.DecidingReason()
 }
 
 // Age returns "up-to-date" or "outdated".
@@ -56,21 +56,21 @@ func (r Report) DropsHosts(group string) bool {
 // evaluateReboots evaluates a reboot for each launch template version of a group. The current version is returned only
 // if it would lose its hosts block: a new node needs all its other links too, so the group's own verdict covers them,
 // and [Input.unknownHostsAtBoot] names the groups for which that is unknown.
-func (in Input) reboots(g cloud.Group) (all []Reboot) {
-	for _, r := range generations(g) {
-		boot := bootOf(g, r.Instances)
+func (in Input) evaluateReboots(g cloud.Group) (all []Reboot) {
+	for _, r := range groupByTemplateVersion(g) {
+		boot := firstBootConfigOf(g, r.Instances)
 		if r.Current {
 			boot = g.Template.Boot
 		}
-		c := chain{in: in, group: g, live: true}
-		c.add(LinkTemplate, Holds, "%d running, launched from version %s", len(r.Instances), cmp.Or(r.Version, "unknown"))
-		if c.start(boot) {
-			c.reboot(&r)
+		c := bootCheck{in: in, group: g, live: true}
+		c.addLink(LinkTemplate, Satisfied, "%d running, launched from version %s", len(r.Instances), cmp.Or(r.Version, "unknown"))
+		if c.loadBootConfig(boot) {
+			c.evaluateReboot(&r)
 		}
-		if c.doubtRelease(in.Version) {
+		if c.markUnknownRelease(in.Version) {
 			r.Frozen = ""
 		}
-		r.Verdict = conclude(c.path, c.links, in.Strict)
+		r.Verdict = verdictFromLinks(c.path, c.links, in.Strict)
 		if !r.Current || r.BrokenLink == LinkHostsFile {
 			all = append(all, r)
 		}
@@ -80,7 +80,7 @@ func (in Input) reboots(g cloud.Group) (all []Reboot) {
 
 // groupByTemplateVersion groups live instances by launch template version and boot configuration, without verdicts. The
 // current version is a single entry, and comes last.
-func generations(g cloud.Group) []Reboot {
+func groupByTemplateVersion(g cloud.Group) []Reboot {
 	var all []Reboot
 	current := Reboot{Version: g.Template.Version, Current: true}
 	at := map[string]int{}
@@ -107,8 +107,8 @@ func generations(g cloud.Group) []Reboot {
 	return all
 }
 
-// bootOf returns the boot configuration of the first of the instances with the given IDs; nil if it is not known.
-func bootOf(g cloud.Group, ids []string) *cloud.BootConfig {
+// firstBootConfigOf returns the boot configuration of the first of the instances with the given IDs; nil if it is not known.
+func firstBootConfigOf(g cloud.Group, ids []string) *cloud.BootConfig {
 	for _, i := range g.Instances {
 		if i.ID == ids[0] {
 			return i.Boot
@@ -117,49 +117,49 @@ func bootOf(g cloud.Group, ids []string) *cloud.BootConfig {
 	return nil
 }
 
-func (c *chain) reboot(r *Reboot) {
+func (c *bootCheck) evaluateReboot(r *Reboot) {
 	hosts := c.in.hostsAtBoot(c.group, c.boot.Hosts)
 	switch {
-	case c.path == cloud.BootGossip && c.controlPlane():
-		c.permissions()
+	case c.path == cloud.BootGossip && c.runsAPIServer():
+		c.evaluatePermissions()
 	case c.path == cloud.BootGossip:
-		c.endpoints()
-		c.names()
-		c.network()
-		r.Frozen = c.protokube(hosts)
-	case c.hosted():
-		c.add(LinkHostsFile, Holds, "api.internal is in a hosted zone")
-	case c.controlPlane():
-		c.permissions()
-		c.controlPlaneHostsFile(hosts)
+		c.evaluateEndpoints()
+		c.evaluateNames()
+		c.evaluateNetwork()
+		r.Frozen = c.evaluateProtokube(hosts)
+	case c.usesHostedDNS():
+		c.addLink(LinkHostsFile, Satisfied, "api.internal is in a hosted zone")
+	case c.runsAPIServer():
+		c.evaluatePermissions()
+		c.evaluateControlPlaneHostsFile(hosts)
 	default:
-		c.direct = slices.ContainsFunc(c.in.controlPlane(), c.callsDirectly)
-		c.apiAddresses()
-		c.network()
-		c.targets()
-		c.workerHostsFile(hosts, r.Current && c.in.Manifest.hasAgent(c.group.Name))
+		c.direct = slices.ContainsFunc(c.in.controlPlaneInstances(), c.callsDirectly)
+		c.evaluateAPIAddresses()
+		c.evaluateNetwork()
+		c.evaluateTargets()
+		c.evaluateWorkerHostsFile(hosts, r.Current && c.in.Manifest.hasAgent(c.group.Name))
 	}
 }
 
 // callsDirectly reports whether the node has a control-plane instance's own address for api.internal.
-func (c *chain) callsDirectly(i cloud.Instance) bool {
+func (c *bootCheck) callsDirectly(i cloud.Instance) bool {
 	return slices.ContainsFunc(c.boot.APIServerIPs, func(text string) bool {
 		addr, err := netip.ParseAddr(text)
 		return err == nil && i.Has(addr)
 	})
 }
 
-// protokube evaluates a worker that gossips: protokube writes the hosts block again, if it is allowed to look up its own
+// evaluateProtokube evaluates a worker that gossips: protokube writes the hosts block again, if it is allowed to look up its own
 // instance and its seeds. It returns why protokube would fail on a node that comes back without it.
-func (c *chain) protokube(hosts cloudinit.Evidence) (frozen string) {
-	c.permissions()
+func (c *bootCheck) evaluateProtokube(hosts cloudinit.Evidence) (frozen string) {
+	c.evaluatePermissions()
 	link := &c.links[len(c.links)-1]
 	denied := link.Detail
 	switch {
 	case link.State != Broken:
 		return ""
 	case hosts.Hosts == cloudinit.Kept, c.boot.PreservesHosts:
-		*link = Link{LinkHostsFile, Holds, "/etc/hosts keeps its entries, but they would never be updated again"}
+		*link = Link{LinkHostsFile, Satisfied, "/etc/hosts keeps its entries, but they would never be updated again"}
 	case hosts.Hosts == cloudinit.Rewritten:
 		link.Detail += "; and cloud-init removes api.internal from /etc/hosts at boot (" + hosts.Source + ")"
 		return ""
@@ -169,31 +169,31 @@ func (c *chain) protokube(hosts cloudinit.Evidence) (frozen string) {
 	return denied
 }
 
-// workerHostsFile evaluates the hosts block of a worker that does not gossip.
-func (c *chain) workerHostsFile(hosts cloudinit.Evidence, agent bool) {
+// evaluateWorkerHostsFile evaluates the hosts block of a worker that does not gossip.
+func (c *bootCheck) evaluateWorkerHostsFile(hosts cloudinit.Evidence, agent bool) {
 	switch {
 	case c.boot.PreservesHosts:
-		c.add(LinkHostsFile, Holds, "a boothook preserves api.internal in /etc/hosts")
+		c.addLink(LinkHostsFile, Satisfied, "a boothook preserves api.internal in /etc/hosts")
 	case agent:
-		c.add(LinkHostsFile, Holds, "muster-agent writes api.internal to /etc/hosts")
+		c.addLink(LinkHostsFile, Satisfied, "muster-agent writes api.internal to /etc/hosts")
 	case hosts.Hosts == cloudinit.Kept:
-		c.add(LinkHostsFile, Holds, "api.internal is in /etc/hosts, and cloud-init keeps the file (%s)", hosts.Source)
+		c.addLink(LinkHostsFile, Satisfied, "api.internal is in /etc/hosts, and cloud-init keeps the file (%s)", hosts.Source)
 	case hosts.Hosts == cloudinit.Rewritten:
-		c.add(LinkHostsFile, Broken, "cloud-init removes api.internal from /etc/hosts at boot (%s), and nothing restores it", hosts.Source)
+		c.addLink(LinkHostsFile, Broken, "cloud-init removes api.internal from /etc/hosts at boot (%s), and nothing restores it", hosts.Source)
 	default:
-		c.add(LinkHostsFile, Undecided, "cloud-init may remove api.internal from /etc/hosts at boot: %s", hosts.Source)
+		c.addLink(LinkHostsFile, Undecided, "cloud-init may remove api.internal from /etc/hosts at boot: %s", hosts.Source)
 	}
 }
 
-// controlPlaneHostsFile evaluates the hosts block of a control-plane node that does not gossip. Its nodeup does not ask
+// evaluateControlPlaneHostsFile evaluates the hosts block of a control-plane node that does not gossip. Its nodeup does not ask
 // kops-controller, and so writes the block again for as long as the node configuration is the one that it pins. Its kubelet
 // uses the loopback address; pods such as Cilium use api.internal.
-func (c *chain) controlPlaneHostsFile(hosts cloudinit.Evidence) {
+func (c *bootCheck) evaluateControlPlaneHostsFile(hosts cloudinit.Evidence) {
 	if c.in.Store != nil && c.in.Store.NodeConfigs[c.group.Name].Hash == c.boot.ConfigHash {
-		c.add(LinkHostsFile, Holds, "nodeup writes api.internal to /etc/hosts")
+		c.addLink(LinkHostsFile, Satisfied, "nodeup writes api.internal to /etc/hosts")
 		return
 	}
-	c.workerHostsFile(hosts, false)
+	c.evaluateWorkerHostsFile(hosts, false)
 }
 
 // hostsAtBoot tells whether cloud-init rewrites /etc/hosts on nodes of a group whose user-data has the given setting.
@@ -216,14 +216,14 @@ func (in Input) hostsAtBoot(g cloud.Group, userData cloudinit.Hosts) cloudinit.E
 // unprotectedGroups yields the instance groups whose spec does not preserve the hosts block, with what cloud-init does on
 // their next nodes.
 func (in Input) unprotectedGroups(yield func(cluster.Group, cloudinit.Evidence) bool) {
-	if t := in.Topology(); t == cluster.Public || t == cluster.Private {
+	if t := in.DNSMode(); t == cluster.Public || t == cluster.Private {
 		return
 	}
 	for _, g := range in.Spec.Groups {
 		if g.Role == cluster.RoleBastion || g.PreservesHosts || g.Role == cluster.RoleNode && in.Manifest.hasAgent(g.Name) {
 			continue
 		}
-		seen, _ := in.observed(g.Name)
+		seen, _ := in.observedGroup(g.Name)
 		seen.Name = g.Name
 		if !yield(g, in.hostsAtBoot(seen, g.Hosts)) {
 			return
@@ -241,8 +241,8 @@ func (in Input) unknownHostsAtBoot() (groups []string) {
 	return groups
 }
 
-// rebootFindings reports the nodes that a reboot harms today, and the instance groups that need a boothook without gossip.
-func rebootFindings(in Input, r *Report) {
+// checkReboots reports the nodes that a reboot harms today, and the instance groups that need a boothook without gossip.
+func checkReboots(in Input, r *Report) {
 	var unprotected []string
 	for g, hosts := range in.unprotectedGroups {
 		if hosts.Hosts != cloudinit.Rewritten {
@@ -256,7 +256,7 @@ func rebootFindings(in Input, r *Report) {
 		if g.Role != cluster.RoleNode {
 			harm = "without gossip, pods such as Cilium can lose api.internal when the node reboots"
 		}
-		r.addFinding("MU506", g.Name, "cloud-init rewrites /etc/hosts at every boot (%s): %s", hosts.Source, harm).GoneAfter = in.goneOnceReplaced(g.Role)
+		r.addFinding("MU506", g.Name, "cloud-init rewrites /etc/hosts at every boot (%s): %s", hosts.Source, harm).ResolvedBy = in.modeReplacingRole(g.Role)
 	}
 	for _, g := range r.Groups {
 		for _, b := range g.Reboots {
@@ -266,15 +266,15 @@ func rebootFindings(in Input, r *Report) {
 			case b.BrokenLink == LinkHostsFile && slices.Contains(unprotected, g.Name):
 				continue // MU506 has the cause and the fix
 			case b.Joinable == DoesNotJoin:
-				f = r.addFinding("MU503", subject, "%s", b.Deciding())
+				f = r.addFinding("MU503", subject, "%s", b.DecidingReason())
 			case b.Frozen != "":
 				f = r.addFinding("MU503", subject, "after a reboot /etc/hosts would no longer be updated, so the node would lose the API when the control plane is replaced: %s", b.Frozen)
 			case b.Joinable == Unknown:
-				f = r.addFinding("MU504", subject, "%s", b.Deciding())
+				f = r.addFinding("MU504", subject, "%s", b.DecidingReason())
 			default:
 				continue
 			}
-			f.GoneAfter = in.goneOnceReplaced(g.Role)
+			f.ResolvedBy = in.modeReplacingRole(g.Role)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func TestARebootIsJudgedByWhatIsOnDisk(t *testing.T) {
 		change   change
 		reboots  []string // age and verdict
 		findings []string // those about reboots
-		says     string   // in the first of them
+		wantText string   // in the first of them
 	}{
 		{"the file is kept", func(*Input) {}, nil, nil, ""},
 		{"the file is rewritten", image(debian11), []string{"up-to-date does-not-join"}, []string{"MU506"}, "image " + debian11},
@@ -75,8 +75,8 @@ func TestARebootIsJudgedByWhatIsOnDisk(t *testing.T) {
 				if !slices.Contains([]string{"MU503", "MU504", "MU506"}, f.ID) {
 					continue
 				}
-				if findings = append(findings, f.ID); len(findings) == 1 && !strings.Contains(f.Observed, tt.says) {
-					t.Errorf("%s says %q; want %q in it", f.ID, f.Observed, tt.says)
+				if findings = append(findings, f.ID); len(findings) == 1 && !strings.Contains(f.Observed, tt.wantText) {
+					t.Errorf("%s says %q; want %q in it", f.ID, f.Observed, tt.wantText)
 				}
 			}
 			if diff := cmp.Diff([][]string{tt.reboots, tt.findings}, [][]string{reboots, findings}); diff != "" {
@@ -109,7 +109,7 @@ func TestAnUnrecognizedImageIsListedAsUnknown(t *testing.T) {
 func TestAPlainUpdateIsNotReadyWhereCloudInitRewritesTheHostsFile(t *testing.T) {
 	in := healthy()
 	both(gossiping, image(debian11))(&in)
-	blockers := ReadyFor(in, Run(in, nil), kops.Release136).InTheWay
+	blockers := ReadyFor(in, Run(in, nil), kops.Release136).Blockers
 	if !slices.ContainsFunc(blockers, func(s string) bool { return strings.Contains(s, "MU506") }) {
 		t.Errorf("blockers: %q; want MU506", blockers)
 	}

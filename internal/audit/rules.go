@@ -40,11 +40,11 @@ type Rule struct {
 	Blocks []Stage
 	// ResolvedBy is the DNS mode whose migration resolves a finding, or [Unresolved]. It is the default; a finding may
 	// differ.
-	GoneAfter cluster.Topology
-	Title     string // a few words
-	Why       string // why it matters, one sentence
-	Link      string // URL with the background
-	Next      string // what to do
+	ResolvedBy cluster.Topology
+	Title      string // a few words
+	Why        string // why it matters, one sentence
+	Link       string // URL with the background
+	Next       string // what to do
 }
 
 // CanBlock returns what a finding can block, as text.
@@ -71,12 +71,12 @@ func (r Rule) canBeBlocker() bool {
 
 // The values of [Rule.Blocks].
 var (
-	newNodes      = []Stage{NewNodes}
-	moves         = []Stage{ToHybrid, ToNone}
-	movesAndLater = []Stage{ToHybrid, ToNone, ToKops137}
-	nodesAndMoves = []Stage{NewNodes, ToHybrid, ToNone}
-	noneAndLater  = []Stage{ToNone, ToKops137} // fields that every kOps refuses with None
-	kops137       = []Stage{ToKops137}
+	newNodes             = []Stage{NewNodes}
+	migrationStages      = []Stage{ToHybrid, ToNone}
+	migrationAndLater    = []Stage{ToHybrid, ToNone, ToKops137}
+	newNodesAndMigration = []Stage{NewNodes, ToHybrid, ToNone}
+	noneAndLater         = []Stage{ToNone, ToKops137} // fields that every kOps refuses with None
+	kops137              = []Stage{ToKops137}
 )
 
 const (
@@ -103,7 +103,7 @@ var rules = []Rule{
 	{"MU102", Info, nil, cluster.Hybrid, "kOps 1.36 changes how workers boot",
 		"the first update with kOps 1.36 switches this cluster to hybrid: it removes IAM permissions that running workers need, and every worker has to be replaced", kopsRepo + "pull/18245",
 		"do not run kops update cluster with kOps 1.36 yourself; the migration runs it in a safe order"},
-	{"MU103", Low, nil, Stays, "the kOps version is unknown",
+	{"MU103", Low, nil, Unresolved, "the kOps version is unknown",
 		"what the spec means, and what nodes need, depends on the kOps version that last updated the cluster", kopsDocs,
 		"pass --kops-version, or check kops-version.txt in the state store"},
 	{"MU104", Low, kops137, cluster.None, "the spec has DNS mode None, but it was never applied",
@@ -119,7 +119,7 @@ var rules = []Rule{
 	{"MU203", High, newNodes, cluster.Hybrid, "a role lacks permissions that its nodes need",
 		"a node that lacks a permission at boot does not join, and a running node stops working correctly", kopsRepo + "pull/15145",
 		"grant the missing permissions, and keep them until all nodes that need them are replaced"},
-	{"MU204", Low, nil, Stays, "some permissions could not be evaluated",
+	{"MU204", Low, nil, Unresolved, "some permissions could not be evaluated",
 		"a policy that was not evaluated may allow anything", kopsRepo + "pull/18354",
 		"allow Muster to read the attached policies, or check them with muster iam audit"},
 	{"MU205", Medium, nil, cluster.Hybrid, "workers can read the state store",
@@ -128,7 +128,7 @@ var rules = []Rule{
 	{"MU206", High, nil, cluster.Hybrid, "cloud credentials are in the workers' user data",
 		"every pod that can reach the instance metadata service can read the user data, and old launch templates keep a copy", kopsRepo + "pull/18354",
 		"migrate to None, then delete the old launch templates and rotate the credentials"},
-	{"MU207", High, nil, Stays, "workers have role bindings that kOps does not revoke",
+	{"MU207", High, nil, Unresolved, "workers have role bindings that kOps does not revoke",
 		"on GCE and Azure, kOps 1.36 stops granting these roles to workers but leaves existing bindings in place", kopsRepo + "releases/tag/v1.36.0",
 		"remove the binding yourself once no worker uses gossip"},
 
@@ -144,10 +144,10 @@ var rules = []Rule{
 	{"MU313", Medium, nil, cluster.None, "gossip ports are open to workers that do not use gossip",
 		"a compromised worker can still change the control plane's gossip records", kopsRepo + "pull/18245",
 		"the migration to None closes ports 3993 and 3998-4000; close them yourself only if the cluster stays hybrid"},
-	{"MU314", Critical, nil, Stays, "gossip ports are open to the internet",
+	{"MU314", Critical, nil, Unresolved, "gossip ports are open to the internet",
 		"anyone can change the address of api.internal on every node", kopsRepo + "issues/18240",
 		"allow ports 3993 and 3998-4000 only from the cluster's nodes, now"},
-	{"MU315", Medium, nil, Stays, "kops-controller is open to the internet",
+	{"MU315", Medium, nil, Unresolved, "kops-controller is open to the internet",
 		"kops-controller reads requests of any size and rate before it authenticates them, and on some clouds an instance ID is enough to authenticate", kopsRepo + "pull/18307",
 		"allow port 3988 only from the cluster's nodes and load balancer; on GCE, kOps opens it to spec.kubernetesApiAccess"},
 	{"MU320", High, nil, cluster.None, "gossip has records that do not belong to the cluster",
@@ -156,10 +156,10 @@ var rules = []Rule{
 	{"MU321", High, nil, cluster.None, "/etc/hosts has stale addresses",
 		"clients fail or time out on a stale address before they try a working one, and kOps never removes it", kopsRepo + "issues/6610",
 		"restart protokube on all nodes at the same time, or let muster-agent or muster-peer manage the entries"},
-	{"MU322", High, newNodes, Stays, "nodes have outdated load balancer addresses",
+	{"MU322", High, newNodes, Unresolved, "nodes have outdated load balancer addresses",
 		"a node gets the addresses once, at boot, and loses the API when the last of them stops working", kopsRepo + "issues/18461",
 		"update the cluster with kOps, so that the launch templates get the current addresses, then replace the nodes"},
-	{"MU323", Medium, nil, Stays, "dns-controller is still installed",
+	{"MU323", Medium, nil, Unresolved, "dns-controller is still installed",
 		"without protokube dns-controller crashes, so the cluster fails validation and rolling updates stop", kopsRepo + "pull/18567",
 		"apply the add-ons of kOps 1.36, or delete the Deployment kube-system/dns-controller"},
 	{"MU324", Low, nil, cluster.None, "Cilium uses a copy of /etc/hosts",
@@ -168,16 +168,16 @@ var rules = []Rule{
 	{"MU325", Medium, nil, cluster.None, "pods use a copy of /etc/hosts",
 		"a host-network pod gets a copy of /etc/hosts when it starts, and keeps the old address after a control-plane node is replaced", kopsRepo + "issues/18461",
 		"mount the node's /etc/hosts into the pods, or restart them after each control-plane replacement"},
-	{"MU326", High, moves, Stays, "scripts or pods depend on protokube",
+	{"MU326", High, migrationStages, Unresolved, "scripts or pods depend on protokube",
 		"migrated nodes have no protokube, and a hook that fails can keep a node from joining", kopsRepo + "pull/18658",
 		"remove the dependency on protokube before you migrate"},
 	{"MU327", High, nil, cluster.None, "a node has no working API address in /etc/hosts",
 		"the node looks up api.internal only in /etc/hosts, so it loses the API when its last open connection closes", kopsRepo + "issues/5743",
 		"add a line with the address of an API server or the load balancer and the name api.internal.CLUSTER to kOps's block in /etc/hosts, then check protokube's log"},
-	{"MU328", High, moves, cluster.None, "DNS names depend on dns-controller",
+	{"MU328", High, migrationStages, cluster.None, "DNS names depend on dns-controller",
 		"nodes and host-network pods resolve these names only through gossip, so migrated nodes cannot resolve them", kopsRepo + "issues/18240",
 		"before you migrate, add a record for the name to a hosted zone or to CoreDNS, and check that its clients resolve it there"},
-	{"MU329", Low, nil, Stays, "kube-system has objects left over from gossip",
+	{"MU329", Low, nil, Unresolved, "kube-system has objects left over from gossip",
 		"kOps neither deletes nor updates them, so they keep the addresses of control-plane nodes that no longer exist", kopsRepo + "issues/18240",
 		"check that none of your workloads uses them, and remove them with kubectl"},
 
@@ -185,10 +185,10 @@ var rules = []Rule{
 		"protokube contains weaveworks/mesh (last changed in November 2019) and a fork of memberlist without the fixes of July 2026", kopsRepo + "pull/18653",
 		"migrate to None, which removes protokube; muster audit --node lists the affected binaries on a node"},
 
-	{"MU501", Critical, newNodes, Stays, "a new node would not join",
+	{"MU501", Critical, newNodes, Unresolved, "a new node would not join",
 		"running nodes look healthy, but the next instance that is launched never becomes a Node", kopsRepo + "issues/18461",
 		"fix this before any node is replaced or added; muster explain MU501 has the fix for each cause"},
-	{"MU502", High, newNodes, Stays, "it is unknown whether a new node would join",
+	{"MU502", High, newNodes, Unresolved, "it is unknown whether a new node would join",
 		"a requirement that could not be checked may not be met", kopsRepo + "issues/18461",
 		"give the audit access to what it could not read; muster iam operator-policy prints the AWS permissions"},
 	{"MU503", Critical, kops137, cluster.Hybrid, "a reboot would make a running node lose the API, at once or later",
@@ -197,7 +197,7 @@ var rules = []Rule{
 	{"MU504", Low, nil, cluster.Hybrid, "it is unknown whether a running node would reach the API after a reboot",
 		"a requirement that could not be checked may not be met", kopsRepo + "pull/15145",
 		"give the audit access to what it could not read; with --kubeconfig it reads cloud-init's log on a node"},
-	{"MU505", High, nodesAndMoves, Stays, "a load balancer port has no healthy target",
+	{"MU505", High, newNodesAndMigration, Unresolved, "a load balancer port has no healthy target",
 		"nodes need both the API server and kops-controller, and each port has its own health check", kopsRepo + "issues/10139",
 		"find out why the targets of that port fail the health check"},
 	{"MU506", High, nil, cluster.Hybrid, "cloud-init rewrites /etc/hosts at every boot",
@@ -207,89 +207,89 @@ var rules = []Rule{
 	{"MU601", High, nil, cluster.None, "the API uses a Classic Load Balancer",
 		"on AWS, hybrid and None need an NLB; the replacement causes some minutes of API downtime for external clients, and needs a new kubeconfig and new certificates", kopsRepo + "pull/14499",
 		"the plan replaces it with an NLB; announce some minutes of API downtime for kubectl and CI, which then need a new kubeconfig"},
-	{"MU602", High, moves, Stays, "the API has no load balancer",
+	{"MU602", High, migrationStages, Unresolved, "the API has no load balancer",
 		"kOps accepts None without a load balancer, but then gives workers no API address", kopsRepo + "issues/14711",
 		"pass one of two flags to muster plan: --create-balancer adds a load balancer, --endpoints list installs muster-agent instead"},
-	{"MU603", Medium, nil, Stays, "the cluster has only one control-plane node",
+	{"MU603", Medium, nil, Unresolved, "the cluster has only one control-plane node",
 		"the API is down for some minutes whenever that node is replaced", kopsRepo + "issues/18240",
 		"announce the API downtime, or first grow the control plane and etcd to three nodes"},
-	{"MU604", High, noneAndLater, Stays, "the cluster has instance groups of role APIServer",
+	{"MU604", High, noneAndLater, Unresolved, "the cluster has instance groups of role APIServer",
 		"kOps does not support that role in DNS mode None", kopsRepo + "issues/18240",
 		"add control-plane capacity, and delete these instance groups before you migrate"},
-	{"MU605", Medium, kops137, Stays, "the spec has gossip fields",
+	{"MU605", Medium, kops137, Unresolved, "the spec has gossip fields",
 		"kOps 1.37 refuses these fields, even if they are empty", kopsRepo + "pull/18601",
 		"delete the fields once no node uses gossip"},
-	{"MU606", Medium, nil, Stays, "Terraform manages the cluster's resources",
+	{"MU606", Medium, nil, Unresolved, "Terraform manages the cluster's resources",
 		"kops reconcile does not support Terraform, and kOps up to 1.36.2 leaves the API addresses out of the Terraform that it generates, so new workers cannot join", kopsRepo + "pull/18789",
 		"plan with muster plan --via terraform, and run muster patch terraform DIR before each terraform apply"},
-	{"MU607", High, noneAndLater, Stays, "the spec is not compatible with DNS mode None",
+	{"MU607", High, noneAndLater, Unresolved, "the spec is not compatible with DNS mode None",
 		"kOps either refuses the spec, or accepts it and creates nodes that cannot reach the API", kopsDocs,
 		"change the field that the finding names"},
-	{"MU608", Critical, moves, cluster.None, "kOps 1.36 removes credentials that workers need",
+	{"MU608", Critical, migrationStages, cluster.None, "kOps 1.36 removes credentials that workers need",
 		"without a load balancer workers still use gossip, which needs cloud credentials that kOps 1.36 no longer gives them on this cloud", kopsRepo + "pull/18354",
 		"add spec.api.loadBalancer before you upgrade kOps"},
-	{"MU609", High, nodesAndMoves, Stays, "the load balancer terminates TLS",
+	{"MU609", High, newNodesAndMigration, Unresolved, "the load balancer terminates TLS",
 		"with sslCertificate, port 443 serves a certificate that kubelets do not trust, and does not pass on their client certificates", kopsRepo + "blob/v1.36.2/docs/cluster_spec.md",
 		"remove sslCertificate, update the cluster with its current kOps, and export the kubeconfig again"},
 
-	{"MU700", High, []Stage{ToNone}, Stays, "no safe plan exists",
+	{"MU700", High, []Stage{ToNone}, Unresolved, "no safe plan exists",
 		"every order of steps would put nodes at risk", kopsRepo + "issues/18240",
 		"run muster plan for the details"},
-	{specRefused, High, movesAndLater, Stays, "kOps refuses the spec",
+	{specRefused, High, migrationAndLater, Unresolved, "kOps refuses the spec",
 		"a migration is also an upgrade to kOps 1.36, and stops halfway if kops update cluster fails", "https://kops.sigs.k8s.io/releases/1.36-notes/",
 		"change the field that the finding names"},
-	{specBreaks, High, movesAndLater, Stays, "nodes or add-ons break after the upgrade",
+	{specBreaks, High, migrationAndLater, Unresolved, "nodes or add-ons break after the upgrade",
 		"kOps accepts the spec, so the error shows only on a new node", "https://kops.sigs.k8s.io/releases/1.36-notes/",
 		"change the field that the finding names"},
-	{"MU704", High, moves, Stays, "a Kubernetes version change is pending",
+	{"MU704", High, migrationStages, Unresolved, "a Kubernetes version change is pending",
 		"a migration applies the whole spec and replaces workers first, so their kubelets would be newer than the API server", "https://kubernetes.io/releases/version-skew-policy/",
 		"apply the version first with the kOps that last updated the cluster, or revert it"},
-	{"MU705", Low, nil, Stays, "the spec has unapplied changes",
+	{"MU705", Low, nil, Unresolved, "the spec has unapplied changes",
 		"every update applies the whole spec, so a migration rolls these changes out, too", kopsDocs + "operations/updates_and_upgrades/",
 		"if they are not intended, revert them with kops edit"},
-	{"MU706", High, moves, Stays, "kOps or Kubernetes is too old to migrate",
+	{"MU706", High, migrationStages, Unresolved, "kOps or Kubernetes is too old to migrate",
 		"kOps 1.36 refuses Kubernetes before 1.31, and each older kOps runs only a few versions of Kubernetes", kopsDocs + "operations/updates_and_upgrades/",
 		"follow the upgrade path that muster audit cluster prints"},
-	{"MU707", High, []Stage{ToHybrid, ToNone, ToKops137}, Stays, "an instance group's image cannot boot",
+	{"MU707", High, []Stage{ToHybrid, ToNone, ToKops137}, Unresolved, "an instance group's image cannot boot",
 		"the migration replaces every instance, and a control-plane node is terminated before its replacement boots", kopsRepo + "blob/v1.36.2/docs/operations/images.md",
 		"set spec.image to a supported image, then update the cluster and roll the instance group with its current kOps"},
-	{"MU710", High, moves, Stays, "a PodDisruptionBudget blocks a drain",
+	{"MU710", High, migrationStages, Unresolved, "a PodDisruptionBudget blocks a drain",
 		"a migration drains every node that it replaces, and stops at a pod that cannot be evicted", "https://kubernetes.io/docs/tasks/run-application/configure-pdb/",
 		"add a replica, or relax the budget"},
-	{"MU711", High, moves, Stays, "too few free IP addresses",
+	{"MU711", High, migrationStages, Unresolved, "too few free IP addresses",
 		"a worker's replacement is launched before the worker is terminated, and a new NLB needs 8 addresses in each subnet", "https://docs.aws.amazon.com/elasticloadbalancing/latest/network/availability-zones.html",
 		"free up addresses, or use other subnets"},
-	{"MU712", Medium, nil, Stays, "no recent etcd backup",
+	{"MU712", Medium, nil, Unresolved, "no recent etcd backup",
 		"the migration replaces every control-plane node, and only a backup restores etcd if a volume or the quorum is lost", kopsDocs + "operations/etcd_backup_restore_encryption/",
 		"find out why etcd-manager takes none: kubectl -n kube-system logs -l k8s-app=etcd-manager-main --tail=200"},
-	{"MU713", High, moves, Stays, "suspended scaling processes",
+	{"MU713", High, migrationStages, Unresolved, "suspended scaling processes",
 		"a migration terminates instances, and relies on their Auto Scaling group to replace them", "https://docs.aws.amazon.com/autoscaling/ec2/userguide/as-suspend-resume-processes.html",
 		"resume the processes, and remove them from spec.suspendProcesses"},
-	{"MU714", Medium, nil, Stays, "the cluster does not validate",
+	{"MU714", Medium, nil, Unresolved, "the cluster does not validate",
 		"a migration replaces no working node while validation fails, and stops after --join-timeout", kopsDocs + "cli/kops_validate_cluster/",
 		"fix what kops validate cluster reports, or exempt a pod from the run's validation with --ignore-pod NAMESPACE/NAME"},
-	{"MU715", High, moves, Stays, "every node of an instance group is cordoned",
+	{"MU715", High, migrationStages, Unresolved, "every node of an instance group is cordoned",
 		"a migration runs a pod on one schedulable node of each worker instance group to verify that it can reach the API", "https://kubernetes.io/docs/concepts/architecture/nodes/#manual-node-administration",
 		"uncordon one of its nodes (kubectl uncordon NODE), or scale the group to zero"},
 
-	{"MU720", High, moves, Stays, "a Karpenter group cannot be migrated as it is",
+	{"MU720", High, migrationStages, Unresolved, "a Karpenter group cannot be migrated as it is",
 		"Karpenter launches nodes from a copy of kOps's nodeup script; unless Muster can replace that copy, new nodes do not join after the update", kopsDocs + "operations/karpenter/",
 		"see muster explain MU720"},
-	{"MU721", High, moves, Stays, "instances that Muster cannot replace",
+	{"MU721", High, migrationStages, Unresolved, "instances that Muster cannot replace",
 		"every node has to be replaced; a node that still uses gossip loses the API when the control plane is replaced", kopsDocs + "instance_groups/",
 		"move their pods to an instance group with an Auto Scaling group, and remove them for the migration"},
 
-	{objectMissing, Critical, nodesAndMoves, Stays, "the state store lacks an object that nodes read at boot",
+	{objectMissing, Critical, newNodesAndMigration, Unresolved, "the state store lacks an object that nodes read at boot",
 		"running nodes look healthy, but the replacement of a control-plane node would not boot", kopsDocs + "boot-sequence/",
 		"write the object again, or restore it"},
-	{addonMismatch, High, moves, Stays, "an add-on manifest does not match the bootstrap channel",
+	{addonMismatch, High, migrationStages, Unresolved, "an add-on manifest does not match the bootstrap channel",
 		"the control plane records the channel's hash whichever manifest it applied, and then never applies the right one", kopsDocs + "contributing/addons/",
 		"write the channel and its manifests together, then have the add-ons applied again"},
-	{addonNotApplied, High, nil, Stays, "the add-ons in the cluster differ from those in the state store",
+	{addonNotApplied, High, nil, Unresolved, "the add-ons in the cluster differ from those in the state store",
 		"the control plane has recorded them as applied, so no update of this kOps release changes them", kopsDocs + "contributing/addons/",
 		"remove the add-ons' annotations from the namespace kube-system"},
 
-	{specReverted, Critical, movesAndLater, Stays, "the spec was reverted after a migration",
+	{specReverted, Critical, migrationAndLater, Unresolved, "the spec was reverted after a migration",
 		"the next kops update cluster undoes the migration, whatever it is run for", kopsDocs + "gossip/",
 		"restore the spec, also in git or in terraform-provider-kops, before the next update"},
 }

@@ -179,11 +179,11 @@ func ids(r Report) []string {
 	return slices.Compact(all)
 }
 
-// outlooks returns ID, Blocks and GoneAfter of all findings, without duplicates.
+// outlooks returns ID, Blocks and ResolvedBy of all findings, without duplicates.
 func outlooks(r Report) []string {
 	var all []string
 	for _, f := range r.Findings {
-		all = append(all, fmt.Sprintf("%s %s %s", f.ID, f.Blocks, f.GoneAfter))
+		all = append(all, fmt.Sprintf("%s %s %s", f.ID, f.Blocks, f.ResolvedBy))
 	}
 	slices.Sort(all)
 	return slices.Compact(all)

@@ -62,15 +62,15 @@ func TestVerdictsOnRealClusters(t *testing.T) {
 	}
 }
 
-// TestFindingsOfARealClusterAreGoneAfterTheirTopology compares the same cluster as kOps
+// TestFindingsOfARealClusterAreResolvedByTheirDNSMode compares the same cluster as kOps
 // built it in gossip, in hybrid and in None.
-func TestFindingsOfARealClusterAreGoneAfterTheirTopology(t *testing.T) {
+func TestFindingsOfARealClusterAreResolvedByTheirDNSMode(t *testing.T) {
 	before := Run(sample(t, "gossip-1.35"), nil)
 	hybrid, none := ids(Run(sample(t, "hybrid-1.36"), nil)), ids(Run(sample(t, "none-1.36"), nil))
 	for _, f := range before.Findings {
 		inHybrid, inNone := slices.Contains(hybrid, f.ID), slices.Contains(none, f.ID)
-		if want := f.GoneAfter == cluster.None; inHybrid != want || inNone != (f.GoneAfter == Stays) {
-			t.Errorf("%s is said to be gone after %s; there in hybrid: %v, in none: %v", f.ID, f.GoneAfter, inHybrid, inNone)
+		if want := f.ResolvedBy == cluster.None; inHybrid != want || inNone != (f.ResolvedBy == Unresolved) {
+			t.Errorf("%s is said to be gone after %s; there in hybrid: %v, in none: %v", f.ID, f.ResolvedBy, inHybrid, inNone)
 		}
 	}
 }

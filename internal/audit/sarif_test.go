@@ -41,7 +41,7 @@ func TestSARIFIsWhatTheStandardRequires(t *testing.T) {
 	all := audit.Awkward()
 	for _, rule := range audit.Rules() {
 		f := audit.AddFinding(&all, rule.ID, "nodes", "as seen")
-		f.Blocks, f.GoneAfter = audit.NewNodes, audit.Stays
+		f.Blocks, f.ResolvedBy = audit.NewNodes, audit.Unresolved
 	}
 	for name, r := range map[string]audit.Report{"all findings": all, "an awkward report": audit.Awkward(), "nothing found": audit.Run(audit.Healthy(), nil)} {
 		t.Run(name, func(t *testing.T) {

@@ -22,7 +22,7 @@ type Successor struct {
 // Successor evaluates the next instance of a group: the links of its first boot, and its image under the nodeup that its launch
 // template downloads. Of [Input.Inspection] it uses Images and OSImages.
 func (in Input) Successor(g cloud.Group) (s Successor) {
-	for _, l := range in.firstBoot(g).Evidence {
+	for _, l := range in.evaluateFirstBoot(g).Evidence {
 		switch l.State {
 		case Broken:
 			s.Problems = append(s.Problems, l.Name+": "+l.Detail)

@@ -14,7 +14,7 @@ import (
 // AppliedRelease returns the kOps release whose rules the cluster's nodes follow, and the evidence; from is empty if
 // there is none. kOps writes kops-version.txt before it changes anything else, so after a partial update the workers'
 // launch templates are more reliable.
-func (in Input) Applied() (r kops.Release, from string) {
+func (in Input) AppliedRelease() (r kops.Release, from string) {
 	if version := in.templatesVersion(); version != "" {
 		if r, err := kops.ParseRelease(version); err == nil {
 			return r, "launch templates of kOps " + version
@@ -52,13 +52,13 @@ func (in Input) templatesVersion() string {
 // DNSMode returns the DNS mode of the cluster's nodes, according to their launch templates and the node configurations
 // in the state store. Setting or removing None in the spec does not count until an update has applied it, and hybrid
 // does not count while every worker gossips.
-func (in Input) Topology() cluster.Topology {
-	if in.noneIsReverted() {
+func (in Input) DNSMode() cluster.Topology {
+	if in.isNoneReverted() {
 		return cluster.None
 	}
-	r, _ := in.Applied()
+	r, _ := in.AppliedRelease()
 	spec := *in.Spec
-	if in.noneIsAhead() {
+	if in.isNoneUnapplied() {
 		spec.DNSType = cluster.DNSPrivate // that of gossip clusters, whatever the type
 	}
 	t := spec.Topology(r)
@@ -70,24 +70,24 @@ func (in Input) Topology() cluster.Topology {
 
 // DNSModeBefore136 returns the DNS mode that the cluster has if a kOps before 1.36 last updated it. It is empty unless
 // the version is unknown and 1.36 would choose another mode.
-func (in Input) TopologyBefore136() cluster.Topology {
-	_, from := in.Applied()
-	if t := in.Spec.Topology(kops.Release135); from == "" && in.Version == "" && !in.noneIsAhead() && t != in.Spec.Topology(kops.Release136) {
+func (in Input) DNSModeBefore136() cluster.Topology {
+	_, from := in.AppliedRelease()
+	if t := in.Spec.Topology(kops.Release135); from == "" && in.Version == "" && !in.isNoneUnapplied() && t != in.Spec.Topology(kops.Release136) {
 		return t
 	}
 	return ""
 }
 
-func (in Input) assumed() []string {
-	r, from := in.Applied()
+func (in Input) assumptions() []string {
+	r, from := in.AppliedRelease()
 	if from != "" || in.Version != "" {
 		return nil
 	}
-	if in.gossips() && in.pathTo(upgrade.MigrationMinimum()) != nil {
+	if in.usesGossip() && in.upgradePathTo(upgrade.MigrationMinimum()) != nil {
 		return nil // the upgrade path says which kOps it assumes
 	}
 	text := "kOps " + r.String() + " last updated the cluster"
-	if in.TopologyBefore136() != "" {
+	if in.DNSModeBefore136() != "" {
 		text += " (with kOps " + kops.Release136.String() + " the DNS mode would be " + ModeName(in.Spec.Topology(kops.Release136)) + ")"
 	}
 	return []string{text + "; if not, pass --kops-version"}
@@ -95,7 +95,7 @@ func (in Input) assumed() []string {
 
 // isNoneUnapplied reports whether the spec has None while the control plane's node configuration, which kOps rewrites
 // in the first step of the migration, still has gossip.
-func (in Input) noneIsAhead() bool {
+func (in Input) isNoneUnapplied() bool {
 	return in.Store != nil && in.Spec.UsesNoneDNS() && cluster.IsGossipName(in.Spec.Name) &&
 		slices.ContainsFunc(in.Spec.GroupsOf(cluster.RoleControlPlane), func(g cluster.Group) bool { return in.Store.NodeConfigs[g.Name].Gossip })
 }
@@ -111,7 +111,7 @@ func (in Input) allWorkersGossip() bool {
 		if g.Role != cluster.RoleNode {
 			continue
 		}
-		for _, b := range bootsOf(g) {
+		for _, b := range bootConfigsOf(g) {
 			b = cmp.Or(b, g.Template.Boot)
 			if some = true; bootconfig.Path(b) != cloud.BootGossip {
 				return false
@@ -122,8 +122,8 @@ func (in Input) allWorkersGossip() bool {
 }
 
 // usesGossip reports whether the DNS mode is gossip or hybrid.
-func (in Input) gossips() bool {
-	t := in.Topology()
+func (in Input) usesGossip() bool {
+	t := in.DNSMode()
 	return t == cluster.Gossip || t == cluster.Hybrid
 }
 

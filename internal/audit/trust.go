@@ -18,12 +18,12 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// certificate evaluates whether kops-controller's certificate has the name that the
+// evaluateCertificate evaluates whether kops-controller's certificate has the name that the
 // node verifies.
-func (c *chain) certificate() {
+func (c *bootCheck) evaluateCertificate() {
 	if !c.usesController() || len(c.boot.Servers) == 0 {
-		if !c.controlPlane() {
-			c.add(LinkHandshake, Unseen, "gossip and kops-controller can be checked only from inside the cluster's network")
+		if !c.runsAPIServer() {
+			c.addLink(LinkHandshake, Unobservable, "gossip and kops-controller can be checked only from inside the cluster's network")
 		}
 		return
 	}
@@ -32,45 +32,45 @@ func (c *chain) certificate() {
 		return // the endpoints are broken already
 	}
 	if c.boot.CA == "" && c.boot.CAHash == "" {
-		c.add(LinkCertificate, Broken, "the user data has no CA certificate, so the node cannot verify kops-controller")
+		c.addLink(LinkCertificate, Broken, "the user data has no CA certificate, so the node cannot verify kops-controller")
 		return
 	}
 	want := cmp.Or(c.boot.TLSServerName, u.Hostname())
 	if at, ok := c.probedAt(u); ok {
-		c.served(at, want)
+		c.evaluateServedCertificate(at, want)
 		return
 	}
 	// It is issued for one name (kOps 1.36.2, nodeup/pkg/model/kops_controller.go).
 	if own := kops.ControllerPrefix + c.in.Spec.Name; c.boot.TLSServerName != "" && !strings.EqualFold(want, own) {
-		c.add(LinkCertificate, Broken, "kOps issues kops-controller's certificate for %s, but the node expects %s", own, want)
+		c.addLink(LinkCertificate, Broken, "kOps issues kops-controller's certificate for %s, but the node expects %s", own, want)
 		return
 	}
 	if _, isAddr := serverAddr(c.boot.Servers[0]); isAddr && c.boot.TLSServerName == "" {
-		c.bareAddress(want)
+		c.evaluateAddressCertificate(want)
 		return
 	}
-	c.add(LinkCertificate, Unseen, "whether %s serves a certificate for %s can be checked only from inside the cluster's network", u.Host, want)
+	c.addLink(LinkCertificate, Unobservable, "whether %s serves a certificate for %s can be checked only from inside the cluster's network", u.Host, want)
 }
 
-// served evaluates a certificate that a probe has read, as the node would.
-func (c *chain) served(at, want string) {
+// evaluateServedCertificate evaluates a certificate that a probe has read, as the node would.
+func (c *bootCheck) evaluateServedCertificate(at, want string) {
 	names, leaf := c.in.Probes.TLSNames[at], c.in.Probes.Leaves[at]
 	switch now := c.in.Now; {
 	case !slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(strings.TrimSuffix(n, "."), want) }):
-		c.add(LinkCertificate, Broken, "the certificate of %s is for %s, but the node expects %s", at, strings.Join(names, ", "), want)
+		c.addLink(LinkCertificate, Broken, "the certificate of %s is for %s, but the node expects %s", at, strings.Join(names, ", "), want)
 	case leaf != nil && now.After(leaf.NotAfter):
-		c.add(LinkCertificate, Broken, "the certificate of %s expired at %s; a control-plane node gets a new one when it is replaced", at, leaf.NotAfter.UTC().Format(time.RFC3339))
+		c.addLink(LinkCertificate, Broken, "the certificate of %s expired at %s; a control-plane node gets a new one when it is replaced", at, leaf.NotAfter.UTC().Format(time.RFC3339))
 	case leaf != nil && now.Before(leaf.NotBefore):
-		c.add(LinkCertificate, Broken, "the certificate of %s is not valid before %s; check the clocks of the control plane and of this machine", at, leaf.NotBefore.UTC().Format(time.RFC3339))
-	case leaf != nil && c.boot.CA != "" && !issuedBy(leaf, c.boot.CA, now):
-		c.add(LinkCertificate, Broken, "the certificate of %s is not signed by a valid CA in the user data", at)
+		c.addLink(LinkCertificate, Broken, "the certificate of %s is not valid before %s; check the clocks of the control plane and of this machine", at, leaf.NotBefore.UTC().Format(time.RFC3339))
+	case leaf != nil && c.boot.CA != "" && !isIssuedBy(leaf, c.boot.CA, now):
+		c.addLink(LinkCertificate, Broken, "the certificate of %s is not signed by a valid CA in the user data", at)
 	default:
-		c.add(LinkCertificate, Holds, "the certificate of %s is valid for %s", at, want)
+		c.addLink(LinkCertificate, Satisfied, "the certificate of %s is valid for %s", at, want)
 	}
 }
 
-// issuedBy reports whether a client that trusts the CAs of a PEM text accepts a certificate.
-func issuedBy(leaf *x509.Certificate, cas string, now time.Time) bool {
+// isIssuedBy reports whether a client that trusts the CAs of a PEM text accepts a certificate.
+func isIssuedBy(leaf *x509.Certificate, cas string, now time.Time) bool {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(cas))
 	_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now})
@@ -78,7 +78,7 @@ func issuedBy(leaf *x509.Certificate, cas string, now time.Time) bool {
 }
 
 // probedAt returns the HOST:PORT at which a server's certificate was read, if it was.
-func (c *chain) probedAt(u *url.URL) (at string, ok bool) {
+func (c *bootCheck) probedAt(u *url.URL) (at string, ok bool) {
 	if c.in.Probes == nil {
 		return "", false
 	}
@@ -99,11 +99,11 @@ func (c *chain) probedAt(u *url.URL) (at string, ok bool) {
 	return "", false
 }
 
-// bareAddress evaluates the certificate for a node that verifies an address. kOps up
+// evaluateAddressCertificate evaluates the certificate for a node that verifies an address. kOps up
 // to 1.35 gives workers addresses without a server name, and relies on certificates
 // that contain the addresses. A 1.36 control plane is not told its load balancer's
 // addresses on AWS, Azure, GCE and OpenStack, so its certificates lack them.
-func (c *chain) bareAddress(want string) {
+func (c *bootCheck) evaluateAddressCertificate(want string) {
 	without := slices.Contains([]cluster.Cloud{cluster.AWS, cluster.Azure, cluster.GCE, cluster.OpenStack}, c.in.Spec.Cloud)
 	var generations []cloud.Generation // of control-plane instances, where the template is of 1.36
 	for _, g := range c.in.Cloud.Groups {
@@ -119,46 +119,46 @@ func (c *chain) bareAddress(want string) {
 	}
 	switch {
 	case without && slices.Contains(generations, cloud.GenerationNew):
-		c.add(LinkCertificate, Broken, "the node expects a certificate for the address %s, but the certificates of a kOps 1.36 control plane contain no addresses", want)
+		c.addLink(LinkCertificate, Broken, "the node expects a certificate for the address %s, but the certificates of a kOps 1.36 control plane contain no addresses", want)
 		return
 	case without && slices.Contains(generations, cloud.GenerationUnknown):
-		c.add(LinkCertificate, Undecided, "the node expects a certificate for the address %s, and it is unknown whether the control plane already runs kOps 1.36, whose certificates contain no addresses", want)
+		c.addLink(LinkCertificate, Undecided, "the node expects a certificate for the address %s, and it is unknown whether the control plane already runs kOps 1.36, whose certificates contain no addresses", want)
 		return
 	}
-	c.add(LinkCertificate, Unseen, "whether the certificate contains the address %s can be checked only from inside the cluster's network", want)
+	c.addLink(LinkCertificate, Unobservable, "whether the certificate contains the address %s can be checked only from inside the cluster's network", want)
 }
 
-// permissions evaluates whether the node has the permissions that its boot path needs.
-func (c *chain) permissions() {
+// evaluatePermissions evaluates whether the node has the permissions that its boot path needs.
+func (c *bootCheck) evaluatePermissions() {
 	name := c.group.Template.Permissions
-	role, ok := c.in.role(name)
+	role, ok := c.in.findRole(name)
 	switch {
 	case c.group.Role == cluster.RoleAPIServer:
-		c.add(LinkPermissions, Unseen, "Muster does not know which permissions a node of role %s needs", cluster.RoleAPIServer)
+		c.addLink(LinkPermissions, Unobservable, "Muster does not know which permissions a node of role %s needs", cluster.RoleAPIServer)
 		return
-	case c.controlPlane() && c.in.Spec.Cloud != cluster.AWS:
-		c.add(LinkPermissions, Unseen, "Muster does not know which permissions a control-plane node needs on %s", c.in.Spec.Cloud)
+	case c.runsAPIServer() && c.in.Spec.Cloud != cluster.AWS:
+		c.addLink(LinkPermissions, Unobservable, "Muster does not know which permissions a control-plane node needs on %s", c.in.Spec.Cloud)
 		return
 	case c.in.Spec.Cloud != cluster.AWS:
-		c.otherPermissions(role, ok)
+		c.evaluateNonAWSPermissions(role, ok)
 		return
 	}
 	if !ok {
-		c.noRole(name)
+		c.addMissingRoleLink(name)
 		return
 	}
-	why, missing := c.in.gap(cloud.GapPermissions, name)
+	why, missing := c.in.gapReason(cloud.GapPermissions, name)
 	if missing && len(role.Policies) == 0 {
-		c.add(LinkPermissions, Undecided, "%s: %s", name, why)
+		c.addLink(LinkPermissions, Undecided, "%s: %s", name, why)
 		return
 	}
 	held, err := iam.PoliciesOf(role)
 	if err != nil {
-		c.add(LinkPermissions, Undecided, "%v", err)
+		c.addLink(LinkPermissions, Undecided, "%v", err)
 		return
 	}
 	var granted, open []string
-	for _, n := range iam.Needs(c.terms(held)) {
+	for _, n := range iam.Needs(c.iamTerms(held)) {
 		if !n.Boot || c.live && n.Caller == "nodeup" {
 			continue
 		}
@@ -167,7 +167,7 @@ func (c *chain) permissions() {
 			granted = append(granted, n.Actions...)
 		case policy.NotSubset:
 			if len(role.Managed) == 0 && !missing {
-				c.add(LinkPermissions, Broken, "%s does not allow %s: %s %s", name, strings.Join(n.Actions, ", "), n.Caller, n.Why)
+				c.addLink(LinkPermissions, Broken, "%s does not allow %s: %s %s", name, strings.Join(n.Actions, ", "), n.Caller, n.Why)
 				return
 			}
 			open = append(open, n.Actions...)
@@ -177,28 +177,28 @@ func (c *chain) permissions() {
 	}
 	switch {
 	case len(open) > 0:
-		c.add(LinkPermissions, Undecided, "%s: whether it allows %s depends on policies or conditions that could not be evaluated", name, strings.Join(open, ", "))
+		c.addLink(LinkPermissions, Undecided, "%s: whether it allows %s depends on policies or conditions that could not be evaluated", name, strings.Join(open, ", "))
 	case len(granted) == 0:
-		c.add(LinkPermissions, Holds, "no permission is needed")
+		c.addLink(LinkPermissions, Satisfied, "no permission is needed")
 	default:
-		c.add(LinkPermissions, Holds, "%s allows %s", name, strings.Join(granted, ", "))
+		c.addLink(LinkPermissions, Satisfied, "%s allows %s", name, strings.Join(granted, ", "))
 	}
 }
 
-func (c *chain) noRole(name string) {
-	if why, absent := c.in.absent(cloud.GapPermissions, name); absent && c.in.Spec.Cloud == cluster.AWS {
-		c.add(LinkPermissions, Broken, "instance profile %s: %s", name, why)
+func (c *bootCheck) addMissingRoleLink(name string) {
+	if why, absent := c.in.absenceReason(cloud.GapPermissions, name); absent && c.in.Spec.Cloud == cluster.AWS {
+		c.addLink(LinkPermissions, Broken, "instance profile %s: %s", name, why)
 		return
 	}
-	why, missing := c.in.gap(cloud.GapPermissions, name)
+	why, missing := c.in.gapReason(cloud.GapPermissions, name)
 	if !missing {
 		why = "the launch template's role was not read"
 	}
-	c.add(LinkPermissions, Undecided, "%s", why)
+	c.addLink(LinkPermissions, Undecided, "%s", why)
 }
 
 // iamTerms returns the IAM terms of the node's boot path, which may belong to an earlier DNS mode than the cluster's.
-func (c *chain) terms(held []policy.Policy) iam.Terms {
+func (c *bootCheck) iamTerms(held []policy.Policy) iam.Terms {
 	release, _ := c.in.release()
 	if r, err := kops.ParseRelease(c.boot.KopsVersion); err == nil {
 		release = r
@@ -209,7 +209,7 @@ func (c *chain) terms(held []policy.Policy) iam.Terms {
 		State: c.boot.StateStore(), Spec: c.in.Manifest.Permissions,
 	}
 	t.Spec.ServiceAccounts = true // no node waits for add-ons to join
-	if c.controlPlane() {
+	if c.runsAPIServer() {
 		t.Role = cluster.RoleControlPlane
 	} else if c.path == cloud.BootGossip {
 		t.Topology = cluster.Gossip
@@ -217,40 +217,40 @@ func (c *chain) terms(held []policy.Policy) iam.Terms {
 	return t
 }
 
-// otherPermissions evaluates what gossiping workers need on clouds other than AWS,
+// evaluateNonAWSPermissions evaluates what gossiping workers need on clouds other than AWS,
 // and kOps 1.36 removes.
-func (c *chain) otherPermissions(role cloud.Role, known bool) {
+func (c *bootCheck) evaluateNonAWSPermissions(role cloud.Role, known bool) {
 	switch {
 	case c.path != cloud.BootGossip:
-		c.add(LinkPermissions, Holds, "no permission is needed to reach kops-controller")
+		c.addLink(LinkPermissions, Satisfied, "no permission is needed to reach kops-controller")
 	case c.in.Spec.Cloud == cluster.GCE || c.in.Spec.Cloud == cluster.Azure:
 		if !known {
-			c.noRole(c.group.Template.Permissions)
+			c.addMissingRoleLink(c.group.Template.Permissions)
 			return
 		}
-		c.bindings(role)
+		c.evaluateRoleBindings(role)
 	default:
-		c.credentials()
+		c.evaluateCredentials()
 	}
 }
 
-// bindings evaluates the roles bound for gossiping workers on GCE and Azure.
-func (c *chain) bindings(role cloud.Role) {
+// evaluateRoleBindings evaluates the roles bound for gossiping workers on GCE and Azure.
+func (c *bootCheck) evaluateRoleBindings(role cloud.Role) {
 	if len(role.Bindings) == 0 {
-		c.add(LinkPermissions, Broken, "the workers have no role binding, but gossip needs to list instances and read the state store")
+		c.addLink(LinkPermissions, Broken, "the workers have no role binding, but gossip needs to list instances and read the state store")
 		return
 	}
 	all := strings.Join(role.Bindings, ", ")
-	held, err := iam.CompareRole(c.in.Spec.Cloud, role, c.terms(nil))
+	held, err := iam.CompareRole(c.in.Spec.Cloud, role, c.iamTerms(nil))
 	if err != nil {
-		c.add(LinkPermissions, Undecided, "%v", err)
+		c.addLink(LinkPermissions, Undecided, "%v", err)
 		return
 	}
 	if !slices.ContainsFunc(held.Holdings, func(h iam.Holding) bool { return h.Caller == "protokube" }) {
-		c.add(LinkPermissions, Undecided, "it is unknown whether %s allows protokube to list instances", all)
+		c.addLink(LinkPermissions, Undecided, "it is unknown whether %s allows protokube to list instances", all)
 		return
 	}
-	c.add(LinkPermissions, Holds, "%s", all)
+	c.addLink(LinkPermissions, Satisfied, "%s", all)
 }
 
 // seedCredentials are the prefixes of the environment variables with which protokube
@@ -259,12 +259,12 @@ var seedCredentials = map[cluster.Cloud]string{
 	cluster.DigitalOcean: "DIGITALOCEAN_", cluster.Hetzner: "HCLOUD_", cluster.OpenStack: "OS_", cluster.Scaleway: "SCW_",
 }
 
-// credentials evaluates the secrets in the user-data of gossiping workers.
-func (c *chain) credentials() {
+// evaluateCredentials evaluates the secrets in the user-data of gossiping workers.
+func (c *bootCheck) evaluateCredentials() {
 	prefix := seedCredentials[c.in.Spec.Cloud]
 	if !slices.ContainsFunc(c.boot.Credentials, func(name string) bool { return strings.HasPrefix(name, prefix) }) {
-		c.add(LinkPermissions, Broken, "the user data has no cloud credentials, but gossip needs them to list servers")
+		c.addLink(LinkPermissions, Broken, "the user data has no cloud credentials, but gossip needs them to list servers")
 		return
 	}
-	c.add(LinkPermissions, Holds, "credentials in the user data: %s", strings.Join(c.boot.Credentials, ", "))
+	c.addLink(LinkPermissions, Satisfied, "credentials in the user data: %s", strings.Join(c.boot.Credentials, ", "))
 }

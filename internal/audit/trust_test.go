@@ -40,10 +40,10 @@ func TestAServedCertificateIsJudgedAsANodeWould(t *testing.T) {
 		name, ca string
 		later    time.Duration
 		want     State
-		says     string
+		wantText string
 	}{
-		{"valid", ca, time.Hour, Holds, "is valid for"},
-		{"while the CA is rotated", other + ca, time.Hour, Holds, "is valid for"},
+		{"valid", ca, time.Hour, Satisfied, "is valid for"},
+		{"while the CA is rotated", other + ca, time.Hour, Satisfied, "is valid for"},
 		{"expired", ca, 25 * time.Hour, Broken, "expired at 2026-12-02T12:00:00Z"},
 		{"issued by a clock that is ahead", ca, -time.Hour, Broken, "check the clocks"},
 		{"of another CA", other, time.Hour, Broken, "not signed by a valid CA"},
@@ -51,8 +51,8 @@ func TestAServedCertificateIsJudgedAsANodeWould(t *testing.T) {
 		in := healthy()
 		in.Now, nodes(&in).Template.Boot.CA = now.Add(tt.later), tt.ca
 		in.Probes.Leaves = map[string]*x509.Certificate{lbAddr.String() + ":3988": leaf}
-		if got := groupNamed(t, Run(in, nil), workers).Link(LinkCertificate); got.State != tt.want || !strings.Contains(got.Detail, tt.says) {
-			t.Errorf("%s: %+v; want %s, %q", tt.name, got, tt.want, tt.says)
+		if got := groupNamed(t, Run(in, nil), workers).Link(LinkCertificate); got.State != tt.want || !strings.Contains(got.Detail, tt.wantText) {
+			t.Errorf("%s: %+v; want %s, %q", tt.name, got, tt.want, tt.wantText)
 		}
 	}
 }

@@ -26,9 +26,9 @@ func unknownReleaseDetail(version string) string {
 	return fmt.Sprintf("Muster knows what nodes of kOps %s to %s need, but not those of %s", kops.Release134, kops.Release137, humanize.Short(version))
 }
 
-// doubtRelease makes the verdict unknown if the rules of a version are not known, because the links were evaluated by those of
+// markUnknownRelease makes the verdict unknown if the rules of a version are not known, because the links were evaluated by those of
 // another release. A role of kOps 1.21, for example, lacks kms:GenerateRandom, which nodeup calls only since 1.22.
-func (c *chain) doubtRelease(version string) (doubted bool) {
+func (c *bootCheck) markUnknownRelease(version string) (doubted bool) {
 	if !isUnknownRelease(version) {
 		return false
 	}
@@ -43,8 +43,8 @@ func (c *chain) doubtRelease(version string) (doubted bool) {
 	return true
 }
 
-// unknownRelease replaces the findings that [joinability] and [rebootFindings] have for each instance group by one for the cluster.
-func unknownRelease(in Input, r *Report) {
+// mergeUnknownReleaseFindings replaces the findings that [checkJoinability] and [checkReboots] have for each instance group by one for the cluster.
+func mergeUnknownReleaseFindings(in Input, r *Report) {
 	if in.Cloud == nil || !isUnknownRelease(in.Version) {
 		return
 	}
@@ -54,11 +54,11 @@ func unknownRelease(in Input, r *Report) {
 	r.addFinding("MU502", in.Spec.Name, "%s", unknownReleaseDetail(in.Version)).Next = in.unknownReleaseAdvice()
 }
 
-// unknownNeeds reports what a role of workers is allowed to read, but not what it lacks or has in excess.
-func unknownNeeds(in Input, r *Report, role cloud.Role, terms iam.Terms) {
+// checkRoleOfUnknownRelease reports what a role of workers is allowed to read, but not what it lacks or has in excess.
+func checkRoleOfUnknownRelease(in Input, r *Report, role cloud.Role, terms iam.Terms) {
 	r.addFinding("MU204", role.Name, "Muster does not know which permissions the nodes of kOps %s need", humanize.Short(in.Version)).Next = in.unknownReleaseAdvice()
 	if in.Spec.Cloud == cluster.AWS {
-		readPermissions(in, r, role, terms)
+		checkExcessReadAccess(in, r, role, terms)
 	}
 }
 

@@ -23,8 +23,8 @@ func TestVerdictsOnAnUnknownReleaseAreUnknown(t *testing.T) {
 		in.Version = version
 		r := Run(in, nil)
 		for _, g := range r.Groups {
-			if g.Joinable != Unknown || !strings.Contains(g.Deciding(), "not those of "+version) {
-				t.Errorf("kOps %s: %s: got %s (%s), want unknown because of the release", version, g.Name, g.Joinable, g.Deciding())
+			if g.Joinable != Unknown || !strings.Contains(g.DecidingReason(), "not those of "+version) {
+				t.Errorf("kOps %s: %s: got %s (%s), want unknown because of the release", version, g.Name, g.Joinable, g.DecidingReason())
 			}
 			for _, b := range g.Reboots {
 				if b.Joinable != Unknown {

@@ -12,19 +12,19 @@ import (
 // upgradeChecks find what a migration runs into apart from DNS: it also upgrades kOps, applies the whole spec, and replaces
 // every instance.
 var upgradeChecks = []func(Input, *Report){
-	revertedSpec,
-	specDifferences,
-	karpenterGroups,
-	otherManagers,
-	inspectionGaps,
-	oldVersions,
-	pendingKubernetesVersion,
-	unappliedChanges,
+	checkRevertedSpec,
+	checkSpecCompatibility,
+	checkKarpenterGroups,
+	checkOtherManagers,
+	reportInspectionGaps,
+	checkOldVersions,
+	checkPendingKubernetesVersion,
+	checkUnappliedChanges,
 	checkImages,
-	bootObjects,
-	addonManifests,
-	staleAddons,
-	runChecks,
+	checkBootObjects,
+	checkAddonManifests,
+	checkStaleAddons,
+	checkRunPreconditions,
 }
 
 // Inspection holds what only the checks of the upgrade need, and a run therefore does not read again and again. A part that
@@ -60,7 +60,7 @@ type Upgrade struct {
 // CheckUpgrade runs only the checks that decide whether a migration to a DNS mode can start.
 func CheckUpgrade(in Input, to cluster.Topology) Upgrade {
 	r := in.newReport()
-	r.run(in, nil, upgradeChecks)
+	r.runChecks(in, nil, upgradeChecks)
 	blockers := slices.DeleteFunc(r.Findings, func(f Finding) bool { return !f.BlocksMigrationTo(to) })
 	return Upgrade{Blockers: blockers, Expect: r.Expect, NotChecked: r.NotChecked}
 }
@@ -71,12 +71,12 @@ func (f Finding) BlocksMigrationTo(to cluster.Topology) bool {
 	return blocksAll && to != cluster.Gossip || f.Blocks == ToNone && to == cluster.None
 }
 
-func (r *Report) expect(topic, format string, args ...any) {
+func (r *Report) addExpectation(topic, format string, args ...any) {
 	r.Expect = append(r.Expect, Expectation{Topic: topic, Text: fmt.Sprintf(format, args...)})
 }
 
-// notChecked names something that can stop the upgrade and could not be checked.
-func (r *Report) notChecked(format string, args ...any) {
+// addNotChecked names something that can stop the upgrade and could not be checked.
+func (r *Report) addNotChecked(format string, args ...any) {
 	r.NotChecked = append(r.NotChecked, fmt.Sprintf(format, args...))
 }
 
@@ -85,8 +85,8 @@ func (in Input) updateCommands() string {
 	return strings.Join(in.Manifest.Spec.UpdateCommands(in.Spec.Name), " && ")
 }
 
-func inspectionGaps(in Input, r *Report) {
+func reportInspectionGaps(in Input, r *Report) {
 	for _, line := range gapLines(in.Inspection.Gaps) {
-		r.notChecked("%s", line)
+		r.addNotChecked("%s", line)
 	}
 }

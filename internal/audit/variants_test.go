@@ -81,7 +81,7 @@ func TestRealClustersWithOneThingChanged(t *testing.T) {
 			if diff := cmp.Diff(tt.loses, loses); diff != "" {
 				t.Errorf("findings that go away (-want +got):\n%s", diff)
 			}
-			if fails := len(r.Open(High)) > 0; fails != tt.fails {
+			if fails := len(r.UnacceptedFindings(High)) > 0; fails != tt.fails {
 				t.Errorf("ends with findings: %v; want %v", fails, tt.fails)
 			}
 		})
@@ -100,7 +100,7 @@ func TestWhatKopsGrantsIsEnough(t *testing.T) {
 				t.Fatal(err)
 			}
 			terms := iam.Terms{
-				Role: role.Roles[0], Topology: in.Topology(), Release: release, Cluster: in.Spec.Name,
+				Role: role.Roles[0], Topology: in.DNSMode(), Release: release, Cluster: in.Spec.Name,
 				State: "kops-state/" + in.Spec.Name, Partition: iam.PartitionOf(held), Region: "us-east-1", Spec: in.Manifest.Permissions,
 			}
 			got, err := iam.CompareRole(in.Spec.Cloud, role, terms)

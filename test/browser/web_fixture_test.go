@@ -47,7 +47,7 @@ func newEstate(t testing.TB, clusters int) *estate {
 			Name: fmt.Sprintf("%s-%03d.k8s.local", team, i), Store: e.store.URL(), Labels: map[string]string{"team": team},
 			Cloud: cluster.AWS, Topology: cluster.Gossip, KopsVersion: "1.35.2", Standing: inventory.CanGo,
 			Cost:      &inventory.Cost{Replaced: 4 + i%23, Minutes: 60 + i%23*6},
-			Readiness: &audit.Readiness{Release: kops.Release137, InTheWay: []string{"the DNS mode is gossip, which kOps 1.37 refuses"}},
+			Readiness: &audit.Readiness{Release: kops.Release137, Blockers: []string{"the DNS mode is gossip, which kOps 1.37 refuses"}},
 			Findings:  []audit.Finding{finding("MU201", "ec2:DescribeInstances on *", audit.Nothing), finding("MU101", "the name ends in .k8s.local", audit.ToKops137)},
 			NotSeen:   []string{"the nodes' hosts blocks"},
 		}

@@ -35,13 +35,13 @@ func decide(f Facts) decision {
 	for group, c := range f.NodeConfigs {
 		in.Store.NodeConfigs[group] = audit.NodeConfig{Hash: c.Hash, Gossip: c.Gossip}
 	}
-	release, from := in.Applied()
-	d := decision{topology: string(in.Topology()), release: release, known: from != ""}
+	release, from := in.AppliedRelease()
+	d := decision{topology: string(in.DNSMode()), release: release, known: from != ""}
 	if d.known {
 		reasons = append(reasons, from)
 	}
 	d.why = strings.Join(reasons, ", ")
-	if before := in.TopologyBefore136(); before != "" {
+	if before := in.DNSModeBefore136(); before != "" {
 		d.why += fmt.Sprintf("; %s with kOps %s, %s with kOps %s", before, kops.Release135, f.Spec.Topology(kops.Release136), kops.Release136)
 		d.topology = unknown
 	}

@@ -351,7 +351,7 @@ func balancer(on cluster.Cloud, lb cloud.LoadBalancer) LoadBalancer {
 		out.Addresses = append(out.Addresses, a.String())
 	}
 	for _, l := range lb.Listeners {
-		one := Listener{Port: l.Port, What: service(l.Port), EndsTLS: audit.EndsTLS(on, l), Check: l.Check, Healthy: l.Healthy(), Targets: len(l.Targets)}
+		one := Listener{Port: l.Port, What: service(l.Port), EndsTLS: audit.TerminatesTLS(on, l), Check: l.Check, Healthy: l.Healthy(), Targets: len(l.Targets)}
 		if l.Targets == nil || one.Healthy == 0 && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.Health == cloud.TargetUnknown || t.Health == "" }) {
 			one.Targets = -1
 		}
@@ -365,11 +365,11 @@ func (d *Description) setAttention(f Facts) {
 	add := func(format string, args ...any) { d.Attention = append(d.Attention, fmt.Sprintf(format, args...)) }
 	for _, g := range f.Verdicts {
 		if g.Joinable == audit.DoesNotJoin {
-			add("%s: no new node can join: %s", g.Name, g.Deciding())
+			add("%s: no new node can join: %s", g.Name, g.DecidingReason())
 		}
 		for _, r := range g.Reboots {
 			if r.Joinable == audit.DoesNotJoin {
-				add("%s: %d %s %s would lose the API at a reboot: %s", g.Name, len(r.Instances), r.Age(), plural(len(r.Instances), "node"), r.Deciding())
+				add("%s: %d %s %s would lose the API at a reboot: %s", g.Name, len(r.Instances), r.Age(), plural(len(r.Instances), "node"), r.DecidingReason())
 			}
 		}
 	}

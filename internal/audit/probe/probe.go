@@ -89,7 +89,7 @@ func (p *prober) name(ctx context.Context, host string) {
 	var dns *net.DNSError
 	switch {
 	case err == nil:
-	case errors.As(err, &dns) && dns.IsNotFound && p.in.Topology() != cluster.Private:
+	case errors.As(err, &dns) && dns.IsNotFound && p.in.DNSMode() != cluster.Private:
 		addrs = nil
 	default:
 		p.gap("name", host, "does not resolve from this machine: "+err.Error())

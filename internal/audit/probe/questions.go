@@ -32,7 +32,7 @@ func questions(in audit.Input) (names []string, servers []server) {
 	if in.Cloud == nil {
 		return nil, nil
 	}
-	hosted := in.Topology() == cluster.Public || in.Topology() == cluster.Private
+	hosted := in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private
 	// A resolver does not know the names of a gossip cluster.
 	known := func(host string) bool { return hosted || !belowDomain(in.Spec.Name, host) }
 	for _, b := range boots(in.Cloud) {

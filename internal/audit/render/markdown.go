@@ -15,7 +15,7 @@ import (
 // Markdown returns the report as a page: blockers, what to expect, verdicts, findings, what was not checked.
 func Markdown(r audit.Report) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", cell(r.Cluster), audit.ModeName(r.Topology), cell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
+	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", cell(r.Cluster), audit.ModeName(r.DNSMode), cell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
 	fmt.Fprintf(&b, "%s\n\n", r.Verdict())
 	var blockers, expect []string
 	for _, f := range r.Blockers() {
@@ -29,10 +29,10 @@ func Markdown(r audit.Report) string {
 	writeList(&b, "What to expect", expect)
 	b.WriteString("## Would a new node join?\n\n| instance group | verdict | boot method | reason |\n|---|---|---|---|\n")
 	for _, g := range r.Groups {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", cell(g.Name), g.Joinable, g.Path, cell(g.Deciding()))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", cell(g.Name), g.Joinable, g.Path, cell(g.DecidingReason()))
 		for _, re := range g.Reboots {
 			fmt.Fprintf(&b, "| %s | after a reboot: %s | %s | %s |\n",
-				cell(fmt.Sprintf("%s of launch template version %s", humanize.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, cell(re.Deciding()))
+				cell(fmt.Sprintf("%s of launch template version %s", humanize.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, cell(re.DecidingReason()))
 		}
 	}
 	b.WriteString("\n## Findings\n\n")
@@ -43,11 +43,11 @@ func Markdown(r audit.Report) string {
 	}
 	for _, f := range r.Findings {
 		severity, removed := string(f.Severity), "yes"
-		if f.GoneAfter == audit.Stays {
+		if f.ResolvedBy == audit.Unresolved {
 			removed = "no"
 		}
 		if f.Accepted != nil {
-			severity += ", accepted until " + f.Accepted.Last() + ": " + f.Accepted.Reason
+			severity += ", accepted until " + f.Accepted.LastDay() + ": " + f.Accepted.Reason
 		}
 		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s. %s. | %s | %s | %s |\n", f.ID, f.Link, cell(severity), cell(f.Subject), cell(f.Observed), cell(f.Why), f.Blocks, removed, cell(f.Next))
 	}

@@ -49,10 +49,10 @@ func result(r audit.Report, rules []sarifRule, f audit.Finding) sarifResult {
 		Level: level(f.Severity), Message: sarifText{f.Observed + ". " + f.Why + ". Next: " + f.Next + "."},
 		Locations:    []sarifLocation{{Logical: []sarifLogical{{Name: f.Subject, FullName: r.Cluster + "/" + f.Subject, Kind: "resource"}}}},
 		Fingerprints: map[string]string{"finding/v1": r.Cluster + "/" + f.ID + "/" + f.Subject},
-		Properties:   map[string]string{"severity": string(f.Severity), "blocks": string(f.Blocks), "goneAfter": string(f.GoneAfter)},
+		Properties:   map[string]string{"severity": string(f.Severity), "blocks": string(f.Blocks), "goneAfter": string(f.ResolvedBy)},
 	}
 	if a := f.Accepted; a != nil {
-		out.Suppressions = []sarifSuppression{{Kind: "external", Status: "accepted", Justification: a.Reason + " (until " + a.Last() + ")"}}
+		out.Suppressions = []sarifSuppression{{Kind: "external", Status: "accepted", Justification: a.Reason + " (until " + a.LastDay() + ")"}}
 	}
 	return out
 }

@@ -14,7 +14,7 @@ func TestHostsKeyOfCoreDNSIsALeftoverOnlyIfKopsWroteIt(t *testing.T) {
 		"already removed":      {`{` + byKops + `, "data": {"Corefile": ""}}`, ""},
 	} {
 		found, err := Leftovers(t.Context(), fakeAPI{"api/v1/namespaces/kube-system/services": list(""), "api/v1/namespaces/kube-system/configmaps/coredns": tt.configMap})
-		if err != nil || (len(found) == 1) != (tt.want != "") || tt.want != "" && !strings.HasPrefix(found[0].Removal("kubectl"), tt.want) {
+		if err != nil || (len(found) == 1) != (tt.want != "") || tt.want != "" && !strings.HasPrefix(found[0].RemovalAdvice("kubectl"), tt.want) {
 			t.Errorf("%s: %+v, %v; want %q", name, found, err, tt.want)
 		}
 	}

@@ -218,7 +218,7 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 	}
 	var failing []audit.Finding
 	if o.failOn != "none" && unseen == nil { // else the exit code is 1
-		failing = r.Open(audit.Severity(o.failOn))
+		failing = r.UnacceptedFindings(audit.Severity(o.failOn))
 	}
 	if err := printAudit(s, r, o, explainExitCode(failing, o.failOn)); err != nil {
 		return err
@@ -242,7 +242,7 @@ func explainExitCode(failing []audit.Finding, failOn string) string {
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
 	outlook := "These are not blockers, and the migration removes them."
-	switch remains := slices.ContainsFunc(failing, func(f audit.Finding) bool { return f.GoneAfter == audit.Stays }); {
+	switch remains := slices.ContainsFunc(failing, func(f audit.Finding) bool { return f.ResolvedBy == audit.Unresolved }); {
 	case len(ids) == 1 && remains:
 		outlook = "It is not a blocker."
 	case len(ids) == 1:
@@ -279,10 +279,10 @@ func printAudit(s console.Streams, r audit.Report, o auditOptions, exitNote stri
 
 // nextCommands returns what to type next: an explanation of the first blocker, or else the plan.
 func nextCommands(r audit.Report, o auditOptions) []string {
-	switch blockers, open := r.Blockers(), r.Open(audit.Info); {
+	switch blockers, open := r.Blockers(), r.UnacceptedFindings(audit.Info); {
 	case len(blockers) > 0:
 		return []string{"muster explain " + blockers[0].ID}
-	case r.Topology == cluster.Gossip || r.Topology == cluster.Hybrid:
+	case r.DNSMode == cluster.Gossip || r.DNSMode == cluster.Hybrid:
 		return []string{o.planTo(cluster.None)}
 	case len(open) > 0:
 		return []string{"muster explain " + open[0].ID}

@@ -65,7 +65,7 @@ func (o termsOptions) facts(in *audit.Input) (f iam.Facts, err error) {
 	if err != nil {
 		return f, console.Usagef("the state store has no kOps version that Muster knows; pass --kops-version: %w", err)
 	}
-	f = in.Permissions()
+	f = in.PermissionFacts()
 	f.Release = release
 	if o.topology != "" {
 		if f.Topology, err = cluster.ParseTopology(o.topology); err != nil {

@@ -34,7 +34,7 @@ func printReadiness(s console.Streams, r readiness, o auditOptions) {
 			console.PrintAdvice(s.Out, s.Width(), fmt.Sprintf("%-10s", label), text)
 		}
 	}
-	list("blocker", r.InTheWay...)
+	list("blocker", r.Blockers...)
 	list("unknown", r.Unknown...)
 	list("expect", "DNS mode after the update: "+r.Becomes)
 	for _, e := range r.Expect {

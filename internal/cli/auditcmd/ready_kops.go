@@ -46,13 +46,13 @@ func (r *readiness) askKops(ctx context.Context, kops *kopsbin.Kops, in audit.In
 		return ctx.Err()
 	case errors.As(err, &refused):
 		r.Ready, r.Plan = false, r.planDespiteRefusal()
-		r.InTheWay = append(r.InTheWay, fmt.Sprintf("kOps %s refuses the spec: %s", kops.Version, refused.Reason))
+		r.Blockers = append(r.Blockers, fmt.Sprintf("kOps %s refuses the spec: %s", kops.Version, refused.Reason))
 	case err != nil:
 		r.Ready = false
 		r.Unknown = append(r.Unknown, fmt.Sprintf("whether kOps %s accepts the spec: %v", kops.Version, err))
 	default:
 		edits, _ := in.UnappliedChanges() // the report names an incomplete list
-		migrates := in.Spec.Topology(r.Release) != in.Topology()
+		migrates := in.Spec.Topology(r.Release) != in.DNSMode()
 		r.KopsPreview = new(preview.Sort(resources, preview.Causes{Kops: kops.Version, LastKops: in.Version, Migrates: migrates, Edits: edits}))
 	}
 	return nil

@@ -20,13 +20,13 @@ func auditTable(s console.Streams, r audit.Report, o auditOptions, exitNote stri
 	for _, f := range r.Findings {
 		switch {
 		case f.IsBlocker():
-		case f.GoneAfter == audit.Stays:
+		case f.ResolvedBy == audit.Unresolved:
 			remaining = append(remaining, f)
 		default:
 			removed = append(removed, f)
 		}
 	}
-	page.linef("%s   %s   kOps %s   Kubernetes %s   %s", r.Cluster, audit.ModeName(r.Topology), cmp.Or(r.KopsVersion, "unknown"),
+	page.linef("%s   %s   kOps %s   Kubernetes %s   %s", r.Cluster, audit.ModeName(r.DNSMode), cmp.Or(r.KopsVersion, "unknown"),
 		console.Cell(cmp.Or(r.KubernetesVersion, "unknown")), r.Cloud)
 	page.linef("%s", r.Verdict())
 	printBlockers(page, s.Width(), r)
@@ -61,10 +61,10 @@ var joinWords = map[audit.Joinable]string{audit.Joins: "yes", audit.DoesNotJoin:
 func verdictRows(groups []audit.Group) (rows [][]string) {
 	alike := len(groups) > 1
 	for _, g := range groups {
-		alike = alike && len(g.Reboots) == 0 && g.Joinable == groups[0].Joinable && g.Deciding() == groups[0].Deciding()
-		rows = append(rows, []string{g.Name, joinWords[g.Joinable], g.Deciding()})
+		alike = alike && len(g.Reboots) == 0 && g.Joinable == groups[0].Joinable && g.DecidingReason() == groups[0].DecidingReason()
+		rows = append(rows, []string{g.Name, joinWords[g.Joinable], g.DecidingReason()})
 		for _, re := range g.Reboots {
-			rows = append(rows, []string{"  reboot of " + humanize.Count(len(re.Instances), re.Age()+" node"), joinWords[re.Joinable], re.Deciding()})
+			rows = append(rows, []string{"  reboot of " + humanize.Count(len(re.Instances), re.Age()+" node"), joinWords[re.Joinable], re.DecidingReason()})
 		}
 	}
 	if alike {
@@ -89,7 +89,7 @@ func groupSimilar(clusterName string, findings []audit.Finding) (all []similarFi
 		subject := f.Subject
 		if f.Accepted != nil {
 			f.Severity = accepted
-			f.Observed += fmt.Sprintf(" (accepted until %s: %s)", f.Accepted.Last(), f.Accepted.Reason)
+			f.Observed += fmt.Sprintf(" (accepted until %s: %s)", f.Accepted.LastDay(), f.Accepted.Reason)
 		}
 		f.Subject, f.Accepted = "", nil
 		i, seen := at[f]

@@ -15,14 +15,14 @@ import (
 // TestAnAuditWithManyFindingsFitsAPage: no line is wider than the page, findings that
 // differ in whom they are about alone are one, and nobody is left out.
 func TestAnAuditWithManyFindingsFitsAPage(t *testing.T) {
-	r := audit.Report{Cluster: "atlas.k8s.local", Topology: cluster.Gossip, Cloud: cluster.AWS}
+	r := audit.Report{Cluster: "atlas.k8s.local", DNSMode: cluster.Gossip, Cloud: cluster.AWS}
 	for i := range 40 {
 		name := fmt.Sprintf("nodes-of-a-team-with-a-long-name-%02d", i)
 		v := audit.Verdict{Joinable: audit.DoesNotJoin, Evidence: []audit.Link{{Name: "endpoints", State: audit.Broken, Detail: strings.Repeat("a word ", 40)}}}
 		r.Groups = append(r.Groups, audit.Group{Name: name, Verdict: v, Reboots: []audit.Reboot{{Version: "1", Instances: []string{"i-1", "i-2"}, Verdict: v}}})
-		r.Findings = append(r.Findings, audit.Finding{ID: "MU501", Severity: audit.Critical, Subject: name, Observed: "same", Blocks: audit.NewNodes, GoneAfter: audit.Stays, Why: strings.Repeat("why so ", 40), Next: strings.Repeat("what to do ", 20)})
+		r.Findings = append(r.Findings, audit.Finding{ID: "MU501", Severity: audit.Critical, Subject: name, Observed: "same", Blocks: audit.NewNodes, ResolvedBy: audit.Unresolved, Why: strings.Repeat("why so ", 40), Next: strings.Repeat("what to do ", 20)})
 	}
-	r.Findings = append(r.Findings, audit.Finding{ID: "MU310", Severity: audit.High, Subject: r.Cluster, Observed: "no password", Blocks: audit.Nothing, GoneAfter: cluster.None,
+	r.Findings = append(r.Findings, audit.Finding{ID: "MU310", Severity: audit.High, Subject: r.Cluster, Observed: "no password", Blocks: audit.Nothing, ResolvedBy: cluster.None,
 		Accepted: &audit.Acceptance{Reason: "closed", Until: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)}})
 	r.Unknown = []string{strings.Repeat("not seen ", 30)}
 	var out bytes.Buffer
@@ -58,10 +58,10 @@ func TestAcceptedFindingsAreCountedApart(t *testing.T) {
 
 func TestExitCodeWithoutABlockerIsExplained(t *testing.T) {
 	removed := func(id string) audit.Finding {
-		return audit.Finding{ID: id, Severity: audit.High, Blocks: audit.Nothing, GoneAfter: cluster.None}
+		return audit.Finding{ID: id, Severity: audit.High, Blocks: audit.Nothing, ResolvedBy: cluster.None}
 	}
-	remaining := audit.Finding{ID: "MU207", Severity: audit.High, Blocks: audit.Nothing, GoneAfter: audit.Stays}
-	blocker := audit.Finding{ID: "MU602", Severity: audit.High, Blocks: audit.ToHybrid, GoneAfter: audit.Stays}
+	remaining := audit.Finding{ID: "MU207", Severity: audit.High, Blocks: audit.Nothing, ResolvedBy: audit.Unresolved}
+	blocker := audit.Finding{ID: "MU602", Severity: audit.High, Blocks: audit.ToHybrid, ResolvedBy: audit.Unresolved}
 	for _, tt := range []struct {
 		failing []audit.Finding
 		want    string

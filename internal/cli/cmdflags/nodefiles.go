@@ -90,7 +90,7 @@ func (n NodeFiles) AddTo(in *audit.Input) error {
 	if n.cluster != "" && n.cluster != in.Spec.Name {
 		return console.Usagef("--gossip: the file is from cluster %s, not %s", n.cluster, in.Spec.Name)
 	}
-	in.Overlay = n.overlay
+	in.Mesh = n.overlay
 	for _, id := range slices.Sorted(maps.Keys(n.hosts)) {
 		if err := checkOrigin(n.hosts[id], id, in); err != nil {
 			return err

@@ -51,15 +51,15 @@ func compareVerdicts(t *testing.T, m console.Manifest, version string) {
 	if refused := rehearsal.Refusal(); (refused != "") != (found.Refused != nil) {
 		t.Errorf("the plan's refusal is %+v, the rehearsal's %q", found.Refused, refused)
 	}
-	if from := found.Problem.From; from != audited.Topology || found.Refused == nil && from != rehearsal.Start() {
-		t.Errorf("audit sees %s, the plan begins in %s, the rehearsal in %s", audited.Topology, from, rehearsal.Start())
+	if from := found.Problem.From; from != audited.DNSMode || found.Refused == nil && from != rehearsal.Start() {
+		t.Errorf("audit sees %s, the plan begins in %s, the rehearsal in %s", audited.DNSMode, from, rehearsal.Start())
 	}
 	for _, said := range audited.Assumed {
 		if assumed := rehearsal.Evidence().Assumed; !strings.HasPrefix(said, assumed[0]) {
 			t.Errorf("audit takes %q for granted, the rehearsal %q", said, assumed)
 		}
 	}
-	if ready := audit.ReadyFor(in, audited, kops.Release137); len(ready.InTheWay) == 0 && len(found.Steps) > 0 {
+	if ready := audit.ReadyFor(in, audited, kops.Release137); len(ready.Blockers) == 0 && len(found.Steps) > 0 {
 		t.Errorf("nothing is in the way of 1.37, and the plan has %d steps", len(found.Steps))
 	}
 	ready := audit.ReadyFor(in, audited, kops.Release136)
@@ -74,10 +74,10 @@ func compareVerdicts(t *testing.T, m console.Manifest, version string) {
 	}
 	// Many of kOps's manifests name an image that it cannot boot, or too old a Kubernetes. No order of steps changes that.
 	isTooOld := func(line string) bool { return strings.Contains(line, "needs at least Kubernetes") }
-	if slices.ContainsFunc(ready.InTheWay, isTooOld) && found.Refused == nil && len(found.Steps) > 0 {
-		t.Errorf("blockers of 1.36: %q; but there is a plan", ready.InTheWay)
+	if slices.ContainsFunc(ready.Blockers, isTooOld) && found.Refused == nil && len(found.Steps) > 0 {
+		t.Errorf("blockers of 1.36: %q; but there is a plan", ready.Blockers)
 	}
-	aboutOrder := slices.DeleteFunc(ready.InTheWay, func(line string) bool { return strings.Contains(line, "MU707") || isTooOld(line) })
+	aboutOrder := slices.DeleteFunc(ready.Blockers, func(line string) bool { return strings.Contains(line, "MU707") || isTooOld(line) })
 	if plain.Safe() != (len(aboutOrder) == 0) {
 		t.Errorf("in the way of 1.36: %q; of a plain update plan says: %s", aboutOrder, plain.Text())
 	}

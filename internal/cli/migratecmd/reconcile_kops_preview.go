@@ -58,7 +58,7 @@ func (o *reconcileOptions) askKops(ctx context.Context, w io.Writer, cfg *reconc
 func refusalFinding(name, kopsVersion, reason string) audit.Finding {
 	rule, _ := audit.RuleOf(specRefused)
 	return audit.Finding{
-		ID: specRefused, Severity: rule.Severity, Title: rule.Title, Why: rule.Why, Link: rule.Link, Blocks: audit.ToNone, GoneAfter: audit.Stays,
+		ID: specRefused, Severity: rule.Severity, Title: rule.Title, Why: rule.Why, Link: rule.Link, Blocks: audit.ToNone, ResolvedBy: audit.Unresolved,
 		Subject:  name,
 		Observed: fmt.Sprintf("kOps %s refuses the spec: %s", kopsVersion, reason),
 		Next:     fmt.Sprintf("fix it with the kOps that last updated the cluster (for a field of the spec: kops edit cluster --name %s), and plan again", name),

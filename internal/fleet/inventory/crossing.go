@@ -21,7 +21,7 @@ type crossing struct {
 
 // planMigration plans as muster plan cluster does or, where that fails, from the spec alone as muster plan -f does.
 func (t *taker) cross(ctx context.Context, seen *observe.Cluster, in audit.Input) (way crossing) {
-	if is := in.Topology(); is == cluster.Public || is == cluster.Private {
+	if is := in.DNSMode(); is == cluster.Public || is == cluster.Private {
 		return way
 	}
 	problem, facts, err := seen.Problem(t.Ask)

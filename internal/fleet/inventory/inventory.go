@@ -177,7 +177,7 @@ func (t *taker) read(ctx context.Context, f folder) *result {
 		return nil
 	}
 	in := seen.Audit()
-	if !among(t.Select.topologies, in.Topology()) { // not earlier: the launch templates affect the DNS mode
+	if !among(t.Select.topologies, in.DNSMode()) { // not earlier: the launch templates affect the DNS mode
 		return nil
 	}
 	way := t.cross(ctx, seen, in)
@@ -197,7 +197,7 @@ func (t *taker) audit(ctx context.Context, in audit.Input, row *Row) {
 	}
 	in.Now = time.Now()
 	r := audit.Run(in, t.Accepted)
-	row.Cloud, row.Topology, row.KopsVersion = r.Cloud, r.Topology, r.KopsVersion
+	row.Cloud, row.Topology, row.KopsVersion = r.Cloud, r.DNSMode, r.KopsVersion
 	row.Findings, row.NotSeen = r.Findings, r.Unknown
 	if r.UpgradePath != nil {
 		row.UpgradeStages = len(r.UpgradePath.Stages)

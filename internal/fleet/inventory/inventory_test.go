@@ -178,7 +178,7 @@ func TestStandings(t *testing.T) {
 		"no plan for want of seeing more": {gossips, nil, refused("x"), Unknown},
 		"nothing to cross, and not ready": {gossips, nil, crossing{}, Stuck},
 	} {
-		row := Row{Findings: []audit.Finding{tt.finding}, Readiness: &audit.Readiness{InTheWay: []string{"gossip"}, Unknown: tt.unknown}}
+		row := Row{Findings: []audit.Finding{tt.finding}, Readiness: &audit.Readiness{Blockers: []string{"gossip"}, Unknown: tt.unknown}}
 		if got, why := row.judge(tt.way); got != tt.want || (why == "") != (got == CanGo) {
 			t.Errorf("%s: %s (%q); want %s", name, got, why, tt.want)
 		}

@@ -103,7 +103,7 @@ func (r Row) ReadyWord() string {
 	switch {
 	case r.Readiness != nil && r.Readiness.Ready:
 		return "yes"
-	case r.Readiness != nil && len(r.Readiness.InTheWay) > 0:
+	case r.Readiness != nil && len(r.Readiness.Blockers) > 0:
 		return "no"
 	}
 	return "unknown"
@@ -131,7 +131,7 @@ func (r Row) judge(way crossing) (Standing, string) {
 	case planned:
 		return CanGo, ""
 	}
-	return Stuck, cmp.Or(r.Readiness.InTheWay...)
+	return Stuck, cmp.Or(r.Readiness.Blockers...)
 }
 
 // nameBlocker names a cluster's first blocker, and the length of its upgrade path if it has one.

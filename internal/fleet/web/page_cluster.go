@@ -177,7 +177,7 @@ func (r *run) putGates(p *page.Page) {
 
 func (it item) putAudit(p *page.Page) {
 	p.Put(`<section id="audit"><h2>Audit <span>%s</span></h2><p>Ready for kOps %s: <b>%s</b></p>`, moment(it.audited), it.Readiness.Release, it.ReadyWord())
-	putList(p, slices.Concat(it.Readiness.InTheWay, it.Readiness.Unknown, []string{it.Error}))
+	putList(p, slices.Concat(it.Readiness.Blockers, it.Readiness.Unknown, []string{it.Error}))
 	p.Put(`<ul class="rows card">`)
 	for _, f := range it.Findings {
 		p.Put(`<li><b>%s %s</b>%s<small><bdi>%s</bdi>: %s</small>`, f.ID, f.Title, severityTag(f), f.Subject, f.Observed)

@@ -46,16 +46,16 @@ func (c *Cluster) readBootChain(ctx context.Context) (audit.BootChain, map[strin
 		}
 		objects, err := index.findBootObjects(ctx, g.Name)
 		if err != nil {
-			objects.Unread = humanize.Line(err.Error())
+			objects.ReadError = humanize.Line(err.Error())
 		}
-		if len(objects.Found)+len(objects.Missing)+len(objects.Elsewhere) > 0 || objects.Unread != "" {
+		if len(objects.Found)+len(objects.Missing)+len(objects.Elsewhere) > 0 || objects.ReadError != "" {
 			chain.Groups[g.Name] = objects
 		}
-		chain.Copy = strings.HasPrefix(c.store.URL(), "file://") && !strings.HasPrefix(c.configBase(g.Name), "file://")
+		chain.IsLocalCopy = strings.HasPrefix(c.store.URL(), "file://") && !strings.HasPrefix(c.configBase(g.Name), "file://")
 	}
 	manifests, err := c.compareAddons(ctx, &chain)
 	if err != nil {
-		chain.AddonsUnread = humanize.Line(err.Error())
+		chain.AddonsReadError = humanize.Line(err.Error())
 	}
 	return chain, manifests
 }
@@ -127,7 +127,7 @@ func (x objectIndex) findBootObjects(ctx context.Context, group string) (result 
 	base := x.cluster.configBase(group)
 	objects, err := audit.BootObjects(x.cluster.raw[group], base)
 	if err != nil {
-		result.Unread = err.Error()
+		result.ReadError = err.Error()
 	}
 	folder := strings.TrimRight(base, "/") + "/"
 	for _, o := range objects {
@@ -142,7 +142,7 @@ func (x objectIndex) findBootObjects(ctx context.Context, group string) (result 
 		}
 		switch {
 		case errors.Is(err, store.ErrDenied):
-			result.Unread = humanize.Line(err.Error())
+			result.ReadError = humanize.Line(err.Error())
 		case err != nil:
 			return result, err
 		case found:

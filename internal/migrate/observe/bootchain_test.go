@@ -149,7 +149,7 @@ func TestCompleteBootChainPassesAndIsNotReadByThePolledObservation(t *testing.T)
 	if n := st.reads.Load(); n != 0 {
 		t.Errorf("Stored and Look made %d reads of the boot chain", n)
 	}
-	if v, findings := auditBootChain(t, c, nil); v.Link(audit.LinkObjects).State != audit.Holds || findings != "" {
+	if v, findings := auditBootChain(t, c, nil); v.Link(audit.LinkObjects).State != audit.Satisfied || findings != "" {
 		t.Errorf("link %v, findings %q", v.Link(audit.LinkObjects), findings)
 	}
 	if v, why := c.NoLinkBroken(t.Context()); v != journal.Pass {
@@ -228,7 +228,7 @@ func TestPartialCopyOfAStateStoreRaisesNoAlarmForWhatItLeavesOut(t *testing.T) {
 		if id, _, _ := strings.Cut(findings, " "); id != want || strings.Contains(findings, keyset) || strings.Contains(findings, limitRangeKey) {
 			t.Errorf("want %q, got: %s", want, findings)
 		}
-		if l := v.Link(audit.LinkObjects); want == "" && l.State != audit.Unseen {
+		if l := v.Link(audit.LinkObjects); want == "" && l.State != audit.Unobservable {
 			t.Errorf("link %v", l)
 		}
 	}

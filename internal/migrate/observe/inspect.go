@@ -57,7 +57,7 @@ const GapWorkloads = "PodDisruptionBudgets and cluster validation"
 
 func (c *Cluster) noteUnreadWorkloads(_ context.Context, from Sources) {
 	switch {
-	case !c.Audit().MigrationAhead():
+	case !c.Audit().NeedsMigration():
 	case from.API == nil:
 		c.AddInspectionGap(GapWorkloads, "they need the cluster's API; pass --context")
 	case c.Cloud == nil:

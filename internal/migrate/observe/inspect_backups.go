@@ -25,7 +25,7 @@ const (
 )
 
 func (c *Cluster) inspectBackups(ctx context.Context, from Sources) {
-	if c.Audit().MigrationAhead() {
+	if c.Audit().NeedsMigration() {
 		backups, gaps := c.Backups(ctx, from.Store)
 		c.Inspection.Run.Backups, c.Inspection.Gaps = backups, append(c.Inspection.Gaps, gaps...)
 	}

@@ -12,7 +12,7 @@ import (
 
 // inspectSubnets reads the free addresses on AWS, the only cloud on which a replacement surges.
 func (c *Cluster) inspectSubnets(ctx context.Context, from Sources) {
-	if c.Spec.Cloud != cluster.AWS || !c.Audit().MigrationAhead() {
+	if c.Spec.Cloud != cluster.AWS || !c.Audit().NeedsMigration() {
 		return
 	}
 	const what = "free IP addresses"

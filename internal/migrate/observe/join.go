@@ -37,17 +37,17 @@ func (c *Cluster) checkChain(ctx context.Context) (verdict journal.Verdict, reas
 	for _, g := range in.Verdicts() {
 		switch {
 		case g.BrokenLink == audit.LinkObjects:
-			return journal.Fail, fmt.Sprintf("%s: %s; %s", g.Name, g.Link(g.BrokenLink).Detail, in.RestoreObjects(g.Name)), ""
+			return journal.Fail, fmt.Sprintf("%s: %s; %s", g.Name, g.Link(g.BrokenLink).Detail, in.RestoreObjectsAdvice(g.Name)), ""
 		case g.Joinable == audit.DoesNotJoin:
 			return journal.Fail, fmt.Sprintf("%s: %s: %s", g.Name, g.BrokenLink, g.Link(g.BrokenLink).Detail), ""
 		case g.Joinable == audit.Unknown && unknownLink == "":
-			unknownLink = g.Name + ": " + g.Deciding()
+			unknownLink = g.Name + ": " + g.DecidingReason()
 		}
 	}
 	if observed, next := in.AddonProblem(); observed != "" {
 		return journal.Fail, observed + "; " + next, ""
 	}
-	if why := in.Inspection.Boot.Unread(); why != "" {
+	if why := in.Inspection.Boot.ReadError(); why != "" {
 		return journal.Unknown, why, ""
 	}
 	return journal.Pass, "every requirement for joining the cluster is met, from the launch template to kops-controller", unknownLink

@@ -222,10 +222,10 @@ func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 		return plan.Problem{}, nil, fmt.Errorf("plan %s: cannot read its instances from the cloud: %s; for an estimate from the manifest alone, use muster plan -f", c.Spec.Name, c.Blind)
 	}
 	in := c.Audit()
-	release, from := in.Applied()
+	release, from := in.AppliedRelease()
 	if c.Version != "" {
 		last, err := kops.ParseAnyRelease(c.Version)
-		if last.TooNew() || !ask.LeavesGossip(in.Topology()) {
+		if last.TooNew() || !ask.LeavesGossip(in.DNSMode()) {
 			_, err = kops.ParseRelease(c.Version)
 		}
 		if err != nil {
@@ -249,7 +249,7 @@ func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 		return problem, nil, errors.New("no instance group of the cluster was found in the cloud")
 	}
 	if len(problem.Blocked) == 0 && problem.Endpoints == plan.Balancer && problem.To != cluster.Gossip {
-		problem.Blocked = in.ListenersThatEndTLS()
+		problem.Blocked = in.TLSTerminatingListeners()
 	}
 	return problem, plan.Facts(c.Spec.Name, c.Manifest, c.Version, stored, c.Cloud), nil
 }

@@ -77,7 +77,7 @@ func TestHalfAnUpdateOfKopsMakesNoHybrid(t *testing.T) {
 	for version, assumed := range map[string]string{"1.36.2": "", "1.35.2": "", "": ""} {
 		c := lyra(t, version)
 		p := problem(t, c)
-		if audited := c.Audit().Topology(); p.From != cluster.Gossip || p.From != audited || p.Assumed != assumed {
+		if audited := c.Audit().DNSMode(); p.From != cluster.Gossip || p.From != audited || p.Assumed != assumed {
 			t.Errorf("store of kOps %q: plan says %s of kOps %q, audit says %s; want gossip", version, p.From, p.Assumed, audited)
 		}
 	}

@@ -57,7 +57,7 @@ func (x objectIndex) checkBootObjects(ctx context.Context, g cloud.Group, s *Suc
 	if err != nil {
 		return err
 	}
-	s.Unreadable = objects.Unread
+	s.Unreadable = objects.ReadError
 	for _, url := range objects.Elsewhere {
 		s.NotChecked = append(s.NotChecked, "whether "+url+" exists: it is outside the cluster's folder of the state store")
 	}

@@ -52,6 +52,6 @@ func Outline(p plan.Problem) (o audit.PlanOutline) {
 
 // ProblemOfSpec returns the problem of a cluster that is assumed to be as its spec says.
 func ProblemOfSpec(in audit.Input, ask plan.Options) plan.Problem {
-	release, _ := in.Applied()
+	release, _ := in.AppliedRelease()
 	return plan.FromSpec(in.Spec, release, ask)
 }

@@ -56,7 +56,7 @@ func (w *watched) Looked(reconcile.World) {
 	in.Now = time.Now()
 	for _, g := range audit.Run(in, nil).Groups {
 		if g.Joinable != audit.Joins && w.lost == "" {
-			w.lost = fmt.Sprintf("a new node of %s: %s: %s", g.Name, g.Joinable, g.Deciding())
+			w.lost = fmt.Sprintf("a new node of %s: %s: %s", g.Name, g.Joinable, g.DecidingReason())
 			w.add("  LOST %s", w.lost)
 		}
 	}

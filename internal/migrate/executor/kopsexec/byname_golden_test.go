@@ -122,7 +122,7 @@ func sayAll(t *testing.T, c *observe.Cluster) string {
 	in := c.Audit()
 	in.Now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	found := audit.Run(in, nil)
-	fmt.Fprintln(&b, "audit: in the way of kOps 1.37:", len(audit.ReadyFor(in, found, kops.Release137).InTheWay) > 0)
+	fmt.Fprintln(&b, "audit: in the way of kOps 1.37:", len(audit.ReadyFor(in, found, kops.Release137).Blockers) > 0)
 	for _, g := range found.Groups {
 		fmt.Fprintf(&b, "  %s: %v\n", g.Name, g.Joinable)
 	}

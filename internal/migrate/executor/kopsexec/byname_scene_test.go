@@ -255,7 +255,7 @@ func (s *elsewhere) checkArrived(deleted int) {
 func (s *elsewhere) inTheWayOf137() []string {
 	in := s.see().Audit()
 	in.Now = time.Now()
-	return audit.ReadyFor(in, audit.Run(in, nil), kops.Release137).InTheWay
+	return audit.ReadyFor(in, audit.Run(in, nil), kops.Release137).Blockers
 }
 
 func (s *elsewhere) checkRefused(says string) {

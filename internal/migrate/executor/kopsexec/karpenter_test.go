@@ -71,7 +71,7 @@ func (k *fakeKarpenter) wantJoins() {
 	r := audit.Run(in, nil)
 	for _, g := range r.Groups {
 		if g.Joinable != audit.Joins {
-			k.t.Errorf("%s: %s", g.Name, g.Deciding())
+			k.t.Errorf("%s: %s", g.Name, g.DecidingReason())
 		}
 	}
 	if risks := r.NodesAtRisk(); len(risks) > 0 || len(r.Groups) != 3 {

@@ -223,7 +223,7 @@ func (s *scene) checkLaunches(told *story) {
 	in.Now = time.Now()
 	for _, g := range audit.Run(in, nil).Groups {
 		if g.Joinable == audit.DoesNotJoin {
-			s.t.Errorf("%s could not launch a node: %s\n%s", g.Name, g.Deciding(), told)
+			s.t.Errorf("%s could not launch a node: %s\n%s", g.Name, g.DecidingReason(), told)
 		}
 	}
 }

@@ -28,7 +28,7 @@ const maxPageBytes = 32 << 20
 
 // Inspect is [observe.Cluster.Inspect], and also reads the cluster's PodDisruptionBudgets, Nodes and pods.
 func Inspect(ctx context.Context, c *observe.Cluster, api observe.API) error {
-	if err := c.Inspect(ctx, api); err != nil || api == nil || c.Cloud == nil || !c.Audit().MigrationAhead() {
+	if err := c.Inspect(ctx, api); err != nil || api == nil || c.Cloud == nil || !c.Audit().NeedsMigration() {
 		return err
 	}
 	reading, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
