@@ -14,16 +14,16 @@ import (
 )
 
 // modeDecision is a DNS mode and the reasons for it.
-type decision struct {
-	topology string
-	why      string
-	release  kops.Release
-	known    bool // whether release is known
+type modeDecision struct {
+	dnsMode string
+	why     string
+	release kops.Release
+	known   bool // whether release is known
 }
 
 // determineDNSMode returns the DNS mode that an audit derives from the nodes and launch templates. If their kOps
 // version is unknown, the mode is known only if it is the same under all releases.
-func decide(f Facts) decision {
+func determineDNSMode(f Facts) modeDecision {
 	reasons := []string{"dns.type " + cmp.Or(string(f.Spec.DNSType), "not set")}
 	if cluster.IsGossipName(f.Spec.Name) {
 		reasons = append([]string{"name ends in .k8s.local"}, reasons...)
@@ -36,14 +36,14 @@ func decide(f Facts) decision {
 		in.Store.NodeConfigs[group] = audit.NodeConfig{Hash: c.Hash, Gossip: c.Gossip}
 	}
 	release, from := in.AppliedRelease()
-	d := decision{topology: string(in.DNSMode()), release: release, known: from != ""}
+	d := modeDecision{dnsMode: string(in.DNSMode()), release: release, known: from != ""}
 	if d.known {
 		reasons = append(reasons, from)
 	}
 	d.why = strings.Join(reasons, ", ")
 	if before := in.DNSModeBefore136(); before != "" {
 		d.why += fmt.Sprintf("; %s with kOps %s, %s with kOps %s", before, kops.Release135, f.Spec.Topology(kops.Release136), kops.Release136)
-		d.topology = unknown
+		d.dnsMode = unknown
 	}
 	return d
 }
@@ -60,7 +60,7 @@ func balancerText(spec *cluster.Cluster) string {
 }
 
 // deadlineText describes when kOps stops supporting the cluster's DNS mode; empty if it does not.
-func deadline(spec *cluster.Cluster) string {
+func deadlineText(spec *cluster.Cluster) string {
 	if spec.UsesNoneDNS() || !cluster.IsGossipName(spec.Name) {
 		return ""
 	}
@@ -80,12 +80,12 @@ type Permission struct {
 	Excess []string `json:"excess"`
 }
 
-// permission compares what a role has with what its nodes need.
-func permission(r cloud.Role, f Facts, d decision) Permission {
+// summarizeRole compares what a role has with what its nodes need.
+func summarizeRole(r cloud.Role, f Facts, d modeDecision) Permission {
 	out := Permission{Role: r.Name, Roles: r.Roles, Breadth: unknown, Excess: []string{}}
-	terms := iam.Facts{Cluster: f.Spec.Name, Topology: cluster.Topology(d.topology), Release: d.release, Spec: f.Permissions, Seen: f.Seen}.Terms(r)
+	terms := iam.Facts{Cluster: f.Spec.Name, Topology: cluster.Topology(d.dnsMode), Release: d.release, Spec: f.Permissions, Seen: f.Seen}.Terms(r)
 	if !d.known || terms.Check() != nil {
-		out.Line = holdingsText(r) + "; it is unknown which permissions the nodes need in this DNS mode"
+		out.Line = grantCountText(r) + "; it is unknown which permissions the nodes need in this DNS mode"
 		return out
 	}
 	c, err := iam.CompareRole(f.Spec.Cloud, r, terms)
@@ -116,11 +116,11 @@ func permission(r cloud.Role, f Facts, d decision) Permission {
 	if slices.ContainsFunc(f.Seen.Gaps, func(g cloud.Gap) bool { return g.What == cloud.GapPermissions && g.Subject == r.Name }) && out.Breadth == "narrow" {
 		out.Breadth = unknown
 	}
-	out.Line = holdingsText(r) + excessText(idle, wider, unclear)
+	out.Line = grantCountText(r) + excessText(idle, wider, unclear)
 	return out
 }
 
-func holdingsText(r cloud.Role) string {
+func grantCountText(r cloud.Role) string {
 	n := len(r.Policies) + len(r.Managed) + len(r.Bindings)
 	what := map[string]string{cloud.KindPolicy: "policy", cloud.KindBinding: "binding", cloud.KindToken: "token"}[r.Kind]
 	return fmt.Sprintf("%d %s", n, plural(n, what))

@@ -30,8 +30,8 @@ type Facts struct {
 	// Permissions is what the spec says about permissions.
 	Permissions iam.Spec
 	// Seen is the cloud's state; nil if it could not be observed, and ObserveError has the reason.
-	Seen  *cloud.Observation
-	Blind string
+	Seen         *cloud.Observation
+	ObserveError string
 	// NodeConfigs are the node configurations in the state store, by group. A missing
 	// one was not read.
 	NodeConfigs map[string]NodeConfig
@@ -51,8 +51,8 @@ type NodeConfig struct {
 type Description struct {
 	Name          string         `json:"name"`
 	Cloud         cluster.Cloud  `json:"cloud"`
-	Topology      string         `json:"topology"` // or unknown
-	Decided       string         `json:"decidedBy"`
+	DNSMode       string         `json:"topology"` // or unknown
+	DecidedBy     string         `json:"decidedBy"`
 	KopsVersion   string         `json:"kopsVersion"` // or unknown
 	Deadline      string         `json:"deadline,omitempty"`
 	Groups        []Group        `json:"groups"`
@@ -80,7 +80,7 @@ type Group struct {
 	KopsVersion string         `json:"kopsVersion,omitempty"` // of the template
 	Credentials []string       `json:"credentials,omitempty"` // names of variables with secrets
 
-	oddity string // about its boot path, although a node may still join; empty if there is none
+	warning string // about its boot path, although a node may still join; empty if there is none
 }
 
 // Generations counts instances by [cloud.Generation].
@@ -105,11 +105,11 @@ type LoadBalancer struct {
 type Listener struct {
 	Port int `json:"port"`
 	// TerminatesTLS is true if the listener serves its own certificate, which nodes reject.
-	EndsTLS bool   `json:"endsTLS,omitempty"`
-	What    string `json:"what"`
-	Check   string `json:"check"`
-	Healthy int    `json:"healthy"`
-	Targets int    `json:"targets"`
+	TerminatesTLS bool   `json:"endsTLS,omitempty"`
+	What          string `json:"what"`
+	Check         string `json:"check"`
+	Healthy       int    `json:"healthy"`
+	Targets       int    `json:"targets"`
 }
 
 // ownServer is the address of the API's names in /etc/hosts of nodes with an API server.
@@ -130,45 +130,45 @@ func Describe(f Facts) *Description {
 		Attention:     []string{},
 		Unknown:       []cloud.Gap{},
 	}
-	decision := decide(f)
-	d.Topology, d.Decided = decision.topology, decision.why
-	d.Deadline = deadline(f.Spec)
+	decision := determineDNSMode(f)
+	d.DNSMode, d.DecidedBy = decision.dnsMode, decision.why
+	d.Deadline = deadlineText(f.Spec)
 	d.Unknown = append(d.Unknown, f.Gaps...)
 	if f.KopsVersion == "" {
 		d.Unknown = append(d.Unknown, cloud.Gap{What: "kOps version", Why: "the state store has no kops-version.txt; no kOps has updated the cluster yet"})
 	}
 	if f.Seen == nil {
-		d.Unknown = append(d.Unknown, cloud.Gap{What: "cloud", Why: cmp.Or(f.Blind, "it was not read")})
+		d.Unknown = append(d.Unknown, cloud.Gap{What: "cloud", Why: cmp.Or(f.ObserveError, "it was not read")})
 		for _, g := range f.Spec.Groups {
-			d.Groups = append(d.Groups, unobserved(g))
+			d.Groups = append(d.Groups, summarizeUnobservedGroup(g))
 		}
 		return d
 	}
 	for _, g := range f.Seen.Groups {
-		d.Groups = append(d.Groups, group(g, f, decision))
+		d.Groups = append(d.Groups, summarizeGroup(g, f, decision))
 	}
-	d.addMissing(f)
+	d.addMissingGroups(f)
 	for _, lb := range f.Seen.LoadBalancers {
-		d.LoadBalancers = append(d.LoadBalancers, balancer(f.Spec.Cloud, lb))
+		d.LoadBalancers = append(d.LoadBalancers, summarizeBalancer(f.Spec.Cloud, lb))
 	}
 	for _, r := range f.Seen.Roles {
-		d.Permissions = append(d.Permissions, permission(r, f, decision))
+		d.Permissions = append(d.Permissions, summarizeRole(r, f, decision))
 	}
 	d.Unknown = append(d.Unknown, f.Seen.Gaps...)
 	d.setAttention(f)
 	return d
 }
 
-// unobserved returns the summary of a group that is known only from the spec.
-func unobserved(g cluster.Group) Group {
+// summarizeUnobservedGroup returns the summary of a group that is known only from the spec.
+func summarizeUnobservedGroup(g cluster.Group) Group {
 	return Group{Name: g.Name, Role: g.Role, BootPath: cloud.BootUnknown, Leads: "not found in the cloud, or not read", Addresses: []string{}, Servers: []string{}, Desired: g.MinSize}
 }
 
-// addMissing adds the groups of the spec that the cloud does not have.
-func (d *Description) addMissing(f Facts) {
+// addMissingGroups adds the groups of the spec that the cloud does not have.
+func (d *Description) addMissingGroups(f Facts) {
 	for _, g := range f.Spec.Groups {
 		if !slices.ContainsFunc(d.Groups, func(have Group) bool { return have.Name == g.Name }) {
-			d.Groups = append(d.Groups, unobserved(g))
+			d.Groups = append(d.Groups, summarizeUnobservedGroup(g))
 			d.Unknown = append(d.Unknown, cloud.Gap{What: "group", Subject: g.Name, Why: "it is in the spec, but was not found in the cloud"})
 		}
 	}
@@ -182,17 +182,17 @@ func roleOrder(r cluster.Role) int {
 	return slices.Index([]cluster.Role{cluster.RoleControlPlane, cluster.RoleAPIServer, cluster.RoleNode, cluster.RoleBastion}, r)
 }
 
-func group(g cloud.Group, f Facts, decision decision) Group {
+func summarizeGroup(g cloud.Group, f Facts, decision modeDecision) Group {
 	out := Group{
 		Name: g.Name, Role: g.Role, Instances: len(g.Instances), Desired: g.Desired, Template: g.Template.Version,
 		Addresses: []string{}, Servers: []string{},
 	}
 	r := routeOf(g.Role, g.Template.Boot, f, decision)
-	out.BootPath, out.Leads, out.oddity = r.path, r.leads, r.oddity
+	out.BootPath, out.Leads, out.warning = r.path, r.leads, r.warning
 	if b := g.Template.Boot; b != nil {
 		out.KopsVersion, out.Credentials = b.KopsVersion, b.Credentials
 		out.Servers = append(out.Servers, b.Servers...)
-		out.Addresses = append(out.Addresses, addresses(b)...)
+		out.Addresses = append(out.Addresses, serverAddresses(b)...)
 		if out.BootPath == cloud.BootAddresses && len(b.Servers) == 0 {
 			out.Addresses = []string{ownServer}
 		}
@@ -223,42 +223,42 @@ func group(g cloud.Group, f Facts, decision decision) Group {
 // route describes how a node finds the control plane, and anything unusual about that. Package audit evaluates whether
 // it works.
 type route struct {
-	path   cloud.BootPath
-	leads  string
-	oddity string
+	path    cloud.BootPath
+	leads   string
+	warning string
 }
 
 // routeOf returns the route of a boot configuration. A control-plane node reads the state store in every DNS mode.
 // Whether it then gossips is in the node configuration that its boot configuration pins, or follows from the DNS mode.
-func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision decision) route {
+func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision modeDecision) route {
 	if role == cluster.RoleBastion {
 		return route{path: cloud.BootUnknown, leads: "a bastion boots without kOps"}
 	}
 	r := route{path: bootconfig.Path(b)}
 	switch r.path {
 	case cloud.BootGossip:
-		if (role == cluster.RoleControlPlane || role == cluster.RoleAPIServer) && !gossips(b, f, decision) {
+		if (role == cluster.RoleControlPlane || role == cluster.RoleAPIServer) && !controlPlaneGossips(b, f, decision) {
 			return route{path: cloud.BootAddresses, leads: "reads the state store, then uses its own API server (" + ownServer + ")"}
 		}
 		r.leads = "reads the state store, finds gossip seeds by cloud tag, then joins the gossip mesh"
-		if t := decision.topology; role == cluster.RoleNode && t != string(cluster.Gossip) && t != unknown {
-			r.oddity = "the DNS mode is " + audit.ModeName(cluster.Topology(t)) + ", but the launch template still uses gossip, so new nodes use gossip too"
+		if t := decision.dnsMode; role == cluster.RoleNode && t != string(cluster.Gossip) && t != unknown {
+			r.warning = "the DNS mode is " + audit.ModeName(cluster.Topology(t)) + ", but the launch template still uses gossip, so new nodes use gossip too"
 		}
 	case cloud.BootAddresses:
-		r.leads = strings.Join(addresses(b), " ")
-		switch owner, stale := ownerOf(addresses(b), f); {
+		r.leads = strings.Join(serverAddresses(b), " ")
+		switch owner, stale := ownerOf(serverAddresses(b), f); {
 		case len(stale) == 0:
 			r.leads += " (" + owner + ")"
 		case f.Seen == nil, slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, func(what string) bool { return hasGap(f.Seen.Gaps, what) }):
 			r.leads += " (owner unknown)"
 		case owner != "":
 			r.leads += " (" + owner + "; stale: " + strings.Join(stale, " ") + ")"
-			r.oddity = "the launch template also has addresses that no load balancer or control-plane node has: " + strings.Join(stale, ", ")
+			r.warning = "the launch template also has addresses that no load balancer or control-plane node has: " + strings.Join(stale, ", ")
 		default:
 			r.leads += " (stale)"
 		}
 	case cloud.BootName:
-		name, t := hosts(b)[0], decision.topology
+		name, t := serverHosts(b)[0], decision.dnsMode
 		switch {
 		case !cluster.OwnsName(f.Spec.Name, name):
 			r.leads = name + ", which was not looked up"
@@ -278,15 +278,15 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision decision)
 
 // controlPlaneGossips reports whether a control-plane node with this boot configuration joins the gossip mesh. The
 // stored node configuration decides if b pins it; otherwise the DNS mode does.
-func gossips(b *cloud.BootConfig, f Facts, decision decision) bool {
+func controlPlaneGossips(b *cloud.BootConfig, f Facts, decision modeDecision) bool {
 	if c, ok := f.NodeConfigs[b.Group]; ok && (c.Hash == b.ConfigHash || b.ConfigHash == "") {
 		return c.Gossip
 	}
-	return cluster.IsGossipName(f.Spec.Name) && decision.topology != string(cluster.None)
+	return cluster.IsGossipName(f.Spec.Name) && decision.dnsMode != string(cluster.None)
 }
 
-// hosts returns the hosts of the servers, without ports.
-func hosts(b *cloud.BootConfig) (all []string) {
+// serverHosts returns the hosts of the servers, without ports.
+func serverHosts(b *cloud.BootConfig) (all []string) {
 	for _, s := range bootconfig.Servers(b) {
 		if u, err := url.Parse(s); err == nil && u.Hostname() != "" {
 			all = append(all, u.Hostname())
@@ -295,9 +295,9 @@ func hosts(b *cloud.BootConfig) (all []string) {
 	return all
 }
 
-// addresses returns the hosts that are addresses.
-func addresses(b *cloud.BootConfig) []string {
-	return slices.DeleteFunc(hosts(b), func(h string) bool { _, err := netip.ParseAddr(h); return err != nil })
+// serverAddresses returns the hosts that are addresses.
+func serverAddresses(b *cloud.BootConfig) []string {
+	return slices.DeleteFunc(serverHosts(b), func(h string) bool { _, err := netip.ParseAddr(h); return err != nil })
 }
 
 // ownerOf returns the kinds of owner of the addresses (load balancer, control-plane nodes or both), and the addresses
@@ -334,8 +334,8 @@ func ownerOf(addresses []string, f Facts) (owner string, stale []string) {
 	return strings.Join(slices.Compact(owners), ", "), stale
 }
 
-// service returns the service at a port of the API's load balancer.
-func service(port int) string {
+// serviceAtPort returns the service at a port of the API's load balancer.
+func serviceAtPort(port int) string {
 	switch port {
 	case 443, 8443, 6443:
 		return "API"
@@ -345,13 +345,13 @@ func service(port int) string {
 	return ""
 }
 
-func balancer(on cluster.Cloud, lb cloud.LoadBalancer) LoadBalancer {
+func summarizeBalancer(on cluster.Cloud, lb cloud.LoadBalancer) LoadBalancer {
 	out := LoadBalancer{Name: lb.Name, Class: lb.Class, Scheme: lb.Scheme, Addresses: []string{}, Listeners: []Listener{}, Aside: lb.Aside}
 	for _, a := range lb.Addresses {
 		out.Addresses = append(out.Addresses, a.String())
 	}
 	for _, l := range lb.Listeners {
-		one := Listener{Port: l.Port, What: service(l.Port), EndsTLS: audit.TerminatesTLS(on, l), Check: l.Check, Healthy: l.Healthy(), Targets: len(l.Targets)}
+		one := Listener{Port: l.Port, What: serviceAtPort(l.Port), TerminatesTLS: audit.TerminatesTLS(on, l), Check: l.Check, Healthy: l.Healthy(), Targets: len(l.Targets)}
 		if l.Targets == nil || one.Healthy == 0 && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.Health == cloud.TargetUnknown || t.Health == "" }) {
 			one.Targets = -1
 		}
@@ -374,8 +374,8 @@ func (d *Description) setAttention(f Facts) {
 		}
 	}
 	for _, g := range d.Groups {
-		if g.oddity != "" {
-			add("%s: %s", g.Name, g.oddity)
+		if g.warning != "" {
+			add("%s: %s", g.Name, g.warning)
 		}
 	}
 	ofAPI := slices.DeleteFunc(slices.Clone(d.LoadBalancers), func(lb LoadBalancer) bool { return lb.Aside })
@@ -384,7 +384,7 @@ func (d *Description) setAttention(f Facts) {
 			if l.Targets >= 0 && l.Healthy == 0 {
 				add("load balancer %s: no healthy target behind port %d", lb.Name, l.Port)
 			}
-			if l.EndsTLS && lb.Class != "classic" && (l.Port == 443 || l.Port == kops.ControllerPort) {
+			if l.TerminatesTLS && lb.Class != "classic" && (l.Port == 443 || l.Port == kops.ControllerPort) {
 				add("load balancer %s: port %d terminates TLS with a certificate that nodes reject, so no worker can join through it", lb.Name, l.Port)
 			}
 		}

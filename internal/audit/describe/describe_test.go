@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	wide   = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["ec2:DescribeInstances","ec2:DescribeInstanceTypes"],"Resource":"*"}]}`
-	narrow = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["ec2:DescribeInstanceTypes"],"Resource":"*"}]}`
+	wide          = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["ec2:DescribeInstances","ec2:DescribeInstanceTypes"],"Resource":"*"}]}`
+	minimalPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["ec2:DescribeInstanceTypes"],"Resource":"*"}]}`
 )
 
 // facts returns a hybrid cluster in the middle of a rolling update.
@@ -79,9 +79,9 @@ func TestALoadBalancerAsideIsShownAndNotJudged(t *testing.T) {
 	lb := &f.Seen.LoadBalancers[0]
 	lb.Aside, lb.Listeners[0].Targets[0].Health = true, cloud.TargetUnhealthy
 	d := describe.Describe(f)
-	said := strings.Join(d.Attention, "\n")
-	if strings.Contains(said, "api-lyra") || !strings.Contains(said, "no load balancer: to migrate") {
-		t.Errorf("attention: %s", said)
+	attention := strings.Join(d.Attention, "\n")
+	if strings.Contains(attention, "api-lyra") || !strings.Contains(attention, "no load balancer: to migrate") {
+		t.Errorf("attention: %s", attention)
 	}
 	if len(d.LoadBalancers) != 1 || !d.LoadBalancers[0].Aside {
 		t.Errorf("load balancers %+v; want the one that was seen, marked", d.LoadBalancers)
@@ -94,7 +94,7 @@ func TestAClusterInTheMiddleOfARollingUpdate(t *testing.T) {
 	for _, g := range d.Groups {
 		got = append(got, fmt.Sprintf("%s %d/%d, %d detached, %+v %v: %s", g.Name, g.Instances, g.Desired, g.Detached, g.Generations, g.OldPaths, g.Leads))
 	}
-	got = slices.Concat([]string{d.Decided, d.Deadline}, got, []string{d.Permissions[0].Breadth + ": " + d.Permissions[0].Line}, d.Attention)
+	got = slices.Concat([]string{d.DecidedBy, d.Deadline}, got, []string{d.Permissions[0].Breadth + ": " + d.Permissions[0].Line}, d.Attention)
 	want := []string{
 		"name ends in .k8s.local, dns.type Private, load balancer class Network, kOps 1.36.2",
 		"kOps 1.37 does not support gossip; only kOps 1.36 can migrate the cluster",
@@ -138,11 +138,11 @@ func TestJSONHasTheNamesThatOthersRelyOn(t *testing.T) {
 	}
 }
 
-func TestDescribeSaysHowItDecided(t *testing.T) {
+func TestDescribeExplainsTheDNSMode(t *testing.T) {
 	tests := map[string]struct {
-		change   func(*describe.Facts)
-		topology string
-		why      string
+		change  func(*describe.Facts)
+		dnsMode string
+		why     string
 	}{
 		"1.35 knows no hybrid": {func(f *describe.Facts) {
 			f.KopsVersion, f.Seen.Groups[1].Template.Boot.KopsVersion = "1.35.2", "1.35.2"
@@ -164,8 +164,8 @@ func TestDescribeSaysHowItDecided(t *testing.T) {
 			f := facts()
 			tt.change(&f)
 			d := describe.Describe(f)
-			if d.Topology != tt.topology || !strings.Contains(d.Decided, tt.why) {
-				t.Errorf("topology %s because %q; want %s because %q", d.Topology, d.Decided, tt.topology, tt.why)
+			if d.DNSMode != tt.dnsMode || !strings.Contains(d.DecidedBy, tt.why) {
+				t.Errorf("topology %s because %q; want %s because %q", d.DNSMode, d.DecidedBy, tt.dnsMode, tt.why)
 			}
 		})
 	}
@@ -244,12 +244,12 @@ func TestWhereABootPathLeads(t *testing.T) {
 
 func TestWithoutTheCloudTheRestIsShown(t *testing.T) {
 	f := facts()
-	f.Seen, f.Blind = nil, "observe lyra.k8s.local: no AWS credentials: denied"
+	f.Seen, f.ObserveError = nil, "observe lyra.k8s.local: no AWS credentials: denied"
 	d := describe.Describe(f)
-	if len(d.Groups) != 2 || d.Groups[1].BootPath != cloud.BootUnknown || d.Topology != "hybrid" {
+	if len(d.Groups) != 2 || d.Groups[1].BootPath != cloud.BootUnknown || d.DNSMode != "hybrid" {
 		t.Errorf("description %+v", d)
 	}
-	if len(d.Unknown) != 1 || d.Unknown[0].Why != f.Blind {
+	if len(d.Unknown) != 1 || d.Unknown[0].Why != f.ObserveError {
 		t.Errorf("unknown %+v", d.Unknown)
 	}
 }
@@ -270,13 +270,13 @@ func TestBreadthOfPermissions(t *testing.T) {
 		want   string
 	}{
 		"more than hybrid needs":     {func(*describe.Facts) {}, "broad"},
-		"what hybrid needs":          {func(f *describe.Facts) { f.Seen.Roles[0].Policies["nodes.lyra.k8s.local"] = narrow }, "narrow"},
+		"what hybrid needs":          {func(f *describe.Facts) { f.Seen.Roles[0].Policies["nodes.lyra.k8s.local"] = minimalPolicy }, "narrow"},
 		"a policy that is no policy": {func(f *describe.Facts) { f.Seen.Roles[0].Policies["nodes.lyra.k8s.local"] = "{" }, "unknown"},
 		"an attached policy": {func(f *describe.Facts) {
-			f.Seen.Roles[0].Policies["nodes.lyra.k8s.local"], f.Seen.Roles[0].Managed = narrow, []string{"extra"}
+			f.Seen.Roles[0].Policies["nodes.lyra.k8s.local"], f.Seen.Roles[0].Managed = minimalPolicy, []string{"extra"}
 		}, "unknown"},
 		"narrow, but not all was read": {func(f *describe.Facts) {
-			f.Seen.Roles[0].Policies["nodes.lyra.k8s.local"] = narrow
+			f.Seen.Roles[0].Policies["nodes.lyra.k8s.local"] = minimalPolicy
 			f.Seen.Gaps = []cloud.Gap{{What: "permissions", Subject: "nodes.lyra.k8s.local", Why: "denied"}}
 		}, "unknown"},
 		"a role without a table":         {func(f *describe.Facts) { f.Seen.Roles[0].Roles = []cluster.Role{cluster.RoleBastion} }, "unknown"},
@@ -347,7 +347,7 @@ func TestAListenerThatEndsTLSNeedsAttention(t *testing.T) {
 	f := facts()
 	f.Seen.LoadBalancers[0].Listeners[0].Protocol = "TLS"
 	want := "load balancer api-lyra: port 443 terminates TLS with a certificate that nodes reject, so no worker can join through it"
-	if d := describe.Describe(f); !slices.Contains(d.Attention, want) || !d.LoadBalancers[0].Listeners[0].EndsTLS {
+	if d := describe.Describe(f); !slices.Contains(d.Attention, want) || !d.LoadBalancers[0].Listeners[0].TerminatesTLS {
 		t.Errorf("attention %q; want %q", d.Attention, want)
 	}
 }

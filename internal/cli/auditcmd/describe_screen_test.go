@@ -15,7 +15,7 @@ import (
 
 func TestPrintDescription(t *testing.T) {
 	d := &describe.Description{
-		Name: "lyra.k8s.local", Cloud: cluster.AWS, Topology: "none", KopsVersion: "1.36.2", Decided: "dns.type None",
+		Name: "lyra.k8s.local", Cloud: cluster.AWS, DNSMode: "none", KopsVersion: "1.36.2", DecidedBy: "dns.type None",
 		Groups: []describe.Group{{
 			Name: "nodes-a", Role: cluster.RoleNode, BootPath: cloud.BootAddresses, Leads: "10.9.0.250 (load balancer)",
 			Instances: 1202, Desired: 1201, Detached: 1, Generations: describe.Generations{New: 1200, Old: 1, Unknown: 1}, OldPaths: []string{"gossip"},

@@ -186,7 +186,7 @@ func (c *Cluster) Facts() describe.Facts {
 		}
 	}
 	in := c.Audit()
-	return describe.Facts{Spec: c.Spec, KopsVersion: c.Version, Permissions: in.Manifest.Permissions, Seen: c.Cloud, Blind: c.Blind, NodeConfigs: c.Configs, Verdicts: in.Verdicts(), Gaps: gaps}
+	return describe.Facts{Spec: c.Spec, KopsVersion: c.Version, Permissions: in.Manifest.Permissions, Seen: c.Cloud, ObserveError: c.Blind, NodeConfigs: c.Configs, Verdicts: in.Verdicts(), Gaps: gaps}
 }
 
 // Audit returns the input of package audit, without the results of probes.

@@ -104,7 +104,7 @@ func sayAll(t *testing.T, c *observe.Cluster) string {
 	t.Helper()
 	var b strings.Builder
 	d := describe.Describe(c.Facts())
-	fmt.Fprintln(&b, "describe:", d.Topology, "on", d.Cloud, "by kOps", d.KopsVersion)
+	fmt.Fprintln(&b, "describe:", d.DNSMode, "on", d.Cloud, "by kOps", d.KopsVersion)
 	for _, g := range d.Groups {
 		fmt.Fprintf(&b, "  %s %s, %+v of %d, boots by %s: %s\n", g.Role, g.Name, g.Generations, g.Desired, g.BootPath, g.Leads)
 	}
