@@ -134,13 +134,13 @@ func checkWorkerPermissions(in Input, r *Report) {
 // not manage.
 func (in Input) workerTerms(role cloud.Role) (t iam.Terms, ok bool) {
 	t = in.PermissionFacts().Terms(role)
-	return t, t.Topology != cluster.Public && t.Topology != cluster.Private && t.Check() == nil
+	return t, t.DNSMode != cluster.Public && t.DNSMode != cluster.Private && t.Validate() == nil
 }
 
 // PermissionFacts returns the facts that determine which permissions nodes need.
 func (in Input) PermissionFacts() iam.Facts {
 	release, _ := in.release()
-	return iam.Facts{Cluster: in.Spec.Name, Topology: in.DNSMode(), Release: release, Spec: in.Manifest.Permissions, Seen: in.Cloud}
+	return iam.Facts{Cluster: in.Spec.Name, DNSMode: in.DNSMode(), Release: release, Spec: in.Manifest.Permissions, Seen: in.Cloud}
 }
 
 // bootConfigsOf returns the boot configurations of a group's launch template and live instances. An element is nil if
@@ -205,14 +205,14 @@ func describeExcess(excess, wider []string) string {
 // classifyExcess sorts the permissions that a role has beyond its needs: excess ones, those that are wider than needed,
 // those that could not be evaluated, and bindings that kOps created and does not revoke.
 func classifyExcess(role cloud.Role, held iam.Comparison) (excess, wider, unclear, unrevoked []string) {
-	for _, h := range held.Holdings {
+	for _, h := range held.Grants {
 		switch {
-		case h.Standing == iam.Unclear, h.Standing == iam.Unknown:
+		case h.Necessity == iam.Unclear, h.Necessity == iam.Unknown:
 			unclear = append(unclear, h.What)
-		case h.Standing == iam.Needed:
-		case h.Standing == iam.Wider:
+		case h.Necessity == iam.Needed:
+		case h.Necessity == iam.Wider:
 			wider = append(wider, h.What)
-		case role.Kind == cloud.KindBinding && h.Standing == iam.Excess:
+		case role.Kind == cloud.KindBinding && h.Necessity == iam.Excess:
 			unrevoked = append(unrevoked, h.What)
 		default:
 			excess = append(excess, h.What)
@@ -222,7 +222,7 @@ func classifyExcess(role cloud.Role, held iam.Comparison) (excess, wider, unclea
 }
 
 func isNeededWithoutGossip(t iam.Terms, n iam.Need) bool {
-	t.Topology = cluster.None
+	t.DNSMode = cluster.None
 	return slices.ContainsFunc(iam.Needs(t), func(later iam.Need) bool { return later.Name == n.Name })
 }
 
@@ -247,7 +247,7 @@ func checkExcessReadAccess(in Input, r *Report, role cloud.Role, terms iam.Terms
 // instanceLister returns the component that lists instances on workers even without gossip, such as the CNI plugin;
 // empty if there is none.
 func instanceLister(t iam.Terms) string {
-	t.Topology = cluster.None
+	t.DNSMode = cluster.None
 	for _, n := range iam.Needs(t) {
 		if slices.Contains(n.Actions, describeInstances) {
 			return n.Caller

@@ -204,7 +204,7 @@ func (c *bootCheck) iamTerms(held []policy.Policy) iam.Terms {
 		release = r
 	}
 	t := iam.Terms{
-		Role: cluster.RoleNode, Topology: cluster.None, Release: release,
+		Role: cluster.RoleNode, DNSMode: cluster.None, Release: release,
 		Cluster: c.in.Spec.Name, Partition: iam.PartitionOf(held),
 		State: c.boot.StateStore(), Spec: c.in.Manifest.Permissions,
 	}
@@ -212,7 +212,7 @@ func (c *bootCheck) iamTerms(held []policy.Policy) iam.Terms {
 	if c.runsAPIServer() {
 		t.Role = cluster.RoleControlPlane
 	} else if c.path == cloud.BootGossip {
-		t.Topology = cluster.Gossip
+		t.DNSMode = cluster.Gossip
 	}
 	return t
 }
@@ -246,7 +246,7 @@ func (c *bootCheck) evaluateRoleBindings(role cloud.Role) {
 		c.addLink(LinkPermissions, Undecided, "%v", err)
 		return
 	}
-	if !slices.ContainsFunc(held.Holdings, func(h iam.Holding) bool { return h.Caller == "protokube" }) {
+	if !slices.ContainsFunc(held.Grants, func(h iam.Grant) bool { return h.Caller == "protokube" }) {
 		c.addLink(LinkPermissions, Undecided, "it is unknown whether %s allows protokube to list instances", all)
 		return
 	}

@@ -100,7 +100,7 @@ func TestWhatKopsGrantsIsEnough(t *testing.T) {
 				t.Fatal(err)
 			}
 			terms := iam.Terms{
-				Role: role.Roles[0], Topology: in.DNSMode(), Release: release, Cluster: in.Spec.Name,
+				Role: role.Roles[0], DNSMode: in.DNSMode(), Release: release, Cluster: in.Spec.Name,
 				State: "kops-state/" + in.Spec.Name, Partition: iam.PartitionOf(held), Region: "us-east-1", Spec: in.Manifest.Permissions,
 			}
 			got, err := iam.CompareRole(in.Spec.Cloud, role, terms)

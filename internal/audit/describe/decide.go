@@ -83,8 +83,8 @@ type Permission struct {
 // summarizeRole compares what a role has with what its nodes need.
 func summarizeRole(r cloud.Role, f Facts, d modeDecision) Permission {
 	out := Permission{Role: r.Name, Roles: r.Roles, Breadth: unknown, Excess: []string{}}
-	terms := iam.Facts{Cluster: f.Spec.Name, Topology: cluster.Topology(d.dnsMode), Release: d.release, Spec: f.Permissions, Seen: f.Seen}.Terms(r)
-	if !d.known || terms.Check() != nil {
+	terms := iam.Facts{Cluster: f.Spec.Name, DNSMode: cluster.Topology(d.dnsMode), Release: d.release, Spec: f.Permissions, Seen: f.Seen}.Terms(r)
+	if !d.known || terms.Validate() != nil {
 		out.Line = grantCountText(r) + "; it is unknown which permissions the nodes need in this DNS mode"
 		return out
 	}
@@ -96,8 +96,8 @@ func summarizeRole(r cloud.Role, f Facts, d modeDecision) Permission {
 	out.Breadth = "narrow"
 	var idle, wider []string
 	unclear := 0
-	for _, h := range c.Holdings {
-		switch h.Standing {
+	for _, h := range c.Grants {
+		switch h.Necessity {
 		case iam.Excess:
 			idle = append(idle, h.What)
 		case iam.Wider:

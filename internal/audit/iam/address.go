@@ -9,7 +9,7 @@ import (
 // floatingIPRow is what muster-agent hold needs. The action's resource is the interface that gets the address, and AWS
 // has no condition on the address itself (Service Authorization Reference, Amazon EC2). Interfaces have their
 // instance's tags (upup/pkg/fi/cloudup/awstasks/launchtemplate_target_api.go:125).
-var holdRow = row{roles: control, with: []Feature{HeldAddresses}, need: Need{
+var floatingIPRow = row{roles: control, with: []Feature{FloatingIPs}, need: Need{
 	Name: "HoldAddress", Caller: "muster-agent hold", Actions: []string{"ec2:AssignPrivateIpAddresses"},
 	Resources: []string{"arn:{partition}:ec2:{region}:*:network-interface/*"},
 	Conditions: []policy.Condition{
@@ -20,14 +20,14 @@ var holdRow = row{roles: control, with: []Feature{HeldAddresses}, need: Need{
 }}
 
 // FloatingIPNeed returns the permission that control-plane nodes need to assign their floating IPs in t's subnets.
-func HoldNeed(t Terms) Need {
-	t.Spec = t.Spec.With(HeldAddresses)
-	return t.need(holdRow, t.names())
+func FloatingIPNeed(t Terms) Need {
+	t.Spec = t.Spec.With(FloatingIPs)
+	return t.expandRow(floatingIPRow, t.placeholderValues())
 }
 
-// HoldHook names the hook of an instance group that runs muster-agent hold.
-const HoldHook = "muster-address"
+// FloatingIPHook names the hook of an instance group that runs muster-agent hold.
+const FloatingIPHook = "muster-address"
 
-func holds(group field) bool {
-	return slices.ContainsFunc(group.at("hooks").list(), func(h field) bool { return h.at("name").text() == HoldHook })
+func hasFloatingIPHook(group field) bool {
+	return slices.ContainsFunc(group.at("hooks").list(), func(h field) bool { return h.at("name").text() == FloatingIPHook })
 }

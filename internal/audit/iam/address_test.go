@@ -11,8 +11,8 @@ import (
 
 const assign = "ec2:AssignPrivateIpAddresses"
 
-func holderPolicy() policy.Policy {
-	return PolicyOf([]Need{HoldNeed(Terms{Cluster: "a.k8s.local", Partition: "aws", Region: "us-east-1", Subnets: []string{"subnet-a", "subnet-b"}})})
+func floatingIPPolicy() policy.Policy {
+	return PolicyOf([]Need{FloatingIPNeed(Terms{Cluster: "a.k8s.local", Partition: "aws", Region: "us-east-1", Subnets: []string{"subnet-a", "subnet-b"}})})
 }
 
 func TestAHolderMayAssignOnlyToTheControlPlanesInterfaces(t *testing.T) {
@@ -29,34 +29,34 @@ func TestAHolderMayAssignOnlyToTheControlPlanesInterfaces(t *testing.T) {
 			resourceTag: {"a.k8s.local"}, "aws:ResourceTag/k8s.io/role/control-plane": {"1"}, "ec2:Subnet": {arn + "subnet/subnet-b"},
 		}}
 		change(&r)
-		if got := policy.Evaluate([]policy.Policy{holderPolicy()}, r); (got == policy.Allowed) != (name == "") {
+		if got := policy.Evaluate([]policy.Policy{floatingIPPolicy()}, r); (got == policy.Allowed) != (name == "") {
 			t.Errorf("%q: %s", name, got)
 		}
 	}
 }
 
 func TestAHoldersPermissionIsNeededWithEachOfItsConditions(t *testing.T) {
-	spec, err := ReadSpec([]byte("kind: InstanceGroup\nspec:\n  hooks:\n  - name: " + HoldHook))
+	spec, err := ReadSpec([]byte("kind: InstanceGroup\nspec:\n  hooks:\n  - name: " + FloatingIPHook))
 	if err != nil {
 		t.Fatal(err)
 	}
-	terms := Terms{Role: cluster.RoleControlPlane, Topology: cluster.None, Release: kops.Release136, Cluster: "a.k8s.local", Spec: spec}
-	hold := func(n Need) bool { return slices.Contains(n.Actions, assign) }
-	c := Compare([]policy.Policy{holderPolicy()}, terms)
-	if len(c.Holdings) != 1 || c.Holdings[0].Standing != Needed || c.Holdings[0].Caller != "muster-agent hold" || slices.ContainsFunc(c.Missing, hold) {
-		t.Errorf("holds %+v, lacks %+v", c.Holdings, c.Missing)
+	terms := Terms{Role: cluster.RoleControlPlane, DNSMode: cluster.None, Release: kops.Release136, Cluster: "a.k8s.local", Spec: spec}
+	assignsAddress := func(n Need) bool { return slices.Contains(n.Actions, assign) }
+	c := Compare([]policy.Policy{floatingIPPolicy()}, terms)
+	if len(c.Grants) != 1 || c.Grants[0].Necessity != Needed || c.Grants[0].Caller != "muster-agent hold" || slices.ContainsFunc(c.Missing, assignsAddress) {
+		t.Errorf("holds %+v, lacks %+v", c.Grants, c.Missing)
 	}
-	for i, without := range holderPolicy().Statements[0].Conditions {
-		p := holderPolicy()
+	for i, without := range floatingIPPolicy().Statements[0].Conditions {
+		p := floatingIPPolicy()
 		p.Statements[0].Conditions = slices.Delete(p.Statements[0].Conditions, i, i+1)
-		if h := Compare([]policy.Policy{p}, terms).Holdings[0]; h.Standing == Needed {
+		if h := Compare([]policy.Policy{p}, terms).Grants[0]; h.Necessity == Needed {
 			t.Errorf("without %s: %+v", without.Key, h)
 		}
 	}
-	if !slices.ContainsFunc(Compare(nil, terms).Missing, hold) {
+	if !slices.ContainsFunc(Compare(nil, terms).Missing, assignsAddress) {
 		t.Error("a role without it lacks nothing")
 	}
-	if terms.Role = cluster.RoleNode; slices.ContainsFunc(Needs(terms), hold) {
+	if terms.Role = cluster.RoleNode; slices.ContainsFunc(Needs(terms), assignsAddress) {
 		t.Error("workers need it")
 	}
 }

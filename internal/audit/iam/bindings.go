@@ -21,13 +21,13 @@ func CompareRole(provider cluster.Cloud, role cloud.Role, t Terms) (Comparison, 
 		kops, others := role, role
 		kops.Policies, others.Policies = map[string]string{}, map[string]string{}
 		for name, text := range role.Policies {
-			if ofKops(role, name) {
+			if isKopsPolicy(role, name) {
 				kops.Policies[name] = text
 			} else {
 				others.Policies[name] = text
 			}
 		}
-		held, err := PoliciesOf(kops)
+		granted, err := PoliciesOf(kops)
 		if err != nil {
 			return c, err
 		}
@@ -35,26 +35,26 @@ func CompareRole(provider cluster.Cloud, role cloud.Role, t Terms) (Comparison, 
 		if err != nil {
 			return c, err
 		}
-		c = compare(held, added, t)
+		c = compare(granted, added, t)
 		for _, name := range role.Managed {
-			c.Holdings = append(c.Holdings, Holding{What: "policy " + name, Standing: Unclear, Why: "the document of this attached policy was not read"})
+			c.Grants = append(c.Grants, Grant{What: "policy " + name, Necessity: Unclear, Why: "the document of this attached policy was not read"})
 		}
 	}
 	for _, b := range role.Bindings {
 		if role.Kind == cloud.KindToken {
 			name, _, _ := strings.Cut(b, " ") // NAME in user-data
-			c.Holdings = append(c.Holdings, secret(name, t))
+			c.Grants = append(c.Grants, classifySecret(name, t))
 		} else {
-			c.Holdings = append(c.Holdings, binding(provider, b, t))
+			c.Grants = append(c.Grants, classifyBinding(provider, b, t))
 		}
 	}
-	slices.SortStableFunc(c.Holdings, func(a, b Holding) int { return strings.Compare(a.What, b.What) })
+	slices.SortStableFunc(c.Grants, func(a, b Grant) int { return strings.Compare(a.What, b.What) })
 	return c, nil
 }
 
 // isKopsPolicy reports whether kOps writes a policy: it has the name of its role, and the role is one that kOps
 // created.
-func ofKops(role cloud.Role, policy string) bool {
+func isKopsPolicy(role cloud.Role, policy string) bool {
 	return policy == role.Name && slices.ContainsFunc([]string{"nodes.", "masters.", "apiservers."}, func(prefix string) bool { return strings.HasPrefix(policy, prefix) })
 }
 
@@ -80,8 +80,8 @@ func PartitionOf(policies []policy.Policy) string { return cmp.Or(namedPartition
 // does not tell: that of workers without gossip has no ARN.
 func PartitionOfCluster(spec *cluster.Cluster, roles []cloud.Role) string {
 	for _, r := range roles {
-		held, _ := PoliciesOf(r) // an unreadable policy names none
-		if partition := namedPartition(held); partition != "" {
+		granted, _ := PoliciesOf(r) // an unreadable policy names none
+		if partition := namedPartition(granted); partition != "" {
 			return partition
 		}
 	}
@@ -102,7 +102,7 @@ func namedPartition(policies []policy.Policy) string {
 }
 
 // cloudRole is a predefined role of GCE or Azure, and which nodes need it.
-type grant struct {
+type cloudRole struct {
 	names        []string // lower case; a binding's text contains one of them
 	needed       func(Terms) bool
 	enough       string // a smaller role that would be enough for the nodes that need it
@@ -111,50 +111,50 @@ type grant struct {
 	notNeededWhy string // explanation for nodes that have the role without needing it
 }
 
-func controlPlane(t Terms) bool { return t.Role == cluster.RoleControlPlane }
+func isControlPlane(t Terms) bool { return t.Role == cluster.RoleControlPlane }
 
-// inGossip reports whether nodes look for seeds and read the state store themselves.
-func inGossip(t Terms) bool {
-	return controlPlane(t) && t.Topology != cluster.None || t.Topology == cluster.Gossip
+// usesGossip reports whether nodes look for seeds and read the state store themselves.
+func usesGossip(t Terms) bool {
+	return isControlPlane(t) && t.DNSMode != cluster.None || t.DNSMode == cluster.Gossip
 }
 
-var grants = map[cluster.Cloud][]grant{
+var cloudRoles = map[cluster.Cloud][]cloudRole{
 	cluster.GCE: {
-		{names: []string{"roles/compute.viewer"}, needed: func(t Terms) bool { return !controlPlane(t) && inGossip(t) }, caller: "protokube",
+		{names: []string{"roles/compute.viewer"}, needed: func(t Terms) bool { return !isControlPlane(t) && usesGossip(t) }, caller: "protokube",
 			why: "lists zones and instances as gossip seeds", notNeededWhy: "kOps up to 1.35 binds it for every worker and kOps 1.36 does not revoke it; it allows listing the whole project"},
-		{names: []string{"roles/container.serviceagent"}, needed: controlPlane, caller: "cloud-controller-manager, CSI driver",
+		{names: []string{"roles/container.serviceagent"}, needed: isControlPlane, caller: "cloud-controller-manager, CSI driver",
 			why: "runs load balancers, routes and volumes", notNeededWhy: "only the control plane needs it"},
-		{names: []string{"roles/storage.objectadmin"}, needed: controlPlane, caller: "etcd-manager",
+		{names: []string{"roles/storage.objectadmin"}, needed: isControlPlane, caller: "etcd-manager",
 			why: "writes and expires etcd's backups", notNeededWhy: "only the control plane needs it; it allows overwriting backups"},
-		{names: []string{"roles/storage.objectviewer"}, needed: func(t Terms) bool { return controlPlane(t) || inGossip(t) }, caller: "nodeup",
+		{names: []string{"roles/storage.objectviewer"}, needed: func(t Terms) bool { return isControlPlane(t) || usesGossip(t) }, caller: "nodeup",
 			why: "reads configuration from the state store", notNeededWhy: "nodes that use kops-controller do not read the state store"},
 	},
 	cluster.Azure: {
-		{names: []string{"8e3af657-a8ff-443c-a75c-2fe8c4bcb635", "owner"}, needed: inGossip, enough: "Reader on the resource group, or Contributor for the control plane", caller: "protokube",
+		{names: []string{"8e3af657-a8ff-443c-a75c-2fe8c4bcb635", "owner"}, needed: usesGossip, enough: "Reader on the resource group, or Contributor for the control plane", caller: "protokube",
 			why: "lists scale sets and their network interfaces as gossip seeds", notNeededWhy: "kOps up to 1.35 assigns it to every scale set and kOps 1.36 does not revoke it; remove it with az role assignment delete"},
-		{names: []string{"b24988ac-6180-42a0-ab88-20f7382dd24c", "contributor"}, needed: controlPlane, caller: "cloud-controller-manager",
+		{names: []string{"b24988ac-6180-42a0-ab88-20f7382dd24c", "contributor"}, needed: isControlPlane, caller: "cloud-controller-manager",
 			why: "runs load balancers and disks", notNeededWhy: "only the control plane needs it"},
-		{names: []string{"ba92f5b4-2d11-453d-a403-e96b0029c9fe", "storage blob data contributor"}, needed: func(t Terms) bool { return controlPlane(t) || inGossip(t) }, caller: "nodeup, etcd-manager",
+		{names: []string{"ba92f5b4-2d11-453d-a403-e96b0029c9fe", "storage blob data contributor"}, needed: func(t Terms) bool { return isControlPlane(t) || usesGossip(t) }, caller: "nodeup, etcd-manager",
 			why: "reads the state store, and on the control plane writes backups", notNeededWhy: "kOps up to 1.35 assigns it to every scale set and kOps 1.36 does not revoke it; it allows overwriting the state store"},
 	},
 }
 
-func binding(provider cluster.Cloud, text string, t Terms) Holding {
-	h := Holding{What: text, Standing: Excess, Why: "no kOps component needs it"}
+func classifyBinding(provider cluster.Cloud, text string, t Terms) Grant {
+	h := Grant{What: text, Necessity: Excess, Why: "no kOps component needs it"}
 	name, _, _ := strings.Cut(policy.Fold(text), " on ")
 	// "storage blob data contributor" contains "contributor": the longest name wins.
 	best := 0
-	for _, g := range grants[provider] {
+	for _, g := range cloudRoles[provider] {
 		for _, n := range g.names {
 			if !strings.Contains(name, n) || len(n) <= best {
 				continue
 			}
 			best = len(n)
-			h.Standing, h.Caller, h.Why = Excess, "", g.notNeededWhy
+			h.Necessity, h.Caller, h.Why = Excess, "", g.notNeededWhy
 			if g.needed(t) {
-				h.Standing, h.Caller, h.Why = Needed, g.caller, g.why
+				h.Necessity, h.Caller, h.Why = Needed, g.caller, g.why
 				if g.enough != "" {
-					h.Standing, h.Why = Wider, g.enough+" is enough: "+g.why
+					h.Necessity, h.Why = Wider, g.enough+" is enough: "+g.why
 				}
 			}
 		}
@@ -162,21 +162,21 @@ func binding(provider cluster.Cloud, text string, t Terms) Holding {
 	return h
 }
 
-// secret compares a secret in a node's user-data with what the node needs.
-func secret(name string, t Terms) Holding {
-	h := Holding{What: "secret " + name, Standing: Excess}
+// classifySecret compares a secret in a node's user-data with what the node needs.
+func classifySecret(name string, t Terms) Grant {
+	h := Grant{What: "secret " + name, Necessity: Excess}
 	switch {
 	case strings.HasPrefix(name, "S3_") || strings.HasPrefix(name, "AWS_"):
 		h.Why = "anyone who can read the node's metadata can access the state store"
-		if controlPlane(t) {
-			h.Standing, h.Caller, h.Why = Needed, "nodeup, etcd-manager", "reads the state store and writes backups"
+		if isControlPlane(t) {
+			h.Necessity, h.Caller, h.Why = Needed, "nodeup, etcd-manager", "reads the state store and writes backups"
 		}
-	case controlPlane(t) && strings.HasPrefix(name, "OS_"), controlPlane(t) && t.Release.Has(kops.ExportsCloudCredentials):
-		h.Standing, h.Caller, h.Why = Needed, "cloud-controller-manager, etcd-manager", "looks up volumes, load balancers and servers"
-	case controlPlane(t):
+	case isControlPlane(t) && strings.HasPrefix(name, "OS_"), isControlPlane(t) && t.Release.Has(kops.ExportsCloudCredentials):
+		h.Necessity, h.Caller, h.Why = Needed, "cloud-controller-manager, etcd-manager", "looks up volumes, load balancers and servers"
+	case isControlPlane(t):
 		h.Why = fmt.Sprintf("kOps %s no longer exports it to control-plane nodes; add-ons have it as a Secret", kops.Release137)
-	case t.Topology == cluster.Gossip:
-		h.Standing, h.Caller, h.Why = Wider, "protokube", "lists servers as gossip seeds, but the token has full access to the project"
+	case t.DNSMode == cluster.Gossip:
+		h.Necessity, h.Caller, h.Why = Wider, "protokube", "lists servers as gossip seeds, but the token has full access to the project"
 	default:
 		h.Why = "nodes that use kops-controller need no cloud credentials; rotate it, since old launch templates and metadata keep a copy"
 	}

@@ -9,61 +9,61 @@ import (
 )
 
 // Necessity classifies a permission that a role has by whether its nodes need it.
-type Standing string
+type Necessity string
 
 // The values of Necessity. Unclear means that the result depends on a condition that is not modeled, or on a policy
 // that was not read. Unknown means that the permission's user is not known: kOps never grants it to such nodes, or only
 // for a feature that the cluster may or may not have. Neither value justifies removing the permission.
 const (
-	Needed  Standing = "needed"
-	Wider   Standing = "wider than needed"
-	Excess  Standing = "not needed"
-	Unclear Standing = "unclear"
-	Unknown Standing = "unknown"
+	Needed  Necessity = "needed"
+	Wider   Necessity = "wider than needed"
+	Excess  Necessity = "not needed"
+	Unclear Necessity = "unclear"
+	Unknown Necessity = "unknown"
 )
 
 // Grant is one permission, role binding or secret that a role has.
-type Holding struct {
-	What     string   `json:"what"` // an action or pattern of actions; a role on a resource; the name of a secret
-	Standing Standing `json:"standing"`
-	Caller   string   `json:"caller,omitempty"`
-	Why      string   `json:"why"`
+type Grant struct {
+	What      string    `json:"what"` // an action or pattern of actions; a role on a resource; the name of a secret
+	Necessity Necessity `json:"standing"`
+	Caller    string    `json:"caller,omitempty"`
+	Why       string    `json:"why"`
 	// Example is a request that is allowed but not needed.
 	Example *policy.Request `json:"example,omitempty"`
 }
 
 // Comparison compares what a role has with what it needs.
 type Comparison struct {
-	Holdings []Holding `json:"holdings"` // sorted by What
+	Grants []Grant `json:"holdings"` // sorted by What
 	// Missing are the needs that are not met in full.
 	Missing []Need `json:"missing"`
 }
 
-// Clean reports whether everything that the role has is needed, and nothing is missing.
-func (c Comparison) Clean() bool {
-	return len(c.Missing) == 0 && !slices.ContainsFunc(c.Holdings, func(h Holding) bool { return h.Standing != Needed })
+// IsMinimal reports whether everything that the role has is needed, and nothing is missing.
+func (c Comparison) IsMinimal() bool {
+	return len(c.Missing) == 0 && !slices.ContainsFunc(c.Grants, func(h Grant) bool { return h.Necessity != Needed })
 }
 
 // Compare compares the policies that kOps wrote for a role with what its nodes need under the given terms.
-func Compare(held []policy.Policy, t Terms) Comparison { return compare(held, nil, t) }
+func Compare(granted []policy.Policy, t Terms) Comparison { return compare(granted, nil, t) }
 
 // compare is [Compare], with the policies that kOps did not write in added.
-func compare(held, added []policy.Policy, t Terms) Comparison {
-	j := newJudge(held, added, t)
-	held = j.held
+func compare(granted, added []policy.Policy, t Terms) Comparison {
+	j := newClassifier(granted, added, t)
+	granted = j.granted
 	var c Comparison
-	for _, action := range actionsOf(held) {
-		c.Holdings = append(c.Holdings, j.holding(action))
+	for _, action := range actionsOf(granted) {
+		c.Grants = append(c.Grants, j.classifyAction(action))
 	}
 	for _, n := range j.needs {
-		if n.Older || !lacks(n, held) {
+		if n.Older || !isNeedUnmet(n, granted) {
 			continue
 		}
 		var lacking []string
 		for _, a := range n.Actions {
 			one := n
 			one.Actions = []string{a}
-			if lacks(one, held) {
+			if isNeedUnmet(one, granted) {
 				lacking = append(lacking, a)
 			}
 		}
@@ -76,20 +76,20 @@ func compare(held, added []policy.Policy, t Terms) Comparison {
 
 // isNeedUnmet reports whether the policies fail to grant all of a need or, if [Need.HasWildcard] is set, even a part of
 // it.
-func lacks(n Need, held []policy.Policy) bool {
+func isNeedUnmet(n Need, granted []policy.Policy) bool {
 	need := PolicyOf([]Need{n})
-	if policy.Prove([]policy.Policy{need}, held).Verdict == policy.Subset {
+	if policy.Prove([]policy.Policy{need}, granted).Verdict == policy.Subset {
 		return false
 	}
-	if !n.Open {
+	if !n.HasWildcard {
 		return true
 	}
-	return !overlap(need, held)
+	return !policiesOverlap(need, granted)
 }
 
 // policiesOverlap reports whether one and others allow, or may allow, a common request. It tests whether denying what
 // others allow reduces what one allows.
-func overlap(one policy.Policy, others []policy.Policy) bool {
+func policiesOverlap(one policy.Policy, others []policy.Policy) bool {
 	less := policy.Policy{Version: one.Version, Statements: slices.Clone(one.Statements)}
 	for _, p := range others {
 		for _, s := range p.Statements {
@@ -166,8 +166,8 @@ type Difference struct {
 	Wider    policy.Proof `json:"wider"`
 	// Lost and Gained are the action patterns of the first and second set that allow requests which the other set
 	// does not.
-	Lost   []Holding `json:"lost"`
-	Gained []Holding `json:"gained"`
+	Lost   []Grant `json:"lost"`
+	Gained []Grant `json:"gained"`
 }
 
 // Diff compares what two sets of policies allow, not how they are written.
@@ -175,19 +175,19 @@ func Diff(first, second []policy.Policy) Difference {
 	return Difference{
 		Narrower: policy.Prove(second, first),
 		Wider:    policy.Prove(first, second),
-		Lost:     exceeding(first, second),
-		Gained:   exceeding(second, first),
+		Lost:     excessGrants(first, second),
+		Gained:   excessGrants(second, first),
 	}
 }
 
-func exceeding(of, other []policy.Policy) (all []Holding) {
+func excessGrants(of, other []policy.Policy) (all []Grant) {
 	for _, action := range actionsOf(of) {
 		proof := policy.Prove(restrictTo(action, of), other)
 		switch proof.Verdict {
 		case policy.NotSubset:
-			all = append(all, Holding{What: action, Standing: Excess, Why: "such as " + proof.Counter.String(), Example: proof.Counter})
+			all = append(all, Grant{What: action, Necessity: Excess, Why: "such as " + proof.Counter.String(), Example: proof.Counter})
 		case policy.CannotDecide:
-			all = append(all, Holding{What: action, Standing: Unclear, Why: proof.Why})
+			all = append(all, Grant{What: action, Necessity: Unclear, Why: proof.Why})
 		}
 	}
 	return all

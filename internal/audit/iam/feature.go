@@ -28,7 +28,7 @@ const (
 	WAFv2         Feature = "WAFv2 of load balancers"              // its enableWAFv2
 	Shield        Feature = "Shield of load balancers"             // its enableShield
 	ManagedGroups Feature = "security groups of load balancers"    // cloudConfig.nlbSecurityGroupMode: Managed
-	HeldAddresses Feature = "floating IPs for the control plane"   // a group's hook [HoldHook]
+	FloatingIPs   Feature = "floating IPs for the control plane"   // a group's hook [FloatingIPHook]
 )
 
 // Spec is what a cluster's spec says about the permissions of its nodes.
@@ -64,8 +64,8 @@ const (
 	yes
 )
 
-// any reports whether one of some features is on.
-func (s Spec) any(features []Feature) truth {
+// hasAny reports whether one of some features is on.
+func (s Spec) hasAny(features []Feature) truth {
 	switch {
 	case slices.ContainsFunc(features, func(f Feature) bool { return slices.Contains(s.On, f) }):
 		return yes

@@ -56,15 +56,15 @@ func TestAFeatureKeepsItsPermissions(t *testing.T) {
 			on, off := specOf(t, text), specOf(t, "{nodeTerminationHandler: {enabled: false}}")
 			for _, role := range tt.roles {
 				for release := OldestRelease; release <= kops.Release137; release++ {
-					terms := Terms{Role: role, Topology: cluster.None, Release: release, Cluster: "a.k8s.local", Spec: on}
+					terms := Terms{Role: role, DNSMode: cluster.None, Release: release, Cluster: "a.k8s.local", Spec: on}
 					name := fmt.Sprintf("%s, %s, kOps %s", text, role, release)
-					if _, ok := about(tt.action, Needs(terms)); !ok && !slices.Contains([]string{"ecr:BatchImportUpstreamImage"}, tt.action) {
+					if _, ok := firstMatchingNeed(tt.action, Needs(terms)); !ok && !slices.Contains([]string{"ecr:BatchImportUpstreamImage"}, tt.action) {
 						t.Errorf("%s: %s is not among the needs", name, tt.action)
 					}
-					held := policyOf(statementOf(policy.Allow, []string{tt.action}, []string{"*"}, equals(resourceTag, "a.k8s.local")))
+					granted := policyOf(statementOf(policy.Allow, []string{tt.action}, []string{"*"}, equals(resourceTag, "a.k8s.local")))
 					for _, spec := range []Spec{on, off, {}} {
 						terms.Spec = spec
-						if got := newJudge(held, nil, terms).holding(tt.action); got.Standing == Excess {
+						if got := newClassifier(granted, nil, terms).classifyAction(tt.action); got.Necessity == Excess {
 							t.Errorf("%s: %s is not needed (%s) with %v", name, tt.action, got.Why, spec)
 						}
 					}
@@ -116,8 +116,8 @@ items:
 	}
 }
 
-// TestNobodyIsToldToTakeAwayWhatSomebodyAdded: what kOps never grants, or did not write, is unknown and not unneeded.
-func TestNobodyIsToldToTakeAwayWhatSomebodyAdded(t *testing.T) {
+// TestAddedPoliciesAreNeverCalledUnneeded: what kOps never grants, or did not write, is unknown and not unneeded.
+func TestAddedPoliciesAreNeverCalledUnneeded(t *testing.T) {
 	terms := termsOf(cluster.RoleNode, cluster.None, kops.Release136)
 	document := func(action, resource string) string {
 		return `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"` + action + `","Resource":"` + resource + `"}}`
@@ -125,7 +125,7 @@ func TestNobodyIsToldToTakeAwayWhatSomebodyAdded(t *testing.T) {
 	const name = "nodes.minimal.k8s.local"
 	tests := []struct {
 		name, policy, document, action string
-		want                           Standing
+		want                           Necessity
 	}{
 		{"what no kOps grants", name, document("sqs:SendMessage", "*"), "sqs:SendMessage", Unknown},
 		{"what only gossip asks", name, document("ec2:DescribeInstances", "*"), "ec2:DescribeInstances", Excess},
@@ -140,7 +140,7 @@ func TestNobodyIsToldToTakeAwayWhatSomebodyAdded(t *testing.T) {
 				t.Fatal(err)
 			}
 			if s := standings(got)[tt.action]; s != tt.want {
-				t.Errorf("%s is %q; want %q; %+v", tt.action, s, tt.want, got.Holdings)
+				t.Errorf("%s is %q; want %q; %+v", tt.action, s, tt.want, got.Grants)
 			}
 		})
 	}
@@ -151,12 +151,12 @@ func TestARoleServesItsOldestNodes(t *testing.T) {
 	role := cloud.Role{Name: "nodes.a.k8s.local", Roles: []cluster.Role{cluster.RoleNode}}
 	old := cloud.Instance{ID: "i-1", State: "running", Boot: &cloud.BootConfig{ConfigBase: "s3://store/a.k8s.local/", KopsVersion: "1.35.2"}}
 	group := cloud.Group{Role: cluster.RoleNode, Template: cloud.Template{Permissions: role.Name, Boot: &cloud.BootConfig{Servers: []string{"https://10.0.0.1:3988/"}, KopsVersion: "1.36.2"}}}
-	facts := Facts{Cluster: "a.k8s.local", Topology: cluster.Hybrid, Release: kops.Release136, Seen: &cloud.Observation{Groups: []cloud.Group{group}}}
-	if got := facts.Terms(role); got.Topology != cluster.Hybrid || got.Release != kops.Release136 || got.Role != cluster.RoleNode {
+	facts := Facts{Cluster: "a.k8s.local", DNSMode: cluster.Hybrid, Release: kops.Release136, Seen: &cloud.Observation{Groups: []cloud.Group{group}}}
+	if got := facts.Terms(role); got.DNSMode != cluster.Hybrid || got.Release != kops.Release136 || got.Role != cluster.RoleNode {
 		t.Errorf("after the roll: %+v", got)
 	}
 	facts.Seen.Groups[0].Instances = []cloud.Instance{old}
-	if got := facts.Terms(role); got.Topology != cluster.Gossip || got.Release != kops.Release135 || got.State != "store/a.k8s.local" {
+	if got := facts.Terms(role); got.DNSMode != cluster.Gossip || got.Release != kops.Release135 || got.State != "store/a.k8s.local" {
 		t.Errorf("with an old worker: %+v", got)
 	}
 }
@@ -166,22 +166,22 @@ func TestARoleServesItsOldestNodes(t *testing.T) {
 func TestARenderedPolicyIsOneThatAWSTakes(t *testing.T) {
 	everything := Spec{Read: true}.With(Registry, RegistryCache, AmazonVPC, IPv6, WarmPools, WarmServers, Nvidia, Encryption, Termination, Snapshots, Balancers, WAFv2, Shield, ManagedGroups)
 	for _, role := range []cluster.Role{cluster.RoleNode, cluster.RoleControlPlane, cluster.RoleAPIServer} {
-		for _, topology := range []cluster.Topology{cluster.Gossip, cluster.None, cluster.Public} {
+		for _, dnsMode := range []cluster.Topology{cluster.Gossip, cluster.None, cluster.Public} {
 			for release := OldestRelease; release <= kops.Release137; release++ {
-				terms := termsOf(role, topology, release)
-				if terms.Spec = everything; terms.Check() != nil {
+				terms := termsOf(role, dnsMode, release)
+				if terms.Spec = everything; terms.Validate() != nil {
 					continue
 				}
 				p := PolicyOf(Needs(terms))
 				seen := map[string]bool{}
 				for _, s := range p.Statements {
 					if seen[s.Sid] || strings.ContainsAny(s.Sid, " -_") {
-						t.Errorf("%s, %s, kOps %s: statement %s is there twice, or no name that AWS takes", role, topology, release, s.Sid)
+						t.Errorf("%s, %s, kOps %s: statement %s is there twice, or no name that AWS takes", role, dnsMode, release, s.Sid)
 					}
 					seen[s.Sid] = true
 				}
 				if n := len(jsonOf(t, p)); n > 10240 {
-					t.Errorf("%s, %s, kOps %s: the policy has %d characters", role, topology, release, n)
+					t.Errorf("%s, %s, kOps %s: the policy has %d characters", role, dnsMode, release, n)
 				}
 			}
 		}

@@ -15,9 +15,9 @@ import (
 
 // goldenRole is a role that kOps wrote for one of its own test clusters, and the terms that apply to it.
 type goldenRole struct {
-	name  string // VERSION/CLUSTER/ROLE
-	held  []policy.Policy
-	terms Terms
+	name    string // VERSION/CLUSTER/ROLE
+	granted []policy.Policy
+	terms   Terms
 }
 
 // goldenRoles returns the roles of nodes in all of kOps's test clusters, without those that differ only in the cluster's name.
@@ -31,11 +31,11 @@ func goldenRoles(t *testing.T) (all []goldenRole) {
 		if !ok {
 			continue // of a bastion or a service account
 		}
-		g := goldenRole{name: file.Name() + "/" + kind, held: readGolden(t, file.Path)}
+		g := goldenRole{name: file.Name() + "/" + kind, granted: readGolden(t, file.Path)}
 		if g.terms, ok = goldenTerms(t, file.Kops.Golden(file.Cluster), file.Kops.Minor, role); !ok {
 			continue
 		}
-		if key := strings.ReplaceAll(fmt.Sprint(g.terms, g.held[0].Statements), g.terms.Cluster, ""); !seen[key] {
+		if key := strings.ReplaceAll(fmt.Sprint(g.terms, g.granted[0].Statements), g.terms.Cluster, ""); !seen[key] {
 			seen[key] = true
 			all = append(all, g)
 		}
@@ -86,7 +86,7 @@ func goldenTerms(t *testing.T, folder, version string, role cluster.Role) (Terms
 		path, _, _ = strings.Cut(after, "\n")
 	}
 	return Terms{
-		Role: role, Topology: c.Topology(release), Release: release, Cluster: c.Name, Partition: "aws-test", Region: "us-test-1",
+		Role: role, DNSMode: c.Topology(release), Release: release, Cluster: c.Name, Partition: "aws-test", Region: "us-test-1",
 		State: "placeholder-read-bucket/" + path, Backups: "placeholder-write-bucket/" + path, Spec: spec,
 	}, true
 }
@@ -94,21 +94,21 @@ func goldenTerms(t *testing.T, folder, version string, role cluster.Role) (Terms
 // TestNothingThatKopsGrantsForAFeatureIsCalledUnneeded checks the table against every role that kOps writes: kOps
 // grants all that nodes need, and all that kOps grants is needed, except what the table lists as unused.
 func TestNothingThatKopsGrantsForAFeatureIsCalledUnneeded(t *testing.T) {
-	counts := map[Standing]int{}
+	counts := map[Necessity]int{}
 	roles := goldenRoles(t)
 	for _, g := range roles {
-		if err := g.terms.Check(); err != nil {
+		if err := g.terms.Validate(); err != nil {
 			t.Errorf("%s: %v", g.name, err)
 			continue
 		}
-		got := Compare(g.held, g.terms)
+		got := Compare(g.granted, g.terms)
 		for _, n := range got.Missing {
 			t.Errorf("%s: kOps does not grant %v on %v, which %s is said to need", g.name, n.Actions, n.Resources, n.Caller)
 		}
-		for _, h := range got.Holdings {
-			counts[h.Standing]++
-			if h.Standing != Needed && !idle(g.terms, h) {
-				t.Errorf("%s: %s is %s (%s)", g.name, h.What, h.Standing, h.Why)
+		for _, h := range got.Grants {
+			counts[h.Necessity]++
+			if h.Necessity != Needed && !idle(g.terms, h) {
+				t.Errorf("%s: %s is %s (%s)", g.name, h.What, h.Necessity, h.Why)
 			}
 		}
 	}
@@ -117,10 +117,10 @@ func TestNothingThatKopsGrantsForAFeatureIsCalledUnneeded(t *testing.T) {
 
 // idle reports whether something is said to have no use because a row of the table says so, by the place in kOps's source
 // that alone could call it.
-func idle(t Terms, h Holding) bool {
-	switch h.Standing {
+func idle(t Terms, h Grant) bool {
+	switch h.Necessity {
 	case Excess:
-		return slices.ContainsFunc(idleRows, func(r row) bool { return slices.Contains(r.roles, t.Role) && slices.Contains(r.need.Actions, h.What) })
+		return slices.ContainsFunc(unusedRows, func(r row) bool { return slices.Contains(r.roles, t.Role) && slices.Contains(r.need.Actions, h.What) })
 	case Wider: // a worker that gossips reads objects, and kOps lets it read all about them
 		return h.What == "s3:Get*" && t.Role == cluster.RoleNode
 	}

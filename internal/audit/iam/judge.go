@@ -9,26 +9,26 @@ import (
 )
 
 // classifier decides which of a role's permissions its nodes need.
-type judge struct {
-	held     []policy.Policy
+type classifier struct {
+	granted  []policy.Policy
 	added    int // number of policies at the end of granted that kOps did not write
 	needs    []Need
 	possible []Need // needs of features that the spec, which was not read, may have
-	lacking  []Need // needs of features that the spec no longer has, but nodes may still run
+	disabled []Need // needs of features that the spec no longer has, but nodes may still run
 	other    []Need // what kOps grants such nodes under other terms, or without need
 	bucket   []Need // like other, on the state store's bucket whose name is unknown, so that any bucket may be meant
 }
 
-func newJudge(held, added []policy.Policy, t Terms) judge {
-	j := judge{held: slices.Concat(held, added), added: len(added), needs: Needs(t)}
+func newClassifier(granted, added []policy.Policy, t Terms) classifier {
+	j := classifier{granted: slices.Concat(granted, added), added: len(added), needs: Needs(t)}
 	for _, n := range Possible(t) {
-		if n.gone {
-			j.lacking = append(j.lacking, n)
+		if n.featureDisabled {
+			j.disabled = append(j.disabled, n)
 		} else {
 			j.possible = append(j.possible, n)
 		}
 	}
-	for _, n := range t.rows(no) {
+	for _, n := range t.selectNeeds(no) {
 		if slices.ContainsFunc(n.Resources, func(r string) bool { return strings.HasSuffix(r, ":s3:::*") }) {
 			j.bucket = append(j.bucket, n)
 		} else {
@@ -40,27 +40,27 @@ func newJudge(held, added []policy.Policy, t Terms) judge {
 
 // precedence orders the results for an action's statements; the earliest decides for the whole action. Unknown comes
 // first, since removing an action removes all of its uses.
-var worst = []Standing{Unknown, Unclear, Wider, Excess, Needed}
+var precedence = []Necessity{Unknown, Unclear, Wider, Excess, Needed}
 
 // classifyAction classifies an action by each of the statements that allow it.
-func (j judge) holding(action string) Holding {
-	parts := restrictTo(action, j.held)
+func (j classifier) classifyAction(action string) Grant {
+	parts := restrictTo(action, j.granted)
 	proof := policy.Prove(parts, []policy.Policy{PolicyOf(j.needs)})
-	need, known := about(action, j.needs)
+	need, known := firstMatchingNeed(action, j.needs)
 	if proof.Verdict == policy.Subset {
 		if !known {
 			need.Why = "has no effect, because a Deny statement overrides it"
 		}
-		return Holding{What: action, Standing: Needed, Caller: need.Caller, Why: need.Why}
+		return Grant{What: action, Necessity: Needed, Caller: need.Caller, Why: need.Why}
 	}
-	h := Holding{What: action, Standing: Needed, Caller: need.Caller, Why: need.Why}
+	h := Grant{What: action, Necessity: Needed, Caller: need.Caller, Why: need.Why}
 	for i := range parts {
 		for _, part := range statementsOf(parts, i) {
-			one := j.part(action, part)
-			if one.Standing == Excess && i >= len(parts)-j.added {
-				one.Standing, one.Why = Unknown, "kOps did not write this policy, and no kOps component needs this permission ("+one.Why+"); it is unknown what else uses it"
+			one := j.classifyStatement(action, part)
+			if one.Necessity == Excess && i >= len(parts)-j.added {
+				one.Necessity, one.Why = Unknown, "kOps did not write this policy, and no kOps component needs this permission ("+one.Why+"); it is unknown what else uses it"
 			}
-			if slices.Index(worst, one.Standing) < slices.Index(worst, h.Standing) {
+			if slices.Index(precedence, one.Necessity) < slices.Index(precedence, h.Necessity) {
 				h = one
 			}
 		}
@@ -84,45 +84,45 @@ func statementsOf(policies []policy.Policy, which int) (all [][]policy.Policy) {
 }
 
 // classifyStatement classifies an action as a single statement allows it.
-func (j judge) part(action string, part []policy.Policy) Holding {
-	h := Holding{What: action}
+func (j classifier) classifyStatement(action string, part []policy.Policy) Grant {
+	h := Grant{What: action}
 	proof := policy.Prove(part, []policy.Policy{PolicyOf(j.needs)})
 	if h.Example = proof.Counter; proof.Verdict != policy.NotSubset {
-		h.Standing, h.Why = Needed, ""
+		h.Necessity, h.Why = Needed, ""
 		if proof.Verdict == policy.CannotDecide {
-			h.Standing, h.Why = Unclear, proof.Why
+			h.Necessity, h.Why = Unclear, proof.Why
 		}
 		return h
 	}
 	within := func(needs ...[]Need) bool {
 		return policy.Prove(part, []policy.Policy{PolicyOf(slices.Concat(needs...))}).Verdict == policy.Subset
 	}
-	enough, touches := j.touched(action, part)
+	enough, touches := j.firstOverlappingNeed(action, part)
 	switch {
 	case within(j.needs, j.possible):
-		n, _ := about(action, j.possible)
-		h.Standing, h.Why = Unknown, n.Why
+		n, _ := firstMatchingNeed(action, j.possible)
+		h.Necessity, h.Why = Unknown, n.Why
 	case !touches && within(j.needs, j.possible, j.other):
-		h.Standing, h.Why = Excess, j.reason(action, part)
-	case within(j.needs, j.possible, j.lacking):
-		n, _ := about(action, j.lacking)
-		h.Standing, h.Why = Unknown, n.Why
+		h.Necessity, h.Why = Excess, j.excessReason(action, part)
+	case within(j.needs, j.possible, j.disabled):
+		n, _ := firstMatchingNeed(action, j.disabled)
+		h.Necessity, h.Why = Unknown, n.Why
 	case touches:
-		h.Standing, h.Caller = Wider, enough.Caller
+		h.Necessity, h.Caller = Wider, enough.Caller
 		h.Why = strings.Join(enough.Actions, ", ") + " on " + strings.Join(enough.Resources, ", ") + conditionText(enough.Conditions) + " is enough for what kOps installs: " + enough.Why
 	case within(j.needs, j.possible, j.other, j.bucket):
-		h.Standing, h.Why = Unknown, "kOps does not need it on the state store's bucket; pass --name and --state to check whether this is that bucket"
+		h.Necessity, h.Why = Unknown, "kOps does not need it on the state store's bucket; pass --name and --state to check whether this is that bucket"
 	default:
-		h.Standing, h.Why = Unknown, "kOps does not grant this to such nodes; it is unknown what uses it"
+		h.Necessity, h.Why = Unknown, "kOps does not grant this to such nodes; it is unknown what uses it"
 	}
 	return h
 }
 
 // firstOverlappingNeed returns the first need that a statement grants at least in part, reduced to the matching
 // actions.
-func (j judge) touched(action string, part []policy.Policy) (Need, bool) {
+func (j classifier) firstOverlappingNeed(action string, part []policy.Policy) (Need, bool) {
 	for _, n := range j.needs {
-		if one, ok := about(action, []Need{n}); ok && overlap(PolicyOf([]Need{one}), part) {
+		if one, ok := firstMatchingNeed(action, []Need{n}); ok && policiesOverlap(PolicyOf([]Need{one}), part) {
 			return one, true
 		}
 	}
@@ -131,10 +131,10 @@ func (j judge) touched(action string, part []policy.Policy) (Need, bool) {
 
 // excessReason explains why an action that kOps grants under other terms is not needed. It prefers a row that covers
 // the whole statement.
-func (j judge) reason(action string, part []policy.Policy) string {
+func (j classifier) excessReason(action string, part []policy.Policy) string {
 	why := ""
 	for _, n := range j.other {
-		if _, ok := about(action, []Need{n}); !ok {
+		if _, ok := firstMatchingNeed(action, []Need{n}); !ok {
 			continue
 		}
 		if policy.Prove(part, []policy.Policy{PolicyOf([]Need{n})}).Verdict == policy.Subset {
@@ -145,8 +145,8 @@ func (j judge) reason(action string, part []policy.Policy) string {
 	return why
 }
 
-// about returns the first need that an action pattern covers in part, with the actions that it covers.
-func about(action string, needs []Need) (Need, bool) {
+// firstMatchingNeed returns the first need that an action pattern covers in part, with the actions that it covers.
+func firstMatchingNeed(action string, needs []Need) (Need, bool) {
 	for _, n := range needs {
 		var touched []string
 		for _, a := range n.Actions {

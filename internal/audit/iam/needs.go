@@ -14,9 +14,9 @@ import (
 
 // Terms identify the nodes whose permissions are meant: their role, DNS mode, kOps release and cluster.
 type Terms struct {
-	Role     cluster.Role // ControlPlane, Node or APIServer
-	Topology cluster.Topology
-	Release  kops.Release // of the kOps that configured the nodes
+	Role    cluster.Role // ControlPlane, Node or APIServer
+	DNSMode cluster.Topology
+	Release kops.Release // of the kOps that configured the nodes
 
 	// Cluster, Partition, Region and the two paths are filled into ARNs. Empty means any: good for comparing but not
 	// for rendering.
@@ -43,16 +43,16 @@ func ParseRelease(version string) (kops.Release, error) {
 	return kops.ParseRelease(version)
 }
 
-// Check returns an error for terms without a table of needs.
-func (t Terms) Check() error {
+// Validate returns an error for terms without a table of needs.
+func (t Terms) Validate() error {
 	switch {
 	case t.Role != cluster.RoleControlPlane && t.Role != cluster.RoleNode && t.Role != cluster.RoleAPIServer:
 		return fmt.Errorf("no permissions are known for role %q; use %s, %s or %s", t.Role, cluster.RoleControlPlane, cluster.RoleNode, cluster.RoleAPIServer)
-	case !slices.Contains([]cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private}, t.Topology):
-		return fmt.Errorf("no permissions are known for DNS mode %q; use %s, %s, %s, %s or %s", t.Topology, cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private)
-	case t.Topology == cluster.Hybrid && !t.Release.Has(kops.Hybrid):
+	case !slices.Contains([]cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private}, t.DNSMode):
+		return fmt.Errorf("no permissions are known for DNS mode %q; use %s, %s, %s, %s or %s", t.DNSMode, cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private)
+	case t.DNSMode == cluster.Hybrid && !t.Release.Has(kops.Hybrid):
 		return fmt.Errorf("kOps %s has no DNS mode hybrid; only kOps %s has it", t.Release, kops.Release136)
-	case t.Topology == cluster.Gossip && !t.Release.Has(kops.Gossip):
+	case t.DNSMode == cluster.Gossip && !t.Release.Has(kops.Gossip):
 		return fmt.Errorf("kOps %s does not support gossip; kOps %s is the last release that does", t.Release, kops.Release136)
 	}
 	return nil
@@ -69,46 +69,46 @@ type Need struct {
 	// Boot is true if a booting node does not join without it.
 	Boot bool `json:"boot,omitempty"`
 	// HasWildcard is true if the terms leave a placeholder in it unspecified, so that granting a part of it is enough.
-	Open bool `json:"-"`
+	HasWildcard bool `json:"-"`
 	// Older is true if only nodes of an older kOps need it, until they are replaced. It is not reported as missing.
 	Older bool `json:"-"`
 
-	gone bool // the spec was read and lacks the feature that needs it
+	featureDisabled bool // the spec was read and lacks the feature that needs it
 }
 
-// Needs returns what nodes need on AWS under the given terms, which must have passed [Terms.Check]. Where the spec was
+// Needs returns what nodes need on AWS under the given terms, which must have passed [Terms.Validate]. Where the spec was
 // not read it leaves out what only some features need: see [Possible].
-func Needs(t Terms) []Need { return t.rows(yes) }
+func Needs(t Terms) []Need { return t.selectNeeds(yes) }
 
 // Possible returns what nodes may need in addition, each with the condition in Why: what kOps grants for features that
 // an unread spec may have, or that the spec no longer has but nodes may still run, and what the next kOps requires.
-func Possible(t Terms) []Need { return t.rows(maybe) }
+func Possible(t Terms) []Need { return t.selectNeeds(maybe) }
 
 // selectNeeds returns the needs that apply (yes), may apply (maybe) or do not (no). For the last two, Why has the
 // reason.
-func (t Terms) rows(applies truth) (needs []Need) {
-	names := t.names()
+func (t Terms) selectNeeds(applies truth) (needs []Need) {
+	names := t.placeholderValues()
 	for _, r := range table() {
 		if slices.Contains(r.roles, t.Role) && r.applies(t) == applies {
-			needs = append(needs, t.need(r, names))
+			needs = append(needs, t.expandRow(r, names))
 		}
 	}
 	return needs
 }
 
 // expandRow returns the need of a row, with its placeholders filled in.
-func (t Terms) need(r row, names names) Need {
+func (t Terms) expandRow(r row, names placeholders) Need {
 	n := r.need
 	switch r.applies(t) {
 	case no:
-		n.Why = r.useless(t)
+		n.Why = r.unneededReason(t)
 	case maybe:
-		n.Why, n.gone = r.doubt(t), t.Spec.Read
+		n.Why, n.featureDisabled = r.uncertainty(t), t.Spec.Read
 	}
 	n.Resources, n.Conditions = nil, make([]policy.Condition, len(r.need.Conditions))
 	for _, text := range r.need.Resources {
 		n.Resources = append(n.Resources, names.fill(text)...)
-		n.Open = n.Open || names.open(text)
+		n.HasWildcard = n.HasWildcard || names.hasUnspecified(text)
 	}
 	slices.Sort(n.Resources)
 	n.Resources = slices.Compact(n.Resources)
@@ -116,34 +116,34 @@ func (t Terms) need(r row, names names) Need {
 		var values []string
 		for _, v := range c.Values {
 			values = append(values, names.fill(v)...)
-			n.Open = n.Open || names.open(v)
+			n.HasWildcard = n.HasWildcard || names.hasUnspecified(v)
 		}
 		c.Values = values
-		n.Conditions[i] = t.generalise(c)
+		n.Conditions[i] = t.generalizeCondition(c)
 	}
 	return n
 }
 
 // row is a need, and when it applies.
 type row struct {
-	roles      []cluster.Role
-	topologies []cluster.Topology // empty: all
-	from, to   kops.Release       // both inclusive; zero: no bound
-	with       []Feature          // one of these features must be on; empty: none is required
-	addOn      bool               // only if add-ons have no roles of their own
-	idle       bool               // kOps grants it, and nothing that it installs calls it
-	need       Need
+	roles    []cluster.Role
+	dnsModes []cluster.Topology // empty: all
+	from, to kops.Release       // both inclusive; zero: no bound
+	with     []Feature          // one of these features must be on; empty: none is required
+	addOn    bool               // only if add-ons have no roles of their own
+	unused   bool               // kOps grants it, and nothing that it installs calls it
+	need     Need
 }
 
 func (r row) applies(t Terms) truth {
 	switch {
-	case r.idle, len(r.topologies) > 0 && !slices.Contains(r.topologies, t.Topology):
+	case r.unused, len(r.dnsModes) > 0 && !slices.Contains(r.dnsModes, t.DNSMode):
 		return no
-	case len(r.with) > 0 && t.Spec.any(r.with) != yes:
+	case len(r.with) > 0 && t.Spec.hasAny(r.with) != yes:
 		return maybe
 	case r.to != 0 && t.Release > r.to:
 		return no
-	case r.doubt(t) != "":
+	case r.uncertainty(t) != "":
 		return maybe
 	}
 	return yes
@@ -151,10 +151,10 @@ func (r row) applies(t Terms) truth {
 
 // uncertainty describes the case in which a row may be needed; empty if it certainly is. Nodes may still run a feature
 // that the spec no longer has, until they are replaced.
-func (r row) doubt(t Terms) string {
+func (r row) uncertainty(t Terms) string {
 	on := yes
 	if len(r.with) > 0 {
-		on = t.Spec.any(r.with)
+		on = t.Spec.hasAny(r.with)
 	}
 	names := lists.Strings(r.with)
 	switch {
@@ -170,22 +170,22 @@ func (r row) doubt(t Terms) string {
 	return ""
 }
 
-func (r row) useless(t Terms) string {
+func (r row) unneededReason(t Terms) string {
 	switch {
-	case r.idle:
+	case r.unused:
 		return r.need.Why
 	case r.to != 0 && t.Release > r.to:
 		return fmt.Sprintf("only %s of kOps up to %s needs it", r.need.Caller, r.to)
-	case slices.Contains(r.topologies, cluster.Gossip):
+	case slices.Contains(r.dnsModes, cluster.Gossip):
 		return "only nodes that use gossip need it: " + r.need.Caller + " " + r.need.Why
 	}
 	return "only clusters with a hosted zone need it: " + r.need.Caller + " " + r.need.Why
 }
 
 // placeholders maps each placeholder in the table to its values; none if the terms do not specify it.
-type names map[string][]string
+type placeholders map[string][]string
 
-func (t Terms) names() names {
+func (t Terms) placeholderValues() placeholders {
 	one := func(s string) []string {
 		if s == "" {
 			return nil
@@ -204,15 +204,15 @@ func (t Terms) names() names {
 	if t.State != "" {
 		stores = append(stores, t.Spec.Stores...)
 	}
-	etcd := t.backups()
-	return names{
+	etcd := t.backupPaths()
+	return placeholders{
 		"{partition}": one(t.Partition), "{region}": one(t.Region), "{cluster}": one(t.Cluster), "{zone}": one(t.Spec.Zone),
 		"{subnet}": t.Subnets, "{state}": stores, "{state-bucket}": buckets(stores), "{etcd}": etcd, "{etcd-bucket}": buckets(etcd),
 	}
 }
 
-// backups returns the places of etcd's backups; none if one of them is not known.
-func (t Terms) backups() (places []string) {
+// backupPaths returns the places of etcd's backups; none if one of them is not known.
+func (t Terms) backupPaths() (places []string) {
 	clusters := t.Spec.Etcd
 	if len(clusters) == 0 {
 		clusters = []string{"main", "events"}
@@ -232,7 +232,7 @@ func (t Terms) backups() (places []string) {
 }
 
 // fill replaces the placeholders in a text of the table, by each of their values.
-func (all names) fill(text string) []string {
+func (all placeholders) fill(text string) []string {
 	texts := []string{text}
 	if !strings.Contains(text, "{") {
 		return texts
@@ -256,7 +256,7 @@ func (all names) fill(text string) []string {
 }
 
 // hasUnspecified reports whether text has a placeholder without a value.
-func (all names) open(text string) bool {
+func (all placeholders) hasUnspecified(text string) bool {
 	for name, values := range all {
 		if len(values) == 0 && strings.Contains(text, name) {
 			return true
@@ -267,7 +267,7 @@ func (all names) open(text string) bool {
 
 // generalizeCondition turns StringEquals with "*" into StringLike, which matches any value, if the cluster is
 // unspecified.
-func (t Terms) generalise(c policy.Condition) policy.Condition {
+func (t Terms) generalizeCondition(c policy.Condition) policy.Condition {
 	if c.Operator == "StringEquals" && t.Cluster == "" && slices.Contains(c.Values, "*") {
 		c.Operator = "StringLike"
 	}

@@ -13,9 +13,9 @@ import (
 )
 
 // termsOf are the terms of kOps's own test clusters.
-func termsOf(role cluster.Role, topology cluster.Topology, release kops.Release) Terms {
+func termsOf(role cluster.Role, dnsMode cluster.Topology, release kops.Release) Terms {
 	return Terms{
-		Role: role, Topology: topology, Release: release, Cluster: "minimal.k8s.local", Partition: "aws-test", Region: "us-test-1",
+		Role: role, DNSMode: dnsMode, Release: release, Cluster: "minimal.k8s.local", Partition: "aws-test", Region: "us-test-1",
 		State:   "placeholder-read-bucket/clusters.example.com/minimal.k8s.local",
 		Backups: "placeholder-write-bucket/clusters.example.com/minimal.k8s.local",
 		Spec:    Spec{Read: true, On: []Feature{Termination}},
@@ -46,7 +46,7 @@ func TestNeedsAgainstWhatKopsGrants(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if err := tt.terms.Check(); err != nil {
+			if err := tt.terms.Validate(); err != nil {
 				t.Fatal(err)
 			}
 			kops := readFixture(t, tt.fixture)
@@ -81,17 +81,17 @@ func TestTermsThatMeanNothingAreRefused(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if err := tt.terms.Check(); err == nil || !strings.Contains(err.Error(), tt.want) {
+			if err := tt.terms.Validate(); err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("Check = %v; want %q", err, tt.want)
 			}
 		})
 	}
 }
 
-func TestEveryNeedSaysWhoAndWhy(t *testing.T) {
+func TestEveryNeedHasACallerAndAReason(t *testing.T) {
 	for _, r := range table() {
 		n := r.need
-		if r.idle && n.Why != "" && len(n.Actions) > 0 && len(n.Resources) > 0 {
+		if r.unused && n.Why != "" && len(n.Actions) > 0 && len(n.Resources) > 0 {
 			continue
 		}
 		if n.Name == "" || n.Caller == "" || n.Why == "" || len(n.Actions) == 0 || len(n.Resources) == 0 {
@@ -100,18 +100,18 @@ func TestEveryNeedSaysWhoAndWhy(t *testing.T) {
 	}
 }
 
-func standings(c Comparison) map[string]Standing {
-	m := map[string]Standing{}
-	for _, h := range c.Holdings {
-		m[h.What] = h.Standing
+func standings(c Comparison) map[string]Necessity {
+	m := map[string]Necessity{}
+	for _, h := range c.Grants {
+		m[h.What] = h.Necessity
 	}
 	return m
 }
 
-func TestCompareHeldWithNeeded(t *testing.T) {
+func TestCompareGrantedWithNeeded(t *testing.T) {
 	terms := termsOf(cluster.RoleNode, cluster.Hybrid, kops.Release136)
 	got := Compare(readFixture(t, "1.35-gossip-worker"), terms)
-	want := map[string]Standing{
+	want := map[string]Necessity{
 		"autoscaling:DescribeAutoScalingInstances": Excess, "ec2:DescribeInstances": Excess, "ec2:DescribeInstanceTypes": Needed,
 		"ec2:DescribeRegions": Excess, "iam:GetServerCertificate": Excess, "iam:ListServerCertificates": Excess, "kms:GenerateRandom": Excess,
 		"s3:Get*": Excess, "s3:GetBucketLocation": Excess, "s3:GetEncryptionConfiguration": Excess, "s3:ListBucket": Excess, "s3:ListBucketVersions": Excess,
@@ -119,11 +119,11 @@ func TestCompareHeldWithNeeded(t *testing.T) {
 	if diff := cmp.Diff(want, standings(got)); diff != "" {
 		t.Errorf("a worker that kept the role of gossip (-want +got):\n%s", diff)
 	}
-	if len(got.Missing) != 0 || got.Clean() {
-		t.Errorf("missing %v, clean %v; want nothing missing and not clean", got.Missing, got.Clean())
+	if len(got.Missing) != 0 || got.IsMinimal() {
+		t.Errorf("missing %v, clean %v; want nothing missing and not clean", got.Missing, got.IsMinimal())
 	}
 
-	terms.Topology = cluster.Gossip
+	terms.DNSMode = cluster.Gossip
 	got = Compare(readFixture(t, "1.36-hybrid-worker"), terms)
 	var missing []string
 	for _, n := range got.Missing {
@@ -142,18 +142,18 @@ func TestCompareHeldWithNeeded(t *testing.T) {
 
 func TestCompareKnowsDenials(t *testing.T) {
 	terms := termsOf(cluster.RoleNode, cluster.None, kops.Release137)
-	held := policyOf(statementOf(policy.Allow, []string{"s3:GetObject"}, []string{"*"}), statementOf(policy.Deny, []string{"s3:*"}, []string{"*"}))
-	if got := Compare(held, terms); !got.Clean() {
+	granted := policyOf(statementOf(policy.Allow, []string{"s3:GetObject"}, []string{"*"}), statementOf(policy.Deny, []string{"s3:*"}, []string{"*"}))
+	if got := Compare(granted, terms); !got.IsMinimal() {
 		t.Errorf("Compare = %+v; what is denied is not held", got)
 	}
 }
 
 func TestCompareWithoutNamesTakesAny(t *testing.T) {
-	terms := Terms{Role: cluster.RoleControlPlane, Topology: cluster.Gossip, Release: kops.Release136}
+	terms := Terms{Role: cluster.RoleControlPlane, DNSMode: cluster.Gossip, Release: kops.Release136}
 	got := Compare(readFixture(t, "1.36-gossip-control-plane"), terms)
-	for _, h := range got.Holdings {
-		if h.Standing != Needed {
-			t.Errorf("%s is %q (%s); want needed", h.What, h.Standing, h.Why)
+	for _, h := range got.Grants {
+		if h.Necessity != Needed {
+			t.Errorf("%s is %q (%s); want needed", h.What, h.Necessity, h.Why)
 		}
 	}
 	for _, n := range got.Missing {
@@ -168,7 +168,7 @@ func TestCompareWithoutNamesTakesAny(t *testing.T) {
 
 func TestDiff(t *testing.T) {
 	got := Diff(readFixture(t, "1.35-gossip-worker"), readFixture(t, "1.36-hybrid-worker"))
-	what := func(hs []Holding) (names []string) {
+	what := func(hs []Grant) (names []string) {
 		for _, h := range hs {
 			names = append(names, h.What)
 		}

@@ -24,21 +24,21 @@ func JSON(p policy.Policy) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// bundle is what one statement grants: needs that are about the same resources under the same conditions.
-type bundle []Need
+// needGroup is what one statement grants: needs that are about the same resources under the same conditions.
+type needGroup []Need
 
 // groupByStatement groups needs that can share a statement. AWS limits the size of an inline policy, so an action that
 // several components call is listed once.
-func together(needs []Need) (all []bundle) {
+func groupByStatement(needs []Need) (all []needGroup) {
 	same := func(a, b Need) bool {
 		return slices.Equal(a.Resources, b.Resources) && slices.EqualFunc(a.Conditions, b.Conditions, func(c, d policy.Condition) bool {
 			return c.Operator == d.Operator && c.Key == d.Key && slices.Equal(c.Values, d.Values)
 		})
 	}
 	for _, n := range needs {
-		at := slices.IndexFunc(all, func(g bundle) bool { return same(g[0], n) })
+		at := slices.IndexFunc(all, func(g needGroup) bool { return same(g[0], n) })
 		if at < 0 {
-			all = append(all, bundle{n})
+			all = append(all, needGroup{n})
 		} else {
 			all[at] = append(all[at], n)
 		}
@@ -47,7 +47,7 @@ func together(needs []Need) (all []bundle) {
 }
 
 // actions returns the actions of all needs, sorted.
-func (g bundle) actions() []string {
+func (g needGroup) actions() []string {
 	if len(g) == 1 {
 		return g[0].Actions
 	}
@@ -62,7 +62,7 @@ func (g bundle) actions() []string {
 // PolicyOf returns the policy that grants exactly these needs.
 func PolicyOf(needs []Need) policy.Policy {
 	p := policy.Policy{Version: policy.Version2012}
-	for _, g := range together(needs) {
+	for _, g := range groupByStatement(needs) {
 		p.Statements = append(p.Statements, policy.Statement{
 			Sid: g[0].Name, Effect: policy.Allow,
 			Action: policy.Selector{Patterns: g.actions()}, Resource: policy.Selector{Patterns: g[0].Resources}, Conditions: g[0].Conditions,
@@ -77,7 +77,7 @@ func Terraform(name string, needs []Need) []byte {
 	var b bytes.Buffer
 	label := labelOf(name)
 	fmt.Fprintf(&b, "data \"aws_iam_policy_document\" %q {\n", label)
-	for i, g := range together(needs) {
+	for i, g := range groupByStatement(needs) {
 		if i > 0 {
 			b.WriteByte('\n')
 		}

@@ -20,7 +20,7 @@ func ReadSpec(manifest []byte) (Spec, error) {
 	for _, n := range objects {
 		r.add(field{n})
 	}
-	return r.done(), nil
+	return r.finish(), nil
 }
 
 // field is a part of a manifest; the zero value is one that is absent.
@@ -29,13 +29,13 @@ type field struct{ n *yaml.Node }
 // at returns the field below, whatever the case of its letters: kOps's API versions spell some differently.
 func (f field) at(path ...string) field {
 	for _, name := range path {
-		f = f.below(name)
+		f = f.child(name)
 	}
 	return f
 }
 
-// below returns a field of a mapping: its own, or else that of the first mapping that a merge key brings in.
-func (f field) below(name string) (found field) {
+// child returns a field of a mapping: its own, or else that of the first mapping that a merge key brings in.
+func (f field) child(name string) (found field) {
 	n := f.node()
 	if n == nil || n.Kind != yaml.MappingNode {
 		return field{}
@@ -51,7 +51,7 @@ func (f field) below(name string) (found field) {
 	}
 	for _, m := range merged {
 		if found.n == nil {
-			found = m.below(name)
+			found = m.child(name)
 		}
 	}
 	return found
@@ -81,23 +81,23 @@ func (f field) text() string {
 	return ""
 }
 
-// there reports whether a field is present; an empty object is, and null is not.
-func (f field) there() bool {
+// isPresent reports whether a field is present; an empty object is, and null is not.
+func (f field) isPresent() bool {
 	n := f.node()
 	return n != nil && n.Tag != "!!null"
 }
 
-// is reports whether a field has a truth value, in any of the words of YAML 1.1, which kOps reads: yes and off, too.
-func (f field) is(want bool) bool {
+// equalsBool reports whether a field has a truth value, in any of the words of YAML 1.1, which kOps reads: yes and off, too.
+func (f field) equalsBool(want bool) bool {
 	var value bool
 	return f.text() != "" && f.node().Decode(&value) == nil && value == want
 }
 
-func (f field) true() bool { return f.is(true) }
+func (f field) isTrue() bool { return f.equalsBool(true) }
 
 // or returns the first of two fields that is present.
 func (f field) or(other field) field {
-	if f.there() {
+	if f.isPresent() {
 		return f
 	}
 	return other
@@ -121,46 +121,46 @@ func (r *specReader) add(doc field) {
 	case "InstanceGroup":
 		r.groups = append(r.groups, spec)
 	case "Cluster":
-		r.network(spec)
-		r.addOns(spec)
-		r.stores(spec)
+		r.readNetworking(spec)
+		r.readAddons(spec)
+		r.readStores(spec)
 		r.warm = spec.at("warmPool").or(spec.at("cloudProvider", "aws", "warmPool"))
 	}
 }
 
-func (r *specReader) network(spec field) {
+func (r *specReader) readNetworking(spec field) {
 	network := spec.at("networking")
 	ipv6 := strings.Contains(spec.at("nonMasqueradeCIDR").or(network.at("nonMasqueradeCIDR")).text(), ":")
 	r.set(IPv6, ipv6)
-	r.set(AmazonVPC, network.at("amazonVPC").there())
+	r.set(AmazonVPC, network.at("amazonVPC").isPresent())
 	r.set(CiliumENI, network.at("cilium", "ipam").text() == "eni")
-	r.set(Calico, network.at("calico").there() && network.at("calico", "awsSrcDstCheck").text() != "DoNothing" && !ipv6)
-	r.set(KubeRouter, network.at("kubeRouter").there())
-	r.set(Kindnet, network.at("kindnet").there())
-	r.set(Kubenet, network.at("kubenet").there())
+	r.set(Calico, network.at("calico").isPresent() && network.at("calico", "awsSrcDstCheck").text() != "DoNothing" && !ipv6)
+	r.set(KubeRouter, network.at("kubeRouter").isPresent())
+	r.set(Kindnet, network.at("kindnet").isPresent())
+	r.set(Kubenet, network.at("kubenet").isPresent())
 }
 
-func (r *specReader) addOns(spec field) {
+func (r *specReader) readAddons(spec field) {
 	aws := spec.at("cloudProvider", "aws")
-	r.spec.ServiceAccounts = spec.at("iam", "useServiceAccountExternalPermissions").true()
-	r.set(Registry, spec.at("iam", "allowContainerRegistry").true())
-	r.set(RegistryCache, spec.at("containerd", "useECRCredentialsForMirrors").true())
-	r.set(Nvidia, spec.at("containerd", "nvidiaGPU", "enabled").true())
-	r.set(Encryption, spec.at("encryptionConfig").true())
-	r.set(Snapshots, spec.at("snapshotController", "enabled").true())
+	r.spec.ServiceAccounts = spec.at("iam", "useServiceAccountExternalPermissions").isTrue()
+	r.set(Registry, spec.at("iam", "allowContainerRegistry").isTrue())
+	r.set(RegistryCache, spec.at("containerd", "useECRCredentialsForMirrors").isTrue())
+	r.set(Nvidia, spec.at("containerd", "nvidiaGPU", "enabled").isTrue())
+	r.set(Encryption, spec.at("encryptionConfig").isTrue())
+	r.set(Snapshots, spec.at("snapshotController", "enabled").isTrue())
 
 	handler := spec.at("nodeTerminationHandler").or(aws.at("nodeTerminationHandler"))
-	off := func(name string) bool { return handler.at(name).is(false) }
+	off := func(name string) bool { return handler.at(name).equalsBool(false) }
 	// The handler is on by default, except with Karpenter (pkg/model/components/nodeterminationhandler.go:37 of
 	// v1.35.2).
-	r.set(Termination, !off("enabled") && !off("enableSQSTerminationDraining") && (!spec.at("karpenter", "enabled").true() || handler.at("enabled").true()))
+	r.set(Termination, !off("enabled") && !off("enableSQSTerminationDraining") && (!spec.at("karpenter", "enabled").isTrue() || handler.at("enabled").isTrue()))
 
 	balancers := spec.at("awsLoadBalancerController").or(aws.at("loadBalancerController"))
-	if balancers.at("enabled").true() {
+	if balancers.at("enabled").isTrue() {
 		r.set(Balancers, true)
-		r.set(WAF, balancers.at("enableWAF").true())
-		r.set(WAFv2, balancers.at("enableWAFv2").true())
-		r.set(Shield, balancers.at("enableShield").true())
+		r.set(WAF, balancers.at("enableWAF").isTrue())
+		r.set(WAFv2, balancers.at("enableWAFv2").isTrue())
+		r.set(Shield, balancers.at("enableShield").isTrue())
 	}
 	r.set(ManagedGroups, spec.at("cloudConfig", "nlbSecurityGroupMode").or(aws.at("nlbSecurityGroupMode")).text() == "Managed")
 }
@@ -175,7 +175,7 @@ func bucketPath(url string) string {
 }
 
 // readStores records where keys, secrets and backups are, if the spec puts them outside the cluster's configuration.
-func (r *specReader) stores(spec field) {
+func (r *specReader) readStores(spec field) {
 	store := spec.at("configStore")
 	base := bucketPath(spec.at("configBase").or(store.at("base")).text())
 	for _, f := range []field{spec.at("keyStore").or(store.at("keypairs")), spec.at("secretStore").or(store.at("secrets"))} {
@@ -194,15 +194,15 @@ func (r *specReader) stores(spec field) {
 }
 
 // finish adds the features that instance groups enable, and returns the result.
-func (r *specReader) done() Spec {
+func (r *specReader) finish() Spec {
 	for _, g := range r.groups {
-		r.set(Nvidia, g.at("containerd", "nvidiaGPU", "enabled").true())
-		r.set(HeldAddresses, holds(g))
+		r.set(Nvidia, g.at("containerd", "nvidiaGPU", "enabled").isTrue())
+		r.set(FloatingIPs, hasFloatingIPHook(g))
 		own := g.at("warmPool")
 		// Without a size a pool is on; a group inherits what it does not say (pkg/apis/kops/cluster.go:1179 of v1.36.2).
 		size := own.at("maxSize").or(r.warm.at("maxSize")).text()
-		hook := own.at("enableLifecycleHook").true() || r.warm.at("enableLifecycleHook").true()
-		if !own.or(r.warm).there() || size == "0" || !hook {
+		hook := own.at("enableLifecycleHook").isTrue() || r.warm.at("enableLifecycleHook").isTrue()
+		if !own.or(r.warm).isPresent() || size == "0" || !hook {
 			continue
 		}
 		switch cluster.Role(g.at("role").text()) {

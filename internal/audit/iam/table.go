@@ -36,14 +36,14 @@ func equals(key string, values ...string) policy.Condition {
 
 // hasClusterTag matches resources with the cluster's tag, and requestsClusterTag those that are created with it.
 var (
-	own    = []policy.Condition{equals(resourceTag, "{cluster}")}
-	ownNew = []policy.Condition{equals(requestTag, "{cluster}")}
+	hasClusterTag      = []policy.Condition{equals(resourceTag, "{cluster}")}
+	requestsClusterTag = []policy.Condition{equals(requestTag, "{cluster}")}
 )
 
 // table returns all rows. The first row that matches an action explains it.
 func table() []row { return rows }
 
-var rows = concat(idleRows, bootRows, storeRows, keyRows, networkRows, registryRows, addOnRows, balancerRows, []row{holdRow})
+var rows = concat(unusedRows, bootRows, storeRows, keyRows, networkRows, registryRows, addOnRows, balancerRows, []row{floatingIPRow})
 
 func concat(parts ...[]row) (all []row) {
 	for _, p := range parts {
@@ -59,16 +59,16 @@ var regionsNeed = Need{
 
 // bootRows are the permissions that nodes need to boot (lines 402-405, 460-468, 855-902).
 var bootRows = []row{
-	{roles: []cluster.Role{cluster.RoleNode, cluster.RoleAPIServer}, topologies: gossip, need: Need{
+	{roles: []cluster.Role{cluster.RoleNode, cluster.RoleAPIServer}, dnsModes: gossip, need: Need{
 		Name: "FindSeeds", Boot: true, Caller: "protokube", Actions: []string{"ec2:DescribeInstances"}, Resources: everything,
 		Why: "looks itself up and lists the cluster's instances as gossip seeds; without it a booting node finds no gossip peers",
 	}},
-	{roles: workers, topologies: gossip, need: Need{
+	{roles: workers, dnsModes: gossip, need: Need{
 		Name: "ReadOwnConfiguration", Boot: true, Caller: "nodeup", Actions: []string{"s3:GetObject"},
 		Resources: []string{"arn:{partition}:s3:::{state}/cluster-completed.spec", "arn:{partition}:s3:::{state}/igconfig/node/*"},
 		Why:       "reads its configuration from the state store; without it a new node does not boot",
 	}},
-	{roles: workers, topologies: gossip, need: Need{
+	{roles: workers, dnsModes: gossip, need: Need{
 		Name: "LocateStateStore", Caller: "nodeup", Actions: []string{"s3:GetBucketLocation", "s3:ListBucket"}, Resources: []string{stateBucket},
 		Why: "finds the bucket's region, and tells a missing object from a forbidden one",
 	}},
@@ -79,11 +79,11 @@ var bootRows = []row{
 	}},
 	// util/pkg/vfs/s3context.go:292 of v1.35.2.
 	// kOps 1.36 makes no gossip clusters: those that it has come from 1.35 with their workers, which run nodeup at each boot.
-	{roles: workers, topologies: gossip, from: kops.Release136, need: Need{
+	{roles: workers, dnsModes: gossip, from: kops.Release136, need: Need{
 		Name: "BootOlderWorkers", Older: true, Caller: "nodeup of kOps 1.35", Actions: []string{"ec2:DescribeRegions", "kms:GenerateRandom"}, Resources: everything,
 		Why: "seeds the random number generator and looks for the state store; without it a worker of kOps 1.35 does not boot",
 	}},
-	{roles: workers, topologies: gossip, to: kops.Release135, need: regionsNeed},
+	{roles: workers, dnsModes: gossip, to: kops.Release135, need: regionsNeed},
 	{roles: apiServers, to: kops.Release135, need: regionsNeed},
 	{roles: allNodes, to: kops.Release136, need: Need{
 		Name: "MachineType", Boot: true, Caller: "nodeup", Actions: []string{"ec2:DescribeInstanceTypes"}, Resources: everything,
@@ -102,9 +102,9 @@ var bootRows = []row{
 		Name: "KnowPrefixes", Caller: "kops-controller", Actions: []string{"ec2:DescribeNetworkInterfaces"}, Resources: everything,
 		Why: "tells Kubernetes each node's IPv6 prefix; without it pods of new nodes get no addresses",
 	}},
-	warmRow(workers, WarmPools, []string{"autoscaling:CompleteLifecycleAction"}, own),
+	warmRow(workers, WarmPools, []string{"autoscaling:CompleteLifecycleAction"}, hasClusterTag),
 	warmRow(workers, WarmPools, []string{"autoscaling:DescribeLifecycleHooks"}, nil),
-	warmRow(apiServers, WarmServers, []string{"autoscaling:CompleteLifecycleAction"}, own),
+	warmRow(apiServers, WarmServers, []string{"autoscaling:CompleteLifecycleAction"}, hasClusterTag),
 	warmRow(apiServers, WarmServers, []string{"autoscaling:DescribeLifecycleHooks"}, nil),
 
 	{roles: control, need: Need{
@@ -198,36 +198,36 @@ var keyRows = []row{
 
 var throughServices = []policy.Condition{{Operator: "StringLike", Key: "kms:ViaService", Values: []string{"ec2.{region}.amazonaws.com", "s3.*.amazonaws.com"}}}
 
-// idleRows are what kOps grants and nothing that it installs calls.
-var idleRows = []row{
+// unusedRows are what kOps grants and nothing that it installs calls.
+var unusedRows = []row{
 	// Removed from 1.36 as unused.
-	{roles: allNodes, idle: true, need: Need{
+	{roles: allNodes, unused: true, need: Need{
 		Why: "kOps up to 1.35 grants it, and nothing that it installs calls it", Resources: everything,
 		Actions: []string{"iam:GetServerCertificate", "iam:ListServerCertificates"},
 	}},
-	{roles: allNodes, idle: true, need: Need{
+	{roles: allNodes, unused: true, need: Need{
 		Why: "kOps up to 1.35 grants it for nodes of kOps 1.28 and older", Resources: everything,
 		Actions: []string{"autoscaling:DescribeAutoScalingInstances"},
 	}},
-	{roles: allNodes, idle: true, need: Need{
+	{roles: allNodes, unused: true, need: Need{
 		Why: "allows listing every instance in the account; workers need it only for gossip and for some CNIs", Resources: everything,
 		Actions: []string{"ec2:DescribeInstances"},
 	}},
-	{roles: allNodes, idle: true, need: Need{
+	{roles: allNodes, unused: true, need: Need{
 		Why: "kOps up to 1.35 grants it to all nodes; only those that read the state store use it", Resources: everything,
 		Actions: []string{"ec2:DescribeRegions"},
 	}},
 	// util/pkg/vfs: only writes reach s3context.go:249, and only deletions s3fs.go:187.
-	{roles: []cluster.Role{cluster.RoleNode, cluster.RoleAPIServer}, idle: true, need: Need{
+	{roles: []cluster.Role{cluster.RoleNode, cluster.RoleAPIServer}, unused: true, need: Need{
 		Why: "needed only to write to the state store or to delete old object versions", Resources: []string{stateBucket},
 		Actions: []string{"s3:GetEncryptionConfiguration", "s3:ListBucketVersions"},
 	}},
 	// Up to 1.34 and 1.35.1 workers with hosted DNS have it (line 460 of v1.30.4).
-	{roles: workers, idle: true, need: Need{
+	{roles: workers, unused: true, need: Need{
 		Why: "nodes that use kops-controller do not read the state store", Resources: []string{stateBucket},
 		Actions: []string{"s3:GetBucketLocation", "s3:ListBucket"},
 	}},
-	{roles: workers, idle: true, need: Need{
+	{roles: workers, unused: true, need: Need{
 		Why: "nodes that get their configuration from kops-controller do not read the state store", Actions: []string{"s3:Get*"},
 		Resources: []string{"arn:{partition}:s3:::{state}/cluster-completed.spec", "arn:{partition}:s3:::{state}/igconfig/node/*"},
 	}},

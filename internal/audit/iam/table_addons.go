@@ -10,18 +10,18 @@ var (
 	securityGroups = []string{"arn:{partition}:ec2:*:*:security-group/*"}
 
 	// keepsClusterTag matches requests that change any tag of the cluster's resources except the cluster's own tag.
-	ownKept = []policy.Condition{{Operator: "Null", Key: requestTag, Values: []string{"true"}}, equals(resourceTag, "{cluster}")}
+	keepsClusterTag = []policy.Condition{{Operator: "Null", Key: requestTag, Values: []string{"true"}}, equals(resourceTag, "{cluster}")}
 )
 
 // taggedOnCreate returns the conditions that allow tagging a resource only as one of the actions creates it.
-func bornBy(actions ...string) []policy.Condition {
+func taggedOnCreate(actions ...string) []policy.Condition {
 	return []policy.Condition{equals(requestTag, "{cluster}"), equals("ec2:CreateAction", actions...)}
 }
 
 // addOnRows are what add-ons on the control plane call (lines 438-466, 905-986, 1108-1238, 1361-1374).
 var addOnRows = concat(ccmRows, diskRows, []row{
 	{roles: control, addOn: true, need: Need{
-		Name: "ScaleGroups", Caller: "cluster autoscaler", Resources: everything, Conditions: own,
+		Name: "ScaleGroups", Caller: "cluster autoscaler", Resources: everything, Conditions: hasClusterTag,
 		Actions: []string{"autoscaling:SetDesiredCapacity", "autoscaling:TerminateInstanceInAutoScalingGroup"},
 		Why:     "adds and removes nodes",
 	}},
@@ -40,18 +40,18 @@ var addOnRows = concat(ccmRows, diskRows, []row{
 		Why:     "drains nodes that AWS is about to terminate",
 	}},
 	{roles: control, addOn: true, with: []Feature{Termination}, need: Need{
-		Name: "LetTerminate", Caller: "node termination handler", Resources: everything, Conditions: own, Actions: []string{"autoscaling:CompleteLifecycleAction"},
+		Name: "LetTerminate", Caller: "node termination handler", Resources: everything, Conditions: hasClusterTag, Actions: []string{"autoscaling:CompleteLifecycleAction"},
 		Why: "completes the lifecycle hook of a drained node; without it each termination waits for a timeout",
 	}},
-	{roles: control, addOn: true, from: kops.Release137, topologies: hosted, need: dnsNeed("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
+	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: dnsNeed("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
 		"route53:ChangeResourceRecordSets", "route53:GetHostedZone", "route53:ListResourceRecordSets")},
-	{roles: control, addOn: true, from: kops.Release137, topologies: hosted, need: dnsNeed("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
-	{roles: control, addOn: true, from: kops.Release137, topologies: hosted, need: dnsNeed("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
+	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: dnsNeed("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
+	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: dnsNeed("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
 	// Up to 1.36 the role keeps them beside roles of the add-ons' own (lines 431-432).
-	{roles: control, to: kops.Release136, topologies: hosted, need: dnsNeed("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
+	{roles: control, to: kops.Release136, dnsModes: hosted, need: dnsNeed("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
 		"route53:ChangeResourceRecordSets", "route53:GetHostedZone", "route53:ListResourceRecordSets")},
-	{roles: control, to: kops.Release136, topologies: hosted, need: dnsNeed("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
-	{roles: control, to: kops.Release136, topologies: hosted, need: dnsNeed("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
+	{roles: control, to: kops.Release136, dnsModes: hosted, need: dnsNeed("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
+	{roles: control, to: kops.Release136, dnsModes: hosted, need: dnsNeed("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
 })
 
 func dnsNeed(resource, name string, actions ...string) Need {
@@ -79,7 +79,7 @@ var ccmRows = []row{
 		Why:     "also needs these from kOps 1.34 on",
 	}},
 	{roles: control, addOn: true, need: Need{
-		Name: "ChangeOwnBalancers", Caller: "cloud-controller-manager", Resources: everything, Conditions: own,
+		Name: "ChangeOwnBalancers", Caller: "cloud-controller-manager", Resources: everything, Conditions: hasClusterTag,
 		Actions: []string{
 			"ec2:AuthorizeSecurityGroupIngress", "ec2:DeleteSecurityGroup", "ec2:ModifyInstanceAttribute", "ec2:RevokeSecurityGroupIngress",
 			"elasticloadbalancing:AddTags", "elasticloadbalancing:ApplySecurityGroupsToLoadBalancer", "elasticloadbalancing:AttachLoadBalancerToSubnets",
@@ -93,15 +93,15 @@ var ccmRows = []row{
 		Why: "changes load balancers and security groups that have the cluster's tag",
 	}},
 	{roles: control, addOn: true, from: kops.Release134, need: Need{
-		Name: "ChangeOwnTargets", Caller: "cloud-controller-manager", Resources: everything, Conditions: own, Actions: []string{"elasticloadbalancing:ModifyTargetGroupAttributes"},
+		Name: "ChangeOwnTargets", Caller: "cloud-controller-manager", Resources: everything, Conditions: hasClusterTag, Actions: []string{"elasticloadbalancing:ModifyTargetGroupAttributes"},
 		Why: "changes target groups that have the cluster's tag",
 	}},
 	{roles: control, addOn: true, with: []Feature{ManagedGroups}, need: Need{
-		Name: "SetSecurityGroups", Caller: "cloud-controller-manager", Resources: everything, Conditions: own, Actions: []string{"elasticloadbalancing:SetSecurityGroups"},
+		Name: "SetSecurityGroups", Caller: "cloud-controller-manager", Resources: everything, Conditions: hasClusterTag, Actions: []string{"elasticloadbalancing:SetSecurityGroups"},
 		Why: "gives load balancers their security groups, as nlbSecurityGroupMode requires",
 	}},
 	{roles: control, addOn: true, need: Need{
-		Name: "MakeOwnBalancers", Caller: "cloud-controller-manager", Resources: everything, Conditions: ownNew,
+		Name: "MakeOwnBalancers", Caller: "cloud-controller-manager", Resources: everything, Conditions: requestsClusterTag,
 		Actions: []string{"ec2:CreateSecurityGroup", "elasticloadbalancing:CreateListener", "elasticloadbalancing:CreateLoadBalancer", "elasticloadbalancing:CreateTargetGroup"},
 		Why:     "creates load balancers with the cluster's tag",
 	}},
@@ -110,11 +110,11 @@ var ccmRows = []row{
 		Why: "creates security groups in a VPC, which has no tag in the request",
 	}},
 	{roles: control, addOn: true, need: Need{
-		Name: "TagSecurityGroupsAtBirth", Caller: "cloud-controller-manager", Resources: securityGroups, Conditions: bornBy("CreateSecurityGroup"), Actions: []string{"ec2:CreateTags"},
+		Name: "TagSecurityGroupsAtBirth", Caller: "cloud-controller-manager", Resources: securityGroups, Conditions: taggedOnCreate("CreateSecurityGroup"), Actions: []string{"ec2:CreateTags"},
 		Why: "adds the cluster's tag to new security groups",
 	}},
 	{roles: control, addOn: true, need: Need{
-		Name: "TagOwnSecurityGroups", Caller: "cloud-controller-manager", Resources: securityGroups, Conditions: ownKept, Actions: []string{"ec2:CreateTags", "ec2:DeleteTags"},
+		Name: "TagOwnSecurityGroups", Caller: "cloud-controller-manager", Resources: securityGroups, Conditions: keepsClusterTag, Actions: []string{"ec2:CreateTags", "ec2:DeleteTags"},
 		Why: "changes the tags of the cluster's resources, except the cluster's own tag",
 	}},
 }
@@ -135,32 +135,32 @@ var diskRows = []row{
 		Why:     "needs it from kOps 1.36 on",
 	}},
 	{roles: control, addOn: true, need: Need{
-		Name: "ChangeOwnVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: own,
+		Name: "ChangeOwnVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: hasClusterTag,
 		Actions: []string{"ec2:AttachVolume", "ec2:DeleteVolume", "ec2:DetachVolume", "ec2:ModifyVolume"},
 		Why:     "attaches and changes volumes that have the cluster's tag; without it pods wait for their volumes",
 	}},
 	{roles: control, addOn: true, need: Need{
-		Name: "MakeOwnVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: ownNew, Actions: []string{"ec2:CreateVolume"},
+		Name: "MakeOwnVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: requestsClusterTag, Actions: []string{"ec2:CreateVolume"},
 		Why: "creates volumes with the cluster's tag",
 	}},
 	{roles: control, addOn: true, to: kops.Release135, need: Need{
-		Name: "MakeOwnSnapshots", Caller: "EBS CSI driver", Resources: everything, Conditions: ownNew, Actions: []string{"ec2:CreateSnapshot"},
+		Name: "MakeOwnSnapshots", Caller: "EBS CSI driver", Resources: everything, Conditions: requestsClusterTag, Actions: []string{"ec2:CreateSnapshot"},
 		Why: "creates snapshots with the cluster's tag, up to kOps 1.35",
 	}},
 	{roles: control, addOn: true, from: kops.Release136, need: Need{
-		Name: "CopyVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: ownNew, Actions: []string{"ec2:CopyVolumes"},
+		Name: "CopyVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: requestsClusterTag, Actions: []string{"ec2:CopyVolumes"},
 		Why: "clones volumes, from kOps 1.36 on",
 	}},
 	{roles: control, addOn: true, to: kops.Release135, need: Need{
-		Name: "TagVolumesAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: bornBy("CreateSnapshot", "CreateVolume"), Actions: []string{"ec2:CreateTags"},
+		Name: "TagVolumesAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: taggedOnCreate("CreateSnapshot", "CreateVolume"), Actions: []string{"ec2:CreateTags"},
 		Why: "adds the cluster's tag to new volumes and snapshots",
 	}},
 	{roles: control, addOn: true, from: kops.Release136, need: Need{
-		Name: "TagVolumesAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: bornBy("CopyVolumes", "CreateVolume"), Actions: []string{"ec2:CreateTags"},
+		Name: "TagVolumesAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: taggedOnCreate("CopyVolumes", "CreateVolume"), Actions: []string{"ec2:CreateTags"},
 		Why: "adds the cluster's tag to new volumes",
 	}},
 	{roles: control, addOn: true, need: Need{
-		Name: "TagOwnVolumes", Caller: "EBS CSI driver", Resources: disks, Conditions: ownKept, Actions: []string{"ec2:CreateTags", "ec2:DeleteTags"},
+		Name: "TagOwnVolumes", Caller: "EBS CSI driver", Resources: disks, Conditions: keepsClusterTag, Actions: []string{"ec2:CreateTags", "ec2:DeleteTags"},
 		Why: "changes the tags of the cluster's resources, except the cluster's own tag",
 	}},
 	{roles: control, addOn: true, with: []Feature{Snapshots}, need: Need{
@@ -168,19 +168,19 @@ var diskRows = []row{
 		Actions: []string{"ec2:CreateSnapshot", "ec2:DescribeAvailabilityZones", "ec2:DescribeSnapshots"}, Why: "creates snapshots of volumes",
 	}},
 	{roles: control, addOn: true, with: []Feature{Snapshots}, need: Need{
-		Name: "DeleteOwnSnapshots", Caller: "EBS CSI driver", Resources: everything, Conditions: own, Actions: []string{"ec2:DeleteSnapshot"},
+		Name: "DeleteOwnSnapshots", Caller: "EBS CSI driver", Resources: everything, Conditions: hasClusterTag, Actions: []string{"ec2:DeleteSnapshot"},
 		Why: "deletes snapshots that have the cluster's tag",
 	}},
 	{roles: control, addOn: true, with: []Feature{Snapshots}, from: kops.Release134, need: Need{
-		Name: "RestoreOwnSnapshots", Caller: "EBS CSI driver", Resources: []string{"arn:{partition}:ec2:*:*:snapshot/*"}, Conditions: own, Actions: []string{"ec2:CreateVolume"},
+		Name: "RestoreOwnSnapshots", Caller: "EBS CSI driver", Resources: []string{"arn:{partition}:ec2:*:*:snapshot/*"}, Conditions: hasClusterTag, Actions: []string{"ec2:CreateVolume"},
 		Why: "creates volumes from snapshots that have the cluster's tag",
 	}},
 	{roles: control, addOn: true, with: []Feature{Snapshots}, from: kops.Release136, need: Need{
-		Name: "RestoreFast", Caller: "EBS CSI driver", Resources: everything, Conditions: own, Actions: []string{"ec2:EnableFastSnapshotRestores"},
+		Name: "RestoreFast", Caller: "EBS CSI driver", Resources: everything, Conditions: hasClusterTag, Actions: []string{"ec2:EnableFastSnapshotRestores"},
 		Why: "enables fast snapshot restore",
 	}},
 	{roles: control, addOn: true, with: []Feature{Snapshots}, from: kops.Release136, need: Need{
-		Name: "TagSnapshotsAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: bornBy("CreateSnapshot"), Actions: []string{"ec2:CreateTags"},
+		Name: "TagSnapshotsAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: taggedOnCreate("CreateSnapshot"), Actions: []string{"ec2:CreateTags"},
 		Why: "adds the cluster's tag to new snapshots",
 	}},
 }

@@ -2,7 +2,7 @@ package iam
 
 import "github.com/muster-dev/muster/internal/kops"
 
-const checks = "disables the source/destination check, which would drop pod traffic between nodes"
+const whySourceDestCheck = "disables the source/destination check, which would drop pod traffic between nodes"
 
 // networkRows are the permissions for pod addresses and routes (lines 410-424, 478-492, 512-526, 826-853, 1319-1359).
 // Without them new pods get no address, or cannot be reached from other nodes.
@@ -46,22 +46,22 @@ var networkRows = []row{
 		Why: "also needs these from kOps 1.34 on",
 	}},
 	{roles: allNodes, with: []Feature{Calico}, need: Need{
-		Name: "CalicoForwarding", Caller: "Calico", Resources: everything, Actions: []string{"ec2:DescribeInstances", "ec2:ModifyNetworkInterfaceAttribute"}, Why: checks,
+		Name: "CalicoForwarding", Caller: "Calico", Resources: everything, Actions: []string{"ec2:DescribeInstances", "ec2:ModifyNetworkInterfaceAttribute"}, Why: whySourceDestCheck,
 	}},
 	{roles: workers, with: []Feature{KubeRouter}, to: kops.Release136, need: Need{
-		Name: "KubeRouterForwarding", Caller: "kube-router", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Why: checks,
+		Name: "KubeRouterForwarding", Caller: "kube-router", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Why: whySourceDestCheck,
 	}},
 	{roles: workers, with: []Feature{KubeRouter}, from: kops.Release137, need: Need{
-		Name: "KubeRouterForwarding", Caller: "kube-router", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Conditions: own, Why: checks,
+		Name: "KubeRouterForwarding", Caller: "kube-router", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Conditions: hasClusterTag, Why: whySourceDestCheck,
 	}},
 	{roles: allNodes, with: []Feature{Kindnet}, to: kops.Release136, need: Need{
-		Name: "KindnetForwarding", Caller: "kindnet", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Why: checks,
+		Name: "KindnetForwarding", Caller: "kindnet", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Why: whySourceDestCheck,
 	}},
 	{roles: allNodes, with: []Feature{Kindnet}, from: kops.Release137, need: Need{
-		Name: "KindnetForwarding", Caller: "kindnet", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Conditions: own, Why: checks,
+		Name: "KindnetForwarding", Caller: "kindnet", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Conditions: hasClusterTag, Why: whySourceDestCheck,
 	}},
 	{roles: control, addOn: true, with: []Feature{Kubenet}, need: Need{
-		Name: "PodRoutes", Caller: "cloud-controller-manager", Resources: everything, Actions: []string{"ec2:CreateRoute", "ec2:DeleteRoute"}, Conditions: own,
+		Name: "PodRoutes", Caller: "cloud-controller-manager", Resources: everything, Actions: []string{"ec2:CreateRoute", "ec2:DeleteRoute"}, Conditions: hasClusterTag,
 		Why: "routes each node's pods; without it pods of new nodes cannot be reached",
 	}},
 }

@@ -11,18 +11,18 @@ import (
 
 // Facts describe a cluster whose roles are evaluated.
 type Facts struct {
-	Cluster  string
-	Topology cluster.Topology // under Release
-	Release  kops.Release     // of the kOps that last updated the cluster
-	Spec     Spec
-	Seen     *cloud.Observation // nil if the cloud was not observed
+	Cluster string
+	DNSMode cluster.Topology // under Release
+	Release kops.Release     // of the kOps that last updated the cluster
+	Spec    Spec
+	Seen    *cloud.Observation // nil if the cloud was not observed
 }
 
 // Terms returns the terms of one role. A role serves nodes of all launch template versions, so the terms have the
 // oldest kOps that any of them boots with, and gossip as long as one of them gossips. Terms without a table of needs
 // fail [Terms.Validate].
 func (f Facts) Terms(role cloud.Role) Terms {
-	t := Terms{Topology: f.Topology, Release: f.Release, Cluster: f.Cluster, Spec: f.Spec}
+	t := Terms{DNSMode: f.DNSMode, Release: f.Release, Cluster: f.Cluster, Spec: f.Spec}
 	for _, r := range []cluster.Role{cluster.RoleAPIServer, cluster.RoleNode, cluster.RoleControlPlane} {
 		if slices.Contains(role.Roles, r) {
 			t.Role = r
@@ -30,30 +30,30 @@ func (f Facts) Terms(role cloud.Role) Terms {
 	}
 	if f.Seen != nil {
 		for _, g := range f.Seen.Groups {
-			for _, b := range boots(g) {
+			for _, b := range bootConfigsOf(g) {
 				if store := b.StateStore(); store != "" {
 					t.State = store
 				}
 				if g.Template.Permissions == role.Name {
-					t.serve(b)
+					t.includeNode(b)
 				}
 			}
 		}
 	}
 	switch {
-	case t.Topology == cluster.Gossip: // 1.37 has none
+	case t.DNSMode == cluster.Gossip: // 1.37 has none
 		t.Release = min(t.Release, kops.Gossip.Last())
-	case t.Topology == cluster.Hybrid && !t.Release.Has(kops.Hybrid): // no worker gossips
-		t.Topology = cluster.None
+	case t.DNSMode == cluster.Hybrid && !t.Release.Has(kops.Hybrid): // no worker gossips
+		t.DNSMode = cluster.None
 	}
-	if held, err := PoliciesOf(role); err == nil {
-		t.Partition = PartitionOf(held)
+	if granted, err := PoliciesOf(role); err == nil {
+		t.Partition = PartitionOf(granted)
 	}
 	return t
 }
 
 // bootConfigsOf returns the boot configurations of a group's launch template and live nodes, as far as they were read.
-func boots(g cloud.Group) []*cloud.BootConfig {
+func bootConfigsOf(g cloud.Group) []*cloud.BootConfig {
 	all := []*cloud.BootConfig{g.Template.Boot}
 	for _, i := range g.Living() {
 		all = append(all, i.Boot)
@@ -61,12 +61,12 @@ func boots(g cloud.Group) []*cloud.BootConfig {
 	return slices.DeleteFunc(all, func(b *cloud.BootConfig) bool { return b == nil })
 }
 
-// serve widens the terms to a node that boots with b.
-func (t *Terms) serve(b *cloud.BootConfig) {
+// includeNode widens the terms to a node that boots with b.
+func (t *Terms) includeNode(b *cloud.BootConfig) {
 	if r, err := ParseRelease(b.KopsVersion); err == nil {
 		t.Release = min(t.Release, r)
 	}
 	if t.Role == cluster.RoleNode && bootconfig.Path(b) == cloud.BootGossip {
-		t.Topology = cluster.Gossip
+		t.DNSMode = cluster.Gossip
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// Words describes what a role of any cloud may do, one line for each action or binding, sorted, so that two
+// DescribeRole describes what a role of any cloud may do, one line for each action or binding, sorted, so that two
 // descriptions can be compared by eye. Equal lines mean equally written policies; whether one allows more than
 // another is for [Prove].
-func Words(role cloud.Role) []string {
+func DescribeRole(role cloud.Role) []string {
 	var lines []string
 	policies, err := PoliciesOf(role)
 	if err != nil {
@@ -20,7 +20,7 @@ func Words(role cloud.Role) []string {
 	}
 	for _, p := range policies {
 		for _, s := range p.Statements {
-			lines = append(lines, describe(s)...)
+			lines = append(lines, describeStatement(s)...)
 		}
 	}
 	for _, name := range role.Managed {
@@ -33,8 +33,8 @@ func Words(role cloud.Role) []string {
 	return slices.Compact(lines)
 }
 
-// describe returns a line for each action of a statement.
-func describe(s policy.Statement) (lines []string) {
+// describeStatement returns a line for each action of a statement.
+func describeStatement(s policy.Statement) (lines []string) {
 	if !s.Effective() {
 		return nil
 	}

@@ -31,7 +31,7 @@ func TestWords(t *testing.T) {
 		{"a document that cannot be read", cloud.Role{Name: "nodes", Policies: map[string]string{"p": "{"}}, []string{"role nodes, policy p:1:2: document ends too early"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, Words(tt.role)); diff != "" {
+			if diff := cmp.Diff(tt.want, DescribeRole(tt.role)); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})

@@ -80,7 +80,7 @@ func (o *termsOptions) terms(ctx context.Context, s console.Streams) (t iam.Term
 		o.topology, o.name = cmp.Or(o.topology, string(m.Spec.Topology(t.Release))), cmp.Or(o.name, m.Spec.Name)
 		o.specPartition = m.Spec.AWSPartition()
 	}
-	if t.Topology, err = cluster.ParseTopology(o.topology); err != nil {
+	if t.DNSMode, err = cluster.ParseTopology(o.topology); err != nil {
 		return t, console.Usagef("--topology: %w", err)
 	}
 	t.Cluster, t.Partition, t.Region = o.name, o.partition, o.region
@@ -91,7 +91,7 @@ func (o *termsOptions) terms(ctx context.Context, s console.Streams) (t iam.Term
 	if t.Backups, err = storePath("--backups", o.backups, o.name); err != nil {
 		return t, err
 	}
-	if err := t.Check(); err != nil {
+	if err := t.Validate(); err != nil {
 		return t, console.UsageError{Err: err}
 	}
 	return t, nil
@@ -180,26 +180,26 @@ func reportComparison(s console.Streams, of string, c iam.Comparison, output str
 	} else {
 		err = comparisonTable(s, of, c)
 	}
-	if err == nil && !c.Clean() {
+	if err == nil && !c.IsMinimal() {
 		err = console.ErrFound
 	}
 	return err
 }
 
 // missing marks an action that is needed and not granted.
-const missing iam.Standing = "missing"
+const missing iam.Necessity = "missing"
 
 // printComparison prints how many actions are needed, missing and so on, then the actions, problems first. Actions with
 // the same reason share a row.
 func comparisonTable(s console.Streams, of string, c iam.Comparison) error {
 	type reason struct {
-		standing    iam.Standing
+		standing    iam.Necessity
 		caller, why string
 	}
-	counts := map[iam.Standing]int{}
+	counts := map[iam.Necessity]int{}
 	actions := map[reason][]string{}
 	var reasons []reason
-	add := func(standing iam.Standing, action, caller, why string) {
+	add := func(standing iam.Necessity, action, caller, why string) {
 		r := reason{standing, caller, why}
 		if actions[r] == nil {
 			reasons = append(reasons, r)
@@ -212,12 +212,12 @@ func comparisonTable(s console.Streams, of string, c iam.Comparison) error {
 			add(missing, a, n.Caller, n.Why)
 		}
 	}
-	for _, h := range c.Holdings {
-		add(h.Standing, h.What, h.Caller, h.Why)
+	for _, h := range c.Grants {
+		add(h.Necessity, h.What, h.Caller, h.Why)
 	}
 	var total []string
 	var rows [][]string
-	for _, standing := range []iam.Standing{missing, iam.Excess, iam.Wider, iam.Unclear, iam.Unknown, iam.Needed} {
+	for _, standing := range []iam.Necessity{missing, iam.Excess, iam.Wider, iam.Unclear, iam.Unknown, iam.Needed} {
 		if n := counts[standing]; n > 0 {
 			total = append(total, fmt.Sprintf("%d %s", n, standing))
 		}

@@ -39,16 +39,16 @@ func auditRoles(ctx context.Context, s console.Streams, o termsOptions) error {
 		}
 		t.Partition, t.Region = cmp.Or(o.partition, t.Partition), o.region
 		if o.topology != "" { // whatever its nodes do now
-			t.Topology, t.Release = facts.Topology, facts.Release
+			t.DNSMode, t.Release = facts.DNSMode, facts.Release
 		}
-		if err := t.Check(); err != nil {
+		if err := t.Validate(); err != nil {
 			return console.UsageError{Err: err}
 		}
 		c, err := iam.CompareRole(in.Spec.Cloud, role, t)
 		if err != nil {
 			return err
 		}
-		all, dirty = append(all, roleComparison{role.Name, role.Roles, c}), dirty || !c.Clean()
+		all, dirty = append(all, roleComparison{role.Name, role.Roles, c}), dirty || !c.IsMinimal()
 	}
 	if err := printRoles(s, all, in.Cloud.Gaps, o.output); err != nil {
 		return err
@@ -68,7 +68,7 @@ func (o termsOptions) facts(in *audit.Input) (f iam.Facts, err error) {
 	f = in.PermissionFacts()
 	f.Release = release
 	if o.topology != "" {
-		if f.Topology, err = cluster.ParseTopology(o.topology); err != nil {
+		if f.DNSMode, err = cluster.ParseTopology(o.topology); err != nil {
 			return f, console.Usagef("--topology: %w", err)
 		}
 	}

@@ -40,7 +40,7 @@ func BoothookEntry() Entry { return Entry{List: userData, Name: bootName} }
 
 // HolderEntries identifies what [InstallHolder] adds.
 func HolderEntries() Entries {
-	return Entries{{List: fileAssets, Name: holderStartName, path: holderStartPath}, {List: hooks, Name: iam.HoldHook}}
+	return Entries{{List: fileAssets, Name: holderStartName, path: holderStartPath}, {List: hooks, Name: iam.FloatingIPHook}}
 }
 
 // Find returns the entry as a manifest has it; its Fields are nil if the manifest does not.

@@ -40,7 +40,7 @@ func InstallHolder(manifest []byte, c Config) ([]byte, error) {
 	script := c.fetchScript("muster-agent") + fmt.Sprintf("exec \"$program\" %s --status :%d\n", strings.Join(HolderArgs(c.Servers), " "), HolderPort)
 	return reinstall(manifest, HolderEntries(), UninstallHolder,
 		spec.Set(appendPath(fileAssets), map[string]any{"name": holderStartName, "path": holderStartPath, "content": script}),
-		spec.Set(appendPath(hooks), map[string]any{"name": iam.HoldHook, "useRawManifest": true, "manifest": holderUnit}),
+		spec.Set(appendPath(hooks), map[string]any{"name": iam.FloatingIPHook, "useRawManifest": true, "manifest": holderUnit}),
 	)
 }
 

@@ -27,7 +27,7 @@ var marks = map[string]string{
 	peerStartName:         fileMark,
 	peerHookName:          "ExecStart=/bin/sh " + peerStartPath,
 	holderStartName:       fileMark,
-	iam.HoldHook:          "ExecStart=/bin/sh " + holderStartPath,
+	iam.FloatingIPHook:    "ExecStart=/bin/sh " + holderStartPath,
 	bootName:              bootMark,
 	cluster.HostsBoothook: preserveMark,
 }

@@ -91,7 +91,7 @@ func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *c
 	for _, r := range o.Roles {
 		d := digest([]byte(fmt.Sprint(r.Policies, r.Bindings, r.Managed))) // fmt sorts map keys
 		may := fact(r.Name, "permissions", d[:12], d)
-		may.Says = iam.Words(r)
+		may.Says = iam.DescribeRole(r)
 		all = append(all, may)
 	}
 	all = append(all,

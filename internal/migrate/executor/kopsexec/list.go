@@ -156,7 +156,7 @@ func (e *Executor) reserveFor(ctx context.Context, groups []cloud.Group, policy 
 		all[g.Name], roles[g.Template.Permissions] = r, true
 		terms.Partition, terms.Region, terms.Subnets = r.Partition, r.Region, append(terms.Subnets, r.Subnet)
 	}
-	document, err := iam.JSON(iam.PolicyOf([]iam.Need{iam.HoldNeed(terms)}))
+	document, err := iam.JSON(iam.PolicyOf([]iam.Need{iam.FloatingIPNeed(terms)}))
 	if err != nil {
 		return err
 	}

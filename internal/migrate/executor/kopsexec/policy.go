@@ -91,9 +91,9 @@ func (e *Executor) policy(w world, role cluster.Role) (string, error) {
 		return "", errors.New("no launch template contains the location of the state store")
 	}
 	partition := iam.PartitionOfCluster(w.Spec, w.Cloud.Roles)
-	before := iam.Terms{Role: role, Topology: cluster.Gossip, Release: kops.Release135, Cluster: e.Problem.Cluster, Partition: partition, State: state}
+	before := iam.Terms{Role: role, DNSMode: cluster.Gossip, Release: kops.Release135, Cluster: e.Problem.Cluster, Partition: partition, State: state}
 	after := before
-	after.Topology, after.Release = cluster.None, kops.Release136
+	after.DNSMode, after.Release = cluster.None, kops.Release136
 	kept := iam.Needs(after)
 	needs := slices.DeleteFunc(iam.Needs(before), func(n iam.Need) bool {
 		return n.Caller != "nodeup" && !n.Boot || slices.ContainsFunc(kept, func(k iam.Need) bool { return k.Name == n.Name })
@@ -133,7 +133,7 @@ func (e *Executor) addPolicy(_ context.Context, w world, _ plan.Planned) (all []
 			ID: id, What: "add a temporary IAM policy to " + role, Writes: document,
 			Do: func(ctx context.Context, say func(string)) error {
 				say("adding the policy " + e.policyName() + " to IAM role " + role + ", which allows:")
-				for _, line := range iam.Words(cloud.Role{Kind: cloud.KindPolicy, Policies: map[string]string{e.policyName(): document}}) {
+				for _, line := range iam.DescribeRole(cloud.Role{Kind: cloud.KindPolicy, Policies: map[string]string{e.policyName(): document}}) {
 					say("  " + line)
 				}
 				return e.Infrastructure.PutPolicy(ctx, role, e.policyName(), document)
