@@ -39,7 +39,7 @@ func newAutomaton(globs []glob, index []int) *automaton {
 			}
 		}
 	}
-	a.state(a.closure(start))
+	a.stateOf(a.closure(start))
 	return a
 }
 
@@ -58,9 +58,9 @@ func (a *automaton) symbol(r rune) int {
 	return len(a.alphabet)
 }
 
-// other returns a character that neither the patterns nor the trie node has. It is not an upper-case letter, so that
+// unusedRune returns a character that neither the patterns nor the trie node has. It is not an upper-case letter, so that
 // it can be part of a folded text.
-func (a *automaton) other(here trieNode) rune {
+func (a *automaton) unusedRune(here trieNode) rune {
 	const first = "xyzabcdefghijklmnopqrstuvw0123456789-_"
 	free := func(r rune) bool { return a.symbol(r) == len(a.alphabet) && here.child(r) < 0 }
 	for _, r := range first {
@@ -99,7 +99,7 @@ func (a *automaton) closure(at []int32) []int32 {
 	return kept
 }
 
-func (a *automaton) state(set []int32) int {
+func (a *automaton) stateOf(set []int32) int {
 	name := make([]byte, 0, 4*len(set))
 	for _, p := range set {
 		name = append(name, byte(p), byte(p>>8), byte(p>>16), byte(p>>24))
@@ -150,7 +150,7 @@ func (a *automaton) next(state, symbol int) (int, error) {
 	to := a.scratch[:0]
 	for _, p := range a.sets[state] {
 		switch t := a.flat[p]; {
-		case t.kind == end || !t.takes(r):
+		case t.kind == end || !t.matchesRune(r):
 		case t.kind == many || t.kind == manySeg:
 			to = append(to, p)
 		default:
@@ -159,7 +159,7 @@ func (a *automaton) next(state, symbol int) (int, error) {
 	}
 	to = a.closure(to)
 	a.scratch = to
-	s := a.state(to)
+	s := a.stateOf(to)
 	a.steps[state][symbol] = s
 	return s, nil
 }

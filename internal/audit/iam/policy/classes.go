@@ -148,7 +148,7 @@ func (w *walk) run() error {
 	w.places = append(w.places, place{from: -1})
 	for at := 0; at < len(w.places); at++ {
 		if at > 0 {
-			w.record(at)
+			w.recordClass(at)
 		}
 		if err := w.expand(at); err != nil {
 			return err
@@ -183,7 +183,7 @@ func (w *walk) expand(at int) error {
 			return err
 		}
 	}
-	return w.leaveTrie(at, len(w.dfa.alphabet), w.dfa.other(here))
+	return w.leaveTrie(at, len(w.dfa.alphabet), w.dfa.unusedRune(here))
 }
 
 // leaveTrie adds the place after a place for a character that leaves the trie.
@@ -199,8 +199,8 @@ func (w *walk) leaveTrie(at, symbol int, r rune) error {
 	return nil
 }
 
-// record adds the class of the texts that end at a place.
-func (w *walk) record(at int) {
+// recordClass adds the class of the texts that end at a place.
+func (w *walk) recordClass(at int) {
 	p := w.places[at]
 	if p.node < 0 || len(w.trie[p.node].ends) == 0 {
 		if w.recorded[p.state] {

@@ -176,7 +176,7 @@ func (a atom) eval(ctx map[string][]string) truth {
 	case a.kind == null:
 		return truthOf(slices.Contains(a.null, "false"))
 	case len(values) == 0:
-		return a.absent()
+		return a.evalAbsent()
 	case a.quantity == single && len(values) > 1:
 		// AWS does not define single-valued operators for several values.
 		return maybe
@@ -196,7 +196,7 @@ func (a atom) eval(ctx map[string][]string) truth {
 }
 
 // evalAbsent returns the result if the key is absent.
-func (a atom) absent() truth {
+func (a atom) evalAbsent() truth {
 	switch {
 	case a.quantity == allValues:
 		return yes

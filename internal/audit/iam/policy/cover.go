@@ -58,7 +58,7 @@ func (g glob) contains(other glob) bool {
 		case at < len(g.tokens) && g.tokens[at].kind == many:
 			star, from = at, i
 			at++
-		case at < len(g.tokens) && g.tokens[at].takesAll(other.tokens[i]):
+		case at < len(g.tokens) && g.tokens[at].subsumes(other.tokens[i]):
 			at++
 			i++
 		case star >= 0:
@@ -75,12 +75,12 @@ func (g glob) contains(other glob) bool {
 }
 
 // subsumes reports whether a single-character token matches every character that other matches.
-func (t token) takesAll(other token) bool {
+func (t token) subsumes(other token) bool {
 	switch other.kind {
 	case many, manySeg, variable:
 		return false
 	case char:
-		return t.takes(other.r)
+		return t.matchesRune(other.r)
 	case fold:
 		return t.kind == one || t.kind == fold && t.r == other.r
 	default:

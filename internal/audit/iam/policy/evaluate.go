@@ -60,7 +60,7 @@ type matcher struct {
 	globs []glob
 }
 
-func compilePolicies(policies []Policy, r reading) []statement {
+func compilePolicies(policies []Policy, r interpretation) []statement {
 	var all []statement
 	for _, p := range policies {
 		for _, s := range p.Statements {
@@ -72,7 +72,7 @@ func compilePolicies(policies []Policy, r reading) []statement {
 	return all
 }
 
-func (s Statement) compile(variables bool, r reading) statement {
+func (s Statement) compile(variables bool, r interpretation) statement {
 	c := statement{allow: s.Effect == Allow, action: matcher{not: s.Action.Not}, resource: matcher{not: s.Resource.Not}}
 	for _, p := range s.Action.Patterns {
 		if p == "*:*" {
@@ -88,7 +88,7 @@ func (s Statement) compile(variables bool, r reading) statement {
 	for _, cond := range s.Conditions {
 		c.atoms = append(c.atoms, cond.compile(variables))
 	}
-	if s.Action.unbounded() || s.Resource.unbounded() {
+	if s.Action.hasNoExceptions() || s.Resource.hasNoExceptions() {
 		c.atoms = append(c.atoms, atom{id: "\x00no exceptions", text: "NotAction or NotResource with an empty list"})
 	}
 	return c
@@ -100,7 +100,7 @@ func (m matcher) eval(text string, ctx map[string][]string) truth {
 		switch resolved, known := g.resolve(ctx); {
 		case known == yes && resolved.match(text):
 			t = yes
-		case known == maybe && g.widest().match(text):
+		case known == maybe && g.withWildcardVariables().match(text):
 			t = max(t, maybe)
 		}
 	}

@@ -143,20 +143,20 @@ func naiveAllows(policies []Policy, r Request) bool {
 
 // requestSpace is a small, finite set of requests: each action on each resource in each context. Keys of contexts are
 // in lower case.
-type world struct {
+type requestSpace struct {
 	actions, resources []string
 	contexts           []map[string][]string
 }
 
 // request returns a request by its index in the tables of [requestSpace.allowed].
-func (w world) request(i int) Request {
+func (w requestSpace) request(i int) Request {
 	c, i := i%len(w.contexts), i/len(w.contexts)
 	return Request{Action: w.actions[i/len(w.resources)], Resource: w.resources[i%len(w.resources)], Context: w.contexts[c]}
 }
 
 // allowed returns naiveAllows for every request, matching each part of a statement only once against each action,
 // resource and context.
-func (w world) allowed(policies []Policy) []bool {
+func (w requestSpace) allowed(policies []Policy) []bool {
 	out := make([]bool, len(w.actions)*len(w.resources)*len(w.contexts))
 	denied := make([]bool, len(out))
 	for _, p := range policies {
@@ -175,12 +175,12 @@ func (w world) allowed(policies []Policy) []bool {
 }
 
 // apply sets the verdict of each request that a statement applies to.
-func (w world) apply(s Statement, verdicts []bool) {
-	holds := make([]bool, len(w.contexts))
+func (w requestSpace) apply(s Statement, verdicts []bool) {
+	matches := make([]bool, len(w.contexts))
 	for i, ctx := range w.contexts {
-		holds[i] = true
+		matches[i] = true
 		for _, c := range s.Conditions {
-			holds[i] = holds[i] && naiveCondition(c, ctx)
+			matches[i] = matches[i] && naiveCondition(c, ctx)
 		}
 	}
 	selected := make([]bool, len(w.resources))
@@ -194,8 +194,8 @@ func (w world) apply(s Statement, verdicts []bool) {
 		for r, is := range selected {
 			if is {
 				at := (a*len(w.resources) + r) * len(w.contexts)
-				for c, hold := range holds {
-					verdicts[at+c] = verdicts[at+c] || hold
+				for c, match := range matches {
+					verdicts[at+c] = verdicts[at+c] || match
 				}
 			}
 		}

@@ -34,21 +34,21 @@ func (e *SyntaxError) Error() string {
 func Parse(file string, data []byte) (p Policy, err error) {
 	r := &reader{file: file, data: data}
 	defer func() {
-		if fault := (*SyntaxError)(nil); err != nil && !errors.As(err, &fault) {
-			err = r.at(r.last(), "%v", err)
+		if syntaxErr := (*SyntaxError)(nil); err != nil && !errors.As(err, &syntaxErr) {
+			err = r.errorAt(r.lastOffset(), "%v", err)
 		}
 	}()
 	if len(data) > MaxPolicySize {
-		return p, r.at(0, "document has %d bytes, over the limit of %d", len(data), MaxPolicySize)
+		return p, r.errorAt(0, "document has %d bytes, over the limit of %d", len(data), MaxPolicySize)
 	}
 	r.dec = json.NewDecoder(bytes.NewReader(data))
 	r.dec.UseNumber()
 	if p, err = r.policy(true); err != nil {
 		return p, err
 	}
-	after := r.next()
+	after := r.nextOffset()
 	if _, err := r.dec.Token(); !errors.Is(err, io.EOF) {
-		return p, r.at(after, "unexpected text after the policy; put one policy in each file")
+		return p, r.errorAt(after, "unexpected text after the policy; put one policy in each file")
 	}
 	return p, nil
 }
@@ -60,24 +60,24 @@ type reader struct {
 	dec  *json.Decoder
 }
 
-// last returns the offset after the last token.
-func (r *reader) last() int {
+// lastOffset returns the offset after the last token.
+func (r *reader) lastOffset() int {
 	if r.dec == nil {
 		return 0
 	}
 	return int(r.dec.InputOffset())
 }
 
-// next returns the offset of the next token.
-func (r *reader) next() int {
-	at := r.last()
+// nextOffset returns the offset of the next token.
+func (r *reader) nextOffset() int {
+	at := r.lastOffset()
 	for at < len(r.data) && strings.IndexByte(" \t\r\n:,", r.data[at]) >= 0 {
 		at++
 	}
 	return at
 }
 
-func (r *reader) at(offset int, format string, args ...any) *SyntaxError {
+func (r *reader) errorAt(offset int, format string, args ...any) *SyntaxError {
 	before := r.data[:max(0, min(offset, len(r.data)))]
 	line := 1 + bytes.Count(before, []byte("\n"))
 	column := len(before) - bytes.LastIndexByte(before, '\n')
@@ -89,9 +89,9 @@ func (r *reader) token() (json.Token, error) {
 	var syntax *json.SyntaxError
 	switch {
 	case errors.As(err, &syntax):
-		return nil, r.at(int(syntax.Offset)-1, "not JSON: %v", err)
+		return nil, r.errorAt(int(syntax.Offset)-1, "not JSON: %v", err)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, r.at(len(r.data), "document ends too early")
+		return nil, r.errorAt(len(r.data), "document ends too early")
 	}
 	return t, err
 }
@@ -99,17 +99,17 @@ func (r *reader) token() (json.Token, error) {
 // object reads an object and calls member for each member, which must read the value. Names must be unique; fold says
 // that letter case does not distinguish them.
 func (r *reader) object(what string, fold bool, member func(name string, at int) error) error {
-	start := r.next()
+	start := r.nextOffset()
 	t, err := r.token()
 	if err != nil {
 		return err
 	}
 	if t != json.Delim('{') {
-		return r.at(start, "%s is not an object", what)
+		return r.errorAt(start, "%s is not an object", what)
 	}
 	seen := map[string]bool{}
 	for r.dec.More() {
-		at := r.next()
+		at := r.nextOffset()
 		t, err := r.token()
 		if err != nil {
 			return err
@@ -120,7 +120,7 @@ func (r *reader) object(what string, fold bool, member func(name string, at int)
 			unique = Fold(name)
 		}
 		if seen[unique] {
-			return r.at(at, "%s has %q twice; keep one", what, name)
+			return r.errorAt(at, "%s has %q twice; keep one", what, name)
 		}
 		seen[unique] = true
 		if err := member(name, at); err != nil {
@@ -133,13 +133,13 @@ func (r *reader) object(what string, fold bool, member func(name string, at int)
 
 func (r *reader) policy(outermost bool) (p Policy, err error) {
 	statements, wrapped := false, false
-	start := r.next()
+	start := r.nextOffset()
 	err = r.object("policy", false, func(name string, at int) error {
 		switch name {
 		case "Version":
 			p.Version, err = r.text("Version")
 			if err == nil && p.Version != Version2012 && p.Version != "2008-10-17" {
-				err = r.at(at, "Version is %q; AWS accepts 2012-10-17 and 2008-10-17", p.Version)
+				err = r.errorAt(at, "Version is %q; AWS accepts 2012-10-17 and 2008-10-17", p.Version)
 			}
 			return err
 		case "Id":
@@ -170,17 +170,17 @@ func (r *reader) policy(outermost bool) (p Policy, err error) {
 			_, err = r.text(name)
 			return err
 		}
-		return r.at(at, "policy has the element %q; it takes Version, Id and Statement", name)
+		return r.errorAt(at, "policy has the element %q; it takes Version, Id and Statement", name)
 	})
 	if err == nil && !statements && !wrapped {
-		err = r.at(start, "policy has no Statement")
+		err = r.errorAt(start, "policy has no Statement")
 	}
 	return p, err
 }
 
 // policyVersion reads the document of a version of a managed policy.
 func (r *reader) policyVersion() (p Policy, err error) {
-	found, start := false, r.next()
+	found, start := false, r.nextOffset()
 	err = r.object("PolicyVersion", false, func(name string, _ int) error {
 		if name != "Document" {
 			return r.dec.Decode(new(json.RawMessage)) // its number and date
@@ -190,14 +190,14 @@ func (r *reader) policyVersion() (p Policy, err error) {
 		return err
 	})
 	if err == nil && !found {
-		err = r.at(start, "PolicyVersion has no Document; aws iam get-policy-version prints it")
+		err = r.errorAt(start, "PolicyVersion has no Document; aws iam get-policy-version prints it")
 	}
 	return p, err
 }
 
 // statements reads one statement or a list of them.
 func (r *reader) statements() ([]Statement, error) {
-	at := r.next()
+	at := r.nextOffset()
 	if at < len(r.data) && r.data[at] == '{' {
 		s, err := r.statement()
 		return []Statement{s}, err
@@ -207,7 +207,7 @@ func (r *reader) statements() ([]Statement, error) {
 		return nil, err
 	}
 	if t != json.Delim('[') {
-		return nil, r.at(at, "Statement is neither an object nor a list of objects")
+		return nil, r.errorAt(at, "Statement is neither an object nor a list of objects")
 	}
 	var all []Statement
 	for r.dec.More() {
@@ -222,7 +222,7 @@ func (r *reader) statements() ([]Statement, error) {
 }
 
 func (r *reader) statement() (s Statement, err error) {
-	start := r.next()
+	start := r.nextOffset()
 	err = r.object("statement", false, func(name string, at int) error {
 		switch name {
 		case "Sid":
@@ -231,7 +231,7 @@ func (r *reader) statement() (s Statement, err error) {
 			var text string
 			text, err = r.text(name)
 			if s.Effect = Effect(text); err == nil && s.Effect != Allow && s.Effect != Deny {
-				err = r.at(at, "Effect is %q; want Allow or Deny", text)
+				err = r.errorAt(at, "Effect is %q; want Allow or Deny", text)
 			}
 		case "Action", "NotAction":
 			err = r.selector(&s.Action, name, at)
@@ -240,27 +240,27 @@ func (r *reader) statement() (s Statement, err error) {
 		case "Condition":
 			s.Conditions, err = r.conditions()
 		case "Principal", "NotPrincipal":
-			err = r.at(at, "statement has %q: this is a resource or trust policy; give the policy that is attached to the role", name)
+			err = r.errorAt(at, "statement has %q: this is a resource or trust policy; give the policy that is attached to the role", name)
 		default:
-			err = r.at(at, "statement has the element %q; it takes Sid, Effect, Action or NotAction, Resource or NotResource, Condition", name)
+			err = r.errorAt(at, "statement has the element %q; it takes Sid, Effect, Action or NotAction, Resource or NotResource, Condition", name)
 		}
 		return err
 	})
 	switch {
 	case err != nil:
 	case s.Effect == "":
-		err = r.at(start, "statement has no Effect")
+		err = r.errorAt(start, "statement has no Effect")
 	case s.Action.Patterns == nil:
-		err = r.at(start, "statement has neither Action nor NotAction")
+		err = r.errorAt(start, "statement has neither Action nor NotAction")
 	case s.Resource.Patterns == nil:
-		err = r.at(start, "statement has neither Resource nor NotResource")
+		err = r.errorAt(start, "statement has neither Resource nor NotResource")
 	}
 	return s, err
 }
 
 func (r *reader) selector(s *Selector, name string, at int) (err error) {
 	if s.Patterns != nil {
-		return r.at(at, "statement has both %s and its opposite; keep one", name)
+		return r.errorAt(at, "statement has both %s and its opposite; keep one", name)
 	}
 	s.Not = strings.HasPrefix(name, "Not")
 	s.Patterns, err = r.values(name, false)
@@ -279,21 +279,21 @@ func (r *reader) conditions() (all []Condition, err error) {
 }
 
 func (r *reader) text(what string) (string, error) {
-	at := r.next()
+	at := r.nextOffset()
 	t, err := r.token()
 	if err != nil {
 		return "", err
 	}
 	s, ok := t.(string)
 	if !ok {
-		return "", r.at(at, "%s is not a string", what)
+		return "", r.errorAt(at, "%s is not a string", what)
 	}
 	return s, nil
 }
 
 // values reads one value or a list. Scalars that are not text are accepted only where AWS accepts them.
 func (r *reader) values(what string, scalars bool) ([]string, error) {
-	at := r.next()
+	at := r.nextOffset()
 	t, err := r.token()
 	if err != nil {
 		return nil, err
@@ -304,7 +304,7 @@ func (r *reader) values(what string, scalars bool) ([]string, error) {
 	}
 	all := []string{}
 	for r.dec.More() {
-		at := r.next()
+		at := r.nextOffset()
 		t, err := r.token()
 		if err != nil {
 			return nil, err
@@ -323,7 +323,7 @@ func (r *reader) value(what string, t json.Token, at int, scalars bool) (string,
 	switch v := t.(type) {
 	case string:
 		if v == "" && !scalars {
-			return "", r.at(at, "%s is an empty string", what)
+			return "", r.errorAt(at, "%s is an empty string", what)
 		}
 		return v, nil
 	case bool:
@@ -335,5 +335,5 @@ func (r *reader) value(what string, t json.Token, at int, scalars bool) (string,
 			return v.String(), nil
 		}
 	}
-	return "", r.at(at, "%s is neither a string nor a list of strings", what)
+	return "", r.errorAt(at, "%s is neither a string nor a list of strings", what)
 }

@@ -46,7 +46,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestParseSaysWhatIsWrongAndWhere(t *testing.T) {
+func TestParseErrorsHaveCauseAndPosition(t *testing.T) {
 	tests := []struct{ name, doc, want string }{
 		{"no JSON", `<xml>`, "p.json:1:1: not JSON"},
 		{"empty file", ``, "p.json:1:1: document ends too early"},
@@ -77,8 +77,8 @@ func TestParseSaysWhatIsWrongAndWhere(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := Parse("p.json", []byte(tt.doc))
-			var fault *SyntaxError
-			if !errors.As(err, &fault) {
+			var syntaxErr *SyntaxError
+			if !errors.As(err, &syntaxErr) {
 				t.Fatalf("Parse = %v; want a SyntaxError", err)
 			}
 			if !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "\n") {
@@ -136,8 +136,8 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		p, err := Parse("f", data)
 		if err != nil {
-			var fault *SyntaxError
-			if !errors.As(err, &fault) || fault.Line < 1 || fault.Column < 1 {
+			var syntaxErr *SyntaxError
+			if !errors.As(err, &syntaxErr) || syntaxErr.Line < 1 || syntaxErr.Column < 1 {
 				t.Fatalf("%v is no SyntaxError with a place", err)
 			}
 			return

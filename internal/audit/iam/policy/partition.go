@@ -31,7 +31,7 @@ func (p *patternSet) add(g glob) int {
 	if !ok {
 		at = len(p.globs)
 		p.index[g.text] = at
-		p.globs = append(p.globs, g.widest())
+		p.globs = append(p.globs, g.withWildcardVariables())
 	}
 	return at
 }
@@ -108,7 +108,7 @@ func (p *prover) classifyResources() error {
 				case c.hits[at] && !variables[at]:
 					m.sure = true
 				case c.hits[at]:
-					m.anyOf = append(m.anyOf, p.unknown("resource\x00"+patterns.globs[at].text, "the variable in resource "+p.plainText(patterns.globs[at])))
+					m.anyOf = append(m.anyOf, p.unknownIndex("resource\x00"+patterns.globs[at].text, "the variable in resource "+p.plainText(patterns.globs[at])))
 				}
 			}
 			m.fixed = m.sure || len(m.anyOf) == 0
@@ -160,7 +160,7 @@ func (p *prover) classifyKey(k *keyDomain) error {
 			sets++
 		}
 		for _, g := range p.atoms[i].globs {
-			globs = append(globs, g.widest())
+			globs = append(globs, g.withWildcardVariables())
 		}
 	}
 	classes, err := classify(globs, exampleTexts(globs))

@@ -24,9 +24,9 @@ type token struct {
 
 // reference is a variable: a key of the request's context.
 type reference struct {
-	key string // lower case
-	or  string // default
-	has bool   // whether there is a default
+	key         string // lower case
+	fallback    string // default
+	hasFallback bool   // whether there is a default
 }
 
 type tokenKind uint8
@@ -109,7 +109,7 @@ func (g *glob) addVariable(name string) {
 	}
 	key, or, has := strings.Cut(name, ",")
 	g.add(token{kind: variable, r: rune(len(g.refs))})
-	g.refs = append(g.refs, reference{key: Fold(strings.TrimSpace(key)), or: strings.Trim(strings.TrimSpace(or), "'"), has: has})
+	g.refs = append(g.refs, reference{key: Fold(strings.TrimSpace(key)), fallback: strings.Trim(strings.TrimSpace(or), "'"), hasFallback: has})
 }
 
 // compileARN compiles a pattern whose six parts are compared one by one, as ArnLike does. It does not support
@@ -137,8 +137,8 @@ func (d dialect) compileARN(text string) (g glob, ok bool) {
 	return g, true
 }
 
-// alwaysThere are keys that every request has, whatever a context given here says (IAM user guide, global condition keys).
-var alwaysThere = []string{"aws:currenttime", "aws:epochtime", "aws:principalaccount", "aws:principalarn", "aws:principaltype", "aws:securetransport", "aws:userid"}
+// alwaysPresentKeys are keys that every request has, whatever a context given here says (IAM user guide, global condition keys).
+var alwaysPresentKeys = []string{"aws:currenttime", "aws:epochtime", "aws:principalaccount", "aws:principalarn", "aws:principaltype", "aws:securetransport", "aws:userid"}
 
 // resolve replaces variables by the values in a request's context. known is no if one has no value: then the pattern matches
 // nothing (IAM user guide, "Variables and tags", policy variables with no value). It is maybe if one has several values,
@@ -154,13 +154,13 @@ func (g glob) resolve(ctx map[string][]string) (resolved glob, known truth) {
 			continue
 		}
 		ref := g.refs[t.r]
-		value := ref.or
+		value := ref.fallback
 		switch values := ctx[ref.key]; {
 		case len(values) == 1:
 			value = values[0]
-		case len(values) > 1, len(values) == 0 && slices.Contains(alwaysThere, ref.key):
+		case len(values) > 1, len(values) == 0 && slices.Contains(alwaysPresentKeys, ref.key):
 			known = min(known, maybe)
-		case !ref.has:
+		case !ref.hasFallback:
 			known = no
 		}
 		for _, r := range value {
@@ -170,8 +170,8 @@ func (g glob) resolve(ctx map[string][]string) (resolved glob, known truth) {
 	return resolved, known
 }
 
-// widest replaces every variable by "any text".
-func (g glob) widest() glob {
+// withWildcardVariables replaces every variable by "any text".
+func (g glob) withWildcardVariables() glob {
 	if !g.variable {
 		return g
 	}
@@ -197,8 +197,8 @@ func (g glob) literal() (string, bool) {
 	return b.String(), true
 }
 
-// takes reports whether a token other than many and manySeg matches a character.
-func (t token) takes(r rune) bool {
+// matchesRune reports whether a token other than many and manySeg matches a character.
+func (t token) matchesRune(r rune) bool {
 	switch t.kind {
 	case char:
 		return r == t.r
@@ -224,7 +224,7 @@ func (g glob) match(text string) bool {
 		case at < len(g.tokens) && g.tokens[at].kind == many:
 			star, from = at, rest
 			at++
-		case at < len(g.tokens) && g.tokens[at].takes(r):
+		case at < len(g.tokens) && g.tokens[at].matchesRune(r):
 			rest = rest[size:]
 			at++
 		case star >= 0:
@@ -252,7 +252,7 @@ func (g glob) matchSets(text string) bool {
 	for _, r := range text {
 		clear(next)
 		for i, t := range g.tokens {
-			if !at[i] || !t.takes(r) {
+			if !at[i] || !t.matchesRune(r) {
 				continue
 			}
 			if t.kind == many || t.kind == manySeg {

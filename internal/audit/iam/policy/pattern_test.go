@@ -7,7 +7,7 @@ import (
 )
 
 // Checks both matching algorithms, backtracking and sets of positions, against plain recursion.
-func TestMatchingIsWhatThePatternSays(t *testing.T) {
+func TestMatchingAgreesWithPlainRecursion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pattern := rapid.StringMatching(`[ab:*?]{0,8}`).Draw(t, "pattern")
 		text := rapid.StringMatching(`[ab:]{0,10}`).Draw(t, "text")
@@ -61,15 +61,15 @@ func TestAPatternThatContainsAnotherMatchesWhatItMatches(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		for range 50 { // few pairs contain one another
 			wide := rapid.StringMatching(`[ab*?]{0,6}`).Draw(t, "wide")
-			narrow := rapid.StringMatching(`[ab*?]{0,6}`).Draw(t, "narrow")
+			inner := rapid.StringMatching(`[ab*?]{0,6}`).Draw(t, "narrow")
 			text := rapid.StringMatching(`[abz]{0,8}`).Draw(t, "text")
-			w, n := dialect{wild: true}.compile(wide), dialect{wild: true}.compile(narrow)
+			w, n := dialect{wild: true}.compile(wide), dialect{wild: true}.compile(inner)
 			if !w.contains(n) {
 				continue
 			}
 			contained++
-			if naiveGlob(narrow, text) && !naiveGlob(wide, text) {
-				t.Errorf("%q contains %q, but does not match %q", wide, narrow, text)
+			if naiveGlob(inner, text) && !naiveGlob(wide, text) {
+				t.Errorf("%q contains %q, but does not match %q", wide, inner, text)
 			}
 		}
 	})
@@ -81,9 +81,9 @@ func TestAPatternThatContainsAnotherMatchesWhatItMatches(t *testing.T) {
 func TestContainsKnowsLetterCaseAndVariables(t *testing.T) {
 	folded, exact := dialect{fold: true}, dialect{wild: true, variables: true}
 	tests := []struct {
-		name         string
-		wide, narrow glob
-		want         bool
+		name        string
+		wide, inner glob
+		want        bool
 	}{
 		{"either case contains one", folded.compile("aB"), exact.compile("AB"), true},
 		{"one case does not contain either", exact.compile("ab"), folded.compile("ab"), false},
@@ -94,7 +94,7 @@ func TestContainsKnowsLetterCaseAndVariables(t *testing.T) {
 		{"a variable is not the same text in the old language", exact.compile("a${k}"), dialect{wild: true}.compile("a${k}"), false},
 	}
 	for _, tt := range tests {
-		if got := tt.wide.contains(tt.narrow); got != tt.want {
+		if got := tt.wide.contains(tt.inner); got != tt.want {
 			t.Errorf("%s: contains = %t; want %t", tt.name, got, tt.want)
 		}
 	}

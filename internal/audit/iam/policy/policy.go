@@ -41,12 +41,12 @@ type Statement struct {
 
 // Effective reports whether a statement can match anything: one with an empty list has no effect (IAM Access Analyzer, policy
 // check reference, "Empty array action" and "Empty array resource"). What an empty list of exceptions does is not documented.
-func (s Statement) Effective() bool { return !s.Action.none() && !s.Resource.none() }
+func (s Statement) Effective() bool { return !s.Action.isEmpty() && !s.Resource.isEmpty() }
 
-func (s Selector) none() bool { return len(s.Patterns) == 0 && !s.Not }
+func (s Selector) isEmpty() bool { return len(s.Patterns) == 0 && !s.Not }
 
 // hasNoExceptions reports whether s is a NotAction or NotResource with an empty list.
-func (s Selector) unbounded() bool { return len(s.Patterns) == 0 && s.Not }
+func (s Selector) hasNoExceptions() bool { return len(s.Patterns) == 0 && s.Not }
 
 // Selector names actions or resources by patterns with * and ?.
 type Selector struct {

@@ -34,18 +34,18 @@ type Proof struct {
 // read.
 func Prove(newer, older []Policy) Proof {
 	proof := prove(newer, older, documented)
-	if proof.Verdict != Subset || !ambiguous(newer) && !ambiguous(older) {
+	if proof.Verdict != Subset || !hasAmbiguousResource(newer) && !hasAmbiguousResource(older) {
 		return proof
 	}
-	for _, r := range []reading{within, simulated} {
+	for _, r := range []interpretation{withinSegment, simulated} {
 		if prove(newer, older, r).Verdict != Subset {
-			return Proof{Verdict: CannotDecide, Why: "the answer depends on " + doubtful[r]}
+			return Proof{Verdict: CannotDecide, Why: "the answer depends on " + interpretationDifference[r]}
 		}
 	}
 	return proof
 }
 
-func prove(newer, older []Policy, r reading) Proof {
+func prove(newer, older []Policy, r interpretation) Proof {
 	p := newProver(newer, older, r)
 	if err := p.classify(); err != nil {
 		return Proof{Verdict: CannotDecide, Why: err.Error()}
@@ -56,8 +56,8 @@ func prove(newer, older []Policy, r reading) Proof {
 		return Proof{Verdict: CannotDecide, Why: err.Error()}
 	case counter != nil:
 		return Proof{Verdict: NotSubset, Counter: counter}
-	case len(p.doubts) > 0:
-		return Proof{Verdict: CannotDecide, Why: "the answer depends on " + strings.Join(p.doubts, ", ")}
+	case len(p.undecided) > 0:
+		return Proof{Verdict: CannotDecide, Why: "the answer depends on " + strings.Join(p.undecided, ", ")}
 	}
 	return Proof{Verdict: Subset}
 }
@@ -74,9 +74,9 @@ type prover struct {
 	unknowns map[string]int // opaque facts by id
 	names    []string       // descriptions of the unknowns
 
-	solved map[string]bool // keys of residual problems without a counter-example
-	visits int
-	doubts []string
+	solved    map[string]bool // keys of residual problems without a counter-example
+	visits    int
+	undecided []string
 }
 
 // sideStatement is a statement of one of the sides.
@@ -127,7 +127,7 @@ type point struct {
 	truths []truth  // of each atom of the domain
 }
 
-func newProver(newer, older []Policy, r reading) *prover {
+func newProver(newer, older []Policy, r interpretation) *prover {
 	p := &prover{
 		newer: compilePolicies(newer, r), older: compilePolicies(older, r),
 		unknowns: map[string]int{}, solved: map[string]bool{},
@@ -195,7 +195,7 @@ func dropIrrelevant(statements, newer []statement) []statement {
 	return kept
 }
 
-func (p *prover) unknown(id, name string) int {
+func (p *prover) unknownIndex(id, name string) int {
 	at, ok := p.unknowns[id]
 	if !ok {
 		at = len(p.names)

@@ -175,7 +175,7 @@ func (g generator) pair() (newer, older Policy) {
 
 // universe is every request over an alphabet with one letter that no pattern
 // names. Longer texts than the patterns can tell apart add nothing.
-func universe() world {
+func universe() requestSpace {
 	var actions, resources, values []string
 	var words func(prefix string, n int, to *[]string)
 	words = func(prefix string, n int, to *[]string) {
@@ -202,10 +202,10 @@ func universe() world {
 		contexts = append(contexts, map[string][]string{"k:set": {v}}, map[string][]string{"k:set": {v, "a"}},
 			map[string][]string{"k:set": {v, "z"}, "k:one": {v}}, map[string][]string{"k:one": {v}, "k:two": {"a"}})
 	}
-	return world{actions, resources, contexts}
+	return requestSpace{actions, resources, contexts}
 }
 
-func TestProveAgainstEveryRequestOfASmallWorld(t *testing.T) {
+func TestProveAgainstEveryRequestOfASmallSpace(t *testing.T) {
 	all := universe()
 	size := len(all.actions) * len(all.resources) * len(all.contexts)
 	g := generator{rand.New(rand.NewPCG(20260611, 7))}
@@ -252,8 +252,8 @@ func TestProveAgainstEveryRequestOfASmallWorld(t *testing.T) {
 	}
 }
 
-// TestProveAgainstEveryARNOfASmallWorld does the same for wildcards in ARNs, whose segments matter.
-func TestProveAgainstEveryARNOfASmallWorld(t *testing.T) {
+// TestProveAgainstEveryARNOfASmallSpace does the same for wildcards in ARNs, whose segments matter.
+func TestProveAgainstEveryARNOfASmallSpace(t *testing.T) {
 	const start = "arn:p:s:r"
 	ends := []string{""}
 	for from := 0; from < len(ends); from++ {

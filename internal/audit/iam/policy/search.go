@@ -17,13 +17,13 @@ var errTooMany = errors.New("the conditions combine in too many ways")
 // reason in p.undecided.
 func (p *prover) search() (*Request, error) {
 	for _, a := range p.actions {
-		if !p.anyNew(a.in) {
+		if !p.hasNewAllow(a.in) {
 			continue
 		}
 		for _, r := range p.resources {
 			rest := p.residual(a, r)
 			key := rest.key()
-			if !rest.allows() || p.solved[key] {
+			if !rest.hasNewAllow() || p.solved[key] {
 				continue
 			}
 			p.solved[key] = true
@@ -37,7 +37,7 @@ func (p *prover) search() (*Request, error) {
 }
 
 // hasNewAllow reports whether the statements marked in in include an Allow of the new side.
-func (p *prover) anyNew(in []bool) bool {
+func (p *prover) hasNewAllow(in []bool) bool {
 	for i, s := range p.statements {
 		if in[i] && s.newer && s.allow {
 			return true
@@ -50,14 +50,14 @@ func (p *prover) anyNew(in []bool) bool {
 // both.
 type residual struct {
 	p       *prover
-	live    []live
+	live    []liveStatement
 	keys    []int // keys in the conditions
 	request Request
 
 	chosen []int // point by key; -1 while open
 }
 
-type live struct {
+type liveStatement struct {
 	sideStatement
 	resource membership
 }
@@ -67,7 +67,7 @@ func (p *prover) residual(a actionClass, r resourceClass) *residual {
 	for i, s := range p.statements {
 		m := r.in[i]
 		if a.in[i] && (!m.fixed || m.sure != m.not) {
-			rest.live = append(rest.live, live{sideStatement: s, resource: m})
+			rest.live = append(rest.live, liveStatement{sideStatement: s, resource: m})
 		}
 	}
 	for _, l := range rest.live {
@@ -90,14 +90,14 @@ func (r *residual) key() string {
 		}
 	}
 	for _, l := range r.live {
-		b = append(b, flag(l.newer), flag(l.allow), flag(l.resource.fixed), flag(l.resource.not))
+		b = append(b, boolByte(l.newer), boolByte(l.allow), boolByte(l.resource.fixed), boolByte(l.resource.not))
 		add(l.resource.anyOf)
 		add(l.conds)
 	}
 	return string(b)
 }
 
-func flag(b bool) byte {
+func boolByte(b bool) byte {
 	if b {
 		return '1'
 	}
@@ -105,8 +105,8 @@ func flag(b bool) byte {
 }
 
 // hasNewAllow reports whether the new side has an Allow statement left, without which there is no counter-example.
-func (r *residual) allows() bool {
-	return slices.ContainsFunc(r.live, func(l live) bool { return l.newer && l.allow })
+func (r *residual) hasNewAllow() bool {
+	return slices.ContainsFunc(r.live, func(l liveStatement) bool { return l.newer && l.allow })
 }
 
 // solve tries every choice of values for the keys, pruning branches without a counter-example.
@@ -149,29 +149,29 @@ func (r *residual) checkCandidate() (*Request, error) {
 		return &request, nil
 	}
 	open := r.unknowns()
-	if r.violation(nil) != yes && !r.possible(open) {
+	if r.violation(nil) != yes && !r.mayBeCounterExample(open) {
 		return nil, nil
 	}
 	if len(open) == 0 {
-		r.doubt("whether " + request.String() + " is allowed")
+		r.recordUndecided("whether " + request.String() + " is allowed")
 	}
 	for _, u := range open {
-		r.doubt(r.p.names[u])
+		r.recordUndecided(r.p.names[u])
 	}
 	return nil, nil
 }
 
-const maxDoubts = 3
+const maxUndecided = 3
 
-func (r *residual) doubt(what string) {
-	if len(r.p.doubts) < maxDoubts && !slices.Contains(r.p.doubts, what) {
-		r.p.doubts = append(r.p.doubts, what)
+func (r *residual) recordUndecided(what string) {
+	if len(r.p.undecided) < maxUndecided && !slices.Contains(r.p.undecided, what) {
+		r.p.undecided = append(r.p.undecided, what)
 	}
 }
 
-// possible reports whether some combination of the unknown facts makes the choices a counter-example. Too many
+// mayBeCounterExample reports whether some combination of the unknown facts makes the choices a counter-example. Too many
 // combinations to try count as possible.
-func (r *residual) possible(open []int) bool {
+func (r *residual) mayBeCounterExample(open []int) bool {
 	if len(open) > maxUnknowns {
 		return true
 	}
@@ -201,8 +201,8 @@ func (r *residual) unknowns() (open []int) {
 			}
 		}
 		for _, c := range l.conds {
-			if r.known(c) == maybe {
-				note(r.p.unknown("atom\x00"+r.p.atoms[c].id, r.p.atoms[c].text))
+			if r.atomValue(c) == maybe {
+				note(r.p.unknownIndex("atom\x00"+r.p.atoms[c].id, r.p.atoms[c].text))
 			}
 		}
 	}
@@ -229,7 +229,7 @@ func (r *residual) violation(facts map[int]truth) truth {
 	return min(nowAllowed, wasAllowed.not())
 }
 
-func (r *residual) matches(l live, facts map[int]truth) truth {
+func (r *residual) matches(l liveStatement, facts map[int]truth) truth {
 	t := yes
 	if !l.resource.fixed {
 		t = no
@@ -245,9 +245,9 @@ func (r *residual) matches(l live, facts map[int]truth) truth {
 		}
 	}
 	for _, c := range l.conds {
-		known := r.known(c)
+		known := r.atomValue(c)
 		if known == maybe && facts != nil {
-			if fact, ok := facts[r.p.unknown("atom\x00"+r.p.atoms[c].id, r.p.atoms[c].text)]; ok {
+			if fact, ok := facts[r.p.unknownIndex("atom\x00"+r.p.atoms[c].id, r.p.atoms[c].text)]; ok {
 				known = fact
 			}
 		}
@@ -256,8 +256,8 @@ func (r *residual) matches(l live, facts map[int]truth) truth {
 	return t
 }
 
-// known returns the value of an atom for the choices: maybe if its key is not chosen, or the operator unknown.
-func (r *residual) known(c int) truth {
+// atomValue returns the value of an atom for the choices: maybe if its key is not chosen, or the operator unknown.
+func (r *residual) atomValue(c int) truth {
 	h := r.p.atomIndexes[c]
 	if r.chosen[h.key] < 0 {
 		return maybe

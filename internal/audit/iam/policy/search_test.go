@@ -4,8 +4,8 @@ import "testing"
 
 func TestKeysOfDifferentResidualsDiffer(t *testing.T) {
 	with := func(unknowns, conds []int) string {
-		l := live{sideStatement: sideStatement{conds: conds}, resource: membership{anyOf: unknowns, fixed: true}}
-		return (&residual{live: []live{l}}).key()
+		l := liveStatement{sideStatement: sideStatement{conds: conds}, resource: membership{anyOf: unknowns, fixed: true}}
+		return (&residual{live: []liveStatement{l}}).key()
 	}
 	keys := map[string]string{}
 	for name, key := range map[string]string{
