@@ -36,7 +36,7 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-const limit = 16
+const maxConcurrentProbes = 16
 
 // Run probes the names and servers of the input's boot configurations and load
 // balancers. It does not fail: probes without a result, those that ctx ends included,
@@ -52,14 +52,14 @@ func Run(ctx context.Context, in audit.Input, c Config) audit.Probes {
 		c.Dial = (&net.Dialer{}).DialContext
 	}
 	p := prober{Config: c, in: in}
-	names, servers := questions(in)
+	names, servers := probeTargets(in)
 	var g errgroup.Group
-	g.SetLimit(limit)
+	g.SetLimit(maxConcurrentProbes)
 	for _, host := range names {
-		g.Go(func() error { p.name(ctx, host); return nil })
+		g.Go(func() error { p.resolveName(ctx, host); return nil })
 	}
 	for _, s := range servers {
-		g.Go(func() error { p.certificate(ctx, s); return nil })
+		g.Go(func() error { p.readCertificate(ctx, s); return nil })
 	}
 	_ = g.Wait() // failures are gaps
 	slices.SortFunc(p.out.Gaps, func(a, b cloud.Gap) int { return strings.Compare(a.String(), b.String()) })
@@ -74,15 +74,15 @@ type prober struct {
 	out audit.Probes
 }
 
-func (p *prober) gap(what, subject, why string) {
+func (p *prober) addGap(what, subject, why string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.out.Gaps = append(p.out.Gaps, cloud.Gap{What: what, Subject: subject, Why: why})
 }
 
-// name resolves a name of a boot configuration. That it does not exist is a result,
+// resolveName resolves a name of a boot configuration. That it does not exist is a result,
 // unless it may be in a private zone.
-func (p *prober) name(ctx context.Context, host string) {
+func (p *prober) resolveName(ctx context.Context, host string) {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	addrs, err := p.Resolve(ctx, host)
@@ -92,7 +92,7 @@ func (p *prober) name(ctx context.Context, host string) {
 	case errors.As(err, &dns) && dns.IsNotFound && p.in.DNSMode() != cluster.Private:
 		addrs = nil
 	default:
-		p.gap("name", host, "does not resolve from this machine: "+err.Error())
+		p.addGap("name", host, "does not resolve from this machine: "+err.Error())
 		return
 	}
 	for i, a := range addrs {
@@ -106,13 +106,13 @@ func (p *prober) name(ctx context.Context, host string) {
 	p.out.Resolved[host] = addrs
 }
 
-// errSeen ends a handshake after the certificate was read.
-var errSeen = errors.New("certificate seen")
+// errCertificateRead ends a handshake after the certificate was read.
+var errCertificateRead = errors.New("certificate seen")
 
 // readCertificate reads the names in a server's certificate. From the operator's machine a private address, or a name
 // that resolves to one, may belong to another network, so a certificate without a name of the cluster is reported as a
 // gap.
-func (p *prober) certificate(ctx context.Context, s server) {
+func (p *prober) readCertificate(ctx context.Context, s server) {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	leaf, err := p.handshake(ctx, s)
@@ -120,13 +120,13 @@ func (p *prober) certificate(ctx context.Context, s server) {
 		if op, ok := errors.AsType[*net.OpError](err); ok {
 			err = op.Err // the address is the subject
 		}
-		p.gap("serving certificate", s.addr, err.Error())
+		p.addGap("serving certificate", s.addr, err.Error())
 		return
 	}
 	names := namesIn(leaf)
-	ours := slices.ContainsFunc(names, func(n string) bool { return belowDomain(p.in.Spec.Name, n) })
+	ours := slices.ContainsFunc(names, func(n string) bool { return isSubdomain(p.in.Spec.Name, n) })
 	if !ours && !isPublic(s.addr) {
-		p.gap("serving certificate", s.addr, fmt.Sprintf("the server that this machine reaches has a certificate for %s, and for none of the cluster's names", summarize(names)))
+		p.addGap("serving certificate", s.addr, fmt.Sprintf("the server that this machine reaches has a certificate for %s, and for none of the cluster's names", summarizeNames(names)))
 		return
 	}
 	p.mu.Lock()
@@ -151,7 +151,7 @@ func (p *prober) handshake(ctx context.Context, s server) (*x509.Certificate, er
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			leaf = state.PeerCertificates[0]
-			return errSeen
+			return errCertificateRead
 		},
 	}).HandshakeContext(ctx)
 	if leaf == nil {
@@ -175,12 +175,12 @@ func isPublic(at string) bool {
 	return err == nil && a.Addr().IsGlobalUnicast() && !a.Addr().IsPrivate()
 }
 
-func belowDomain(domain, host string) bool {
+func isSubdomain(domain, host string) bool {
 	return strings.HasSuffix(strings.ToLower(strings.TrimSuffix(host, ".")), "."+strings.ToLower(domain))
 }
 
-// summarize lists the first two names and counts the others.
-func summarize(names []string) string {
+// summarizeNames lists the first two names and counts the others.
+func summarizeNames(names []string) string {
 	const few = 2
 	switch {
 	case len(names) == 0:

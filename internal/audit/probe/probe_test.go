@@ -84,7 +84,7 @@ func input(servers ...string) audit.Input {
 
 func TestRun(t *testing.T) {
 	ours := serve(t, "kops-controller.internal."+name)
-	stranger := serve(t, "printer.example.com")
+	unrelated := serve(t, "printer.example.com")
 	withBalancer := func(lb cloud.LoadBalancer) audit.Input {
 		in := input()
 		in.Cloud.LoadBalancers = []cloud.LoadBalancer{lb}
@@ -103,8 +103,8 @@ func TestRun(t *testing.T) {
 		{"the certificate of a boot server is read, without trust", input("https://10.9.0.250:3988/"), map[string]string{"10.9.0.250:3988": ours},
 			audit.Probes{TLSNames: map[string][]string{"10.9.0.250:3988": {"kops-controller.internal." + name, "10.9.0.1"}}}, nil},
 		{"what does not answer is not seen", input("https://10.9.0.250:3988/"), nil, audit.Probes{}, []string{"10.9.0.250:3988"}},
-		{"a stranger at a private address is no evidence", input("https://10.9.0.250:3988/"), map[string]string{"10.9.0.250:3988": stranger}, audit.Probes{}, []string{"10.9.0.250:3988"}},
-		{"a stranger at a public address is", input("https://192.0.2.7:3988/"), map[string]string{"192.0.2.7:3988": stranger},
+		{"a stranger at a private address is no evidence", input("https://10.9.0.250:3988/"), map[string]string{"10.9.0.250:3988": unrelated}, audit.Probes{}, []string{"10.9.0.250:3988"}},
+		{"a stranger at a public address is", input("https://192.0.2.7:3988/"), map[string]string{"192.0.2.7:3988": unrelated},
 			audit.Probes{TLSNames: map[string][]string{"192.0.2.7:3988": {"printer.example.com", "10.9.0.1"}}}, nil},
 		{"a load balancer is asked at both ports, at its addresses and its name",
 			withBalancer(cloud.LoadBalancer{DNSName: "lb.example.com", Addresses: []netip.Addr{netip.MustParseAddr("10.9.0.250")}}),

@@ -25,17 +25,17 @@ type server struct {
 // The ports of the API and of kops-controller.
 var ports = []int{443, kops.ControllerPort}
 
-// questions returns the names to resolve and the servers to connect to, without
+// probeTargets returns the names to resolve and the servers to connect to, without
 // duplicates, sorted: the servers of all boot configurations, and both ports of the
 // load balancers.
-func questions(in audit.Input) (names []string, servers []server) {
+func probeTargets(in audit.Input) (names []string, servers []server) {
 	if in.Cloud == nil {
 		return nil, nil
 	}
 	hosted := in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private
 	// A resolver does not know the names of a gossip cluster.
-	known := func(host string) bool { return hosted || !belowDomain(in.Spec.Name, host) }
-	for _, b := range boots(in.Cloud) {
+	known := func(host string) bool { return hosted || !isSubdomain(in.Spec.Name, host) }
+	for _, b := range bootConfigsOf(in.Cloud) {
 		for _, s := range b.Servers {
 			u, err := url.Parse(s)
 			if err != nil || u.Hostname() == "" {
@@ -81,8 +81,8 @@ func questions(in audit.Input) (names []string, servers []server) {
 	return slices.Compact(names), slices.CompactFunc(servers, func(a, b server) bool { return a.addr == b.addr })
 }
 
-// boots returns the boot configurations of templates and instances.
-func boots(o *cloud.Observation) (all []cloud.BootConfig) {
+// bootConfigsOf returns the boot configurations of templates and instances.
+func bootConfigsOf(o *cloud.Observation) (all []cloud.BootConfig) {
 	for _, g := range o.Groups {
 		if g.Template.Boot != nil {
 			all = append(all, *g.Template.Boot)
