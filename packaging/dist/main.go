@@ -150,7 +150,7 @@ func (b build) writeSBOM(dir string) error {
 			target := strings.Split(filepath.Base(filepath.Dir(path)), "_") // BINARY_OS_ARCH_LEVEL
 			p.Path, p.Module.Version = target[1]+"-"+target[2]+"/"+filepath.Base(path), b.version
 			p.Modules = append(p.Modules, programs.Module{Path: "stdlib", Version: strings.TrimPrefix(p.Go, "go")})
-			report.Programs = append(report.Programs, p)
+			report.Binaries = append(report.Binaries, p)
 		}
 	}
 	data, err := programs.SBOM(report, b.version)

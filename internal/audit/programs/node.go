@@ -21,22 +21,22 @@ import (
 // Report is the result of [Scan].
 type Report struct {
 	// Scanned is the number of executable files read, Go binaries or not.
-	Looked int `json:"looked"`
+	Scanned int `json:"looked"`
 	// Binaries are the Go binaries, sorted by path.
-	Programs []Program `json:"programs"`
-	// Unread lists the files and directories that could not be read, one line each.
-	Unread []string `json:"unread"`
+	Binaries []Binary `json:"programs"`
+	// Unreadable lists the files and directories that could not be read, one line each.
+	Unreadable []string `json:"unread"`
 }
 
 // Binary is the build information of a Go binary.
-type Program struct {
-	Path    string   `json:"path"` // relative to the scanned directory
-	Package string   `json:"package"`
-	Module  Module   `json:"module"`
-	Go      string   `json:"go"`
-	Modules []Module `json:"modules"` // its dependencies
-	Running bool     `json:"running"` // a process runs it
-	Dead    []Dead   `json:"unmaintained"`
+type Binary struct {
+	Path         string               `json:"path"` // relative to the scanned directory
+	Package      string               `json:"package"`
+	Module       Module               `json:"module"`
+	Go           string               `json:"go"`
+	Modules      []Module             `json:"modules"` // its dependencies
+	Running      bool                 `json:"running"` // a process runs it
+	Unmaintained []UnmaintainedModule `json:"unmaintained"`
 }
 
 // Module is a module at a version.
@@ -45,8 +45,8 @@ type Module struct {
 	Version string `json:"version"`
 }
 
-// Dead is an unmaintained module, or a version without security fixes of later ones.
-type Dead struct {
+// UnmaintainedModule is an unmaintained module, or a version without security fixes of later ones.
+type UnmaintainedModule struct {
 	Module
 	LastRelease string `json:"lastRelease"` // year and month
 	Why         string `json:"why"`
@@ -67,12 +67,12 @@ var unmaintained = []struct {
 }
 
 // findUnmaintained returns the unmaintained ones of modules.
-func findUnmaintained(modules []Module) (dead []Dead) {
+func findUnmaintained(modules []Module) (dead []UnmaintainedModule) {
 	for _, m := range modules {
 		for _, u := range unmaintained {
 			old := len(u.versions) == 0 || slices.ContainsFunc(u.versions, func(p string) bool { return strings.HasPrefix(m.Version, p) })
 			if m.Path == u.path && old {
-				dead = append(dead, Dead{Module: m, LastRelease: u.last, Why: u.why})
+				dead = append(dead, UnmaintainedModule{Module: m, LastRelease: u.last, Why: u.why})
 			}
 		}
 	}
@@ -83,19 +83,19 @@ func findUnmaintained(modules []Module) (dead []Dead) {
 var ErrNotGo = errors.New("not a Go binary with build information")
 
 // ReadFile reads one Go binary. The error wraps [ErrNotGo] if the file is none.
-func ReadFile(path string) (Program, error) {
+func ReadFile(path string) (Binary, error) {
 	info, err := buildinfo.ReadFile(path)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-			return Program{}, err
+			return Binary{}, err
 		}
-		return Program{}, fmt.Errorf("%s: %w", path, ErrNotGo)
+		return Binary{}, fmt.Errorf("%s: %w", path, ErrNotGo)
 	}
-	return program(path, info), nil
+	return newBinary(path, info), nil
 }
 
-func program(path string, info *buildinfo.BuildInfo) Program {
-	p := Program{Path: path, Package: info.Path, Module: Module{info.Main.Path, info.Main.Version}, Go: info.GoVersion, Modules: []Module{}}
+func newBinary(path string, info *buildinfo.BuildInfo) Binary {
+	p := Binary{Path: path, Package: info.Path, Module: Module{info.Main.Path, info.Main.Version}, Go: info.GoVersion, Modules: []Module{}}
 	for _, d := range info.Deps {
 		m := Module{d.Path, d.Version}
 		// A local replacement is most often the same code, patched.
@@ -105,7 +105,7 @@ func program(path string, info *buildinfo.BuildInfo) Program {
 		p.Modules = append(p.Modules, m)
 	}
 	// The main module itself may be unmaintained.
-	p.Dead = findUnmaintained(append([]Module{p.Module}, p.Modules...))
+	p.Unmaintained = findUnmaintained(append([]Module{p.Module}, p.Modules...))
 	return p
 }
 
@@ -121,14 +121,14 @@ func Scan(ctx context.Context, root string, seen func(path string)) (Report, err
 		return Report{}, fmt.Errorf("scan %s: %w", root, err)
 	}
 	defer func() { _ = dir.Close() }() // read only
-	r := Report{Programs: []Program{}, Unread: []string{}}
-	running := processes(root)
+	r := Report{Binaries: []Binary{}, Unreadable: []string{}}
+	running := runningBinaries(root)
 	err = fs.WalkDir(dir.FS(), ".", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil:
-			r.Unread = append(r.Unread, fmt.Sprintf("%s: %v", path, err))
+			r.Unreadable = append(r.Unreadable, fmt.Sprintf("%s: %v", path, err))
 			return nil
 		case d.IsDir() && slices.Contains(kernelDirs, path):
 			return fs.SkipDir
@@ -142,38 +142,38 @@ func Scan(ctx context.Context, root string, seen func(path string)) (Report, err
 		if seen != nil {
 			seen(path)
 		}
-		r.read(dir, path, running)
+		r.scanFile(dir, path, running)
 		return nil
 	})
 	if err != nil {
 		return r, fmt.Errorf("scan %s: %w", root, err)
 	}
-	slices.SortStableFunc(r.Programs, func(a, b Program) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortStableFunc(r.Binaries, func(a, b Binary) int { return strings.Compare(a.Path, b.Path) })
 	return r, nil
 }
 
-// read adds one file. It is opened through the root, which keeps out links that lead
+// scanFile adds one file. It is opened through the root, which keeps out links that lead
 // out of it.
-func (r *Report) read(dir *os.Root, path string, running map[string]bool) {
+func (r *Report) scanFile(dir *os.Root, path string, running map[string]bool) {
 	f, err := dir.Open(path)
 	if err != nil {
-		r.Unread = append(r.Unread, err.Error())
+		r.Unreadable = append(r.Unreadable, err.Error())
 		return
 	}
 	defer f.Close()
-	r.Looked++
+	r.Scanned++
 	info, err := buildinfo.Read(f)
 	if err != nil {
 		return // a script, or not written in Go
 	}
-	p := program(path, info)
+	p := newBinary(path, info)
 	p.Running = running[path]
-	r.Programs = append(r.Programs, p)
+	r.Binaries = append(r.Binaries, p)
 }
 
 // runningBinaries returns the paths of running binaries, relative to root. The result is empty unless root is this
 // machine's.
-func processes(root string) map[string]bool {
+func runningBinaries(root string) map[string]bool {
 	running := map[string]bool{}
 	if abs, err := filepath.Abs(root); err != nil || abs != "/" {
 		return running

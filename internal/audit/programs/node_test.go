@@ -77,11 +77,11 @@ func TestScanFindsTheMeshOnAnImage(t *testing.T) {
 	if diff := cmp.Diff([]string{"opt/kops/bin/protokube", "usr/bin/script"}, seen); diff != "" {
 		t.Errorf("looked at (-want +got):\n%s", diff)
 	}
-	if len(r.Programs) != 1 || r.Looked != 2 || r.Programs[0].Running {
+	if len(r.Binaries) != 1 || r.Scanned != 2 || r.Binaries[0].Running {
 		t.Fatalf("Scan = %+v; want one program that does not run", r)
 	}
-	want := []Dead{{Module{"github.com/weaveworks/mesh", "v0.0.0-20191105120815-58dbcc3e8e63"}, "2019-11", unmaintained[0].why}}
-	if diff := cmp.Diff(want, r.Programs[0].Dead); diff != "" {
+	want := []UnmaintainedModule{{Module{"github.com/weaveworks/mesh", "v0.0.0-20191105120815-58dbcc3e8e63"}, "2019-11", unmaintained[0].why}}
+	if diff := cmp.Diff(want, r.Binaries[0].Unmaintained); diff != "" {
 		t.Errorf("unmaintained (-want +got):\n%s", diff)
 	}
 }
@@ -105,7 +105,7 @@ func TestOnlyWhatIsUnmaintainedIsReported(t *testing.T) {
 				t.Fatal(err)
 			}
 			var got []string
-			for _, d := range program("x", info).Dead {
+			for _, d := range newBinary("x", info).Unmaintained {
 				got = append(got, d.Path)
 			}
 			if diff := cmp.Diff(tt.want, got); diff != "" {
@@ -131,25 +131,25 @@ func TestReadFileTellsWhyThereIsNoAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	p, err := ReadFile(self)
-	if err != nil || p.Module.Path == "" || len(p.Dead) != 0 {
+	if err != nil || p.Module.Path == "" || len(p.Unmaintained) != 0 {
 		t.Errorf("ReadFile of this test = %+v, %v", p, err)
 	}
 }
 
-func TestProgramsRunOnThisMachineOnly(t *testing.T) {
+func TestBinariesAreRunningOnThisMachineOnly(t *testing.T) {
 	self, err := os.Readlink("/proc/self/exe")
 	if err != nil {
 		fixture.Missing(t, "this system has no /proc: %v", err)
 	}
 	t.Chdir("/")
 	for root, want := range map[string]bool{"/": true, ".": true, t.TempDir(): false} {
-		if got := processes(root)[strings.TrimPrefix(self, "/")]; got != want {
+		if got := runningBinaries(root)[strings.TrimPrefix(self, "/")]; got != want {
 			t.Errorf("this test runs below %s: %v; want %v", root, got, want)
 		}
 	}
 }
 
-func TestScanEndsWhenItIsToldTo(t *testing.T) {
+func TestScanEndsWhenCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := Scan(ctx, t.TempDir(), nil); !errors.Is(err, context.Canceled) {
@@ -160,9 +160,9 @@ func TestScanEndsWhenItIsToldTo(t *testing.T) {
 	}
 }
 
-func TestSBOMListsProgramsAndTheirModules(t *testing.T) {
+func TestSBOMListsBinariesAndTheirModules(t *testing.T) {
 	lib := Module{"example.com/lib", "v1.2.3"}
-	r := Report{Programs: []Program{
+	r := Report{Binaries: []Binary{
 		{Path: "bin/a", Package: "example.com/a", Module: Module{"example.com/a", "v1"}, Go: "go1.26", Modules: []Module{lib}},
 		{Path: "bin/b", Package: "example.com/b", Module: Module{"example.com/b", "v1"}, Go: "go1.26", Modules: []Module{lib}},
 	}}

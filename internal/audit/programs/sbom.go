@@ -17,7 +17,7 @@ func SBOM(r Report, tool string) ([]byte, error) {
 	components := []cyclonedx.Component{}
 	dependencies := []cyclonedx.Dependency{}
 	seen := map[string]bool{}
-	for _, p := range r.Programs {
+	for _, p := range r.Binaries {
 		ref := "program:" + p.Path
 		components = append(components, cyclonedx.Component{
 			BOMRef: ref, Type: cyclonedx.ComponentTypeApplication, Name: p.Package, Version: p.Module.Version,

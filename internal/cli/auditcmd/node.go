@@ -47,7 +47,7 @@ func auditNode(ctx context.Context, s console.Streams, o auditNodeOptions) error
 			return err
 		}
 	}
-	if slices.ContainsFunc(r.Programs, func(p programs.Program) bool { return len(p.Dead) > 0 }) {
+	if slices.ContainsFunc(r.Binaries, func(p programs.Binary) bool { return len(p.Unmaintained) > 0 }) {
 		return console.ErrFound
 	}
 	return nil
@@ -62,7 +62,7 @@ func readPrograms(ctx context.Context, s console.Streams, o auditNodeOptions) (p
 		case err != nil:
 			return programs.Report{}, err
 		}
-		return programs.Report{Looked: 1, Programs: []programs.Program{p}, Unread: []string{}}, nil
+		return programs.Report{Scanned: 1, Binaries: []programs.Binary{p}, Unreadable: []string{}}, nil
 	}
 	root := o.root
 	if o.node {
@@ -85,21 +85,21 @@ func readPrograms(ctx context.Context, s console.Streams, o auditNodeOptions) (p
 
 func programTable(s console.Streams, r programs.Report) error {
 	var rows [][]string
-	for _, p := range r.Programs {
+	for _, p := range r.Binaries {
 		path := p.Path
 		if p.Running {
 			path += " (running)"
 		}
-		for _, d := range p.Dead {
+		for _, d := range p.Unmaintained {
 			rows = append(rows, []string{"MU402", "high", fmt.Sprintf("%s contains %s %s, last released %s: %s", path, d.Path, d.Version, d.LastRelease, d.Why)})
 		}
 	}
-	binaries := humanize.Thousands(len(r.Programs)) + " Go binaries"
-	if len(r.Programs) == 1 {
+	binaries := humanize.Thousands(len(r.Binaries)) + " Go binaries"
+	if len(r.Binaries) == 1 {
 		binaries = "1 Go binary"
 	}
 	page := newPage(s)
-	page.linef("%s in %s; %s scanned, %s unreadable", humanize.Count(len(rows), "unmaintained module"), binaries, humanize.Count(r.Looked, "file"), humanize.Thousands(len(r.Unread)))
+	page.linef("%s in %s; %s scanned, %s unreadable", humanize.Count(len(rows), "unmaintained module"), binaries, humanize.Count(r.Scanned, "file"), humanize.Thousands(len(r.Unreadable)))
 	page.rows(rows)
 	return page.print()
 }
