@@ -15,7 +15,7 @@ import (
 // Markdown returns the report as a page: blockers, what to expect, verdicts, findings, what was not checked.
 func Markdown(r audit.Report) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", cell(r.Cluster), audit.ModeName(r.DNSMode), cell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
+	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", escapeCell(r.Cluster), audit.ModeName(r.DNSMode), escapeCell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
 	fmt.Fprintf(&b, "%s\n\n", r.Verdict())
 	var blockers, expect []string
 	for _, f := range r.Blockers() {
@@ -29,10 +29,10 @@ func Markdown(r audit.Report) string {
 	writeList(&b, "What to expect", expect)
 	b.WriteString("## Would a new node join?\n\n| instance group | verdict | boot method | reason |\n|---|---|---|---|\n")
 	for _, g := range r.Groups {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", cell(g.Name), g.Joinable, g.Path, cell(g.DecidingReason()))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", escapeCell(g.Name), g.Joinable, g.Path, escapeCell(g.DecidingReason()))
 		for _, re := range g.Reboots {
 			fmt.Fprintf(&b, "| %s | after a reboot: %s | %s | %s |\n",
-				cell(fmt.Sprintf("%s of launch template version %s", humanize.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, cell(re.DecidingReason()))
+				escapeCell(fmt.Sprintf("%s of launch template version %s", humanize.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, escapeCell(re.DecidingReason()))
 		}
 	}
 	b.WriteString("\n## Findings\n\n")
@@ -49,7 +49,7 @@ func Markdown(r audit.Report) string {
 		if f.Accepted != nil {
 			severity += ", accepted until " + f.Accepted.LastDay() + ": " + f.Accepted.Reason
 		}
-		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s. %s. | %s | %s | %s |\n", f.ID, f.Link, cell(severity), cell(f.Subject), cell(f.Observed), cell(f.Why), f.Blocks, removed, cell(f.Next))
+		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s. %s. | %s | %s | %s |\n", f.ID, f.Link, escapeCell(severity), escapeCell(f.Subject), escapeCell(f.Observed), escapeCell(f.Why), f.Blocks, removed, escapeCell(f.Next))
 	}
 	b.WriteString("\n")
 	writeList(&b, "Assumptions", r.Assumed)
@@ -64,13 +64,13 @@ func writeList(b *strings.Builder, title string, lines []string) {
 	}
 	fmt.Fprintf(b, "## %s\n\n", title)
 	for _, line := range lines {
-		fmt.Fprintf(b, "- %s\n", cell(line))
+		fmt.Fprintf(b, "- %s\n", escapeCell(line))
 	}
 	b.WriteString("\n")
 }
 
-// cell escapes text for one cell of a table.
-func cell(s string) string {
+// escapeCell escapes text for one cell of a table.
+func escapeCell(s string) string {
 	return strings.NewReplacer("|", `\|`, "\n", " ", "<", "&lt;").Replace(s)
 }
 
@@ -83,9 +83,9 @@ func writeUpgradePath(b *strings.Builder, path *upgrade.Path) {
 	for i, s := range path.Stages {
 		var first []string
 		for _, p := range s.First {
-			first = append(first, cell(p.Text))
+			first = append(first, escapeCell(p.Text))
 		}
-		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, cell(s.KubernetesVersion), strings.Join(first, "<br>"))
+		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, escapeCell(s.KubernetesVersion), strings.Join(first, "<br>"))
 	}
 	for heading, commands := range path.CommandPatterns {
 		fmt.Fprintf(b, "\n%s\n\n    %s\n", heading, strings.Join(commands, "\n    "))

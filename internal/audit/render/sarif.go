@@ -25,11 +25,11 @@ func SARIF(r audit.Report, version string) ([]byte, error) {
 		}
 		run.Tool.Driver.Rules = append(run.Tool.Driver.Rules, sarifRule{
 			ID: rule.ID, Short: sarifText{rule.Title}, Full: sarifText{rule.Why}, Help: sarifText{rule.Next}, HelpURI: rule.Link,
-			Default: sarifDefault{Level: level(rule.Severity)},
+			Default: sarifDefault{Level: sarifLevel(rule.Severity)},
 		})
 	}
 	for _, f := range r.Findings {
-		run.Results = append(run.Results, result(r, run.Tool.Driver.Rules, f))
+		run.Results = append(run.Results, newSARIFResult(r, run.Tool.Driver.Rules, f))
 	}
 	for _, u := range r.Unknown {
 		run.Invocations[0].Notifications = append(run.Invocations[0].Notifications, sarifNotification{Level: "warning", Message: sarifText{"not checked: " + u}})
@@ -43,10 +43,10 @@ func SARIF(r audit.Report, version string) ([]byte, error) {
 	return append(data, '\n'), nil
 }
 
-func result(r audit.Report, rules []sarifRule, f audit.Finding) sarifResult {
+func newSARIFResult(r audit.Report, rules []sarifRule, f audit.Finding) sarifResult {
 	out := sarifResult{
 		RuleID: f.ID, RuleIndex: slices.IndexFunc(rules, func(rule sarifRule) bool { return rule.ID == f.ID }),
-		Level: level(f.Severity), Message: sarifText{f.Observed + ". " + f.Why + ". Next: " + f.Next + "."},
+		Level: sarifLevel(f.Severity), Message: sarifText{f.Observed + ". " + f.Why + ". Next: " + f.Next + "."},
 		Locations:    []sarifLocation{{Logical: []sarifLogical{{Name: f.Subject, FullName: r.Cluster + "/" + f.Subject, Kind: "resource"}}}},
 		Fingerprints: map[string]string{"finding/v1": r.Cluster + "/" + f.ID + "/" + f.Subject},
 		Properties:   map[string]string{"severity": string(f.Severity), "blocks": string(f.Blocks), "goneAfter": string(f.ResolvedBy)},
@@ -57,7 +57,7 @@ func result(r audit.Report, rules []sarifRule, f audit.Finding) sarifResult {
 	return out
 }
 
-func level(s audit.Severity) string {
+func sarifLevel(s audit.Severity) string {
 	switch s {
 	case audit.Critical, audit.High:
 		return "error"
