@@ -11,15 +11,15 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// annotated holds the annotations for which dns-controller publishes names.
-type annotated struct {
+// dnsAnnotations holds the annotations for which dns-controller publishes names.
+type dnsAnnotations struct {
 	Internal string `json:"dns.alpha.kubernetes.io/internal"`
 	External string `json:"dns.alpha.kubernetes.io/external"`
 }
 
 // publishedNames returns the names in the annotations, sorted, without those of the cluster named of, which a migration
 // keeps.
-func (a annotated) published(of string) (names []string) {
+func (a dnsAnnotations) publishedNames(of string) (names []string) {
 	for name := range strings.SplitSeq(a.Internal+","+a.External, ",") {
 		if name = strings.TrimSpace(name); name != "" && !cluster.OwnsName(of, name) {
 			names = append(names, name)
@@ -30,7 +30,7 @@ func (a annotated) published(of string) (names []string) {
 }
 
 // listAnnotatedServices returns the Services with DNS annotations. A failure to list them is a gap.
-func services(ctx context.Context, api API, of string) (found []audit.Workload, gaps []cloud.Gap) {
+func listAnnotatedServices(ctx context.Context, api API, of string) (found []audit.Workload, gaps []cloud.Gap) {
 	query := url.Values{"limit": {pageSize}}
 	for {
 		var page struct {
@@ -39,9 +39,9 @@ func services(ctx context.Context, api API, of string) (found []audit.Workload, 
 			} `json:"metadata"`
 			Items []struct {
 				Metadata struct {
-					Name        string    `json:"name"`
-					Namespace   string    `json:"namespace"`
-					Annotations annotated `json:"annotations"`
+					Name        string         `json:"name"`
+					Namespace   string         `json:"namespace"`
+					Annotations dnsAnnotations `json:"annotations"`
 				} `json:"metadata"`
 			} `json:"items"`
 		}
@@ -49,7 +49,7 @@ func services(ctx context.Context, api API, of string) (found []audit.Workload, 
 			return found, []cloud.Gap{{What: "Services", Why: err.Error()}}
 		}
 		for _, s := range page.Items {
-			if names := s.Metadata.Annotations.published(of); len(names) > 0 {
+			if names := s.Metadata.Annotations.publishedNames(of); len(names) > 0 {
 				found = append(found, audit.Workload{Namespace: s.Metadata.Namespace, Owner: "Service " + s.Metadata.Name, Published: names})
 			}
 		}

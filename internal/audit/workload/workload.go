@@ -62,11 +62,11 @@ func Read(ctx context.Context, api API, cluster string) (*audit.Workloads, error
 		query.Set("continue", page.Metadata.Continue)
 	}
 	configs, gaps := readConfigs(ctx, api, pods)
-	found, unread := services(ctx, api, cluster)
+	found, serviceGaps := listAnnotatedServices(ctx, api, cluster)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return &audit.Workloads{Pods: append(workloads(pods, configs, cluster), found...), Gaps: append(gaps, unread...)}, nil
+	return &audit.Workloads{Pods: append(groupPods(pods, configs, cluster), found...), Gaps: append(gaps, serviceGaps...)}, nil
 }
 
 // configRef identifies a ConfigMap.
@@ -77,7 +77,7 @@ func readConfigs(ctx context.Context, api API, pods []pod) (texts map[configRef]
 	var refs []configRef
 	for _, p := range pods {
 		if p.Spec.HostNetwork {
-			for _, name := range p.configs() {
+			for _, name := range p.configMapNames() {
 				refs = append(refs, configRef{p.Metadata.Namespace, name})
 			}
 		}
@@ -119,13 +119,13 @@ func readConfigs(ctx context.Context, api API, pods []pod) (texts map[configRef]
 
 // groupPods returns the pods that depend on gossip, with one entry for all pods of an owner that have the same
 // properties.
-func workloads(pods []pod, configs map[configRef]string, cluster string) []audit.Workload {
+func groupPods(pods []pod, configs map[configRef]string, cluster string) []audit.Workload {
 	found := []audit.Workload{}
 	at := map[string]int{}
 	for _, p := range pods {
 		w := audit.Workload{
 			Namespace: p.Metadata.Namespace, Owner: p.owner(), HostNetwork: p.Spec.HostNetwork, MountsHosts: p.mountsHosts(),
-			Names: p.names(cluster, configs), Protokube: p.mentions("protokube"), Published: p.Metadata.Annotations.published(cluster),
+			Names: p.clusterNames(cluster, configs), Protokube: p.mentions("protokube"), Published: p.Metadata.Annotations.publishedNames(cluster),
 		}
 		if len(w.Names) == 0 && !w.Protokube && len(w.Published) == 0 {
 			continue
@@ -155,7 +155,7 @@ type pod struct {
 			Kind string `json:"kind"`
 			Name string `json:"name"`
 		} `json:"ownerReferences"`
-		Annotations annotated `json:"annotations"`
+		Annotations dnsAnnotations `json:"annotations"`
 	} `json:"metadata"`
 	Spec struct {
 		HostNetwork bool              `json:"hostNetwork"`
@@ -205,9 +205,11 @@ type container struct {
 
 // containers decodes init containers and containers, without those that cannot be
 // decoded.
-func (p pod) containers() []container { return decode(slices.Concat(p.Spec.Init, p.Spec.Containers)) }
+func (p pod) containers() []container {
+	return decodeContainers(slices.Concat(p.Spec.Init, p.Spec.Containers))
+}
 
-func decode(containers []json.RawMessage) (all []container) {
+func decodeContainers(containers []json.RawMessage) (all []container) {
 	for _, raw := range containers {
 		var c container
 		if json.Unmarshal(raw, &c) == nil {
@@ -235,8 +237,8 @@ func (p pod) owner() string {
 	return o.Kind + " " + o.Name
 }
 
-// configs returns the names of the pod's ConfigMaps, sorted, without kube-root-ca.crt.
-func (p pod) configs() (names []string) {
+// configMapNames returns the names of the pod's ConfigMaps, sorted, without kube-root-ca.crt.
+func (p pod) configMapNames() (names []string) {
 	for _, v := range p.Spec.Volumes {
 		if v.ConfigMap != nil {
 			names = append(names, v.ConfigMap.Name)
@@ -264,12 +266,12 @@ func (p pod) configs() (names []string) {
 // mentions reports whether a command, argument or environment variable contains text.
 func (p pod) mentions(text string) bool {
 	return slices.ContainsFunc(p.containers(), func(c container) bool {
-		holds := func(s string) bool { return strings.Contains(s, text) }
-		if slices.ContainsFunc(c.Command, holds) || slices.ContainsFunc(c.Args, holds) {
+		contains := func(s string) bool { return strings.Contains(s, text) }
+		if slices.ContainsFunc(c.Command, contains) || slices.ContainsFunc(c.Args, contains) {
 			return true
 		}
 		for _, e := range c.Env {
-			if holds(e.Value) {
+			if contains(e.Value) {
 				return true
 			}
 		}
@@ -277,11 +279,11 @@ func (p pod) mentions(text string) bool {
 	})
 }
 
-// names returns the names of the cluster that the pod's configuration contains.
-func (p pod) names(cluster string, configs map[configRef]string) (names []string) {
+// clusterNames returns the names of the cluster that the pod's configuration contains.
+func (p pod) clusterNames(cluster string, configs map[configRef]string) (names []string) {
 	for _, short := range []string{kops.APIInternalPrefix, kops.ControllerPrefix} {
 		name := short + cluster
-		if p.mentions(name) || p.Spec.HostNetwork && slices.ContainsFunc(p.configs(), func(c string) bool {
+		if p.mentions(name) || p.Spec.HostNetwork && slices.ContainsFunc(p.configMapNames(), func(c string) bool {
 			return strings.Contains(configs[configRef{p.Metadata.Namespace, c}], name)
 		}) {
 			names = append(names, name)
@@ -299,7 +301,7 @@ func (p pod) mountsHosts() bool {
 			from[v.Name] = path.Clean(v.HostPath.Path)
 		}
 	}
-	return !slices.ContainsFunc(decode(p.Spec.Containers), func(c container) bool {
+	return !slices.ContainsFunc(decodeContainers(p.Spec.Containers), func(c container) bool {
 		for _, m := range c.Mounts {
 			if from[m.Name] == "/etc/hosts" && path.Clean(m.Path) == "/etc/hosts" || from[m.Name] == "/etc" && path.Clean(m.Path) == "/etc" {
 				return false

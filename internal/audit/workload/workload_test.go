@@ -101,7 +101,7 @@ func FuzzScan(f *testing.F) {
 		if json.Unmarshal(data, &page) != nil {
 			return
 		}
-		for _, w := range workloads(page.Items, nil, name) {
+		for _, w := range groupPods(page.Items, nil, name) {
 			if len(w.Names) == 0 && !w.Protokube && len(w.Published) == 0 {
 				t.Errorf("%+v says nothing of interest", w)
 			}
