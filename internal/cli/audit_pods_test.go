@@ -15,7 +15,7 @@ import (
 )
 
 // Pods are audited if a kubeconfig is given. A denied read fails the audit, and is listed.
-func TestAuditLooksAtPodsThroughTheAPI(t *testing.T) {
+func TestAuditReadsPodsThroughTheAPI(t *testing.T) {
 	const pod = `{"metadata": {"name": "agent-1", "namespace": "mon", "ownerReferences": [{"kind": "DaemonSet", "name": "agent"}]},
 		"spec": {"hostNetwork": true, "containers": [{"args": ["https://api.internal.atlas.k8s.local"]}]}}`
 	dir := storeWith(t, "atlas.k8s.local", map[string]string{

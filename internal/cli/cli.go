@@ -53,21 +53,21 @@ func Main(args []string, in io.Reader, out, errw io.Writer) int {
 	// The lab's own processes come first: they are no commands, and their
 	// supervisor stops them.
 	if len(args) > 0 {
-		if code, ok := hidden(args, errw); ok {
+		if code, ok := runHiddenCommand(args, errw); ok {
 			return code
 		}
 	}
 	// A closed pipe, as with head, must be a write error: SIGPIPE would kill the process and leave a lab's directory
 	// behind.
 	signal.Ignore(syscall.SIGPIPE)
-	ctx, stop := signal.NotifyContext(context.Background(), interrupts()...)
+	ctx, stop := signal.NotifyContext(context.Background(), interruptSignals()...)
 	defer stop()
 	return Run(ctx, console.Streams{In: in, Out: out, Err: errw}, args)
 }
 
 // interruptSignals returns the signals that stop a command gracefully. They include SIGHUP, which ends an ssh session,
 // unless it is ignored, as under nohup.
-func interrupts() []os.Signal {
+func interruptSignals() []os.Signal {
 	all := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
 		all = append(all, syscall.SIGHUP)
@@ -101,7 +101,7 @@ func Run(ctx context.Context, s console.Streams, args []string) int {
 	switch unwritten, left := printed.Failed(); {
 	case unwritten == nil:
 	case !left:
-		err = lost(err, unwritten)
+		err = outputError(err, unwritten)
 	case errors.Is(err, unwritten):
 		err = nil // a streaming command whose reader went away
 	}
@@ -119,7 +119,7 @@ func Run(ctx context.Context, s console.Streams, args []string) int {
 }
 
 // documentCommands print a manifest, a diff, a policy or a script, regardless of -o.
-var documents = []string{
+var documentCommands = []string{
 	"create", "edit", "replace", "export", "install", "uninstall", "patch",
 	"terraform targets", "iam render", "iam operator-policy", "probe", "completion", cobra.ShellCompRequestCmd,
 }
@@ -130,7 +130,7 @@ func printsProse(cmd *cobra.Command) bool {
 	if cmd.Flags().Changed("spec-changes") {
 		return false
 	}
-	if slices.ContainsFunc(documents, func(path string) bool { return strings.HasPrefix(cmd.CommandPath(), "muster "+path) }) {
+	if slices.ContainsFunc(documentCommands, func(path string) bool { return strings.HasPrefix(cmd.CommandPath(), "muster "+path) }) {
 		return false
 	}
 	format, _ := cmd.Flags().GetString("output") // empty without the flag
@@ -139,7 +139,7 @@ func printsProse(cmd *cobra.Command) bool {
 
 // outputError returns the error of a command whose output could not be written. The command has failed regardless of
 // its own result, which is kept in the message.
-func lost(err, unwritten error) error {
+func outputError(err, unwritten error) error {
 	if err == nil || err.Error() == "" || errors.Is(err, unwritten) {
 		return fmt.Errorf("the output is not complete: %w", unwritten)
 	}
@@ -164,7 +164,7 @@ func exitCode(err error) int {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT): // the path was good
 		return ExitFailed
 	case is[console.UsageError](err), is[console.CommandLineError](err), is[*cluster.SpecError](err), is[*config.ConfigError](err),
-		is[*lab.UsageError](err), is[*plan.FileError](err), is[*plan.SizeError](err), is[*policy.SyntaxError](err), badKubeconfig(err), is[*store.Fault](err):
+		is[*lab.UsageError](err), is[*plan.FileError](err), is[*plan.SizeError](err), is[*policy.SyntaxError](err), isKubeconfigError(err), is[*store.Fault](err):
 		return ExitUsage
 	default:
 		return ExitFailed
@@ -210,7 +210,7 @@ needs the kOps 1.36 binary: see its flag --kops.
 		}
 		return console.CommandLinef(cmd, "%v", err)
 	})
-	for _, g := range groups(s) {
+	for _, g := range commandGroups(s) {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title + ":"})
 		for _, c := range g.commands {
 			c.GroupID = g.title
@@ -225,7 +225,7 @@ needs the kOps 1.36 binary: see its flag --kops.
 }
 
 // commandGroup is a section of the command list in --help.
-type group struct {
+type commandGroup struct {
 	title    string
 	commands []*cobra.Command
 }
@@ -244,7 +244,7 @@ func newVersion(s console.Streams) *cobra.Command {
 }
 
 // runHiddenCommand runs one of the lab's helper processes; ok is false if args name none.
-func hidden(args []string, errw io.Writer) (code int, ok bool) {
+func runHiddenCommand(args []string, errw io.Writer) (code int, ok bool) {
 	var err error
 	switch args[0] {
 	case lab.ProcessVerb:

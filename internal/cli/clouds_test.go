@@ -40,12 +40,12 @@ func TestCommandsJudgeMachinesByTheStateStore(t *testing.T) {
 		if err := os.CopyFS(dir, files); err != nil {
 			t.Fatal(err)
 		}
-		for line, says := range map[string]string{"describe -o json": `"old": 1`, "audit --no-probes -o json": `"reboots"`, "plan": "canary"} {
+		for line, wantText := range map[string]string{"describe -o json": `"old": 1`, "audit --no-probes -o json": `"reboots"`, "plan": "canary"} {
 			var out strings.Builder
 			args := append(slices.Insert(strings.Fields(line), 1, "cluster", site.Spec.Name), "--state", "file://"+dir)
 			cli.Run(t.Context(), console.Streams{Out: &out, Err: &out}, args)
-			if strings.Contains(out.String(), says) != (change != "") {
-				t.Errorf("muster %s after the change %q; looked for %q in:\n%s", line, change, says, &out)
+			if strings.Contains(out.String(), wantText) != (change != "") {
+				t.Errorf("muster %s after the change %q; looked for %q in:\n%s", line, change, wantText, &out)
 			}
 		}
 	}

@@ -20,8 +20,8 @@ import (
 )
 
 // commandGroups returns the commands as --help lists them, the most used first.
-func groups(s console.Streams) []group {
-	return []group{
+func commandGroups(s console.Streams) []commandGroup {
+	return []commandGroup{
 		{"Migrate a cluster", []*cobra.Command{
 			auditcmd.NewAudit(s), plancmd.NewPlan(s), labcmd.NewRehearse(s), migratecmd.NewReconcile(s),
 			reportcmd.NewReport(s), reportcmd.NewJournal(s), migratecmd.NewTerraform(s), migratecmd.NewPatch(s),
@@ -41,4 +41,4 @@ func groups(s console.Streams) []group {
 	}
 }
 
-func badKubeconfig(err error) bool { return errors.As(err, new(*kube.ConfigError)) }
+func isKubeconfigError(err error) bool { return errors.As(err, new(*kube.ConfigError)) }

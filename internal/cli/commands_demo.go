@@ -12,8 +12,8 @@ import (
 
 // commandGroups returns what make demo runs: a rehearsal, and muster gossip, which a lab calls to publish a record.
 // Other commands need the libraries of Kubernetes and of the clouds, which take minutes to compile.
-func groups(s console.Streams) []group {
-	return []group{{"Commands of the demo (make build builds all commands)", []*cobra.Command{labcmd.NewRehearse(s), gossipcmd.NewGossip(s)}}}
+func commandGroups(s console.Streams) []commandGroup {
+	return []commandGroup{{"Commands of the demo (make build builds all commands)", []*cobra.Command{labcmd.NewRehearse(s), gossipcmd.NewGossip(s)}}}
 }
 
-func badKubeconfig(error) bool { return false }
+func isKubeconfigError(error) bool { return false }

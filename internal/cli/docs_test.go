@@ -51,9 +51,9 @@ func TestEveryCommandInTheDocumentsExists(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := continued.ReplaceAllString(string(data), " ")
-		said := codeLine.FindAllStringSubmatch(text, -1)
-		said = append(said, inline.FindAllStringSubmatch(text, -1)...)
-		for _, m := range said {
+		found := codeLine.FindAllStringSubmatch(text, -1)
+		found = append(found, inline.FindAllStringSubmatch(text, -1)...)
+		for _, m := range found {
 			checked++
 			if err := exists(sayings.ReplaceAllString(m[1], "")); err != nil {
 				t.Errorf("%s: %q: %v", file, m[1], err)
@@ -66,9 +66,9 @@ func TestEveryCommandInTheDocumentsExists(t *testing.T) {
 }
 
 func TestACommandThatDoesNotExistIsNoticed(t *testing.T) {
-	for _, said := range []string{"muster plam -f x", "muster plan --too none", "muster iam proof", "muster get nodes", "muster lab --overlay both"} {
-		if err := exists(said); err == nil {
-			t.Errorf("%q passes for a command", said)
+	for _, found := range []string{"muster plam -f x", "muster plan --too none", "muster iam proof", "muster get nodes", "muster lab --overlay both"} {
+		if err := exists(found); err == nil {
+			t.Errorf("%q passes for a command", found)
 		}
 	}
 }

@@ -105,7 +105,7 @@ type fleetAudited struct {
 }
 
 // compareWithSingleAudits compares each row with what audit and plan report for its cluster alone.
-func (f fleetAudited) holdAgainstSingles(t testing.TB, clusters int, standings map[string]string) {
+func (f fleetAudited) compareWithSingleAudits(t testing.TB, clusters int, standings map[string]string) {
 	if len(f.Clusters) != clusters {
 		t.Errorf("%d clusters; want %d", len(f.Clusters), clusters)
 	}
@@ -133,9 +133,9 @@ func (f fleetAudited) holdAgainstSingles(t testing.TB, clusters int, standings m
 	}
 }
 
-func TestAWSFleetAuditSaysWhatSingleAuditsSay(t *testing.T) {
+func TestAWSFleetAuditMatchesSingleAudits(t *testing.T) {
 	standings := emulateFleet(t, 3, 1)
-	answerOf[fleetAudited](t, "fleet", "audit", "--no-probes").holdAgainstSingles(t, 4, standings)
+	answerOf[fleetAudited](t, "fleet", "audit", "--no-probes").compareWithSingleAudits(t, 4, standings)
 }
 
 // BenchmarkAWSFleetAudit runs the program on fleets of which a fifth has machines. Most of the time that passes is the
@@ -158,7 +158,7 @@ func BenchmarkAWSFleetAudit(b *testing.B) {
 				b.ReportMetric((cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), "processor-s")
 				b.ReportMetric(float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss)/1024, "resident-MiB")
 			}
-			got.holdAgainstSingles(b, n, standings)
+			got.compareWithSingleAudits(b, n, standings)
 		})
 	}
 }

@@ -30,21 +30,21 @@ import (
 const home = "home.example"
 
 // muster runs one of the binaries to completion and returns its standard output.
-func muster(t *testing.T, program string, args ...string) string {
+func muster(t *testing.T, binary string, args ...string) string {
 	t.Helper()
-	out, err := exec.CommandContext(t.Context(), program, args...).Output()
+	out, err := exec.CommandContext(t.Context(), binary, args...).Output()
 	if err != nil {
-		t.Fatalf("%s %q: %v; standard output %s", program, args, err, out)
+		t.Fatalf("%s %q: %v; standard output %s", binary, args, err, out)
 	}
 	return string(out)
 }
 
 // startDaemon starts a node daemon and returns a function that stops it. That function sends SIGHUP, which must not
 // stop it, and then SIGTERM, after which it must exit 0 within two seconds.
-func startDaemon(t *testing.T, program, config string) (stop func()) {
+func startDaemon(t *testing.T, binary, config string) (stop func()) {
 	t.Helper()
 	var log bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), program, "--config", config)
+	cmd := exec.CommandContext(t.Context(), binary, "--config", config)
 	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -59,23 +59,23 @@ func startDaemon(t *testing.T, program, config string) (stop func()) {
 		stopped = true
 		// A terminal that goes away is no reason to stop.
 		if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
-			t.Errorf("%s: %v", program, err)
+			t.Errorf("%s: %v", binary, err)
 		}
 		if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Errorf("%s: %v", program, err)
+			t.Errorf("%s: %v", binary, err)
 		}
 		select {
 		case err := <-done:
 			if err != nil {
-				t.Errorf("%s after SIGTERM: %v, want exit 0", program, err)
+				t.Errorf("%s after SIGTERM: %v, want exit 0", binary, err)
 			}
 		case <-time.After(2 * time.Second):
-			t.Errorf("%s still runs 2 s after SIGTERM", program)
+			t.Errorf("%s still runs 2 s after SIGTERM", binary)
 			_ = cmd.Process.Kill() // it may just have ended
 			<-done
 		}
 		if t.Failed() {
-			t.Logf("%s:\n%s", program, log.String())
+			t.Logf("%s:\n%s", binary, log.String())
 		}
 	}
 	t.Cleanup(stop)
@@ -125,20 +125,20 @@ func ownSocket(t *testing.T, config string) {
 }
 
 // awaitWell asks a daemon until it knows of no problem.
-func awaitWell(t *testing.T, program, config string) status.Report {
+func awaitWell(t *testing.T, binary, config string) status.Report {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var last []byte
 	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 		var err error
-		last, err = exec.CommandContext(ctx, program, "status", "-o", "json", "--config", config).CombinedOutput()
+		last, err = exec.CommandContext(ctx, binary, "status", "-o", "json", "--config", config).CombinedOutput()
 		var r status.Report
 		if err == nil && json.Unmarshal(last, &r) == nil {
 			return r
 		}
 	}
-	t.Fatalf("%s is not well: %s", program, last)
+	t.Fatalf("%s is not well: %s", binary, last)
 	return status.Report{}
 }
 
@@ -250,19 +250,19 @@ status: {socket: status}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	var said bytes.Buffer
+	var found bytes.Buffer
 	cmd := exec.CommandContext(ctx, "muster-agent", "--config", config)
-	cmd.Stderr = &said
+	cmd.Stderr = &found
 	_ = cmd.Run() // the exit code is checked instead
 	if code := cmd.ProcessState.ExitCode(); code != 2 {
 		t.Errorf("exit code %d, want 2", code)
 	}
 	for _, want := range []string{config, "local balancer for api.internal", ln.Addr().String(), "choose another port"} {
-		if !strings.Contains(said.String(), want) {
-			t.Errorf("standard error %q, want %q in it", said.String(), want)
+		if !strings.Contains(found.String(), want) {
+			t.Errorf("standard error %q, want %q in it", found.String(), want)
 		}
 	}
-	if strings.Count(said.String(), "\n") != 1 {
-		t.Errorf("standard error %q, want one line", said.String())
+	if strings.Count(found.String(), "\n") != 1 {
+		t.Errorf("standard error %q, want one line", found.String())
 	}
 }

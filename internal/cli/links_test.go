@@ -77,7 +77,7 @@ func TestTheReadmeIsShortAndItsFiguresAreThoseOfTheirPage(t *testing.T) {
 	}
 }
 
-func TestFactsStandOnThePageWhereOneLooksForThem(t *testing.T) {
+func TestFactsAreOnTheExpectedPage(t *testing.T) {
 	pages := manualPages(t)
 	for page, facts := range map[string][]string{
 		"README.md":                {"Exit codes:"},

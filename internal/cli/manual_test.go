@@ -46,9 +46,9 @@ func parsed(args []string) (*cobra.Command, error) {
 }
 
 // checkNodeBinaryHelp checks that a node binary's help for a command names the flags in args.
-func nodeProgram(program string, args []string) error {
+func checkNodeBinaryHelp(binary string, args []string) error {
 	verb := slices.DeleteFunc(slices.Clone(args[:min(1, len(args))]), func(w string) bool { return w[0] == '-' })
-	help, err := exec.Command(program, append(verb, "--help")...).CombinedOutput()
+	help, err := exec.Command(binary, append(verb, "--help")...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("--help: %w: %s", err, help)
 	}
@@ -85,7 +85,7 @@ func packages(args []string) error {
 }
 
 // Reads the code blocks of every page as a shell would, and has each binary parse its command lines.
-func TestEveryCommandLineIsTakenByItsProgram(t *testing.T) {
+func TestEveryDocumentedCommandLineParses(t *testing.T) {
 	makefiles, _ := filepath.Glob(filepath.Join(root, "mk", "*.mk"))
 	var makefile []byte
 	for _, file := range append(makefiles, filepath.Join(root, "Makefile")) {
@@ -98,30 +98,30 @@ func TestEveryCommandLineIsTakenByItsProgram(t *testing.T) {
 	checked := make(map[string]int)
 	for name, page := range docs.Pages(t) {
 		for _, line := range docs.Lines(page) {
-			said := docs.Args(line)
-			if len(said) == 0 {
+			found := docs.Args(line)
+			if len(found) == 0 {
 				continue
 			}
-			program, args := said[0], said[1:]
+			binary, args := found[0], found[1:]
 			var err error
-			switch program {
+			switch binary {
 			case "muster":
 				_, err = parsed(args)
 			case "muster-agent", "muster-peer":
-				err = nodeProgram(program, args)
+				err = checkNodeBinaryHelp(binary, args)
 			case "make":
 				err = targets(makefile, args)
 			case "go":
 				err = packages(args)
 			}
-			if checked[program]++; err != nil {
+			if checked[binary]++; err != nil {
 				t.Errorf("%s: %s: %v", name, line, err)
 			}
 		}
 	}
-	for program, least := range map[string]int{"muster": 70, "muster-agent": 5, "muster-peer": 1, "make": 5} {
-		if checked[program] < least {
-			t.Errorf("%d command lines of %s were found; the test looked at the wrong thing", checked[program], program)
+	for binary, least := range map[string]int{"muster": 70, "muster-agent": 5, "muster-peer": 1, "make": 5} {
+		if checked[binary] < least {
+			t.Errorf("%d command lines of %s were found; the test looked at the wrong thing", checked[binary], binary)
 		}
 	}
 }

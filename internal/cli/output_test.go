@@ -26,16 +26,16 @@ func unwritable(ts *testscript.TestScript, neg bool, args []string) {
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	ts.Check(err)
 	defer full.Close()
-	code, said := withOutput(ts, full, args)
-	lines := strings.Split(strings.TrimSpace(said), "\n")
+	code, found := withOutput(ts, full, args)
+	lines := strings.Split(strings.TrimSpace(found), "\n")
 	if want := "the output is not complete: write /dev/stdout: no space left on device"; code != cli.ExitFailed || !strings.HasSuffix(lines[len(lines)-1], want) {
-		ts.Fatalf("exit code %d, want %d; it said %q, want the last line to end in %q", code, cli.ExitFailed, said, want)
+		ts.Fatalf("exit code %d, want %d; it said %q, want the last line to end in %q", code, cli.ExitFailed, found, want)
 	}
 }
 
 // closedOutput implements "unread CODE PROGRAM ARGS...". It runs a program whose output nobody reads, and checks its
 // exit code and that it does not complain.
-func unread(ts *testscript.TestScript, neg bool, args []string) {
+func closedOutput(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: unread CODE PROGRAM ARGS...")
 	}
@@ -43,24 +43,24 @@ func unread(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	ts.Check(r.Close())
 	defer w.Close()
-	code, said := withOutput(ts, w, args[1:])
-	if strconv.Itoa(code) != args[0] || strings.Contains(said, "pipe") {
-		ts.Fatalf("exit code %d, want %s; it said %q", code, args[0], said)
+	code, found := withOutput(ts, w, args[1:])
+	if strconv.Itoa(code) != args[0] || strings.Contains(found, "pipe") {
+		ts.Fatalf("exit code %d, want %s; it said %q", code, args[0], found)
 	}
 }
 
 // withOutput runs a program of the script with the given standard output.
-func withOutput(ts *testscript.TestScript, out *os.File, args []string) (code int, said string) {
-	var program string
+func withOutput(ts *testscript.TestScript, out *os.File, args []string) (code int, found string) {
+	var binary string
 	for _, dir := range filepath.SplitList(ts.Getenv("PATH")) {
-		if path := filepath.Join(dir, args[0]); program == "" {
+		if path := filepath.Join(dir, args[0]); binary == "" {
 			if _, err := os.Stat(path); err == nil {
-				program = path
+				binary = path
 			}
 		}
 	}
 	var errs bytes.Buffer
-	cmd := exec.Command(program, args[1:]...)
+	cmd := exec.Command(binary, args[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = ts.MkAbs("."), out, &errs
 	for _, name := range []string{"PATH", "HOME", "TMPDIR", "KOPS_STATE_STORE", "KOPS_CLUSTER_NAME", "AWS_EC2_METADATA_DISABLED"} {
 		cmd.Env = append(cmd.Env, name+"="+ts.Getenv(name))
@@ -95,12 +95,12 @@ func TestEveryCommandIsTriedWithoutOutput(t *testing.T) {
 		"muster rehearse cluster":   "needs a cloud; prints as muster rehearse does",
 		"muster token revoke":       "needs the id of a token, which is random",
 	}
-	story, err := os.ReadFile("testdata/script/output.txt")
+	script, err := os.ReadFile("testdata/script/output.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var tried []string
-	for _, m := range regexp.MustCompile(`(?m)^unwritable (muster.*)$`).FindAllStringSubmatch(string(story), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^unwritable (muster.*)$`).FindAllStringSubmatch(string(script), -1) {
 		found, _, err := cli.Commands().Find(strings.Fields(m[1])[1:])
 		if err != nil {
 			t.Errorf("%s: %v", m[1], err)

@@ -34,7 +34,7 @@ func TestAWSPatchTerraform(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		args          []string
-		shown, said   string
+		shown, found  string
 		left, written int // addresses before and after
 	}{
 		{nil, "\n+APIServerIPs:\n+- 172.20.0.250\n", "nothing written; repeat with --yes to write it\n", 0, 0},
@@ -46,7 +46,7 @@ func TestAWSPatchTerraform(t *testing.T) {
 		}
 		var out, errs bytes.Buffer
 		code := cli.Main(append([]string{"patch", "terraform", dir}, tt.args...), strings.NewReader(""), &out, &errs)
-		if code != cli.ExitOK || !strings.Contains(errs.String(), tt.said) || !strings.Contains(out.String(), tt.shown) || tt.shown == "" && out.Len() > 0 {
+		if code != cli.ExitOK || !strings.Contains(errs.String(), tt.found) || !strings.Contains(out.String(), tt.shown) || tt.shown == "" && out.Len() > 0 {
 			t.Errorf("%q: exit %d\n%s%s", tt.args, code, out.String(), errs.String())
 		}
 		if got := addresses(); len(got) != tt.written {

@@ -110,13 +110,13 @@ func TestAWSPlanOfAnotherMoment(t *testing.T) {
 		code := cli.Main(append([]string{"plan", "cluster", name, "--state", "s3://kops-state"}, args...), strings.NewReader(""), &out, &errs)
 		return code, out.String() + errs.String()
 	}
-	if code, said := run("-o", file); code != cli.ExitOK {
-		t.Fatalf("exit %d: %s", code, said)
+	if code, found := run("-o", file); code != cli.ExitOK {
+		t.Fatalf("exit %d: %s", code, found)
 	}
 	if _, err := os.Stat(file); err != nil {
 		t.Fatal(err)
 	}
-	if code, said := run("--diff", file); code != cli.ExitOK || !strings.Contains(said, "the same plan as in") {
-		t.Errorf("nothing changed; exit %d: %s", code, said)
+	if code, found := run("--diff", file); code != cli.ExitOK || !strings.Contains(found, "the same plan as in") {
+		t.Errorf("nothing changed; exit %d: %s", code, found)
 	}
 }

@@ -61,7 +61,7 @@ func TestAWSARunIsNotResumedInAnotherAccount(t *testing.T) {
 	muster(cli.ExitOK, "1 entry", "journal")
 }
 
-func TestAWSADryRunOfAnUntouchedClusterSaysWhatEachStepWillDo(t *testing.T) {
+func TestAWSADryRunOfAnUntouchedClusterDescribesEachStep(t *testing.T) {
 	name, path := awstest.LoadSample(t, awstest.Start(t), "gossip-1.35").Name, filepath.Join(t.TempDir(), "plan.json")
 	t.Setenv("KUBECONFIG", os.DevNull)
 	t.Setenv("KOPS", "")

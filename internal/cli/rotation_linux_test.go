@@ -126,7 +126,7 @@ func (m machines) config(name string) string {
 // A lifeline continuously calls the API through a worker's balancer, on new connections and on a long-lived one, and
 // checks the worker's hosts file. However soon it is stopped, it makes a hundred calls, or stops at the first failure.
 type lifeline struct {
-	stop func() (asked int, faults []string)
+	stop func() (asked int, failures []string)
 }
 
 func watchWorker(t *testing.T, roots *x509.CertPool, balancer, hosts, name string) lifeline {
@@ -138,23 +138,23 @@ func watchWorker(t *testing.T, roots *x509.CertPool, balancer, hosts, name strin
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	var faults []string
+	var failures []string
 	asked := 0
 	running.Go(func() {
 		clients := []*http.Client{client(true), client(false)}
-		for ctx.Err() == nil || asked < 100 && len(faults) == 0 {
+		for ctx.Err() == nil || asked < 100 && len(failures) == 0 {
 			for _, c := range clients {
 				asked++
 				resp, err := c.Get("https://" + balancer + "/readyz")
 				if err != nil {
-					faults = append(faults, err.Error())
+					failures = append(failures, err.Error())
 					continue
 				}
 				_, _ = io.Copy(io.Discard, resp.Body)
 				resp.Body.Close()
 			}
 			if content, err := os.ReadFile(hosts); err != nil || !bytes.Contains(content, []byte(name)) {
-				faults = append(faults, fmt.Sprintf("the hosts file has no %s: %v", name, err))
+				failures = append(failures, fmt.Sprintf("the hosts file has no %s: %v", name, err))
 			}
 			time.Sleep(20 * time.Millisecond)
 		}
@@ -163,7 +163,7 @@ func watchWorker(t *testing.T, roots *x509.CertPool, balancer, hosts, name strin
 	return lifeline{func() (int, []string) {
 		stop()
 		running.Wait()
-		return asked, faults
+		return asked, failures
 	}}
 }
 
@@ -224,9 +224,9 @@ ssh worker-1 systemctl restart muster-agent`, home, net))
 		awaitWell(t, "muster-peer", m.config(node))
 	}
 	after := awaitWell(t, "muster-agent", m.config("worker-1"))
-	asked, faults := line.stop()
-	if len(faults) > 0 {
-		t.Errorf("%d of %d requests failed, such as %q", len(faults), asked, faults[:min(3, len(faults))])
+	asked, failures := line.stop()
+	if len(failures) > 0 {
+		t.Errorf("%d of %d requests failed, such as %q", len(failures), asked, failures[:min(3, len(failures))])
 	}
 	if after.Uptime < before.Uptime {
 		t.Error("the worker's daemon was restarted")

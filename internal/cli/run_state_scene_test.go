@@ -61,7 +61,7 @@ func (s *runScene) key(part string) string {
 }
 
 // past journals a process that finished the first steps of a pass, optionally started the next one, and was killed.
-func (s *runScene) past(leg journal.BegunDetail, done int, started bool) {
+func (s *runScene) past(pass journal.BegunDetail, done int, started bool) {
 	ctx := s.t.Context()
 	held, err := lock.Acquire(ctx, s.store, reconcile.LockKey(s.name()), "ada", "a test")
 	s.must(err)
@@ -73,10 +73,10 @@ func (s *runScene) past(leg journal.BegunDetail, done int, started bool) {
 		_, err = j.Append(ctx, journal.Writer{By: held.Owner(), Token: held.Token()}, e)
 		s.must(err)
 	}
-	leg.Plan = s.file.ID
-	write(journal.Entry{Kind: journal.Begun}, leg)
-	steps := leg.Steps
-	if leg.Direction == journal.Forward {
+	pass.Plan = s.file.ID
+	write(journal.Entry{Kind: journal.Begun}, pass)
+	steps := pass.Steps
+	if pass.Direction == journal.Forward {
 		steps = s.file.Steps
 	}
 	for _, step := range steps[:done] {

@@ -226,9 +226,9 @@ func (s *runScene) webPage() (page string) {
 	return page
 }
 
-func (s *runScene) await(what string, holds func() bool) {
+func (s *runScene) await(what string, isMet func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !isMet(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.t.Fatalf("never: %s; status prints\n%s", what, s.muster("reconcile status"))
 		}

@@ -51,14 +51,14 @@ func refuses(ts *testscript.TestScript, neg bool, args []string) {
 	if out := ts.ReadFile("stdout"); out != "" {
 		ts.Fatalf("standard output is %q, want nothing", out)
 	}
-	said := ts.ReadFile("stderr")
-	if strings.Count(said, "\n") != 1 || !strings.HasPrefix(said, "muster") {
-		ts.Fatalf("standard error is %q, want one line that begins with the program's name", said)
+	found := ts.ReadFile("stderr")
+	if strings.Count(found, "\n") != 1 || !strings.HasPrefix(found, "muster") {
+		ts.Fatalf("standard error is %q, want one line that begins with the program's name", found)
 	}
 }
 
 // dirContains implements "holds DIR NAMES...". It checks a directory's entries, in order of name.
-func holds(ts *testscript.TestScript, neg bool, args []string) {
+func dirContains(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: holds DIR NAMES...")
 	}

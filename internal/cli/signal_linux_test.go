@@ -47,7 +47,7 @@ func TestSignalsEndACommandInOrder(t *testing.T) {
 	}
 }
 
-func TestNohupHolds(t *testing.T) {
+func TestNohupSurvivesSIGHUP(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)

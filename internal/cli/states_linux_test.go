@@ -59,8 +59,8 @@ ssh worker-1 systemctl restart muster-agent`, home, at))
 			m.sh("rm worker-1/pid; ssh worker-1 systemctl restart muster-agent")
 			awaitServing(t, status, hosts, tt.problem)
 			line := watchWorker(t, roots, at+"9:6443", hosts, "api.internal."+home)
-			if asked, faults := line.stop(); len(faults) > 0 {
-				t.Errorf("%d of %d requests failed, such as %q", len(faults), asked, faults[:min(3, len(faults))])
+			if asked, failures := line.stop(); len(failures) > 0 {
+				t.Errorf("%d of %d requests failed, such as %q", len(failures), asked, failures[:min(3, len(failures))])
 			}
 			awaitServing(t, status, hosts, tt.problem) // the problem is still reported
 			m.sh("cd worker-1/etc/muster && " + tt.after + "\ntrue")

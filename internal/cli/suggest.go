@@ -18,7 +18,7 @@ import (
 // withSuggestion returns the text of an error about a command line, with the command
 // that was probably meant, or else where to read.
 func withSuggestion(err console.CommandLineError, line []string) string {
-	if command := suggest(err.Cmd.Root(), line); command != "" {
+	if command := suggestCommand(err.Cmd.Root(), line); command != "" {
 		return err.Error() + "; try: " + command
 	}
 	return err.Error() + "; see " + err.Cmd.CommandPath() + " --help"
@@ -26,27 +26,27 @@ func withSuggestion(err console.CommandLineError, line []string) string {
 
 // The cost of each difference between a command line and a command.
 const (
-	costOrder    = 1 // words are in the wrong order
-	costFlag     = 1 // a file or a name without its flag
-	costMissing  = 1 // an operand is missing
-	costCluster  = 1 // the noun that is missing is cluster, what most commands are about
-	costOdd      = 2 // a cluster's name without a dot
-	costMisspelt = 2
-	costNoun     = 3 // the noun is missing, or there where none belongs
-	costVerb     = 4 // the verb is missing
-	costMost     = 6 // no suggestion beyond this
+	costOrder        = 1 // words are in the wrong order
+	costFlag         = 1 // a file or a name without its flag
+	costMissing      = 1 // an operand is missing
+	costCluster      = 1 // the noun that is missing is cluster, what most commands are about
+	costUndottedName = 2 // a cluster's name without a dot
+	costMisspelled   = 2
+	costNoun         = 3 // the noun is missing, or there where none belongs
+	costVerb         = 4 // the verb is missing
+	maxCost          = 6 // no suggestion beyond this
 )
 
 // suggestCommand returns the command line that an invalid one probably meant: the closest of all commands that accept
 // its flags and words. It is empty if there is none, or a tie.
-func suggest(root *cobra.Command, line []string) string {
-	best, found := costMost+1, ""
+func suggestCommand(root *cobra.Command, line []string) string {
+	best, found := maxCost+1, ""
 	var walk func(*cobra.Command)
 	walk = func(c *cobra.Command) {
 		for _, sub := range c.Commands() {
 			walk(sub)
 		}
-		command, cost, ok := rewrite(c, line)
+		command, cost, ok := rewriteAs(c, line)
 		switch {
 		case !ok || cost > best:
 		case cost == best && command != found:
@@ -61,7 +61,7 @@ func suggest(root *cobra.Command, line []string) string {
 
 // rewriteAs returns line as a command line of c, and the cost of the difference; ok is false if c does not accept it.
 // command is empty if only operands differ.
-func rewrite(c *cobra.Command, line []string) (command string, cost int, ok bool) {
+func rewriteAs(c *cobra.Command, line []string) (command string, cost int, ok bool) {
 	if !c.Runnable() || !c.HasParent() {
 		return "", 0, false
 	}
@@ -93,7 +93,7 @@ func rewrite(c *cobra.Command, line []string) (command string, cost int, ok bool
 // the path, and the cost of names that are missing, misspelt or misplaced.
 func matchPath(c *cobra.Command, path, words []string) (used []int, cost int, ok bool) {
 	for i, p := range path {
-		at, far := nearest(p, aliases(c, len(path)-i), words, used)
+		at, far := findNearestWord(p, ancestorAliases(c, len(path)-i), words, used)
 		switch {
 		case at >= 0:
 			used = append(used, at)
@@ -112,8 +112,8 @@ func matchPath(c *cobra.Command, path, words []string) (used []int, cost int, ok
 	return used, cost, len(used) > 0
 }
 
-// aliases returns the other names of the command that is up-1 levels above c.
-func aliases(c *cobra.Command, up int) []string {
+// ancestorAliases returns the other names of the command that is up-1 levels above c.
+func ancestorAliases(c *cobra.Command, up int) []string {
 	for ; up > 1; up-- {
 		c = c.Parent()
 	}
@@ -122,7 +122,7 @@ func aliases(c *cobra.Command, up int) []string {
 
 // findNearestWord returns the index of the word that equals name or one of its aliases, or else resembles name; -1 if
 // there is none. It skips the indexes in used.
-func nearest(name string, others, words []string, used []int) (at, cost int) {
+func findNearestWord(name string, others, words []string, used []int) (at, cost int) {
 	at = -1
 	for i, w := range words {
 		if slices.Contains(used, i) {
@@ -131,8 +131,8 @@ func nearest(name string, others, words []string, used []int) (at, cost int) {
 		if w == name || slices.Contains(others, w) {
 			return i, 0
 		}
-		if at < 0 && alike(strings.ToLower(w), name) {
-			at, cost = i, costMisspelt
+		if at < 0 && isSimilar(strings.ToLower(w), name) {
+			at, cost = i, costMisspelled
 		}
 	}
 	return at, cost
@@ -180,11 +180,11 @@ func flagOf(c *cobra.Command, token string) (f *pflag.Flag, cost int) {
 		return f, 0
 	}
 	c.Flags().VisitAll(func(other *pflag.Flag) {
-		if alike(name, other.Name) {
+		if isSimilar(name, other.Name) {
 			f = other
 		}
 	})
-	return f, costMisspelt
+	return f, costMisspelled
 }
 
 // placeOperands puts words that are no names of commands where c takes them: names as
@@ -204,7 +204,7 @@ func placeOperands(c *cobra.Command, words, flags []string) (all []string, cost,
 			cost += costNoun
 		case i >= 0:
 			if wants[i].name == "NAME" && !strings.Contains(w, ".") {
-				cost += costOdd
+				cost += costUndottedName
 			}
 			if given = append(given, w); !wants[i].many {
 				wants = slices.Delete(wants, i, i+1)
@@ -227,7 +227,7 @@ func placeOperands(c *cobra.Command, words, flags []string) (all []string, cost,
 	if slices.Contains(behind, "--plan") && c.Flags().ShorthandLookup("f") != nil && !slices.Contains(flags, "-f") {
 		given = append(given, "-f", "MANIFEST")
 	}
-	return quoted(slices.Concat(given, behind, flags)), cost, missing, true
+	return quoteForShell(slices.Concat(given, behind, flags)), cost, missing, true
 }
 
 // fileFlag returns the flag of a command that takes a file; empty if none does.
@@ -258,12 +258,12 @@ func operands(c *cobra.Command) (all []operand) {
 			break // a flag or a command, after which come its own
 		}
 		file := m[2] == "FILE" || strings.HasSuffix(m[2], ".json")
-		all = append(all, operand{name: m[2], file: file, optional: m[1] != "" || m[2] == "NAME" && named(), many: m[3] != ""})
+		all = append(all, operand{name: m[2], file: file, optional: m[1] != "" || m[2] == "NAME" && hasClusterNameInEnv(), many: m[3] != ""})
 	}
 	return all
 }
 
-func named() bool { return os.Getenv("KOPS_CLUSTER_NAME") != "" }
+func hasClusterNameInEnv() bool { return os.Getenv("KOPS_CLUSTER_NAME") != "" }
 
 // isCommandWord reports whether a word is the name of any command.
 func isCommandWord(root *cobra.Command, word string) bool {
@@ -273,7 +273,7 @@ func isCommandWord(root *cobra.Command, word string) bool {
 }
 
 // isSimilar reports whether a may be a misspelling of b: the edit distance is at most two, or one if either is short.
-func alike(a, b string) bool {
+func isSimilar(a, b string) bool {
 	most := 2
 	if min(len(a), len(b)) < 5 {
 		most = 1
@@ -281,6 +281,6 @@ func alike(a, b string) bool {
 	return humanize.Distance(a, b) <= most
 }
 
-func quoted(words []string) []string {
+func quoteForShell(words []string) []string {
 	return lists.Map(words, console.Quote)
 }

@@ -55,13 +55,13 @@ func TestALineThatNoCommandTakesNamesTheOneThatWasMeant(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var out, errs bytes.Buffer
 			code := Run(t.Context(), console.Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, strings.Split(tt.line, " "))
-			said := errs.String()
-			if code != ExitUsage || strings.Count(said, "\n") != 1 || out.Len() > 0 {
-				t.Fatalf("exit %d, %q on standard error, %d bytes of output; want one line and exit %d", code, said, out.Len(), ExitUsage)
+			found := errs.String()
+			if code != ExitUsage || strings.Count(found, "\n") != 1 || out.Len() > 0 {
+				t.Fatalf("exit %d, %q on standard error, %d bytes of output; want one line and exit %d", code, found, out.Len(), ExitUsage)
 			}
-			_, got, _ := strings.Cut(strings.TrimSuffix(said, "\n"), "; try: muster ")
+			_, got, _ := strings.Cut(strings.TrimSuffix(found, "\n"), "; try: muster ")
 			if got != tt.want {
-				t.Errorf("%s: try %q; want %q", strings.TrimSpace(said), got, tt.want)
+				t.Errorf("%s: try %q; want %q", strings.TrimSpace(found), got, tt.want)
 			}
 		})
 	}
@@ -80,25 +80,25 @@ func TestEveryCommandIsFoundWithoutOneOfItsWords(t *testing.T) {
 	}
 	walk(root, func(c *cobra.Command) { known[c.CommandPath()] = true })
 	path := regexp.MustCompile(`^muster( [a-z-]+)*`)
-	said := 0
+	found := 0
 	walk(root, func(c *cobra.Command) {
 		words := strings.Fields(c.CommandPath())[1:]
 		if len(words) != 2 {
 			return
 		}
 		for _, line := range [][]string{{words[1]}, {words[1], words[0]}, {words[0] + "x", words[1]}, {words[0], words[1] + "x", "a.b"}} {
-			got := suggest(root, line)
+			got := suggestCommand(root, line)
 			if got == "" {
 				continue
 			}
-			said++
+			found++
 			if found := path.FindString(got); !known[found] && !known[strings.Join(strings.Fields(found)[:2], " ")] {
 				t.Errorf("%v: try %q, which is no command", line, got)
 			}
 		}
 	})
-	if said < 50 {
-		t.Errorf("only %d lines were understood", said)
+	if found < 50 {
+		t.Errorf("only %d lines were understood", found)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestAnyLineIsUnderstoodOrNot(t *testing.T) {
 	token := rapid.OneOf(rapid.SampledFrom([]string{"plan", "cluster", "audit", "-f", "--plan", "--yes", "x.yaml", "a.k8s.local", "-", "--", "-=", "--=", "-o=json"}), rapid.String())
 	rapid.Check(t, func(t *rapid.T) {
 		line := rapid.SliceOfN(token, 0, 6).Draw(t, "line")
-		if got := suggest(root, line); got != "" && !strings.HasPrefix(got, "muster ") {
+		if got := suggestCommand(root, line); got != "" && !strings.HasPrefix(got, "muster ") {
 			t.Errorf("%q: %q", line, got)
 		}
 	})

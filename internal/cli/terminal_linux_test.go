@@ -32,11 +32,11 @@ func runInto(t *testing.T, w io.Writer, line string) {
 func onTerminal(t *testing.T, columns int, line string) string {
 	t.Helper()
 	var screen strings.Builder
-	person, program := ptytest.Open(t, uint16(columns))
+	person, binary := ptytest.Open(t, uint16(columns))
 	var reading sync.WaitGroup
 	reading.Go(func() { io.Copy(&screen, person) })
-	runInto(t, program, line)
-	program.Close()
+	runInto(t, binary, line)
+	binary.Close()
 	reading.Wait()
 	return strings.ReplaceAll(screen.String(), "\r\n", "\n")
 }
@@ -87,7 +87,7 @@ func TestATerminalShowsDocumentsAsTheyAre(t *testing.T) {
 	}
 }
 
-func TestHelpOfTheNodeProgramsFitsEightyColumns(t *testing.T) {
+func TestHelpOfTheNodeBinariesFitsEightyColumns(t *testing.T) {
 	for _, line := range []string{"muster-agent", "muster-agent hold", "muster-peer", "muster-peer protokube", "muster-peer takeover"} {
 		words := strings.Fields(line + " --help")
 		out, err := exec.CommandContext(t.Context(), words[0], words[1:]...).Output()
