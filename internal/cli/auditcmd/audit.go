@@ -155,7 +155,7 @@ Exit codes:
 }
 
 // validate checks the flags and reads the file of accepted findings, before the cluster is read.
-func (o auditOptions) check(ctx context.Context, s console.Streams) (accepted []audit.Acceptance, ready kops.Release, err error) {
+func (o auditOptions) validate(ctx context.Context, s console.Streams) (accepted []audit.Acceptance, ready kops.Release, err error) {
 	if err := console.CheckOutput(o.output, "table", "json", "sarif", "markdown"); err != nil {
 		return nil, 0, err
 	}
@@ -190,7 +190,7 @@ func (o auditOptions) check(ctx context.Context, s console.Streams) (accepted []
 }
 
 func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error {
-	accepted, ready, err := o.check(ctx, s)
+	accepted, ready, err := o.validate(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 	if err != nil {
 		return err
 	}
-	in, unseen, err := gatherAudit(ctx, s, o)
+	in, readErr, err := gatherAudit(ctx, s, o)
 	if err != nil {
 		return err
 	}
@@ -210,14 +210,14 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 	if ready != 0 {
 		answer := readiness{Readiness: audit.ReadyFor(in, r, ready)}
 		if kops != nil {
-			if err := answer.askKops(ctx, kops, in); err != nil {
+			if err := answer.addKopsPreview(ctx, kops, in); err != nil {
 				return err
 			}
 		}
-		return errors.Join(reportReady(s, answer, o), unseen)
+		return errors.Join(reportReady(s, answer, o), readErr)
 	}
 	var failing []audit.Finding
-	if o.failOn != "none" && unseen == nil { // else the exit code is 1
+	if o.failOn != "none" && readErr == nil { // else the exit code is 1
 		failing = r.UnacceptedFindings(audit.Severity(o.failOn))
 	}
 	if err := printAudit(s, r, o, explainExitCode(failing, o.failOn)); err != nil {
@@ -226,7 +226,7 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 	if len(failing) > 0 {
 		return console.ErrFound
 	}
-	return unseen
+	return readErr
 }
 
 // explainExitCode says why the audit exits with 3 although nothing blocks the migration; empty in any other case. failing are the
@@ -273,7 +273,7 @@ func printAudit(s console.Streams, r audit.Report, o auditOptions, exitNote stri
 		_, err := fmt.Fprint(s.Out, page)
 		return err
 	default:
-		return auditTable(s, r, o, exitNote)
+		return printAuditTable(s, r, o, exitNote)
 	}
 }
 
@@ -283,7 +283,7 @@ func nextCommands(r audit.Report, o auditOptions) []string {
 	case len(blockers) > 0:
 		return []string{"muster explain " + blockers[0].ID}
 	case r.DNSMode == cluster.Gossip || r.DNSMode == cluster.Hybrid:
-		return []string{o.planTo(cluster.None)}
+		return []string{o.planCommand(cluster.None)}
 	case len(open) > 0:
 		return []string{"muster explain " + open[0].ID}
 	}
@@ -291,7 +291,7 @@ func nextCommands(r audit.Report, o auditOptions) []string {
 }
 
 // planCommand returns the command that plans a migration of the same cluster to a DNS mode.
-func (o auditOptions) planTo(t cluster.Topology) string {
+func (o auditOptions) planCommand(t cluster.Topology) string {
 	of := "cluster " + o.Args()
 	if len(o.files) > 0 {
 		of = console.FileArgs(o.files)

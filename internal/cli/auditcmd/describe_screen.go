@@ -33,12 +33,12 @@ func printDescription(s console.Streams, d *describe.Description) error {
 	page.section("HOW A NEW NODE FINDS THE API", bootRows(d.Groups))
 	addLoadBalancers(page, d)
 	page.section("PERMISSIONS", permissionRows(d.Permissions))
-	page.section("ATTENTION", lines(d.Attention))
+	page.section("ATTENTION", bulletRows(d.Attention))
 	var unknown []string
 	for _, gap := range d.Unknown {
 		unknown = append(unknown, gap.String())
 	}
-	page.section("UNKNOWN", lines(unknown))
+	page.section("UNKNOWN", bulletRows(unknown))
 	page.section("API CALLS   "+humanize.Thousands(len(d.Calls)), callRows(d.Calls))
 	return page.print()
 }

@@ -22,7 +22,7 @@ import (
 
 // gatherAudit reads the input of an audit. readErr is why a part could not be read: the audit continues without it, and
 // then fails.
-func gatherAudit(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, unseen, err error) {
+func gatherAudit(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, readErr, err error) {
 	fromNodes, err := o.more.ReadNodeFiles(ctx, s) // report errors in files before any request
 	if err != nil {
 		return in, nil, err
@@ -30,15 +30,15 @@ func gatherAudit(ctx context.Context, s console.Streams, o auditOptions) (in aud
 	if len(o.files) > 0 {
 		in, err = gatherManifest(ctx, s, o)
 	} else {
-		in, unseen, err = gatherCluster(ctx, s, o)
+		in, readErr, err = gatherCluster(ctx, s, o)
 	}
 	if err != nil {
 		return in, nil, err
 	}
-	return in, unseen, fromNodes.AddTo(&in)
+	return in, readErr, fromNodes.AddTo(&in)
 }
 
-func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, unseen, err error) {
+func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, readErr, err error) {
 	var api *kube.Client
 	if o.kube != (kube.Config{}) { // report a wrong kubeconfig before any request
 		if api, err = kube.Open(o.kube); err != nil {
@@ -66,14 +66,14 @@ func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in a
 	}
 	in.Plan = observe.Outline(problem)
 	if seen.Blind != "" {
-		unseen = fmt.Errorf("could not read the cloud: %s", seen.Blind)
+		readErr = fmt.Errorf("could not read the cloud: %s", seen.Blind)
 	}
 	if api == nil {
-		return in, unseen, nil
+		return in, readErr, nil
 	}
-	var unheard error
-	in.Workloads, unheard, err = gatherWorkloads(ctx, s, api, in.Spec)
-	return in, errors.Join(unseen, unheard), err
+	var podsErr error
+	in.Workloads, podsErr, err = gatherWorkloads(ctx, s, api, in.Spec)
+	return in, errors.Join(readErr, podsErr), err
 }
 
 func gatherManifest(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, err error) {
@@ -93,7 +93,7 @@ func gatherManifest(ctx context.Context, s console.Streams, o auditOptions) (in 
 const apiTimeout = time.Minute
 
 // gatherWorkloads reads the pods. If that fails, found has a gap and readErr has the reason.
-func gatherWorkloads(ctx context.Context, s console.Streams, api *kube.Client, spec *cluster.Cluster) (found *audit.Workloads, unseen, err error) {
+func gatherWorkloads(ctx context.Context, s console.Streams, api *kube.Client, spec *cluster.Cluster) (found *audit.Workloads, readErr, err error) {
 	if console.IsTerminal(s.Err) {
 		fmt.Fprintf(s.Err, "muster: reading pods from %s ...\n", api.Base.Host)
 	}

@@ -37,9 +37,9 @@ func TestAuditReadsLeftoversOfGossipOnlyInDNSModeNone(t *testing.T) {
 		spec cluster.Cluster
 		want int
 	}{{cluster.Cluster{Name: "atlas.k8s.local"}, 0}, {cluster.Cluster{Name: "atlas.k8s.local", DNSType: cluster.DNSNone}, 1}} {
-		found, unseen, err := gatherWorkloads(t.Context(), console.Streams{Err: io.Discard}, api, &tt.spec)
-		if unseen != nil || err != nil || len(found.Leftovers) != tt.want {
-			t.Errorf("DNS type %q: %+v, %v, %v; want %d leftovers", tt.spec.DNSType, found, unseen, err, tt.want)
+		found, readErr, err := gatherWorkloads(t.Context(), console.Streams{Err: io.Discard}, api, &tt.spec)
+		if readErr != nil || err != nil || len(found.Leftovers) != tt.want {
+			t.Errorf("DNS type %q: %+v, %v, %v; want %d leftovers", tt.spec.DNSType, found, readErr, err, tt.want)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func readPolicy(ctx context.Context, s console.Streams, file string) ([]policy.P
 	return []policy.Policy{p}, nil
 }
 
-func readTwo(ctx context.Context, s console.Streams, files []string) (first, second []policy.Policy, err error) {
+func readTwoPolicies(ctx context.Context, s console.Streams, files []string) (first, second []policy.Policy, err error) {
 	if first, err = readPolicy(ctx, s, files[0]); err != nil {
 		return nil, nil, err
 	}
@@ -73,7 +73,7 @@ policies, and several statements of OLD can together cover one statement of NEW.
 			if err := console.CheckOutput(output, "json"); err != nil {
 				return err
 			}
-			newer, older, err := readTwo(cmd.Context(), s, args)
+			newer, older, err := readTwoPolicies(cmd.Context(), s, args)
 			if err != nil {
 				return err
 			}
@@ -85,7 +85,7 @@ policies, and several statements of OLD can together cover one statement of NEW.
 }
 
 // verdictFormats are the format strings for the verdicts of a proof; they take the names of two policies.
-var verdicts = map[policy.Verdict]string{
+var verdictFormats = map[policy.Verdict]string{
 	policy.Subset:       "subset: %s allows nothing that %s does not",
 	policy.NotSubset:    "not a subset: %s allows requests that %s does not, such as",
 	policy.CannotDecide: "cannot decide whether %s allows nothing that %s does not",
@@ -97,7 +97,7 @@ func reportProof(s console.Streams, newer, older string, proof policy.Proof, out
 			return err
 		}
 	} else {
-		fmt.Fprintf(s.Out, verdicts[proof.Verdict]+"\n", newer, older)
+		fmt.Fprintf(s.Out, verdictFormats[proof.Verdict]+"\n", newer, older)
 		if r := proof.Counter; r != nil {
 			printRequest(s, *r)
 		}
@@ -138,7 +138,7 @@ Exit codes:
 			if err := console.CheckOutput(output, "json"); err != nil {
 				return err
 			}
-			first, second, err := readTwo(cmd.Context(), s, args)
+			first, second, err := readTwoPolicies(cmd.Context(), s, args)
 			if err != nil {
 				return err
 			}

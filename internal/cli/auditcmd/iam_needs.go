@@ -22,7 +22,7 @@ func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 
 // termsOptions are the flags that select the nodes whose permissions are meant.
 type termsOptions struct {
-	role, topology, release string
+	role, dnsMode, release  string
 	name, partition, region string
 	state, backups          string
 	registry, accounts      bool
@@ -31,10 +31,10 @@ type termsOptions struct {
 	specPartition           string   // of the zones in those files
 }
 
-func (o *termsOptions) add(cmd *cobra.Command, formats string) {
+func (o *termsOptions) addFlags(cmd *cobra.Command, formats string) {
 	f := cmd.Flags()
 	f.StringVar(&o.role, "role", "node", "the node role: `node`, control-plane or apiserver")
-	f.StringVar(&o.topology, "topology", "", "the cluster's DNS `mode`: gossip, hybrid, none, public or private")
+	f.StringVar(&o.dnsMode, "topology", "", "the cluster's DNS `mode`: gossip, hybrid, none, public or private")
 	f.StringVar(&o.release, "kops-version", "", "the kOps `version` that configured the nodes, such as 1.36")
 	f.StringArrayVar(&o.specs, "spec", nil, "the cluster's `manifest`, for the permissions of its CNI, add-ons and registries; repeat for several files")
 	f.StringVar(&o.name, "name", "", "the cluster's `name` (KOPS_CLUSTER_NAME)")
@@ -63,7 +63,7 @@ func (o *termsOptions) terms(ctx context.Context, s console.Streams) (t iam.Term
 	if t.Role, known = roles[o.role]; !known {
 		return t, console.Usagef("--role %q; want node, control-plane or apiserver", o.role)
 	}
-	if o.release == "" || o.topology == "" && len(o.specs) == 0 {
+	if o.release == "" || o.dnsMode == "" && len(o.specs) == 0 {
 		return t, console.Usagef("pass --kops-version, and --topology or --spec: the permissions that a role needs depend on them")
 	}
 	if t.Release, err = iam.ParseRelease(o.release); err != nil {
@@ -77,14 +77,14 @@ func (o *termsOptions) terms(ctx context.Context, s console.Streams) (t iam.Term
 		if t.Spec, err = iam.ReadSpec(m.Data); err != nil {
 			return t, console.Usagef("%s: %w", m.Name, err)
 		}
-		o.topology, o.name = cmp.Or(o.topology, string(m.Spec.Topology(t.Release))), cmp.Or(o.name, m.Spec.Name)
+		o.dnsMode, o.name = cmp.Or(o.dnsMode, string(m.Spec.Topology(t.Release))), cmp.Or(o.name, m.Spec.Name)
 		o.specPartition = m.Spec.AWSPartition()
 	}
-	if t.DNSMode, err = cluster.ParseTopology(o.topology); err != nil {
+	if t.DNSMode, err = cluster.ParseTopology(o.dnsMode); err != nil {
 		return t, console.Usagef("--topology: %w", err)
 	}
 	t.Cluster, t.Partition, t.Region = o.name, o.partition, o.region
-	o.addTo(&t.Spec)
+	o.applyFeatureFlags(&t.Spec)
 	if t.State, err = storePath("--state", o.state, o.name); err != nil {
 		return t, err
 	}
@@ -98,7 +98,7 @@ func (o *termsOptions) terms(ctx context.Context, s console.Streams) (t iam.Term
 }
 
 // applyFeatureFlags applies --registry and --service-accounts to spec.
-func (o *termsOptions) addTo(spec *iam.Spec) {
+func (o *termsOptions) applyFeatureFlags(spec *iam.Spec) {
 	if o.registry {
 		*spec = spec.With(iam.Registry)
 	}
@@ -162,14 +162,14 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			held, err := readPolicy(cmd.Context(), s, args[0])
+			granted, err := readPolicy(cmd.Context(), s, args[0])
 			if err != nil {
 				return err
 			}
-			return reportComparison(s, console.InputName(args[0]), iam.Compare(held, t), o.output)
+			return reportComparison(s, console.InputName(args[0]), iam.Compare(granted, t), o.output)
 		},
 	}
-	o.add(cmd, "json")
+	o.addFlags(cmd, "json")
 	return cmd
 }
 
@@ -178,7 +178,7 @@ func reportComparison(s console.Streams, of string, c iam.Comparison, output str
 	if output == "json" {
 		err = console.WriteJSONUnescaped(s.Out, c)
 	} else {
-		err = comparisonTable(s, of, c)
+		err = printComparison(s, of, c)
 	}
 	if err == nil && !c.IsMinimal() {
 		err = console.ErrFound
@@ -191,21 +191,21 @@ const missing iam.Necessity = "missing"
 
 // printComparison prints how many actions are needed, missing and so on, then the actions, problems first. Actions with
 // the same reason share a row.
-func comparisonTable(s console.Streams, of string, c iam.Comparison) error {
+func printComparison(s console.Streams, of string, c iam.Comparison) error {
 	type reason struct {
-		standing    iam.Necessity
+		necessity   iam.Necessity
 		caller, why string
 	}
 	counts := map[iam.Necessity]int{}
 	actions := map[reason][]string{}
 	var reasons []reason
-	add := func(standing iam.Necessity, action, caller, why string) {
-		r := reason{standing, caller, why}
+	add := func(necessity iam.Necessity, action, caller, why string) {
+		r := reason{necessity, caller, why}
 		if actions[r] == nil {
 			reasons = append(reasons, r)
 		}
 		actions[r] = append(actions[r], action)
-		counts[standing]++
+		counts[necessity]++
 	}
 	for _, n := range c.Missing {
 		for _, a := range n.Actions {
@@ -217,14 +217,14 @@ func comparisonTable(s console.Streams, of string, c iam.Comparison) error {
 	}
 	var total []string
 	var rows [][]string
-	for _, standing := range []iam.Necessity{missing, iam.Excess, iam.Wider, iam.Unclear, iam.Unknown, iam.Needed} {
-		if n := counts[standing]; n > 0 {
-			total = append(total, fmt.Sprintf("%d %s", n, standing))
+	for _, necessity := range []iam.Necessity{missing, iam.Excess, iam.Wider, iam.Unclear, iam.Unknown, iam.Needed} {
+		if n := counts[necessity]; n > 0 {
+			total = append(total, fmt.Sprintf("%d %s", n, necessity))
 		}
 		for _, r := range reasons {
-			if r.standing == standing {
+			if r.necessity == necessity {
 				why := strings.TrimPrefix(r.caller+": "+r.why, ": ")
-				rows = append(rows, []string{string(standing), strings.Join(actions[r], ", ")}, []string{"", "  " + why})
+				rows = append(rows, []string{string(necessity), strings.Join(actions[r], ", ")}, []string{"", "  " + why})
 			}
 		}
 	}
@@ -272,7 +272,7 @@ else of AWS_REGION or the AWS profile.`,
 			return renderNeeds(s, t, o)
 		},
 	}
-	o.add(cmd, "json or terraform")
+	o.addFlags(cmd, "json or terraform")
 	return cmd
 }
 

@@ -71,16 +71,16 @@ covers every kOps cluster in the account, as a fleet needs.
 
 // policy returns the policy that the flags ask for.
 func (o operatorOptions) policy() (policy.Policy, error) {
-	p := policy.Policy{Version: policy.Version2012, Statements: []policy.Statement{allow("SeeTheCluster", aws.Permissions(), "*")}}
+	p := policy.Policy{Version: policy.Version2012, Statements: []policy.Statement{allowStatement("SeeTheCluster", aws.Permissions(), "*")}}
 	if strings.ContainsAny(o.name, "*?$/ ") {
 		return p, console.Usagef("--name %q is not a valid cluster name", o.name)
 	}
 	if o.changes {
-		p.Statements = append(p.Statements, o.changing()...)
+		p.Statements = append(p.Statements, o.changeStatements()...)
 	}
 	if o.addresses {
-		role := "arn:" + o.partition + ":iam::*:role/" + roleName("masters."+cmp.Or(o.name, "*"))
-		p.Statements = append(p.Statements, allow("ReserveAddresses", aws.ReservePermissions(), "*"), allow("PermitHolders", []string{"iam:DeleteRolePolicy", "iam:GetRole", "iam:PutRolePolicy"}, role))
+		role := "arn:" + o.partition + ":iam::*:role/" + roleNamePattern("masters."+cmp.Or(o.name, "*"))
+		p.Statements = append(p.Statements, allowStatement("ReserveAddresses", aws.ReservePermissions(), "*"), allowStatement("PermitHolders", []string{"iam:DeleteRolePolicy", "iam:GetRole", "iam:PutRolePolicy"}, role))
 	}
 	bucket, ok := strings.CutPrefix(o.state, "s3://")
 	if !ok && o.state != "" {
@@ -88,13 +88,13 @@ func (o operatorOptions) policy() (policy.Policy, error) {
 	}
 	if ok {
 		arn, path := "arn:"+o.partition+":s3:::", strings.TrimSuffix(bucket, "/")
-		p.Statements = append(p.Statements, o.stateStore(arn, path)...)
+		p.Statements = append(p.Statements, o.stateStoreStatements(arn, path)...)
 	}
 	return p, nil
 }
 
-// allow returns a statement whose actions are always a list: scripts iterate over them.
-func allow(sid string, actions []string, resources ...string) policy.Statement {
+// allowStatement returns a statement whose actions are always a list: scripts iterate over them.
+func allowStatement(sid string, actions []string, resources ...string) policy.Statement {
 	return policy.Statement{Sid: sid, Effect: policy.Allow, Action: policy.Selector{Patterns: actions, AsList: true}, Resource: policy.Selector{Patterns: resources}}
 }
 
@@ -104,7 +104,7 @@ const addTags = "elasticloadbalancing:AddTags"
 
 // changeStatements returns the statements that allow Muster's own changes. Role names and kOps's tag restrict them to
 // one cluster, or to all kOps clusters.
-func (o operatorOptions) changing() []policy.Statement {
+func (o operatorOptions) changeStatements() []policy.Statement {
 	name, matches := o.name, "StringEquals"
 	if name == "" {
 		name, matches = "*", "StringLike"
@@ -127,34 +127,36 @@ func (o operatorOptions) changing() []policy.Statement {
 		s.Conditions = append([]policy.Condition{{Operator: matches, Key: key + "/KubernetesCluster", Values: []string{name}}}, more...)
 		return s
 	}
-	role := func(kind string) string { return "arn:" + o.partition + ":iam::*:role/" + roleName(kind+"."+name) }
+	role := func(kind string) string {
+		return "arn:" + o.partition + ":iam::*:role/" + roleNamePattern(kind+"."+name)
+	}
 	return []policy.Statement{
-		allow("SeeWhatChanges", see, "*"),
-		allow("ChangeWorkersRole", roles, role("nodes")),
-		allow("ChangeControlPlaneRoles", roles, role("masters"), role("apiservers")),
-		tagged(allow("ChangeTheCluster", own, "*"), "aws:ResourceTag"),
-		tagged(allow("MakeOwn", create, "*"), "aws:RequestTag"),
-		tagged(allow("TagAtBirth", []string{addTags}, "*"), "aws:RequestTag", policy.Condition{Operator: "StringEquals", Key: "elasticloadbalancing:CreateAction", Values: made}),
+		allowStatement("SeeWhatChanges", see, "*"),
+		allowStatement("ChangeWorkersRole", roles, role("nodes")),
+		allowStatement("ChangeControlPlaneRoles", roles, role("masters"), role("apiservers")),
+		tagged(allowStatement("ChangeTheCluster", own, "*"), "aws:ResourceTag"),
+		tagged(allowStatement("MakeOwn", create, "*"), "aws:RequestTag"),
+		tagged(allowStatement("TagAtBirth", []string{addTags}, "*"), "aws:RequestTag", policy.Condition{Operator: "StringEquals", Key: "elasticloadbalancing:CreateAction", Values: made}),
 	}
 }
 
-// roleName returns a pattern for a role that kOps made: names over 64 letters end in a hash of six instead.
-func roleName(name string) string {
+// roleNamePattern returns a pattern for a role that kOps made: names over 64 letters end in a hash of six instead.
+func roleNamePattern(name string) string {
 	if len(name) > 64 {
 		return name[:64-7] + "-??????"
 	}
 	return name
 }
 
-// stateStore returns the statements about the state store at a path of S3.
+// stateStoreStatements returns the statements about the state store at a path of S3.
 //
 // Muster reads no key or secret, so the read-only policy denies them. A migration runs kops under the same identity, and every
 // update reads them (v1.36.2:upup/pkg/fi/fitasks/keypair.go:80, secret.go:46); a Deny would override any other policy. So that the
 // policy for one cluster does not expose the keys of its neighbours, it allows reading only that cluster's folder.
-func (o operatorOptions) stateStore(arn, path string) []policy.Statement {
+func (o operatorOptions) stateStoreStatements(arn, path string) []policy.Statement {
 	bucket, _, _ := strings.Cut(path, "/")
 	root := arn + path + "/"
-	list := allow("ListTheStateStore", []string{"s3:GetBucketLocation", "s3:ListBucket"}, arn+bucket)
+	list := allowStatement("ListTheStateStore", []string{"s3:GetBucketLocation", "s3:ListBucket"}, arn+bucket)
 	getObject := policy.Selector{Patterns: []string{"s3:GetObject"}}
 	read := policy.Statement{Sid: "ReadTheStateStore", Effect: policy.Allow, Action: getObject, Resource: policy.Selector{Patterns: []string{root + "*"}}}
 	if !o.changes {
@@ -164,12 +166,12 @@ func (o operatorOptions) stateStore(arn, path string) []policy.Statement {
 	if o.name != "" {
 		read.Resource.Patterns = []string{root + o.name + "/*", root + store.Fleets + "/*"}
 	}
-	return []policy.Statement{list, read, writeCluster(root, store.Layout(cmp.Or(o.name, "*")))}
+	return []policy.Statement{list, read, storeWriteStatement(root, store.Layout(cmp.Or(o.name, "*")))}
 }
 
-// writeCluster allows what a migration writes in a state store: the spec, its groups, and Muster's own objects, also where
+// storeWriteStatement allows what a migration writes in a state store: the spec, its groups, and Muster's own objects, also where
 // the first release kept those, and those of fleets.
-func writeCluster(root string, l store.Layout) policy.Statement {
-	return allow("KeepJournalAndSpec", []string{"s3:DeleteObject", "s3:PutObject"},
+func storeWriteStatement(root string, l store.Layout) policy.Statement {
+	return allowStatement("KeepJournalAndSpec", []string{"s3:DeleteObject", "s3:PutObject"},
 		root+l.Config(), root+l.Group("*"), root+l.Muster("*"), root+string(l)+"/muster/*", root+store.Fleets+"/*")
 }

@@ -23,9 +23,9 @@ type roleComparison struct {
 
 // auditRoles compares the permissions of a cluster's roles with what its nodes need.
 func auditRoles(ctx context.Context, s console.Streams, o termsOptions) error {
-	in, unseen, err := gatherAudit(ctx, s, auditOptions{Flags: statestore.Flags{Name: o.name, State: o.state}, version: o.release})
-	if err != nil || unseen != nil {
-		return errors.Join(err, unseen)
+	in, readErr, err := gatherAudit(ctx, s, auditOptions{Flags: statestore.Flags{Name: o.name, State: o.state}, version: o.release})
+	if err != nil || readErr != nil {
+		return errors.Join(err, readErr)
 	}
 	facts, err := o.facts(&in)
 	if err != nil {
@@ -38,7 +38,7 @@ func auditRoles(ctx context.Context, s console.Streams, o termsOptions) error {
 			continue // of bastions
 		}
 		t.Partition, t.Region = cmp.Or(o.partition, t.Partition), o.region
-		if o.topology != "" { // whatever its nodes do now
+		if o.dnsMode != "" { // whatever its nodes do now
 			t.DNSMode, t.Release = facts.DNSMode, facts.Release
 		}
 		if err := t.Validate(); err != nil {
@@ -67,12 +67,12 @@ func (o termsOptions) facts(in *audit.Input) (f iam.Facts, err error) {
 	}
 	f = in.PermissionFacts()
 	f.Release = release
-	if o.topology != "" {
-		if f.DNSMode, err = cluster.ParseTopology(o.topology); err != nil {
+	if o.dnsMode != "" {
+		if f.DNSMode, err = cluster.ParseTopology(o.dnsMode); err != nil {
 			return f, console.Usagef("--topology: %w", err)
 		}
 	}
-	o.addTo(&f.Spec)
+	o.applyFeatureFlags(&f.Spec)
 	return f, nil
 }
 
@@ -81,7 +81,7 @@ func printRoles(s console.Streams, all []roleComparison, gaps []cloud.Gap, outpu
 		return console.WriteJSONUnescaped(s.Out, all)
 	}
 	for _, r := range all {
-		if err := comparisonTable(s, r.Role, r.Comparison); err != nil {
+		if err := printComparison(s, r.Role, r.Comparison); err != nil {
 			return err
 		}
 		fmt.Fprintln(s.Out)

@@ -26,7 +26,7 @@ func auditNode(ctx context.Context, s console.Streams, o auditNodeOptions) error
 	if err := console.CheckOutput(o.output, "table", "json", "cyclonedx"); err != nil {
 		return err
 	}
-	r, err := readPrograms(ctx, s, o)
+	r, err := readBinaries(ctx, s, o)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func auditNode(ctx context.Context, s console.Streams, o auditNodeOptions) error
 			return err
 		}
 	default:
-		if err := programTable(s, r); err != nil {
+		if err := printBinaries(s, r); err != nil {
 			return err
 		}
 	}
@@ -53,7 +53,7 @@ func auditNode(ctx context.Context, s console.Streams, o auditNodeOptions) error
 	return nil
 }
 
-func readPrograms(ctx context.Context, s console.Streams, o auditNodeOptions) (programs.Report, error) {
+func readBinaries(ctx context.Context, s console.Streams, o auditNodeOptions) (programs.Report, error) {
 	if o.binary != "" {
 		p, err := programs.ReadFile(o.binary)
 		switch {
@@ -71,19 +71,19 @@ func readPrograms(ctx context.Context, s console.Streams, o auditNodeOptions) (p
 	if info, err := os.Stat(root); err != nil || !info.IsDir() {
 		return programs.Report{}, console.Usagef("--root %q is not a readable directory", root)
 	}
-	looked, last, every := 0, time.Now(), 10*time.Second
+	scanned, last, every := 0, time.Now(), 10*time.Second
 	if console.IsTerminal(s.Err) {
 		every = 2 * time.Second
 	}
 	return programs.Scan(ctx, root, func(path string) {
-		if looked++; time.Since(last) > every {
+		if scanned++; time.Since(last) > every {
 			last = time.Now()
-			fmt.Fprintf(s.Err, "muster: scanned %s, now at %s\n", humanize.Count(looked, "file"), path)
+			fmt.Fprintf(s.Err, "muster: scanned %s, now at %s\n", humanize.Count(scanned, "file"), path)
 		}
 	})
 }
 
-func programTable(s console.Streams, r programs.Report) error {
+func printBinaries(s console.Streams, r programs.Report) error {
 	var rows [][]string
 	for _, p := range r.Binaries {
 		path := p.Path

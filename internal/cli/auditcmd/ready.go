@@ -46,6 +46,6 @@ func printReadiness(s console.Streams, r readiness, o auditOptions) {
 	}
 	printUpgradePath(s.Out, s.Width(), r.UpgradePath)
 	if r.Plan != "" {
-		fmt.Fprint(s.Out, "\n"+console.Next(o.planTo(r.Plan)))
+		fmt.Fprint(s.Out, "\n"+console.Next(o.planCommand(r.Plan)))
 	}
 }

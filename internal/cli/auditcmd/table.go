@@ -12,9 +12,9 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// auditTable prints the verdict, the blockers and what to expect, then the details. It ends with the verdict again and what
+// printAuditTable prints the verdict, the blockers and what to expect, then the details. It ends with the verdict again and what
 // to type next, which stay on the screen.
-func auditTable(s console.Streams, r audit.Report, o auditOptions, exitNote string) error {
+func printAuditTable(s console.Streams, r audit.Report, o auditOptions, exitNote string) error {
 	page := newPage(s)
 	var remaining, removed []audit.Finding
 	for _, f := range r.Findings {
@@ -35,8 +35,8 @@ func auditTable(s console.Streams, r audit.Report, o auditOptions, exitNote stri
 	page.section("WOULD A NEW NODE JOIN?   "+joinSummary(r), verdictRows(r.Groups))
 	printWarnings(page, s.Width(), groupSimilar(r.Cluster, remaining))
 	page.section("FINDINGS THAT THE MIGRATION REMOVES", findingRows(groupSimilar(r.Cluster, removed)))
-	page.section("ASSUMPTIONS", lines(r.Assumed))
-	page.section("NOT CHECKED", lines(slices.Concat(r.NotChecked, r.Unknown)))
+	page.section("ASSUMPTIONS", bulletRows(r.Assumed))
+	page.section("NOT CHECKED", bulletRows(slices.Concat(r.NotChecked, r.Unknown)))
 	page.linef("\n%s\nFindings: %s.", r.Verdict(), countSeverities(r))
 	if exitNote != "" {
 		page.linef("%s", exitNote)
@@ -47,7 +47,7 @@ func auditTable(s console.Streams, r audit.Report, o auditOptions, exitNote stri
 	return page.print()
 }
 
-func lines(texts []string) (rows [][]string) {
+func bulletRows(texts []string) (rows [][]string) {
 	for _, t := range texts {
 		rows = append(rows, []string{"-", t})
 	}
@@ -181,10 +181,10 @@ func joinSummary(r audit.Report) string {
 	}
 	var parts []string
 	if names := groups[audit.DoesNotJoin]; len(names) > 0 {
-		parts = append(parts, "no, in "+nameSome(names, len(r.Groups)))
+		parts = append(parts, "no, in "+summarizeNames(names, len(r.Groups)))
 	}
 	if names := groups[audit.Unknown]; len(names) > 0 {
-		parts = append(parts, "unknown, in "+nameSome(names, len(r.Groups)))
+		parts = append(parts, "unknown, in "+summarizeNames(names, len(r.Groups)))
 	}
 	if len(parts) == 0 {
 		parts = append(parts, "yes, in every instance group")
@@ -195,8 +195,8 @@ func joinSummary(r audit.Report) string {
 	return strings.Join(parts, "; ")
 }
 
-// nameSome lists the first names and counts the others; all is how many there could be.
-func nameSome(names []string, all int) string {
+// summarizeNames lists the first names and counts the others; all is how many there could be.
+func summarizeNames(names []string, all int) string {
 	switch {
 	case len(names) == all && all > 1:
 		return "every instance group"

@@ -26,7 +26,7 @@ func TestAnAuditWithManyFindingsFitsAPage(t *testing.T) {
 		Accepted: &audit.Acceptance{Reason: "closed", Until: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)}})
 	r.Unknown = []string{strings.Repeat("not seen ", 30)}
 	var out bytes.Buffer
-	if err := auditTable(console.Streams{Out: &out}, r, auditOptions{files: []string{"cluster.yaml"}}, ""); err != nil {
+	if err := printAuditTable(console.Streams{Out: &out}, r, auditOptions{files: []string{"cluster.yaml"}}, ""); err != nil {
 		t.Fatal(err)
 	}
 	text := out.String()
