@@ -91,7 +91,7 @@ func newEditGroup(s console.Streams) *cobra.Command {
 			return runEdit(cmd.Context(), s, o, func(c *store.Cluster) (store.Object, error) {
 				g, ok := c.Group(args[0])
 				if !ok {
-					return g, noGroup(c, args[0])
+					return g, unknownGroupError(c, args[0])
 				}
 				return g, nil
 			})

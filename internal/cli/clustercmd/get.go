@@ -96,12 +96,12 @@ func getClusters(ctx context.Context, s console.Streams, f statestore.Flags, out
 	header := []string{"NAME", "CLOUD", "ZONES", "KOPS", "DNS MODE"}
 	if output == "wide" {
 		header = append(header, "KUBERNETES", "LOAD BALANCER", "CONTROL PLANE", "NODES", "READY FOR "+kops.Deadline().Refused.String(), "REPLACES", "TIME", "BLOCKER")
-		outlooks, err := outlooksOf(ctx, st, f.Name)
+		outlooks, err := readinessByCluster(ctx, st, f.Name)
 		if err != nil {
 			return err
 		}
 		for i, c := range read {
-			rows[i] = append(rows[i], outlookCells(outlooks[c.Name])...)
+			rows[i] = append(rows[i], readinessCells(outlooks[c.Name])...)
 		}
 	}
 	s.Table(header, rows)
@@ -110,7 +110,7 @@ func getClusters(ctx context.Context, s console.Streams, f statestore.Flags, out
 
 // readinessByCluster evaluates the named cluster, or all of them, from the state store alone, so that get needs no
 // cloud credentials.
-func outlooksOf(ctx context.Context, st store.Store, name string) (map[string]inventory.Row, error) {
+func readinessByCluster(ctx context.Context, st store.Store, name string) (map[string]inventory.Row, error) {
 	rows, err := inventory.Take(ctx, inventory.Config{Stores: []store.Store{st}, Select: inventory.Named(cmp.Or(name, "*"))})
 	byName := make(map[string]inventory.Row, len(rows))
 	for _, r := range rows {
@@ -119,7 +119,7 @@ func outlooksOf(ctx context.Context, st store.Store, name string) (map[string]in
 	return byName, err
 }
 
-func outlookCells(r inventory.Row) []string {
+func readinessCells(r inventory.Row) []string {
 	if r.Standing == inventory.Unknown {
 		r.InTheWay = "none in the spec"
 	}
@@ -170,7 +170,7 @@ func clusterRow(c *store.Cluster, parsed *cluster.Cluster) []string {
 		balancer = strings.TrimSpace(string(lb.Class) + " " + string(lb.Type))
 	}
 	return []string{
-		c.Name, string(parsed.Cloud), strings.Join(zones, ","), console.OrNotSet(c.KopsVersion), dnsModeName(topologyOf(c, parsed)),
+		c.Name, string(parsed.Cloud), strings.Join(zones, ","), console.OrNotSet(c.KopsVersion), dnsModeName(dnsModeOf(c, parsed)),
 		parsed.KubernetesVersion, balancer, minSize(parsed, cluster.RoleControlPlane), minSize(parsed, cluster.RoleNode),
 	}
 }
@@ -186,7 +186,7 @@ func minSize(c *cluster.Cluster, role cluster.Role) string {
 
 // dnsModeOf returns the DNS mode under the kOps that last updated the cluster. If that version is unknown and matters,
 // it returns both possibilities.
-func topologyOf(c *store.Cluster, parsed *cluster.Cluster) string {
+func dnsModeOf(c *store.Cluster, parsed *cluster.Cluster) string {
 	if r, ok, err := c.Release(); ok && err == nil {
 		return string(parsed.Topology(r))
 	}
@@ -252,7 +252,7 @@ func getGroups(ctx context.Context, s console.Streams, f statestore.Flags, args 
 	if len(args) == 1 {
 		o, ok := c.Group(args[0])
 		if !ok {
-			return noGroup(c, args[0])
+			return unknownGroupError(c, args[0])
 		}
 		objects = []store.Object{o}
 	}
@@ -292,7 +292,7 @@ func getGroups(ctx context.Context, s console.Streams, f statestore.Flags, args 
 	return console.FirstError(bad)
 }
 
-func noGroup(c *store.Cluster, name string) error {
+func unknownGroupError(c *store.Cluster, name string) error {
 	var names []string
 	for _, o := range c.Groups {
 		names = append(names, o.Key[strings.LastIndex(o.Key, "/")+1:])

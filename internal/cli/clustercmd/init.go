@@ -107,7 +107,7 @@ func (c clusterFile) addrs(port uint16) (addrs []netip.AddrPort) {
 	return addrs
 }
 
-func (o initOptions) cluster() (clusterFile, error) {
+func (o initOptions) toClusterFile() (clusterFile, error) {
 	c := clusterFile{Cluster: o.name, APIPort: o.apiPort, APICA: o.apiCA, APIName: o.apiName, Hosts: o.hosts}
 	if o.name == "" {
 		return c, console.Usagef("no cluster name; pass --name")
@@ -147,7 +147,7 @@ func parseNodes(flag string, values []string) (nodes []controlPlaneRow, err erro
 }
 
 func runInit(s console.Streams, o initOptions) error {
-	c, err := o.cluster()
+	c, err := o.toClusterFile()
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ func runAdd(s console.Streams, o initOptions) error {
 	if err != nil {
 		return err
 	}
-	from, err := memberDir(out)
+	from, err := findControlPlaneDir(out)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func runAdd(s console.Streams, o initOptions) error {
 	if err != nil {
 		return err
 	}
-	revoked, err := revocationsIn(append(memberDirs(out), out))
+	revoked, err := revocationsIn(append(controlPlaneDirs(out), out))
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func runAdd(s console.Streams, o initOptions) error {
 		fmt.Fprintf(s.Out, "%s: wrote the configuration of %s to %s; copy it to the node as /etc/muster\n", c.Cluster, n.Node, dir)
 	}
 	// Update every cluster.yaml, so that the configurations of new workers include the node.
-	for _, dir := range append(memberDirs(out), out) {
+	for _, dir := range append(controlPlaneDirs(out), out) {
 		path := filepath.Join(dir, "cluster.yaml")
 		if _, err := os.Stat(path); err == nil {
 			if err := writeYAML(path, clusterHeader, c); err != nil {
@@ -100,12 +100,12 @@ func revocationsIn(dirs []string) (all []enrol.Refusal, err error) {
 	return all, nil
 }
 
-// memberDir returns a control-plane node's directory in or at out.
-func memberDir(out string) (string, error) {
+// findControlPlaneDir returns a control-plane node's directory in or at out.
+func findControlPlaneDir(out string) (string, error) {
 	if _, err := os.Stat(filepath.Join(out, "ca.key")); err != nil {
 		return "", console.Usagef("no ca.key in %s; set --out to the directory that muster init created, or to /etc/muster on a control-plane node", out)
 	}
-	for _, dir := range append([]string{out}, memberDirs(out)...) {
+	for _, dir := range append([]string{out}, controlPlaneDirs(out)...) {
 		if _, err := os.Stat(filepath.Join(dir, "cluster.yaml")); err == nil {
 			return dir, nil
 		}
@@ -113,8 +113,8 @@ func memberDir(out string) (string, error) {
 	return "", console.Usagef("no cluster.yaml in %s or its nodes/ subdirectories; muster init writes one for each node", out)
 }
 
-// memberDirs returns the directories that init made below out, by name.
-func memberDirs(out string) []string {
+// controlPlaneDirs returns the directories that init made below out, by name.
+func controlPlaneDirs(out string) []string {
 	dirs, _ := filepath.Glob(filepath.Join(out, "nodes", "*")) // the pattern is well formed, unless out has a bracket
 	slices.Sort(dirs)
 	return dirs

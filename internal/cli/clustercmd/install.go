@@ -26,7 +26,7 @@ type manifestChange func(store.Object) ([]byte, error)
 type installOptions struct {
 	statestore.Flags
 	via       string
-	program   string
+	binary    string
 	url       string
 	sha256    string
 	mirror    string
@@ -98,7 +98,7 @@ muster-peer. Workers come first, and the control plane last.
 			if err != nil {
 				return err
 			}
-			if o.program == release.Peer {
+			if o.binary == release.Peer {
 				return runInstallPeer(cmd.Context(), s, o, config)
 			}
 			return runInstallAgent(cmd.Context(), s, o, config)
@@ -106,7 +106,7 @@ muster-peer. Workers come first, and the control plane last.
 	}
 	o.addTo(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.program, "program", "", "`name` of the binary to install, muster-agent or muster-peer; a URL here is short for --program muster-agent --url URL")
+	f.StringVar(&o.binary, "program", "", "`name` of the binary to install, muster-agent or muster-peer; a URL here is short for --program muster-agent --url URL")
 	f.StringVar(&o.url, "url", "", "`URL` of the binary for the nodes' architecture, without credentials or a query (default: this release's)")
 	f.StringVar(&o.sha256, "sha256", "", "`hash` of the binary at --url, as sha256sum prints it")
 	f.StringVar(&o.mirror, "mirror", "", "`URL` of a directory with a copy of this release's node binaries")
@@ -139,9 +139,9 @@ muster-peer until they are replaced, or until you run muster-peer release.
 
 func (o *installOptions) config(r release.Release) (c kopshook.Config, err error) {
 	c = kopshook.Config{Cluster: o.Name, CloudInit: o.cloudInit}
-	named, ownBinary := o.program == release.Agent || o.program == release.Peer, o.url != "" || o.sha256 != ""
+	named, ownBinary := o.binary == release.Agent || o.binary == release.Peer, o.url != "" || o.sha256 != ""
 	switch {
-	case o.program == "":
+	case o.binary == "":
 		return c, console.Usagef("no binary chosen; pass --program %s or --program %s", release.Agent, release.Peer)
 	case !named && o.url != "":
 		return c, console.Usagef("--url needs --program %s or --program %s", release.Agent, release.Peer)
@@ -151,11 +151,11 @@ func (o *installOptions) config(r release.Release) (c kopshook.Config, err error
 	case named && o.url == "" && o.sha256 != "":
 		return c, console.Usagef("--sha256 needs --url, where nodes download that binary")
 	case named && !ownBinary:
-		if c.Binaries, err = releasedBinaries(r, o.program, o.mirror); err != nil {
+		if c.Binaries, err = releasedBinaries(r, o.binary, o.mirror); err != nil {
 			return c, err
 		}
 	default: // a URL in --program is short for muster-agent with that --url
-		c.URL, c.SHA256 = cmp.Or(o.url, o.program), strings.ToLower(o.sha256)
+		c.URL, c.SHA256 = cmp.Or(o.url, o.binary), strings.ToLower(o.sha256)
 	}
 	for _, text := range o.servers {
 		addr, err := netip.ParseAddr(text)
@@ -182,8 +182,8 @@ func releasedBinaries(r release.Release, binary, mirror string) ([]kopshook.Bina
 	return binaries, nil
 }
 
-// read returns the cluster, and a proposal that changes nothing of it yet.
-func (o *installOptions) read(ctx context.Context, s console.Streams) (p statestore.Proposal, parsed *cluster.Cluster, err error) {
+// readCluster returns the cluster, and a proposal that changes nothing of it yet.
+func (o *installOptions) readCluster(ctx context.Context, s console.Streams) (p statestore.Proposal, parsed *cluster.Cluster, err error) {
 	if o.via != "kops" {
 		return p, nil, console.Usagef("--via %q; want kops", o.via)
 	}
@@ -204,7 +204,7 @@ func (o *installOptions) read(ctx context.Context, s console.Streams) (p statest
 
 // runUninstall removes Muster's entries from the named instance groups, or else from the cluster's spec and every group.
 func runUninstall(ctx context.Context, s console.Streams, o installOptions) error {
-	p, parsed, err := o.read(ctx, s)
+	p, parsed, err := o.readCluster(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func runUninstall(ctx context.Context, s console.Streams, o installOptions) erro
 	if needsBoothook(parsed) {
 		next = fmt.Sprintf("change the DNS mode or add spec.api.loadBalancer, or new workers get no API address and cannot join; only then run kops update cluster --name %s", o.Name)
 	}
-	return o.write(ctx, s, p, objects, func(object store.Object) ([]byte, error) {
+	return o.confirmAndWrite(ctx, s, p, objects, func(object store.Object) ([]byte, error) {
 		entries := slices.Concat(kopshook.AgentEntries(), kopshook.PeerEntries())
 		if own, ok := errors.AsType[*kopshook.ConflictError](entries.Conflict(object.Data)); ok {
 			fmt.Fprintf(s.Err, "note: %s: entry %q of spec.%s was kept, because muster did not write it\n", store.Where(p.Store, object.Key), own.Name, own.List)
@@ -233,7 +233,7 @@ func runUninstall(ctx context.Context, s console.Streams, o installOptions) erro
 }
 
 // confirmAndWrite shows the change of each object and, if the user confirms, writes it and prints the next step.
-func (o *installOptions) write(ctx context.Context, s console.Streams, p statestore.Proposal, objects []store.Object, change manifestChange, next string) error {
+func (o *installOptions) confirmAndWrite(ctx context.Context, s console.Streams, p statestore.Proposal, objects []store.Object, change manifestChange, next string) error {
 	changes := false
 	for _, old := range objects {
 		data, err := change(old)
@@ -263,7 +263,7 @@ func (o *installOptions) namedGroups(c *store.Cluster) (objects []store.Object, 
 	for _, name := range o.groups {
 		g, ok := c.Group(name)
 		if !ok {
-			return nil, noGroup(c, name)
+			return nil, unknownGroupError(c, name)
 		}
 		objects = append(objects, g)
 	}

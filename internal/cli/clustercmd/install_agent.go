@@ -18,7 +18,7 @@ import (
 
 // runInstallAgent writes muster-agent into the named instance groups, or else into the cluster's spec.
 func runInstallAgent(ctx context.Context, s console.Streams, o installOptions, config kopshook.Config) error {
-	p, parsed, err := o.read(ctx, s)
+	p, parsed, err := o.readCluster(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func runInstallAgent(ctx context.Context, s console.Streams, o installOptions, c
 	if needsBoothook(parsed) && len(o.groups) == 0 {
 		objects = append(workerGroups(p.Was, parsed), p.Was.Spec)
 	}
-	return o.write(ctx, s, p, objects, func(object store.Object) (data []byte, err error) {
+	return o.confirmAndWrite(ctx, s, p, objects, func(object store.Object) (data []byte, err error) {
 		data, config.Workers = object.Data, object.Key == p.Was.Spec.Key
 		if slices.ContainsFunc(targets, func(t store.Object) bool { return t.Key == object.Key }) {
 			data, err = kopshook.Install(data, config)
@@ -60,7 +60,7 @@ func (o *installOptions) checkAgentFits(stored *store.Cluster, c *cluster.Cluste
 	if err != nil {
 		return err
 	}
-	if err := workersGetAddresses(c, cmp.Or(r, kops.Release136)); err != nil {
+	if err := checkWorkersGetAddresses(c, cmp.Or(r, kops.Release136)); err != nil {
 		return err
 	}
 	for _, g := range c.Groups {
@@ -80,8 +80,8 @@ func (o *installOptions) checkAgentFits(stored *store.Cluster, c *cluster.Cluste
 	return nil
 }
 
-// workersGetAddresses refuses clusters whose workers get no addresses from kOps.
-func workersGetAddresses(c *cluster.Cluster, r kops.Release) error {
+// checkWorkersGetAddresses refuses clusters whose workers get no addresses from kOps.
+func checkWorkersGetAddresses(c *cluster.Cluster, r kops.Release) error {
 	switch t := c.Topology(r); t {
 	case cluster.None, cluster.Hybrid:
 		return nil

@@ -22,7 +22,7 @@ func runInstallPeer(ctx context.Context, s console.Streams, o installOptions, co
 	case len(o.groups) > 1:
 		return console.Usagef("--instance-group lists %d instance groups; install muster-peer in one at a time, so that a failure affects only that one", len(o.groups))
 	}
-	p, parsed, err := o.read(ctx, s)
+	p, parsed, err := o.readCluster(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -30,13 +30,13 @@ func runInstallPeer(ctx context.Context, s console.Streams, o installOptions, co
 	if err != nil {
 		return err
 	}
-	candidates := slices.Concat(o.groups, r.waiting())
+	candidates := slices.Concat(o.groups, r.pendingGroups())
 	if len(candidates) == 0 {
 		fmt.Fprintln(s.Err, "nothing to change: every eligible instance group has muster-peer; to change the binary in one, pass --instance-group")
 		return nil
 	}
 	name := candidates[0]
-	if err := r.admit(name); err != nil {
+	if err := r.checkCanInstall(name); err != nil {
 		return err
 	}
 	group, _ := p.Was.Group(name)
@@ -45,7 +45,7 @@ func runInstallPeer(ctx context.Context, s console.Streams, o installOptions, co
 		return err
 	}
 	change := func(group store.Object) ([]byte, error) { return kopshook.InstallPeer(group.Data, config) }
-	return o.write(ctx, s, p, []store.Object{group}, change, r.after(name))
+	return o.confirmAndWrite(ctx, s, p, []store.Object{group}, change, r.nextStepsAfter(name))
 }
 
 // A peerRollout knows which groups of a cluster may get muster-peer, and in which order.
@@ -81,7 +81,7 @@ func protokubeRelease(c *store.Cluster) (kops.Release, error) {
 
 // checkEligible returns why a group's nodes cannot run muster-peer, or nil. kOps decides which nodes run protokube in
 // nodeup/pkg/model/protokube.go.
-func (r peerRollout) unfit(g cluster.Group) error {
+func (r peerRollout) checkEligible(g cluster.Group) error {
 	switch {
 	case g.Role == cluster.RoleBastion:
 		return console.Usagef("instance group %q has bastions, which do not run protokube; choose a worker instance group", g.Name)
@@ -91,11 +91,11 @@ func (r peerRollout) unfit(g cluster.Group) error {
 	return nil
 }
 
-// lacking returns the groups of these roles that can have muster-peer and do not, role by role.
-func (r peerRollout) lacking(roles ...cluster.Role) (names []string) {
+// groupsWithoutPeer returns the groups of these roles that can have muster-peer and do not, role by role.
+func (r peerRollout) groupsWithoutPeer(roles ...cluster.Role) (names []string) {
 	for _, role := range roles {
 		for _, g := range r.cluster.Groups {
-			if g.Role != role || r.unfit(g) != nil {
+			if g.Role != role || r.checkEligible(g) != nil {
 				continue
 			}
 			if object, ok := r.stored.Group(g.Name); ok && !kopshook.PeerEntries().In(object.Data) {
@@ -106,23 +106,23 @@ func (r peerRollout) lacking(roles ...cluster.Role) (names []string) {
 	return names
 }
 
-// waiting returns the groups that are still to get muster-peer, workers first.
-func (r peerRollout) waiting() []string {
-	return r.lacking(cluster.RoleNode, cluster.RoleAPIServer, cluster.RoleControlPlane)
+// pendingGroups returns the groups that are still to get muster-peer, workers first.
+func (r peerRollout) pendingGroups() []string {
+	return r.groupsWithoutPeer(cluster.RoleNode, cluster.RoleAPIServer, cluster.RoleControlPlane)
 }
 
-// admit returns why a group does not get muster-peer now, or nil.
-func (r peerRollout) admit(name string) error {
+// checkCanInstall returns why a group does not get muster-peer now, or nil.
+func (r peerRollout) checkCanInstall(name string) error {
 	object, stored := r.stored.Group(name)
 	i := slices.IndexFunc(r.cluster.Groups, func(g cluster.Group) bool { return g.Name == name })
 	if !stored || i < 0 {
-		return noGroup(r.stored, name)
+		return unknownGroupError(r.stored, name)
 	}
 	g := r.cluster.Groups[i]
-	if err := r.unfit(g); err != nil {
+	if err := r.checkEligible(g); err != nil {
 		return err
 	}
-	if workers := r.lacking(cluster.RoleNode); g.Role != cluster.RoleNode && len(workers) > 0 && !kopshook.PeerEntries().In(object.Data) {
+	if workers := r.groupsWithoutPeer(cluster.RoleNode); g.Role != cluster.RoleNode && len(workers) > 0 && !kopshook.PeerEntries().In(object.Data) {
 		return console.Refusef("install muster-peer on all workers before instance group %q, which they depend on; continue with --instance-group %s", name, workers[0])
 	}
 	return nil
@@ -130,10 +130,10 @@ func (r peerRollout) admit(name string) error {
 
 // nextStepsAfter describes what to do once a group's spec is written. It names the last kOps, since a newer one would
 // also change the DNS mode.
-func (r peerRollout) after(name string) string {
+func (r peerRollout) nextStepsAfter(name string) string {
 	next := fmt.Sprintf("with the kOps that last updated the cluster, run kops update cluster --name %s --yes, then kops rolling-update cluster --name %[1]s --instance-group %s --yes",
 		r.cluster.Name, name)
-	if rest := slices.DeleteFunc(r.waiting(), func(other string) bool { return other == name }); len(rest) > 0 {
+	if rest := slices.DeleteFunc(r.pendingGroups(), func(other string) bool { return other == name }); len(rest) > 0 {
 		next += "\nwhen its new nodes are Ready, repeat for: " + strings.Join(rest, ", ")
 	}
 	return next

@@ -68,11 +68,11 @@ type manifestDoc struct {
 	} `yaml:"metadata"`
 }
 
-func (d manifestDoc) where() string { return fmt.Sprintf("%s:%d", d.file, d.line) }
+func (d manifestDoc) position() string { return fmt.Sprintf("%s:%d", d.file, d.line) }
 
-// cluster returns the name of the cluster that the document belongs to; empty if it does
+// clusterName returns the name of the cluster that the document belongs to; empty if it does
 // not say.
-func (d manifestDoc) cluster() string {
+func (d manifestDoc) clusterName() string {
 	if d.Kind == "Cluster" {
 		return d.Meta.Name
 	}
@@ -110,7 +110,7 @@ func runReplace(ctx context.Context, s console.Streams, o replaceOptions) error 
 	}
 	parsed, err := p.Check()
 	if err != nil {
-		return inFile(err, st, docs)
+		return relocateError(err, st, docs)
 	}
 	statestore.Warn(s, p.Now, parsed)
 	_, err = p.Apply(ctx, s, o.yes)
@@ -119,14 +119,14 @@ func runReplace(ctx context.Context, s console.Streams, o replaceOptions) error 
 
 // relocateError changes the position in a spec error from the state store, where nothing was written yet, to the
 // manifest file.
-func inFile(err error, st store.Store, docs []manifestDoc) error {
-	var fault *cluster.SpecError
-	if !errors.As(err, &fault) {
+func relocateError(err error, st store.Store, docs []manifestDoc) error {
+	var specErr *cluster.SpecError
+	if !errors.As(err, &specErr) {
 		return err
 	}
 	for _, d := range docs {
-		if store.Where(st, d.key) == fault.File {
-			return &cluster.SpecError{File: d.file, Line: d.line + max(fault.Line, 1) - 1, Msg: fault.Msg}
+		if store.Where(st, d.key) == specErr.File {
+			return &cluster.SpecError{File: d.file, Line: d.line + max(specErr.Line, 1) - 1, Msg: specErr.Msg}
 		}
 	}
 	return err
@@ -156,7 +156,7 @@ func readDocuments(ctx context.Context, s console.Streams, files []string) ([]ma
 				return nil, err
 			}
 			if doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup {
-				fmt.Fprintf(s.Err, "%s: skipping %s %q; the state store's copy is not changed\n", doc.where(), doc.Kind, doc.Meta.Name)
+				fmt.Fprintf(s.Err, "%s: skipping %s %q; the state store's copy is not changed\n", doc.position(), doc.Kind, doc.Meta.Name)
 				continue
 			}
 			docs = append(docs, doc)
@@ -170,21 +170,21 @@ func readDocuments(ctx context.Context, s console.Streams, files []string) ([]ma
 
 func decodeDocument(doc *manifestDoc) error {
 	if err := spec.Decode(doc.data, doc); err != nil {
-		var fault *cluster.SpecError // says which line of the file it is
-		if _, parseErr := cluster.Parse(doc.file, doc.data); errors.As(parseErr, &fault) && (strings.HasPrefix(fault.Msg, "not YAML") || strings.HasPrefix(fault.Msg, "another document")) {
-			return &cluster.SpecError{File: doc.file, Line: doc.line + fault.Line - 1, Msg: fault.Msg}
+		var specErr *cluster.SpecError // says which line of the file it is
+		if _, parseErr := cluster.Parse(doc.file, doc.data); errors.As(parseErr, &specErr) && (strings.HasPrefix(specErr.Msg, "not YAML") || strings.HasPrefix(specErr.Msg, "another document")) {
+			return &cluster.SpecError{File: doc.file, Line: doc.line + specErr.Line - 1, Msg: specErr.Msg}
 		}
-		return console.Usagef("%s: not YAML: %w; check the indentation and quotes near this line", doc.where(), err)
+		return console.Usagef("%s: not YAML: %w; check the indentation and quotes near this line", doc.position(), err)
 	}
 	switch {
 	case doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup && doc.Kind != "" && cluster.IsBystander(doc.APIVersion, doc.Kind):
 		return nil
 	case doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup:
-		return console.Usagef("%s: kind is %q; keep only Cluster and InstanceGroup documents, with --- between them", doc.where(), doc.Kind)
+		return console.Usagef("%s: kind is %q; keep only Cluster and InstanceGroup documents, with --- between them", doc.position(), doc.Kind)
 	case doc.Meta.Name == "":
-		return console.Usagef("%s: %s has no metadata.name; add one", doc.where(), doc.Kind)
+		return console.Usagef("%s: %s has no metadata.name; add one", doc.position(), doc.Kind)
 	case store.CheckKey(doc.Meta.Name) != nil || path.Base(doc.Meta.Name) != doc.Meta.Name:
-		return console.Usagef("%s: metadata.name %q is invalid; use lower-case letters, digits, hyphens and dots", doc.where(), doc.Meta.Name)
+		return console.Usagef("%s: metadata.name %q is invalid; use lower-case letters, digits, hyphens and dots", doc.position(), doc.Meta.Name)
 	}
 	return nil
 }
@@ -193,18 +193,18 @@ func decodeDocument(doc *manifestDoc) error {
 func clusterOf(docs []manifestDoc, flag string) (string, error) {
 	name, from := "", ""
 	for _, d := range docs {
-		c := d.cluster()
+		c := d.clusterName()
 		if c == "" || c == name {
 			continue
 		}
 		if name != "" {
-			return "", console.Usagef("%s: belongs to cluster %q, but %s to %q; replace one cluster at a time", d.where(), c, from, name)
+			return "", console.Usagef("%s: belongs to cluster %q, but %s to %q; replace one cluster at a time", d.position(), c, from, name)
 		}
-		name, from = c, d.where()
+		name, from = c, d.position()
 	}
 	name = cmp.Or(name, flag)
 	if name == "" {
-		return "", console.Usagef("%s: no document names its cluster; pass --name, or add the label kops.k8s.io/cluster", docs[0].where())
+		return "", console.Usagef("%s: no document names its cluster; pass --name, or add the label kops.k8s.io/cluster", docs[0].position())
 	}
 	return name, nil
 }
@@ -221,16 +221,16 @@ func proposeDocuments(st store.Store, name string, was *store.Cluster, left []st
 	for _, d := range docs {
 		old := store.Object{Key: d.key}
 		if first, ok := seen[old.Key]; ok {
-			return p, console.Usagef("%s: %s %q is defined twice, first at %s; keep one", d.where(), d.Kind, d.Meta.Name, first)
+			return p, console.Usagef("%s: %s %q is defined twice, first at %s; keep one", d.position(), d.Kind, d.Meta.Name, first)
 		}
-		seen[old.Key] = d.where()
+		seen[old.Key] = d.position()
 		if d.Kind == "Cluster" {
 			old = there.Spec
 		} else if g, ok := there.Group(d.Meta.Name); ok {
 			old = g
 		}
 		if old.Version == store.Absent && !force {
-			return p, console.Usagef("%s: %s %q is not in the state store; to create it, add --force", d.where(), d.Kind, d.Meta.Name)
+			return p, console.Usagef("%s: %s %q is not in the state store; to create it, add --force", d.position(), d.Kind, d.Meta.Name)
 		}
 		p.Now = p.Now.With(store.Object{Key: old.Key, Data: d.data})
 		if d.Kind == "Cluster" {

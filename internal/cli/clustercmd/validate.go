@@ -57,7 +57,7 @@ nodes can join, run muster audit cluster.
 // validation is the result of validate.
 type validation struct {
 	Cluster     string    `json:"cluster"`
-	Topology    string    `json:"topology"`
+	DNSMode     string    `json:"topology"`
 	KopsVersion string    `json:"kopsVersion,omitempty"`
 	Findings    []finding `json:"findings"`
 }
@@ -86,7 +86,7 @@ func validateCluster(ctx context.Context, s console.Streams, f statestore.Flags,
 		return err
 	}
 	statestore.WarnGossip(s, c, parsed) // unknown fields are findings below
-	v := validation{Cluster: c.Name, Topology: topologyOf(c, parsed), KopsVersion: c.KopsVersion, Findings: []finding{}}
+	v := validation{Cluster: c.Name, DNSMode: dnsModeOf(c, parsed), KopsVersion: c.KopsVersion, Findings: []finding{}}
 	v.add(specFindings(c, parsed)...)
 	v.add(unknownFindings(parsed)...)
 	v.add(etcdFindings(c, parsed)...)
@@ -107,7 +107,7 @@ func validateCluster(ctx context.Context, s console.Streams, f statestore.Flags,
 func (v *validation) add(f ...finding) { v.Findings = append(v.Findings, f...) }
 
 func (v *validation) print(s console.Streams) {
-	fmt.Fprintf(s.Out, "%s   %s   kOps %s\n", v.Cluster, dnsModeName(v.Topology), console.OrNotSet(v.KopsVersion))
+	fmt.Fprintf(s.Out, "%s   %s   kOps %s\n", v.Cluster, dnsModeName(v.DNSMode), console.OrNotSet(v.KopsVersion))
 	for _, f := range v.Findings {
 		mark := "accepted by kOps"
 		if f.Refused {
