@@ -68,7 +68,7 @@ func checkOrigin(text []byte, id string, in *audit.Input) error {
 			if i.ID == id {
 				node = &i
 			}
-			for _, name := range ownNames(i) {
+			for _, name := range hostnamesOf(i) {
 				named[strings.ToLower(name)] = i.ID
 			}
 		}
@@ -99,9 +99,9 @@ func checkOrigin(text []byte, id string, in *audit.Input) error {
 	return nil
 }
 
-// ownNames returns the names, without a domain, by which a machine knows itself: cloud
+// hostnamesOf returns the names, without a domain, by which a machine knows itself: cloud
 // images write them beside a loopback address.
-func ownNames(i cloud.Instance) []string {
+func hostnamesOf(i cloud.Instance) []string {
 	node, _, _ := strings.Cut(i.Name, ".")
 	names := []string{i.ID, node}
 	if i.Addr.Is4() {

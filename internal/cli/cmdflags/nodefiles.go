@@ -22,7 +22,7 @@ var errNoPeers = errors.New("the cluster name or the list of peers is missing")
 // NodeFiles is the input of an audit that can be collected only on nodes.
 type NodeFiles struct {
 	cluster string // the cluster that the gossip records belong to
-	overlay map[string][]netip.Addr
+	mesh    map[string][]netip.Addr
 	hosts   map[string][]byte // texts by instance
 }
 
@@ -33,7 +33,7 @@ func (f Audit) ReadNodeFiles(ctx context.Context, s console.Streams) (n NodeFile
 		if err != nil {
 			return n, console.Usagef("cannot read the file of --gossip: %w", err)
 		}
-		if n.cluster, n.overlay, err = parseInspection(data); err != nil {
+		if n.cluster, n.mesh, err = parseInspection(data); err != nil {
 			return n, console.Usagef("%s is not the output of muster gossip inspect -o json: %w", console.InputName(f.Gossip), err)
 		}
 	}
@@ -61,7 +61,7 @@ func (f Audit) ReadNodeFiles(ctx context.Context, s console.Streams) (n NodeFile
 }
 
 // parseInspection returns the addresses by name in a [gossip.Report], and its cluster.
-func parseInspection(data []byte) (cluster string, overlay map[string][]netip.Addr, err error) {
+func parseInspection(data []byte) (cluster string, mesh map[string][]netip.Addr, err error) {
 	var r gossip.Report
 	if err := json.NewDecoder(bytes.NewReader(data)).Decode(&r); err != nil {
 		return "", nil, err
@@ -69,20 +69,20 @@ func parseInspection(data []byte) (cluster string, overlay map[string][]netip.Ad
 	if r.Cluster == "" || len(r.Asked) == 0 {
 		return "", nil, errNoPeers
 	}
-	overlay = make(map[string][]netip.Addr)
+	mesh = make(map[string][]netip.Addr)
 	for _, rec := range r.Records {
 		if rec.Tombstone || rec.Type != legacy.TypeA && rec.Type != legacy.TypeAAAA {
 			continue // protokube writes addresses only
 		}
-		addrs := overlay[rec.Name]
+		addrs := mesh[rec.Name]
 		for _, text := range rec.Addresses {
 			if a, err := netip.ParseAddr(text); err == nil && !slices.Contains(addrs, a) {
 				addrs = append(addrs, a)
 			}
 		}
-		overlay[rec.Name] = addrs
+		mesh[rec.Name] = addrs
 	}
-	return r.Cluster, overlay, nil
+	return r.Cluster, mesh, nil
 }
 
 // AddTo adds what was read to the input of the cluster that it must be about.
@@ -90,7 +90,7 @@ func (n NodeFiles) AddTo(in *audit.Input) error {
 	if n.cluster != "" && n.cluster != in.Spec.Name {
 		return console.Usagef("--gossip: the file is from cluster %s, not %s", n.cluster, in.Spec.Name)
 	}
-	in.Mesh = n.overlay
+	in.Mesh = n.mesh
 	for _, id := range slices.Sorted(maps.Keys(n.hosts)) {
 		if err := checkOrigin(n.hosts[id], id, in); err != nil {
 			return err

@@ -31,7 +31,7 @@ func seen() audit.Input {
 	}}}}}
 }
 
-func TestWhatAHostsFileSaysOfItsNode(t *testing.T) {
+func TestWhatIsReadFromAHostsFile(t *testing.T) {
 	addrs := []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")}
 	for name, tt := range map[string]struct {
 		file string
@@ -81,7 +81,7 @@ func TestAHostsFileOfAnotherMachineIsRefused(t *testing.T) {
 	}
 }
 
-func TestAHostsFileSaysTheSameHoweverItWasSaved(t *testing.T) {
+func TestAHostsFileReadsTheSameHoweverItWasSaved(t *testing.T) {
 	const block = begin + "10.0.0.1\t" + api + "\n" + end
 	read := func(text string) string {
 		in, file := seen(), filepath.Join(t.TempDir(), "hosts")

@@ -15,9 +15,9 @@ import (
 
 // Plan holds the flags that say how a plan may reach its topology.
 type Plan struct {
-	via, endpoints           string
-	noBridge, createBalancer bool
-	maxAway                  limit.Amount
+	via, endpoints                     string
+	noTemporaryChanges, createBalancer bool
+	maxAway                            limit.Amount
 }
 
 // AddTo gives a command the flags.
@@ -25,7 +25,7 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.via, "via", "kops", "tool that applies the changes: kops, terraform or lab")
 	set.StringVar(&f.endpoints, "endpoints", string(plan.Balancer), "how workers reach the API: load-balancer, or list (the control plane's floating IPs, in each worker's hosts file)")
-	set.BoolVar(&f.noBridge, "no-bridge", false, "make no temporary changes; workers may have to be replaced twice")
+	set.BoolVar(&f.noTemporaryChanges, "no-bridge", false, "make no temporary changes; workers may have to be replaced twice")
 	set.BoolVar(&f.createBalancer, "create-balancer", false, "add a step that creates a load balancer, if the spec has none")
 	AddMaxAway(cmd, &f.maxAway)
 	console.Choices(cmd, "via", string(plan.Kops), string(plan.Terraform), string(plan.Lab))
@@ -36,7 +36,7 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 func (f *Plan) Ask(to cluster.Topology) (plan.Options, error) {
 	a := plan.Options{
 		To: to, Via: plan.Executor(f.via), Endpoints: plan.Endpoints(f.endpoints),
-		NoBridge: f.noBridge, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,
+		NoBridge: f.noTemporaryChanges, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,
 	}
 	switch {
 	case !slices.Contains(plan.Executors(), a.Via):
