@@ -28,8 +28,8 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 	set.BoolVar(&f.noTemporaryChanges, "no-bridge", false, "make no temporary changes; workers may have to be replaced twice")
 	set.BoolVar(&f.createBalancer, "create-balancer", false, "add a step that creates a load balancer, if the spec has none")
 	AddMaxAway(cmd, &f.maxAway)
-	console.Choices(cmd, "via", string(plan.Kops), string(plan.Terraform), string(plan.Lab))
-	console.Choices(cmd, "endpoints", string(plan.Balancer), string(plan.Addresses))
+	console.CompleteFlag(cmd, "via", string(plan.Kops), string(plan.Terraform), string(plan.Lab))
+	console.CompleteFlag(cmd, "endpoints", string(plan.Balancer), string(plan.Addresses))
 }
 
 // Options validates the flags, and returns the planner's options for a migration to a DNS mode.

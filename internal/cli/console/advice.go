@@ -27,9 +27,9 @@ func foldAdvice(text string, width int) (lines []string) {
 	for text != "" {
 		at := commandsInAdvice.FindStringSubmatchIndex(text)
 		if at == nil {
-			return append(lines, fold(text, width)...)
+			return append(lines, wrapText(text, width)...)
 		}
-		lines = append(lines, fold(text[:at[0]+1], width)...)
+		lines = append(lines, wrapText(text[:at[0]+1], width)...)
 		for command := range strings.SplitSeq(text[at[2]:at[3]], " && ") {
 			lines = append(lines, "  "+command)
 		}

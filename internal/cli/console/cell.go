@@ -25,12 +25,12 @@ func Cell(text string) string {
 			return unicode.ReplacementChar
 		}
 		return r
-	}, clip(text, maxCell))
+	}, clipAtWord(text, maxCell))
 }
 
-// clip is [humanize.Clip] between two words, so that half a figure is never shown as a whole one. It cuts only a word that
+// clipAtWord is [humanize.Clip] between two words, so that half a figure is never shown as a whole one. It cuts only a word that
 // is longer than half of the limit.
-func clip(text string, limit int) string {
+func clipAtWord(text string, limit int) string {
 	if len(text) > limit {
 		if space := strings.LastIndexByte(text[:limit+1], ' '); space > limit/2 {
 			return text[:space] + " ..."
@@ -39,12 +39,12 @@ func clip(text string, limit int) string {
 	return humanize.Clip(text, limit)
 }
 
-// cells returns rows whose cells cannot break the layout of a table. last is applied to the last cell of each row.
-func cells(rows [][]string, last func(string) string) [][]string {
+// sanitizeCells returns rows whose cells cannot break the layout of a table. last is applied to the last cell of each row.
+func sanitizeCells(rows [][]string, last func(string) string) [][]string {
 	clean := make([][]string, len(rows))
 	for i, row := range rows {
 		for _, text := range row[:len(row)-1] {
-			clean[i] = append(clean[i], Cell(clip(text, maxPaddedCell)))
+			clean[i] = append(clean[i], Cell(clipAtWord(text, maxPaddedCell)))
 		}
 		clean[i] = append(clean[i], last(row[len(row)-1]))
 	}

@@ -40,7 +40,7 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 }
 
 // CompleteFlag sets the shell completions for a flag's value.
-func Choices(cmd *cobra.Command, flag string, values ...string) {
+func CompleteFlag(cmd *cobra.Command, flag string, values ...string) {
 	// It fails only for a flag that is not there, which a test would see.
 	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // AddFileFlag adds the flag -f for a single file. A second -f is rejected, since it would silently replace the first.
-func AddFile(cmd *cobra.Command, file *string, usage string) {
+func AddFileFlag(cmd *cobra.Command, file *string, usage string) {
 	cmd.Flags().VarP(oneFile{file}, "filename", "f", usage)
 }
 

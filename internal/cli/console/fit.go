@@ -13,41 +13,41 @@ func (s Streams) Fit(text string) string {
 	if columnsOfStream(s.Out) == 0 {
 		return text
 	}
-	return fit(text, s.Width())
+	return fitToWidth(text, s.Width())
 }
 
 var (
 	// spacedCell matches one column with the spaces before it; several spaces separate columns.
 	spacedCell = regexp.MustCompile(` *[^ ]+( [^ ]+)*`)
 	// proseWord is a word, or a figure with its unit.
-	proseWord = regexp.MustCompile(figure + `|\S+`)
+	proseWord = regexp.MustCompile(numberWithUnit + `|\S+`)
 	// shellWord is a proseWord, or what quotes make one word of.
-	shellWord = regexp.MustCompile(`(?:-\S+=)?(?:'[^']*'(?:\\')?)+\S*|"[^"\s]*\$[^"]*"\S*|` + figure + `|\S+`)
+	shellWord = regexp.MustCompile(`(?:-\S+=)?(?:'[^']*'(?:\\')?)+\S*|"[^"\s]*\$[^"]*"\S*|` + numberWithUnit + `|\S+`)
 )
 
-// figure matches a number with its unit, such as "22.4 s" or "1 h 14 min". It is never split over two lines.
-const figure = `\S*\d (?:(?:h|min) \d+ )?(?:ms|s|min|h|days|[KMG]iB)\b\S*`
+// numberWithUnit matches a number with its unit, such as "22.4 s" or "1 h 14 min". It is never split over two lines.
+const numberWithUnit = `\S*\d (?:(?:h|min) \d+ )?(?:ms|s|min|h|days|[KMG]iB)\b\S*`
 
 // lineContinuation ends a line whose command continues on the next. A partial command may do more than the whole, so a
 // copied command must stay in one piece.
-const goesOn = ` \`
+const lineContinuation = ` \`
 
 // commandNames are the binaries whose command lines are printed for the user to copy.
-var programs = []string{"muster", "muster-agent", "muster-peer", "kops", "kubectl", "terraform", "aws", "az", "gcloud", "ssh", "ssh-keygen", "systemctl", "tofu", "docker", "sudo"}
+var commandNames = []string{"muster", "muster-agent", "muster-peer", "kops", "kubectl", "terraform", "aws", "az", "gcloud", "ssh", "ssh-keygen", "systemctl", "tofu", "docker", "sudo"}
 
-func startsCommand(word string) bool { return slices.Contains(programs, word) }
+func startsCommand(word string) bool { return slices.Contains(commandNames, word) }
 
-// fit folds lines between columns, and between words where one column is too long. The rest
+// fitToWidth folds lines between columns, and between words where one column is too long. The rest
 // of a line hangs below the last column that begins in its first third.
-func fit(text string, width int) string {
+func fitToWidth(text string, width int) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
 		bare := strings.TrimSuffix(line, "\n")
-		if utf8.RuneCountInString(bare) <= width || strings.HasSuffix(bare, goesOn) {
+		if utf8.RuneCountInString(bare) <= width || strings.HasSuffix(bare, lineContinuation) {
 			b.WriteString(line)
 			continue
 		}
-		f := folder{width: width, hang: 2}
+		f := lineWrapper{width: width, hang: 2}
 		for _, spaced := range spacedCell.FindAllString(bare, -1) {
 			cell := strings.TrimLeft(spaced, " ")
 			gap := len(spaced) - len(cell)
@@ -59,56 +59,56 @@ func fit(text string, width int) string {
 			case f.at+utf8.RuneCountInString(spaced) > width:
 				f.at = width
 			}
-			f.text(gap, cell)
+			f.writeText(gap, cell)
 		}
 		b.WriteString(f.String() + line[len(bare):])
 	}
 	return b.String()
 }
 
-// fold breaks a text between words into lines of at most width columns; a longer word
+// wrapText breaks a text between words into lines of at most width columns; a longer word
 // has a line of its own.
-func fold(text string, width int) []string {
-	f := folder{width: width}
-	f.text(0, strings.Join(strings.Fields(text), " "))
+func wrapText(text string, width int) []string {
+	f := lineWrapper{width: width}
+	f.writeText(0, strings.Join(strings.Fields(text), " "))
 	return strings.Split(f.String(), "\n")
 }
 
 // fillParagraph is [wrapText] for prose. It fills every line, also in the middle of a command that the text mentions.
-func fill(text string, width int) []string {
-	f := folder{width: width}
+func fillParagraph(text string, width int) []string {
+	f := lineWrapper{width: width}
 	for i, word := range proseWord.FindAllString(strings.Join(strings.Fields(text), " "), -1) {
-		f.put(min(i, 1), word, width, "")
+		f.writeWord(min(i, 1), word, width, "")
 	}
 	return strings.Split(f.String(), "\n")
 }
 
 // lineWrapper breaks one line into several.
-type folder struct {
+type lineWrapper struct {
 	strings.Builder
 	width int
 	hang  int // the column at which further lines begin
 	at    int // columns in use of the last line
 }
 
-// text adds words after a gap. A command among them stays in one line if any has room for it.
-func (f *folder) text(gap int, text string) {
+// writeText adds words after a gap. A command among them stays in one line if any has room for it.
+func (f *lineWrapper) writeText(gap int, text string) {
 	for words := shellWord.FindAllString(text, -1); len(words) > 0; gap = 1 {
 		n := max(1, commandLength(words))
 		whole := strings.Join(words[:n], " ")
 		if n == 1 || min(f.hang, f.at+gap)+utf8.RuneCountInString(whole) <= f.width {
-			f.put(gap, whole, f.width, "")
+			f.writeWord(gap, whole, f.width, "")
 		} else {
-			f.command(gap, words[:n])
+			f.writeCommand(gap, words[:n])
 		}
 		words = words[n:]
 	}
 }
 
-// command adds a command after a gap, and ends each of its lines but the last with a backslash. A flag stays with its value.
-func (f *folder) command(gap int, words []string) {
-	limit := f.width - len(goesOn)
-	f.put(gap, words[0], limit, "")
+// writeCommand adds a command after a gap, and ends each of its lines but the last with a backslash. A flag stays with its value.
+func (f *lineWrapper) writeCommand(gap int, words []string) {
+	limit := f.width - len(lineContinuation)
+	f.writeWord(gap, words[0], limit, "")
 	for words = words[1:]; len(words) > 0; {
 		n := 1
 		if len(words) > 1 && words[0][0] == '-' && words[1][0] != '-' && f.hang+len(words[0])+1+len(words[1]) <= limit {
@@ -117,13 +117,13 @@ func (f *folder) command(gap int, words []string) {
 		if n == len(words) {
 			limit = f.width
 		}
-		f.put(1, strings.Join(words[:n], " "), limit, goesOn)
+		f.writeWord(1, strings.Join(words[:n], " "), limit, lineContinuation)
 		words = words[n:]
 	}
 }
 
 // writeWord adds a word, which is never broken. If it would pass limit, end and a line break are written first.
-func (f *folder) put(gap int, word string, limit int, end string) {
+func (f *lineWrapper) writeWord(gap int, word string, limit int, end string) {
 	length := utf8.RuneCountInString(word)
 	if f.at > 0 && f.at+gap+length > limit {
 		f.WriteString(end + "\n")

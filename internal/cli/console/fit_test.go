@@ -20,7 +20,7 @@ func TestLinesAreFoldedBetweenWords(t *testing.T) {
 		{"a question keeps its line open", "write it? [y/N] ", "write it? [y/N] "},
 		{"a long word gets the room that it needs", "  held  " + strings.Repeat("é", 38) + "\n", "  held\n  " + strings.Repeat("é", 38) + "\n"},
 	} {
-		if got := fit(tt.text, 40); got != tt.want {
+		if got := fitToWidth(tt.text, 40); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}

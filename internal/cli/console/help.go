@@ -32,10 +32,10 @@ var (
 // Help prints a command's help, wrapped to [HelpWidth]. Paragraphs are filled, and examples stay valid shell commands.
 func Help(cmd *cobra.Command, _ []string) {
 	about := paragraph.ReplaceAllStringFunc(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short))+"\n", func(text string) string {
-		return strings.Join(fill(text, HelpWidth), "\n") + "\n"
+		return strings.Join(fillParagraph(text, HelpWidth), "\n") + "\n"
 	})
 	usage := flagLine.ReplaceAllStringFunc(cmd.UsageString(), wrapFlag)
-	fmt.Fprint(cmd.OutOrStdout(), fit(indentedLine.ReplaceAllStringFunc(about, wrapExample)+"\n"+wrapExamples(usage, cmd.Example), HelpWidth))
+	fmt.Fprint(cmd.OutOrStdout(), fitToWidth(indentedLine.ReplaceAllStringFunc(about, wrapExample)+"\n"+wrapExamples(usage, cmd.Example), HelpWidth))
 }
 
 func wrapFlag(line string) string {
@@ -45,7 +45,7 @@ func wrapFlag(line string) string {
 	if len(m[1]) > flagColumn-columnGap {
 		head = m[1] + below
 	}
-	return head + strings.Join(fill(m[2], HelpWidth-flagColumn), below)
+	return head + strings.Join(fillParagraph(m[2], HelpWidth-flagColumn), below)
 }
 
 // wrapExamples wraps the section of a usage text that has the examples.
@@ -67,13 +67,13 @@ func wrapExample(lines string) string {
 	if strings.Contains(command, "  ") || !slices.ContainsFunc(words, startsCommand) || !startsCommand(words[0]) && !strings.Contains(words[0], "=") {
 		return lines
 	}
-	f := folder{width: HelpWidth, hang: len(indent) + 2}
-	f.command(len(indent), words)
+	f := lineWrapper{width: HelpWidth, hang: len(indent) + 2}
+	f.writeCommand(len(indent), words)
 	if comment == "" {
 		return f.String()
 	}
 	prefix := indent + "# "
-	return prefix + strings.Join(fill(strings.TrimLeft(comment, " #"), HelpWidth-len(prefix)), "\n"+prefix) + "\n" + f.String()
+	return prefix + strings.Join(fillParagraph(strings.TrimLeft(comment, " #"), HelpWidth-len(prefix)), "\n"+prefix) + "\n" + f.String()
 }
 
 // Reflow refills the paragraphs of a page that are too wide for the terminal.
@@ -82,9 +82,9 @@ func (s Streams) Reflow(page string) string {
 		return page
 	}
 	return paragraph.ReplaceAllStringFunc(page, func(lines string) string {
-		if fit(lines, s.Width()) == lines {
+		if fitToWidth(lines, s.Width()) == lines {
 			return lines
 		}
-		return strings.Join(fold(lines, s.Width()), "\n") + "\n"
+		return strings.Join(wrapText(lines, s.Width()), "\n") + "\n"
 	})
 }

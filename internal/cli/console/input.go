@@ -20,7 +20,7 @@ const Stdin = "-"
 // ReadFile reads a file, or standard input if the name is [Stdin], until its end or
 // until ctx ends.
 func (s Streams) ReadFile(ctx context.Context, name string) ([]byte, error) {
-	return orInterrupted(ctx, func() ([]byte, error) {
+	return readOrCancel(ctx, func() ([]byte, error) {
 		in := s.In
 		if name != Stdin {
 			f, err := os.Open(name)
@@ -62,7 +62,7 @@ func InputName(file string) string {
 // ReadLine reads up to and with a line feed, one byte at a time: what follows is for
 // another reader.
 func ReadLine(ctx context.Context, in io.Reader) (string, error) {
-	return orInterrupted(ctx, func() (string, error) {
+	return readOrCancel(ctx, func() (string, error) {
 		var line []byte
 		for b := make([]byte, 1); !bytes.HasSuffix(line, []byte("\n")); {
 			n, err := in.Read(b)
@@ -77,7 +77,7 @@ func ReadLine(ctx context.Context, in io.Reader) (string, error) {
 
 // readOrCancel returns the result of read, or the error of ctx if that ends first. A read of a terminal or an idle pipe
 // cannot be canceled, so on an interrupt its goroutine leaks until the process exits.
-func orInterrupted[T any](ctx context.Context, read func() (T, error)) (T, error) {
+func readOrCancel[T any](ctx context.Context, read func() (T, error)) (T, error) {
 	type result struct {
 		value T
 		err   error

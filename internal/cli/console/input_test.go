@@ -39,7 +39,7 @@ func (endless) Read(p []byte) (int, error) { return len(p), nil }
 func TestASecondFileIsNotDroppedSilently(t *testing.T) {
 	var file string
 	cmd := &cobra.Command{}
-	AddFile(cmd, &file, "a `file`")
+	AddFileFlag(cmd, &file, "a `file`")
 	if err := cmd.ParseFlags([]string{"-f", "a.yaml"}); err != nil || file != "a.yaml" {
 		t.Errorf("one file: got %q, %v", file, err)
 	}

@@ -48,14 +48,14 @@ func (o *Output) Failed() (why error, left bool) {
 
 // streamingOutput is the output of a command that runs until it is stopped. A closed pipe is an error, which ends the
 // command.
-type whileRead struct{ *Output }
+type streamingOutput struct{ *Output }
 
-func (w whileRead) Write(p []byte) (int, error) { return w.write(p) }
+func (w streamingOutput) Write(p []byte) (int, error) { return w.write(p) }
 
 // Streaming returns streams for a command that runs for as long as its output is read.
-func (s Streams) WhileRead() Streams {
+func (s Streams) Streaming() Streams {
 	if o, ok := s.Out.(*Output); ok {
-		s.Out = whileRead{o}
+		s.Out = streamingOutput{o}
 	}
 	return s
 }

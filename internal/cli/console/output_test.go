@@ -36,7 +36,7 @@ func TestOutputRemembersWhatCouldNotBeWritten(t *testing.T) {
 			if _, err := fmt.Fprint(s.Out, "text"); !errors.Is(err, tt.write) {
 				t.Errorf("a write returns %v, want %v", err, tt.write)
 			}
-			if _, err := fmt.Fprint(s.WhileRead().Out, "text"); !errors.Is(err, tt.follow) {
+			if _, err := fmt.Fprint(s.Streaming().Out, "text"); !errors.Is(err, tt.follow) {
 				t.Errorf("while somebody reads, a write returns %v, want %v", err, tt.follow)
 			}
 			if why, left := out.Failed(); !errors.Is(why, tt.failed) || left != tt.left {

@@ -20,7 +20,7 @@ const (
 // Table prints as many columns as the header has. On a terminal that is too narrow, the last column is wrapped, and cells
 // for which there is no room are printed below their row, each with its heading.
 func (s Streams) Table(header []string, rows [][]string) {
-	writeTable(s.Out, "", cells(append([][]string{header}, rows...), Cell), columnsOfStream(s.Out))
+	writeTable(s.Out, "", sanitizeCells(append([][]string{header}, rows...), Cell), columnsOfStream(s.Out))
 }
 
 // writeTable prints rows, the header first. A width of 0 is no limit.
@@ -58,7 +58,7 @@ func writeTable(w io.Writer, indent string, rows [][]string, width int) {
 // [Streams.Table].
 func FoldRowsTo(out io.Writer, rows [][]string, width int) {
 	const indent = "  "
-	rows = cells(rows, foldedCell)
+	rows = sanitizeCells(rows, foldedCell)
 	if hasHeader(rows) {
 		writeTable(out, indent, rows, width)
 		return
@@ -110,7 +110,7 @@ func pad(row []string, widths []int) string {
 func writeHanging(w io.Writer, prefix, text string, width int) {
 	hang := utf8.RuneCountInString(prefix)
 	if hang+utf8.RuneCountInString(text) > width {
-		text = strings.Join(fold(text, width-hang), "\n"+strings.Repeat(" ", hang))
+		text = strings.Join(wrapText(text, width-hang), "\n"+strings.Repeat(" ", hang))
 	}
 	fmt.Fprintln(w, strings.TrimRight(prefix+text, " "))
 }

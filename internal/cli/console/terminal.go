@@ -14,8 +14,8 @@ import (
 // Terminal writes to a terminal, and wraps the lines that the terminal would break inside a word. Text that moves the
 // cursor is passed unchanged. It is safe for concurrent use.
 type Terminal struct {
-	file  *os.File
-	waits bool
+	file         *os.File
+	lineBuffered bool
 
 	mu   sync.Mutex // guards rest
 	rest []byte     // a line without its end
@@ -54,7 +54,7 @@ func Verbatim(w io.Writer) io.Writer {
 // when it ends, or by [Output.Flush].
 func (o *Output) Fold() {
 	if f, ok := o.W.(*os.File); ok && columnsOf(f) > 0 {
-		o.folding = &Terminal{file: f, waits: true}
+		o.folding = &Terminal{file: f, lineBuffered: true}
 		o.W = o.folding
 	}
 }
@@ -84,13 +84,13 @@ func (t *Terminal) Write(p []byte) (int, error) {
 	defer t.mu.Unlock()
 	t.rest = append(t.rest, p...)
 	end := len(t.rest)
-	if t.waits {
+	if t.lineBuffered {
 		end = bytes.LastIndexByte(t.rest, '\n') + 1
 	}
 	text := t.rest[:end]
 	t.rest = t.rest[end:]
 	if !bytes.ContainsAny(text, "\r\x1b") {
-		text = []byte(fit(string(text), max(columnsOf(t.file), leastWidth)))
+		text = []byte(fitToWidth(string(text), max(columnsOf(t.file), minPageWidth)))
 	}
 	if _, err := t.file.Write(text); err != nil {
 		return 0, err

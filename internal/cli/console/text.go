@@ -60,15 +60,15 @@ func LooksLikeFile(arg string) bool {
 // PageWidth is how wide a page of text is at most, in columns.
 const PageWidth = 120
 
-// leastWidth is the narrowest page: below it tables make no sense.
-const leastWidth = 40
+// minPageWidth is the narrowest page: below it tables make no sense.
+const minPageWidth = 40
 
 // Width is how wide a page of text is: as the terminal in which it is read, also through
 // a pager, and at most [PageWidth].
 func (s Streams) Width() int {
 	for _, stream := range []any{s.Out, s.Err, s.In} {
 		if columns := columnsOfStream(stream); columns > 0 {
-			return min(max(columns, leastWidth), PageWidth)
+			return min(max(columns, minPageWidth), PageWidth)
 		}
 	}
 	return PageWidth
@@ -95,7 +95,7 @@ func FoldText(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
 		if line = strings.TrimSuffix(line, "\n"); utf8.RuneCountInString(line) > PageWidth && !strings.Contains(line, "  ") {
-			line = strings.Join(fold(line, PageWidth-2), "\n  ")
+			line = strings.Join(wrapText(line, PageWidth-2), "\n  ")
 		}
 		b.WriteString(line + "\n")
 	}

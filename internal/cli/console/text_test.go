@@ -29,7 +29,7 @@ func TestFold(t *testing.T) {
 		{"nothing is one empty line", "", []string{""}},
 	}
 	for _, tt := range tests {
-		if diff := cmp.Diff(tt.want, fold(tt.text, 8)); diff != "" {
+		if diff := cmp.Diff(tt.want, wrapText(tt.text, 8)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", tt.name, diff)
 		}
 	}

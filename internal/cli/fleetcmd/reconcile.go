@@ -82,7 +82,7 @@ wait for approval, for the end of a pause, or for the maintenance window.
 	f.IntVar(&o.index, "index", 0, "migrate only the cluster at this `index` of the wave file, from 0; for the pods of the Job")
 	f.DurationVar(&o.poll, "poll", 5*time.Second, "how often to read the journals")
 	f.StringVarP(&o.output, "output", "o", "text", "text or json; with --via kubernetes, yaml only prints the manifest")
-	console.Choices(cmd, "via", "local", viaKubernetes)
+	console.CompleteFlag(cmd, "via", "local", viaKubernetes)
 	return cmd
 }
 

@@ -61,7 +61,7 @@ func (o *gossipFlags) register(cmd *cobra.Command) {
 	f.StringVar(&o.overlay, "overlay", "", "gossip `protocol`: weave, kops-memberlist or both; for one address, write PROTOCOL=HOST:PORT (default: weave on ports 3998 and 3999, kops-memberlist on 3993 and 4000; without a port, from the spec, else weave)")
 	f.StringVar(&o.cluster, "cluster", "", "`name` of the cluster; records with other names are shown as not accepted (default: from the spec, else $KOPS_CLUSTER_NAME)")
 	f.StringSliceVar(&o.networks, "network", nil, "`CIDR` that contains the cluster's addresses; repeatable (default: from the spec, else all private networks)")
-	console.AddFile(cmd, &o.file, "kOps `manifest` with the cluster's name, networks and gossipConfig, or - for standard input")
+	console.AddFileFlag(cmd, &o.file, "kOps `manifest` with the cluster's name, networks and gossipConfig, or - for standard input")
 	f.StringVar(&o.secretFile, "secret-file", "", "`file` with the gossip secret of the weave mesh, mode 0600 (default: from the spec, else no secret)")
 	f.StringSliceVar(&o.at, "at", nil, "`HOST[:PORT]` of a peer to connect to; repeatable")
 	f.DurationVar(&o.timeout, "timeout", 20*time.Second, "timeout for reading a peer, and for confirming a write")

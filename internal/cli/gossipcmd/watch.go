@@ -73,7 +73,7 @@ func streamEvents(ctx context.Context, s console.Streams, d time.Duration, asJSO
 		limited, cancel = context.WithTimeoutCause(limited, d, errTimeOver)
 		defer cancel()
 	}
-	s = s.WhileRead()
+	s = s.Streaming()
 	enc := json.NewEncoder(s.Out)
 	err := f(limited, func(e gossip.Event) {
 		var err error

@@ -55,11 +55,11 @@ workers.`,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return labUp(cmd.Context(), s, *dir, o) },
 	}
 	f := cmd.Flags()
-	console.AddFile(cmd, &o.file, "kOps `manifest`")
+	console.AddFileFlag(cmd, &o.file, "kOps `manifest`")
 	f.StringVar(&o.topology, "topology", "", "DNS `mode` to start in: gossip or none (default: the manifest's)")
 	f.StringVar(&o.overlay, "overlay", "", overlayUsage+" (default: the spec's gossipConfig, else native)")
-	console.Choices(cmd, "topology", string(cluster.Gossip), string(cluster.None))
-	console.Choices(cmd, "overlay", overlays...)
+	console.CompleteFlag(cmd, "topology", string(cluster.Gossip), string(cluster.None))
+	console.CompleteFlag(cmd, "overlay", overlays...)
 	f.BoolVar(&o.netns, "netns", false, "give each node a network namespace and its own /etc/hosts (Linux, root)")
 	o.api.addTo(f)
 	return cmd

@@ -115,7 +115,7 @@ func parseTarget(text string) (probe.Target, error) {
 // runProbe probes until it is interrupted, which is how it normally ends.
 func runProbe(ctx context.Context, s console.Streams, cfg probe.Config) error {
 	fmt.Fprintf(s.Err, "muster: probing %s to %s\n", console.Count(len(cfg.Targets), "path", "paths"), cfg.ServerName)
-	if err := probe.Run(ctx, cfg, s.WhileRead().Out); err != nil {
+	if err := probe.Run(ctx, cfg, s.Streaming().Out); err != nil {
 		return err
 	}
 	return ctx.Err()

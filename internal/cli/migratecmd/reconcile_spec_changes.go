@@ -68,7 +68,7 @@ have every change.
 	cmd.Flags().StringVar(&run.plan, "plan", "", "plan `file` (default: the plan of the cluster's run)")
 	cmd.Flags().StringArrayVarP(&o.Files, "filename", "f", nil, "your `manifest`, to print a diff of; repeatable")
 	cmd.Flags().StringVarP(&o.Format, "output", "o", cmdflags.AsDefault, "`format`: yaml, hcl (terraform-provider-kops), diff, or auto: diff with -f, else yaml")
-	console.Choices(cmd, "output", cmdflags.AsDefault, cmdflags.AsYAML, cmdflags.AsHCL, cmdflags.AsDiff)
+	console.CompleteFlag(cmd, "output", cmdflags.AsDefault, cmdflags.AsYAML, cmdflags.AsHCL, cmdflags.AsDiff)
 	return cmd
 }
 

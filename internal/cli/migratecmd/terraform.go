@@ -44,7 +44,7 @@ func (f *stepFlags) addTo(cmd *cobra.Command) {
 	flags.StringVar(&f.plan, "plan", "", "`file` from muster plan --via terraform (default: the plan of the cluster's run, from the state store)")
 	flags.StringVar(&f.module, "terraform-module", "", "`address` of the module whose source is --target-dir, such as module.kops (default: it is the root module)")
 	flags.StringVarP(&f.output, "output", "o", "text", "text or json")
-	console.Choices(cmd, "output", "text", "json")
+	console.CompleteFlag(cmd, "output", "text", "json")
 }
 
 // stepInput is what [stepFlags] lead to.

@@ -107,7 +107,7 @@ func (o *planOptions) addTo(cmd *cobra.Command) {
 	f.StringVar(&o.explain, "explain", "", "show the commands, checks and rollback of one `step`, by number or ID")
 	f.StringVar(&o.whyNot, "why-not", "", "check another `order` of steps, and show where a node would lose the API")
 	f.StringVar(&o.diff, "diff", "", "show how the plan differs from the one in `file`")
-	console.Choices(cmd, "to", string(cluster.Hybrid), string(cluster.None), string(cluster.Gossip))
+	console.CompleteFlag(cmd, "to", string(cluster.Hybrid), string(cluster.None), string(cluster.Gossip))
 	o.specChanges.AddTo(cmd)
 	o.means.AddTo(cmd)
 }
