@@ -72,7 +72,7 @@ func auditFleet(ctx context.Context, s console.Streams, cfg inventory.Config, ou
 	case "html":
 		_, err = fmt.Fprint(s.Out, web.Snapshot(rows, time.Now()))
 	default:
-		auditTable(s, rows)
+		printAuditTable(s, rows)
 	}
 	if err != nil {
 		return err

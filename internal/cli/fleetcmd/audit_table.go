@@ -18,7 +18,7 @@ import (
 
 // printAuditTable prints the clusters of each store by status, then the totals and the next commands, which stay on the
 // screen.
-func auditTable(s console.Streams, rows []inventory.Row) {
+func printAuditTable(s console.Streams, rows []inventory.Row) {
 	byStanding := map[inventory.Standing][]inventory.Row{}
 	for _, r := range rows {
 		byStanding[r.Standing] = append(byStanding[r.Standing], r)
@@ -41,8 +41,8 @@ func auditTable(s console.Streams, rows []inventory.Row) {
 	}
 	fmt.Fprintln(s.Out, strings.Join(counts, ", "))
 	var next []string
-	if trouble := slices.Concat(byStanding[inventory.Stuck], byStanding[inventory.Unknown]); len(trouble) > 0 {
-		next = append(next, "muster audit cluster "+argsOf(trouble[0]))
+	if blocked := slices.Concat(byStanding[inventory.Stuck], byStanding[inventory.Unknown]); len(blocked) > 0 {
+		next = append(next, "muster audit cluster "+argsOf(blocked[0]))
 	}
 	if going := byStanding[inventory.CanGo]; len(going) > 0 {
 		quickest := slices.MinFunc(going, func(a, b inventory.Row) int { return cmp.Compare(a.Cost.Minutes, b.Cost.Minutes) })

@@ -64,7 +64,7 @@ exits with code 3. If it leaves out all clusters, it exits with code 4.
 	return cmd
 }
 
-func (o *planOptions) check() error {
+func (o *planOptions) validate() error {
 	switch b, ext := o.waves.Budget, filepath.Ext(o.output); {
 	case b.Clusters < 1:
 		return console.Usagef("--max-clusters %d; want 1 or more", b.Clusters)
@@ -84,7 +84,7 @@ func (o *planOptions) check() error {
 }
 
 func (o *planOptions) run(ctx context.Context, s console.Streams, patterns []string) error {
-	if err := o.check(); err != nil {
+	if err := o.validate(); err != nil {
 		return err
 	}
 	if o.output != "text" && o.output != "yaml" {
@@ -92,7 +92,7 @@ func (o *planOptions) run(ctx context.Context, s console.Streams, patterns []str
 			return err
 		}
 	}
-	found, err := o.candidates(ctx, s, patterns)
+	found, err := o.findCandidates(ctx, s, patterns)
 	if err != nil {
 		return err
 	}

@@ -42,12 +42,12 @@ func (c *candidates) add(m wave.Member) {
 	}
 }
 
-func seal(p plan.Plan, facts []plan.Fact) plan.File {
+func newPlanFile(p plan.Plan, facts []plan.Fact) plan.File {
 	p.Program = daemon.Version()
 	return plan.Seal(p, facts)
 }
 
-func (o *planOptions) candidates(ctx context.Context, s console.Streams, patterns []string) (found candidates, err error) {
+func (o *planOptions) findCandidates(ctx context.Context, s console.Streams, patterns []string) (found candidates, err error) {
 	if len(o.labs) == 0 {
 		return o.planStored(ctx, s, patterns)
 	}
@@ -69,7 +69,9 @@ func (o *planOptions) planStored(ctx context.Context, s console.Streams, pattern
 	type place struct{ store, name string }
 	plans := make(map[place]plan.File)
 	cfg.Ask = o.ask
-	cfg.Planned = func(r inventory.Row, p plan.Plan, facts []plan.Fact) { plans[place{r.Store, r.Name}] = seal(p, facts) }
+	cfg.Planned = func(r inventory.Row, p plan.Plan, facts []plan.Fact) {
+		plans[place{r.Store, r.Name}] = newPlanFile(p, facts)
+	}
 	rows, err := inventory.Take(ctx, cfg)
 	if err != nil {
 		return found, err
@@ -130,6 +132,6 @@ func planLab(ctx context.Context, s console.Streams, dir string, ask plan.Option
 		return m, err
 	}
 	m.Name, m.State = lab.Cluster, "file://"+labctl.StoreDir(m.Lab)
-	m.Plan = seal(found, plan.ManifestFacts(m.Name, manifest.Data, kops.AssumedRelease.String()))
+	m.Plan = newPlanFile(found, plan.ManifestFacts(m.Name, manifest.Data, kops.AssumedRelease.String()))
 	return m, os.MkdirAll(labctl.StoreDir(m.Lab), 0o755)
 }

@@ -50,7 +50,7 @@ wait for approval, for the end of a pause, or for the maintenance window.
 ` + console.ExitCodes,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := o.check(cmd); err != nil {
+			if err := o.validate(cmd); err != nil {
 				return err
 			}
 			o.file.reconcileArgs = o.repeatedArgs(cmd.Flags())
@@ -68,7 +68,7 @@ wait for approval, for the end of a pause, or for the maintenance window.
 			case o.via == viaKubernetes:
 				return o.runJob(cmd.Context(), s, f)
 			}
-			return o.runHere(cmd.Context(), s, f)
+			return o.runLocally(cmd.Context(), s, f)
 		},
 	}
 	o.file.addTo(cmd)
@@ -88,25 +88,25 @@ wait for approval, for the end of a pause, or for the maintenance window.
 
 const minPoll = 100 * time.Millisecond
 
-func (o *reconcileOptions) check(cmd *cobra.Command) error {
+func (o *reconcileOptions) validate(cmd *cobra.Command) error {
 	amends := o.retry || len(o.skip) > 0
 	switch {
 	case o.via != "local" && o.via != viaKubernetes:
 		return console.Usagef("--via %q; want local or kubernetes", o.via)
 	case o.poll < minPoll:
 		return console.Usagef("--poll %v; want %v or more", o.poll, minPoll)
-	case o.via != viaKubernetes && (o.output == "yaml" || o.job.given()):
+	case o.via != viaKubernetes && (o.output == "yaml" || o.job.anySet()):
 		return console.Usagef("-o yaml, --image and the other flags of a Job need --via kubernetes")
 	case o.output == "yaml" && (o.yes || amends):
 		return console.Usagef("-o yaml only prints the manifest; leave out --yes, --retry and --skip")
 	case cmd.Flags().Changed("index") && (!o.yes || amends || o.via == viaKubernetes):
 		return console.Usagef("--index needs --yes, and cannot be combined with --retry, --skip or --via")
 	}
-	return cmp.Or(console.CheckOutput(o.output, "text", "json", "yaml"), o.each.check())
+	return cmp.Or(console.CheckOutput(o.output, "text", "json", "yaml"), o.each.validate())
 }
 
 // remainingClusters returns the clusters that a run may still migrate.
-func (o *reconcileOptions) left(f fleet.Fleet, at fleet.Status) (left []wave.Member) {
+func (o *reconcileOptions) remainingClusters(f fleet.Fleet, at fleet.Status) (left []wave.Member) {
 	for i, m := range f.Members() {
 		if p := at.Clusters[i].Phase; (!p.Ended() || p == wave.Failed && o.retry) && !slices.Contains(o.skip, m.Name) {
 			left = append(left, m)
@@ -115,14 +115,14 @@ func (o *reconcileOptions) left(f fleet.Fleet, at fleet.Status) (left []wave.Mem
 	return left
 }
 
-func (o *reconcileOptions) runHere(ctx context.Context, s console.Streams, f fleet.Fleet) error {
+func (o *reconcileOptions) runLocally(ctx context.Context, s console.Streams, f fleet.Fleet) error {
 	at, err := f.Status(ctx)
 	if err != nil {
 		return err
 	}
-	missing := o.each.missing(ctx, f.Stores, o.left(f, at))
+	missing := o.each.missingPrerequisites(ctx, f.Stores, o.remainingClusters(f, at))
 	if !o.yes {
-		return o.preview(s, f, at, missing)
+		return o.printDryRun(s, f, at, missing)
 	}
 	if len(missing) > 0 {
 		return console.UsageError{Err: missing[0]}
@@ -147,7 +147,7 @@ func (o *reconcileOptions) runIndex(ctx context.Context, s console.Streams, f fl
 		if err != nil {
 			return err
 		}
-		if missing := o.each.missing(ctx, f.Stores, o.left(f, at)); len(missing) > 0 {
+		if missing := o.each.missingPrerequisites(ctx, f.Stores, o.remainingClusters(f, at)); len(missing) > 0 {
 			return console.UsageError{Err: missing[0]}
 		}
 	}
@@ -161,14 +161,14 @@ func (o *reconcileOptions) runIndex(ctx context.Context, s console.Streams, f fl
 }
 
 func (o *reconcileOptions) config(s console.Streams) fleet.Config {
-	news := newTicker(s)
+	progress := newProgressLogger(s)
 	return fleet.Config{
-		Wait: o.each.wait, Poll: o.poll, Progress: news,
-		Cross: func(ctx context.Context, m wave.Member) error { return o.each.cross(ctx, m, news) },
+		Wait: o.each.wait, Poll: o.poll, Progress: progress,
+		Cross: func(ctx context.Context, m wave.Member) error { return o.each.migrateCluster(ctx, m, progress) },
 	}
 }
 
-func (o *reconcileOptions) preview(s console.Streams, f fleet.Fleet, at fleet.Status, missing []error) error {
+func (o *reconcileOptions) printDryRun(s console.Streams, f fleet.Fleet, at fleet.Status, missing []error) error {
 	if err := printStatus(s, o.output, f, at); err != nil {
 		return err
 	}
@@ -207,13 +207,15 @@ func (o *reconcileOptions) reportEnd(ctx context.Context, s console.Streams, f f
 }
 
 // progressLogger prints progress messages, one timestamped line each. It is safe for concurrent use.
-type ticker struct{ log *log.Logger }
+type progressLogger struct{ log *log.Logger }
 
-func newTicker(s console.Streams) ticker { return ticker{log.New(s.Err, "", log.Ltime)} }
+func newProgressLogger(s console.Streams) progressLogger {
+	return progressLogger{log.New(s.Err, "", log.Ltime)}
+}
 
-func (t ticker) Note(text string) { t.log.Print(console.Cell(text)) }
+func (t progressLogger) Note(text string) { t.log.Print(console.Cell(text)) }
 
-func (t ticker) Changed(c fleet.Standing) {
+func (t progressLogger) Changed(c fleet.Standing) {
 	line := c.Name + " " + c.String()
 	if c.Phase == wave.Holding {
 		line += "; approve with: muster fleet approve"

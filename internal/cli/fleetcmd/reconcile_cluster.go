@@ -56,7 +56,7 @@ func (o *clusterFlags) addTo(cmd *cobra.Command) {
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "show the full output of each cluster's run")
 }
 
-func (o *clusterFlags) check() (err error) {
+func (o *clusterFlags) validate() (err error) {
 	o.passed.VisitAll(func(f *pflag.Flag) {
 		if d, noDuration := o.passed.GetDuration(f.Name); f.Changed && noDuration == nil && d <= 0 {
 			err = console.Usagef("--%s %v; want a duration such as 90s or 15m", f.Name, d)
@@ -84,11 +84,13 @@ func (o *clusterFlags) passedArgs() (args []string) {
 	return args
 }
 
-// context returns a cluster's context. It is never the kubeconfig's current one, which leads to one cluster at most.
-func (o *clusterFlags) context(cluster string) string { return cmp.Or(o.contexts[cluster], cluster) }
+// kubeContext returns a cluster's context. It is never the kubeconfig's current one, which leads to one cluster at most.
+func (o *clusterFlags) kubeContext(cluster string) string {
+	return cmp.Or(o.contexts[cluster], cluster)
+}
 
 // missingPrerequisites returns the setup errors that would otherwise fail the clusters one after another.
-func (o *clusterFlags) missing(ctx context.Context, stores map[string]store.Store, members []wave.Member) (all []error) {
+func (o *clusterFlags) missingPrerequisites(ctx context.Context, stores map[string]store.Store, members []wave.Member) (all []error) {
 	if len(members) == 0 {
 		return nil
 	}
@@ -110,23 +112,23 @@ func (o *clusterFlags) missing(ctx context.Context, stores map[string]store.Stor
 	}
 	reached := make(map[string]string) // clusters by server
 	for _, m := range members {
-		server := contexts.Servers[o.context(m.Name)]
+		server := contexts.Servers[o.kubeContext(m.Name)]
 		if server == "" {
-			all = append(all, fmt.Errorf("the kubeconfig has no context %q; run kops export kubeconfig --name %[2]s, or pass --context %[2]s=CONTEXT", o.context(m.Name), m.Name))
+			all = append(all, fmt.Errorf("the kubeconfig has no context %q; run kops export kubeconfig --name %[2]s, or pass --context %[2]s=CONTEXT", o.kubeContext(m.Name), m.Name))
 		} else if other := reached[server]; other != "" {
 			all = append(all, fmt.Errorf("the contexts of %s and %s point to the same API server; each cluster needs its own context", other, m.Name))
 		}
 		reached[server] = m.Name
 	}
-	found := slices.DeleteFunc(slices.Clone(members), func(m wave.Member) bool { return contexts.Servers[o.context(m.Name)] == "" })
+	found := slices.DeleteFunc(slices.Clone(members), func(m wave.Member) bool { return contexts.Servers[o.kubeContext(m.Name)] == "" })
 	return append(all, o.checkContexts(ctx, stores, found)...)
 }
 
 // reconcileArgs returns the command line that migrates a cluster with the plan on standard input.
-func (o *clusterFlags) args(m wave.Member) []string {
+func (o *clusterFlags) reconcileArgs(m wave.Member) []string {
 	args := []string{"reconcile", "lab", "--dir=" + m.Lab}
 	if m.Lab == "" {
-		args = []string{"reconcile", "cluster", "--name=" + m.Name, "--state=" + m.State, "--kubeconfig=" + o.kubeconfig, "--context=" + o.context(m.Name)}
+		args = []string{"reconcile", "cluster", "--name=" + m.Name, "--state=" + m.State, "--kubeconfig=" + o.kubeconfig, "--context=" + o.kubeContext(m.Name)}
 		args = append(args, o.passedArgs()...)
 	}
 	args = append(args, "--plan="+console.Stdin, "--yes", fmt.Sprint("--wait=", o.wait))
@@ -134,37 +136,37 @@ func (o *clusterFlags) args(m wave.Member) []string {
 }
 
 // cleanupTimeout is how long a cluster's run may clean up after an interrupt.
-const tidyTime = 8 * time.Minute
+const cleanupTimeout = 8 * time.Minute
 
 // nonFailureExitCodes are the exit codes of muster reconcile that do not mean that its cluster failed; -1 is a signal.
-var unfailed = map[int]error{3: fleet.ErrWaits, 5: fleet.ErrLocked, 130: fleet.ErrKilled, -1: fleet.ErrKilled}
+var nonFailureExitCodes = map[int]error{3: fleet.ErrWaits, 5: fleet.ErrLocked, 130: fleet.ErrKilled, -1: fleet.ErrKilled}
 
 // migrateCluster runs muster reconcile for one cluster in a child process.
-func (o *clusterFlags) cross(ctx context.Context, m wave.Member, news ticker) error {
+func (o *clusterFlags) migrateCluster(ctx context.Context, m wave.Member, progress progressLogger) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	sealed, err := m.Plan.JSON()
+	planJSON, err := m.Plan.JSON()
 	if err != nil {
 		return err
 	}
 	var complaint string
-	said := &lineWriter{each: func(line string) {
+	printed := &lineWriter{each: func(line string) {
 		if text, ok := strings.CutPrefix(line, "muster: "); ok {
 			complaint = text
 		}
 		if o.verbose || strings.HasPrefix(line, console.WarningPrefix) {
-			news.Note(m.Name + " | " + line)
+			progress.Note(m.Name + " | " + line)
 		}
 	}}
-	cmd := exec.Command(self, o.args(m)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(sealed), said, said
+	cmd := exec.Command(self, o.reconcileArgs(m)...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(planJSON), printed, printed
 	cmd.Env = append(os.Environ(), "KOPS_CLUSTER_NAME="+m.Name, "KOPS_STATE_STORE="+m.State)
 	if o.kubeconfig != "" {
 		cmd.Env = append(cmd.Env, "KUBECONFIG="+o.kubeconfig) // for kops and gates
 	}
-	err = subprocess.Run(ctx, cmd, tidyTime)
+	err = subprocess.Run(ctx, cmd, cleanupTimeout)
 	if exit := new(exec.ExitError); errors.As(err, &exit) {
 		return exitError(exit.ExitCode(), cmp.Or(complaint, "muster reconcile: "+exit.Error()))
 	}
@@ -176,7 +178,7 @@ func exitError(code int, message string) error {
 	if code == 1 && strings.Contains(message, lock.ErrLost.Error()) { // it has no exit code of its own
 		return fmt.Errorf("%w: %s", fleet.ErrKilled, message)
 	}
-	return cmp.Or(unfailed[code], errors.New(message))
+	return cmp.Or(nonFailureExitCodes[code], errors.New(message))
 }
 
 // lineWriter calls each with every complete line.

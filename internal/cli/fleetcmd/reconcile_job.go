@@ -38,12 +38,12 @@ func (o *jobFlags) addTo(cmd *cobra.Command) {
 	cmd.Flags().AddFlagSet(&o.set)
 }
 
-func (o *jobFlags) given() (given bool) {
+func (o *jobFlags) anySet() (given bool) {
 	o.set.VisitAll(func(f *pflag.Flag) { given = given || f.Changed })
 	return given
 }
 
-func (o *jobFlags) check() error {
+func (o *jobFlags) validate() error {
 	if o.Image == "" {
 		return console.Usagef("--via kubernetes needs --image; build one with make fleet-image")
 	}
@@ -56,7 +56,7 @@ func (o *jobFlags) check() error {
 }
 
 func (o *reconcileOptions) manifest(s console.Streams, f wave.File) (job.Manifest, error) {
-	if err := o.job.check(); err != nil {
+	if err := o.job.validate(); err != nil {
 		return job.Manifest{}, err
 	}
 	cfg := o.job.Config
@@ -111,7 +111,7 @@ func (o *reconcileOptions) jobClient(s console.Streams, f wave.File) (*job.Clien
 		return nil, err
 	}
 	for _, member := range f.Members() {
-		if contexts.Servers[o.each.context(member.Name)] == contexts.Servers[o.job.context] {
+		if contexts.Servers[o.each.kubeContext(member.Name)] == contexts.Servers[o.job.context] {
 			return nil, console.Refusef("the Job would run on %s and drain its own nodes; choose a --job-context outside the fleet", member.Name)
 		}
 	}
@@ -129,7 +129,7 @@ func (o *reconcileOptions) runJob(ctx context.Context, s console.Streams, f flee
 		return err
 	}
 	if !o.yes {
-		return o.preview(s, f, at, nil)
+		return o.printDryRun(s, f, at, nil)
 	}
 	is, err := client.State(ctx)
 	if err != nil {
@@ -141,38 +141,38 @@ func (o *reconcileOptions) runJob(ctx context.Context, s console.Streams, f flee
 	if err := f.Amend(ctx, at, o.skip, o.retry); err != nil {
 		return err
 	}
-	news := newTicker(s)
+	progress := newProgressLogger(s)
 	switch {
 	case is.Active:
-		news.Note(client.String() + " is already running, with the flags that it was created with")
-	case len(o.left(f, at)) == 0:
+		progress.Note(client.String() + " is already running, with the flags that it was created with")
+	case len(o.remainingClusters(f, at)) == 0:
 		return o.reportEnd(ctx, s, f, nil)
 	default:
 		if err := client.Submit(ctx); err != nil {
 			return err
 		}
-		news.Note("created " + client.String() + "; it keeps running after this command exits")
+		progress.Note("created " + client.String() + "; it keeps running after this command exits")
 	}
 	if !o.each.wait {
-		news.Note("next: " + o.file.command("status"))
+		progress.Note("next: " + o.file.command("status"))
 		return printStatus(s, o.output, f, at)
 	}
-	if is, err = o.followJob(ctx, client, f.Follow(news), news); err != nil {
+	if is, err = o.followJob(ctx, client, f.Follow(progress), progress); err != nil {
 		return err
 	}
 	return o.reportEnd(ctx, s, f, fmt.Errorf("%s ended before the fleet did (%s); see the logs of its pods", client, cmp.Or(is.Failure, "deleted")))
 }
 
 // jobIdleTimeout is how long a Job may be unreadable, or have no running pod, before followJob gives up.
-const jobPatience = 15 * time.Minute
+const jobIdleTimeout = 15 * time.Minute
 
 // followJob prints the progress in the journals until the Job has ended.
-func (o *reconcileOptions) followJob(ctx context.Context, client *job.Client, journals *fleet.Follower, news ticker) (job.State, error) {
-	for ran := time.Now(); time.Since(ran) < jobPatience; {
+func (o *reconcileOptions) followJob(ctx context.Context, client *job.Client, journals *fleet.Follower, progress progressLogger) (job.State, error) {
+	for ran := time.Now(); time.Since(ran) < jobIdleTimeout; {
 		is, err := client.State(ctx)
 		switch err = cmp.Or(err, journals.Look(ctx)); {
 		case err != nil && ctx.Err() == nil:
-			news.Note("retrying: " + err.Error())
+			progress.Note("retrying: " + err.Error())
 		case !is.Active:
 			return is, err
 		case is.Ready > 0:
@@ -184,5 +184,5 @@ func (o *reconcileOptions) followJob(ctx context.Context, client *job.Client, jo
 			return is, ctx.Err()
 		}
 	}
-	return job.State{}, fmt.Errorf("no pod of %s has been running for %s; inspect the Job with kubectl describe", client, humanize.Duration(jobPatience))
+	return job.State{}, fmt.Errorf("no pod of %s has been running for %s; inspect the Job with kubectl describe", client, humanize.Duration(jobIdleTimeout))
 }

@@ -43,7 +43,7 @@ func (o *clusterFlags) checkContexts(ctx context.Context, stores map[string]stor
 func (o *clusterFlags) checkContext(ctx context.Context, st store.Store, m wave.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout+statestore.CloudTimeout)
 	defer cancel()
-	config := kube.Config{Kubeconfig: o.kubeconfig, Context: o.context(m.Name)}
+	config := kube.Config{Kubeconfig: o.kubeconfig, Context: o.kubeContext(m.Name)}
 	c := preflight.Cluster{Name: m.Name, Export: (&statestore.Flags{Name: m.Name, State: m.State}).ExportCommand(o.kubeconfig)}
 	client, err := kube.Open(config)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
-// onceOnly are the flags that a printed command does not repeat, or has anyway.
-var onceOnly = []string{"plan", "yes", "retry", "skip", "index", "output"}
+// unrepeatedFlags are the flags that a printed command does not repeat, or has anyway.
+var unrepeatedFlags = []string{"plan", "yes", "retry", "skip", "index", "output"}
 
 // repeatedArgs returns the flags that were given, each after a space, for the command that continues the fleet: clusters that
 // have not begun remember none. A value that may hold a secret is left for the operator to fill in.
@@ -22,7 +22,7 @@ func (o *reconcileOptions) repeatedArgs(flags *pflag.FlagSet) string {
 	flags.Visit(func(f *pflag.Flag) {
 		values := []string{f.Value.String()}
 		switch list, isList := f.Value.(pflag.SliceValue); {
-		case slices.Contains(onceOnly, f.Name):
+		case slices.Contains(unrepeatedFlags, f.Name):
 			return
 		case isList:
 			values = list.GetSlice()

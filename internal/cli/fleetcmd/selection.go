@@ -24,12 +24,12 @@ const maxParallel = 64
 
 // selection has the flags that select clusters and control how they are observed.
 type selection struct {
-	states                     []string
-	labels, clouds, topologies []string
-	parallel                   int
-	noProbes                   bool
-	noCloud                    bool // a flag only of the commands that can do without
-	accept                     string
+	states                   []string
+	labels, clouds, dnsModes []string
+	parallel                 int
+	noProbes                 bool
+	noCloud                  bool // a flag only of the commands that can do without
+	accept                   string
 }
 
 func (o *selection) addTo(cmd *cobra.Command) {
@@ -37,7 +37,7 @@ func (o *selection) addTo(cmd *cobra.Command) {
 	f.StringArrayVar(&o.states, "state", nil, "`URL` of a state store; may be repeated (default: $KOPS_STATE_STORE)")
 	f.StringSliceVarP(&o.labels, "selector", "l", nil, "only clusters with all these `labels` or cloud labels: KEY=VALUE, KEY!=VALUE, KEY, !KEY")
 	f.StringSliceVar(&o.clouds, "cloud", nil, "only clusters on one of these `clouds`")
-	f.StringSliceVar(&o.topologies, "topology", nil, "only clusters in one of these DNS `modes`: gossip, hybrid, none, public, private")
+	f.StringSliceVar(&o.dnsModes, "topology", nil, "only clusters in one of these DNS `modes`: gossip, hybrid, none, public, private")
 	f.IntVar(&o.parallel, "parallel", inventory.DefaultParallel, "how many clusters to read at a time")
 	f.BoolVar(&o.noProbes, "no-probes", false, "do not resolve the clusters' DNS names or connect to their servers")
 	f.StringVar(&o.accept, "accept", "", "`file` of accepted findings, as for muster audit cluster")
@@ -49,11 +49,11 @@ func (o *selection) addNoCloud(cmd *cobra.Command) {
 
 // open checks the flags and opens the stores. patterns select by name.
 func (o *selection) open(ctx context.Context, s console.Streams, patterns []string) (cfg inventory.Config, err error) {
-	cfg = inventory.Config{Parallel: o.parallel, Probes: !o.noProbes, Progress: countRead(s.Err)}
+	cfg = inventory.Config{Parallel: o.parallel, Probes: !o.noProbes, Progress: newReadProgress(s.Err)}
 	if o.parallel < 1 || o.parallel > maxParallel {
 		return cfg, console.Usagef("--parallel %d; want 1 to %d", o.parallel, maxParallel)
 	}
-	if cfg.Select, err = inventory.ParseSelector(patterns, o.labels, o.clouds, o.topologies); err != nil {
+	if cfg.Select, err = inventory.ParseSelector(patterns, o.labels, o.clouds, o.dnsModes); err != nil {
 		return cfg, console.UsageError{Err: err}
 	}
 	if o.accept != "" {
@@ -66,18 +66,18 @@ func (o *selection) open(ctx context.Context, s console.Streams, patterns []stri
 		}
 	}
 	if !o.noCloud {
-		cfg.Look = lookQuietly
+		cfg.Look = observeQuietly
 	}
 	urls := o.states
 	if len(urls) == 0 {
 		urls = []string{os.Getenv("KOPS_STATE_STORE")}
 	}
-	cfg.Stores, err = openEach(ctx, s, urls)
+	cfg.Stores, err = openStores(ctx, s, urls)
 	return cfg, err
 }
 
 // openStores opens state stores, without duplicates.
-func openEach(ctx context.Context, s console.Streams, urls []string) (all []store.Store, err error) {
+func openStores(ctx context.Context, s console.Streams, urls []string) (all []store.Store, err error) {
 	for _, url := range urls {
 		st, err := (&statestore.Flags{State: url}).Open(ctx, s)
 		if err != nil {
@@ -92,7 +92,7 @@ func openEach(ctx context.Context, s console.Streams, urls []string) (all []stor
 }
 
 // observeQuietly observes a cluster's cloud as single-cluster commands do, but prints no progress.
-func lookQuietly(ctx context.Context, c *observe.Cluster) error {
+func observeQuietly(ctx context.Context, c *observe.Cluster) error {
 	err := statestore.Look(ctx, console.Streams{}, c, statestore.CloudTimeout)
 	if c.Blind != "" {
 		return errors.New(c.Blind)
@@ -102,7 +102,7 @@ func lookQuietly(ctx context.Context, c *observe.Cluster) error {
 
 // newReadProgress returns a progress callback. On a terminal it redraws one line and finally erases it; otherwise it
 // logs every hundredth cluster.
-func countRead(w io.Writer) func(done, all int) {
+func newReadProgress(w io.Writer) func(done, all int) {
 	terminal, w := console.IsTerminal(w), console.Redrawing(w)
 	return func(done, all int) {
 		line := fmt.Sprintf("muster: read %d of %d clusters", done, all)

@@ -20,7 +20,7 @@ func requestNow(why string) reconcile.Request {
 }
 
 // newControlCommand returns a command that controls the fleet of a wave file. Its arguments, if any, are clusters.
-func steerCommand(s console.Streams, use, short string, steer func(context.Context, fleet.Fleet, []string) (string, error)) *cobra.Command {
+func newControlCommand(s console.Streams, use, short string, steer func(context.Context, fleet.Fleet, []string) (string, error)) *cobra.Command {
 	var file waveFile
 	cmd := &cobra.Command{
 		Use:   use,
@@ -31,11 +31,11 @@ func steerCommand(s console.Streams, use, short string, steer func(context.Conte
 			if err != nil {
 				return err
 			}
-			said, err := steer(cmd.Context(), f, names)
+			printed, err := steer(cmd.Context(), f, names)
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(s.Out, said)
+			_, err = fmt.Fprintln(s.Out, printed)
 			return err
 		},
 	}
@@ -43,11 +43,11 @@ func steerCommand(s console.Streams, use, short string, steer func(context.Conte
 	return cmd
 }
 
-const goesOn = "if muster fleet reconcile is still running, it continues; otherwise run it again"
+const continueHint = "if muster fleet reconcile is still running, it continues; otherwise run it again"
 
 func newPause(s console.Streams) *cobra.Command {
 	var why string
-	cmd := steerCommand(s, "pause --plan FILE", "Pause a fleet: clusters finish their current action, and no others start",
+	cmd := newControlCommand(s, "pause --plan FILE", "Pause a fleet: clusters finish their current action, and no others start",
 		func(ctx context.Context, f fleet.Fleet, _ []string) (string, error) {
 			return "paused: clusters in progress finish their current action, and no others start", f.Pause(ctx, requestNow(why))
 		})
@@ -56,15 +56,15 @@ func newPause(s console.Streams) *cobra.Command {
 }
 
 func newResume(s console.Streams) *cobra.Command {
-	return steerCommand(s, "resume --plan FILE", "End the pause of a fleet",
+	return newControlCommand(s, "resume --plan FILE", "End the pause of a fleet",
 		func(ctx context.Context, f fleet.Fleet, _ []string) (string, error) {
-			return "resumed; " + goesOn, f.Resume(ctx)
+			return "resumed; " + continueHint, f.Resume(ctx)
 		})
 }
 
 func newApprove(s console.Streams) *cobra.Command {
 	var o approveOptions
-	cmd := steerCommand(s, "approve --plan FILE [NAME...]", "Approve the steps that clusters are waiting for, or all steps of a wave",
+	cmd := newControlCommand(s, "approve --plan FILE [NAME...]", "Approve the steps that clusters are waiting for, or all steps of a wave",
 		func(ctx context.Context, f fleet.Fleet, names []string) (string, error) {
 			return o.run(ctx, s, f, names)
 		})
@@ -108,7 +108,7 @@ func (o *approveOptions) run(ctx context.Context, s console.Streams, f fleet.Fle
 	case changed == 0 && err == nil:
 		return "", console.Usagef("no selected cluster waits for approval; see muster fleet status, or approve ahead of time with --wave N")
 	default:
-		return goesOn, err
+		return continueHint, err
 	}
 }
 

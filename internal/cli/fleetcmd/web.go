@@ -97,7 +97,7 @@ func (o *webOptions) config(ctx context.Context, s console.Streams, patterns []s
 	switch {
 	case len(o.labs) == 0 || len(o.states) > 0:
 		cfg.Inventory, err = o.open(ctx, s, patterns)
-	case len(patterns)+len(o.labels)+len(o.clouds)+len(o.topologies) > 0:
+	case len(patterns)+len(o.labels)+len(o.clouds)+len(o.dnsModes) > 0:
 		err = console.Usagef("name patterns and selectors do not apply to labs; pass --dir for each lab, or add --state")
 	}
 	return cfg, err
