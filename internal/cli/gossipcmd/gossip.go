@@ -25,7 +25,7 @@ import (
 
 // gossipFlags are what all gossip commands share.
 type gossipFlags struct {
-	overlay    string
+	protocol   string
 	cluster    string
 	networks   []string
 	file       string
@@ -56,9 +56,9 @@ Gossip is deprecated: kOps ` + kops.Deadline().Refused.String() + ` does not sup
 	return cmd
 }
 
-func (o *gossipFlags) register(cmd *cobra.Command) {
+func (o *gossipFlags) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.overlay, "overlay", "", "gossip `protocol`: weave, kops-memberlist or both; for one address, write PROTOCOL=HOST:PORT (default: weave on ports 3998 and 3999, kops-memberlist on 3993 and 4000; without a port, from the spec, else weave)")
+	f.StringVar(&o.protocol, "overlay", "", "gossip `protocol`: weave, kops-memberlist or both; for one address, write PROTOCOL=HOST:PORT (default: weave on ports 3998 and 3999, kops-memberlist on 3993 and 4000; without a port, from the spec, else weave)")
 	f.StringVar(&o.cluster, "cluster", "", "`name` of the cluster; records with other names are shown as not accepted (default: from the spec, else $KOPS_CLUSTER_NAME)")
 	f.StringSliceVar(&o.networks, "network", nil, "`CIDR` that contains the cluster's addresses; repeatable (default: from the spec, else all private networks)")
 	console.AddFileFlag(cmd, &o.file, "kOps `manifest` with the cluster's name, networks and gossipConfig, or - for standard input")
@@ -84,7 +84,7 @@ type session struct {
 
 // newSession reads the flags and the spec, and resolves names or, with --via kubernetes, finds pods. It contacts no
 // peer.
-func (o *gossipFlags) session(ctx context.Context, s console.Streams, at []string) (session, error) {
+func (o *gossipFlags) newSession(ctx context.Context, s console.Streams, at []string) (session, error) {
 	sc := session{timeout: o.timeout, json: o.output == "json"}
 	if o.output != "" && o.output != "json" {
 		return sc, console.Usagef("-o %q; want json", o.output)
@@ -92,14 +92,14 @@ func (o *gossipFlags) session(ctx context.Context, s console.Streams, at []strin
 	if o.timeout <= 0 || o.timeout > time.Hour {
 		return sc, console.Usagef("--timeout %v; want more than 0 and at most 1h", o.timeout)
 	}
-	spec, err := o.spec(ctx, s)
+	spec, err := o.readSpec(ctx, s)
 	if err != nil {
 		return sc, err
 	}
-	if sc.expect, err = o.expect(spec); err != nil {
+	if sc.expect, err = o.expectations(spec); err != nil {
 		return sc, err
 	}
-	secret, err := o.secret(spec)
+	secret, err := o.readSecret(spec)
 	if err != nil {
 		return sc, err
 	}
@@ -119,7 +119,7 @@ func (o *gossipFlags) session(ctx context.Context, s console.Streams, at []strin
 // findPeers returns the peers to connect to, by mesh, and those whose mesh is unknown.
 func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []string, spec *cluster.Cluster, secret []byte) (sides []gossip.Side, unknown []gossip.Target, err error) {
 	var dial visit.Dialer
-	if dial, at, err = o.gateway(ctx, s, at); err != nil {
+	if dial, at, err = o.dialerAndPeers(ctx, s, at); err != nil {
 		return nil, nil, err
 	}
 	if len(at) == 0 {
@@ -127,41 +127,41 @@ func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []str
 	}
 	found := make(map[gossip.Overlay][]netip.AddrPort)
 	for _, text := range at {
-		if err := o.locate(ctx, text, spec, found); err != nil {
+		if err := o.resolvePeer(ctx, text, spec, found); err != nil {
 			return nil, nil, err
 		}
 	}
 	either := gossip.EitherReader{}
-	for _, overlay := range []gossip.Overlay{gossip.Weave, gossip.Memberlist} {
-		side := gossip.NewSide(overlay, found[overlay], secret, dial)
+	for _, mesh := range []gossip.Overlay{gossip.Weave, gossip.Memberlist} {
+		side := gossip.NewSide(mesh, found[mesh], secret, dial)
 		if len(side.At) > 0 {
 			sides = append(sides, side)
 		}
-		if overlay == gossip.Weave {
+		if mesh == gossip.Weave {
 			either.Weave = side.Reader
 		} else {
 			either.Memberlist = side.Reader
 		}
 	}
-	for _, a := range found[anyOverlay] {
+	for _, a := range found[anyMesh] {
 		unknown = append(unknown, gossip.Target{Addr: a, Reader: either})
 	}
 	return sides, unknown, nil
 }
 
 // anyMesh stands for whichever mesh answers.
-const anyOverlay gossip.Overlay = ""
+const anyMesh gossip.Overlay = ""
 
 // newPersistentSession is newSession for commands that stay connected, and so must know each peer's mesh in advance.
-func (o *gossipFlags) lastingSession(ctx context.Context, s console.Streams, at []string) (session, error) {
-	sc, err := o.session(ctx, s, at)
+func (o *gossipFlags) newPersistentSession(ctx context.Context, s console.Streams, at []string) (session, error) {
+	sc, err := o.newSession(ctx, s, at)
 	if err == nil && len(sc.unknown) > 0 {
 		err = console.Usagef("%s: port %d is not one of kOps's gossip ports; choose the protocol, as in weave=%s, or with --overlay", sc.unknown[0].Addr, sc.unknown[0].Addr.Port(), sc.unknown[0].Addr)
 	}
 	return sc, err
 }
 
-func (o *gossipFlags) spec(ctx context.Context, s console.Streams) (*cluster.Cluster, error) {
+func (o *gossipFlags) readSpec(ctx context.Context, s console.Streams) (*cluster.Cluster, error) {
 	if o.file == "" {
 		return nil, nil
 	}
@@ -169,7 +169,7 @@ func (o *gossipFlags) spec(ctx context.Context, s console.Streams) (*cluster.Clu
 	return m.Spec, err
 }
 
-func (o *gossipFlags) expect(spec *cluster.Cluster) (gossip.Expect, error) {
+func (o *gossipFlags) expectations(spec *cluster.Cluster) (gossip.Expect, error) {
 	var e gossip.Expect
 	name := strings.TrimSuffix(o.cluster, ".")
 	switch {
@@ -209,7 +209,7 @@ func (o *gossipFlags) expect(spec *cluster.Cluster) (gossip.Expect, error) {
 const maxSecret = 4096
 
 // readSecret returns the password of the weave mesh; kops-memberlist has none.
-func (o *gossipFlags) secret(spec *cluster.Cluster) ([]byte, error) {
+func (o *gossipFlags) readSecret(spec *cluster.Cluster) ([]byte, error) {
 	if o.secretFile != "" {
 		data, err := secretfile.Read(o.secretFile, maxSecret)
 		if err != nil {
@@ -226,7 +226,7 @@ func (o *gossipFlags) secret(spec *cluster.Cluster) ([]byte, error) {
 	return nil, nil
 }
 
-func printSilent(s console.Streams, failed []gossip.Failure) {
+func printUnreachablePeers(s console.Streams, failed []gossip.Failure) {
 	for _, f := range failed {
 		fmt.Fprintf(s.Err, "continuing without %s: %v\n", f.Addr, f.Err)
 	}

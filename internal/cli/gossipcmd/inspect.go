@@ -45,14 +45,14 @@ other results and exits with code 1.
   muster gossip inspect 172.20.0.4 -f cluster.yaml --fail-on-findings --ignore no-password,not-encrypted`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runInspect(cmd.Context(), s, o, args) },
 	}
-	o.register(cmd)
+	o.addTo(cmd)
 	cmd.Flags().BoolVar(&o.fail, "fail-on-findings", false, "exit 3 if there is a finding of severity high or medium")
 	cmd.Flags().StringSliceVar(&o.ignore, "ignore", nil, "finding `code` that --fail-on-findings ignores; repeatable")
 	return cmd
 }
 
 func runInspect(ctx context.Context, s console.Streams, o inspectOptions, args []string) error {
-	sc, err := o.session(ctx, s, args)
+	sc, err := o.newSession(ctx, s, args)
 	if err != nil {
 		return err
 	}
@@ -106,8 +106,8 @@ func (o inspectOptions) failOnFindings(r gossip.Report) error {
 }
 
 func printInspection(s console.Streams, r gossip.Report) {
-	overlays := lists.Strings(r.Overlays)
-	fmt.Fprintf(s.Out, "%s\n%s   %s   %s, %s   %s\n", r.Verdict, r.Cluster, strings.Join(overlays, " and "),
+	meshes := lists.Strings(r.Overlays)
+	fmt.Fprintf(s.Out, "%s\n%s   %s   %s, %s   %s\n", r.Verdict, r.Cluster, strings.Join(meshes, " and "),
 		humanize.Count(len(r.Records), "record"), humanize.Count(len(r.Peers), "peer"), countFindings(r))
 	if r.NetworksAssumed {
 		fmt.Fprintln(s.Out, "Assuming that the cluster uses private networks (RFC 1918, 100.64.0.0/10, fc00::/7). To override that, pass --network.")
@@ -115,7 +115,7 @@ func printInspection(s console.Streams, r gossip.Report) {
 	var records, peers, findings [][]string
 	now := time.Now()
 	for _, rec := range r.Records {
-		records = append(records, []string{recordName(rec, r), rec.Type, recordValue(rec), age(rec.Written, now), strconv.FormatUint(rec.Version, 10), acceptance(rec)})
+		records = append(records, []string{recordName(rec, r), rec.Type, recordValue(rec), describeAge(rec.Written, now), strconv.FormatUint(rec.Version, 10), describeAcceptance(rec)})
 	}
 	for _, p := range r.Peers {
 		peers = append(peers, []string{p.Label(), p.Address, string(p.State), strings.Join(p.ConnectedTo, " ")})
@@ -163,8 +163,8 @@ func recordValue(rec gossip.Record) string {
 	return "empty"
 }
 
-// acceptance says whether Muster would write a record to a hosts file, with the reason if there is one.
-func acceptance(rec gossip.Record) string {
+// describeAcceptance says whether Muster would write a record to a hosts file, with the reason if there is one.
+func describeAcceptance(rec gossip.Record) string {
 	answer := "no"
 	if rec.Accepted {
 		answer = "yes"
@@ -175,8 +175,8 @@ func acceptance(rec gossip.Record) string {
 	return answer
 }
 
-// age returns how long ago a record was written. Versions count whole seconds.
-func age(at *time.Time, now time.Time) string {
+// describeAge returns how long ago a record was written. Versions count whole seconds.
+func describeAge(at *time.Time, now time.Time) string {
 	if at == nil {
 		return "?"
 	}

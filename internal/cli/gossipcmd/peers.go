@@ -15,42 +15,42 @@ import (
 )
 
 // resolvePeer resolves a peer, and adds its address to found for each mesh that runs there.
-func (o *gossipFlags) locate(ctx context.Context, text string, spec *cluster.Cluster, found map[gossip.Overlay][]netip.AddrPort) error {
+func (o *gossipFlags) resolvePeer(ctx context.Context, text string, spec *cluster.Cluster, found map[gossip.Overlay][]netip.AddrPort) error {
 	which, peer, named := strings.Cut(text, "=")
 	if !named {
-		which, peer = o.overlay, text
+		which, peer = o.protocol, text
 	}
 	host, port, err := splitPeer(peer)
 	if err != nil {
 		return err
 	}
-	overlays, err := overlaysAt(which, peer, port, spec)
+	meshes, err := meshesAt(which, peer, port, spec)
 	if err != nil {
 		return err
 	}
-	addr, err := lookUp(ctx, text, host)
+	addr, err := resolveHost(ctx, text, host)
 	if err != nil {
 		return err
 	}
-	for _, overlay := range overlays {
+	for _, mesh := range meshes {
 		at := port
 		if at == 0 {
-			at = overlay.Port()
+			at = mesh.Port()
 			for _, g := range gossip.Configured(spec) {
-				if g.Overlay == overlay && g.Config.Listen.Port() != 0 {
+				if g.Overlay == mesh && g.Config.Listen.Port() != 0 {
 					at = g.Config.Listen.Port()
 				}
 			}
 		}
-		if a := netip.AddrPortFrom(addr, at); !slices.Contains(found[overlay], a) {
-			found[overlay] = append(found[overlay], a)
+		if a := netip.AddrPortFrom(addr, at); !slices.Contains(found[mesh], a) {
+			found[mesh] = append(found[mesh], a)
 		}
 	}
 	return nil
 }
 
 // meshesAt returns the meshes that a peer's address stands for.
-func overlaysAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossip.Overlay, error) {
+func meshesAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossip.Overlay, error) {
 	byPort := gossip.OverlayOfPort(port)
 	both := []gossip.Overlay{gossip.Weave, gossip.Memberlist}
 	switch which {
@@ -77,7 +77,7 @@ func overlaysAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossi
 				return []gossip.Overlay{g.Overlay}, nil
 			}
 		}
-		return []gossip.Overlay{anyOverlay}, nil
+		return []gossip.Overlay{anyMesh}, nil
 	case spec != nil:
 		var all []gossip.Overlay
 		for _, g := range gossip.Configured(spec) {
@@ -111,7 +111,7 @@ func splitPeer(text string) (host string, port uint16, err error) {
 }
 
 // resolveHost returns a host's address, preferring IPv4, on which kOps's gossip listens.
-func lookUp(ctx context.Context, text, host string) (netip.Addr, error) {
+func resolveHost(ctx context.Context, text, host string) (netip.Addr, error) {
 	if a, err := netip.ParseAddr(host); err == nil {
 		return a.Unmap(), nil
 	}
@@ -126,7 +126,7 @@ func lookUp(ctx context.Context, text, host string) (netip.Addr, error) {
 }
 
 // dialerAndPeers returns the dialer through the API server, nil for direct connections, and the peers to query.
-func (o *gossipFlags) gateway(ctx context.Context, s console.Streams, at []string) (visit.Dialer, []string, error) {
+func (o *gossipFlags) dialerAndPeers(ctx context.Context, s console.Streams, at []string) (visit.Dialer, []string, error) {
 	switch {
 	case o.via == "" && (o.kubeconfig != "" || o.context != ""):
 		return nil, nil, console.Usagef("--kubeconfig and --context are for --via kubernetes")

@@ -20,7 +20,7 @@ type publishOptions struct {
 	yes       bool
 	checkPort uint16
 	noCheck   string
-	hold      bool
+	republish bool
 	duration  time.Duration
 	force     bool // withdraw only
 }
@@ -56,12 +56,12 @@ The name keeps an address throughout:
   muster gossip publish api.internal.atlas.k8s.local 172.20.9.9 --at 172.20.0.4 -f cluster.yaml --hold --yes`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runPublish(cmd.Context(), s, o, args) },
 	}
-	o.register(cmd)
+	o.addTo(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&o.yes, "yes", false, "write the change")
 	f.Uint16Var(&o.checkPort, "check-port", 0, "`port` on which to check the addresses (default: 443, or 3988 for kops-controller)")
 	f.StringVar(&o.noCheck, "no-check", "", "do not check the addresses; the `reason` is printed with the result")
-	f.BoolVar(&o.hold, "hold", false, "keep running, and publish the record again whenever another writer replaces it")
+	f.BoolVar(&o.republish, "hold", false, "keep running, and publish the record again whenever another writer replaces it")
 	f.DurationVar(&o.duration, "for", 0, "how long --hold keeps running (default: until interrupted)")
 	return cmd
 }
@@ -89,7 +89,7 @@ restart dns-controller instead:
 		Example: `  muster gossip withdraw api.internal.atlas.k8s.local --at 172.20.0.4 -f cluster.yaml --force --yes`,
 		RunE:    func(cmd *cobra.Command, args []string) error { return runWithdraw(cmd.Context(), s, o, args) },
 	}
-	o.register(cmd)
+	o.addTo(cmd)
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "write the change")
 	cmd.Flags().BoolVar(&o.force, "force", false, "withdraw even though a node that boots then finds no address for the name")
 	return cmd
@@ -104,7 +104,7 @@ type publishResult struct {
 	Arrivals []gossip.Arrival `json:"arrivals"`
 }
 
-func (o publishOptions) publication(cmd string, args []string) (gossip.Publication, error) {
+func (o publishOptions) parsePublication(cmd string, args []string) (gossip.Publication, error) {
 	var p gossip.Publication
 	if len(args) == 0 {
 		return p, console.Usagef("no name; see muster gossip %s --help", cmd)
@@ -117,18 +117,18 @@ func (o publishOptions) publication(cmd string, args []string) (gossip.Publicati
 		}
 		p.Addrs = append(p.Addrs, a.Unmap())
 	}
-	if o.duration < 0 || o.duration > 0 && !o.hold {
+	if o.duration < 0 || o.duration > 0 && !o.republish {
 		return p, console.Usagef("--for %v; want more than 0, together with --hold", o.duration)
 	}
 	return p, nil
 }
 
 func runPublish(ctx context.Context, s console.Streams, o publishOptions, args []string) error {
-	p, err := o.publication("publish", args)
+	p, err := o.parsePublication("publish", args)
 	if err != nil {
 		return err
 	}
-	sc, err := o.lastingSession(ctx, s, nil)
+	sc, err := o.newPersistentSession(ctx, s, nil)
 	if err != nil {
 		return err
 	}
@@ -146,15 +146,15 @@ func runPublish(ctx context.Context, s console.Streams, o publishOptions, args [
 			return unsafeToRefusal(err)
 		}
 	}
-	result, views, err := sc.changes(ctx, s, p)
+	result, views, err := sc.computeChanges(ctx, s, p)
 	if err != nil {
 		return err
 	}
 	result.NoCheck = o.noCheck
 	if !o.yes {
-		return sc.preview(s, o, result, views)
+		return sc.printDryRun(s, o, result, views)
 	}
-	if err := sc.write(ctx, s, o, result); err != nil || !o.hold {
+	if err := sc.write(ctx, s, o, result); err != nil || !o.republish {
 		return err
 	}
 	fmt.Fprintln(s.Err, "maintaining the record; Ctrl-C stops the command and leaves the record in place")
@@ -164,21 +164,21 @@ func runPublish(ctx context.Context, s console.Streams, o publishOptions, args [
 }
 
 func runWithdraw(ctx context.Context, s console.Streams, o publishOptions, args []string) error {
-	p, err := o.publication("withdraw", args)
+	p, err := o.parsePublication("withdraw", args)
 	if err != nil {
 		return err
 	}
 	if len(p.Addrs) > 0 {
 		return console.Usagef("withdraw takes no addresses; to change them, use muster gossip publish")
 	}
-	sc, err := o.lastingSession(ctx, s, nil)
+	sc, err := o.newPersistentSession(ctx, s, nil)
 	if err != nil {
 		return err
 	}
 	if err := sc.expect.CheckName(p.Name); err != nil {
 		return unsafeToRefusal(err)
 	}
-	result, views, err := sc.changes(ctx, s, p)
+	result, views, err := sc.computeChanges(ctx, s, p)
 	if err != nil {
 		return err
 	}
@@ -188,19 +188,19 @@ func runWithdraw(ctx context.Context, s console.Streams, o publishOptions, args 
 		}
 	}
 	if !o.yes {
-		return sc.preview(s, o, result, views)
+		return sc.printDryRun(s, o, result, views)
 	}
 	return sc.write(ctx, s, o, result)
 }
 
 // computeChanges returns what a publication would write, given the current records in the meshes.
-func (sc session) changes(ctx context.Context, s console.Streams, p gossip.Publication) (publishResult, []gossip.View, error) {
+func (sc session) computeChanges(ctx context.Context, s console.Streams, p gossip.Publication) (publishResult, []gossip.View, error) {
 	r := publishResult{Changes: []gossip.Change{}, Arrivals: []gossip.Arrival{}}
 	views, silent, err := gossip.Look(ctx, sc.sides, sc.timeout)
 	if err != nil {
 		return r, nil, err
 	}
-	printSilent(s, silent)
+	printUnreachablePeers(s, silent)
 	for _, side := range sc.sides {
 		changes, kept, err := p.Changes(side.Overlay, gossip.Newest(views, side.Overlay), time.Now())
 		if err != nil {
@@ -214,7 +214,7 @@ func (sc session) changes(ctx context.Context, s console.Streams, p gossip.Publi
 	return r, views, nil
 }
 
-func (sc session) preview(s console.Streams, o publishOptions, r publishResult, views []gossip.View) error {
+func (sc session) printDryRun(s console.Streams, o publishOptions, r publishResult, views []gossip.View) error {
 	if sc.json {
 		if err := console.WriteJSON(s.Out, r); err != nil {
 			return err
@@ -259,14 +259,14 @@ func (sc session) write(ctx context.Context, s console.Streams, o publishOptions
 	} else {
 		printChanges(s.Out, "wrote", r)
 		for _, a := range r.Arrivals {
-			fmt.Fprintf(s.Out, "%s: confirmed by %s (%s), of %s known%s\n", a.Overlay, humanize.Count(len(a.Have), "peer"), strings.Join(a.Have, " "), humanize.Thousands(a.Known), silent(a))
+			fmt.Fprintf(s.Out, "%s: confirmed by %s (%s), of %s known%s\n", a.Overlay, humanize.Count(len(a.Have), "peer"), strings.Join(a.Have, " "), humanize.Thousands(a.Known), describeUnreachable(a))
 		}
 	}
 	printDeprecation(s, o.gossipFlags)
 	return err
 }
 
-func silent(a gossip.Arrival) string {
+func describeUnreachable(a gossip.Arrival) string {
 	if len(a.Silent) == 0 {
 		return ""
 	}

@@ -38,13 +38,13 @@ Stop it with Ctrl-C (exit 130), or set a duration with --for (exit 0).
   muster gossip watch 172.20.0.4 -f cluster.yaml --for 10m -o json`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runWatch(cmd.Context(), s, o, args) },
 	}
-	o.register(cmd)
+	o.addTo(cmd)
 	cmd.Flags().DurationVar(&o.duration, "for", 0, "how long to watch (default: until interrupted)")
 	return cmd
 }
 
 func runWatch(ctx context.Context, s console.Streams, o watchOptions, args []string) error {
-	sc, err := o.lastingSession(ctx, s, args)
+	sc, err := o.newPersistentSession(ctx, s, args)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func runWatch(ctx context.Context, s console.Streams, o watchOptions, args []str
 	if err != nil {
 		return err
 	}
-	printSilent(s, silent)
+	printUnreachablePeers(s, silent)
 	printDeprecation(s, o.gossipFlags)
 	return streamEvents(ctx, s, o.duration, sc.json, func(ctx context.Context, emit func(gossip.Event)) error {
 		return gossip.Watch(ctx, sc.sides, sc.timeout, emit)
@@ -70,7 +70,7 @@ func streamEvents(ctx context.Context, s console.Streams, d time.Duration, asJSO
 	defer stop(nil)
 	if d > 0 {
 		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeoutCause(limited, d, errTimeOver)
+		limited, cancel = context.WithTimeoutCause(limited, d, errDurationElapsed)
 		defer cancel()
 	}
 	s = s.Streaming()
@@ -89,11 +89,11 @@ func streamEvents(ctx context.Context, s console.Streams, d time.Duration, asJSO
 	if err != nil {
 		return err
 	}
-	if cause := context.Cause(limited); !errors.Is(cause, errTimeOver) {
+	if cause := context.Cause(limited); !errors.Is(cause, errDurationElapsed) {
 		return cause
 	}
 	return nil
 }
 
-// errTimeOver is the cause with which a limited duration ends.
-var errTimeOver = errors.New("--for has elapsed")
+// errDurationElapsed is the cause with which a limited duration ends.
+var errDurationElapsed = errors.New("--for has elapsed")
