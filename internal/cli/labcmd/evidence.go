@@ -14,15 +14,15 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
 )
 
-// printEvidence prints the report of a rehearsal. The rules, the verdict and the next command come last, so that they stay on
+// printRehearsal prints the report of a rehearsal. The rules, the verdict and the next command come last, so that they stay on
 // the screen.
-func printEvidence(s console.Streams, r evidence.Rehearsal, of subject) {
+func printRehearsal(s console.Streams, r evidence.Rehearsal, of rehearsalTarget) {
 	if r.Refused != "" {
 		fmt.Fprint(s.Out, s.Fit(fmt.Sprintf("REFUSED  %s: %s\n", r.Cluster, r.Refused)))
 		return
 	}
 	if r.Inconclusive != "" && len(r.Rules) == 0 { // nothing was measured
-		fmt.Fprint(s.Out, s.Fit(inconclusive(r)))
+		fmt.Fprint(s.Out, s.Fit(describeInconclusive(r)))
 		return
 	}
 	printSteps(s, r.Steps)
@@ -67,7 +67,7 @@ func printSteps(s console.Streams, steps []evidence.Step) {
 func printWorkers(s console.Streams, workers []evidence.Worker) {
 	var rows [][]string
 	for _, w := range workers {
-		name, gossip := w.Name, gossipLeft(w)
+		name, gossip := w.Name, describeFinalGossip(w)
 		for _, f := range w.Paths {
 			gap := "none"
 			if f.Longest > 0 {
@@ -80,8 +80,8 @@ func printWorkers(s console.Streams, workers []evidence.Worker) {
 	printTable(s, []string{"WORKER", "PATH TO API", "PROBES", "FAILED", "LONGEST GAP", "GOSSIP"}, rows)
 }
 
-// gossipLeft describes a worker's gossip at the end; -o json lists the processes and ports.
-func gossipLeft(w evidence.Worker) string {
+// describeFinalGossip describes a worker's gossip at the end; -o json lists the processes and ports.
+func describeFinalGossip(w evidence.Worker) string {
 	switch {
 	case w.GossipAfter.Any():
 		return "running"
@@ -138,10 +138,10 @@ func writeContext(w io.Writer, r evidence.Rehearsal) {
 
 func writeVerdict(w io.Writer, r evidence.Rehearsal) {
 	if r.Inconclusive != "" {
-		fmt.Fprint(w, inconclusive(r))
+		fmt.Fprint(w, describeInconclusive(r))
 		return
 	}
-	fmt.Fprintf(w, "\n%s  %s, simulated in %s.\n", strings.ToUpper(string(r.Verdict)), migration(r), humanize.Duration(r.Took))
+	fmt.Fprintf(w, "\n%s  %s, simulated in %s.\n", strings.ToUpper(string(r.Verdict)), describeMigration(r), humanize.Duration(r.Took))
 	fmt.Fprintf(w, "%d of %s lost the API. %s, %s failed.\n",
 		r.Lost, humanize.Count(r.Workers, "worker"), humanize.Count(r.Probes.Sent, "probe"), humanize.Thousands(r.Probes.Failed))
 	if r.Verdict != journal.Pass || r.Probes.Failed == 0 {
@@ -154,13 +154,13 @@ func writeVerdict(w io.Writer, r evidence.Rehearsal) {
 	fmt.Fprintf(w, "A probe can fail when %s. Each time, an immediate retry or another path reached the API.\n", cause)
 }
 
-// inconclusive returns the verdict of a rehearsal that could not be evaluated.
-func inconclusive(r evidence.Rehearsal) string {
+// describeInconclusive returns the verdict of a rehearsal that could not be evaluated.
+func describeInconclusive(r evidence.Rehearsal) string {
 	return fmt.Sprintf("\nINCONCLUSIVE  %s, %s.\nIn the last attempt, %s.\nThis is neither a pass nor a failure of the cluster.\n",
-		migration(r), humanize.Count(len(r.Discarded)+1, "attempt"), r.Inconclusive)
+		describeMigration(r), humanize.Count(len(r.Discarded)+1, "attempt"), r.Inconclusive)
 }
 
-// migration names what was rehearsed: "atlas.k8s.local: gossip -> None".
-func migration(r evidence.Rehearsal) string {
+// describeMigration names what was rehearsed: "atlas.k8s.local: gossip -> None".
+func describeMigration(r evidence.Rehearsal) string {
 	return fmt.Sprintf("%s: %s -> %s", r.Cluster, cluster.Topology(r.From).Display(), cluster.Topology(r.To).Display())
 }

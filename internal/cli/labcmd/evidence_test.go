@@ -26,7 +26,7 @@ func passed() evidence.Rehearsal {
 
 func printed(r evidence.Rehearsal) string {
 	var out strings.Builder
-	printEvidence(console.Streams{Out: &out}, r, subject{onPass: "muster audit cluster atlas.k8s.local"})
+	printRehearsal(console.Streams{Out: &out}, r, rehearsalTarget{onPass: "muster audit cluster atlas.k8s.local"})
 	return out.String()
 }
 

@@ -36,8 +36,8 @@ func NewLab(s console.Streams) *cobra.Command {
 
 type labUpOptions struct {
 	file     string
-	topology string
-	overlay  string
+	dnsMode  string
+	protocol string
 	netns    bool
 	api      apiServerOptions
 }
@@ -56,10 +56,10 @@ workers.`,
 	}
 	f := cmd.Flags()
 	console.AddFileFlag(cmd, &o.file, "kOps `manifest`")
-	f.StringVar(&o.topology, "topology", "", "DNS `mode` to start in: gossip or none (default: the manifest's)")
-	f.StringVar(&o.overlay, "overlay", "", overlayUsage+" (default: the spec's gossipConfig, else native)")
+	f.StringVar(&o.dnsMode, "topology", "", "DNS `mode` to start in: gossip or none (default: the manifest's)")
+	f.StringVar(&o.protocol, "overlay", "", protocolUsage+" (default: the spec's gossipConfig, else native)")
 	console.CompleteFlag(cmd, "topology", string(cluster.Gossip), string(cluster.None))
-	console.CompleteFlag(cmd, "overlay", overlays...)
+	console.CompleteFlag(cmd, "overlay", gossipProtocols...)
 	f.BoolVar(&o.netns, "netns", false, "give each node a network namespace and its own /etc/hosts (Linux, root)")
 	o.api.addTo(f)
 	return cmd
@@ -69,18 +69,18 @@ workers.`,
 // shorter.
 const upTimeout = 5 * time.Minute
 
-func (o labUpOptions) check() error {
+func (o labUpOptions) validate() error {
 	switch o.file {
 	case "":
 		return console.Usagef("no manifest; give one with -f (try examples/atlas.k8s.local.yaml)")
 	case console.Stdin:
 		return console.Usagef("-f -: a lab cannot read its manifest from standard input; write it to a file")
 	}
-	if o.topology != "" && o.topology != string(cluster.Gossip) && o.topology != string(cluster.None) {
-		return console.Usagef("--topology %q; want gossip or none", o.topology)
+	if o.dnsMode != "" && o.dnsMode != string(cluster.Gossip) && o.dnsMode != string(cluster.None) {
+		return console.Usagef("--topology %q; want gossip or none", o.dnsMode)
 	}
-	if o.overlay != "" {
-		if _, err := lab.ParseOverlay(o.overlay); err != nil {
+	if o.protocol != "" {
+		if _, err := lab.ParseOverlay(o.protocol); err != nil {
 			return console.Usagef("--overlay %w", err)
 		}
 	}
@@ -88,7 +88,7 @@ func (o labUpOptions) check() error {
 }
 
 func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) error {
-	if err := o.check(); err != nil {
+	if err := o.validate(); err != nil {
 		return err
 	}
 	m, err := s.ReadManifest(ctx, o.file)
@@ -98,10 +98,10 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 	if err := lab.CheckSpec(m.Spec); err != nil {
 		return err
 	}
-	if o.overlay != "" && startOf(m.Spec, o.topology) == cluster.None {
-		return console.Usagef("--overlay %s: a lab that starts in the DNS mode None does not use gossip; add --topology gossip", o.overlay)
+	if o.protocol != "" && initialDNSMode(m.Spec, o.dnsMode) == cluster.None {
+		return console.Usagef("--overlay %s: a lab that starts in the DNS mode None does not use gossip; add --topology gossip", o.protocol)
 	}
-	kubernetes, err := o.api.find()
+	kubernetes, err := o.api.findBinaries()
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 	if ctx.Err() != nil {
 		return ctx.Err() // a lab may be running, and its directory must not be cleared
 	}
-	programs, err := lab.FindPrograms()
+	binaries, err := lab.FindPrograms()
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 	defer log.Close()
 	// Not bound to ctx: the supervisor is to outlive this command. It ends by
 	// `muster lab down`, by SIGTERM, or by itself if the lab does not come up.
-	supervisor := exec.Command(programs.Muster, SuperviseVerb, base, file, o.topology, o.overlay, fmt.Sprint(o.netns), kubernetes.APIServer, kubernetes.Etcd)
+	supervisor := exec.Command(binaries.Muster, SuperviseVerb, base, file, o.dnsMode, o.protocol, fmt.Sprint(o.netns), kubernetes.APIServer, kubernetes.Etcd)
 	supervisor.Stdout, supervisor.Stderr = log, log
 	detach(supervisor)
 	if err := supervisor.Start(); err != nil {

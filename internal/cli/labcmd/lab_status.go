@@ -40,7 +40,7 @@ func labStatus(ctx context.Context, s console.Streams, dir, output string) error
 	fmt.Fprintf(s.Out, "The lab of %s has been running for %s in %s.\n\n", st.Cluster, humanize.Duration(time.Since(st.Since).Round(time.Second)), st.Dir)
 	var rows [][]string
 	for _, n := range st.Nodes {
-		rows = append(rows, []string{n.Name, n.Role, n.Addr, workingPaths(n), processes(n)})
+		rows = append(rows, []string{n.Name, n.Role, n.Addr, workingPaths(n), describeProcesses(n)})
 	}
 	s.Table([]string{"NODE", "ROLE", "ADDRESS", "PATHS TO THE API", "PROCESSES (PID)"}, rows)
 	return nil
@@ -58,7 +58,7 @@ func workingPaths(n labctl.NodeStatus) string {
 	return console.OrNone(paths)
 }
 
-func processes(n labctl.NodeStatus) string {
+func describeProcesses(n labctl.NodeStatus) string {
 	var all []string
 	for name, process := range n.Programs {
 		all = append(all, fmt.Sprintf("%s (%d)", name.Display(), process.PID))

@@ -19,7 +19,7 @@ import (
 
 // A progressPrinter shows a running rehearsal: on a terminal as a few lines that are redrawn below the permanent ones,
 // elsewhere as plain lines. It implements rehearse.Progress.
-type printer struct {
+type progressPrinter struct {
 	terminal bool
 	verbose  bool
 	began    time.Time
@@ -35,13 +35,13 @@ type printer struct {
 	spark  []int
 }
 
-func newPrinter(err io.Writer, verbose bool) *printer {
+func newProgressPrinter(err io.Writer, verbose bool) *progressPrinter {
 	screen := console.Redrawing(err)
-	return &printer{screen: live.Screen{Out: screen}, terminal: live.Redraws(screen), verbose: verbose, began: time.Now()}
+	return &progressPrinter{screen: live.Screen{Out: screen}, terminal: live.Redraws(screen), verbose: verbose, began: time.Now()}
 }
 
 // printLine prints a permanent line. The caller holds mu.
-func (p *printer) line(format string, args ...any) {
+func (p *progressPrinter) printLine(format string, args ...any) {
 	if !p.terminal {
 		fmt.Fprintf(p.screen.Out, format+"\n", args...)
 		return
@@ -51,7 +51,7 @@ func (p *printer) line(format string, args ...any) {
 }
 
 // draw redraws the live lines. The caller holds mu.
-func (p *printer) draw() {
+func (p *progressPrinter) draw() {
 	if !p.terminal || p.number == 0 {
 		return
 	}
@@ -79,8 +79,8 @@ func describeProbes(p rehearse.Pulse) string {
 	return text
 }
 
-// intro prints what is about to be simulated.
-func (p *printer) intro(cfg rehearse.Config) {
+// printIntro prints what is about to be simulated.
+func (p *progressPrinter) printIntro(cfg rehearse.Config) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.api = "fake API servers"
@@ -88,18 +88,18 @@ func (p *printer) intro(cfg rehearse.Config) {
 		p.api = cfg.API()
 	}
 	c, start := cfg.Cluster, cfg.Start()
-	p.line("Simulating the migration of %s on this machine: %s -> %s.", c.Name, start.Display(), cfg.Plan.Problem.To.Display())
-	p.line("No real cluster is changed.")
-	p.line("")
-	p.line("  Source      %s", cfg.File)
-	p.line("  Cloud       %s, %s", c.Cloud, describeLoadBalancer(c.API.LoadBalancer))
-	p.line("  Nodes       %s, %s in %s", humanize.Count(c.Size(cluster.RoleControlPlane), "control-plane node"),
+	p.printLine("Simulating the migration of %s on this machine: %s -> %s.", c.Name, start.Display(), cfg.Plan.Problem.To.Display())
+	p.printLine("No real cluster is changed.")
+	p.printLine("")
+	p.printLine("  Source      %s", cfg.File)
+	p.printLine("  Cloud       %s, %s", c.Cloud, describeLoadBalancer(c.API.LoadBalancer))
+	p.printLine("  Nodes       %s, %s in %s", humanize.Count(c.Size(cluster.RoleControlPlane), "control-plane node"),
 		humanize.Count(c.Size(cluster.RoleNode), "worker"), humanize.Count(len(c.GroupsOf(cluster.RoleNode)), "instance group"))
 	if _, scale := cfg.ScaleDown(); scale != nil {
-		p.line("              scaled down to %s", describeScale(scale))
+		p.printLine("              scaled down to %s", describeScale(scale))
 	}
 	if start != cluster.None {
-		p.line("  Gossip      %s", describeProtocol(cfg.Overlay))
+		p.printLine("  Gossip      %s", describeProtocol(cfg.Overlay))
 	}
 }
 
@@ -121,56 +121,56 @@ func describeProtocol(o lab.Overlay) string {
 }
 
 // Started implements rehearse.Progress.
-func (p *printer) Started(layout lab.Layout, steps, processes int) {
+func (p *progressPrinter) Started(layout lab.Layout, steps, processes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.steps = steps
-	p.line("  Simulation  %s, %d processes on %s, %s", humanize.Count(len(layout.Nodes), "node"), processes, layout.Network, p.api)
-	p.line("")
+	p.printLine("  Simulation  %s, %d processes on %s, %s", humanize.Count(len(layout.Nodes), "node"), processes, layout.Network, p.api)
+	p.printLine("")
 }
 
 // Step implements rehearse.Progress.
-func (p *printer) Step(number int, title string) {
+func (p *progressPrinter) Step(number int, title string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.number, p.title = number, title
-	p.line("step %2d/%d  %s", number, p.steps, title)
+	p.printLine("step %2d/%d  %s", number, p.steps, title)
 }
 
 // Acting implements rehearse.Progress.
-func (p *printer) Acting(node, what string) {
+func (p *progressPrinter) Acting(node, what string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.acting = strings.TrimPrefix(node+": "+what, ": ")
 	if p.verbose {
-		p.line("            %s", p.acting)
+		p.printLine("            %s", p.acting)
 	}
 }
 
 // Gate implements rehearse.Progress.
-func (p *printer) Gate(node string, g journal.GateResult) {
+func (p *progressPrinter) Gate(node string, g journal.GateResult) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.verbose || g.Verdict != journal.Pass {
-		p.line("            check %-7s  %s: %s (%s)", g.Verdict, g.Name, g.Reason, humanize.Duration(g.Took))
+		p.printLine("            check %-7s  %s: %s (%s)", g.Verdict, g.Name, g.Reason, humanize.Duration(g.Took))
 	}
 }
 
 // Note implements rehearse.Progress.
-func (p *printer) Note(text string) {
+func (p *progressPrinter) Note(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.line("            %s", text)
+	p.printLine("            %s", text)
 }
 
 // Repeating implements rehearse.Progress.
-func (p *printer) Repeating(attempt int, why string) {
+func (p *progressPrinter) Repeating(attempt int, why string) {
 	p.finish()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.began, p.pulse, p.spark = time.Now(), rehearse.Pulse{}, nil
-	p.line("attempt %d was inconclusive: %s", attempt-1, why)
-	p.line("repeating the rehearsal, attempt %d of %d", attempt, rehearse.MaxAttempts)
+	p.printLine("attempt %d was inconclusive: %s", attempt-1, why)
+	p.printLine("repeating the rehearsal, attempt %d of %d", attempt, rehearse.MaxAttempts)
 }
 
 // plainEvery is how many pulses pass between two lines where nothing can be
@@ -178,14 +178,14 @@ func (p *printer) Repeating(attempt int, why string) {
 const plainEvery = 20
 
 // Watch implements rehearse.Progress.
-func (p *printer) Watch(now rehearse.Pulse) {
+func (p *progressPrinter) Watch(now rehearse.Pulse) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.spark = append(p.spark, now.Failed-p.pulse.Failed)
 	p.pulse = now
 	if len(p.spark) >= plainEvery {
 		if !p.terminal {
-			p.line("            probes so far: %s", describeProbes(now))
+			p.printLine("            probes so far: %s", describeProbes(now))
 			p.spark = p.spark[:0]
 		} else {
 			p.spark = p.spark[1:]
@@ -195,7 +195,7 @@ func (p *printer) Watch(now rehearse.Pulse) {
 }
 
 // finish ends the live line.
-func (p *printer) finish() {
+func (p *progressPrinter) finish() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.terminal {

@@ -26,17 +26,17 @@ import (
 )
 
 type rehearseOptions struct {
-	files   []string
-	to      string
-	plan    string
-	means   cmdflags.Plan
-	release cmdflags.Release
-	overlay string
-	fault   string
-	netns   bool
-	output  string
-	dir     string
-	verbose bool
+	files     []string
+	to        string
+	plan      string
+	planFlags cmdflags.Plan
+	release   cmdflags.Release
+	protocol  string
+	fault     string
+	netns     bool
+	output    string
+	dir       string
+	verbose   bool
 
 	api        apiServerOptions
 	kubernetes lab.Kubernetes // the binaries that api found
@@ -92,23 +92,23 @@ func (o *rehearseOptions) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.to, "to", "none", "DNS mode to migrate to: hybrid or none")
 	f.StringVar(&o.plan, "plan", "", "rehearse the plan in `file` instead of creating one; the plan sets the DNS mode")
-	f.StringVar(&o.overlay, "overlay", "", overlayUsage+" (default: the same as the cluster's nodes)")
+	f.StringVar(&o.protocol, "overlay", "", protocolUsage+" (default: the same as the cluster's nodes)")
 	f.StringVar(&o.fault, "fault", "", "`kind` of failure to inject, as listed above")
 	f.BoolVar(&o.netns, "netns", false, "give each node a network namespace and its own /etc/hosts (Linux, root)")
 	o.api.addTo(f)
 	console.CompleteFlag(cmd, "to", string(cluster.Hybrid), string(cluster.None))
-	o.means.AddTo(cmd)
-	console.CompleteFlag(cmd, "overlay", overlays...)
+	o.planFlags.AddTo(cmd)
+	console.CompleteFlag(cmd, "overlay", gossipProtocols...)
 	console.CompleteFlag(cmd, "fault", fault.Names()...)
 	f.StringVarP(&o.output, "output", "o", "", "json prints the report as JSON on standard output")
 	f.StringVar(&o.dir, "dir", "", "keep the logs, configurations and probe samples in this `directory` (default: a temporary directory that is removed)")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "print every action and check")
 }
 
-const overlayUsage = "gossip `protocol` of the simulated nodes: weave, kops-memberlist, both, or Muster's native"
+const protocolUsage = "gossip `protocol` of the simulated nodes: weave, kops-memberlist, both, or Muster's native"
 
 // gossipProtocols are the values of --overlay.
-var overlays = []string{string(lab.Native), string(lab.Weave), string(lab.KopsMemberlist), string(lab.Both)}
+var gossipProtocols = []string{string(lab.Native), string(lab.Weave), string(lab.KopsMemberlist), string(lab.Both)}
 
 // faultHelp lists the kinds of faults below a heading.
 func faultHelp(heading string) string {
@@ -121,8 +121,8 @@ func faultHelp(heading string) string {
 }
 
 // planOptions validates the flags, and returns the options for the planner.
-func (o rehearseOptions) ask() (plan.Options, error) {
-	ask, err := o.means.Ask(cluster.Topology(o.to))
+func (o rehearseOptions) planOptions() (plan.Options, error) {
+	ask, err := o.planFlags.Ask(cluster.Topology(o.to))
 	switch {
 	case ask.To != cluster.Hybrid && ask.To != cluster.None:
 		return ask, console.Usagef("--to %q; want hybrid or none", o.to)
@@ -131,8 +131,8 @@ func (o rehearseOptions) ask() (plan.Options, error) {
 	case o.output != "" && o.output != "json":
 		return ask, console.Usagef("-o %q; want json", o.output)
 	}
-	if o.overlay != "" {
-		if _, err := lab.ParseOverlay(o.overlay); err != nil {
+	if o.protocol != "" {
+		if _, err := lab.ParseOverlay(o.protocol); err != nil {
 			return ask, console.Usagef("--overlay %w", err)
 		}
 	}
@@ -142,16 +142,16 @@ func (o rehearseOptions) ask() (plan.Options, error) {
 	return ask, err
 }
 
-// subject is one cluster to rehearse.
-type subject struct {
+// rehearsalTarget is one cluster to rehearse.
+type rehearsalTarget struct {
 	rehearse.Config        // only the fields about the cluster
 	onPass, onFail  string // what to type next; empty for nothing
 }
 
 // runRehearse rehearses one cluster after the other.
-func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subjects []subject) error {
+func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subjects []rehearsalTarget) error {
 	var err error
-	if o.kubernetes, err = o.api.find(); err != nil {
+	if o.kubernetes, err = o.api.findBinaries(); err != nil {
 		return err
 	}
 	o.netns = o.netns || o.kubernetes.Real()
@@ -160,7 +160,7 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 			return console.Usagef("--netns: %w", err)
 		}
 	}
-	programs, err := lab.FindPrograms()
+	binaries, err := lab.FindPrograms()
 	if err != nil {
 		return err
 	}
@@ -180,8 +180,8 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 	var all []evidence.Rehearsal
 	refused := 0
 	for i, subject := range subjects {
-		printer := newPrinter(s.Err, o.verbose)
-		r, err := rehearseOne(ctx, o, subject.Config, programs, filepath.Join(base, fmt.Sprint(i+1)), printer)
+		printer := newProgressPrinter(s.Err, o.verbose)
+		r, err := rehearseOne(ctx, o, subject.Config, binaries, filepath.Join(base, fmt.Sprint(i+1)), printer)
 		printer.finish()
 		if errors.As(err, new(console.Refusal)) {
 			refused++
@@ -194,7 +194,7 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 		if !keep {
 			r.Dir = ""
 		}
-		printEvidence(results, r, subject)
+		printRehearsal(results, r, subject)
 		all = append(all, r)
 	}
 	result := evidence.Combine(all)
@@ -232,7 +232,7 @@ func (o *rehearseOptions) readPlan(ctx context.Context, s console.Streams, name 
 }
 
 // outdatedPlanError returns the error for a plan whose cluster has changed since it was made.
-func outdated(file, name string, changed []string) error {
+func outdatedPlanError(file, name string, changed []string) error {
 	return &plan.FileError{
 		Where: file,
 		What:  "the cluster has changed since the plan was created: " + strings.Join(changed, "; "),
@@ -241,9 +241,9 @@ func outdated(file, name string, changed []string) error {
 }
 
 // rehearseOne rehearses one cluster, or refuses it.
-func rehearseOne(ctx context.Context, o rehearseOptions, cfg rehearse.Config, programs lab.Programs, dir string, p *printer) (evidence.Rehearsal, error) {
-	cfg.Overlay, cfg.Fault = cmp.Or(lab.Overlay(o.overlay), cfg.Overlay), o.fault
-	cfg.Programs, cfg.Kubernetes, cfg.Netns = programs, o.kubernetes, o.netns
+func rehearseOne(ctx context.Context, o rehearseOptions, cfg rehearse.Config, binaries lab.Programs, dir string, p *progressPrinter) (evidence.Rehearsal, error) {
+	cfg.Overlay, cfg.Fault = cmp.Or(lab.Overlay(o.protocol), cfg.Overlay), o.fault
+	cfg.Programs, cfg.Kubernetes, cfg.Netns = binaries, o.kubernetes, o.netns
 	cfg.Dir, cfg.Progress = filepath.Join(dir, "lab"), p
 	none, why := cfg.Evidence(), cfg.Refusal()
 	if why != "" {
@@ -252,7 +252,7 @@ func rehearseOne(ctx context.Context, o rehearseOptions, cfg rehearse.Config, pr
 	if len(cfg.Plan.Steps) == 0 && !cfg.Cluster.UsesNoneDNS() {
 		return none, console.Usagef("%s already uses the DNS mode %s; there is nothing to rehearse", none.Cluster, cfg.Plan.Problem.To.Display())
 	}
-	p.intro(cfg)
+	p.printIntro(cfg)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return none, err
 	}

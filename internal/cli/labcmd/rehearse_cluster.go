@@ -59,7 +59,7 @@ all kept.
 }
 
 func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, flags statestore.Flags, more cmdflags.Audit) error {
-	ask, err := o.ask()
+	ask, err := o.planOptions()
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, 
 	}
 	in := seen.Audit()
 	observe.CheckVersions(in, &problem)
-	chosen, err := o.choose(ctx, s, problem, facts)
+	chosen, err := o.choosePlan(ctx, s, problem, facts)
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, 
 	}
 	in.Now = time.Now()
 	audited := audit.Run(in, nil)
-	one := subject{Config: rehearse.Config{File: flags.State, Cluster: seen.Spec, Plan: &chosen, Audit: &audited, Overlay: lab.KopsOverlayOf(seen.Spec)}}
+	one := rehearsalTarget{Config: rehearse.Config{File: flags.State, Cluster: seen.Spec, Plan: &chosen, Audit: &audited, Overlay: lab.KopsOverlayOf(seen.Spec)}}
 	if atRisk := audited.NodesAtRisk(); len(atRisk) > 0 {
 		one.onFail = "muster explain " + atRisk[0].ID
 	}
@@ -102,12 +102,12 @@ func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, 
 	default:
 		one.onPass = chosen.Problem.Again(flags.Args())
 	}
-	return runRehearse(ctx, s, o, []subject{one})
+	return runRehearse(ctx, s, o, []rehearsalTarget{one})
 }
 
-// choose returns the plan to rehearse: that of --plan, if the cluster has not changed
+// choosePlan returns the plan to rehearse: that of --plan, if the cluster has not changed
 // since it was made, or else the one that is found.
-func (o *rehearseOptions) choose(ctx context.Context, s console.Streams, problem plan.Problem, facts []plan.Fact) (plan.Plan, error) {
+func (o *rehearseOptions) choosePlan(ctx context.Context, s console.Streams, problem plan.Problem, facts []plan.Fact) (plan.Plan, error) {
 	if o.plan == "" {
 		return plan.Find(ctx, problem)
 	}
@@ -116,7 +116,7 @@ func (o *rehearseOptions) choose(ctx context.Context, s console.Streams, problem
 		return file.Plan, err
 	}
 	if changed := plan.Changed(file.Observed, facts); len(changed) > 0 {
-		return file.Plan, outdated(o.plan, problem.Cluster, changed)
+		return file.Plan, outdatedPlanError(o.plan, problem.Cluster, changed)
 	}
 	return file.Plan, nil
 }

@@ -15,7 +15,7 @@ func rehearseManifests(ctx context.Context, s console.Streams, o rehearseOptions
 	if len(o.files) == 0 {
 		return console.Usagef("no manifest; give one with -f (try examples/atlas.k8s.local.yaml), or run muster rehearse cluster NAME")
 	}
-	ask, err := o.ask()
+	ask, err := o.planOptions()
 	if err != nil {
 		return err
 	}
@@ -26,13 +26,13 @@ func rehearseManifests(ctx context.Context, s console.Streams, o rehearseOptions
 	if o.plan != "" && len(manifests) != 1 {
 		return console.Usagef("--plan %s is for one cluster, but the manifests describe %d", o.plan, len(manifests))
 	}
-	var subjects []subject
+	var subjects []rehearsalTarget
 	for _, m := range manifests {
 		chosen, err := o.planOf(ctx, s, m, ask)
 		if err != nil {
 			return err
 		}
-		subjects = append(subjects, manifestSubject(m, chosen))
+		subjects = append(subjects, manifestTarget(m, chosen))
 	}
 	return runRehearse(ctx, s, o, subjects)
 }
@@ -45,7 +45,7 @@ func (o *rehearseOptions) planOf(ctx context.Context, s console.Streams, m conso
 		if err != nil {
 			return file.Plan, err
 		}
-		return file.Plan, o.sameManifest(file, m.Data)
+		return file.Plan, o.checkSameManifest(file, m.Data)
 	}
 	problem, _, err := o.release.Problem(m, ask)
 	if err != nil {
@@ -59,10 +59,10 @@ func (o *rehearseOptions) planOf(ctx context.Context, s console.Streams, m conso
 	return plan.Find(ctx, problem)
 }
 
-// manifestSubject returns the cluster that a plan is about: one that kOps made of the
+// manifestTarget returns the cluster that a plan is about: one that kOps made of the
 // manifest, or the lab that muster lab up makes of it.
-func manifestSubject(m console.Manifest, pl plan.Plan) subject {
-	one := subject{Config: rehearse.Config{File: m.Name, Cluster: m.Spec, Plan: &pl, Overlay: lab.OverlayOf(m.Spec)}}
+func manifestTarget(m console.Manifest, pl plan.Plan) rehearsalTarget {
+	one := rehearsalTarget{Config: rehearse.Config{File: m.Name, Cluster: m.Spec, Plan: &pl, Overlay: lab.OverlayOf(m.Spec)}}
 	if pl.Problem.Via == plan.Lab {
 		return one
 	}
@@ -71,12 +71,12 @@ func manifestSubject(m console.Manifest, pl plan.Plan) subject {
 	return one
 }
 
-// sameManifest refuses a plan that was made from another manifest. A plan of a cluster
+// checkSameManifest refuses a plan that was made from another manifest. A plan of a cluster
 // was made from the spec in a state store, which a file need not repeat.
-func (o *rehearseOptions) sameManifest(f plan.File, manifest []byte) error {
+func (o *rehearseOptions) checkSameManifest(f plan.File, manifest []byte) error {
 	now := f.FactsOf(manifest)
 	if changed := plan.Changed(f.Observed, now); len(changed) > 0 && len(f.Observed) == len(now) {
-		return outdated(o.plan, f.Problem.Cluster, changed)
+		return outdatedPlanError(o.plan, f.Problem.Cluster, changed)
 	}
 	return nil
 }

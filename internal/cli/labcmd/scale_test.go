@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
-func TestTheReportSaysWhatWasLeftOut(t *testing.T) {
+func TestTheReportListsWhatWasLeftOut(t *testing.T) {
 	groups := []evidence.ScaledGroup{{Name: "a", Workers: 900, Simulated: 3}, {Name: "b", Workers: 1, Simulated: 1}}
 	const simulated = "  a: 3 of 900 workers\n  b: 1 of 1 worker\n"
 	for want, scale := range map[string]*evidence.Scale{

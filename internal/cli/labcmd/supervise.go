@@ -29,15 +29,15 @@ func Supervise(args []string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	programs, err := lab.FindPrograms()
+	binaries, err := lab.FindPrograms()
 	if err != nil {
 		return err
 	}
 	return labctl.Supervise(ctx, args[0], args[1], lab.Config{
 		Cluster:  m.Spec,
-		Start:    startOf(m.Spec, args[2]),
+		Start:    initialDNSMode(m.Spec, args[2]),
 		Overlay:  lab.Overlay(args[3]),
-		Programs: programs,
+		Programs: binaries,
 		Netns:    args[4] == "true",
 		Log:      log,
 
@@ -46,7 +46,7 @@ func Supervise(args []string, log *slog.Logger) error {
 }
 
 // initialDNSMode returns the DNS mode that a lab starts in: the requested one, or else that of the spec.
-func startOf(c *cluster.Cluster, asked string) cluster.Topology {
+func initialDNSMode(c *cluster.Cluster, asked string) cluster.Topology {
 	switch {
 	case asked != "":
 		return cluster.Topology(asked)
