@@ -53,7 +53,7 @@ func withWorkerLog(t *testing.T, log string) liveCluster {
 	}
 	workers := cloud.Group{Name: "nodes", Role: cluster.RoleNode, Instances: []cloud.Instance{{ID: "i-1", State: "running"}}}
 	return liveCluster{
-		flags: executorFlags{kubeconfig: kubeconfig}, called: name, store: st, spec: seen.Spec,
+		flags: executorFlags{kubeconfig: kubeconfig}, clusterArgs: name, store: st, spec: seen.Spec,
 		provider: &exposed{seen: cloud.Observation{Cluster: name, Cloud: cluster.AWS, Groups: []cloud.Group{workers}}},
 		problem:  plan.FromSpec(seen.Spec, kops.Release135, plan.Options{}),
 	}
@@ -63,10 +63,10 @@ func TestARunStopsWhereANodeShowsThatThePlanLacksTheBoothook(t *testing.T) {
 	const rewrites = "Rendering content of '/etc/cloud/templates/hosts.debian.tmpl' using renderer jinja"
 	first, roll := plan.Planned{Number: 1, ID: plan.StepExpose}, plan.Planned{Number: 8, ID: plan.StepRollWorkers}
 	for _, tt := range []struct {
-		log  string
-		step plan.Planned
-		want journal.Verdict
-		says string
+		log      string
+		step     plan.Planned
+		want     journal.Verdict
+		wantText string
 	}{
 		{rewrites, first, journal.Fail, "muster reconcile abort a.k8s.local"},
 		{rewrites, roll, journal.Fail, "muster reconcile rollback a.k8s.local"},
@@ -77,8 +77,8 @@ func TestARunStopsWhereANodeShowsThatThePlanLacksTheBoothook(t *testing.T) {
 		if len(gates) != 1 {
 			t.Fatalf("%d checks before %s", len(gates), tt.step.ID)
 		}
-		if got := gates[0].Await(t.Context()); got.Verdict != tt.want || !strings.Contains(got.Reason, tt.says) {
-			t.Errorf("%q before %s: %+v; want %s with %q", tt.log, tt.step.ID, got, tt.want, tt.says)
+		if got := gates[0].Await(t.Context()); got.Verdict != tt.want || !strings.Contains(got.Reason, tt.wantText) {
+			t.Errorf("%q before %s: %+v; want %s with %q", tt.log, tt.step.ID, got, tt.want, tt.wantText)
 		}
 	}
 }

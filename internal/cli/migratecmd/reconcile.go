@@ -64,12 +64,12 @@ approval or is paused (exit 3).
 			if err := o.Resolve(cmd, args); err != nil {
 				return err
 			}
-			return o.carryOut(cmd, s, journal.Forward, "")
+			return o.runPlan(cmd, s, journal.Forward, "")
 		},
 	}
 	o.Flags.AddTo(cmd)
-	o.addPlan(cmd)
-	o.addExecutor(cmd)
+	o.addPlanFlags(cmd)
+	o.addExecutorFlags(cmd)
 	return cmd
 }
 
@@ -91,11 +91,11 @@ lab up has started. The lock and the journal are kept in the lab's directory.
 			if err := o.Resolve(cmd, args); err != nil {
 				return err
 			}
-			return o.carryOut(cmd, s, journal.Forward, "")
+			return o.runPlan(cmd, s, journal.Forward, "")
 		},
 	}
 	cmd.Flags().StringVar(&o.Dir, "dir", labctl.DefaultDir(), "the lab's `directory`")
-	o.addPlan(cmd)
+	o.addPlanFlags(cmd)
 	return cmd
 }
 
@@ -116,16 +116,16 @@ If another process is running the plan, it aborts after its current action.
 			if err := o.Resolve(cmd, args); err != nil {
 				return err
 			}
-			asked, err := o.askToAbort(cmd.Context(), s, why)
+			asked, err := o.requestAbort(cmd.Context(), s, why)
 			if asked || err != nil {
 				return err
 			}
-			return o.carryOut(cmd, s, journal.Abort, "")
+			return o.runPlan(cmd, s, journal.Abort, "")
 		},
 	}
 	o.runFlags.AddTo(cmd)
-	o.addCommon(cmd)
-	o.addExecutor(cmd)
+	o.addCommonFlags(cmd)
+	o.addExecutorFlags(cmd)
 	cmd.Flags().StringVar(&why, "why", "", "the `reason`, for the journal")
 	return cmd
 }
@@ -149,20 +149,20 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 				return err
 			}
 			if !cmd.Flags().Changed("to") {
-				at, err := o.runState(cmd.Context(), s)
+				at, err := o.readRunState(cmd.Context(), s)
 				if err != nil {
 					return err
 				}
-				if leg := at.status.Leg; leg.Direction == journal.Back && leg.Done < len(leg.Steps) {
-					to = fmt.Sprint(leg.After)
+				if pass := at.status.Leg; pass.Direction == journal.Back && pass.Done < len(pass.Steps) {
+					to = fmt.Sprint(pass.After)
 				}
 			}
-			return o.carryOut(cmd, s, journal.Back, to)
+			return o.runPlan(cmd, s, journal.Back, to)
 		},
 	}
 	o.runFlags.AddTo(cmd)
-	o.addCommon(cmd)
-	o.addExecutor(cmd)
+	o.addCommonFlags(cmd)
+	o.addExecutorFlags(cmd)
 	cmd.Flags().StringVar(&to, "to", "0", "the last `step` to keep, by number or ID; 0 undoes all steps (default: that of an unfinished rollback, else 0)")
 	return cmd
 }

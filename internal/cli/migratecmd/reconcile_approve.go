@@ -19,7 +19,7 @@ func newReconcileApprove(s console.Streams) *cobra.Command {
 	var name string
 	var withdraw bool
 	var cmd *cobra.Command
-	cmd = steerCommand(s, "approve NAME [--step N] [--withdraw]", "Approve the step that a run waits at, or withdraw an approval",
+	cmd = newControlCommand(s, "approve NAME [--step N] [--withdraw]", "Approve the step that a run waits at, or withdraw an approval",
 		func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
 			switch named := cmd.Flags().Changed("step"); {
 			case !named && withdraw:
@@ -33,7 +33,7 @@ func newReconcileApprove(s console.Streams) *cobra.Command {
 				return "", console.Usagef("--step %q: %w", name, err)
 			case !withdraw:
 				return at.approve(ctx, step, w)
-			case at.started(step):
+			case at.hasStarted(step):
 				return "", console.Usagef("step %d has already started; to stop before its next action: muster reconcile pause %s", step.Number, at.args)
 			}
 			return at.withdraw(ctx, []plan.Planned{step})
@@ -54,7 +54,7 @@ muster reconcile status lists the approvals of steps that have not started.
 }
 
 func newReconcileRelease(s console.Streams) *cobra.Command {
-	cmd := steerCommand(s, "release NAME", "The earlier form of approve, for existing scripts",
+	cmd := newControlCommand(s, "release NAME", "The earlier form of approve, for existing scripts",
 		func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
 			next, ok := at.status.NextUnapproved()
 			_, repeated := at.status.LastApproved()
@@ -107,7 +107,7 @@ func (at runState) approve(ctx context.Context, step plan.Planned, w reconcile.R
 	if a, ok := st.Control.Approval(st.Leg.Number, step); ok {
 		return fmt.Sprintf("nothing changed: step %d is already approved %s", step.Number, a.Request), nil
 	}
-	if at.started(step) {
+	if at.hasStarted(step) {
 		return fmt.Sprintf("nothing changed: step %d has already started", step.Number), nil
 	}
 	when := " ahead of time"
@@ -140,7 +140,7 @@ func (at runState) withdraw(ctx context.Context, steps []plan.Planned) (string, 
 	return cmp.Or(strings.Join(withdrawn, "; "), "nothing changed: there is no approval to withdraw") + caveat, err
 }
 
-func (at runState) started(step plan.Planned) bool {
+func (at runState) hasStarted(step plan.Planned) bool {
 	return !slices.ContainsFunc(at.status.NotStarted(), func(s plan.Planned) bool { return s.Number == step.Number })
 }
 

@@ -27,7 +27,7 @@ type storedRun struct {
 	journal *journal.Journal
 	done    int
 	out     strings.Builder // of all commands
-	held    *lock.Lock      // nil while no process runs it
+	lock    *lock.Lock      // nil while no process runs it
 }
 
 func newStoredRun(t *testing.T, steps ...plan.Planned) *storedRun {
@@ -72,9 +72,9 @@ func (r *storedRun) play(event string) error {
 	key := journal.StepKey(r.file.Steps[r.done])
 	switch event {
 	case "start":
-		if r.held == nil {
+		if r.lock == nil {
 			var err error
-			r.held, err = lock.Acquire(r.t.Context(), r.store, reconcile.LockKey("atlas.k8s.local"), "ada", "a test")
+			r.lock, err = lock.Acquire(r.t.Context(), r.store, reconcile.LockKey("atlas.k8s.local"), "ada", "a test")
 			r.must(err)
 		}
 		r.write(journal.Entry{Kind: journal.Intent, Step: key}, journal.IntentDetail{})
@@ -83,7 +83,7 @@ func (r *storedRun) play(event string) error {
 		r.done++
 	case reconcile.EndedStopped, reconcile.EndedInterrupted:
 		r.write(journal.Entry{Kind: journal.Ended, Result: event}, journal.EndedDetail{})
-		r.must(r.held.Release(r.t.Context()))
+		r.must(r.lock.Release(r.t.Context()))
 	case "die":
 		_, err := lock.Break(r.t.Context(), r.store, reconcile.LockKey("atlas.k8s.local"))
 		r.must(err)

@@ -25,34 +25,34 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
-// byHand returns the executor that prints each step's commands and waits for the operator. Without the cluster's API it
+// newManualExecutor returns the executor that prints each step's commands and waits for the operator. Without the cluster's API it
 // cannot see whether a new node is Ready; then only kOps validates that.
-func (r liveCluster) byHand(steps []plan.Planned, hasAPI bool) *manualexec.Executor {
-	w := &watcher{liveCluster: r, controllers: &kopsexec.Asked{Controllers: kopsexec.Forwarded{Cluster: r.spec.Name, Via: r.via()}}}
+func (r liveCluster) newManualExecutor(steps []plan.Planned, hasAPI bool) *manualexec.Executor {
+	w := &manualObserver{liveCluster: r, controllers: &kopsexec.Asked{Controllers: kopsexec.Forwarded{Cluster: r.spec.Name, Via: r.kubeConfig()}}}
 	cfg := manualexec.Config{
-		Problem: r.problem, Steps: plan.IDs(steps), Look: w.look, Workspace: w.workspace, NodesJoin: w.nodesJoin,
+		Problem: r.problem, Steps: plan.IDs(steps), Look: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
 		Within: r.flags.apply, Every: r.flags.interval,
 	}
 	for _, id := range r.flags.confirmed {
 		cfg.Confirmed = append(cfg.Confirmed, plan.StepID(id))
 	}
 	if hasAPI {
-		cfg.NodesReady = w.nodesReady
+		cfg.NodesReady = w.readinessProblem
 	}
 	return manualexec.New(cfg)
 }
 
 // A manualObserver observes a cluster that the operator changes. Like an executor's, its methods are not called
 // concurrently.
-type watcher struct {
+type manualObserver struct {
 	liveCluster
 	// controllers queries kops-controller directly where the load balancer's health checks are not enough.
 	controllers *kopsexec.Asked
 	last        *observe.Cluster // nil before the first observation
 }
 
-// look reads the cluster as muster plan cluster does. Its caller sets the deadline.
-func (w *watcher) look(ctx context.Context) (reconcile.World, error) {
+// observe reads the cluster as muster plan cluster does. Its caller sets the deadline.
+func (w *manualObserver) observe(ctx context.Context) (reconcile.World, error) {
 	seen, err := observe.Stored(ctx, w.store, w.spec.Name)
 	if err != nil {
 		return reconcile.World{}, err
@@ -68,15 +68,15 @@ func (w *watcher) look(ctx context.Context) (reconcile.World, error) {
 		return reconcile.World{}, err
 	}
 	w.last = seen
-	world := reconcile.World{Facts: facts, Nodes: reconcile.Living(seen.Cloud.Groups)}
+	snapshot := reconcile.World{Facts: facts, Nodes: reconcile.Living(seen.Cloud.Groups)}
 	for _, s := range now.Starts {
-		world.States = append(world.States, s.State)
+		snapshot.States = append(snapshot.States, s.State)
 	}
-	return world, nil
+	return snapshot, nil
 }
 
-// nodesJoin says why a new node might not join, by the last observation; empty if all would.
-func (w *watcher) nodesJoin(ctx context.Context) (whyNot string) {
+// joinProblem says why a new node might not join, by the last observation; empty if all would.
+func (w *manualObserver) joinProblem(ctx context.Context) (whyNot string) {
 	check := w.last.NoLinkBroken
 	if w.spec.Cloud == cluster.AWS {
 		check = w.last.NewNodesJoin
@@ -87,9 +87,9 @@ func (w *watcher) nodesJoin(ctx context.Context) (whyNot string) {
 	return ""
 }
 
-// nodesReady says which up-to-date instance of the last observation has no Ready node; empty if all have.
-func (w *watcher) nodesReady(ctx context.Context) (whyNot string) {
-	client, err := w.client()
+// readinessProblem says which up-to-date instance of the last observation has no Ready node; empty if all have.
+func (w *manualObserver) readinessProblem(ctx context.Context) (whyNot string) {
+	client, err := w.kubeClient()
 	if err != nil {
 		return humanize.Line(err.Error())
 	}
@@ -123,7 +123,7 @@ func firstNotReady(groups []cloud.Group, nodes []corev1.Node) string {
 }
 
 // workspace returns what is filled into printed commands, from the flags and the last observation.
-func (w *watcher) workspace() plan.Workspace {
+func (w *manualObserver) workspace() plan.Workspace {
 	f := w.flags
 	ws := plan.Workspace{Dir: f.targetDir, Root: f.terraform.root, Module: f.terraform.module, Kops: f.kops, KopsBefore: f.kopsBefore}
 	if w.state != os.Getenv("KOPS_STATE_STORE") {

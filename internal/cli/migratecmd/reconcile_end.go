@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-func (o *reconcileOptions) reportNothing(s console.Streams) error {
+func (o *reconcileOptions) reportNothingToDo(s console.Streams) error {
 	r := reconcile.Result{Ended: reconcile.EndedNothing, Why: "all steps of the plan are done"}
 	if o.output == "json" {
 		return console.WriteJSON(s.Out, r)

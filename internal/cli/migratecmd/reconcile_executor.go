@@ -74,7 +74,7 @@ func (x *executorFlags) addTo(cmd *cobra.Command) {
 	f.DurationVar(&x.probeEvery, "probe-interval", probesource.DefaultEvery, "pause between two probes of an API address; 20 are sent before the first change")
 }
 
-func (x *executorFlags) check() error {
+func (x *executorFlags) validate() error {
 	for _, d := range []struct {
 		flag string
 		is   time.Duration
@@ -121,7 +121,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 		cfg.Executor, cfg.Vantages = executor, []probe.Vantage{labexec.Workers{Lab: lab}}
 		return nil
 	}
-	seen, err := stored(ctx, st, o.Name)
+	seen, err := readStoredCluster(ctx, st, o.Name)
 	if err != nil {
 		return err
 	}
@@ -135,28 +135,28 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	switch seen.Cloud, err = (liveCluster{provider: provider}).observeCloud(ctx); {
 	case err == nil:
 		err = o.verifyCluster(ctx, w, cfg, seen, provider)
-	case !o.isDry() && ctx.Err() == nil && o.past.endsAtOnce(*cfg): // reporting that needs no cloud
-		provider, cfg.Identity, err = unobservable{provider, err}, o.past.last().Identity, nil
+	case !o.isDryRun() && ctx.Err() == nil && o.history.endsImmediately(*cfg): // reporting that needs no cloud
+		provider, cfg.Identity, err = unverifiedProvider{provider, err}, o.history.last().Identity, nil
 	case errors.Is(err, cloud.ErrUsage), errors.Is(err, cloud.ErrDenied), errors.Is(err, cloud.ErrNotFound):
 		err = console.UsageError{Err: err}
 	}
 	if err != nil {
 		return err
 	}
-	r := liveCluster{flags: o.executorFlags, state: o.State, called: o.Args(), store: st, spec: seen.Spec, before: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dry: o.isDry()}
+	r := liveCluster{flags: o.executorFlags, state: o.State, clusterArgs: o.Args(), store: st, spec: seen.Spec, previousKopsVersion: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun()}
 	cfg.StepGates = r.hostsGates
 	if o.operatorApplies(via) {
-		cfg.Executor = r.byHand(cfg.Plan.Steps, o.apiWorks)
+		cfg.Executor = r.newManualExecutor(cfg.Plan.Steps, o.apiWorks)
 	} else {
-		if !r.dry {
-			if r.kopsKubeconfig, o.removeAlias, err = r.via().Alias(o.Name); err != nil {
+		if !r.dryRun {
+			if r.kopsKubeconfig, o.removeAlias, err = r.kubeConfig().Alias(o.Name); err != nil {
 				return err
 			}
 		}
 		if r.terraform, err = o.findTerraform(ctx, w, *cfg); err != nil {
 			return err
 		}
-		if cfg.Executor, err = r.kops(ctx, cfg.Plan.Steps); err != nil {
+		if cfg.Executor, err = r.newKopsExecutor(ctx, cfg.Plan.Steps); err != nil {
 			return err
 		}
 	}
@@ -166,13 +166,13 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 			return err
 		}
 	}
-	if !r.dry && seen.Cloud != nil {
-		cfg.Vantages, cfg.Unmeasured = r.vantages(ctx, w, seen.Cloud)
+	if !r.dryRun && seen.Cloud != nil {
+		cfg.Vantages, cfg.Unmeasured = r.probeSources(ctx, w, seen.Cloud)
 	}
 	return nil
 }
 
-func stored(ctx context.Context, st store.Store, name string) (*observe.Cluster, error) {
+func readStoredCluster(ctx context.Context, st store.Store, name string) (*observe.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
 	return observe.Stored(ctx, st, name)
@@ -180,30 +180,30 @@ func stored(ctx context.Context, st store.Store, name string) (*observe.Cluster,
 
 // liveCluster is a real cluster, and how it is reached.
 type liveCluster struct {
-	flags    executorFlags
-	state    string
-	called   string // the arguments that name the cluster in suggested commands
-	store    store.Store
-	spec     *cluster.Cluster
-	before   string // the version of kOps that had updated it when the plan was made
-	provider cloud.Provider
-	problem  plan.Problem
-	dry      bool
+	flags               executorFlags
+	state               string
+	clusterArgs         string // the arguments that name the cluster in suggested commands
+	store               store.Store
+	spec                *cluster.Cluster
+	previousKopsVersion string // the version of kOps that had updated it when the plan was made
+	provider            cloud.Provider
+	problem             plan.Problem
+	dryRun              bool
 	// kopsKubeconfig is $KUBECONFIG for kops, in which the verified context has the cluster's name.
 	kopsKubeconfig string
 	// terraform is nil without --terraform.
 	terraform *kopsexec.Terraform
 }
 
-func (r liveCluster) via() kube.Config {
+func (r liveCluster) kubeConfig() kube.Config {
 	return kube.Config{Kubeconfig: r.flags.kubeconfig, Context: r.flags.context}
 }
 
 // newKopsExecutor returns the executor that runs the operator's kops. A dry run does not need the cluster's API.
-func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *kopsexec.Executor, err error) {
+func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) (_ *kopsexec.Executor, err error) {
 	cfg := kopsexec.Config{
-		Problem: r.problem, Steps: plan.IDs(steps), Called: r.called, Store: r.store, Provider: r.provider, Overlay: kopsexec.Gossip{Spec: r.spec, Via: r.via()},
-		Controllers: kopsexec.Forwarded{Cluster: r.spec.Name, Via: r.via()},
+		Problem: r.problem, Steps: plan.IDs(steps), Called: r.clusterArgs, Store: r.store, Provider: r.provider, Overlay: kopsexec.Gossip{Spec: r.spec, Via: r.kubeConfig()},
+		Controllers: kopsexec.Forwarded{Cluster: r.spec.Name, Via: r.kubeConfig()},
 		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval,
 		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods, Terraform: r.terraform,
 	}
@@ -215,7 +215,7 @@ func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *kopsexe
 		return nil, console.UsageError{Err: cfg.NoKops}
 	}
 	if r.flags.kopsBefore != "" {
-		cfg.Before, err = kopsbin.FindBefore(ctx, r.flags.kopsBefore, r.state, r.problem, r.spec, r.before)
+		cfg.Before, err = kopsbin.FindBefore(ctx, r.flags.kopsBefore, r.state, r.problem, r.spec, r.previousKopsVersion)
 		if err != nil {
 			return nil, console.Usagef("--kops-before: %w", err)
 		}
@@ -225,9 +225,9 @@ func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *kopsexe
 			k.Kubeconfig = r.kopsKubeconfig
 		}
 	}
-	if client, err := r.client(); err == nil {
+	if client, err := r.kubeClient(); err == nil {
 		cfg.Kube = client
-	} else if !r.dry {
+	} else if !r.dryRun {
 		return nil, err
 	}
 	if r.spec.Cloud == cluster.AWS {
@@ -247,8 +247,8 @@ func (r liveCluster) kops(ctx context.Context, steps []plan.Planned) (_ *kopsexe
 	return executor, nil
 }
 
-func (r liveCluster) client() (typed.Client, error) {
-	api, err := kube.Open(r.via())
+func (r liveCluster) kubeClient() (typed.Client, error) {
+	api, err := kube.Open(r.kubeConfig())
 	if err != nil {
 		return nil, err
 	}

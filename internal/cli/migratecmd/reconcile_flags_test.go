@@ -17,9 +17,9 @@ import (
 // start parses a command line and restores the flags of a run. It returns the warnings, too.
 func start(t *testing.T, h history, d journal.Direction, args ...string) (*reconcileOptions, []reconcile.Gate, string, error) {
 	t.Helper()
-	o, cmd := &reconcileOptions{past: h}, new(cobra.Command)
-	o.addPlan(cmd)
-	o.addExecutor(cmd)
+	o, cmd := &reconcileOptions{history: h}, new(cobra.Command)
+	o.addPlanFlags(cmd)
+	o.addExecutorFlags(cmd)
 	if err := cmd.ParseFlags(append(args, "--yes")); err != nil {
 		t.Fatal(err)
 	}

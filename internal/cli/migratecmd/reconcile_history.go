@@ -61,18 +61,18 @@ func (h history) drivesTerraform() bool {
 	return slices.ContainsFunc(h.last().Flags, func(f journal.Flag) bool { return f.Name == terraformFlag })
 }
 
-// resumes reports whether a run continues in the direction that it was stopped in.
-func (h history) resumes(cfg reconcile.Config) bool {
+// isResume reports whether a run continues in the direction that it was stopped in.
+func (h history) isResume(cfg reconcile.Config) bool {
 	_, unfinished := h.status.Next()
 	return unfinished && h.status.Leg.Direction == cfg.Direction
 }
 
-// endsAtOnce reports whether a run will do nothing but report that it is paused or waits for approval.
-func (h history) endsAtOnce(cfg reconcile.Config) bool {
-	return h.resumes(cfg) && !cfg.Wait && h.status.Control.Abort == nil && (h.status.Holding() || h.status.Control.Paused != nil)
+// endsImmediately reports whether a run will do nothing but report that it is paused or waits for approval.
+func (h history) endsImmediately(cfg reconcile.Config) bool {
+	return h.isResume(cfg) && !cfg.Wait && h.status.Control.Abort == nil && (h.status.Holding() || h.status.Control.Paused != nil)
 }
 
-func (h history) canDoWithout(api preflight.API, cfg reconcile.Config) bool {
+func (h history) canStartWithoutAPI(api preflight.API, cfg reconcile.Config) bool {
 	next, _ := h.status.Next()
 	switch {
 	case !api.Verified || !api.Down:
@@ -80,14 +80,14 @@ func (h history) canDoWithout(api preflight.API, cfg reconcile.Config) bool {
 	case cfg.Direction != journal.Forward || h.status.Control.Abort != nil: // these may be what brings the API back
 		return true
 	}
-	return h.resumes(cfg) && h.status.Begun && !cfg.Plan.Problem.Downtime(next.ID).IsZero()
+	return h.isResume(cfg) && h.status.Begun && !cfg.Plan.Problem.Downtime(next.ID).IsZero()
 }
 
 // minutesLeft estimates how long a run takes from here. Undoing steps takes about as long as they did.
 func (h history) minutesLeft(cfg reconcile.Config) (minutes int) {
 	var steps []plan.Planned
 	switch reached := h.status.Reached; {
-	case h.resumes(cfg):
+	case h.isResume(cfg):
 		steps = h.status.Leg.Steps[h.status.Leg.Done:]
 	case cfg.Direction == journal.Forward:
 		steps = cfg.Plan.Steps[reached:]

@@ -19,15 +19,15 @@ const specRefused = "MU701"
 
 // previewWithKops has kOps check the spec as the plan will leave it, and adds the result to o.upgrade. If kOps could
 // not check it, that is an error unless the run is dry or via Terraform.
-func (o *reconcileOptions) askKops(ctx context.Context, w io.Writer, cfg *reconcile.Config, in audit.Input) error {
+func (o *reconcileOptions) previewWithKops(ctx context.Context, w io.Writer, cfg *reconcile.Config, in audit.Input) error {
 	executor, viaKops := cfg.Executor.(*kopsexec.Executor)
-	known := slices.ContainsFunc(o.upgrade.Blockers, func(f audit.Finding) bool { return f.ID == specRefused || !o.isDry() })
+	known := slices.ContainsFunc(o.upgrade.Blockers, func(f audit.Finding) bool { return f.ID == specRefused || !o.isDryRun() })
 	if !viaKops || known { // the run is refused anyway, or kOps would repeat a blocker
 		return nil
 	}
 	kops := executor.Kops
 	if kops == nil { // which the executor reports as missing
-		if o.isDry() {
+		if o.isDryRun() {
 			o.upgrade.NotChecked = append(o.upgrade.NotChecked, "whether kOps accepts the spec, and what it changes: pass --kops")
 		}
 		return nil
@@ -42,7 +42,7 @@ func (o *reconcileOptions) askKops(ctx context.Context, w io.Writer, cfg *reconc
 		return ctx.Err()
 	case errors.As(err, &refused):
 		o.upgrade.Blockers = append(o.upgrade.Blockers, refusalFinding(o.Name, kops.Version, refused.Reason))
-	case err != nil && (o.isDry() || executor.Terraform != nil): // generating reads less of the cloud than a preview
+	case err != nil && (o.isDryRun() || executor.Terraform != nil): // generating reads less of the cloud than a preview
 		o.upgrade.NotChecked = append(o.upgrade.NotChecked, fmt.Sprintf("whether kOps %s accepts the spec: %v", kops.Version, err))
 	case err != nil:
 		return fmt.Errorf("could not check whether kOps %s accepts the spec, and nothing was changed: %w; fix that, and run the same command again", kops.Version, err)

@@ -16,7 +16,7 @@ import (
 
 func newReconcileLimit(s console.Streams) *cobra.Command {
 	var o limitOptions
-	cmd := steerCommand(s, "limit NAME --max-away AMOUNT", "Change how many workers a run replaces at once", o.run)
+	cmd := newControlCommand(s, "limit NAME --max-away AMOUNT", "Change how many workers a run replaces at once", o.run)
 	cmd.Long = `limit changes --max-away of a run, whether it is running or not. A lower limit
 interrupts nothing: no further worker is replaced until the run is below it.
 Control-plane nodes are always replaced one at a time.

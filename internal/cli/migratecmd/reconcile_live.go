@@ -80,16 +80,16 @@ func runKeys(cfg reconcile.Config) []live.Key {
 		return reconcile.Request{By: cfg.Owner, At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
 	}
 	return []live.Key{
-		{Rune: 'p', Does: "pause or resume", Do: func(ctx context.Context) (said string, err error) {
+		{Rune: 'p', Does: "pause or resume", Do: func(ctx context.Context) (message string, err error) {
 			w := request()
 			err = reconcile.UpdateControl(ctx, cfg.Store, name, id, func(c *reconcile.Control) {
 				if c.Paused != nil {
-					c.Paused, said = nil, "resumed"
+					c.Paused, message = nil, "resumed"
 					return
 				}
-				c.Paused, said = &w, "pausing after the current action"
+				c.Paused, message = &w, "pausing after the current action"
 			})
-			return said, err
+			return message, err
 		}},
 		{Rune: 'h', Does: "approve", Holding: true, Do: func(ctx context.Context) (string, error) {
 			record, err := reconcile.Read(ctx, cfg.Store, name, id)

@@ -50,9 +50,9 @@ func TestTheApproveKeyApprovesOnlyTheStepThatTheRunWaitsAt(t *testing.T) {
 	}
 	pressed := func(want string, released bool) {
 		t.Helper()
-		said, err := key.Do(t.Context())
-		if err != nil || !strings.Contains(said, want) {
-			t.Errorf("the key says %q, %v; want %q", said, err, want)
+		message, err := key.Do(t.Context())
+		if err != nil || !strings.Contains(message, want) {
+			t.Errorf("the key says %q, %v; want %q", message, err, want)
 		}
 		record, err := reconcile.Read(t.Context(), st, "atlas.k8s.local", reconcile.RunID(file))
 		if err != nil {

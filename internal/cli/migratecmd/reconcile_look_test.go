@@ -58,7 +58,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 	}
 	member := spec.GroupsOf(cluster.RoleControlPlane)[0].Name
 	boot := &cloud.BootConfig{Cluster: spec.Name, Group: member, Role: cluster.RoleControlPlane, KopsVersion: "1.35.2"}
-	world := func(err error) *exposed {
+	snapshot := func(err error) *exposed {
 		return &exposed{err: err, seen: cloud.Observation{
 			Cluster: spec.Name, Cloud: cluster.AWS,
 			Groups: []cloud.Group{{
@@ -71,20 +71,20 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 			}}},
 		}}
 	}
-	look := func(w *exposed) (done cloud.Answer, err error) {
+	observeOnce := func(w *exposed) (done cloud.Answer, err error) {
 		problem := plan.FromSpec(spec, kops.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
-		r := watcher{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &kopsexec.Asked{Controllers: w}}
-		seen, err := r.look(t.Context())
+		r := manualObserver{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &kopsexec.Asked{Controllers: w}}
+		seen, err := r.observe(t.Context())
 		if err != nil {
 			return "", err
 		}
 		_, done, err = problem.Remaining("expose", seen.States)
 		return done, err
 	}
-	if done, err := look(world(nil)); done != cloud.Yes || err != nil {
+	if done, err := observeOnce(snapshot(nil)); done != cloud.Yes || err != nil {
 		t.Errorf("exposed: %s, %v; want yes", done, err)
 	}
-	if _, err := look(world(errors.New("no kubeconfig"))); err == nil || !strings.Contains(err.Error(), "(check --kubeconfig): no kubeconfig") {
+	if _, err := observeOnce(snapshot(errors.New("no kubeconfig"))); err == nil || !strings.Contains(err.Error(), "(check --kubeconfig): no kubeconfig") {
 		t.Errorf("got %v; want why it cannot be told, and what to give", err)
 	}
 }

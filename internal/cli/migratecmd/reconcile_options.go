@@ -34,17 +34,17 @@ type reconcileOptions struct {
 	kopsPreview *preview.Summary
 
 	flags       flagMemory
-	past        history
+	history     history
 	removeAlias func() // nil unless kops was given a temporary file
 }
 
-func (o *reconcileOptions) isDry() bool { return !o.yes || o.shadow }
+func (o *reconcileOptions) isDryRun() bool { return !o.yes || o.shadow }
 
-func (o *reconcileOptions) addExecutor(cmd *cobra.Command) {
+func (o *reconcileOptions) addExecutorFlags(cmd *cobra.Command) {
 	o.flags.add(cmd, o.executorFlags.addTo, false)
 }
 
-func (o *reconcileOptions) addCommon(cmd *cobra.Command) {
+func (o *reconcileOptions) addCommonFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.BoolVar(&o.yes, "yes", false, "make the changes; without it, the command is a dry run")
 	f.BoolVar(&o.wait, "wait", false, "keep running while waiting for approval or paused (default: on a terminal)")
@@ -53,15 +53,15 @@ func (o *reconcileOptions) addCommon(cmd *cobra.Command) {
 	o.flags.add(cmd, o.gates.AddTo, true)
 }
 
-func (o *reconcileOptions) addPlan(cmd *cobra.Command) {
-	o.addCommon(cmd)
+func (o *reconcileOptions) addPlanFlags(cmd *cobra.Command) {
+	o.addCommonFlags(cmd)
 	cmd.Flags().StringVar(&o.plan, "plan", "", "plan `file` that muster plan wrote (default: the plan of the run in progress)")
 	cmd.Flags().BoolVar(&o.shadow, "shadow", false, "do a dry run that also evaluates each check once")
 }
 
 // checkFlags validates the flags, and returns the operator's custom gates.
 func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
-	if err := o.check(); err != nil && o.Dir == "" { // a lab has timeouts of its own
+	if err := o.validate(); err != nil && o.Dir == "" { // a lab has timeouts of its own
 		return nil, err
 	}
 	return o.gates.For(o.Name)
@@ -69,10 +69,10 @@ func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
 
 // restoreFlags adds the flags that the run remembers to those that were given, and returns the operator's own gates.
 func (o *reconcileOptions) restoreFlags(w io.Writer, d journal.Direction) ([]reconcile.Gate, error) {
-	if err := o.flags.restore(w, o.past, d); err != nil {
+	if err := o.flags.restore(w, o.history, d); err != nil {
 		return nil, err
 	}
-	if err := o.flags.checkComplete(); err != nil && o.isDry() {
+	if err := o.flags.checkComplete(); err != nil && o.isDryRun() {
 		console.Warnf(w, "%v", err)
 	} else if err != nil {
 		return nil, err
@@ -88,8 +88,8 @@ func (o *reconcileOptions) restoreFlags(w io.Writer, d journal.Direction) ([]rec
 func rememberedArgs(h history) string {
 	var o reconcileOptions
 	cmd := new(cobra.Command)
-	o.addCommon(cmd)
-	o.addExecutor(cmd)
+	o.addCommonFlags(cmd)
+	o.addExecutorFlags(cmd)
 	if o.flags.restore(io.Discard, h, h.status.Leg.Direction) != nil {
 		return "" // the command itself reports it
 	}

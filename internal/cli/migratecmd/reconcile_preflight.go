@@ -20,7 +20,7 @@ import (
 // verifyCluster verifies that state store, cloud account and kubeconfig are those of the named cluster, and tries their
 // credentials. It sets o.context to the context that it selects, and cfg.Identity. seen has the cloud's observation.
 func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *reconcile.Config, seen *observe.Cluster, provider cloud.Provider) error {
-	c := preflight.Cluster{Name: o.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, Earlier: o.past.last().Identity, Export: o.ExportCommand(o.kubeconfig)}
+	c := preflight.Cluster{Name: o.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, Earlier: o.history.last().Identity, Export: o.ExportCommand(o.kubeconfig)}
 	if err := c.VerifyCloud(cfg.Store.URL()); err != nil {
 		return console.UsageError{Err: err}
 	}
@@ -36,14 +36,14 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 		return err
 	}
 	o.context, o.apiWorks, cfg.Identity = api.Config.Context, api.Verified && api.Err == nil, c.Identity(api)
-	left := time.Duration(o.past.minutesLeft(*cfg)) * time.Minute
+	left := time.Duration(o.history.minutesLeft(*cfg)) * time.Minute
 	switch {
 	case api.Err == nil:
 	case o.operatorApplies(cfg.Plan.Problem.Via): // the API is only measured and read
 		console.Warnf(w, "%v", api.Err)
-	case o.isDry():
+	case o.isDryRun():
 		o.missing = api.Err
-	case o.past.canDoWithout(api, *cfg):
+	case o.history.canStartWithoutAPI(api, *cfg):
 		console.Warnf(w, "%v", api.Err)
 	default:
 		return console.UsageError{Err: api.Err}
@@ -108,10 +108,10 @@ func roundMinutes(d time.Duration) string {
 }
 
 // unverifiedProvider is a cloud whose account could not be verified. It must not be used, even if it starts to answer.
-type unobservable struct {
+type unverifiedProvider struct {
 	cloud.Provider
 	err error
 }
 
 // Observe implements [cloud.Provider].
-func (u unobservable) Observe(context.Context) (*cloud.Observation, error) { return nil, u.err }
+func (u unverifiedProvider) Observe(context.Context) (*cloud.Observation, error) { return nil, u.err }

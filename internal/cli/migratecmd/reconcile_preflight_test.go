@@ -34,7 +34,7 @@ func TestOnlyAnnouncedDowntimeARollbackAndAnAbortBeginWithoutTheAPI(t *testing.T
 		{"a rollback with rejected credentials", within(plan.StepRollWorkers), journal.Back, preflight.API{Verified: true}, false},
 		{"a rollback through an unverified context", within(plan.StepRollWorkers), journal.Back, preflight.API{Down: true}, false},
 	} {
-		if got := tt.past.canDoWithout(tt.api, reconcile.Config{Direction: tt.to, Plan: plan.File{Plan: plan.Plan{Problem: single}}}); got != tt.want {
+		if got := tt.past.canStartWithoutAPI(tt.api, reconcile.Config{Direction: tt.to, Plan: plan.File{Plan: plan.Plan{Problem: single}}}); got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}

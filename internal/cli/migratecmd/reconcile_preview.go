@@ -16,11 +16,11 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-const previewLimit = 10 * time.Minute
+const dryRunTimeout = 10 * time.Minute
 
-// preview shows what a run would do.
-func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg reconcile.Config) error {
-	ctx, cancel := context.WithTimeout(ctx, previewLimit)
+// runDry shows what a run would do.
+func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, cfg reconcile.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, dryRunTimeout)
 	defer cancel()
 	p, err := reconcile.DryRun(ctx, cfg, o.shadow)
 	if err != nil {
@@ -37,7 +37,7 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg r
 	}
 	d := dryRun{Preview: p, cfg: cfg, upgrade: o.upgrade, shadow: o.shadow, verbose: o.verbose}
 	if o.output == "json" {
-		err = console.WriteJSON(s.Out, d.json(o.kopsPreview))
+		err = console.WriteJSON(s.Out, d.toJSON(o.kopsPreview))
 	} else {
 		d.print(s.Out, s.Width())
 	}
@@ -68,7 +68,7 @@ type dryRunJSON struct {
 	Verdict string `json:"verdict,omitempty"`
 }
 
-func (d dryRun) json(kops *preview.Summary) dryRunJSON {
+func (d dryRun) toJSON(kops *preview.Summary) dryRunJSON {
 	h := d.Headline(d.cfg.Plan)
 	out := dryRunJSON{Preview: d.Preview, Upgrade: d.upgrade, KopsPreview: kops, Minutes: h.Minutes, Replaces: h.Replaced.Total}
 	if d.Over == "" && d.Refused == "" {

@@ -27,7 +27,7 @@ func (d dryRun) printStep(w io.Writer, s reconcile.PreviewStep, next bool) {
 	if next && len(s.Actions) == 0 && s.Unknown == "" {
 		lines = []string{"nothing is left to change in this step"}
 	} else {
-		lines = slices.Concat(d.limit(d.actionLines(s)), s.Commands, d.limit(changeLines(s.Changes)), s.SpecDiff, documentLines(s), d.instanceLines(s))
+		lines = slices.Concat(d.truncateLines(d.actionLines(s)), s.Commands, d.truncateLines(changeLines(s.Changes)), s.SpecDiff, documentLines(s), d.instanceLines(s))
 	}
 	if !s.Downtime.IsZero() {
 		lines = append(lines, "API downtime: "+s.Downtime.Description)
@@ -123,14 +123,14 @@ func (d dryRun) instanceLines(s reconcile.PreviewStep) (lines []string) {
 		}
 		lines = append(lines, fmt.Sprintf("-/+ %s of %s: %s", humanize.Count(len(ids[group]), "instance"), group, list))
 	}
-	lines = d.limit(lines)
+	lines = d.truncateLines(lines)
 	if unnamed := s.Replaces - len(s.Instances); unnamed > 0 {
 		lines = append(lines, fmt.Sprintf("-/+ about %s, chosen when the step starts", humanize.Count(unnamed, "instance")))
 	}
 	return lines
 }
 
-func (d dryRun) limit(lines []string) []string {
+func (d dryRun) truncateLines(lines []string) []string {
 	if d.verbose || len(lines) <= maxListed+1 {
 		return lines
 	}

@@ -21,7 +21,7 @@ func TestAWayBackFromAListLeavesOnlyTheReservations(t *testing.T) {
 	}
 }
 
-func TestTheEndOfARunSaysWhatRemains(t *testing.T) {
+func TestTheEndOfARunListsWhatRemains(t *testing.T) {
 	var f plan.File
 	f.Problem, f.Steps = plan.Problem{To: cluster.Hybrid, Via: plan.Kops}, make([]plan.Planned, 1)
 	f.Steps[0].Number, f.Steps[0].ID = 1, plan.StepExpose

@@ -16,7 +16,7 @@ import (
 )
 
 // runPlan runs a plan in one direction, or does a dry run of it.
-func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d journal.Direction, to string) error {
+func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d journal.Direction, to string) error {
 	ctx := cmd.Context()
 	if err := console.CheckOutput(o.output, "text", "json"); err != nil {
 		return err
@@ -32,11 +32,11 @@ func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d jou
 	if err != nil {
 		return err
 	}
-	if o.past, err = readHistory(ctx, st, file); err != nil {
+	if o.history, err = readHistory(ctx, st, file); err != nil {
 		return err
 	}
-	if d == journal.Forward && o.past.status.Over == reconcile.EndedDone {
-		return o.reportNothing(s)
+	if d == journal.Forward && o.history.status.Over == reconcile.EndedDone {
+		return o.reportNothingToDo(s)
 	}
 	gates, err := o.restoreFlags(s.Err, d)
 	if err != nil {
@@ -64,8 +64,8 @@ func (o *reconcileOptions) carryOut(cmd *cobra.Command, s console.Streams, d jou
 	if err != nil {
 		return err
 	}
-	if o.isDry() {
-		return o.preview(ctx, s, cfg)
+	if o.isDryRun() {
+		return o.runDry(ctx, s, cfg)
 	}
 	cfg.Flags = o.flags.save()
 	o.resumeArgs = o.flags.args()

@@ -121,7 +121,7 @@ func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, 
 	switch r.Ended {
 	case reconcile.EndedDone:
 	case reconcile.EndedReturned:
-		steps = steps[cfg.To:max(cfg.To, o.past.status.Reached)]
+		steps = steps[cfg.To:max(cfg.To, o.history.status.Reached)]
 	case reconcile.EndedAborted:
 		steps = steps[:r.Reached]
 	default:

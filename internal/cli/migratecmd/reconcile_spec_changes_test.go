@@ -28,7 +28,7 @@ func TestOnlyARunThatEditedTheSpecEndsWithAReminder(t *testing.T) {
 		{reconcile.EndedAborted, 2, 0, true},
 	} {
 		var o reconcileOptions
-		o.Name, o.past.status.Reached = "atlas.k8s.local", tt.reached
+		o.Name, o.history.status.Reached = "atlas.k8s.local", tt.reached
 		var out strings.Builder
 		o.remindOfSpecChanges(&out, reconcile.Result{Ended: tt.ended, Reached: tt.reached}, reconcile.Config{Plan: planThatSetsNoneSecond(), To: tt.to})
 		if got := strings.Contains(out.String(), "muster reconcile spec-changes atlas.k8s.local"); got != tt.want {

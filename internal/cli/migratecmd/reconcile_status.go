@@ -30,7 +30,7 @@ func newReconcileStatus(s console.Streams) *cobra.Command {
 			if err := f.Resolve(cmd, args); err != nil {
 				return err
 			}
-			at, err := f.runState(cmd.Context(), s)
+			at, err := f.readRunState(cmd.Context(), s)
 			if err != nil {
 				return err
 			}
@@ -40,7 +40,7 @@ func newReconcileStatus(s console.Streams) *cobra.Command {
 			}
 			view := statusView{RunState: state, at: at, flags: &f}
 			if output == "json" {
-				return console.WriteJSON(s.Out, view.json())
+				return console.WriteJSON(s.Out, view.toJSON())
 			}
 			view.print(s.Out)
 			return nil
@@ -73,7 +73,7 @@ type statusOutput struct {
 	Approvals []reconcile.Approval `json:"approvals"`
 }
 
-func (v statusView) json() statusOutput {
+func (v statusView) toJSON() statusOutput {
 	st := v.at.status
 	out := statusOutput{Status: st, RunState: v.RunState, Direction: string(st.Leg.Direction), Steps: len(st.Leg.Steps), Done: st.Leg.Done}
 	out.WaitsForApproval, out.Approvals = st.Holding(), st.Approvals()
@@ -94,10 +94,10 @@ func (v statusView) print(w io.Writer) {
 	if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == journal.StateAwaitingApproval {
 		v.addRequests(&rows)
 		resume := ""
-		if !v.alive() {
+		if !v.hasLiveOwner() {
 			resume = v.resumeCommand()
 		}
-		if v.lockLeftBehind() {
+		if v.hasStaleLock() {
 			resume = v.flags.unlockCommand() + " && " + resume
 		}
 		rows = append(rows, prompt.Lines(v.at.args, resume)...)
@@ -111,10 +111,10 @@ func (v statusView) print(w io.Writer) {
 }
 
 // hasLiveOwner reports whether a live process has the cluster's lock.
-func (v statusView) alive() bool { return v.at.status.Lock.Alive(v.AsOf) }
+func (v statusView) hasLiveOwner() bool { return v.at.status.Lock.Alive(v.AsOf) }
 
-// lockLeftBehind reports whether a process has died with a lock that has not expired yet.
-func (v statusView) lockLeftBehind() bool { return v.at.status.Lock.Held(v.AsOf) && !v.alive() }
+// hasStaleLock reports whether a process has died with a lock that has not expired yet.
+func (v statusView) hasStaleLock() bool { return v.at.status.Lock.Held(v.AsOf) && !v.hasLiveOwner() }
 
 func (v statusView) resumeCommand() string { return v.flags.resumeCommand(v.at.status.Leg.Direction) }
 
@@ -122,9 +122,9 @@ func (v statusView) addRun(rows *reconcile.Rows) {
 	st, p := v.at.status, v.at.record.Plan.Problem
 	rows.Add("Run", fmt.Sprintf("%s of %s, %s -> %s", st.Run, st.Cluster, plan.DNSMode(p.From), plan.DNSMode(p.To)))
 	switch owner := console.Cell(st.Lock.Owner); {
-	case v.alive():
+	case v.hasLiveOwner():
 		rows.Add("Process", fmt.Sprintf("%s, which took the lock at %s", owner, v.Ago(st.Lock.Since)))
-	case v.lockLeftBehind():
+	case v.hasStaleLock():
 		rows.Add("Process", fmt.Sprintf("none: %s has died, and its lock expires in %s", owner, humanize.Duration(st.Lock.Expires.Sub(v.AsOf).Round(time.Second))))
 	case !v.State.Final():
 		rows.Add("Process", "none")
@@ -160,11 +160,11 @@ func (v statusView) addStep(rows *reconcile.Rows) {
 	add("Nodes", v.rollProgress())
 	add("Downtime", v.at.record.Plan.Problem.Downtime(next.ID).Description)
 	add("Last passed", v.lastVerified())
-	switch way, ok := v.rollback(); {
+	switch rollback, ok := v.availableRollback(); {
 	case !ok:
-	case way.None != "":
-		add("Rollback", "not possible: "+way.None)
-	case len(way.Steps) == 0:
+	case rollback.None != "":
+		add("Rollback", "not possible: "+rollback.None)
+	case len(rollback.Steps) == 0:
 		add("Rollback", "nothing to undo")
 	default:
 		add("Rollback", v.at.record.Plan.Headline().DescribeRollback())
@@ -210,14 +210,14 @@ func (v statusView) addCommands(rows *reconcile.Rows) {
 		rows.Add("resume", v.flags.resumeCommand(journal.Forward))
 	case v.State == journal.StateRunning, v.State == journal.StateRollingBack:
 		rows.Add("pause", "muster reconcile pause "+args)
-	case v.lockLeftBehind():
+	case v.hasStaleLock():
 		rows.Add("unlock", v.flags.unlockCommand())
 		rows.Add("then resume", v.resumeCommand())
-	case !v.alive():
+	case !v.hasLiveOwner():
 		rows.Add("resume", v.resumeCommand())
 	}
-	if way, ok := v.rollback(); ok && len(way.Steps) > 0 {
-		rows.Add("roll back", reconcile.RollbackCommand(args+v.kopsBeforeArg(way)))
+	if rollback, ok := v.availableRollback(); ok && len(rollback.Steps) > 0 {
+		rows.Add("roll back", reconcile.RollbackCommand(args+v.kopsBeforeArg(rollback)))
 	}
 }
 
@@ -246,8 +246,8 @@ func (v statusView) rollProgress() string {
 	return ""
 }
 
-// rollback returns the plan's rollback from the step that the run has reached; false if none applies.
-func (v statusView) rollback() (plan.WayBack, bool) {
+// availableRollback returns the plan's rollback from the step that the run has reached; false if none applies.
+func (v statusView) availableRollback() (plan.WayBack, bool) {
 	st, all := v.at.status, v.at.record.Plan.Back
 	_, unfinished := st.Next()
 	i := slices.IndexFunc(all, func(w plan.WayBack) bool { return w.After == st.Reached })
@@ -258,10 +258,10 @@ func (v statusView) rollback() (plan.WayBack, bool) {
 }
 
 // kopsBeforeArg returns the flag that a rollback needs and the run does not remember; usually empty.
-func (v statusView) kopsBeforeArg(way plan.WayBack) string {
+func (v statusView) kopsBeforeArg(rollback plan.WayBack) string {
 	remembered := func(flag string) bool { return strings.Contains(v.flags.resumeArgs, " --"+flag+" ") }
 	runsKops := v.at.record.Plan.Problem.Via == plan.Kops || remembered(terraformFlag)
-	if runsKops && !remembered("kops-before") && slices.ContainsFunc(way.Steps, func(id plan.StepID) bool { return id.Restores() != "" }) {
+	if runsKops && !remembered("kops-before") && slices.ContainsFunc(rollback.Steps, func(id plan.StepID) bool { return id.Restores() != "" }) {
 		return " --kops-before KOPS"
 	}
 	return ""

@@ -21,7 +21,7 @@ type runFlags struct {
 	resumeArgs string
 }
 
-// runState is a run and its current status.
+// readRunState is a run and its current status.
 type runState struct {
 	store  store.Store
 	status reconcile.Status
@@ -33,8 +33,8 @@ func (at runState) updateControl(ctx context.Context, change func(*reconcile.Con
 	return reconcile.UpdateControl(ctx, at.store, at.status.Cluster, at.status.Run, change)
 }
 
-// runState reads the run under way, or else the last one.
-func (f *runFlags) runState(ctx context.Context, s console.Streams) (runState, error) {
+// readRunState reads the run under way, or else the last one.
+func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (runState, error) {
 	var out runState
 	var err error
 	if out.store, err = f.Open(ctx, s); err != nil {
@@ -59,8 +59,8 @@ func (f *runFlags) runState(ctx context.Context, s console.Streams) (runState, e
 	return out, err
 }
 
-// steerCommand returns a command that changes the control object of a run.
-func steerCommand(s console.Streams, use, short string, say func(ctx context.Context, at runState, w reconcile.Request) (string, error)) *cobra.Command {
+// newControlCommand returns a command that changes the control object of a run.
+func newControlCommand(s console.Streams, use, short string, action func(ctx context.Context, at runState, w reconcile.Request) (string, error)) *cobra.Command {
 	var f runFlags
 	var why string
 	cmd := &cobra.Command{
@@ -70,7 +70,7 @@ func steerCommand(s console.Streams, use, short string, say func(ctx context.Con
 			if err := f.Resolve(cmd, args); err != nil {
 				return err
 			}
-			at, err := f.runState(cmd.Context(), s)
+			at, err := f.readRunState(cmd.Context(), s)
 			if err != nil {
 				return err
 			}
@@ -79,17 +79,17 @@ func steerCommand(s console.Streams, use, short string, say func(ctx context.Con
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), statestore.Timeout)
 			defer cancel()
-			said, err := say(ctx, at, reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why})
+			message, err := action(ctx, at, reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why})
 			if err != nil {
 				return err
 			}
 			switch {
 			case !at.status.Lock.Held(time.Now()):
-				said += "; no process is running the plan now"
+				message += "; no process is running the plan now"
 			case at.status.Lock.OwnerGone():
-				said += "; " + f.unlockAdvice()
+				message += "; " + f.unlockAdvice()
 			}
-			_, err = fmt.Fprintln(s.Out, said)
+			_, err = fmt.Fprintln(s.Out, message)
 			return err
 		},
 	}
@@ -99,26 +99,26 @@ func steerCommand(s console.Streams, use, short string, say func(ctx context.Con
 }
 
 func newReconcilePause(s console.Streams) *cobra.Command {
-	return steerCommand(s, "pause NAME", "Pause a run before its next action", func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
+	return newControlCommand(s, "pause NAME", "Pause a run before its next action", func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
 		err := at.updateControl(ctx, func(c *reconcile.Control) { c.Paused = &w })
 		return "paused: the run makes no change after its current action", err
 	})
 }
 
 func newReconcileResume(s console.Streams) *cobra.Command {
-	return steerCommand(s, "resume NAME", "End a pause, or withdraw an abort that has not started", func(ctx context.Context, at runState, _ reconcile.Request) (string, error) {
-		said := "resumed"
+	return newControlCommand(s, "resume NAME", "End a pause, or withdraw an abort that has not started", func(ctx context.Context, at runState, _ reconcile.Request) (string, error) {
+		message := "resumed"
 		if at.status.Control.Abort != nil {
-			said += ": the abort is withdrawn"
+			message += ": the abort is withdrawn"
 		}
 		err := at.updateControl(ctx, func(c *reconcile.Control) { c.Paused, c.Abort = nil, nil })
-		return said, err
+		return message, err
 	})
 }
 
 // requestAbort asks the process that is executing the run to abort. It returns false if there is none.
-func (o *reconcileOptions) askToAbort(ctx context.Context, s console.Streams, why string) (bool, error) {
-	at, err := o.runState(ctx, s)
+func (o *reconcileOptions) requestAbort(ctx context.Context, s console.Streams, why string) (bool, error) {
+	at, err := o.readRunState(ctx, s)
 	if err != nil || !at.status.Lock.Held(time.Now()) {
 		return false, err
 	}

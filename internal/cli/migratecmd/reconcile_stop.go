@@ -30,7 +30,7 @@ func (o *reconcileOptions) waitError(r reconcile.Result, cfg reconcile.Config) e
 func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconcile.Config) error {
 	_, title, _ := strings.Cut(r.Step, ", ") // which the only action of a step repeats
 	why, evidence, _ := strings.Cut(strings.TrimPrefix(r.Why, title+": "), "\n")
-	for _, line := range excerpt(evidence) {
+	for _, line := range truncateEvidence(evidence) {
 		fmt.Fprintln(w, "  "+line)
 	}
 	if len(r.Changed) > 0 {
@@ -84,7 +84,7 @@ func (o *reconcileOptions) kubectl() string {
 
 // truncateEvidence shortens the evidence of a stopped action to its beginning, which names what was checked, and its
 // end, the last lines of a machine's console. The journal has all of it.
-func excerpt(evidence string) []string {
+func truncateEvidence(evidence string) []string {
 	const begin, end = 4, 16
 	lines := strings.Split(strings.TrimRight(evidence, "\n"), "\n")
 	switch more := len(lines) - begin - end; {

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-func TestAStopSaysWhatHappenedAndWhatToType(t *testing.T) {
+func TestAStopPrintsTheCauseAndTheNextCommands(t *testing.T) {
 	var o reconcileOptions
 	o.Name, o.context, o.resumeArgs = "atlas.k8s.local", "atlas", " --context atlas"
 	for name, tt := range map[string]struct {

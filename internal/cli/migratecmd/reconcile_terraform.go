@@ -72,8 +72,8 @@ func (x *executorFlags) operatorApplies(via plan.Executor) bool {
 // checkHandover refuses to leave to the operator a step that muster has begun with --terraform. Without that flag muster could
 // neither uncordon a node nor tell that an apply has failed half way. The other way round, muster plans the step and does the rest.
 func (o *reconcileOptions) checkHandover(via plan.Executor) error {
-	next, unfinished := o.past.status.Next()
-	if !o.operatorApplies(via) || !o.past.drivesTerraform() || !unfinished || !o.past.status.Begun || next.ID.CreatesLoadBalancer() {
+	next, unfinished := o.history.status.Next()
+	if !o.operatorApplies(via) || !o.history.drivesTerraform() || !unfinished || !o.history.status.Begun || next.ID.CreatesLoadBalancer() {
 		return nil
 	}
 	return console.Usagef("step %d (%s) was started with --terraform and may be partly applied; pass --terraform PATH until the step is done or rolled back", next.Number, next.ID)
@@ -93,7 +93,7 @@ func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg r
 	if cfg.Direction == journal.Abort { // which applies nothing
 		return t, nil
 	}
-	if t.Unusable = t.Preflight(ctx, cfg.Plan.Problem, o.isDry()); errors.Is(t.Unusable, kopsexec.ErrNotInitialized) {
+	if t.Unusable = t.Preflight(ctx, cfg.Plan.Problem, o.isDryRun()); errors.Is(t.Unusable, kopsexec.ErrNotInitialized) {
 		console.Warnf(w, "%v", t.Unusable)
 		t.Unusable = nil
 	}

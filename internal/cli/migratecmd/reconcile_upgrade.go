@@ -20,7 +20,7 @@ import (
 // beginsMigration reports whether the run is about to take the first step of a migration. A later start is not checked again:
 // its blockers may be the run's own doing, and a run that has begun must be able to end.
 func (o *reconcileOptions) beginsMigration(cfg reconcile.Config) bool {
-	at := o.past.status
+	at := o.history.status
 	return cfg.Direction == journal.Forward && cfg.Plan.Problem.To != cluster.Gossip && len(cfg.Plan.Steps) > 0 &&
 		at.Over == "" && at.Reached == 0 && !at.Begun && at.Control.Abort == nil
 }
@@ -34,11 +34,11 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 	in := seen.Audit()
 	in.Now = time.Now()
 	o.upgrade = audit.CheckUpgrade(in, cfg.Plan.Problem.To)
-	if err := o.askKops(ctx, w, cfg, in); err != nil {
+	if err := o.previewWithKops(ctx, w, cfg, in); err != nil {
 		return err
 	}
 	switch {
-	case o.isDry():
+	case o.isDryRun():
 		return nil
 	case len(o.upgrade.Blockers) > 0:
 		return console.Refusef("%s", o.describeBlockers())

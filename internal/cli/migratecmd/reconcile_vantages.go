@@ -23,13 +23,13 @@ import (
 
 // probeSources returns the sources from which the API is probed, and the unusable ones with reasons. It warns if the
 // operator's machine is unusable.
-func (r liveCluster) vantages(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]probe.Vantage, []journal.Unmeasured) {
-	api, err := kube.Open(r.via())
+func (r liveCluster) probeSources(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]probe.Vantage, []journal.Unmeasured) {
+	api, err := kube.Open(r.kubeConfig())
 	if err != nil {
 		console.Warnf(w, "API availability is not measured, so the run will not stop at downtime: there is no usable kubeconfig")
 		return nil, []journal.Unmeasured{{Vantage: "operator", Why: err.Error()}, {Vantage: "workers", Why: err.Error()}}
 	}
-	workers, noWorkers := r.workerVantages(api.Rest, seen)
+	workers, noWorkers := r.workerProbeSources(api.Rest, seen)
 	operator, missing, err := probesource.NewOperator(ctx, api.Rest, r.apiName(), balancerTargets(seen), r.flags.probeEvery)
 	if err != nil {
 		console.Warnf(w, "API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
@@ -48,7 +48,7 @@ func (r liveCluster) observeCloud(ctx context.Context) (*cloud.Observation, erro
 
 // workerProbeSources returns a probe source for each group that has workers. Empty groups are left out, since a run
 // does not start until every source has reported.
-func (r liveCluster) workerVantages(config *rest.Config, seen *cloud.Observation) (all []probe.Vantage, missing []journal.Unmeasured) {
+func (r liveCluster) workerProbeSources(config *rest.Config, seen *cloud.Observation) (all []probe.Vantage, missing []journal.Unmeasured) {
 	if r.flags.probeImage == "" {
 		return nil, []journal.Unmeasured{{Vantage: "workers", Why: "no --probe-image was given"}}
 	}

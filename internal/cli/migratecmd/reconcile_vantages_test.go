@@ -27,7 +27,7 @@ func TestAGroupWithoutWorkersIsNotWaitedFor(t *testing.T) {
 	r := liveCluster{flags: executorFlags{probeImage: "muster"}, spec: &cluster.Cluster{Name: "atlas.k8s.local", Groups: []cluster.Group{
 		{Name: "batch", Role: cluster.RoleNode}, {Name: "web", Role: cluster.RoleNode},
 	}}}
-	all, missing := r.workerVantages(&rest.Config{Host: "https://127.0.0.1"}, &cloud.Observation{Groups: []cloud.Group{
+	all, missing := r.workerProbeSources(&rest.Config{Host: "https://127.0.0.1"}, &cloud.Observation{Groups: []cloud.Group{
 		{Name: "batch", Instances: []cloud.Instance{{ID: "i-1", State: "warmed:stopped"}}},
 		{Name: "web", Instances: []cloud.Instance{{ID: "i-2", State: "running"}}},
 	}})
@@ -39,7 +39,7 @@ func TestAGroupWithoutWorkersIsNotWaitedFor(t *testing.T) {
 func TestAvailabilityThatCannotBeMeasuredIsWarnedOf(t *testing.T) {
 	r := liveCluster{flags: executorFlags{kubeconfig: filepath.Join(t.TempDir(), "missing")}, spec: &cluster.Cluster{Name: "atlas.k8s.local"}}
 	var warnings strings.Builder
-	all, missing := r.vantages(t.Context(), &warnings, &cloud.Observation{})
+	all, missing := r.probeSources(t.Context(), &warnings, &cloud.Observation{})
 	if len(all) > 0 || len(missing) == 0 || !strings.Contains(warnings.String(), "API availability is not measured") {
 		t.Errorf("measures from %v and not from %v, and warns %q", all, missing, &warnings)
 	}

@@ -55,8 +55,8 @@ type stepInput struct {
 	run *reconcile.Status
 }
 
-// read opens the directory and the plan. args may have the cluster's name.
-func (f *stepFlags) read(cmd *cobra.Command, s console.Streams, args []string) (in stepInput, err error) {
+// load opens the directory and the plan. args may have the cluster's name.
+func (f *stepFlags) load(cmd *cobra.Command, s console.Streams, args []string) (in stepInput, err error) {
 	if err := console.CheckOutput(f.output, "text", "json"); err != nil {
 		return in, err
 	}
@@ -87,7 +87,7 @@ func (f *stepFlags) read(cmd *cobra.Command, s console.Streams, args []string) (
 
 func (f *stepFlags) readPlan(ctx context.Context, s console.Streams) (plan.File, *reconcile.Status, error) {
 	if f.plan == "" {
-		at, err := f.runState(ctx, s)
+		at, err := f.readRunState(ctx, s)
 		return at.record.Plan, &at.status, err
 	}
 	data, err := s.ReadText(ctx, f.plan)

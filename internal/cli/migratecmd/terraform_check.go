@@ -46,7 +46,7 @@ It prints resource addresses, and never a resource's values.
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, err := f.read(cmd, s, args[:len(args)-1])
+			in, err := f.load(cmd, s, args[:len(args)-1])
 			if err != nil {
 				return err
 			}

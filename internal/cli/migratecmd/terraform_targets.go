@@ -30,7 +30,7 @@ Without --step it lists every resource with its step.
   terraform -chdir=out/terraform plan -out=muster.tfplan \
     $(muster terraform targets atlas.k8s.local --target-dir out/terraform --step update-workers)`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, err := f.read(cmd, s, args)
+			in, err := f.load(cmd, s, args)
 			if err != nil {
 				return err
 			}
