@@ -25,7 +25,7 @@ import (
 // planOptions are the flags of both forms of muster plan.
 type planOptions struct {
 	to          string
-	means       cmdflags.Plan
+	planFlags   cmdflags.Plan
 	output      string
 	clusterArgs string // the arguments that name the same cluster in another command
 	upgrade     audit.Upgrade
@@ -61,14 +61,14 @@ With -f it reads only a manifest, and assumes that the cluster matches it.
   muster plan -f cluster.yaml --why-not 'roll control plane first'
   muster plan -f cluster.yaml -o plan.html
   muster plan -f cluster.yaml --spec-changes
-` + ideaHelp() + "\n" + console.ExitCodes,
+` + whyNotHelp() + "\n" + console.ExitCodes,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(files) == 0 {
 				return console.Usagef("no cluster; pass a manifest with -f, or run muster plan cluster NAME")
 			}
 			o.specChanges.Files = files
-			ask, err := o.ask()
+			ask, err := o.plannerOptions()
 			if err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ With -f it reads only a manifest, and assumes that the cluster matches it.
 				return console.Usagef("%s: %w", m.Name, err)
 			}
 			o.upgrade = observe.CheckUpgrade(audit.Input{Spec: m.Spec, Manifest: fields, Version: string(release)}, &problem)
-			return o.answer(cmd.Context(), s, problem, facts)
+			return o.findAndPrint(cmd.Context(), s, problem, facts)
 		},
 	}
 	cmd.AddCommand(newPlanCluster(s))
@@ -109,10 +109,10 @@ func (o *planOptions) addTo(cmd *cobra.Command) {
 	f.StringVar(&o.diff, "diff", "", "show how the plan differs from the one in `file`")
 	console.CompleteFlag(cmd, "to", string(cluster.Hybrid), string(cluster.None), string(cluster.Gossip))
 	o.specChanges.AddTo(cmd)
-	o.means.AddTo(cmd)
+	o.planFlags.AddTo(cmd)
 }
 
-func ideaHelp() string {
+func whyNotHelp() string {
 	var b strings.Builder
 	b.WriteString("\n--why-not takes 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP',\nwhere STEP is a step's ID, or one of these orders:\n")
 	var rows [][]string
@@ -124,8 +124,8 @@ func ideaHelp() string {
 }
 
 // plannerOptions validates the flags, and returns the options for the planner.
-func (o *planOptions) ask() (plan.Options, error) {
-	a, err := o.means.Ask(cluster.Topology(o.to))
+func (o *planOptions) plannerOptions() (plan.Options, error) {
+	a, err := o.planFlags.Ask(cluster.Topology(o.to))
 	switch {
 	case !slices.Contains([]cluster.Topology{cluster.Hybrid, cluster.None, cluster.Gossip}, a.To):
 		return a, console.Usagef("--to %q; want hybrid, none or gossip", o.to)
@@ -139,7 +139,7 @@ func (o *planOptions) ask() (plan.Options, error) {
 	if err := o.specChanges.ChooseFormat("--spec-changes"); err != nil {
 		return a, err
 	}
-	_, _, err = o.format()
+	_, _, err = o.parseOutput()
 	return a, err
 }
 
@@ -155,8 +155,8 @@ func countNonEmpty(texts ...string) (n int) {
 // planFormats are formats by file extension.
 var planFormats = map[string]string{".yaml": "yaml", ".yml": "yaml", ".json": "json", ".html": "html", ".mmd": "mermaid", ".dot": "dot"}
 
-// format reads -o: a format, or a file whose extension is that of one.
-func (o *planOptions) format() (format, file string, err error) {
+// parseOutput reads -o: a format, or a file whose extension is that of one.
+func (o *planOptions) parseOutput() (format, file string, err error) {
 	if slices.Contains([]string{"text", "json", "yaml", "html", "mermaid", "dot"}, o.output) {
 		return o.output, "", nil
 	}
@@ -168,7 +168,7 @@ func (o *planOptions) format() (format, file string, err error) {
 
 // checkOutputFile refuses a file of -o that the command reads, or that is YAML or JSON and not a plan.
 func (o *planOptions) checkOutputFile(ctx context.Context, s console.Streams, inputs ...string) error {
-	format, file, err := o.format()
+	format, file, err := o.parseOutput()
 	if err != nil || file == "" {
 		return err
 	}
@@ -179,7 +179,7 @@ func (o *planOptions) checkOutputFile(ctx context.Context, s console.Streams, in
 }
 
 // findAndPrint finds the plan, and prints it or the result of --explain, --why-not, --diff or --spec-changes.
-func (o *planOptions) answer(ctx context.Context, s console.Streams, p plan.Problem, facts []plan.Fact) error {
+func (o *planOptions) findAndPrint(ctx context.Context, s console.Streams, p plan.Problem, facts []plan.Fact) error {
 	found, err := plan.Find(ctx, p)
 	if err != nil {
 		return err
@@ -200,9 +200,9 @@ func (o *planOptions) answer(ctx context.Context, s console.Streams, p plan.Prob
 	case o.specChanges.Format != "": // standard output may be a patch file
 		return console.Refusef("no plan for %s: %s", p.Cluster, found.Refused.Why)
 	case o.whyNot != "":
-		return o.answerWhyNot(ctx, s, file)
+		return o.printWhyNot(ctx, s, file)
 	case o.diff != "":
-		return o.answerDiff(ctx, s, file)
+		return o.printDiff(ctx, s, file)
 	case o.explain != "" && found.Refused == nil:
 		step, err := found.Find(o.explain)
 		if err != nil {
@@ -225,12 +225,12 @@ func (o *planOptions) answer(ctx context.Context, s console.Streams, p plan.Prob
 
 // write renders the plan to standard output; or to a file, and as text to standard
 // output. A refusal makes no plan file.
-func (o *planOptions) write(s console.Streams, f plan.File, story []string) error {
-	format, path, err := o.format()
+func (o *planOptions) write(s console.Streams, f plan.File, trace []string) error {
+	format, path, err := o.parseOutput()
 	if err != nil {
 		return err
 	}
-	data, err := o.render(s, f, format, story)
+	data, err := o.render(s, f, format, trace)
 	if err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func (o *planOptions) write(s console.Streams, f plan.File, story []string) erro
 		}
 		return err
 	}
-	if _, err := fmt.Fprint(s.Out, o.text(s, f)); err != nil {
+	if _, err := fmt.Fprint(s.Out, o.renderText(s, f)); err != nil {
 		return err
 	}
 	if f.Refused != nil && (format == "yaml" || format == "json") {
@@ -260,25 +260,25 @@ func (o *planOptions) write(s console.Streams, f plan.File, story []string) erro
 	return nil
 }
 
-func (o *planOptions) render(s console.Streams, f plan.File, format string, story []string) ([]byte, error) {
+func (o *planOptions) render(s console.Streams, f plan.File, format string, trace []string) ([]byte, error) {
 	switch format {
 	case "json":
 		return f.JSON()
 	case "yaml":
 		return f.YAML()
 	case "html":
-		return []byte(draw.HTML(f, story)), nil
+		return []byte(draw.HTML(f, trace)), nil
 	case "mermaid":
-		return []byte(draw.Mermaid(f, story)), nil
+		return []byte(draw.Mermaid(f, trace)), nil
 	case "dot":
-		return []byte(draw.Dot(f, story)), nil
+		return []byte(draw.Dot(f, trace)), nil
 	default:
-		return []byte(o.text(s, f)), nil
+		return []byte(o.renderText(s, f)), nil
 	}
 }
 
 // renderText returns a plan as text, wrapped for the terminal or else to the page width.
-func (o *planOptions) text(s console.Streams, f plan.File) string {
+func (o *planOptions) renderText(s console.Streams, f plan.File) string {
 	var b strings.Builder
 	if len(f.Problem.Blocked) > 0 {
 		b.WriteString(f.Problem.NoPlanHeading() + "BLOCKERS\n")
@@ -294,13 +294,13 @@ func (o *planOptions) text(s console.Streams, f plan.File) string {
 	return b.String()
 }
 
-// answerWhyNot answers --why-not: as text, or as a drawing with the counterexample in it.
-func (o *planOptions) answerWhyNot(ctx context.Context, s console.Streams, f plan.File) error {
+// printWhyNot answers --why-not: as text, or as a drawing with the counterexample in it.
+func (o *planOptions) printWhyNot(ctx context.Context, s console.Streams, f plan.File) error {
 	idea, err := plan.WhyNot(ctx, f.Plan, o.whyNot)
 	if err != nil {
 		return console.Usagef("--why-not: %w", err)
 	}
-	format, _, err := o.format()
+	format, _, err := o.parseOutput()
 	switch {
 	case err != nil:
 		return err

@@ -42,12 +42,12 @@ kubeconfig is for this cluster, PodDisruptionBudgets are checked too.
 
 The plan file records the facts that it is based on. If they have changed,
 muster reconcile refuses to start the plan.
-` + ideaHelp() + "\n" + console.ExitCodes,
+` + whyNotHelp() + "\n" + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := flags.ParseName(cmd, args); err != nil {
 				return err
 			}
-			ask, err := o.ask()
+			ask, err := o.plannerOptions()
 			if err != nil {
 				return err
 			}
@@ -58,7 +58,7 @@ muster reconcile refuses to start the plan.
 			if err != nil {
 				return err
 			}
-			if via != (kube.Config{}) || hostsUnknown(seen.Spec) {
+			if via != (kube.Config{}) || isHostsRewriteUnknown(seen.Spec) {
 				if err := preflight.InspectNodes(cmd.Context(), seen, via); err != nil {
 					return err
 				}
@@ -75,7 +75,7 @@ muster reconcile refuses to start the plan.
 				warnOfBlockers(s, seen.Audit())
 			}
 			o.clusterArgs, o.current = "cluster "+flags.Args(), specchange.Current{Spec: seen.Spec, Manifest: seen.Manifest}
-			return o.answer(cmd.Context(), s, problem, facts)
+			return o.findAndPrint(cmd.Context(), s, problem, facts)
 		},
 	}
 	flags.AddTo(cmd)
@@ -104,8 +104,8 @@ func warnOfBlockers(s console.Streams, in audit.Input) {
 	}
 }
 
-// hostsUnknown reports whether the spec leaves it open for any instance group whether cloud-init rewrites /etc/hosts.
-func hostsUnknown(c *cluster.Cluster) bool {
+// isHostsRewriteUnknown reports whether the spec leaves it open for any instance group whether cloud-init rewrites /etc/hosts.
+func isHostsRewriteUnknown(c *cluster.Cluster) bool {
 	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool {
 		return g.Role != cluster.RoleBastion && !g.PreservesHosts && c.HostsAtBoot(g, cloudinit.Evidence{}).Hosts == cloudinit.Unknown
 	})

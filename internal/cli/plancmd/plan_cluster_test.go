@@ -19,10 +19,10 @@ func TestAPlanComesWithAWarningWhereAuditFindsThatNoNodeJoins(t *testing.T) {
 		"a template of another cluster": {&cloud.BootConfig{Cluster: "b.k8s.local", Group: "nodes", Role: cluster.RoleNode}, "muster explain MU501"},
 		"a template that was not read":  {nil, ""},
 	} {
-		var said strings.Builder
+		var message strings.Builder
 		seen := &cloud.Observation{Groups: []cloud.Group{{Name: "nodes", Role: cluster.RoleNode, Template: cloud.Template{Boot: tt.boot}}}}
-		warnOfBlockers(console.Streams{Err: &said}, audit.Input{Spec: spec, Cloud: seen})
-		if got := said.String(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+		warnOfBlockers(console.Streams{Err: &message}, audit.Input{Spec: spec, Cloud: seen})
+		if got := message.String(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: said %q; want %q", name, got, tt.want)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // printDiff implements --diff.
-func (o *planOptions) answerDiff(ctx context.Context, s console.Streams, now plan.File) error {
+func (o *planOptions) printDiff(ctx context.Context, s console.Streams, now plan.File) error {
 	data, err := s.ReadText(ctx, o.diff)
 	if err != nil {
 		return console.Usagef("--diff: %w", err)
