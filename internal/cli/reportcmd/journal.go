@@ -116,11 +116,11 @@ func entryText(e journal.Entry) string {
 	case journal.Gate:
 		return fmt.Sprintf("%-8s", e.Result) + joinNonEmpty(d.Name, d.Reason)
 	case journal.Outcome:
-		said := joinNonEmpty(strings.TrimSpace(e.Action+" "+report.DescribeResult(e.Result)), d.Error)
+		message := joinNonEmpty(strings.TrimSpace(e.Action+" "+report.DescribeResult(e.Result)), d.Error)
 		if d.Evidence != "" {
-			said += fmt.Sprintf("; muster report cluster has %s of evidence", console.Count(strings.Count(strings.TrimSpace(d.Evidence), "\n")+1, "line", "lines"))
+			message += fmt.Sprintf("; muster report cluster has %s of evidence", console.Count(strings.Count(strings.TrimSpace(d.Evidence), "\n")+1, "line", "lines"))
 		}
-		return said
+		return message
 	case journal.Ended:
 		if d.Why == e.Result {
 			d.Why = ""

@@ -26,7 +26,7 @@ import (
 
 // signatureNamespace is the OpenSSH signature namespace of reports, so that a signature made for another purpose is not
 // valid for a report.
-const signedFor = "muster-report"
+const signatureNamespace = "muster-report"
 
 // NewReport returns muster report.
 func NewReport(s console.Streams) *cobra.Command {
@@ -61,14 +61,14 @@ reads the state store, and also works while the migration is running.
 
 The HTML report is a single file that loads nothing else. --sign-key writes an
 OpenSSH signature to FILE.sig. Verify it with "muster report verify", or with
-ssh-keygen -Y verify -n ` + signedFor + `.
+ssh-keygen -Y verify -n ` + signatureNamespace + `.
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.Resolve(cmd, args); err != nil {
 				return err
 			}
-			return o.report(cmd.Context(), s)
+			return o.writeReport(cmd.Context(), s)
 		},
 	}
 	o.AddTo(cmd)
@@ -79,8 +79,8 @@ ssh-keygen -Y verify -n ` + signedFor + `.
 	return cmd
 }
 
-// format reads -o: a format, or a file whose extension is that of one.
-func (o *reportOptions) format() (format, file string, err error) {
+// parseOutput reads -o: a format, or a file whose extension is that of one.
+func (o *reportOptions) parseOutput() (format, file string, err error) {
 	if slices.Contains([]string{"text", "json", "html"}, o.output) {
 		return o.output, "", nil
 	}
@@ -90,8 +90,8 @@ func (o *reportOptions) format() (format, file string, err error) {
 	return "", "", console.Usagef("-o %q; want text, json, html, or a file that ends in .json or .html", o.output)
 }
 
-func (o *reportOptions) report(ctx context.Context, s console.Streams) error {
-	format, path, err := o.format()
+func (o *reportOptions) writeReport(ctx context.Context, s console.Streams) error {
+	format, path, err := o.parseOutput()
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (o *reportOptions) report(ctx context.Context, s console.Streams) error {
 			return err
 		}
 	}
-	m, err := o.migration(ctx, s)
+	m, err := o.buildReport(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (o *reportOptions) report(ctx context.Context, s console.Streams) error {
 	if key == nil {
 		return nil
 	}
-	sig, err := sshsig.Sign(key, signedFor, data)
+	sig, err := sshsig.Sign(key, signatureNamespace, data)
 	if err != nil {
 		return err
 	}
@@ -149,8 +149,8 @@ func (o *reportOptions) checkOutputFile(ctx context.Context, s console.Streams, 
 	return err
 }
 
-// migration reads a run and makes its report.
-func (o *reportOptions) migration(ctx context.Context, s console.Streams) (report.Migration, error) {
+// buildReport reads a run and makes its report.
+func (o *reportOptions) buildReport(ctx context.Context, s console.Streams) (report.Migration, error) {
 	st, err := o.Open(ctx, s)
 	if err != nil {
 		return report.Migration{}, err
@@ -199,7 +199,7 @@ func readSignKey(ctx context.Context, s console.Streams, file, path string) (ssh
 	key, err := sshsig.ReadKey(data)
 	switch {
 	case errors.Is(err, sshsig.ErrEncrypted):
-		return nil, console.Usagef("--sign-key %s: %w; leave --sign-key out and sign with ssh-keygen -Y sign -f %s -n %s %s", file, err, file, signedFor, path)
+		return nil, console.Usagef("--sign-key %s: %w; leave --sign-key out and sign with ssh-keygen -Y sign -f %s -n %s %s", file, err, file, signatureNamespace, path)
 	case err != nil:
 		return nil, console.Usagef("--sign-key %s: %w", file, err)
 	}
@@ -253,7 +253,7 @@ func verifyReport(ctx context.Context, s console.Streams, file, signature, key, 
 	if err != nil {
 		return err
 	}
-	by, err := sshsig.Verify(signedFor, data, sig)
+	by, err := sshsig.Verify(signatureNamespace, data, sig)
 	switch {
 	case errors.Is(err, sshsig.ErrUnreadable):
 		return console.Usagef("%s: %w", signature, err)
@@ -262,7 +262,7 @@ func verifyReport(ctx context.Context, s console.Streams, file, signature, key, 
 	}
 	who, ok := trusted(by)
 	if !ok {
-		return fmt.Errorf("%s: the signature is valid, but its key %s is not trusted for the namespace %s", file, ssh.FingerprintSHA256(by), signedFor)
+		return fmt.Errorf("%s: the signature is valid, but its key %s is not trusted for the namespace %s", file, ssh.FingerprintSHA256(by), signatureNamespace)
 	}
 	fmt.Fprintf(s.Out, "good   %s   signed by %s   %s %s\n", file, who, by.Type(), ssh.FingerprintSHA256(by))
 	return nil
@@ -286,5 +286,5 @@ func readTrusted(ctx context.Context, s console.Streams, key, signers string) (f
 	if err != nil {
 		return nil, console.Usagef("--allowed-signers %s: %w", signers, err)
 	}
-	return func(by ssh.PublicKey) (string, bool) { return all.Who(by, signedFor, time.Now()) }, nil
+	return func(by ssh.PublicKey) (string, bool) { return all.Who(by, signatureNamespace, time.Now()) }, nil
 }
