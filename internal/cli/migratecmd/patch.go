@@ -74,7 +74,7 @@ func patchTerraform(ctx context.Context, s console.Streams, path string, yes boo
 		return console.UsageError{Err: console.FirstError(err)}
 	}
 	seen := &observe.Cluster{Spec: spec}
-	if err := statestore.Look(ctx, s, seen, statestore.CloudTimeout); err != nil {
+	if err := statestore.ObserveCloud(ctx, s, seen, statestore.CloudTimeout); err != nil {
 		return err
 	}
 	if seen.Cloud == nil {
@@ -97,7 +97,7 @@ func patchTerraform(ctx context.Context, s console.Streams, path string, yes boo
 			return err // never write a change that could not be shown
 		}
 	}
-	if agreed, err := statestore.Consent(ctx, s, yes); !agreed || err != nil {
+	if agreed, err := statestore.Confirm(ctx, s, yes); !agreed || err != nil {
 		return err
 	}
 	if err := dir.Write(changes); err != nil {

@@ -35,12 +35,12 @@ func (f *Flags) Observe(ctx context.Context, s console.Streams, timeout time.Dur
 		return nil, err
 	}
 	s.WarnUnknown(seen.Spec)
-	return seen, Look(ctx, s, seen, timeout)
+	return seen, ObserveCloud(ctx, s, seen, timeout)
 }
 
 // ObserveCloud observes a cluster's cloud. It fails if the credentials or the endpoint are invalid. If the cloud denies
 // access or does not answer, c.Cloud is nil and c records the reason.
-func Look(ctx context.Context, s console.Streams, c *observe.Cluster, timeout time.Duration) error {
+func ObserveCloud(ctx context.Context, s console.Streams, c *observe.Cluster, timeout time.Duration) error {
 	provider, err := cloudopen.Provider(ctx, c.Spec, cloudopen.Config{Getenv: os.Getenv, Timeout: timeout})
 	switch {
 	case errors.Is(err, cloud.ErrUsage):
@@ -52,9 +52,9 @@ func Look(ctx context.Context, s console.Streams, c *observe.Cluster, timeout ti
 	if console.IsTerminal(s.Err) {
 		fmt.Fprintf(s.Err, "muster: reading %s from %s ...\n", c.Spec.Name, c.Spec.Cloud)
 	}
-	looking, cancel := context.WithTimeout(ctx, timeout)
+	observing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := c.Look(looking, provider); err != nil {
+	if err := c.Look(observing, provider); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -91,7 +91,7 @@ func refusedGossip(name string) error {
 	return console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", name, kops.Deadline().Refused)
 }
 
-func (p Proposal) show(w io.Writer) error {
+func (p Proposal) writeDiff(w io.Writer) error {
 	for _, c := range p.Writes {
 		diff := redact.Diff(store.Where(p.Store, c.Old.Key), string(c.Old.Data), string(c.Data))
 		if _, err := io.WriteString(w, humanize.Escape(diff)); err != nil {
@@ -111,11 +111,11 @@ func (p Proposal) Apply(ctx context.Context, s console.Streams, yes bool) (settl
 		fmt.Fprintln(s.Err, "nothing to change")
 		return true, nil
 	}
-	if err := p.show(s.Out); err != nil {
+	if err := p.writeDiff(s.Out); err != nil {
 		return false, err // never write a change that could not be shown
 	}
 	p.warnIfLocked(ctx, s.Err)
-	if agreed, err := Consent(ctx, s, yes); !agreed || err != nil {
+	if agreed, err := Confirm(ctx, s, yes); !agreed || err != nil {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
@@ -146,7 +146,7 @@ func (p Proposal) warnIfLocked(ctx context.Context, w io.Writer) {
 }
 
 // Confirm asks on a terminal whether to write what was shown. Without a terminal it requires yes.
-func Consent(ctx context.Context, s console.Streams, yes bool) (bool, error) {
+func Confirm(ctx context.Context, s console.Streams, yes bool) (bool, error) {
 	if yes {
 		return true, nil
 	}

@@ -19,7 +19,7 @@ import (
 
 func TestTheNameOfAClusterComesFromAnArgumentOrAFlag(t *testing.T) {
 	t.Setenv("KOPS_CLUSTER_NAME", "env.k8s.local")
-	tests := []struct{ name, line, want, fault string }{
+	tests := []struct{ name, line, want, wantErr string }{
 		{"an argument", "arg.k8s.local", "arg.k8s.local", ""},
 		{"a flag", "--name flag.k8s.local", "flag.k8s.local", ""},
 		{"the environment", "", "env.k8s.local", ""},
@@ -38,10 +38,10 @@ func TestTheNameOfAClusterComesFromAnArgumentOrAFlag(t *testing.T) {
 			cmd.SetArgs(strings.Fields(tt.line))
 			err := cmd.Execute()
 			switch {
-			case tt.fault == "" && (err != nil || f.Name != tt.want):
+			case tt.wantErr == "" && (err != nil || f.Name != tt.want):
 				t.Errorf("got %q, %v; want %q", f.Name, err, tt.want)
-			case tt.fault != "" && (err == nil || !strings.Contains(err.Error(), tt.fault)):
-				t.Errorf("got %v; want a fault that says %q", err, tt.fault)
+			case tt.wantErr != "" && (err == nil || !strings.Contains(err.Error(), tt.wantErr)):
+				t.Errorf("got %v; want a fault that says %q", err, tt.wantErr)
 			}
 		})
 	}
@@ -86,12 +86,12 @@ func stored(t *testing.T, st store.Store) string {
 func TestAProposalIsWrittenOnlyAfterAYes(t *testing.T) {
 	was, now := specOf("None"), specOf("None")+"  secretStore: x\n"
 	for _, tt := range []struct {
-		name    string
-		to      string
-		yes     bool
-		settled bool
-		want    string
-		says    string
+		name     string
+		to       string
+		yes      bool
+		settled  bool
+		want     string
+		wantText string
 	}{
 		{"with --yes", now, true, true, now, "wrote memory://state/atlas.k8s.local/config\n"},
 		{"without, where nobody can be asked", now, false, false, was, "nothing written; repeat with --yes to write it\n"},
@@ -101,8 +101,8 @@ func TestAProposalIsWrittenOnlyAfterAYes(t *testing.T) {
 			p, st := proposed(t, was, tt.to)
 			var out, errs bytes.Buffer
 			settled, err := p.Apply(t.Context(), console.Streams{In: strings.NewReader("y\n"), Out: &out, Err: &errs}, tt.yes)
-			if err != nil || settled != tt.settled || !strings.HasPrefix(errs.String(), tt.says) {
-				t.Errorf("settled %v, %v, and it says %q; want %v and %q", settled, err, errs.String(), tt.settled, tt.says)
+			if err != nil || settled != tt.settled || !strings.HasPrefix(errs.String(), tt.wantText) {
+				t.Errorf("settled %v, %v, and it says %q; want %v and %q", settled, err, errs.String(), tt.settled, tt.wantText)
 			}
 			if diff := cmp.Diff(tt.want, stored(t, st)); diff != "" {
 				t.Errorf("the store (-want +got):\n%s", diff)
