@@ -27,7 +27,7 @@ type Finding struct {
 	// Blocks is the next stage that the finding blocks.
 	Blocks Stage `json:"blocks"`
 	// ResolvedBy is the DNS mode whose migration resolves the finding, or [Unresolved].
-	ResolvedBy cluster.Topology `json:"goneAfter"`
+	ResolvedBy cluster.DNSMode `json:"goneAfter"`
 	// Accepted is set while an acceptance covers the finding.
 	Accepted *Acceptance `json:"accepted,omitempty"`
 }
@@ -43,16 +43,16 @@ func (f Finding) Summary(clusterName string) string {
 
 // Report is the result of an audit.
 type Report struct {
-	Cluster string           `json:"cluster"`
-	DNSMode cluster.Topology `json:"topology"`
+	Cluster string          `json:"cluster"`
+	DNSMode cluster.DNSMode `json:"topology"`
 	// DNSModeBefore136 is the DNS mode if a kOps before 1.36 configured the cluster. It is set only if 1.36 would
 	// choose another mode and the version is unknown.
-	DNSModeBefore136  cluster.Topology `json:"topologyBefore136,omitempty"`
-	KopsVersion       string           `json:"kopsVersion"`                 // empty if unknown
-	KubernetesVersion string           `json:"kubernetesVersion,omitempty"` // of the spec
-	Cloud             cluster.Cloud    `json:"cloud"`
-	Groups            []Group          `json:"groups"`
-	Findings          []Finding        `json:"findings"` // worst first
+	DNSModeBefore136  cluster.DNSMode `json:"topologyBefore136,omitempty"`
+	KopsVersion       string          `json:"kopsVersion"`                 // empty if unknown
+	KubernetesVersion string          `json:"kubernetesVersion,omitempty"` // of the spec
+	Cloud             cluster.Cloud   `json:"cloud"`
+	Groups            []Group         `json:"groups"`
+	Findings          []Finding       `json:"findings"` // worst first
 	// Certificates are those that probes read, sorted by address.
 	Certificates []Certificate `json:"certificates"`
 	// Assumed lists the assumptions, one line each.

@@ -35,7 +35,7 @@ func checkGossipDeadline(in Input, r *Report) {
 		text := fmt.Sprintf("the DNS mode is %s (kOps %s), which kOps %s does not support", in.DNSMode(), in.nameRelease(release), d.Refused)
 		r.addFinding("MU101", in.Spec.Name, "%s", text)
 	}
-	if in.DNSMode() == cluster.Gossip && release.Has(kops.WorkersAlwaysGossip) && in.Spec.Topology(kops.Release136) == cluster.Hybrid {
+	if in.DNSMode() == cluster.Gossip && release.Has(kops.WorkersAlwaysGossip) && in.Spec.DNSMode(kops.Release136) == cluster.Hybrid {
 		r.addFinding("MU102", in.Spec.Name, "the DNS mode is gossip with kOps %s, and an update with kOps %s would change it to hybrid", in.nameRelease(release), kops.Release136)
 	}
 }

@@ -36,7 +36,7 @@ func TestAMigratedClusterWithGossipInItsSpecIsBlocked(t *testing.T) {
 			t.Errorf("%s: %+v", release, got)
 		}
 	}
-	for to, want := range map[cluster.Topology]int{cluster.None: 1, cluster.Hybrid: 1, cluster.Gossip: 0} {
+	for to, want := range map[cluster.DNSMode]int{cluster.None: 1, cluster.Hybrid: 1, cluster.Gossip: 0} {
 		if got := CheckUpgrade(in, to).Blockers; len(got) != want {
 			t.Errorf("a plan to %s has the blockers %+v", to, got)
 		}

@@ -33,7 +33,7 @@ func withFreeAddresses(surge, perNode int, free ...int) change {
 }
 
 // outcome returns the upgrade's blockers with their advice, its warnings and its other expectations as text.
-func outcome(c change, to cluster.Topology) string {
+func outcome(c change, to cluster.DNSMode) string {
 	in := healthy()
 	c(&in)
 	r := in.newReport()
@@ -51,7 +51,7 @@ func outcome(c change, to cluster.Topology) string {
 }
 
 // wantOutcome expects one line that begins with want, or none if want is empty.
-func wantOutcome(t *testing.T, c change, to cluster.Topology, want string) {
+func wantOutcome(t *testing.T, c change, to cluster.DNSMode, want string) {
 	t.Helper()
 	if got := outcome(c, to); !strings.HasPrefix(got, want) || (got == "") != (want == "") || strings.Contains(got, "\n") {
 		t.Errorf("got %q, want %q", got, want)

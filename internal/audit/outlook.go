@@ -39,11 +39,11 @@ func (s Stage) String() string {
 }
 
 // Unresolved is the ResolvedBy of findings that no migration resolves.
-const Unresolved cluster.Topology = "stays"
+const Unresolved cluster.DNSMode = "stays"
 
 // reachedDNSMode returns the DNS mode that the cluster's nodes have reached: that of the spec, or gossip while any
 // worker gossips or a new one would.
-func (in Input) reachedDNSMode() cluster.Topology {
+func (in Input) reachedDNSMode() cluster.DNSMode {
 	t := in.DNSMode()
 	switch {
 	case t == cluster.Public, t == cluster.Private:
@@ -79,12 +79,12 @@ func (in Input) nextStage(stages []Stage) Stage {
 
 // resolvingMode returns the DNS mode that will resolve a finding which t resolves in general. It returns [Unresolved]
 // if the cluster has reached t and still has the finding.
-func (in Input) resolvingMode(t cluster.Topology) cluster.Topology {
-	order := []cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None}
+func (in Input) resolvingMode(t cluster.DNSMode) cluster.DNSMode {
+	order := []cluster.DNSMode{cluster.Gossip, cluster.Hybrid, cluster.None}
 	if slices.Index(order, in.reachedDNSMode()) >= slices.Index(order, t) {
 		return Unresolved
 	}
-	if in.Spec.UsesNoneDNS() || in.Spec.Topology(kops.Release136) == cluster.Gossip {
+	if in.Spec.UsesNoneDNS() || in.Spec.DNSMode(kops.Release136) == cluster.Gossip {
 		return cluster.None // it will not pass through hybrid
 	}
 	return t
@@ -99,7 +99,7 @@ func (r *Report) setBlocksFromLinks(in Input, f *Finding, links ...string) {
 }
 
 // modeReplacingRole returns the DNS mode whose migration replaces the nodes of a role.
-func (in Input) modeReplacingRole(role cluster.Role) cluster.Topology {
+func (in Input) modeReplacingRole(role cluster.Role) cluster.DNSMode {
 	if role == cluster.RoleNode {
 		return in.resolvingMode(cluster.Hybrid)
 	}
@@ -132,7 +132,7 @@ func (in Input) withoutMigratedPolicies(role cloud.Role) cloud.Role {
 
 // modeRemovingPermissions returns the DNS mode in which kOps removes the policies that cause a finding. hasFinding
 // reports whether a role has the finding.
-func (in Input) modeRemovingPermissions(role cloud.Role, hasFinding func(cloud.Role) bool) cluster.Topology {
+func (in Input) modeRemovingPermissions(role cloud.Role, hasFinding func(cloud.Role) bool) cluster.DNSMode {
 	if in.Spec.Cloud != cluster.AWS || hasFinding(in.withoutMigratedPolicies(role)) {
 		return Unresolved // kOps revokes nothing on other clouds
 	}

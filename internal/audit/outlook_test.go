@@ -13,7 +13,7 @@ import (
 
 // reached changes a cluster as a migration to a DNS mode does: nodes are replaced and kOps's own policies rewritten,
 // everything else is unchanged.
-func reached(to cluster.Topology) change {
+func reached(to cluster.DNSMode) change {
 	return func(in *Input) {
 		if in.Version != "" {
 			in.Version = "1.36.2"
@@ -74,7 +74,7 @@ func TestFindingsAreResolvedByTheirDNSMode(t *testing.T) {
 					t.Errorf("said to be gone after hybrid; there in hybrid: %v, in none: %v", hybrid, none)
 				case f.ResolvedBy == cluster.None && none:
 					t.Error("said to be gone after none, and there in it")
-				case f.ResolvedBy == cluster.None && r.DNSMode != cluster.None && in.Spec.Topology(kops.Release136) == cluster.Hybrid && !hybrid:
+				case f.ResolvedBy == cluster.None && r.DNSMode != cluster.None && in.Spec.DNSMode(kops.Release136) == cluster.Hybrid && !hybrid:
 					t.Error("said to be gone after none, and gone in hybrid")
 				case id == TooOld, id == specReverted: // no migration starts while it is there
 				case f.ResolvedBy == Unresolved && strings.HasPrefix(id, "MU71"): // only checked while a run is ahead
@@ -114,7 +114,7 @@ func TestWhatAFindingBlocksDependsOnFacts(t *testing.T) {
 		change change
 		id     string
 		blocks Stage
-		gone   cluster.Topology
+		gone   cluster.DNSMode
 	}{
 		{"kOps's own policy goes with gossip", gossiping, "MU201", Nothing, cluster.Hybrid},
 		{"so does Muster's bridge", both(gossiping, extra("muster-bridge."+name)), "MU201", Nothing, cluster.Hybrid},

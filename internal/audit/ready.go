@@ -18,7 +18,7 @@ type Readiness struct {
 	Becomes string `json:"becomes"`
 	// Plan is the DNS mode to plan a migration to, if a plain update by the release would lose nodes or be refused;
 	// empty if no plan is needed.
-	Plan cluster.Topology `json:"plan,omitempty"`
+	Plan cluster.DNSMode `json:"plan,omitempty"`
 	// Blockers is what must change first, one line each.
 	Blockers []string `json:"inTheWay"`
 	// Unknown is what could not be observed but matters; it makes Ready false.
@@ -38,7 +38,7 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 	if blockIfReverted(r, &out) {
 		return out
 	}
-	target := in.Spec.Topology(release)
+	target := in.Spec.DNSMode(release)
 	if !release.Has(kops.Gossip) && target == cluster.Gossip {
 		target = cluster.None // so that only other refusals are added below
 		out.addBlocker("the DNS mode is %s, which kOps %s does not support; migrate to None with kOps %s first", ModeName(in.DNSMode()), release, kops.Release136)
@@ -49,7 +49,7 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 	case in.isNoneUnapplied() && release.Has(kops.Hybrid):
 		out.Plan = target
 		out.addBlocker("the spec has DNS mode None, which was never applied; kops update cluster would start the migration, and nodes that use gossip would lose the API (MU104)")
-	case leaves && in.Spec.Cloud.NarrowsAtOnce() && !in.Spec.WorkersBringRoles():
+	case leaves && in.Spec.Cloud.RemovesPermissionsAtOnce() && !in.Spec.WorkersUseOwnProfiles():
 		out.Plan = target
 		out.addBlocker("kops update cluster removes IAM permissions that gossip workers still need; a new gossip worker would not join, and a rebooted one would stop updating /etc/hosts (MU102)")
 	case release.Has(kops.Hybrid) && cut != "":
@@ -120,7 +120,7 @@ func (in Input) versionBlockers(r Report, release kops.Release) (why []string, p
 }
 
 // describeAfterUpdate describes the cluster after an update by the release.
-func (in Input) describeAfterUpdate(target cluster.Topology, release kops.Release, needsPlan bool) string {
+func (in Input) describeAfterUpdate(target cluster.DNSMode, release kops.Release, needsPlan bool) string {
 	was, mode := in.DNSMode(), ModeName(target)
 	switch lb := in.Spec.API.LoadBalancer; {
 	case in.isNoneUnapplied():
@@ -149,7 +149,7 @@ func (r *Readiness) addBlocker(format string, args ...any) {
 // checkCloudReadiness checks the cloud for what the release needs. kOps writes the load
 // balancer's addresses into the workers' templates; if it finds none, it writes a name
 // that nothing resolves.
-func (in Input) checkCloudReadiness(out *Readiness, target cluster.Topology) {
+func (in Input) checkCloudReadiness(out *Readiness, target cluster.DNSMode) {
 	if target == cluster.Hybrid || target == cluster.None {
 		api := in // with the load balancers that kOps looks at
 		seen := *in.Cloud

@@ -40,7 +40,7 @@ type Rule struct {
 	Blocks []Stage
 	// ResolvedBy is the DNS mode whose migration resolves a finding, or [Unresolved]. It is the default; a finding may
 	// differ.
-	ResolvedBy cluster.Topology
+	ResolvedBy cluster.DNSMode
 	Title      string // a few words
 	Why        string // why it matters, one sentence
 	Link       string // URL with the background

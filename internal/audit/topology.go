@@ -52,7 +52,7 @@ func (in Input) templatesVersion() string {
 // DNSMode returns the DNS mode of the cluster's nodes, according to their launch templates and the node configurations
 // in the state store. Setting or removing None in the spec does not count until an update has applied it, and hybrid
 // does not count while every worker gossips.
-func (in Input) DNSMode() cluster.Topology {
+func (in Input) DNSMode() cluster.DNSMode {
 	if in.isNoneReverted() {
 		return cluster.None
 	}
@@ -61,7 +61,7 @@ func (in Input) DNSMode() cluster.Topology {
 	if in.isNoneUnapplied() {
 		spec.DNSType = cluster.DNSPrivate // that of gossip clusters, whatever the type
 	}
-	t := spec.Topology(r)
+	t := spec.DNSMode(r)
 	if t == cluster.Hybrid && in.allWorkersGossip() {
 		return cluster.Gossip
 	}
@@ -70,9 +70,9 @@ func (in Input) DNSMode() cluster.Topology {
 
 // DNSModeBefore136 returns the DNS mode that the cluster has if a kOps before 1.36 last updated it. It is empty unless
 // the version is unknown and 1.36 would choose another mode.
-func (in Input) DNSModeBefore136() cluster.Topology {
+func (in Input) DNSModeBefore136() cluster.DNSMode {
 	_, from := in.AppliedRelease()
-	if t := in.Spec.Topology(kops.Release135); from == "" && in.Version == "" && !in.isNoneUnapplied() && t != in.Spec.Topology(kops.Release136) {
+	if t := in.Spec.DNSMode(kops.Release135); from == "" && in.Version == "" && !in.isNoneUnapplied() && t != in.Spec.DNSMode(kops.Release136) {
 		return t
 	}
 	return ""
@@ -88,7 +88,7 @@ func (in Input) assumptions() []string {
 	}
 	text := "kOps " + r.String() + " last updated the cluster"
 	if in.DNSModeBefore136() != "" {
-		text += " (with kOps " + kops.Release136.String() + " the DNS mode would be " + ModeName(in.Spec.Topology(kops.Release136)) + ")"
+		text += " (with kOps " + kops.Release136.String() + " the DNS mode would be " + ModeName(in.Spec.DNSMode(kops.Release136)) + ")"
 	}
 	return []string{text + "; if not, pass --kops-version"}
 }
@@ -128,7 +128,7 @@ func (in Input) usesGossip() bool {
 }
 
 // ModeName returns a DNS mode for display, with None written as in a kOps spec.
-func ModeName(t cluster.Topology) string {
+func ModeName(t cluster.DNSMode) string {
 	if t == cluster.None {
 		return string(cluster.DNSNone)
 	}

@@ -58,7 +58,7 @@ type Upgrade struct {
 }
 
 // CheckUpgrade runs only the checks that decide whether a migration to a DNS mode can start.
-func CheckUpgrade(in Input, to cluster.Topology) Upgrade {
+func CheckUpgrade(in Input, to cluster.DNSMode) Upgrade {
 	r := in.newReport()
 	r.runChecks(in, nil, upgradeChecks)
 	blockers := slices.DeleteFunc(r.Findings, func(f Finding) bool { return !f.BlocksMigrationTo(to) })
@@ -66,7 +66,7 @@ func CheckUpgrade(in Input, to cluster.Topology) Upgrade {
 }
 
 // BlocksMigrationTo reports whether the finding has to be fixed before a migration to a DNS mode.
-func (f Finding) BlocksMigrationTo(to cluster.Topology) bool {
+func (f Finding) BlocksMigrationTo(to cluster.DNSMode) bool {
 	blocksAll := f.Blocks == NewNodes || f.Blocks == ToHybrid || f.ID == specReverted
 	return blocksAll && to != cluster.Gossip || f.Blocks == ToNone && to == cluster.None
 }

@@ -53,14 +53,14 @@ func describeYAML(err error, data []byte) (line int, msg string) {
 	if i := firstInvalid(data); line == 0 && i >= 0 {
 		return lineAt(data, i), humanize.Short(msg) + "; save the file as UTF-8 text"
 	}
-	if line == 0 || fromParser(msg) {
+	if line == 0 || isParserError(msg) {
 		line++
 	}
 	return line, humanize.Short(msg) + "; check the indentation and quotes near this line"
 }
 
-// fromParser tells the library's parser errors from its scanner errors: only the latter count lines from 1.
-func fromParser(msg string) bool {
+// isParserError tells the library's parser errors from its scanner errors: only the latter count lines from 1.
+func isParserError(msg string) bool {
 	return slices.ContainsFunc([]string{
 		"did not find expected <",
 		"did not find expected ','",

@@ -14,8 +14,8 @@ import (
 
 // reader reads a manifest. It collects errors instead of stopping at the first.
 type reader struct {
-	places  []place
-	faults  []fault
+	sources []placedSource
+	errs    []lineError
 	dropped int
 
 	// indexed caches the fields of each mapping, so that its errors are reported once.
@@ -56,8 +56,8 @@ func (f field) line() int {
 }
 
 // errorf records an error at the field.
-func (f field) fault(format string, args ...any) {
-	f.r.fault(f.line(), f.owner+f.path+" "+format, args...)
+func (f field) errorf(format string, args ...any) {
+	f.r.errorf(f.line(), f.owner+f.path+" "+format, args...)
 }
 
 // at returns the field below f with the given key.
@@ -81,7 +81,7 @@ func (r *reader) index(f field) map[string]*yaml.Node {
 	fields := map[string]*yaml.Node{}
 	r.indexed[f.node] = fields
 	if !isMapping(f.node) {
-		r.fault(f.node.Line, "%s%s is %s; expected a mapping", f.owner, nameOf(f.path), kindOf(f.node))
+		r.errorf(f.node.Line, "%s%s is %s; expected a mapping", f.owner, nameOf(f.path), kindOf(f.node))
 		return fields
 	}
 	var merges []field
@@ -91,16 +91,16 @@ func (r *reader) index(f field) map[string]*yaml.Node {
 			continue
 		}
 		if key.ShortTag() == "!!merge" {
-			merges = append(merges, r.merged(f, value)...)
+			merges = append(merges, r.mergedMappings(f, value)...)
 			continue
 		}
 		if first, ok := fields[key.Value]; ok {
 			if f.path == "" && key.Value == "apiVersion" {
-				r.fault(key.Line, "another document begins without ---; put --- on a line before it")
+				r.errorf(key.Line, "another document begins without ---; put --- on a line before it")
 				return fields
 			}
-			r.fault(key.Line, "%s%s has %q twice, first with the value %s; keep one",
-				f.owner, nameOf(f.path), humanize.Short(key.Value), r.other(first.Line, key.Line))
+			r.errorf(key.Line, "%s%s has %q twice, first with the value %s; keep one",
+				f.owner, nameOf(f.path), humanize.Short(key.Value), r.describeOtherLine(first.Line, key.Line))
 			continue
 		}
 		fields[key.Value] = value
@@ -115,8 +115,8 @@ func (r *reader) index(f field) map[string]*yaml.Node {
 	return fields
 }
 
-// merged returns the mappings that a merge key ("<<") names, first wins.
-func (r *reader) merged(f field, value *yaml.Node) []field {
+// mergedMappings returns the mappings that a merge key ("<<") names, first wins.
+func (r *reader) mergedMappings(f field, value *yaml.Node) []field {
 	m := field{r: r, node: resolve(value), owner: f.owner, path: f.path}
 	switch {
 	case m.node == nil:
@@ -157,7 +157,7 @@ func (f field) list() []field {
 		return nil
 	}
 	if f.node.Kind != yaml.SequenceNode {
-		f.fault("is %s; expected a list", kindOf(f.node))
+		f.errorf("is %s; expected a list", kindOf(f.node))
 		return nil
 	}
 	elements := make([]field, len(f.node.Content))
@@ -173,7 +173,7 @@ func (f field) text() string {
 		return ""
 	}
 	if f.node.Kind != yaml.ScalarNode {
-		f.fault("is %s; expected a single value", kindOf(f.node))
+		f.errorf("is %s; expected a single value", kindOf(f.node))
 		return ""
 	}
 	return f.node.Value
@@ -191,7 +191,7 @@ func (f field) boolean() bool {
 	}
 	var b bool
 	if f.node.Kind != yaml.ScalarNode || f.node.Decode(&b) != nil {
-		f.fault("is neither true nor false; write one of them")
+		f.errorf("is neither true nor false; write one of them")
 		return false
 	}
 	return b
@@ -204,11 +204,11 @@ func (f field) count() (n int, ok bool) {
 	}
 	var i int64
 	if f.node.Kind != yaml.ScalarNode || f.node.ShortTag() != "!!int" || f.node.Decode(&i) != nil {
-		f.fault("is not a whole number; write one such as 3, without quotes")
+		f.errorf("is not a whole number; write one such as 3, without quotes")
 		return 0, false
 	}
 	if i < 0 || i > math.MaxInt32 {
-		f.fault("is %d; write a number from 0 to %d", i, math.MaxInt32)
+		f.errorf("is %d; write a number from 0 to %d", i, math.MaxInt32)
 		return 0, false
 	}
 	return int(i), true
@@ -226,11 +226,11 @@ func (f field) prefix() netip.Prefix {
 		if a, err := netip.ParseAddr(s); err == nil && a.Zone() == "" {
 			hint = "did you mean " + netip.PrefixFrom(a, a.BitLen()).String() + "?"
 		}
-		f.fault("%q is not a CIDR; %s", humanize.Short(s), hint)
+		f.errorf("%q is not a CIDR; %s", humanize.Short(s), hint)
 		return netip.Prefix{}
 	}
 	if p != p.Masked() {
-		f.fault("%q has host bits set, which kOps refuses; did you mean %s?", humanize.Short(s), p.Masked())
+		f.errorf("%q has host bits set, which kOps refuses; did you mean %s?", humanize.Short(s), p.Masked())
 		return netip.Prefix{}
 	}
 	return p
@@ -252,7 +252,7 @@ func (f field) addrPort(portOptional bool) netip.AddrPort {
 	}
 	ap, err := netip.ParseAddrPort(s)
 	if err != nil || ap.Port() == 0 {
-		f.fault("%q is not an address and port; write it as 0.0.0.0:3999 or [::]:3999", humanize.Short(f.node.Value))
+		f.errorf("%q is not an address and port; write it as 0.0.0.0:3999 or [::]:3999", humanize.Short(f.node.Value))
 		return netip.AddrPort{}
 	}
 	return ap
@@ -271,18 +271,18 @@ func oneOf[T ~string](f field, values ...T) T {
 		}
 		names[i] = string(v)
 	}
-	f.fault("is %q; kOps knows %s", humanize.Short(s), strings.Join(names, ", "))
+	f.errorf("is %q; kOps knows %s", humanize.Short(s), strings.Join(names, ", "))
 	return ""
 }
 
 // eitherSpelling returns whichever of a field's two spellings is present: f is that of v1alpha2, g that of kOps's
 // internal version. It records an error if both are.
-func either(f, g field) field {
+func eitherSpelling(f, g field) field {
 	if !g.present() {
 		return f
 	}
 	if f.present() {
-		g.fault("duplicates %s %s; keep one of them", f.path, f.r.other(f.line(), g.line()))
+		g.errorf("duplicates %s %s; keep one of them", f.path, f.r.describeOtherLine(f.line(), g.line()))
 		return f
 	}
 	return g

@@ -24,23 +24,23 @@ var (
 
 // explainNonManifest replaces the parse errors with a single explanation if the input is a Terraform file or an
 // unrendered template.
-func (r *reader) explainForeign() {
-	for _, p := range r.places {
+func (r *reader) explainNonManifest() {
+	for _, p := range r.sources {
 		if terraformBlock.Match(p.Data) || terraformJSON.Match(p.Data) {
-			r.faults, r.dropped = nil, 0
-			r.fault(p.before+1, "this is a Terraform file, not a kOps manifest; %s", exportAdvice)
+			r.errs, r.dropped = nil, 0
+			r.errorf(p.lineOffset+1, "this is a Terraform file, not a kOps manifest; %s", exportAdvice)
 			return
 		}
 	}
-	for _, f := range r.faults {
+	for _, f := range r.errs {
 		if f.line == 0 {
 			continue
 		}
 		// The YAML parser may notice a placeholder only in the line after it.
-		p, line := r.at(f.line)
+		p, line := r.locateLine(f.line)
 		for _, n := range []int{line, line + 1, line - 1} {
 			if found := placeholder.Find(codeOfLine(p.Data, n)); found != nil {
-				r.refuseTemplate(p.before+n, string(found))
+				r.refuseTemplate(p.lineOffset+n, string(found))
 				return
 			}
 		}
@@ -80,7 +80,7 @@ func (r *reader) refusePlaceholders(n *yaml.Node) bool {
 }
 
 func (r *reader) refuseTemplate(line int, found string) {
-	r.faults, r.dropped = nil, 0
-	r.fault(line, "this is a template that has not been rendered (%s); render it first, for example with kops toolbox template, or %s",
+	r.errs, r.dropped = nil, 0
+	r.errorf(line, "this is a template that has not been rendered (%s); render it first, for example with kops toolbox template, or %s",
 		humanize.Short(found), exportAdvice)
 }

@@ -37,7 +37,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := Parse("f.yaml", data)
 		if err != nil {
-			checkFaults(t, c, err)
+			checkErrors(t, c, err)
 			return
 		}
 		checkCluster(t, c)
@@ -45,7 +45,7 @@ func FuzzParse(f *testing.F) {
 }
 
 // checkErrors checks that an error comes without a cluster and that each of its lines names the file.
-func checkFaults(t *testing.T, c *Cluster, err error) {
+func checkErrors(t *testing.T, c *Cluster, err error) {
 	if c != nil {
 		t.Errorf("a cluster beside the error %v", err)
 	}
@@ -54,7 +54,7 @@ func checkFaults(t *testing.T, c *Cluster, err error) {
 		t.Errorf("no SpecError in %v", err)
 	}
 	lines := strings.Split(err.Error(), "\n")
-	if len(lines) > maxFaults+1 {
+	if len(lines) > maxErrors+1 {
 		t.Errorf("an error of %d lines", len(lines))
 	}
 	for _, line := range lines {
@@ -75,7 +75,7 @@ func checkCluster(t *testing.T, c *Cluster) {
 	if len(c.GroupsOf(RoleControlPlane)) < 1 || len(c.GroupsOf(RoleNode)) < 1 {
 		t.Errorf("no group of one of the roles: %+v", c.Groups)
 	}
-	if len(cloudTopologies(c.Cloud)) == 0 {
+	if len(cloudDNSModes(c.Cloud)) == 0 {
 		t.Errorf("unknown cloud %q", c.Cloud)
 	}
 	for _, g := range c.Groups {
@@ -94,7 +94,7 @@ func checkCluster(t *testing.T, c *Cluster) {
 		}
 	}
 	for _, r := range kops.Releases() {
-		for _, target := range Topologies() {
+		for _, target := range DNSModes() {
 			for _, refusal := range c.Refusals(target, r) {
 				if strings.Contains(refusal.String(), "\n") {
 					t.Errorf("refusal of several lines: %q", refusal)

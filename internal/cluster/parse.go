@@ -25,7 +25,7 @@ const (
 	maxNodes = MaxSpecSize
 
 	// maxErrors limits how many errors Parse lists.
-	maxFaults = 20
+	maxErrors = 20
 )
 
 const (
@@ -64,10 +64,10 @@ func Parse(file string, data []byte) (*Cluster, error) {
 
 // ParseAll is like [Parse] for a manifest that is spread over several sources. Each error names its source.
 func ParseAll(sources ...Source) (*Cluster, error) {
-	r := &reader{places: placed(sources), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
+	r := &reader{sources: placeSources(sources), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
 	c := r.parse()
-	if len(r.faults) > 0 {
-		r.explainForeign()
+	if len(r.errs) > 0 {
+		r.explainNonManifest()
 	}
 	if err := r.err(); err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func Objects(data []byte) ([]*yaml.Node, error) {
 	if len(data) > MaxSpecSize {
 		return nil, fmt.Errorf("manifest has %d bytes, over the limit of %d", len(data), MaxSpecSize)
 	}
-	r := &reader{places: placed([]Source{{Name: "manifest", Data: data}}), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
+	r := &reader{sources: placeSources([]Source{{Name: "manifest", Data: data}}), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
 	roots := r.documents()
 	if err := r.err(); err != nil {
 		return nil, err
@@ -107,19 +107,19 @@ func Objects(data []byte) ([]*yaml.Node, error) {
 
 func (r *reader) parse() *Cluster {
 	size := 0
-	for _, p := range r.places {
+	for _, p := range r.sources {
 		size += len(p.Data)
 	}
 	if size > MaxSpecSize {
-		r.fault(0, "file has %d bytes, over the limit of %d; keep only the Cluster and InstanceGroup documents", size, MaxSpecSize)
+		r.errorf(0, "file has %d bytes, over the limit of %d; keep only the Cluster and InstanceGroup documents", size, MaxSpecSize)
 		return nil
 	}
 	roots := r.documents()
-	if len(r.faults) > 0 {
+	if len(r.errs) > 0 {
 		return nil
 	}
 	if len(roots) == 0 {
-		r.fault(0, `file is empty; put a kOps Cluster and its InstanceGroups there, as "kops get --name NAME -o yaml" prints them`)
+		r.errorf(0, `file is empty; put a kOps Cluster and its InstanceGroups there, as "kops get --name NAME -o yaml" prints them`)
 		return nil
 	}
 	if slices.ContainsFunc(roots, r.refusePlaceholders) {
@@ -127,14 +127,14 @@ func (r *reader) parse() *Cluster {
 	}
 	var m manifest
 	for _, root := range roots {
-		r.document(field{r: r, node: resolve(root)}, &m, false)
+		r.addDocument(field{r: r, node: resolve(root)}, &m, false)
 	}
-	return r.manifest(&m)
+	return r.readManifest(&m)
 }
 
 // decodeAll reads the documents of all sources.
 func (r *reader) decodeAll() (roots []*yaml.Node) {
-	for _, p := range r.places {
+	for _, p := range r.sources {
 		dec := yaml.NewDecoder(bytes.NewReader(plaintext.AsYAML(p.Data)))
 		for {
 			node, err := decode(dec)
@@ -143,10 +143,10 @@ func (r *reader) decodeAll() (roots []*yaml.Node) {
 			}
 			if err != nil {
 				line, msg := describeYAML(err, p.Data)
-				r.fault(p.before+line, "not YAML: %s", msg)
+				r.errorf(p.lineOffset+line, "not YAML: %s", msg)
 				return nil
 			}
-			shift(node, p.before)
+			shiftLines(node, p.lineOffset)
 			roots = append(roots, node)
 		}
 	}
@@ -161,11 +161,11 @@ func (r *reader) documents() []*yaml.Node {
 	for _, root := range roots {
 		size, bad := w.size(root)
 		if bad != nil {
-			r.fault(bad.Line, "alias %q refers to itself; write the values out", humanize.Short("*"+bad.Value))
+			r.errorf(bad.Line, "alias %q refers to itself; write the values out", humanize.Short("*"+bad.Value))
 			return nil
 		}
 		if total += size; total > maxNodes {
-			r.fault(root.Line, "aliases expand to more than %d values; write the values out", maxNodes)
+			r.errorf(root.Line, "aliases expand to more than %d values; write the values out", maxNodes)
 			return nil
 		}
 	}
@@ -173,30 +173,30 @@ func (r *reader) documents() []*yaml.Node {
 }
 
 // errorf records an error. Line 0 means the input as a whole.
-func (r *reader) fault(line int, format string, args ...any) {
-	if len(r.faults) == maxFaults {
+func (r *reader) errorf(line int, format string, args ...any) {
+	if len(r.errs) == maxErrors {
 		r.dropped++
 		return
 	}
-	r.faults = append(r.faults, fault{line, fmt.Sprintf(format, args...)})
+	r.errs = append(r.errs, lineError{line, fmt.Sprintf(format, args...)})
 }
 
 // lineError is an error with its line, counted across all sources.
-type fault struct {
+type lineError struct {
 	line int
 	msg  string
 }
 
 func (r *reader) err() error {
-	slices.SortStableFunc(r.faults, func(a, b fault) int { return cmp.Compare(a.line, b.line) })
+	slices.SortStableFunc(r.errs, func(a, b lineError) int { return cmp.Compare(a.line, b.line) })
 	if r.dropped > 0 {
-		r.faults = append(r.faults, fault{0, fmt.Sprintf("%d more errors; fix the ones above first", r.dropped)})
+		r.errs = append(r.errs, lineError{0, fmt.Sprintf("%d more errors; fix the ones above first", r.dropped)})
 	}
 	var errs []error
-	for _, f := range r.faults {
-		e := &SpecError{File: r.names(), Msg: f.msg}
+	for _, f := range r.errs {
+		e := &SpecError{File: r.sourceNames(), Msg: f.msg}
 		if f.line > 0 {
-			p, line := r.at(f.line)
+			p, line := r.locateLine(f.line)
 			e.File, e.Line = p.Name, line
 		}
 		errs = append(errs, e)

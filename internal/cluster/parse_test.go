@@ -56,14 +56,14 @@ func swapped(t *testing.T, old, replacement string) string {
 }
 
 // errorCase is a manifest with one error: the valid manifest with old replaced, or whole if that is set.
-type faultCase struct {
+type errorCase struct {
 	name             string
 	whole            string
 	old, replacement string
 	want             string
 }
 
-func runFaults(t *testing.T, cases []faultCase) {
+func runErrorCases(t *testing.T, cases []errorCase) {
 	for _, tt := range cases {
 		t.Run(tt.name, func(t *testing.T) {
 			text := tt.whole
@@ -93,7 +93,7 @@ func TestTheSoundManifestIsSound(t *testing.T) {
 
 func TestFilesThatAreNoManifestAreRefused(t *testing.T) {
 	const emptyMsg = `atlas.yaml: file is empty; put a kOps Cluster and its InstanceGroups there, as "kops get --name NAME -o yaml" prints them`
-	runFaults(t, []faultCase{
+	runErrorCases(t, []errorCase{
 		{name: "an empty file", whole: "", want: emptyMsg},
 		{name: "a file of comments", whole: "# nothing\n", want: emptyMsg},
 		{name: "a file of separators", whole: "---\n---\n", want: emptyMsg},
@@ -145,7 +145,7 @@ func TestAFileOverTheLimitIsRefused(t *testing.T) {
 
 func TestManifestsThatAreNotOneWholeClusterAreRefused(t *testing.T) {
 	second := strings.Replace(clusterDoc, "atlas", "boreas", 1)
-	runFaults(t, []faultCase{
+	runErrorCases(t, []errorCase{
 		{name: "no Cluster document", whole: docs(controlPlaneDoc, nodesDoc),
 			want: `atlas.yaml: no Cluster document among 2; add the one that "kops get cluster --name NAME -o yaml" prints`},
 		{name: "two Cluster documents", whole: docs(clusterDoc, second, controlPlaneDoc, nodesDoc),
@@ -172,8 +172,8 @@ func TestManifestsThatAreNotOneWholeClusterAreRefused(t *testing.T) {
 	})
 }
 
-func TestInstanceGroupFaultsNameLineAndCure(t *testing.T) {
-	runFaults(t, []faultCase{
+func TestInstanceGroupErrorsNameLineAndFix(t *testing.T) {
+	runErrorCases(t, []errorCase{
 		{name: "no name", old: "  name: nodes\n", replacement: "  labels: {}\n",
 			want: "atlas.yaml:22: InstanceGroup has no metadata.name; add one"},
 		{name: "no metadata", old: "metadata:\n  name: nodes\n", replacement: "",
@@ -203,9 +203,9 @@ func TestInstanceGroupFaultsNameLineAndCure(t *testing.T) {
 	})
 }
 
-func TestClusterFaultsNameLineAndCure(t *testing.T) {
+func TestClusterErrorsNameLineAndFix(t *testing.T) {
 	const cloudLine = "  cloudProvider: aws\n"
-	runFaults(t, []faultCase{
+	runErrorCases(t, []errorCase{
 		{name: "no name", old: "  name: atlas.k8s.local\n", replacement: "",
 			want: "atlas.yaml:1: Cluster has no metadata.name; add one"},
 		{name: "a name with a trailing dot", old: "atlas.k8s.local", replacement: "atlas.k8s.local.",
@@ -239,7 +239,7 @@ func TestClusterFaultsNameLineAndCure(t *testing.T) {
 
 func TestInvalidNetworksAndAddressesAreRefused(t *testing.T) {
 	const cloudLine = "  cloudProvider: aws\n"
-	runFaults(t, []faultCase{
+	runErrorCases(t, []errorCase{
 		{name: "a network with too long a prefix", old: "10.80.0.0/16", replacement: "10.80.0.0/33",
 			want: `atlas.yaml:7: spec.networkCIDR "10.80.0.0/33" is not a CIDR; write it as address/length, such as 10.80.0.0/16`},
 		{name: "a network with bits beyond its length", old: "10.80.0.0/16", replacement: "10.80.1.0/16",
@@ -285,7 +285,7 @@ func TestAFaultNeverShowsTheGossipSecret(t *testing.T) {
 	}
 }
 
-func TestAllFaultsOfAFileAreListedInItsOrder(t *testing.T) {
+func TestAllErrorsAreListedInFileOrder(t *testing.T) {
 	text := strings.NewReplacer("role: Node", "role: Worker", "aws", "alicloud", "minSize: 1", "minSize: x").Replace(soundManifest)
 	_, err := Parse("atlas.yaml", []byte(text))
 	want := `atlas.yaml:6: spec.cloudProvider is "alicloud"; kOps knows aws, azure, digitalocean, gce, hetzner, linode, metal, openstack, scaleway
@@ -296,22 +296,22 @@ atlas.yaml:27: instance group "nodes" has role "Worker"; kOps knows ControlPlane
 	}
 }
 
-func TestAnErrorListsOnlySoManyFaults(t *testing.T) {
+func TestTheNumberOfListedErrorsIsLimited(t *testing.T) {
 	text := swapped(t, "  cloudProvider: aws\n", "  cloudProvider: aws\n  kubernetesApiAccess: ["+strings.Repeat("x, ", 30)+"]\n")
 	_, err := Parse("atlas.yaml", []byte(text))
 	if err == nil {
 		t.Fatal("got no error")
 	}
 	lines := strings.Split(err.Error(), "\n")
-	if got, want := len(lines), maxFaults+1; got != want {
+	if got, want := len(lines), maxErrors+1; got != want {
 		t.Fatalf("got %d lines, want %d", got, want)
 	}
-	if got, want := lines[maxFaults], "atlas.yaml: 10 more errors; fix the ones above first"; got != want {
+	if got, want := lines[maxErrors], "atlas.yaml: 10 more errors; fix the ones above first"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-func TestALongValueIsClippedInItsFault(t *testing.T) {
+func TestALongValueIsTruncatedInItsError(t *testing.T) {
 	text := swapped(t, "role: Node", "role: "+strings.Repeat("w", 100_000))
 	_, err := Parse("atlas.yaml", []byte(text))
 	if err == nil || len(err.Error()) > 300 {
@@ -326,7 +326,7 @@ func TestAliasesThatExpandTooFarAreRefused(t *testing.T) {
 		fmt.Fprintf(&bomb, "x%d: &x%d [%s]\n", i, i, strings.TrimSuffix(strings.Repeat(fmt.Sprintf("*x%d, ", i-1), 10), ", "))
 	}
 	cycle := "kind: Cluster\nspec: &s\n  gossipConfig: &g\n    secondary: *g\n"
-	runFaults(t, []faultCase{
+	runErrorCases(t, []errorCase{
 		{name: "exponential aliases", whole: bomb.String(),
 			want: fmt.Sprintf("atlas.yaml:1: aliases expand to more than %d values; write the values out", maxNodes)},
 		{name: "a cycle", whole: cycle,

@@ -42,7 +42,7 @@ func TestNoneWinsOverEverythingElse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, r := anyCluster(t), anyRelease(t)
 		c.DNSType = DNSNone
-		if got := c.Topology(r); got != None {
+		if got := c.DNSMode(r); got != None {
 			t.Fatalf("topology is %s", got)
 		}
 		if c.UsesLegacyGossip(r) || c.PublishesDNSRecords(r) || c.UsesPublicDNS(r) || c.UsesPrivateDNS(r) {
@@ -78,25 +78,25 @@ func TestThePredicatesDivideAllClustersInThree(t *testing.T) {
 func TestATopologyAgreesWithThePredicates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, r := anyCluster(t), anyRelease(t)
-		topology := c.Topology(r)
-		if !slices.Contains(Topologies(), topology) {
-			t.Fatalf("unknown topology %q", topology)
+		mode := c.DNSMode(r)
+		if !slices.Contains(DNSModes(), mode) {
+			t.Fatalf("unknown topology %q", mode)
 		}
-		if topology == Hybrid && r != kops.Release136 {
+		if mode == Hybrid && r != kops.Release136 {
 			t.Fatalf("hybrid under %s", r)
 		}
-		if topology == Hybrid && (c.API.LoadBalancer == nil || !c.UsesLoadBalancerForKopsController(r)) {
+		if mode == Hybrid && (c.API.LoadBalancer == nil || !c.UsesLoadBalancerForKopsController(r)) {
 			t.Fatal("hybrid without a load balancer for the nodes")
 		}
-		if (topology == None) != c.UsesNoneDNS() {
-			t.Fatalf("topology %s, None %v", topology, c.UsesNoneDNS())
+		if (mode == None) != c.UsesNoneDNS() {
+			t.Fatalf("topology %s, None %v", mode, c.UsesNoneDNS())
 		}
-		gossips := topology == Gossip || topology == Hybrid
+		gossips := mode == Gossip || mode == Hybrid
 		if r != kops.Release137 && gossips != c.UsesLegacyGossip(r) {
-			t.Fatalf("topology %s, gossip %v", topology, c.UsesLegacyGossip(r))
+			t.Fatalf("topology %s, gossip %v", mode, c.UsesLegacyGossip(r))
 		}
-		if topology == Private && !c.UsesPrivateDNS(r) || topology == Public && !c.UsesPublicDNS(r) {
-			t.Fatalf("topology %s, but %+v", topology, answersOf(c, r))
+		if mode == Private && !c.UsesPrivateDNS(r) || mode == Public && !c.UsesPublicDNS(r) {
+			t.Fatalf("topology %s, but %+v", mode, answersOf(c, r))
 		}
 	})
 }
@@ -104,7 +104,7 @@ func TestATopologyAgreesWithThePredicates(t *testing.T) {
 func TestWithoutRefusalsAClusterReachesTheTarget(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, r := anyCluster(t), anyRelease(t)
-		target := rapid.SampledFrom(Topologies()).Draw(t, "target")
+		target := rapid.SampledFrom(DNSModes()).Draw(t, "target")
 		if len(c.Refusals(target, r)) > 0 {
 			return
 		}
@@ -116,10 +116,10 @@ func TestWithoutRefusalsAClusterReachesTheTarget(t *testing.T) {
 		case target == Private || c.DNSType == DNSNone:
 			c.DNSType = DNSPrivate
 		}
-		if got := c.Topology(r); got != target {
+		if got := c.DNSMode(r); got != target {
 			t.Fatalf("nothing is refused, but the topology is %s instead of %s", got, target)
 		}
-		if target == None && (c.API.LoadBalancer == nil && !slices.Contains(withoutSpec, c.Cloud) || c.Cloud == AWS && c.API.LoadBalancer.Class != LoadBalancerNetwork) {
+		if target == None && (c.API.LoadBalancer == nil && !slices.Contains(implicitAPIAddressClouds, c.Cloud) || c.Cloud == AWS && c.API.LoadBalancer.Class != LoadBalancerNetwork) {
 			t.Fatal("None is not refused without a load balancer that carries the nodes")
 		}
 		if !Supports(c.Cloud, target, r) {

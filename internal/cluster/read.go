@@ -20,54 +20,54 @@ type manifest struct {
 	groups   []field
 }
 
-// document adds one document to the manifest. An item of a List is a document too, but not another List.
-func (r *reader) document(root field, m *manifest, item bool) {
+// addDocument adds one document to the manifest. An item of a List is a document too, but not another List.
+func (r *reader) addDocument(root field, m *manifest, item bool) {
 	if !root.present() {
 		return
 	}
-	if root.node.Kind == yaml.SequenceNode && !item && holdsObjects(root) { // what kops get -o json prints
-		r.items(root, m)
+	if root.node.Kind == yaml.SequenceNode && !item && containsObjects(root) { // what kops get -o json prints
+		r.addItems(root, m)
 		return
 	}
 	if !isMapping(root.node) {
-		r.fault(root.line(), "document is %s; a kOps document is a mapping that begins with apiVersion and kind", kindOf(root.node))
+		r.errorf(root.line(), "document is %s; a kOps document is a mapping that begins with apiVersion and kind", kindOf(root.node))
 		return
 	}
 	kind := root.at("kind")
 	switch name := kind.text(); name {
 	case KindCluster:
-		if r.knownVersion(root, name) {
+		if r.checkAPIVersion(root, name) {
 			m.clusters = append(m.clusters, root)
 		}
 	case KindGroup:
-		if r.knownVersion(root, name) {
+		if r.checkAPIVersion(root, name) {
 			m.groups = append(m.groups, root)
 		}
 	case "List":
 		if item {
-			kind.fault("is a List inside a List; write the documents one after another, with --- between them")
+			kind.errorf("is a List inside a List; write the documents one after another, with --- between them")
 			return
 		}
-		r.items(root.at("items"), m)
+		r.addItems(root.at("items"), m)
 	case "":
-		r.fault(root.line(), "document has no kind; write kind: Cluster or kind: InstanceGroup")
+		r.errorf(root.line(), "document has no kind; write kind: Cluster or kind: InstanceGroup")
 	default:
-		if !IsBystander(root.at("apiVersion").text(), name) {
-			kind.fault("is %q; keep only the Cluster and InstanceGroup documents of %s", humanize.Short(name), apiGroup)
+		if !IsIgnoredKind(root.at("apiVersion").text(), name) {
+			kind.errorf("is %q; keep only the Cluster and InstanceGroup documents of %s", humanize.Short(name), apiGroup)
 		}
 	}
 }
 
-// items adds the elements of a list as documents.
-func (r *reader) items(list field, m *manifest) {
+// addItems adds the elements of a list as documents.
+func (r *reader) addItems(list field, m *manifest) {
 	for _, it := range list.list() {
 		it.path = ""
-		r.document(it, m, true)
+		r.addDocument(it, m, true)
 	}
 }
 
-// holdsObjects reports whether a list has elements that are objects of Kubernetes.
-func holdsObjects(list field) bool {
+// containsObjects reports whether a list has elements that are objects of Kubernetes.
+func containsObjects(list field) bool {
 	return slices.ContainsFunc(list.node.Content, func(n *yaml.Node) bool {
 		n = resolve(n)
 		return n != nil && isMapping(n) && slices.ContainsFunc(n.Content, func(key *yaml.Node) bool { return key.Value == "apiVersion" })
@@ -82,84 +82,84 @@ const (
 
 // IsIgnoredKind reports whether a manifest may contain a document that is neither Cluster nor InstanceGroup: "kops get
 // all" also prints the administrator's SSH key and the add-on objects, which may be of any kind that is not kOps's.
-func IsBystander(apiVersion, kind string) bool {
+func IsIgnoredKind(apiVersion, kind string) bool {
 	group, _, _ := strings.Cut(apiVersion, "/")
 	return kind == "SSHCredential" || apiVersion != "" && group != "kops.k8s.io" && group != "kops"
 }
 
 // checkAPIVersion reports whether the document's API version is supported, and records an error if not.
-func (r *reader) knownVersion(root field, kind string) bool {
+func (r *reader) checkAPIVersion(root field, kind string) bool {
 	version := root.at("apiVersion")
 	switch v := version.text(); v {
 	case apiGroup, apiGroupLegacy:
 		return true
 	case "":
-		r.fault(root.line(), "%s has no apiVersion; write apiVersion: %s", kind, apiGroup)
+		r.errorf(root.line(), "%s has no apiVersion; write apiVersion: %s", kind, apiGroup)
 	case "kops.k8s.io/v1alpha3":
-		version.fault(`is %q, which is internal to kOps; use %s, which "kops get --name NAME -o yaml" prints`, v, apiGroup)
+		version.errorf(`is %q, which is internal to kOps; use %s, which "kops get --name NAME -o yaml" prints`, v, apiGroup)
 	default:
-		version.fault("is %q; muster reads %s", humanize.Short(v), apiGroup)
+		version.errorf("is %q; muster reads %s", humanize.Short(v), apiGroup)
 	}
 	return false
 }
 
-// manifest reads the documents, then validates them together.
-func (r *reader) manifest(m *manifest) *Cluster {
+// readManifest reads the documents, then validates them together.
+func (r *reader) readManifest(m *manifest) *Cluster {
 	if len(m.clusters) == 0 {
-		if len(r.faults) == 0 {
-			r.fault(0, `no Cluster document among %d; add the one that "kops get cluster --name NAME -o yaml" prints`, len(m.groups))
+		if len(r.errs) == 0 {
+			r.errorf(0, `no Cluster document among %d; add the one that "kops get cluster --name NAME -o yaml" prints`, len(m.groups))
 		}
 		return nil
 	}
 	first := m.clusters[0]
 	for _, other := range m.clusters[1:] {
-		r.fault(other.line(), "second Cluster document, the first is %s; keep one cluster per file", r.other(first.line(), other.line()))
+		r.errorf(other.line(), "second Cluster document, the first is %s; keep one cluster per file", r.describeOtherLine(first.line(), other.line()))
 	}
-	c := r.cluster(first)
+	c := r.readCluster(first)
 	byDefault := rollingUpdate(first.at("spec"), RollingUpdate{})
 	for _, root := range m.groups {
-		c.Groups = append(c.Groups, r.group(root, c.Name, byDefault))
+		c.Groups = append(c.Groups, r.readGroup(root, c.Name, byDefault))
 	}
-	if len(r.faults) > 0 {
+	if len(r.errs) > 0 {
 		return nil
 	}
-	for _, f := range c.validate(r.other) {
-		r.fault(f.line, "%s", f.msg)
+	for _, f := range c.validate(r.describeOtherLine) {
+		r.errorf(f.line, "%s", f.msg)
 	}
-	r.unknownFields(c, first, KindCluster, "")
+	r.collectUnknownFields(c, first, KindCluster, "")
 	for i, root := range m.groups {
-		r.unknownFields(c, root, KindGroup, c.Groups[i].Name)
+		r.collectUnknownFields(c, root, KindGroup, c.Groups[i].Name)
 	}
 	return c
 }
 
-// name reads metadata.name.
-func (r *reader) name(root field, kind string) (name string, line int) {
+// readName reads metadata.name.
+func (r *reader) readName(root field, kind string) (name string, line int) {
 	f := root.at("metadata").at("name")
 	switch name = f.text(); {
 	case name == "":
-		r.fault(root.line(), "%s has no metadata.name; add one", kind)
+		r.errorf(root.line(), "%s has no metadata.name; add one", kind)
 		return "", root.line()
 	case !isDNSName(name):
-		f.fault("is %q; a name has lower-case letters, digits, hyphens and dots, such as atlas.k8s.local", humanize.Short(name))
+		f.errorf("is %q; a name has lower-case letters, digits, hyphens and dots, such as atlas.k8s.local", humanize.Short(name))
 	}
 	return name, f.line()
 }
 
-func (r *reader) cluster(root field) *Cluster {
+func (r *reader) readCluster(root field) *Cluster {
 	spec := root.at("spec")
 	networking := spec.at("networking")
 	c := &Cluster{
-		Cloud:             r.cloud(root, spec.at("cloudProvider")),
+		Cloud:             r.readCloud(root, spec.at("cloudProvider")),
 		KubernetesVersion: spec.at("kubernetesVersion").text(),
-		DNSType:           dnsType(spec, networking),
-		API:               api(spec),
-		NonMasqueradeCIDR: either(spec.at("nonMasqueradeCIDR"), networking.at("nonMasqueradeCIDR")).prefix(),
+		DNSType:           readDNSType(spec, networking),
+		API:               readAPI(spec),
+		NonMasqueradeCIDR: eitherSpelling(spec.at("nonMasqueradeCIDR"), networking.at("nonMasqueradeCIDR")).prefix(),
 
-		ExternalDNSProvider: either(spec.at("externalDns"), spec.at("externalDNS")).at("provider").text(),
+		ExternalDNSProvider: eitherSpelling(spec.at("externalDns"), spec.at("externalDNS")).at("provider").text(),
 
-		Gossip:              gossip(spec.at("gossipConfig"), false),
-		DNSControllerGossip: gossip(spec.at("dnsControllerGossipConfig"), false),
+		Gossip:              readGossipConfig(spec.at("gossipConfig"), false),
+		DNSControllerGossip: readGossipConfig(spec.at("dnsControllerGossipConfig"), false),
 
 		Generation: root.at("metadata").at("generation").text(),
 	}
@@ -167,16 +167,16 @@ func (r *reader) cluster(root field) *Cluster {
 	c.Place = Place{Project: spec.at("project").text(), Subscription: azure.at("subscriptionId").text(), ResourceGroup: azure.at("resourceGroupName").text()}
 	c.Place.Unverified = spec.at("cloudConfig").at("openstack").at("insecureSkipVerify").boolean()
 	c.VPCPodNetwork, c.StartupScript = vpcPodNetwork(networking), spec.at("cloudConfig").at("gceUseStartupScript").boolean()
-	c.Name, c.Line = r.name(root, "Cluster")
-	if p := either(spec.at("networkCIDR"), networking.at("networkCIDR")).prefix(); p.IsValid() {
+	c.Name, c.Line = r.readName(root, "Cluster")
+	if p := eitherSpelling(spec.at("networkCIDR"), networking.at("networkCIDR")).prefix(); p.IsValid() {
 		c.NetworkCIDRs = append(c.NetworkCIDRs, p)
 	}
-	for _, f := range either(spec.at("additionalNetworkCIDRs"), networking.at("additionalNetworkCIDRs")).list() {
+	for _, f := range eitherSpelling(spec.at("additionalNetworkCIDRs"), networking.at("additionalNetworkCIDRs")).list() {
 		if p := f.prefix(); p.IsValid() {
 			c.NetworkCIDRs = append(c.NetworkCIDRs, p)
 		}
 	}
-	for _, f := range either(spec.at("subnets"), networking.at("subnets")).list() {
+	for _, f := range eitherSpelling(spec.at("subnets"), networking.at("subnets")).list() {
 		s := Subnet{
 			Name: f.at("name").text(),
 			CIDR: f.at("cidr").prefix(),
@@ -185,7 +185,7 @@ func (r *reader) cluster(root field) *Cluster {
 			Line: f.line(),
 		}
 		if s.Name == "" {
-			f.fault("has no name; give each subnet one")
+			f.errorf("has no name; give each subnet one")
 		}
 		c.Subnets = append(c.Subnets, s)
 	}
@@ -194,7 +194,7 @@ func (r *reader) cluster(root field) *Cluster {
 
 func vpcPodNetwork(networking field) string {
 	switch {
-	case either(networking.at("amazonvpc"), networking.at("amazonVPC")).present():
+	case eitherSpelling(networking.at("amazonvpc"), networking.at("amazonVPC")).present():
 		return "Amazon VPC CNI"
 	case networking.at("cilium").at("ipam").text() == "eni":
 		return "Cilium with ipam: eni"
@@ -207,12 +207,12 @@ func Clouds() []Cloud {
 	return []Cloud{AWS, Azure, DigitalOcean, GCE, Hetzner, Linode, Metal, OpenStack, Scaleway}
 }
 
-// cloud reads spec.cloudProvider: a name, or a mapping with one cloud as its
+// readCloud reads spec.cloudProvider: a name, or a mapping with one cloud as its
 // only key.
-func (r *reader) cloud(root, f field) Cloud {
+func (r *reader) readCloud(root, f field) Cloud {
 	known := Clouds()
 	if !f.present() {
-		r.fault(root.line(), "Cluster has no spec.cloudProvider; kOps knows %s", join(known))
+		r.errorf(root.line(), "Cluster has no spec.cloudProvider; kOps knows %s", join(known))
 		return ""
 	}
 	if !isMapping(f.node) {
@@ -220,12 +220,12 @@ func (r *reader) cloud(root, f field) Cloud {
 	}
 	keys := slices.Sorted(maps.Keys(r.index(f)))
 	if len(keys) != 1 {
-		f.fault("names %d clouds; name one of %s", len(keys), join(known))
+		f.errorf("names %d clouds; name one of %s", len(keys), join(known))
 		return ""
 	}
 	cloud := Cloud(keys[0])
 	if !slices.Contains(known, cloud) {
-		f.fault("is %q; kOps knows %s", humanize.Short(keys[0]), join(known))
+		f.errorf("is %q; kOps knows %s", humanize.Short(keys[0]), join(known))
 		return ""
 	}
 	return cloud
@@ -238,10 +238,10 @@ func join[T ~string](values []T) string {
 // readDNSType reads topology.dns, as an object with a type or as the bare type. Below spec.networking it counts only if
 // the whole spec is in kOps's internal form, which cloudProvider shows. Otherwise kOps ignores it, and the nodes keep
 // gossiping.
-func dnsType(spec, networking field) DNSType {
+func readDNSType(spec, networking field) DNSType {
 	dns := spec.at("topology").at("dns")
 	if cloud := spec.at("cloudProvider"); dns.present() || cloud.present() && isMapping(cloud.node) {
-		dns = either(dns, networking.at("topology").at("dns"))
+		dns = eitherSpelling(dns, networking.at("topology").at("dns"))
 	}
 	if dns.present() && isMapping(dns.node) {
 		dns = dns.at("type")
@@ -249,22 +249,22 @@ func dnsType(spec, networking field) DNSType {
 	return oneOf(dns, DNSPublic, DNSPrivate, DNSNone)
 }
 
-func api(spec field) API {
+func readAPI(spec field) API {
 	f := spec.at("api")
 	a := API{DNS: f.at("dns").present()}
-	public := either(spec.at("masterPublicName"), f.at("publicName"))
+	public := eitherSpelling(spec.at("masterPublicName"), f.at("publicName"))
 	if a.PublicName = public.text(); a.PublicName != "" && !isHost(a.PublicName) {
-		public.fault("is %q, neither a DNS name nor an address; write one, such as api.atlas.k8s.local", humanize.Short(a.PublicName))
+		public.errorf("is %q, neither a DNS name nor an address; write one, such as api.atlas.k8s.local", humanize.Short(a.PublicName))
 	}
 	if lb := f.at("loadBalancer"); lb.present() {
 		a.LoadBalancer = &LoadBalancer{
 			Type:              oneOf(lb.at("type"), LoadBalancerPublic, LoadBalancerInternal),
 			Class:             oneOf(lb.at("class"), LoadBalancerClassic, LoadBalancerNetwork),
-			UseForInternalAPI: either(lb.at("useForInternalApi"), lb.at("useForInternalAPI")).boolean(),
+			UseForInternalAPI: eitherSpelling(lb.at("useForInternalApi"), lb.at("useForInternalAPI")).boolean(),
 			EndsTLS:           lb.at("sslCertificate").text() != "",
 		}
 	}
-	for _, access := range either(spec.at("kubernetesApiAccess"), f.at("access")).list() {
+	for _, access := range eitherSpelling(spec.at("kubernetesApiAccess"), f.at("access")).list() {
 		if s := access.text(); strings.HasPrefix(s, "pl-") {
 			a.AccessLists = append(a.AccessLists, s)
 		} else if p := access.prefix(); p.IsValid() {
@@ -281,7 +281,7 @@ func isHost(s string) bool {
 	return isDNSName(strings.ToLower(strings.TrimSuffix(s, ".")))
 }
 
-func gossip(f field, secondary bool) *GossipConfig {
+func readGossipConfig(f field, secondary bool) *GossipConfig {
 	if !f.present() {
 		return nil
 	}
@@ -294,14 +294,14 @@ func gossip(f field, secondary bool) *GossipConfig {
 		Secret:        NewSecret(f.at("secret").text()),
 	}
 	if !secondary {
-		g.Secondary = gossip(f.at("secondary"), true)
+		g.Secondary = readGossipConfig(f.at("secondary"), true)
 	}
 	return g
 }
 
-func (r *reader) group(root field, cluster string, byDefault RollingUpdate) Group {
+func (r *reader) readGroup(root field, cluster string, byDefault RollingUpdate) Group {
 	g := Group{Generation: root.at("metadata").at("generation").text()}
-	g.Name, g.Line = r.name(root, "InstanceGroup")
+	g.Name, g.Line = r.readName(root, "InstanceGroup")
 	root.owner = "instance group: "
 	if g.Name != "" {
 		root.owner = "instance group " + strconv.Quote(humanize.Short(g.Name)) + ": "
@@ -309,15 +309,15 @@ func (r *reader) group(root field, cluster string, byDefault RollingUpdate) Grou
 	label := root.at("metadata").at("labels").at(clusterLabel)
 	stored := false
 	if label.present() {
-		p, _ := r.at(label.line())
+		p, _ := r.locateLine(label.line())
 		stored = p.Stored
 	}
 	if s := label.text(); s != "" && cluster != "" && s != cluster && !stored {
-		label.fault("is %q, but the Cluster document is %q; keep only one cluster's instance groups in the file", humanize.Short(s), humanize.Short(cluster))
+		label.errorf("is %q, but the Cluster document is %q; keep only one cluster's instance groups in the file", humanize.Short(s), humanize.Short(cluster))
 	}
 	spec := root.at("spec")
-	g.Role = r.role(root, spec.at("role"), g.Name)
-	g.MinSize, g.MaxSize = sizes(spec.at("minSize"), spec.at("maxSize"), g.Role)
+	g.Role = r.readRole(root, spec.at("role"), g.Name)
+	g.MinSize, g.MaxSize = readSizes(spec.at("minSize"), spec.at("maxSize"), g.Role)
 	for _, f := range spec.at("subnets").list() {
 		g.Subnets = append(g.Subnets, f.text())
 	}
@@ -344,24 +344,24 @@ func rollingUpdate(spec field, u RollingUpdate) RollingUpdate {
 	return u
 }
 
-func (r *reader) role(root, f field, group string) Role {
+func (r *reader) readRole(root, f field, group string) Role {
 	const known = "kOps knows ControlPlane (or Master), Node, APIServer, Bastion"
 	switch s := f.text(); s {
 	case "":
-		r.fault(root.line(), "instance group %q has no spec.role; %s", humanize.Short(group), known)
+		r.errorf(root.line(), "instance group %q has no spec.role; %s", humanize.Short(group), known)
 		return ""
 	case "Master":
 		return RoleControlPlane
 	case string(RoleControlPlane), string(RoleNode), string(RoleAPIServer), string(RoleBastion):
 		return Role(s)
 	default:
-		r.fault(f.line(), "instance group %q has role %q; %s", humanize.Short(group), humanize.Short(s), known)
+		r.errorf(f.line(), "instance group %q has role %q; %s", humanize.Short(group), humanize.Short(s), known)
 		return ""
 	}
 }
 
-// sizes reads the bounds and applies kOps's defaults to missing ones.
-func sizes(minField, maxField field, role Role) (minSize, maxSize int) {
+// readSizes reads the bounds and applies kOps's defaults to missing ones.
+func readSizes(minField, maxField field, role Role) (minSize, maxSize int) {
 	byDefault := 2
 	if role == RoleControlPlane || role == RoleBastion {
 		byDefault = 1
@@ -377,7 +377,7 @@ func sizes(minField, maxField field, role Role) (minSize, maxSize int) {
 		return lower, max(byDefault, lower)
 	}
 	if lower > upper {
-		minField.fault("is %d, more than maxSize %d; raise maxSize or lower minSize", lower, upper)
+		minField.errorf("is %d, more than maxSize %d; raise maxSize or lower minSize", lower, upper)
 	}
 	return lower, upper
 }

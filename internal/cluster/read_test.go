@@ -194,7 +194,7 @@ spec:
 	}
 }
 
-func TestAnEmptyFieldIsToldFromAMissingOne(t *testing.T) {
+func TestAnEmptyFieldDiffersFromAMissingOne(t *testing.T) {
 	const cloudLine = "  cloudProvider: aws\n"
 	tests := []struct {
 		name  string
@@ -275,7 +275,7 @@ func TestTheExampleIsAGossipClusterThatKops136MakesHybrid(t *testing.T) {
 		Name                                      string
 		ControlPlaneGroups, ControlPlanes         int
 		WorkerGroups, Workers                     int
-		Topology134, Topology135, Topology136     Topology
+		Topology134, Topology135, Topology136     DNSMode
 		RefusalsTo136None, RefusalsTo137None      int
 		NetworkCIDR, SecondGroupsControlPlaneZone string
 	}
@@ -283,7 +283,7 @@ func TestTheExampleIsAGossipClusterThatKops136MakesHybrid(t *testing.T) {
 		Name:               c.Name,
 		ControlPlaneGroups: len(c.GroupsOf(RoleControlPlane)), ControlPlanes: c.Size(RoleControlPlane),
 		WorkerGroups: len(c.GroupsOf(RoleNode)), Workers: c.Size(RoleNode),
-		Topology134: c.Topology(kops.Release134), Topology135: c.Topology(kops.Release135), Topology136: c.Topology(kops.Release136),
+		Topology134: c.DNSMode(kops.Release134), Topology135: c.DNSMode(kops.Release135), Topology136: c.DNSMode(kops.Release136),
 		RefusalsTo136None: len(c.Refusals(None, kops.Release136)), RefusalsTo137None: len(c.Refusals(None, kops.Release137)),
 		NetworkCIDR: c.NetworkCIDRs[0].String(), SecondGroupsControlPlaneZone: c.GroupsOf(RoleControlPlane)[1].Subnets[0],
 	}
@@ -301,7 +301,7 @@ func TestTheExampleIsAGossipClusterThatKops136MakesHybrid(t *testing.T) {
 
 // TestSampleSpecsParse reads specs that a real kOps wrote.
 func TestSampleSpecsParse(t *testing.T) {
-	wants := map[string][2]Topology{ // under 1.35, under 1.36
+	wants := map[string][2]DNSMode{ // under 1.35, under 1.36
 		"gossip-1.35.yaml":                 {Gossip, Hybrid},
 		"gossip-1.35-classic-lb.yaml":      {Gossip, Gossip},
 		"gossip-1.35-no-lb.yaml":           {Gossip, Gossip},
@@ -321,7 +321,7 @@ func TestSampleSpecsParse(t *testing.T) {
 				t.Fatal(err)
 			}
 			checkCluster(t, c)
-			if got, want := [2]Topology{c.Topology(kops.Release135), c.Topology(kops.Release136)}, wants[name]; got != want {
+			if got, want := [2]DNSMode{c.DNSMode(kops.Release135), c.DNSMode(kops.Release136)}, wants[name]; got != want {
 				t.Errorf("topologies under 1.35 and 1.36: got %v, want %v", got, want)
 			}
 		})

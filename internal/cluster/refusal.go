@@ -15,7 +15,7 @@ type Code string
 // The reasons why a DNS mode is refused.
 const (
 	// CodeCloudDNSMode: kOps does not support the DNS mode on the cloud.
-	CodeCloudTopology Code = "cloud-topology"
+	CodeCloudDNSMode Code = "cloud-topology"
 	// CodeReleaseWithoutGossip: the release refuses gossip clusters.
 	CodeReleaseWithoutGossip Code = "release-without-gossip"
 	// CodeReleaseWithoutHybrid: the release does not support hybrid.
@@ -75,29 +75,29 @@ func (f Refusal) String() string { return f.Path + ": " + f.Why + "; " + f.Next 
 //
 // It ignores the order of changes: a spec may qualify for None although changing it directly would cut off the workers
 // that gossip today. Package plan covers that.
-func (c *Cluster) Refusals(target Topology, r kops.Release) []Refusal {
+func (c *Cluster) Refusals(target DNSMode, r kops.Release) []Refusal {
 	var all []Refusal
-	all = append(all, c.refusedTopology(target, r)...)
-	all = append(all, c.refusedName(target)...)
-	all = append(all, c.refusedGossipFields(r)...)
-	all = append(all, c.refusedBalancer(target, r)...)
-	all = append(all, c.refusedProvider(target)...)
-	all = append(all, c.refusedGroups(target)...)
+	all = append(all, c.dnsModeRefusals(target, r)...)
+	all = append(all, c.nameRefusals(target)...)
+	all = append(all, c.gossipFieldRefusals(r)...)
+	all = append(all, c.loadBalancerRefusals(target, r)...)
+	all = append(all, c.dnsProviderRefusals(target)...)
+	all = append(all, c.groupRefusals(target)...)
 	return all
 }
 
 const dnsTypePath = "spec.topology.dns.type"
 
 // dnsModeRefusals checks that the release supports the DNS mode on this cloud.
-func (c *Cluster) refusedTopology(target Topology, r kops.Release) []Refusal {
+func (c *Cluster) dnsModeRefusals(target DNSMode, r kops.Release) []Refusal {
 	gossips := target == Gossip || target == Hybrid
 	known := rulesOf(r)
 	f := Refusal{Path: dnsTypePath}
 	switch {
-	case !slices.Contains(Topologies(), target):
-		f.Code = CodeCloudTopology
+	case !slices.Contains(DNSModes(), target):
+		f.Code = CodeCloudDNSMode
 		f.Why = fmt.Sprintf("DNS mode %q is unknown", string(target))
-		f.Next = "choose one of " + join(Topologies())
+		f.Next = "choose one of " + join(DNSModes())
 	case gossips && !r.Has(kops.Gossip):
 		f.Code = CodeReleaseWithoutGossip
 		f.Why = fmt.Sprintf("kOps %s refuses gossip clusters", r)
@@ -107,14 +107,14 @@ func (c *Cluster) refusedTopology(target Topology, r kops.Release) []Refusal {
 		f.Why = fmt.Sprintf("kOps %s does not support hybrid", r)
 		f.Next = fmt.Sprintf("use kOps %s, the only release that does", kops.Release136)
 	case !Supports(c.Cloud, target, r):
-		f.Code = CodeCloudTopology
+		f.Code = CodeCloudDNSMode
 		f.Why = fmt.Sprintf("kOps does not support the DNS mode %s on %q", target.Display(), string(c.Cloud))
-		f.Next = "choose one of " + join(c.supported(r))
+		f.Next = "choose one of " + join(c.supportedDNSModes(r))
 	case target == Gossip && r.Has(kops.Hybrid) && c.hasBalancerForNodes():
 		f.Code, f.KopsAccepts, f.Path = CodeBecomesHybrid, true, "spec.api.loadBalancer"
 		f.Why = fmt.Sprintf("kOps %s switches a gossip cluster with this load balancer to hybrid", r)
 		f.Next = "migrate to hybrid"
-	case target == Gossip && slices.Contains(known.stripped, c.Cloud):
+	case target == Gossip && slices.Contains(known.credentialsRemovedClouds, c.Cloud):
 		f.Code, f.KopsAccepts, f.Path = CodeWorkersStripped, true, "spec.api.loadBalancer"
 		f.Why = fmt.Sprintf("kOps %s removes the workers' cloud credentials on %s, and without a load balancer they still need them to find the API", r, c.Cloud)
 		f.Next = "add spec.api.loadBalancer and migrate to hybrid"
@@ -124,12 +124,12 @@ func (c *Cluster) refusedTopology(target Topology, r kops.Release) []Refusal {
 	return []Refusal{f}
 }
 
-func (c *Cluster) supported(r kops.Release) []Topology {
-	return slices.DeleteFunc(Topologies(), func(t Topology) bool { return !Supports(c.Cloud, t, r) })
+func (c *Cluster) supportedDNSModes(r kops.Release) []DNSMode {
+	return slices.DeleteFunc(DNSModes(), func(t DNSMode) bool { return !Supports(c.Cloud, t, r) })
 }
 
 // nameRefusals checks that the cluster's name allows the DNS mode. None allows any name.
-func (c *Cluster) refusedName(target Topology) []Refusal {
+func (c *Cluster) nameRefusals(target DNSMode) []Refusal {
 	f := Refusal{Path: "metadata.name"}
 	isGossip := IsGossipName(c.Name)
 	switch {
@@ -154,7 +154,7 @@ func (c *Cluster) refusedName(target Topology) []Refusal {
 }
 
 // gossipFieldRefusals checks for the gossip fields, which kOps 1.37 refuses in any DNS mode, even as empty objects.
-func (c *Cluster) refusedGossipFields(r kops.Release) []Refusal {
+func (c *Cluster) gossipFieldRefusals(r kops.Release) []Refusal {
 	if r.Has(kops.Gossip) {
 		return nil
 	}
@@ -178,16 +178,16 @@ func (c *Cluster) refusedGossipFields(r kops.Release) []Refusal {
 	return all
 }
 
-// withoutSpec are the clouds on which workers of a cluster with DNS type None get addresses of the API although the spec
+// implicitAPIAddressClouds are the clouds on which workers of a cluster with DNS type None get addresses of the API although the spec
 // asks for no load balancer: kOps always makes one on Hetzner, and on OpenStack names the control plane's own ports.
-var withoutSpec = []Cloud{Hetzner, OpenStack}
+var implicitAPIAddressClouds = []Cloud{Hetzner, OpenStack}
 
-// refusedBalancer checks that the API's load balancer can carry the nodes' traffic.
-func (c *Cluster) refusedBalancer(target Topology, r kops.Release) []Refusal {
+// loadBalancerRefusals checks that the API's load balancer can carry the nodes' traffic.
+func (c *Cluster) loadBalancerRefusals(target DNSMode, r kops.Release) []Refusal {
 	lb := c.API.LoadBalancer
 	forNodes := target == None || target == Hybrid
 	if lb == nil {
-		if !forNodes || target == None && (c.AddressesForWorkers() || c.WorkersListed()) {
+		if !forNodes || target == None && (c.AddressesForWorkers() || c.WorkersHaveBoothook()) {
 			return nil
 		}
 		return []Refusal{{
@@ -236,7 +236,7 @@ func (c *Cluster) refusedBalancer(target Topology, r kops.Release) []Refusal {
 	return all
 }
 
-func (c *Cluster) refusedProvider(target Topology) []Refusal {
+func (c *Cluster) dnsProviderRefusals(target DNSMode) []Refusal {
 	if c.ExternalDNSProvider != "external-dns" || target == Public || target == Private {
 		return nil
 	}
@@ -248,7 +248,7 @@ func (c *Cluster) refusedProvider(target Topology) []Refusal {
 	}}
 }
 
-func (c *Cluster) refusedGroups(target Topology) []Refusal {
+func (c *Cluster) groupRefusals(target DNSMode) []Refusal {
 	var all []Refusal
 	for _, g := range c.GroupsOf(RoleAPIServer) {
 		f := Refusal{Path: "instance group " + strconv.Quote(g.Name) + ": spec.role"}

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-func TestRefusalsNameWhatStandsInTheWay(t *testing.T) {
+func TestRefusalsNameTheBlockers(t *testing.T) {
 	type outline struct {
 		Code        Code
 		KopsAccepts bool
@@ -29,7 +29,7 @@ func TestRefusalsNameWhatStandsInTheWay(t *testing.T) {
 	tests := []struct {
 		name    string
 		cluster *Cluster
-		target  Topology
+		target  DNSMode
 		release kops.Release
 		want    []outline
 	}{
@@ -103,10 +103,10 @@ func TestRefusalsNameWhatStandsInTheWay(t *testing.T) {
 			[]outline{{CodeWorkersStripped, true, lbPath}}},
 		{"gossip in 1.35 elsewhere without a load balancer", spec(gossipName, DNSPrivate, GCE, noBalancer), Gossip, kops.Release135, nil},
 		{"private DNS on a cloud that has none", spec(hostedName, DNSPublic, DigitalOcean, withoutType), Private, kops.Release136,
-			[]outline{{CodeCloudTopology, false, dnsTypePath}}},
+			[]outline{{CodeCloudDNSMode, false, dnsTypePath}}},
 		{"gossip on metal", spec(gossipName, DNSPrivate, Metal, noBalancer), Gossip, kops.Release136,
-			[]outline{{CodeCloudTopology, false, dnsTypePath}}},
-		{"a topology that does not exist", ready(), "mesh", kops.Release136, []outline{{CodeCloudTopology, false, dnsTypePath}}},
+			[]outline{{CodeCloudDNSMode, false, dnsTypePath}}},
+		{"a topology that does not exist", ready(), "mesh", kops.Release136, []outline{{CodeCloudDNSMode, false, dnsTypePath}}},
 
 		{"hosted DNS for a gossip name", ready(), Private, kops.Release136, []outline{{CodeNameIsGossip, false, namePath}}},
 		{"gossip for a hosted name", spec(hostedName, DNSPublic, AWS, classic), Gossip, kops.Release135, []outline{{CodeNameNotGossip, false, namePath}}},

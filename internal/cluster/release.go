@@ -8,13 +8,13 @@ type rules struct {
 	// load balancer of the API.
 	behindBalancer func(*Cluster) bool
 
-	// servedAnyway: clouds whose gossip workers get their configuration from
+	// configServerClouds: clouds whose gossip workers get their configuration from
 	// kops-controller without any load balancer.
-	servedAnyway []Cloud
+	configServerClouds []Cloud
 
-	// stripped: clouds on which gossip workers lose the credentials for seed discovery and the state store even though they
+	// credentialsRemovedClouds: clouds on which gossip workers lose the credentials for seed discovery and the state store even though they
 	// may still need them.
-	stripped []Cloud
+	credentialsRemovedClouds []Cloud
 }
 
 // rulesOf returns the rules of a release line.
@@ -22,13 +22,13 @@ func rulesOf(r kops.Release) rules {
 	switch {
 	case r.Has(kops.WorkersAlwaysGossip):
 		return rules{
-			behindBalancer: func(c *Cluster) bool { return c.Cloud == GCE && c.API.LoadBalancer != nil },
-			servedAnyway:   []Cloud{DigitalOcean, Hetzner, Scaleway},
+			behindBalancer:     func(c *Cluster) bool { return c.Cloud == GCE && c.API.LoadBalancer != nil },
+			configServerClouds: []Cloud{DigitalOcean, Hetzner, Scaleway},
 		}
 	case r.Has(kops.Hybrid):
 		return rules{
-			behindBalancer: (*Cluster).hasBalancerForNodes,
-			stripped:       []Cloud{Azure, DigitalOcean, GCE, Hetzner, OpenStack, Scaleway},
+			behindBalancer:           (*Cluster).hasBalancerForNodes,
+			credentialsRemovedClouds: []Cloud{Azure, DigitalOcean, GCE, Hetzner, OpenStack, Scaleway},
 		}
 	default:
 		return rules{

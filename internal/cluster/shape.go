@@ -43,8 +43,8 @@ func (s *shape) has(name string) (ok bool) {
 	return ok
 }
 
-// known returns the shape of each kind of document.
-var known = sync.OnceValue(func() map[string]*shape {
+// documentShapes returns the shape of each kind of document.
+var documentShapes = sync.OnceValue(func() map[string]*shape {
 	words := strings.Fields(strings.NewReplacer("(", " ( ", ")", " ) ", "[]", " [] ", "*", " * ", ":", " :").Replace(fieldsText))
 	all, _ := readShape(slices.Concat([]string{"("}, words, []string{")"}))
 	return all.fields

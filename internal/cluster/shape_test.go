@@ -32,7 +32,7 @@ func TestWhatKopsIgnoresOrCannotReadIsNamed(t *testing.T) {
 		}
 		got := ""
 		for _, u := range mustParse(t, docs(doc, controlPlaneDoc, nodesDoc)).Unknown {
-			got += u.Fault().Msg
+			got += u.SpecError().Msg
 		}
 		if got != want {
 			t.Errorf("%s: got %q; want %q", more, got, want)
@@ -40,9 +40,9 @@ func TestWhatKopsIgnoresOrCannotReadIsNamed(t *testing.T) {
 	}
 }
 
-func TestANoneWhereKopsDoesNotLookIsNotBelieved(t *testing.T) {
+func TestNoneInAFieldThatKopsIgnoresIsIgnored(t *testing.T) {
 	c := mustParse(t, docs(clusterDoc+"  networking: {topology: {dns: {type: None}}}\n", controlPlaneDoc, nodesDoc))
-	if got := c.Topology(kops.Release135); got != Gossip || len(c.Unknown) != 1 {
+	if got := c.DNSMode(kops.Release135); got != Gossip || len(c.Unknown) != 1 {
 		t.Errorf("the cluster is %s with the unknown fields %v; want gossip, and the field named", got, c.Unknown)
 	}
 }

@@ -37,44 +37,44 @@ func Join(sources ...Source) []byte {
 
 // placedSource is a source with its offset. Lines are numbered across all sources, so a line number identifies its
 // source.
-type place struct {
+type placedSource struct {
 	Source
-	before int // lines of the sources before this one
+	lineOffset int // lines of the sources before this one
 }
 
 // placeSources assigns each source its line offset, leaving one unused line after each.
-func placed(sources []Source) []place {
-	places := make([]place, len(sources))
+func placeSources(sources []Source) []placedSource {
+	places := make([]placedSource, len(sources))
 	before := 0
 	for i, s := range sources {
-		places[i] = place{s, before}
+		places[i] = placedSource{s, before}
 		before += bytes.Count(s.Data, []byte("\n")) + 2
 	}
 	return places
 }
 
-// at returns the source that a line is in, and the line there.
-func (r *reader) at(line int) (place, int) {
-	i := slices.IndexFunc(r.places, func(p place) bool { return p.before >= line })
+// locateLine returns the source that a line is in, and the line there.
+func (r *reader) locateLine(line int) (placedSource, int) {
+	i := slices.IndexFunc(r.sources, func(p placedSource) bool { return p.lineOffset >= line })
 	if i < 0 {
-		i = len(r.places)
+		i = len(r.sources)
 	}
-	p := r.places[max(i-1, 0)]
-	return p, line - p.before
+	p := r.sources[max(i-1, 0)]
+	return p, line - p.lineOffset
 }
 
 // describeOtherLine formats line for a message about the line from: "on line 3", or "at FILE:3".
-func (r *reader) other(line, from int) string {
-	p, n := r.at(line)
-	if here, _ := r.at(from); here.before == p.before {
+func (r *reader) describeOtherLine(line, from int) string {
+	p, n := r.locateLine(line)
+	if here, _ := r.locateLine(from); here.lineOffset == p.lineOffset {
 		return fmt.Sprintf("on line %d", n)
 	}
 	return fmt.Sprintf("at %s:%d", p.Name, n)
 }
 
-func (r *reader) names() string {
-	names := make([]string, len(r.places))
-	for i, p := range r.places {
+func (r *reader) sourceNames() string {
+	names := make([]string, len(r.sources))
+	for i, p := range r.sources {
 		names[i] = p.Name
 	}
 	return strings.Join(names, ", ")
@@ -82,23 +82,23 @@ func (r *reader) names() string {
 
 // shiftLines adds lines to the line number of every node below n. Aliases refer to nodes of the same document, so they
 // need not be followed.
-func shift(n *yaml.Node, lines int) {
+func shiftLines(n *yaml.Node, lines int) {
 	n.Line += lines
 	for _, c := range n.Content {
-		shift(c, lines)
+		shiftLines(c, lines)
 	}
 }
 
 // Owners returns the names of the Cluster documents in data, and the cluster names in the labels of its instance
 // groups. It reports no errors: [ParseAll] does.
 func Owners(data []byte) (described, joined []string) {
-	r := &reader{places: placed([]Source{{Data: data}}), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
+	r := &reader{sources: placeSources([]Source{{Data: data}}), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
 	if len(data) > MaxSpecSize {
 		return nil, nil
 	}
 	var m manifest
 	for _, root := range r.documents() {
-		r.document(field{r: r, node: resolve(root)}, &m, false)
+		r.addDocument(field{r: r, node: resolve(root)}, &m, false)
 	}
 	for _, root := range m.clusters {
 		described = append(described, root.at("metadata").at("name").text())

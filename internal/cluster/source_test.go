@@ -72,7 +72,7 @@ func TestAFaultNamesTheFileThatItIsIn(t *testing.T) {
 	}
 }
 
-func TestDocumentsWithoutASeparatorAreToldApart(t *testing.T) {
+func TestAMissingDocumentSeparatorIsReported(t *testing.T) {
 	_, err := Parse("atlas.yaml", []byte(clusterDoc+controlPlaneDoc+nodesDoc))
 	want := "atlas.yaml:11: another document begins without ---; put --- on a line before it"
 	if err == nil || err.Error() != want {
@@ -81,7 +81,7 @@ func TestDocumentsWithoutASeparatorAreToldApart(t *testing.T) {
 }
 
 // kOps goes by the folder (1.36.2, pkg/client/simple/vfsclientset/instancegroup.go:82).
-func TestInAStoreTheFolderSaysWhoseAGroupIs(t *testing.T) {
+func TestInAStoreTheFolderDecidesAGroupsCluster(t *testing.T) {
 	copied := strings.ReplaceAll(soundManifest, "  name: nodes\n", "  name: nodes\n  labels: {kops.k8s.io/cluster: old.k8s.local}\n")
 	c, err := ParseAll(Source{Name: "s3://kops-state/atlas.k8s.local/config", Data: []byte(copied), Stored: true})
 	if err != nil || len(c.Groups) != 2 {

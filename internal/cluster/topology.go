@@ -9,45 +9,45 @@ import (
 )
 
 // DNSMode is how the nodes of a cluster find its API.
-type Topology string
+type DNSMode string
 
 // The DNS modes. Hybrid exists in kOps 1.36 only: the control plane gossips, workers do not. Public and private hosted
 // DNS are recognized, not managed.
 const (
-	Gossip  Topology = "gossip"
-	Hybrid  Topology = "hybrid"
-	None    Topology = "none"
-	Public  Topology = "public"
-	Private Topology = "private"
+	Gossip  DNSMode = "gossip"
+	Hybrid  DNSMode = "hybrid"
+	None    DNSMode = "none"
+	Public  DNSMode = "public"
+	Private DNSMode = "private"
 )
 
 // DNSModes returns all DNS modes.
-func Topologies() []Topology { return []Topology{Gossip, Hybrid, None, Public, Private} }
+func DNSModes() []DNSMode { return []DNSMode{Gossip, Hybrid, None, Public, Private} }
 
 // ParseDNSMode parses the name of a DNS mode.
-func ParseTopology(s string) (Topology, error) {
-	if t := Topology(s); slices.Contains(Topologies(), t) {
+func ParseDNSMode(s string) (DNSMode, error) {
+	if t := DNSMode(s); slices.Contains(DNSModes(), t) {
 		return t, nil
 	}
-	return "", fmt.Errorf("unknown DNS mode %q; use one of %s", humanize.Short(s), join(Topologies()))
+	return "", fmt.Errorf("unknown DNS mode %q; use one of %s", humanize.Short(s), join(DNSModes()))
 }
 
 // Display returns the DNS mode as messages write it. [None] is capitalized, as in a kOps spec.
-func (t Topology) Display() string {
+func (t DNSMode) Display() string {
 	if t == None {
 		return string(DNSNone)
 	}
 	return string(t)
 }
 
-// Topology returns how the cluster's nodes find the API if the given kOps release last configured them. A DNS type of
+// DNSMode returns how the cluster's nodes find the API if the given kOps release last configured them. A DNS type of
 // None takes precedence over the name.
 //
 // For kOps 1.37 a gossip name without None still gives [Gossip]: that is what
 // the nodes do, and why 1.37 refuses the spec. On GCE with a load balancer, the
 // workers of kOps 1.35 boot through it but gossip afterwards; that is gossip
 // too.
-func (c *Cluster) Topology(r kops.Release) Topology {
+func (c *Cluster) DNSMode(r kops.Release) DNSMode {
 	switch {
 	case c.UsesNoneDNS():
 		return None
@@ -83,7 +83,7 @@ func (c *Cluster) UsesLoadBalancerForKopsController(r kops.Release) bool {
 // load balancer in the spec, that of the one kOps always creates on Hetzner, or on OpenStack those of the control
 // plane, which outlive its machines.
 func (c *Cluster) AddressesForWorkers() bool {
-	return c.API.LoadBalancer != nil || slices.Contains(withoutSpec, c.Cloud)
+	return c.API.LoadBalancer != nil || slices.Contains(implicitAPIAddressClouds, c.Cloud)
 }
 
 // UseKopsControllerForNodeConfig reports whether workers get their
@@ -91,33 +91,33 @@ func (c *Cluster) AddressesForWorkers() bool {
 func (c *Cluster) UseKopsControllerForNodeConfig(r kops.Release) bool {
 	return !c.UsesLegacyGossip(r) ||
 		c.UsesLoadBalancerForKopsController(r) ||
-		slices.Contains(rulesOf(r).servedAnyway, c.Cloud)
+		slices.Contains(rulesOf(r).configServerClouds, c.Cloud)
 }
 
 // Supports reports whether the given kOps release accepts a cluster with this DNS mode on this cloud. An unknown cloud
 // supports nothing.
-func Supports(cloud Cloud, t Topology, r kops.Release) bool {
+func Supports(cloud Cloud, t DNSMode, r kops.Release) bool {
 	switch t {
 	case Gossip:
-		return r.Has(kops.Gossip) && slices.Contains(cloudTopologies(cloud), Gossip)
+		return r.Has(kops.Gossip) && slices.Contains(cloudDNSModes(cloud), Gossip)
 	case Hybrid:
-		return r.Has(kops.Hybrid) && slices.Contains(cloudTopologies(cloud), Gossip)
+		return r.Has(kops.Hybrid) && slices.Contains(cloudDNSModes(cloud), Gossip)
 	default:
-		return slices.Contains(cloudTopologies(cloud), t)
+		return slices.Contains(cloudDNSModes(cloud), t)
 	}
 }
 
 // cloudDNSModes is kOps's matrix of clouds and DNS modes. It lacks hybrid, which kOps validates as gossip.
-func cloudTopologies(cloud Cloud) []Topology {
+func cloudDNSModes(cloud Cloud) []DNSMode {
 	switch cloud {
 	case AWS, GCE, OpenStack:
-		return []Topology{None, Gossip, Public, Private}
+		return []DNSMode{None, Gossip, Public, Private}
 	case DigitalOcean, Scaleway:
-		return []Topology{None, Gossip, Public}
+		return []DNSMode{None, Gossip, Public}
 	case Azure, Hetzner:
-		return []Topology{None, Gossip}
+		return []DNSMode{None, Gossip}
 	case Linode, Metal:
-		return []Topology{None}
+		return []DNSMode{None}
 	default:
 		return nil
 	}

@@ -27,7 +27,7 @@ func spec(name string, dns DNSType, cloud Cloud, lb *LoadBalancer) *Cluster {
 
 // answers has the result of every predicate for one cluster under one release.
 type answers struct {
-	Topology                           Topology
+	DNSMode                            DNSMode
 	NoneDNS, LegacyGossip, Publishes   bool
 	PublicDNS, PrivateDNS              bool
 	BalancerForController, ConfigByAPI bool
@@ -35,7 +35,7 @@ type answers struct {
 
 func answersOf(c *Cluster, r kops.Release) answers {
 	return answers{
-		Topology:              c.Topology(r),
+		DNSMode:               c.DNSMode(r),
 		NoneDNS:               c.UsesNoneDNS(),
 		LegacyGossip:          c.UsesLegacyGossip(r),
 		Publishes:             c.PublishesDNSRecords(r),
@@ -48,21 +48,21 @@ func answersOf(c *Cluster, r kops.Release) answers {
 
 func TestPredicatesAnswerAsEachKopsRelease(t *testing.T) {
 	// What never changes for a kind of cluster.
-	none := answers{Topology: None, NoneDNS: true, BalancerForController: true, ConfigByAPI: true}
-	public := answers{Topology: Public, Publishes: true, PublicDNS: true, ConfigByAPI: true}
-	private := answers{Topology: Private, Publishes: true, PrivateDNS: true, ConfigByAPI: true}
+	none := answers{DNSMode: None, NoneDNS: true, BalancerForController: true, ConfigByAPI: true}
+	public := answers{DNSMode: Public, Publishes: true, PublicDNS: true, ConfigByAPI: true}
+	private := answers{DNSMode: Private, Publishes: true, PrivateDNS: true, ConfigByAPI: true}
 
 	// Gossip under 1.34 and 1.35, where the hosted tests match too.
-	oldGossip := answers{Topology: Gossip, LegacyGossip: true, PrivateDNS: true}
-	oldGossipPublic := answers{Topology: Gossip, LegacyGossip: true, PublicDNS: true}
-	oldGossipServed := answers{Topology: Gossip, LegacyGossip: true, PrivateDNS: true, ConfigByAPI: true}
-	oldGossipBalanced := answers{Topology: Gossip, LegacyGossip: true, PrivateDNS: true, BalancerForController: true, ConfigByAPI: true}
+	oldGossip := answers{DNSMode: Gossip, LegacyGossip: true, PrivateDNS: true}
+	oldGossipPublic := answers{DNSMode: Gossip, LegacyGossip: true, PublicDNS: true}
+	oldGossipServed := answers{DNSMode: Gossip, LegacyGossip: true, PrivateDNS: true, ConfigByAPI: true}
+	oldGossipBalanced := answers{DNSMode: Gossip, LegacyGossip: true, PrivateDNS: true, BalancerForController: true, ConfigByAPI: true}
 
 	// Gossip under 1.36, and what 1.37 would say had it not refused.
-	newGossip := answers{Topology: Gossip, LegacyGossip: true}
-	hybrid := answers{Topology: Hybrid, LegacyGossip: true, BalancerForController: true, ConfigByAPI: true}
-	refused := answers{Topology: Gossip, Publishes: true, PrivateDNS: true, ConfigByAPI: true}
-	refusedPublic := answers{Topology: Gossip, Publishes: true, PublicDNS: true, ConfigByAPI: true}
+	newGossip := answers{DNSMode: Gossip, LegacyGossip: true}
+	hybrid := answers{DNSMode: Hybrid, LegacyGossip: true, BalancerForController: true, ConfigByAPI: true}
+	refused := answers{DNSMode: Gossip, Publishes: true, PrivateDNS: true, ConfigByAPI: true}
+	refusedPublic := answers{DNSMode: Gossip, Publishes: true, PublicDNS: true, ConfigByAPI: true}
 
 	tests := []struct {
 		name             string
@@ -117,9 +117,9 @@ func TestPredicatesAnswerAsEachKopsRelease(t *testing.T) {
 	}
 }
 
-func TestCloudsSupportTheTopologiesOfTheKopsMatrix(t *testing.T) {
-	all := []Topology{None, Gossip, Public, Private}
-	matrix := map[Cloud][]Topology{
+func TestCloudsSupportTheDNSModesOfTheKopsMatrix(t *testing.T) {
+	all := []DNSMode{None, Gossip, Public, Private}
+	matrix := map[Cloud][]DNSMode{
 		AWS:          all,
 		Azure:        {None, Gossip},
 		DigitalOcean: {None, Gossip, Public},
@@ -133,19 +133,19 @@ func TestCloudsSupportTheTopologiesOfTheKopsMatrix(t *testing.T) {
 		"":           nil,
 	}
 	for cloud, row := range matrix {
-		in := map[Topology]bool{}
-		for _, topology := range row {
-			in[topology] = true
+		in := map[DNSMode]bool{}
+		for _, mode := range row {
+			in[mode] = true
 		}
 		for _, r := range kops.Releases() {
-			want := map[Topology]bool{
+			want := map[DNSMode]bool{
 				None: in[None], Public: in[Public], Private: in[Private],
 				Gossip: in[Gossip] && r != kops.Release137,
 				Hybrid: in[Gossip] && r == kops.Release136,
 			}
-			for _, topology := range Topologies() {
-				if got := Supports(cloud, topology, r); got != want[topology] {
-					t.Errorf("%s on %q under %s: got %v, want %v", topology, cloud, r, got, want[topology])
+			for _, mode := range DNSModes() {
+				if got := Supports(cloud, mode, r); got != want[mode] {
+					t.Errorf("%s on %q under %s: got %v, want %v", mode, cloud, r, got, want[mode])
 				}
 			}
 		}
@@ -155,14 +155,14 @@ func TestCloudsSupportTheTopologiesOfTheKopsMatrix(t *testing.T) {
 	}
 }
 
-func TestTopologiesAreReadByName(t *testing.T) {
-	for _, want := range Topologies() {
-		if got, err := ParseTopology(string(want)); got != want || err != nil {
+func TestDNSModesAreParsedByName(t *testing.T) {
+	for _, want := range DNSModes() {
+		if got, err := ParseDNSMode(string(want)); got != want || err != nil {
 			t.Errorf("ParseTopology(%q) = %q, %v", want, got, err)
 		}
 	}
 	for _, s := range []string{"", "None", "dns"} {
-		if got, err := ParseTopology(s); err == nil {
+		if got, err := ParseDNSMode(s); err == nil {
 			t.Errorf("ParseTopology(%q) = %q, want an error", s, got)
 		}
 	}

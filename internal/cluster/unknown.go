@@ -28,10 +28,10 @@ type UnknownField struct {
 }
 
 // String says in one line what is wrong and what may have been meant.
-func (u UnknownField) String() string { return u.Fault().Error() }
+func (u UnknownField) String() string { return u.SpecError().Error() }
 
 // SpecError describes the field as an error in the manifest.
-func (u UnknownField) Fault() *SpecError {
+func (u UnknownField) SpecError() *SpecError {
 	of := ""
 	if u.Group != "" {
 		of = fmt.Sprintf("instance group %q: ", u.Group)
@@ -49,13 +49,13 @@ func (u UnknownField) Fault() *SpecError {
 // maxUnknown limits how many unknown fields are listed for a manifest.
 const maxUnknown = 100
 
-// unknownFields adds to c the fields of a document that kOps does not have.
-func (r *reader) unknownFields(c *Cluster, root field, kind, group string) {
-	r.compare(c, root.node, known()[kind], UnknownField{Group: group})
+// collectUnknownFields adds to c the fields of a document that kOps does not have.
+func (r *reader) collectUnknownFields(c *Cluster, root field, kind, group string) {
+	r.checkShape(c, root.node, documentShapes()[kind], UnknownField{Group: group})
 }
 
 // checkShape checks a node against its shape. at carries the group and the path so far.
-func (r *reader) compare(c *Cluster, n *yaml.Node, want *shape, at UnknownField) {
+func (r *reader) checkShape(c *Cluster, n *yaml.Node, want *shape, at UnknownField) {
 	if n = resolve(n); n == nil || want == nil || len(c.Unknown) == maxUnknown {
 		return
 	}
@@ -69,14 +69,14 @@ func (r *reader) compare(c *Cluster, n *yaml.Node, want *shape, at UnknownField)
 		for i, item := range n.Content {
 			below := at
 			below.Path += fmt.Sprintf("[%d]", i)
-			r.compare(c, item, want.each, below)
+			r.checkShape(c, item, want.each, below)
 		}
 	case is == formMapping:
-		r.compareFields(c, n, want, at)
+		r.checkFieldShapes(c, n, want, at)
 	}
 }
 
-func (r *reader) compareFields(c *Cluster, n *yaml.Node, want *shape, at UnknownField) {
+func (r *reader) checkFieldShapes(c *Cluster, n *yaml.Node, want *shape, at UnknownField) {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := resolve(n.Content[i]), n.Content[i+1]
 		if key == nil || key.Kind != yaml.ScalarNode {
@@ -86,16 +86,16 @@ func (r *reader) compareFields(c *Cluster, n *yaml.Node, want *shape, at Unknown
 		below.Path = strings.TrimPrefix(at.Path+"."+key.Value, ".")
 		switch next, has := want.fields[key.Value]; {
 		case key.ShortTag() == "!!merge":
-			for _, m := range r.merged(field{r: r}, value) {
-				r.compare(c, m.node, want, at)
+			for _, m := range r.mergedMappings(field{r: r}, value) {
+				r.checkShape(c, m.node, want, at)
 			}
 		case want.fields == nil:
-			r.compare(c, value, want.each, below)
+			r.checkShape(c, value, want.each, below)
 		case has:
-			r.compare(c, value, next, below)
+			r.checkShape(c, value, next, below)
 		case at.Path == "" && value.Anchor != "": // it only defines an anchor for aliases
 		case len(c.Unknown) < maxUnknown:
-			below.Nearest = nearest(key.Value, want.fields)
+			below.Nearest = nearestFieldName(key.Value, want.fields)
 			if want.fields["spec"].has(key.Value) {
 				below.Nearest = "spec." + key.Value
 			}
@@ -105,13 +105,13 @@ func (r *reader) compareFields(c *Cluster, n *yaml.Node, want *shape, at Unknown
 }
 
 func (r *reader) addUnknown(c *Cluster, u UnknownField, line int) {
-	p, line := r.at(line)
+	p, line := r.locateLine(line)
 	u.File, u.Line = p.Name, line
 	c.Unknown = append(c.Unknown, u)
 }
 
 // nearestFieldName returns the name with the smallest edit distance to word, or "" if none is close.
-func nearest(word string, have map[string]*shape) string {
+func nearestFieldName(word string, have map[string]*shape) string {
 	if len(word) > 100 {
 		return ""
 	}

@@ -8,11 +8,11 @@ import (
 
 // RemovesPermissionsAtOnce reports whether running workers lose the permissions that a kOps update removes from their
 // role. Outside AWS the permission came with their user-data, or kOps never revokes it.
-func (c Cloud) NarrowsAtOnce() bool { return c == AWS }
+func (c Cloud) RemovesPermissionsAtOnce() bool { return c == AWS }
 
 // WorkersUseOwnProfiles reports whether every worker group has a [Group.Profile], so that no update removes permissions
 // from them (v1.36.2:pkg/model/awsmodel/iam.go, Build).
-func (c *Cluster) WorkersBringRoles() bool {
+func (c *Cluster) WorkersUseOwnProfiles() bool {
 	workers := c.GroupsOf(RoleNode)
 	return c.Cloud == AWS && len(workers) > 0 && !slices.ContainsFunc(workers, func(g Group) bool { return g.Profile == "" })
 }
@@ -20,7 +20,7 @@ func (c *Cluster) WorkersBringRoles() bool {
 // CutOffByUpdate returns why workers lose the gossip mesh once kOps 1.36 has replaced the control plane of a cluster in
 // the given DNS mode; empty if they do not. kOps's firewall on GCE does not let workers dial the mesh
 // (v1.36.2:pkg/model/gcemodel/firewall.go:143), and since 1.36 the control plane dials only its own nodes.
-func (c *Cluster) CutOffByUpdate(from Topology) string {
+func (c *Cluster) CutOffByUpdate(from DNSMode) string {
 	if c.Cloud != GCE || from != Gossip || c.Gossip != nil && c.Gossip.Protocol == ProtocolMemberlist {
 		return ""
 	}

@@ -17,7 +17,7 @@ import (
 // StartMode returns the DNS mode in which the lab starts: None if the spec is None and no control-plane node gossips in
 // any start state of the plan; hybrid if the plan starts there, or if the spec is None and some still gossip; otherwise
 // gossip.
-func (c Config) Start() cluster.Topology {
+func (c Config) Start() cluster.DNSMode {
 	none, hybrid, gossips := c.Cluster.UsesNoneDNS(), c.Plan.Problem.From == cluster.Hybrid, false
 	for _, s := range c.Plan.Problem.Starts {
 		gossips = gossips || s.State.Members.GossipKnown+s.State.Members.GossipStale > 0

@@ -23,7 +23,7 @@ func TestWhereARehearsalStarts(t *testing.T) {
 		name string
 		dns  cluster.DNSType
 		plan *plan.Plan
-		want cluster.Topology
+		want cluster.DNSMode
 	}{
 		{"a plan that begins in gossip", cluster.DNSPrivate, &plan.Plan{Problem: plan.Problem{From: cluster.Gossip, Starts: members(3)}}, cluster.Gossip},
 		{"a plan that begins in hybrid", cluster.DNSPrivate, &plan.Plan{Problem: plan.Problem{From: cluster.Hybrid, Starts: members(3)}}, cluster.Hybrid},

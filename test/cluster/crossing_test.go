@@ -106,7 +106,7 @@ func (s *realScene) publishControlPlane() {
 }
 
 // cross makes a plan and carries it out, through mishaps if there are any.
-func (s *realScene) cross(name string, to cluster.Topology, mishaps ...func()) {
+func (s *realScene) cross(name string, to cluster.DNSMode, mishaps ...func()) {
 	s.Helper()
 	s.measure(name, to, func() {
 		s.do(0, "plan", "cluster", "--to", string(to), "-o", "plan.yaml")
@@ -118,7 +118,7 @@ func (s *realScene) cross(name string, to cluster.Topology, mishaps ...func()) {
 }
 
 // measure judges a migration, and prints a line about it: crossing NAME STEPS REPLACED PROBES FAILED ok|late|lost.
-func (s *realScene) measure(name string, to cluster.Topology, migrate func()) {
+func (s *realScene) measure(name string, to cluster.DNSMode, migrate func()) {
 	s.Helper()
 	began := time.Now()
 	before, joined := instances(s.observe().Cloud), s.site.joined()

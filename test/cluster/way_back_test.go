@@ -38,7 +38,7 @@ func TestCrossingAndBack(t *testing.T) {
 					if sent, failed, what := s.site.probed(); failed > 0 {
 						t.Errorf("%d of %d probes of workers failed: %s", failed, sent, strings.Join(what, "; "))
 					}
-					if topology := s.observe().Spec.Topology(kops.Release135); topology != cluster.Gossip {
+					if topology := s.observe().Spec.DNSMode(kops.Release135); topology != cluster.Gossip {
 						t.Errorf("the spec asks for %s", topology)
 					}
 					return

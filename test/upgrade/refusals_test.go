@@ -51,7 +51,7 @@ func refusalsOf(t *testing.T, f files, release kops.Release) (reasons []string) 
 	if minor, _ := c.KubernetesMinor(); !kops.Runs(release, minor) {
 		reasons = append(reasons, "Kubernetes "+c.KubernetesVersion)
 	}
-	for _, refusal := range c.Refusals(c.Topology(release), release) {
+	for _, refusal := range c.Refusals(c.DNSMode(release), release) {
 		if !refusal.KopsAccepts {
 			reasons = append(reasons, refusal.String())
 		}

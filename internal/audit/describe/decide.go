@@ -42,7 +42,7 @@ func determineDNSMode(f Facts) modeDecision {
 	}
 	d.why = strings.Join(reasons, ", ")
 	if before := in.DNSModeBefore136(); before != "" {
-		d.why += fmt.Sprintf("; %s with kOps %s, %s with kOps %s", before, kops.Release135, f.Spec.Topology(kops.Release136), kops.Release136)
+		d.why += fmt.Sprintf("; %s with kOps %s, %s with kOps %s", before, kops.Release135, f.Spec.DNSMode(kops.Release136), kops.Release136)
 		d.dnsMode = unknown
 	}
 	return d
@@ -83,7 +83,7 @@ type Permission struct {
 // summarizeRole compares what a role has with what its nodes need.
 func summarizeRole(r cloud.Role, f Facts, d modeDecision) Permission {
 	out := Permission{Role: r.Name, Roles: r.Roles, Breadth: unknown, Excess: []string{}}
-	terms := iam.Facts{Cluster: f.Spec.Name, DNSMode: cluster.Topology(d.dnsMode), Release: d.release, Spec: f.Permissions, Seen: f.Seen}.Terms(r)
+	terms := iam.Facts{Cluster: f.Spec.Name, DNSMode: cluster.DNSMode(d.dnsMode), Release: d.release, Spec: f.Permissions, Seen: f.Seen}.Terms(r)
 	if !d.known || terms.Validate() != nil {
 		out.Line = grantCountText(r) + "; it is unknown which permissions the nodes need in this DNS mode"
 		return out

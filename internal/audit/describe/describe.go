@@ -242,7 +242,7 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision modeDecis
 		}
 		r.leads = "reads the state store, finds gossip seeds by cloud tag, then joins the gossip mesh"
 		if t := decision.dnsMode; role == cluster.RoleNode && t != string(cluster.Gossip) && t != unknown {
-			r.warning = "the DNS mode is " + audit.ModeName(cluster.Topology(t)) + ", but the launch template still uses gossip, so new nodes use gossip too"
+			r.warning = "the DNS mode is " + audit.ModeName(cluster.DNSMode(t)) + ", but the launch template still uses gossip, so new nodes use gossip too"
 		}
 	case cloud.BootAddresses:
 		r.leads = strings.Join(serverAddresses(b), " ")

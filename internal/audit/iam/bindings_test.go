@@ -11,7 +11,7 @@ import (
 )
 
 func TestCompareRoleOnEveryKindOfCloud(t *testing.T) {
-	worker := func(dnsMode cluster.Topology, release kops.Release) Terms {
+	worker := func(dnsMode cluster.DNSMode, release kops.Release) Terms {
 		return Terms{Role: cluster.RoleNode, DNSMode: dnsMode, Release: release}
 	}
 	master := Terms{Role: cluster.RoleControlPlane, DNSMode: cluster.Hybrid, Release: kops.Release136}

@@ -166,7 +166,7 @@ func TestARoleServesItsOldestNodes(t *testing.T) {
 func TestARenderedPolicyIsOneThatAWSTakes(t *testing.T) {
 	everything := Spec{Read: true}.With(Registry, RegistryCache, AmazonVPC, IPv6, WarmPools, WarmServers, Nvidia, Encryption, Termination, Snapshots, Balancers, WAFv2, Shield, ManagedGroups)
 	for _, role := range []cluster.Role{cluster.RoleNode, cluster.RoleControlPlane, cluster.RoleAPIServer} {
-		for _, dnsMode := range []cluster.Topology{cluster.Gossip, cluster.None, cluster.Public} {
+		for _, dnsMode := range []cluster.DNSMode{cluster.Gossip, cluster.None, cluster.Public} {
 			for release := OldestRelease; release <= kops.Release137; release++ {
 				terms := termsOf(role, dnsMode, release)
 				if terms.Spec = everything; terms.Validate() != nil {

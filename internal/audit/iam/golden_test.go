@@ -86,7 +86,7 @@ func goldenTerms(t *testing.T, folder, version string, role cluster.Role) (Terms
 		path, _, _ = strings.Cut(after, "\n")
 	}
 	return Terms{
-		Role: role, DNSMode: c.Topology(release), Release: release, Cluster: c.Name, Partition: "aws-test", Region: "us-test-1",
+		Role: role, DNSMode: c.DNSMode(release), Release: release, Cluster: c.Name, Partition: "aws-test", Region: "us-test-1",
 		State: "placeholder-read-bucket/" + path, Backups: "placeholder-write-bucket/" + path, Spec: spec,
 	}, true
 }

@@ -15,7 +15,7 @@ import (
 // Terms identify the nodes whose permissions are meant: their role, DNS mode, kOps release and cluster.
 type Terms struct {
 	Role    cluster.Role // ControlPlane, Node or APIServer
-	DNSMode cluster.Topology
+	DNSMode cluster.DNSMode
 	Release kops.Release // of the kOps that configured the nodes
 
 	// Cluster, Partition, Region and the two paths are filled into ARNs. Empty means any: good for comparing but not
@@ -48,7 +48,7 @@ func (t Terms) Validate() error {
 	switch {
 	case t.Role != cluster.RoleControlPlane && t.Role != cluster.RoleNode && t.Role != cluster.RoleAPIServer:
 		return fmt.Errorf("no permissions are known for role %q; use %s, %s or %s", t.Role, cluster.RoleControlPlane, cluster.RoleNode, cluster.RoleAPIServer)
-	case !slices.Contains([]cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private}, t.DNSMode):
+	case !slices.Contains([]cluster.DNSMode{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private}, t.DNSMode):
 		return fmt.Errorf("no permissions are known for DNS mode %q; use %s, %s, %s, %s or %s", t.DNSMode, cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private)
 	case t.DNSMode == cluster.Hybrid && !t.Release.Has(kops.Hybrid):
 		return fmt.Errorf("kOps %s has no DNS mode hybrid; only kOps %s has it", t.Release, kops.Release136)
@@ -127,11 +127,11 @@ func (t Terms) expandRow(r row, names placeholders) Need {
 // row is a need, and when it applies.
 type row struct {
 	roles    []cluster.Role
-	dnsModes []cluster.Topology // empty: all
-	from, to kops.Release       // both inclusive; zero: no bound
-	with     []Feature          // one of these features must be on; empty: none is required
-	addOn    bool               // only if add-ons have no roles of their own
-	unused   bool               // kOps grants it, and nothing that it installs calls it
+	dnsModes []cluster.DNSMode // empty: all
+	from, to kops.Release      // both inclusive; zero: no bound
+	with     []Feature         // one of these features must be on; empty: none is required
+	addOn    bool              // only if add-ons have no roles of their own
+	unused   bool              // kOps grants it, and nothing that it installs calls it
 	need     Need
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // termsOf are the terms of kOps's own test clusters.
-func termsOf(role cluster.Role, dnsMode cluster.Topology, release kops.Release) Terms {
+func termsOf(role cluster.Role, dnsMode cluster.DNSMode, release kops.Release) Terms {
 	return Terms{
 		Role: role, DNSMode: dnsMode, Release: release, Cluster: "minimal.k8s.local", Partition: "aws-test", Region: "us-test-1",
 		State:   "placeholder-read-bucket/clusters.example.com/minimal.k8s.local",

@@ -13,8 +13,8 @@ import (
 
 var (
 	everything = []string{"*"}
-	gossip     = []cluster.Topology{cluster.Gossip}
-	hosted     = []cluster.Topology{cluster.Public, cluster.Private}
+	gossip     = []cluster.DNSMode{cluster.Gossip}
+	hosted     = []cluster.DNSMode{cluster.Public, cluster.Private}
 
 	workers    = []cluster.Role{cluster.RoleNode}
 	control    = []cluster.Role{cluster.RoleControlPlane}

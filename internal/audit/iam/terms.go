@@ -12,8 +12,8 @@ import (
 // Facts describe a cluster whose roles are evaluated.
 type Facts struct {
 	Cluster string
-	DNSMode cluster.Topology // under Release
-	Release kops.Release     // of the kOps that last updated the cluster
+	DNSMode cluster.DNSMode // under Release
+	Release kops.Release    // of the kOps that last updated the cluster
 	Spec    Spec
 	Seen    *cloud.Observation // nil if the cloud was not observed
 }

@@ -291,7 +291,7 @@ func nextCommands(r audit.Report, o auditOptions) []string {
 }
 
 // planCommand returns the command that plans a migration of the same cluster to a DNS mode.
-func (o auditOptions) planCommand(t cluster.Topology) string {
+func (o auditOptions) planCommand(t cluster.DNSMode) string {
 	of := "cluster " + o.Args()
 	if len(o.files) > 0 {
 		of = console.FileArgs(o.files)

@@ -20,7 +20,7 @@ import (
 // column of a section, which can be folded without ending up below another column.
 func printDescription(s console.Streams, d *describe.Description) error {
 	page := newPage(s)
-	page.linef("%s   %s   kOps %s   %s", d.Name, audit.ModeName(cluster.Topology(d.DNSMode)), d.KopsVersion, d.Cloud)
+	page.linef("%s   %s   kOps %s   %s", d.Name, audit.ModeName(cluster.DNSMode(d.DNSMode)), d.KopsVersion, d.Cloud)
 	page.linef("DNS mode determined by: %s", d.DecidedBy)
 	if d.Deadline != "" {
 		page.linef("Deprecated: %s.", d.Deadline)

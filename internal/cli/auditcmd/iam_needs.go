@@ -77,10 +77,10 @@ func (o *termsOptions) terms(ctx context.Context, s console.Streams) (t iam.Term
 		if t.Spec, err = iam.ReadSpec(m.Data); err != nil {
 			return t, console.Usagef("%s: %w", m.Name, err)
 		}
-		o.dnsMode, o.name = cmp.Or(o.dnsMode, string(m.Spec.Topology(t.Release))), cmp.Or(o.name, m.Spec.Name)
+		o.dnsMode, o.name = cmp.Or(o.dnsMode, string(m.Spec.DNSMode(t.Release))), cmp.Or(o.name, m.Spec.Name)
 		o.specPartition = m.Spec.AWSPartition()
 	}
-	if t.DNSMode, err = cluster.ParseTopology(o.dnsMode); err != nil {
+	if t.DNSMode, err = cluster.ParseDNSMode(o.dnsMode); err != nil {
 		return t, console.Usagef("--topology: %w", err)
 	}
 	t.Cluster, t.Partition, t.Region = o.name, o.partition, o.region

@@ -68,7 +68,7 @@ func (o termsOptions) facts(in *audit.Input) (f iam.Facts, err error) {
 	f = in.PermissionFacts()
 	f.Release = release
 	if o.dnsMode != "" {
-		if f.DNSMode, err = cluster.ParseTopology(o.dnsMode); err != nil {
+		if f.DNSMode, err = cluster.ParseDNSMode(o.dnsMode); err != nil {
 			return f, console.Usagef("--topology: %w", err)
 		}
 	}

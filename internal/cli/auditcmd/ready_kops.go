@@ -52,7 +52,7 @@ func (r *readiness) addKopsPreview(ctx context.Context, kops *kopsbin.Kops, in a
 		r.Unknown = append(r.Unknown, fmt.Sprintf("whether kOps %s accepts the spec: %v", kops.Version, err))
 	default:
 		edits, _ := in.UnappliedChanges() // the report names an incomplete list
-		migrates := in.Spec.Topology(r.Release) != in.DNSMode()
+		migrates := in.Spec.DNSMode(r.Release) != in.DNSMode()
 		r.KopsPreview = new(preview.Sort(resources, preview.Causes{Kops: kops.Version, LastKops: in.Version, Migrates: migrates, Edits: edits}))
 	}
 	return nil
@@ -60,7 +60,7 @@ func (r *readiness) addKopsPreview(ctx context.Context, kops *kopsbin.Kops, in a
 
 // planDespiteRefusal returns the plan to suggest after a refusal: kOps 1.37 refuses gossip, which a plan fixes, whereas a plan
 // cannot start with a spec that kOps 1.36 refuses.
-func (r *readiness) planDespiteRefusal() cluster.Topology {
+func (r *readiness) planDespiteRefusal() cluster.DNSMode {
 	if r.Release.Has(kops.Hybrid) {
 		return ""
 	}

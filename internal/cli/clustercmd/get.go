@@ -188,9 +188,9 @@ func minSize(c *cluster.Cluster, role cluster.Role) string {
 // it returns both possibilities.
 func dnsModeOf(c *store.Cluster, parsed *cluster.Cluster) string {
 	if r, ok, err := c.Release(); ok && err == nil {
-		return string(parsed.Topology(r))
+		return string(parsed.DNSMode(r))
 	}
-	was, is := parsed.Topology(kops.Release135), parsed.Topology(kops.Release136)
+	was, is := parsed.DNSMode(kops.Release135), parsed.DNSMode(kops.Release136)
 	if was == is {
 		return string(is)
 	}

@@ -82,7 +82,7 @@ func (o *installOptions) checkAgentFits(stored *store.Cluster, c *cluster.Cluste
 
 // checkWorkersGetAddresses refuses clusters whose workers get no addresses from kOps.
 func checkWorkersGetAddresses(c *cluster.Cluster, r kops.Release) error {
-	switch t := c.Topology(r); t {
+	switch t := c.DNSMode(r); t {
 	case cluster.None, cluster.Hybrid:
 		return nil
 	case cluster.Gossip:

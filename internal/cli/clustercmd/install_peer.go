@@ -60,7 +60,7 @@ func newPeerRollout(stored *store.Cluster, c *cluster.Cluster) (peerRollout, err
 	if err != nil {
 		return peerRollout{}, err
 	}
-	if t := c.Topology(release); t != cluster.Gossip && t != cluster.Hybrid {
+	if t := c.DNSMode(release); t != cluster.Gossip && t != cluster.Hybrid {
 		return peerRollout{}, console.Usagef("%s does not use gossip (DNS mode %s), so there is no protokube to replace; for workers, use --program muster-agent", c.Name, dnsModeName(t))
 	}
 	return peerRollout{stored, c, release}, nil
@@ -85,7 +85,7 @@ func (r peerRollout) checkEligible(g cluster.Group) error {
 	switch {
 	case g.Role == cluster.RoleBastion:
 		return console.Usagef("instance group %q has bastions, which do not run protokube; choose a worker instance group", g.Name)
-	case g.Role != cluster.RoleControlPlane && r.cluster.Topology(r.release) == cluster.Hybrid:
+	case g.Role != cluster.RoleControlPlane && r.cluster.DNSMode(r.release) == cluster.Hybrid:
 		return console.Usagef("new nodes of instance group %q do not run protokube, because %s is hybrid; for workers, use --program muster-agent", g.Name, r.cluster.Name)
 	}
 	return nil

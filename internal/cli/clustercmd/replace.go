@@ -177,7 +177,7 @@ func decodeDocument(doc *manifestDoc) error {
 		return console.Usagef("%s: not YAML: %w; check the indentation and quotes near this line", doc.position(), err)
 	}
 	switch {
-	case doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup && doc.Kind != "" && cluster.IsBystander(doc.APIVersion, doc.Kind):
+	case doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup && doc.Kind != "" && cluster.IsIgnoredKind(doc.APIVersion, doc.Kind):
 		return nil
 	case doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup:
 		return console.Usagef("%s: kind is %q; keep only Cluster and InstanceGroup documents, with --- between them", doc.position(), doc.Kind)

@@ -132,7 +132,7 @@ func specFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
 	if !ok {
 		r = kops.Release136
 	}
-	for _, f := range parsed.Refusals(parsed.Topology(r), r) {
+	for _, f := range parsed.Refusals(parsed.DNSMode(r), r) {
 		all = append(all, finding{Code: string(f.Code), Refused: !f.KopsAccepts, Where: f.Path, Why: f.Why, Next: f.Next})
 	}
 	return all
@@ -202,7 +202,7 @@ func completedFindings(st store.Store, c *store.Cluster, parsed *cluster.Cluster
 	if !ok {
 		r = kops.Release136
 	}
-	if is, was := parsed.Topology(r), built.Topology(r); is != was {
+	if is, was := parsed.DNSMode(r), built.DNSMode(r); is != was {
 		return []finding{{
 			Code: "pending", Where: "spec.topology",
 			Why:  fmt.Sprintf("the spec has DNS mode %s, but kOps last applied %s", dnsModeName(is), dnsModeName(was)),

@@ -33,7 +33,7 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 }
 
 // Options validates the flags, and returns the planner's options for a migration to a DNS mode.
-func (f *Plan) Ask(to cluster.Topology) (plan.Options, error) {
+func (f *Plan) Ask(to cluster.DNSMode) (plan.Options, error) {
 	a := plan.Options{
 		To: to, Via: plan.Executor(f.via), Endpoints: plan.Endpoints(f.endpoints),
 		NoBridge: f.noTemporaryChanges, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,
@@ -71,7 +71,7 @@ func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, 
 // cannot have configured the cluster.
 func (r Release) parse(c *cluster.Cluster, ask plan.Options) (kops.Release, error) {
 	release, err := kops.ParseAnyRelease(string(r))
-	if err != nil || !release.TooOld() || !ask.LeavesGossip(c.Topology(release)) {
+	if err != nil || !release.TooOld() || !ask.LeavesGossip(c.DNSMode(release)) {
 		return kops.ParseRelease(string(r))
 	}
 	switch minor, ok := c.KubernetesMinor(); {

@@ -162,5 +162,5 @@ func describeInconclusive(r evidence.Rehearsal) string {
 
 // describeMigration names what was rehearsed: "atlas.k8s.local: gossip -> None".
 func describeMigration(r evidence.Rehearsal) string {
-	return fmt.Sprintf("%s: %s -> %s", r.Cluster, cluster.Topology(r.From).Display(), cluster.Topology(r.To).Display())
+	return fmt.Sprintf("%s: %s -> %s", r.Cluster, cluster.DNSMode(r.From).Display(), cluster.DNSMode(r.To).Display())
 }

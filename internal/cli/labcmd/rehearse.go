@@ -122,7 +122,7 @@ func faultHelp(heading string) string {
 
 // planOptions validates the flags, and returns the options for the planner.
 func (o rehearseOptions) planOptions() (plan.Options, error) {
-	ask, err := o.planFlags.Ask(cluster.Topology(o.to))
+	ask, err := o.planFlags.Ask(cluster.DNSMode(o.to))
 	switch {
 	case ask.To != cluster.Hybrid && ask.To != cluster.None:
 		return ask, console.Usagef("--to %q; want hybrid or none", o.to)

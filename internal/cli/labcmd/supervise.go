@@ -46,10 +46,10 @@ func Supervise(args []string, log *slog.Logger) error {
 }
 
 // initialDNSMode returns the DNS mode that a lab starts in: the requested one, or else that of the spec.
-func initialDNSMode(c *cluster.Cluster, asked string) cluster.Topology {
+func initialDNSMode(c *cluster.Cluster, asked string) cluster.DNSMode {
 	switch {
 	case asked != "":
-		return cluster.Topology(asked)
+		return cluster.DNSMode(asked)
 	case c.UsesNoneDNS():
 		return cluster.None
 	}

@@ -37,7 +37,7 @@ func compareVerdictsOn(t *testing.T, file string) {
 }
 
 func compareVerdicts(t *testing.T, m console.Manifest, version string) {
-	planTo := func(to cluster.Topology) plan.Plan {
+	planTo := func(to cluster.DNSMode) plan.Plan {
 		o := rehearseOptions{release: cmdflags.Release(version)}
 		found, err := o.planOf(t.Context(), console.Streams{}, m, plan.Options{To: to})
 		if err != nil {

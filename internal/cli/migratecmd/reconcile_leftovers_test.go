@@ -50,7 +50,7 @@ func TestCompletedMigrationNamesLeftoversOfGossip(t *testing.T) {
 	if err := os.WriteFile(o.kubeconfig, []byte(kubeconfig), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	output := func(to cluster.Topology) string {
+	output := func(to cluster.DNSMode) string {
 		var out strings.Builder
 		o.printLeftovers(&out, o.findLeftovers(t.Context(), reconcile.Result{Ended: reconcile.EndedDone}, plan.Problem{To: to, Via: plan.Kops}))
 		return out.String()

@@ -125,9 +125,9 @@ func whyNotHelp() string {
 
 // plannerOptions validates the flags, and returns the options for the planner.
 func (o *planOptions) plannerOptions() (plan.Options, error) {
-	a, err := o.planFlags.Ask(cluster.Topology(o.to))
+	a, err := o.planFlags.Ask(cluster.DNSMode(o.to))
 	switch {
-	case !slices.Contains([]cluster.Topology{cluster.Hybrid, cluster.None, cluster.Gossip}, a.To):
+	case !slices.Contains([]cluster.DNSMode{cluster.Hybrid, cluster.None, cluster.Gossip}, a.To):
 		return a, console.Usagef("--to %q; want hybrid, none or gossip", o.to)
 	case err != nil:
 		return a, err

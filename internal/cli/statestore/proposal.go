@@ -52,17 +52,17 @@ func (p Proposal) Check() (*cluster.Cluster, error) {
 		if err != nil { // a spec that cannot be read may be replaced by any that can
 			return now, nil
 		}
-		before := was.Refusals(was.Topology(r), r)
+		before := was.Refusals(was.DNSMode(r), r)
 		accepted = func(f cluster.Refusal) bool {
 			// A group may be without its list for a while: muster install and uninstall go one by one.
-			return slices.Contains(before, f) || f.Code == cluster.CodeNoLoadBalancer && was.UsesNoneDNS() && was.WorkersListed()
+			return slices.Contains(before, f) || f.Code == cluster.CodeNoLoadBalancer && was.UsesNoneDNS() && was.WorkersHaveBoothook()
 		}
 		gossiped = was.UsesLegacyGossip(kops.Release136)
 	}
 	if now.UsesLegacyGossip(kops.Release136) && !gossiped {
 		return nil, refusedGossip(now.Name)
 	}
-	for _, f := range now.Refusals(now.Topology(r), r) {
+	for _, f := range now.Refusals(now.DNSMode(r), r) {
 		if !accepted(f) && (p.Was != nil || !f.KopsAccepts) {
 			return nil, console.Refusef("%s: %s", now.Name, f)
 		}
@@ -81,7 +81,7 @@ func (p Proposal) refuseUnknown(now *cluster.Cluster) error {
 	}
 	for _, u := range now.Unknown {
 		if !slices.ContainsFunc(before, u.Same) {
-			return u.Fault()
+			return u.SpecError()
 		}
 	}
 	return nil

@@ -90,8 +90,8 @@ func TestEveryCloudGetsANoneClusterUnderAnyName(t *testing.T) {
 					t.Errorf("got %+v", c)
 				}
 				for _, r := range kops.Releases() {
-					if c.Topology(r) != cluster.None {
-						t.Errorf("kOps %s takes it for %s", r, c.Topology(r))
+					if c.DNSMode(r) != cluster.None {
+						t.Errorf("kOps %s takes it for %s", r, c.DNSMode(r))
 					}
 					for _, f := range c.Refusals(cluster.None, r) {
 						if !f.KopsAccepts || cloud != cluster.Metal {

@@ -48,7 +48,7 @@ type Row struct {
 	// Labels are metadata.labels and spec.cloudLabels; the former win.
 	Labels      map[string]string `json:"labels,omitempty"`
 	Cloud       cluster.Cloud     `json:"cloud,omitempty"`
-	Topology    cluster.Topology  `json:"topology,omitempty"`
+	Topology    cluster.DNSMode   `json:"topology,omitempty"`
 	KopsVersion string            `json:"kopsVersion,omitempty"`
 
 	Standing Standing `json:"standing"`

@@ -18,7 +18,7 @@ type Selector struct {
 	patterns   []string
 	labels     []requirement
 	clouds     []cluster.Cloud
-	topologies []cluster.Topology
+	topologies []cluster.DNSMode
 }
 
 // requirement is one of KEY=VALUE, KEY!=VALUE, KEY and !KEY.
@@ -46,7 +46,7 @@ func ParseSelector(patterns, labels, clouds, topologies []string) (s Selector, e
 	if err != nil {
 		return s, err
 	}
-	s.topologies, err = parseNames("--topology", topologies, []cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private})
+	s.topologies, err = parseNames("--topology", topologies, []cluster.DNSMode{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private})
 	return s, err
 }
 

@@ -81,7 +81,7 @@ func (l *liveCluster) Get(_ context.Context, collection string, _ url.Values, _ 
 
 // wantReport expects one line about a subject that contains want, or none if want is empty. A line is a blocker's ID, an expectation's
 // topic or "not checked", and then its text.
-func (l *liveCluster) wantReport(t *testing.T, to cluster.Topology, subjects []string, want string) {
+func (l *liveCluster) wantReport(t *testing.T, to cluster.DNSMode, subjects []string, want string) {
 	t.Helper()
 	c, err := observe.Stored(t.Context(), l.store, "lyra.k8s.local")
 	if err != nil {
@@ -120,7 +120,7 @@ func TestABudgetBlocksOnlyIfItCanNeverAllowANeededEviction(t *testing.T) {
 	}
 	for name, tt := range map[string]struct {
 		change func(l *liveCluster, b *budget, p *pod)
-		to     cluster.Topology
+		to     cluster.DNSMode
 		want   string
 	}{
 		"minAvailable equals the replicas": {want: blocks + "with minAvailable 2 it requires 2 of 2 pods"},

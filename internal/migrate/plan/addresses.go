@@ -20,7 +20,7 @@ func (p Problem) HoldsAddresses() bool {
 // observeAddressList records whether the worker groups have an address list, and whether every address in their launch
 // templates is assigned to a control-plane node.
 func (w *observer) list(c *cluster.Cluster) {
-	w.state.Agent = c.WorkersListed()
+	w.state.Agent = c.WorkersHaveBoothook()
 	listed, held := false, true
 	for _, g := range w.o.Groups {
 		if b := g.Template.Boot; b != nil && b.Listed {

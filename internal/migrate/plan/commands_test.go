@@ -51,7 +51,7 @@ func TestTerraformIsAppliedOnlyAfterItWasPatchedAndChecked(t *testing.T) {
 	for _, tt := range []struct {
 		on        cluster.Cloud
 		endpoints Endpoints
-		from      cluster.Topology
+		from      cluster.DNSMode
 		step      StepID
 		patched   bool
 	}{

@@ -16,7 +16,7 @@ const controlPlane = classCount
 
 // rewritesRoles reports whether kOps 1.36 rewrites the IAM role of the control plane: with every update, whichever groups that is
 // limited to, or in the Terraform that it generates.
-func (p *Problem) rewritesRoles() bool { return p.Via != Lab && p.Cloud.NarrowsAtOnce() }
+func (p *Problem) rewritesRoles() bool { return p.Via != Lab && p.Cloud.RemovesPermissionsAtOnce() }
 
 // controlPlaneCanLaunch reports whether a new control-plane node gets past the start of nodeup.
 func (s State) controlPlaneCanLaunch() bool { return !s.ControlPlaneDenied || s.ControlPlanePolicy }

@@ -11,7 +11,7 @@ import (
 
 // An earlier release ended a plan to hybrid with launch templates of kOps 1.35 under a role of kOps 1.36.
 func TestAControlPlaneThatCannotLaunchIsRepairedBeforeAnyWorkerIsReplaced(t *testing.T) {
-	for to, want := range map[cluster.Topology]string{
+	for to, want := range map[cluster.DNSMode]string{
 		cluster.Hybrid: "prove update-control-plane",
 		cluster.None:   "prove set-none update-control-plane update-workers canary",
 	} {

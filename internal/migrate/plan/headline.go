@@ -13,7 +13,7 @@ import (
 
 // Headline is what a plan does to a cluster, as it would go into a change ticket. Every view of a plan takes its summary from here.
 type Headline struct {
-	From, To       cluster.Topology
+	From, To       cluster.DNSMode
 	Steps, Minutes int
 	Replaced       Replacements
 	// Downtime has an element for each step that causes API downtime.

@@ -38,7 +38,7 @@ func (p *Problem) addOnEffects() []change {
 }
 
 // permissionRemovalIsImmediate reports whether removing permissions from the workers' role affects running workers.
-func (p *Problem) narrowsAtOnce() bool { return p.Cloud.NarrowsAtOnce() && !p.OwnRoles }
+func (p *Problem) narrowsAtOnce() bool { return p.Cloud.RemovesPermissionsAtOnce() && !p.OwnRoles }
 
 // kopsUpdate is `kops update cluster`, for the control plane's groups or for all;
 // kOps itself has no gates.
@@ -98,8 +98,8 @@ func (p *Problem) terraformFirstPass() Step {
 }
 
 // updateHazards returns the risks of updating the unchanged spec with kOps 1.36 that the model's states do not show.
-func updateHazards(c *cluster.Cluster, from cluster.Topology) (all []string) {
-	for _, f := range c.Refusals(c.Topology(kops.Release136), kops.Release136) {
+func updateHazards(c *cluster.Cluster, from cluster.DNSMode) (all []string) {
+	for _, f := range c.Refusals(c.DNSMode(kops.Release136), kops.Release136) {
 		if f.KopsAccepts {
 			all = append(all, f.String())
 		}

@@ -19,7 +19,7 @@ func TestAModelThatBehavesOtherwiseHasAnotherName(t *testing.T) {
 	var b strings.Builder
 	for _, p := range []*Problem{gossiping(3, 20), gossiping(1, 1), withoutBalancer(3, 20), withClassic(Kops), withClassic(Terraform)} {
 		for _, via := range Executors() {
-			for _, to := range []cluster.Topology{cluster.Hybrid, cluster.None} {
+			for _, to := range []cluster.DNSMode{cluster.Hybrid, cluster.None} {
 				for _, without := range []bool{false, true} {
 					p.Via, p.To, p.NoBridge = via, to, without
 					pl := mustFind(t, p)

@@ -16,9 +16,9 @@ import (
 
 // Options are what a plan is made for. The zero value of a field is its default.
 type Options struct {
-	To             cluster.Topology // default: None
-	Via            Executor         // default: Kops
-	Endpoints      Endpoints        // default: Balancer
+	To             cluster.DNSMode // default: None
+	Via            Executor        // default: Kops
+	Endpoints      Endpoints       // default: Balancer
 	NoBridge       bool
 	CreateBalancer bool // implied where the spec has a load balancer
 	// MaxAway limits the workers that are away at once in all groups together. Default: the spec's rollingUpdate.
@@ -48,17 +48,17 @@ type Stored struct {
 
 // LeavesGossip reports whether the options ask for a migration of a real cluster that gossips. The audit checks the versions of
 // such a cluster, and knows its upgrade path.
-func (a Options) LeavesGossip(from cluster.Topology) bool {
+func (a Options) LeavesGossip(from cluster.DNSMode) bool {
 	return (from == cluster.Gossip || from == cluster.Hybrid) && a.To != cluster.Gossip && a.Via != Lab
 }
 
 // problem returns the part of the problem that follows from spec and options alone.
 func (a Options) problem(c *cluster.Cluster, r kops.Release) Problem {
 	p := Problem{
-		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.Topology(r),
+		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.DNSMode(r),
 		To: a.To, Via: a.Via, Endpoints: a.Endpoints, NoBridge: a.NoBridge,
 		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).Always,
-		OwnRoles:       c.WorkersBringRoles(),
+		OwnRoles:       c.WorkersUseOwnProfiles(),
 		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
 	}
 	if p.To == "" {
@@ -70,7 +70,7 @@ func (a Options) problem(c *cluster.Cluster, r kops.Release) Problem {
 	if p.Endpoints == "" {
 		p.Endpoints = Balancer
 	}
-	if c.WorkersListed() && !p.CreateBalancer {
+	if c.WorkersHaveBoothook() && !p.CreateBalancer {
 		p.Endpoints = Addresses // the cluster already uses an address list
 	}
 	if a.Assumed {
@@ -84,7 +84,7 @@ func (a Options) problem(c *cluster.Cluster, r kops.Release) Problem {
 // blockers returns why no order of steps can work: parts of the spec that kOps 1.36 refuses, or a release r that cannot
 // have produced the cluster.
 func (p *Problem) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
-	gossips := func(t cluster.Topology) bool { return t == cluster.Gossip || t == cluster.Hybrid }
+	gossips := func(t cluster.DNSMode) bool { return t == cluster.Gossip || t == cluster.Hybrid }
 	switch bridge := kops.Deadline().Bridge; {
 	case r.Has(kops.Gossip):
 	case gossips(p.From):
@@ -126,7 +126,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a Options) Problem {
 	}
 	s.API, s.Config = s.Network, s.Network && p.From != cluster.Gossip
 	s.ControlPlaneOldNodeup = p.rewritesRoles() && r.Has(kops.OldNodeup) && kopsManagesControlPlaneRole(c)
-	class := map[cluster.Topology]Class{cluster.Hybrid: Hybrid, cluster.None: None}[p.From]
+	class := map[cluster.DNSMode]Class{cluster.Hybrid: Hybrid, cluster.None: None}[p.From]
 	if p.wholeUpdates() {
 		s.Config, s.Ports = s.Network, false
 		s = p.withOwnAddresses(c, s)
@@ -137,7 +137,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a Options) Problem {
 			p.Blocked = append(p.Blocked, p.healthzBlockers()...)
 		}
 	}
-	if s.None && c.WorkersListed() {
+	if s.None && c.WorkersHaveBoothook() {
 		class, s.Agent, s.Held, s.Serves = List, true, true, true
 	}
 	s.Templates, s.Live = Set(class), Set(class)

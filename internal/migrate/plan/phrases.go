@@ -52,7 +52,7 @@ func (s Classes) describe() string {
 }
 
 // DNSMode returns a DNS mode as kOps writes it.
-func DNSMode(t cluster.Topology) string {
+func DNSMode(t cluster.DNSMode) string {
 	if t == cluster.None {
 		return "None"
 	}

@@ -361,7 +361,7 @@ func (p *Problem) validate() error {
 	if n := len(p.Starts); n == 0 || n > maxStarts {
 		errs = append(errs, fmt.Errorf("plan: %d states to start from; want 1 to %d", n, maxStarts))
 	}
-	if !slices.Contains([]cluster.Topology{cluster.Gossip, cluster.Hybrid, cluster.None}, p.To) {
+	if !slices.Contains([]cluster.DNSMode{cluster.Gossip, cluster.Hybrid, cluster.None}, p.To) {
 		errs = append(errs, fmt.Errorf("plan: --to %q; want hybrid, none or gossip", p.To))
 	}
 	if !slices.Contains(Executors(), p.Via) {

@@ -37,12 +37,12 @@ const (
 
 // Problem is the input of a search for a plan.
 type Problem struct {
-	Cluster   string           `json:"cluster"`
-	Cloud     cluster.Cloud    `json:"cloud,omitempty"`
-	From      cluster.Topology `json:"from"`
-	To        cluster.Topology `json:"to"` // Gossip, Hybrid or None
-	Via       Executor         `json:"via"`
-	Endpoints Endpoints        `json:"endpoints"`
+	Cluster   string          `json:"cluster"`
+	Cloud     cluster.Cloud   `json:"cloud,omitempty"`
+	From      cluster.DNSMode `json:"from"`
+	To        cluster.DNSMode `json:"to"` // Gossip, Hybrid or None
+	Via       Executor        `json:"via"`
+	Endpoints Endpoints       `json:"endpoints"`
 
 	// ResourceGroup is the cluster's on Azure, if the spec names one.
 	ResourceGroup string `json:"resourceGroup,omitempty"`

@@ -67,7 +67,7 @@ func (p *Problem) addStepBlockers(c *cluster.Cluster, o *cloud.Observation) {
 		p.Blocked = append(p.Blocked, fmt.Sprintf("%s needs a boothook to keep its hosts file, and with spec.cloudConfig.gceUseStartupScript nodes do not boot "+
 			"once they have one; unset that field, or use an image without manage_etc_hosts", p.PreserveHosts[0]))
 	}
-	if p.Cloud != cluster.AWS || p.Via != Kops || p.To == cluster.Gossip || c.WorkersListed() {
+	if p.Cloud != cluster.AWS || p.Via != Kops || p.To == cluster.Gossip || c.WorkersHaveBoothook() {
 		return
 	}
 	p.listBlockers = ListBlockers(c, o)

@@ -90,7 +90,7 @@ const probeDelay = "Probes are recorded only when an action or the process ends.
 
 // Route returns the DNS modes before and after the migration, joined by an arrow.
 func (m Migration) Route(arrow string) string {
-	return plan.DNSMode(cluster.Topology(m.From)) + " " + arrow + " " + plan.DNSMode(cluster.Topology(m.To))
+	return plan.DNSMode(cluster.DNSMode(m.From)) + " " + arrow + " " + plan.DNSMode(cluster.DNSMode(m.To))
 }
 
 // statusText returns the verdict if there is one, and otherwise the state. A rollback or an abort is not shown as a failure.

@@ -78,13 +78,13 @@ func (d Declared) clone() Declared {
 }
 
 // initialDeclared returns the declared state of a lab that starts in this DNS mode.
-func (l Layout) declared(start cluster.Topology) Declared {
+func (l Layout) declared(start cluster.DNSMode) Declared {
 	gossips := start != cluster.None
 	d := Declared{
 		None: !gossips, Quiet: !gossips, Controller: gossips, Ports: gossips,
 		Lookup: start == cluster.Gossip, Templates: make(map[string]Template),
 	}
-	born := map[cluster.Topology]Template{cluster.Gossip: BornGossip, cluster.Hybrid: BornHybrid, cluster.None: BornNone}[start]
+	born := map[cluster.DNSMode]Template{cluster.Gossip: BornGossip, cluster.Hybrid: BornHybrid, cluster.None: BornNone}[start]
 	if born != BornGossip && !l.LoadBalancer.IsValid() {
 		born = BornList
 	}

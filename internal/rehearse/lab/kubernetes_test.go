@@ -64,7 +64,7 @@ func TestRealAPIServersNeedANetworkOfTheirOwn(t *testing.T) {
 }
 
 // grown is a lab on which nothing runs.
-func grown(t *testing.T, start cluster.Topology) *Lab {
+func grown(t *testing.T, start cluster.DNSMode) *Lab {
 	t.Helper()
 	l := legacyLab(t, Native)
 	l.layout.LoadBalancer = netip.MustParseAddr("127.90.3.1")
@@ -75,7 +75,7 @@ func grown(t *testing.T, start cluster.Topology) *Lab {
 }
 
 func TestALabBeginsWithWhatItsTopologySays(t *testing.T) {
-	for start, want := range map[cluster.Topology]Declared{
+	for start, want := range map[cluster.DNSMode]Declared{
 		cluster.Gossip: {Lookup: true, Controller: true, Ports: true, Templates: map[string]Template{"nodes": BornGossip}},
 		cluster.Hybrid: {Controller: true, Ports: true, Templates: map[string]Template{"nodes": BornHybrid}},
 		cluster.None:   {None: true, Quiet: true, Templates: map[string]Template{"nodes": BornNone}},

@@ -66,7 +66,7 @@ type Config struct {
 	Cluster *cluster.Cluster
 	// Start is the DNS mode to start in: gossip, hybrid (the control plane gossips, the workers do not) or None.
 	// Required.
-	Start cluster.Topology
+	Start cluster.DNSMode
 	// Kops makes the workers kOps's own, which boot as nodeup does. Otherwise they run Muster's binaries.
 	Kops bool
 	// LaunchedWith lists the templates of each group's first workers, assigned round-robin. Start decides for groups

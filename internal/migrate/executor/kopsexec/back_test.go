@@ -137,18 +137,18 @@ var shapes = []struct {
 	spec   string // of the load balancer, in place of lyra's
 	hybrid bool
 	by     func(s *scene, p kopstest.FakeAWS) func(reconcile.Result) bool
-	to     []cluster.Topology
+	to     []cluster.DNSMode
 }{
-	{name: "with a network load balancer", to: []cluster.Topology{cluster.Hybrid, cluster.None}},
-	{name: "with a classic load balancer", to: []cluster.Topology{cluster.Hybrid, cluster.None}, by: makesBalancer,
+	{name: "with a network load balancer", to: []cluster.DNSMode{cluster.Hybrid, cluster.None}},
+	{name: "with a classic load balancer", to: []cluster.DNSMode{cluster.Hybrid, cluster.None}, by: makesBalancer,
 		spec: "    loadBalancer:\n      class: Classic\n      type: Public\n",
 		change: func(s *kopstest.FakeState) {
 			s.Balancers = []kopstest.FakeBalancer{{Name: "classic-lyra", Class: "classic", Ports: []int{443}}}
 			s.Groups[0].Balancers = []string{"classic-lyra"}
 		}},
-	{name: "without a load balancer", to: []cluster.Topology{cluster.None}, by: makesBalancer, spec: "    dns: {}\n",
+	{name: "without a load balancer", to: []cluster.DNSMode{cluster.None}, by: makesBalancer, spec: "    dns: {}\n",
 		change: func(s *kopstest.FakeState) { s.Balancers, s.Groups[0].Balancers = nil, nil }},
-	{name: "hybrid already", to: []cluster.Topology{cluster.None}, hybrid: true},
+	{name: "hybrid already", to: []cluster.DNSMode{cluster.None}, hybrid: true},
 }
 
 const networkSpec = "    loadBalancer:\n      class: Network\n      type: Public\n"

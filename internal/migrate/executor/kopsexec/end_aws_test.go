@@ -41,7 +41,7 @@ func TestAWSFromGossipToNone(t *testing.T) {
 
 func TestAWSFromGossipToHybridToNone(t *testing.T) {
 	s := fromSample(t, "gossip-1.35")
-	for _, to := range []cluster.Topology{cluster.Hybrid, cluster.None} {
+	for _, to := range []cluster.DNSMode{cluster.Hybrid, cluster.None} {
 		f := s.plan(to)
 		result, told := s.run(f, s.executor(f, nil))
 		if result.Ended != reconcile.EndedDone {

@@ -80,7 +80,7 @@ func TestARollbackNeedsAKopsThatRendersTheOriginal(t *testing.T) {
 	}
 	network, none := spec(networkSpec), spec("    dns: {}\n")
 	for name, tt := range map[string]struct {
-		to    cluster.Topology
+		to    cluster.DNSMode
 		spec  *cluster.Cluster
 		saw   string // what had updated the cluster when the plan was made
 		given string

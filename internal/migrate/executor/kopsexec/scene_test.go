@@ -141,7 +141,7 @@ func (s *scene) see() *observe.Cluster {
 }
 
 // plan finds a plan for the cluster as it is.
-func (s *scene) plan(to cluster.Topology) plan.File {
+func (s *scene) plan(to cluster.DNSMode) plan.File {
 	s.t.Helper()
 	return s.planFor(plan.Options{To: to, CreateBalancer: s.create})
 }

@@ -74,7 +74,7 @@ func TestHybridLeavesNoPolicyAndNoneThenReplacesTheControlPlaneOnce(t *testing.T
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		for _, leg := range []struct {
-			to       cluster.Topology
+			to       cluster.DNSMode
 			replaced int
 		}{{cluster.Hybrid, 2}, {cluster.None, 5}} {
 			f := s.plan(leg.to)

@@ -107,7 +107,7 @@ func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]k
 	gossiping := *spec
 	gossiping.DNSType = cluster.DNSPrivate
 	will := slices.DeleteFunc(kops.Releases(), func(r kops.Release) bool {
-		return !r.Has(kops.Gossip) || gossiping.Topology(r) != cluster.Gossip
+		return !r.Has(kops.Gossip) || gossiping.DNSMode(r) != cluster.Gossip
 	})
 	if len(will) == 0 {
 		return nil, fmt.Errorf("no kOps release configures gossip for the spec of %s", spec.Name)
