@@ -90,7 +90,7 @@ func Compare(channel []byte, read func(path string) ([]byte, error)) ([]Mismatch
 // CompareEach is [Compare] for a channel that has been parsed.
 func CompareEach(all []Addon, read func(path string) ([]byte, error)) ([]Mismatch, error) {
 	var mismatches []Mismatch
-	var unread error
+	var readErr error
 	for _, a := range all {
 		if a.Manifest == "" {
 			continue
@@ -99,12 +99,12 @@ func CompareEach(all []Addon, read func(path string) ([]byte, error)) ([]Mismatc
 		case errors.Is(err, ErrMissing):
 			mismatches = append(mismatches, Mismatch{Addon: a, Missing: true})
 		case err != nil:
-			if unread == nil {
-				unread = fmt.Errorf("read the manifest of add-on %s: %w", a.Name, err)
+			if readErr == nil {
+				readErr = fmt.Errorf("read the manifest of add-on %s: %w", a.Name, err)
 			}
 		case a.Hash != "" && !a.Matches(manifest):
 			mismatches = append(mismatches, Mismatch{Addon: a})
 		}
 	}
-	return mismatches, unread
+	return mismatches, readErr
 }
