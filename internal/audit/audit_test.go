@@ -39,7 +39,7 @@ func TestALoadBalancerAsideDecidesNothing(t *testing.T) {
 	in := healthy()
 	down := []cloud.Target{{ID: "i-cp", Health: cloud.TargetUnhealthy}}
 	own := cloud.LoadBalancer{
-		Name: "own", Class: "network", Aside: true, Addresses: []netip.Addr{netip.MustParseAddr("10.0.9.9")},
+		Name: "own", Class: "network", Unmanaged: true, Addresses: []netip.Addr{netip.MustParseAddr("10.0.9.9")},
 		Listeners: []cloud.Listener{{Port: 443, Targets: down}, {Port: 3988, Targets: down}},
 	}
 	in.Cloud.LoadBalancers = append([]cloud.LoadBalancer{own}, in.Cloud.LoadBalancers...)
@@ -103,7 +103,7 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 	secret := secretSpec(t)
 	openToInternet := func(port int) change {
 		return func(in *Input) {
-			in.Cloud.Network.Rules = append(in.Cloud.Network.Rules, cloud.Rule{From: cloud.PartyWorld, To: partyControl, Protocol: "tcp", Low: port, High: port})
+			in.Cloud.Network.Rules = append(in.Cloud.Network.Rules, cloud.Rule{From: cloud.PartyAnyone, To: partyControl, Protocol: "tcp", Low: port, High: port})
 		}
 	}
 	fromWorkers := func(port int) change {

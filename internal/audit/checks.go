@@ -96,7 +96,7 @@ func checkLeftoverClassicBalancers(in Input, r *Report) {
 		return
 	}
 	for _, lb := range in.Cloud.LoadBalancers {
-		if lb.Class == classic && !lb.Aside {
+		if lb.Class == classic && !lb.Unmanaged {
 			f := r.addFinding("MU601", lb.Name, "the spec has class Network, but this Classic Load Balancer still exists")
 			f.Severity, f.ResolvedBy, f.Next = Low, Unresolved, "delete it once no kubeconfig uses it"
 		}

@@ -100,7 +100,7 @@ func checkGossipPorts(in Input, r *Report) {
 	if open := openPorts(in, partyWorkers, kops.GossipPorts()); len(open) > 0 && in.DNSMode() == cluster.Hybrid && !in.anyWorkerGossips() {
 		r.addFinding("MU313", in.Spec.Name, "the control plane's gossip ports %s are open to workers", portList(open))
 	}
-	if open := openPorts(in, cloud.PartyWorld, kops.GossipPorts()); len(open) > 0 {
+	if open := openPorts(in, cloud.PartyAnyone, kops.GossipPorts()); len(open) > 0 {
 		f := r.addFinding("MU314", in.Spec.Name, "the control plane's ports %s are open to every address", portList(open))
 		if !in.usesGossip() {
 			f.Severity = Medium
@@ -110,7 +110,7 @@ func checkGossipPorts(in Input, r *Report) {
 
 // checkControllerExposure reports a kops-controller that is open to the internet.
 func checkControllerExposure(in Input, r *Report) {
-	if in.Cloud != nil && in.Cloud.Network.Allows(cloud.PartyWorld, partyControl, "tcp", kops.ControllerPort) == cloud.Yes {
+	if in.Cloud != nil && in.Cloud.Network.Allows(cloud.PartyAnyone, partyControl, "tcp", kops.ControllerPort) == cloud.Yes {
 		r.addFinding("MU315", in.Spec.Name, "the control plane's port %d (kops-controller) is open to every address", kops.ControllerPort)
 	}
 }
@@ -159,7 +159,7 @@ func checkStaleHostsEntries(in Input, r *Report) {
 	}
 	for _, g := range in.Cloud.Groups {
 		for _, i := range g.Living() {
-			alive = append(append(alive, i.Addr), i.Held...)
+			alive = append(append(alive, i.Addr), i.FloatingIPs...)
 		}
 	}
 	for _, node := range slices.Sorted(maps.Keys(in.Hosts)) {
@@ -239,7 +239,7 @@ func checkStaleBootAddresses(in Input, r *Report) {
 		return
 	}
 	for _, i := range in.controlPlaneInstances() {
-		balancers = append(append(balancers, i.Addr), i.Held...)
+		balancers = append(append(balancers, i.Addr), i.FloatingIPs...)
 	}
 	for _, g := range in.Cloud.Groups {
 		var stale []string
@@ -314,7 +314,7 @@ func checkListenerHealth(in Input, r *Report) {
 		return
 	}
 	for _, lb := range in.Cloud.LoadBalancers {
-		if lb.Aside && !in.isUsedAtBoot(lb) {
+		if lb.Unmanaged && !in.isUsedAtBoot(lb) {
 			continue
 		}
 		for _, l := range lb.Listeners {

@@ -202,7 +202,7 @@ func (c *bootCheck) balancers() []cloud.LoadBalancer {
 		switch {
 		case slices.Contains(lb.Addresses, addr), host != "" && strings.EqualFold(lb.DNSName, host):
 			at = append(at, lb)
-		case lb.Class != classic && !lb.Aside:
+		case lb.Class != classic && !lb.Unmanaged:
 			others = append(others, lb)
 		}
 	}
@@ -230,7 +230,7 @@ func TerminatesTLS(on cluster.Cloud, l cloud.Listener) bool {
 func (in Input) TLSTerminatingListeners() (lines []string) {
 	for _, lb := range in.Cloud.LoadBalancers {
 		for _, port := range []int{kops.APIPort, kops.ControllerPort} {
-			if l, ok := lb.Listener(port); ok && lb.Class != classic && !lb.Aside && TerminatesTLS(in.Spec.Cloud, l) {
+			if l, ok := lb.Listener(port); ok && lb.Class != classic && !lb.Unmanaged && TerminatesTLS(in.Spec.Cloud, l) {
 				lines = append(lines, fmt.Sprintf("port %d of %s terminates TLS with a certificate that nodes reject; change it to a TCP listener", port, lb.Name))
 			}
 		}
@@ -283,7 +283,7 @@ func (c *bootCheck) evaluatePort(link string, port int, balancers []cloud.LoadBa
 		c.addLink(link, Undecided, "the health of %d of %d targets on port %d is unknown", undecided, len(best.Targets), port)
 	case len(best.Targets) == 0:
 		c.addLink(link, Broken, "port %d has no target", port)
-	case c.in.Cloud.AnyUnheard(*best):
+	case c.in.Cloud.AnyHealthCheckInconclusive(*best):
 		c.addLink(link, Undecided, "none of %d targets passes the health check on port %d (%s), which is expected before kOps 1.36; the load balancer then sends traffic to all", len(best.Targets), port, best.Check)
 	default:
 		c.addLink(link, Broken, "none of %d targets is healthy on port %d", len(best.Targets), port)

@@ -153,7 +153,7 @@ func (in Input) checkCloudReadiness(out *Readiness, target cluster.DNSMode) {
 	if target == cluster.Hybrid || target == cluster.None {
 		api := in // with the load balancers that kOps looks at
 		seen := *in.Cloud
-		seen.LoadBalancers = slices.DeleteFunc(slices.Clone(seen.LoadBalancers), func(lb cloud.LoadBalancer) bool { return lb.Aside })
+		seen.LoadBalancers = slices.DeleteFunc(slices.Clone(seen.LoadBalancers), func(lb cloud.LoadBalancer) bool { return lb.Unmanaged })
 		api.Cloud = &seen
 		addrs, known := api.balancerAddrs()
 		switch {

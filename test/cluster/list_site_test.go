@@ -222,14 +222,14 @@ func (l *listSite) assign(id, addr string) error {
 
 // deliver leads connections to an address to the node that AWS has assigned it to, once it is on its interface.
 func (l *listSite) deliver(m *machine, i cloud.Instance) error {
-	if m.serves || len(i.Held) == 0 {
+	if m.serves || len(i.FloatingIPs) == 0 {
 		return nil
 	}
-	if shell(fmt.Sprintf("ip address show dev eth0 | grep -F %s/32", i.Held[0])) != nil {
-		return fmt.Errorf("%s is not on the interface of %s yet", i.Held[0], i.ID)
+	if shell(fmt.Sprintf("ip address show dev eth0 | grep -F %s/32", i.FloatingIPs[0])) != nil {
+		return fmt.Errorf("%s is not on the interface of %s yet", i.FloatingIPs[0], i.ID)
 	}
 	for _, port := range []uint16{443, kops.ControllerPort} {
-		r, err := startRelay(netip.AddrPortFrom(i.Held[0], port))
+		r, err := startRelay(netip.AddrPortFrom(i.FloatingIPs[0], port))
 		if err != nil {
 			return err
 		}

@@ -45,11 +45,11 @@ func (l *listSite) workersFollowTheSlice() {
 	l.eachWorker("has heard of the node's own address", func(dir string) error {
 		return shell(fmt.Sprintf("%s status --config %s/node.yaml | grep '%s:443 *standby *up'", program(s.T, "muster-agent"), dir, member.Addr))
 	})
-	l.wantHosts(member.Held[0])
+	l.wantHosts(member.FloatingIPs[0])
 	l.held.Load().send()
-	l.wantHosts(member.Addr, member.Held[0]) // an adopted address stays, behind those that answer
+	l.wantHosts(member.Addr, member.FloatingIPs[0]) // an adopted address stays, behind those that answer
 	l.held.Load().send(netip.AddrPortFrom(member.Addr, 443))
-	l.wantHosts(member.Held[0])
+	l.wantHosts(member.FloatingIPs[0])
 }
 
 func (l *listSite) wantHosts(want ...netip.Addr) {

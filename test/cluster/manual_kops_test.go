@@ -29,8 +29,8 @@ func TestManualMigratesToFloatingIPs(t *testing.T) {
 	run := r.Start("muster reconcile cluster --plan plan.yaml --yes", agent, shortWaits)
 	run.Await("the API is served at a floating IP", func() bool { return site.held.Load() != nil })
 	run.Interrupt()
-	if node := s.living(cluster.RoleControlPlane)[0]; len(node.Held) != 1 {
-		t.Errorf("the control-plane node has the floating IPs %v, want one", node.Held)
+	if node := s.living(cluster.RoleControlPlane)[0]; len(node.FloatingIPs) != 1 {
+		t.Errorf("the control-plane node has the floating IPs %v, want one", node.FloatingIPs)
 	}
 }
 

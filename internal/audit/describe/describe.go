@@ -313,7 +313,7 @@ func ownerOf(addresses []string, f Facts) (owner string, stale []string) {
 	for _, g := range f.Seen.Groups {
 		if g.Role == cluster.RoleControlPlane {
 			for _, i := range g.Instances {
-				nodes = append(append(nodes, i.Addr), i.Held...)
+				nodes = append(append(nodes, i.Addr), i.FloatingIPs...)
 			}
 		}
 	}
@@ -346,7 +346,7 @@ func serviceAtPort(port int) string {
 }
 
 func summarizeBalancer(on cluster.Cloud, lb cloud.LoadBalancer) LoadBalancer {
-	out := LoadBalancer{Name: lb.Name, Class: lb.Class, Scheme: lb.Scheme, Addresses: []string{}, Listeners: []Listener{}, Aside: lb.Aside}
+	out := LoadBalancer{Name: lb.Name, Class: lb.Class, Scheme: lb.Scheme, Addresses: []string{}, Listeners: []Listener{}, Aside: lb.Unmanaged}
 	for _, a := range lb.Addresses {
 		out.Addresses = append(out.Addresses, a.String())
 	}

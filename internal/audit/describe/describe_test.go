@@ -77,7 +77,7 @@ func TestALoadBalancerAsideIsShownAndNotJudged(t *testing.T) {
 	f := facts()
 	f.Spec.API.LoadBalancer = nil
 	lb := &f.Seen.LoadBalancers[0]
-	lb.Aside, lb.Listeners[0].Targets[0].Health = true, cloud.TargetUnhealthy
+	lb.Unmanaged, lb.Listeners[0].Targets[0].Health = true, cloud.TargetUnhealthy
 	d := describe.Describe(f)
 	attention := strings.Join(d.Attention, "\n")
 	if strings.Contains(attention, "api-lyra") || !strings.Contains(attention, "no load balancer: to migrate") {

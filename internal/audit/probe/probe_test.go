@@ -115,7 +115,7 @@ func TestRun(t *testing.T) {
 			withBalancer(cloud.LoadBalancer{Addresses: []netip.Addr{netip.MustParseAddr("10.9.0.250")}, Listeners: []cloud.Listener{{Port: 443}}}),
 			nil, audit.Probes{}, []string{"10.9.0.250:443"}},
 		{"one that kOps does not take for the API's is not asked",
-			withBalancer(cloud.LoadBalancer{Aside: true, DNSName: "lb.example.com", Addresses: []netip.Addr{netip.MustParseAddr("10.9.0.250")}}), nil, audit.Probes{}, nil},
+			withBalancer(cloud.LoadBalancer{Unmanaged: true, DNSName: "lb.example.com", Addresses: []netip.Addr{netip.MustParseAddr("10.9.0.250")}}), nil, audit.Probes{}, nil},
 		{"a name that exists nowhere is an answer", input("https://gone.example.com:3988/"), nil,
 			audit.Probes{Resolved: map[string][]netip.Addr{"gone.example.com": nil}}, []string{"gone.example.com:3988"}},
 		{"a name that a private zone may have is not", private, nil, audit.Probes{}, []string{"gone.example.com", "gone.example.com:3988"}},

@@ -54,7 +54,7 @@ func probeTargets(in audit.Input) (names []string, servers []server) {
 		}
 	}
 	for _, lb := range in.Cloud.LoadBalancers {
-		if lb.Aside {
+		if lb.Unmanaged {
 			continue // an address that a template names is among the servers already
 		}
 		hosts := lists.Map(lb.Addresses, netip.Addr.String)

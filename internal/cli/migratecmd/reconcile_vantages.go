@@ -82,7 +82,7 @@ func preferPrivate(all []probe.Target) []probe.Target {
 // balancerTargets returns each address of the API's load balancers.
 func balancerTargets(seen *cloud.Observation) (targets []probe.Target) {
 	for _, lb := range seen.LoadBalancers {
-		if lb.Aside {
+		if lb.Unmanaged {
 			continue // it may fail without anything being wrong with the cluster
 		}
 		for _, a := range lb.Addresses {

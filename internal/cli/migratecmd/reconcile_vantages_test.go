@@ -16,7 +16,7 @@ import (
 func TestALoadBalancerAsideIsNotProbed(t *testing.T) {
 	api, own := netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("10.0.0.10")
 	targets := balancerTargets(&cloud.Observation{LoadBalancers: []cloud.LoadBalancer{
-		{Name: "own", Class: "network", Aside: true, Addresses: []netip.Addr{own}}, {Name: "api", Class: "network", Addresses: []netip.Addr{api}},
+		{Name: "own", Class: "network", Unmanaged: true, Addresses: []netip.Addr{own}}, {Name: "api", Class: "network", Addresses: []netip.Addr{api}},
 	}})
 	if len(targets) != 1 || targets[0].Addr.Addr() != api {
 		t.Errorf("targets %+v; want %s alone", targets, api)

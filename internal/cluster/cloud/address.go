@@ -14,13 +14,15 @@ type Reservation struct {
 }
 
 // Has reports whether an address is one of the instance's.
-func (i Instance) Has(addr netip.Addr) bool { return i.Addr == addr || slices.Contains(i.Held, addr) }
+func (i Instance) Has(addr netip.Addr) bool {
+	return i.Addr == addr || slices.Contains(i.FloatingIPs, addr)
+}
 
 // FloatingIPOwner returns the living instance that has addr as a secondary address.
-func (o *Observation) Holder(addr netip.Addr) (Instance, bool) {
+func (o *Observation) FloatingIPOwner(addr netip.Addr) (Instance, bool) {
 	for _, g := range o.Groups {
 		for _, i := range g.Living() {
-			if slices.Contains(i.Held, addr) {
+			if slices.Contains(i.FloatingIPs, addr) {
 				return i, true
 			}
 		}

@@ -185,7 +185,7 @@ type Instance struct {
 	Boot     *BootConfig `json:"boot,omitempty"`
 	Launched time.Time   `json:"launched,omitzero"`
 	// FloatingIPs are the secondary private addresses of a control-plane instance.
-	Held []netip.Addr `json:"held,omitempty"`
+	FloatingIPs []netip.Addr `json:"held,omitempty"`
 	// AddressCount is how many IPv4 addresses it takes from its subnet, with those for its pods; 0 if unknown.
 	AddressCount int `json:"-"`
 	// Detached instances belong to the cluster but to no group, as while kOps surges.
@@ -269,18 +269,20 @@ type LoadBalancer struct {
 	SecurityGroups []string `json:"securityGroups,omitempty"`
 	// Unmanaged is true for a load balancer in front of the control plane that is not kOps's API load balancer: one of
 	// the operator's own, or an earlier one that kOps replaced and did not delete.
-	Aside bool `json:"aside,omitempty"`
+	Unmanaged bool `json:"aside,omitempty"`
 }
 
 // APIBalancer returns kOps's API load balancer, through which nodes reach the API. On AWS this is never a classic one,
 // and on GCE never the public one: nodes cannot join through those.
 func (o *Observation) APIBalancer() (LoadBalancer, bool) {
-	return lists.Find(o.LoadBalancers, func(lb LoadBalancer) bool { return lb.Class != "classic" && !lb.Aside && !o.ForPeople(lb) })
+	return lists.Find(o.LoadBalancers, func(lb LoadBalancer) bool {
+		return lb.Class != "classic" && !lb.Unmanaged && !o.IsForExternalClients(lb)
+	})
 }
 
 // IsForExternalClients reports whether lb is GCE's public load balancer. kOps creates a separate internal one for
 // nodes.
-func (o *Observation) ForPeople(lb LoadBalancer) bool {
+func (o *Observation) IsForExternalClients(lb LoadBalancer) bool {
 	return o.Cloud == cluster.GCE && lb.Scheme == "public"
 }
 

@@ -8,7 +8,7 @@ type Exposure struct {
 	CiliumEtcd bool
 	// The security groups that replace kOps's own (securityGroupOverride) for the load balancer, the control plane and
 	// the workers.
-	BalancerGroup string
-	MemberGroups  []string
-	WorkerGroups  []string
+	BalancerGroup      string
+	ControlPlaneGroups []string
+	WorkerGroups       []string
 }

@@ -20,7 +20,7 @@ const (
 	PartyWorkers      = "workers"
 	PartyControlPlane = "control-plane"
 	PartyLoadBalancer = "load-balancer"
-	PartyWorld        = "world" // anybody
+	PartyAnyone       = "world" // anybody
 )
 
 // Network says which traffic is allowed.
@@ -48,7 +48,7 @@ type Rule struct {
 func (n Network) Allows(from, to, protocol string, port int) Answer {
 	for _, r := range n.Rules {
 		if r.To == to && (r.Protocol == "all" || r.Protocol == protocol) && r.Low <= port && port <= r.High &&
-			(r.From == from || r.From == PartyWorld || r.open()) {
+			(r.From == from || r.From == PartyAnyone || r.allowsAnySource()) {
 			return Yes
 		}
 	}
@@ -58,6 +58,6 @@ func (n Network) Allows(from, to, protocol string, port int) Answer {
 	return No
 }
 
-func (r Rule) open() bool {
+func (r Rule) allowsAnySource() bool {
 	return slices.ContainsFunc(r.Sources, func(p netip.Prefix) bool { return p.Bits() == 0 })
 }

@@ -10,14 +10,14 @@ import (
 // WorkersRole returns the workers' role that kOps manages. It skips roles that instance groups supply through
 // [cluster.Group.Profile].
 func (o *Observation) WorkersRole(spec *cluster.Cluster) (Role, bool) {
-	brought := map[string]bool{}
+	userProvided := map[string]bool{}
 	for _, g := range o.Groups {
 		if slices.ContainsFunc(spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name && s.Profile != "" }) {
-			brought[g.Template.Permissions] = true
+			userProvided[g.Template.Permissions] = true
 		}
 	}
-	brought["nodes."+spec.Name] = false // a profile may hold kOps's role, too
-	return lists.Find(o.Roles, func(r Role) bool { return slices.Contains(r.Roles, cluster.RoleNode) && !brought[r.Name] })
+	userProvided["nodes."+spec.Name] = false // a profile may hold kOps's role, too
+	return lists.Find(o.Roles, func(r Role) bool { return slices.Contains(r.Roles, cluster.RoleNode) && !userProvided[r.Name] })
 }
 
 // RoleOf returns the role that a group's new instances get.

@@ -30,15 +30,15 @@ func (t Target) Works() bool { return t.Health == TargetHealthy || t.Answers }
 // kops-controller's /healthz, which exists only from kOps 1.36 on
 // (v1.35.2:cmd/kops-controller/pkg/server/server.go:123). The kOps version that the node was launched with counts, not
 // the one that last updated the cluster.
-func (o *Observation) Unheard(l Listener, t Target) bool {
+func (o *Observation) HealthCheckInconclusive(l Listener, t Target) bool {
 	if l.Port != kops.ControllerPort || !strings.HasSuffix(l.Check, "/healthz") || t.Health != TargetUnhealthy {
 		return false
 	}
 	for _, g := range o.Groups {
 		for _, i := range g.Living() {
 			if i.ID == t.ID {
-				born := i.LaunchedWith(g)
-				return born == "" || before136(born)
+				launchedWith := i.LaunchedWith(g)
+				return launchedWith == "" || isBefore136(launchedWith)
 			}
 		}
 	}
@@ -47,13 +47,13 @@ func (o *Observation) Unheard(l Listener, t Target) bool {
 
 // AnyHealthCheckInconclusive reports whether [Observation.HealthCheckInconclusive] is true for any target of a
 // listener.
-func (o *Observation) AnyUnheard(l Listener) bool {
-	return slices.ContainsFunc(l.Targets, func(t Target) bool { return o.Unheard(l, t) })
+func (o *Observation) AnyHealthCheckInconclusive(l Listener) bool {
+	return slices.ContainsFunc(l.Targets, func(t Target) bool { return o.HealthCheckInconclusive(l, t) })
 }
 
 // ServesHealthz reports whether a group is known to have a kops-controller that answers /healthz.
 func (g Group) ServesHealthz() bool {
-	return g.Role == cluster.RoleControlPlane && slices.ContainsFunc(g.Living(), func(i Instance) bool { return !before136(i.LaunchedWith(g)) })
+	return g.Role == cluster.RoleControlPlane && slices.ContainsFunc(g.Living(), func(i Instance) bool { return !isBefore136(i.LaunchedWith(g)) })
 }
 
 // LaunchedWith returns the version of kOps whose nodeup an instance booted with; empty if unknown.
@@ -68,7 +68,7 @@ func (i Instance) LaunchedWith(g Group) string {
 	return boot.KopsVersion
 }
 
-func before136(version string) bool {
+func isBefore136(version string) bool {
 	release, err := kops.ParseRelease(version)
 	return err != nil || !release.Has(kops.ControllerHealthz)
 }

@@ -16,5 +16,5 @@ type Subnet struct {
 // SubnetLister is a [Provider] that can tell how full subnets are.
 type SubnetLister interface {
 	// Subnets returns all subnets of the network to which a subnet belongs. IPv6-only subnets are left out.
-	Subnets(ctx context.Context, besideID string) ([]Subnet, error)
+	Subnets(ctx context.Context, subnetID string) ([]Subnet, error)
 }

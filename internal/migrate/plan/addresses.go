@@ -26,7 +26,7 @@ func (w *observer) list(c *cluster.Cluster) {
 		if b := g.Template.Boot; b != nil && b.Listed {
 			for _, text := range b.APIServerIPs {
 				addr, _ := netip.ParseAddr(text) // no instance has the zero address
-				_, has := w.o.Holder(addr)
+				_, has := w.o.FloatingIPOwner(addr)
 				listed, held = true, held && has
 			}
 		}

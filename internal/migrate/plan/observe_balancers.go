@@ -14,7 +14,7 @@ import (
 // observeBalancers records which load balancers exist, and which ports answer through the one that nodes use.
 func (w *observer) balancers(c *cluster.Cluster) {
 	for _, lb := range w.o.LoadBalancers {
-		if lb.Aside || w.o.ForPeople(lb) {
+		if lb.Unmanaged || w.o.IsForExternalClients(lb) {
 			continue
 		}
 		if c.Cloud == cluster.AWS && lb.Class != "network" {
@@ -87,7 +87,7 @@ func (w *observer) answer(lb cloud.LoadBalancer, port int) cloud.Answer {
 		return cloud.Yes
 	case len(l.Targets) > 0 && kops.On(w.p.Cloud).Admits > 0:
 		return cloud.Yes // health is never reported here; the prove step checks from a worker before any depends on it
-	case l.Targets != nil && !w.o.AnyUnheard(l) && !slices.ContainsFunc(l.Targets, func(t cloud.Target) bool {
+	case l.Targets != nil && !w.o.AnyHealthCheckInconclusive(l) && !slices.ContainsFunc(l.Targets, func(t cloud.Target) bool {
 		return t.Health == cloud.TargetUnknown || t.Health == cloud.TargetInitial
 	}):
 		return cloud.No

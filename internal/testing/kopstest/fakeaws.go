@@ -233,7 +233,7 @@ func (p FakeAWS) Observe(ctx context.Context) (*cloud.Observation, error) {
 		o.Groups = append(o.Groups, seen)
 	}
 	for _, b := range s.Balancers {
-		lb := cloud.LoadBalancer{ID: "arn:" + b.Name, Name: b.Name, Class: b.Class, Scheme: "public", DNSName: b.Name + ".example.net", Addresses: b.Addrs, Aside: b.External}
+		lb := cloud.LoadBalancer{ID: "arn:" + b.Name, Name: b.Name, Class: b.Class, Scheme: "public", DNSName: b.Name + ".example.net", Addresses: b.Addrs, Unmanaged: b.External}
 		for _, port := range b.Ports {
 			check := "TCP"
 			if port == kops.ControllerPort { // v1.36.2:pkg/model/awsmodel/api_loadbalancer.go

@@ -182,7 +182,7 @@ func (b *Booter) recordEvents(ctx context.Context, p corev1.Pod, events []corev1
 // before 1.36 has no such path.
 func ask(o *cloud.Observation, host string, port int) int {
 	addr, _ := netip.ParseAddr(host) // nobody holds zero
-	if _, held := o.Holder(addr); held {
+	if _, held := o.FloatingIPOwner(addr); held {
 		return http.StatusOK
 	}
 	for _, lb := range o.LoadBalancers {

@@ -37,7 +37,7 @@ func (l *lookup) balancers(ctx context.Context, groups []*group) []cloud.LoadBal
 		func() { network = l.balancersOf(ctx, targets) },
 		func() { classic = l.classics(ctx, classics) },
 	)
-	if len(targets) == 0 && !slices.ContainsFunc(classic, func(lb cloud.LoadBalancer) bool { return !lb.Aside && slices.Contains(classics, lb.Name) }) {
+	if len(targets) == 0 && !slices.ContainsFunc(classic, func(lb cloud.LoadBalancer) bool { return !lb.Unmanaged && slices.Contains(classics, lb.Name) }) {
 		network = l.describe(ctx, l.tagged(ctx))
 	}
 	all := append(network, classic...)
@@ -142,7 +142,7 @@ func (l *lookup) describe(ctx context.Context, balancers []taggedBalancer) []clo
 			Scheme:         schemeOf(string(lb.Scheme)),
 			DNSName:        aws.ToString(lb.DNSName),
 			SecurityGroups: lb.SecurityGroups,
-			Aside:          lb.tags != nil && i != ofAPI,
+			Unmanaged:      lb.tags != nil && i != ofAPI,
 		}
 		work = append(work,
 			func() { out.Listeners = l.listeners(ctx, out.ID, out.Name) },

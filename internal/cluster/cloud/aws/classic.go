@@ -39,7 +39,7 @@ func (l *lookup) classics(ctx context.Context, joined []string) []cloud.LoadBala
 		return !slices.Contains(own, name) && !slices.Contains(joined, name)
 	}))
 	for i, lb := range all {
-		all[i].Aside = !slices.Contains(own, lb.Name)
+		all[i].Unmanaged = !slices.Contains(own, lb.Name)
 	}
 	return all
 }

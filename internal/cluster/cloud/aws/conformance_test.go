@@ -24,8 +24,8 @@ func TestConformance(t *testing.T) { cloudtest.Run(t, vendor()) }
 func TestConformanceNetwork(t *testing.T) {
 	cloudtest.Network(t, vendor(), []cloudtest.Reach{
 		{From: cloud.PartyWorkers, To: cloud.PartyLoadBalancer, Port: 3988, Want: cloud.Yes},
-		{From: cloud.PartyWorld, To: cloud.PartyLoadBalancer, Port: 443, Want: cloud.Yes},
-		{From: cloud.PartyWorld, To: cloud.PartyLoadBalancer, Port: 3988, Want: cloud.No},
+		{From: cloud.PartyAnyone, To: cloud.PartyLoadBalancer, Port: 443, Want: cloud.Yes},
+		{From: cloud.PartyAnyone, To: cloud.PartyLoadBalancer, Port: 3988, Want: cloud.No},
 		{From: cloud.PartyLoadBalancer, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Yes},
 		{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Port: 2380, Want: cloud.No},
 	})

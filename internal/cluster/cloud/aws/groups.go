@@ -212,13 +212,13 @@ func machineOf(i ec2types.Instance) machine {
 	tags := tagsOf(i.Tags)
 	m := machine{
 		Instance: cloud.Instance{
-			ID:      aws.ToString(i.InstanceId),
-			Name:    aws.ToString(i.InstanceId),
-			Addr:    privateAddr(i),
-			Held:    heldAddrs(i, roleOf(tags)),
-			Version: tags[tagTemplateVersion],
-			Manager: managerOf(tags),
-			Image:   aws.ToString(i.ImageId),
+			ID:          aws.ToString(i.InstanceId),
+			Name:        aws.ToString(i.InstanceId),
+			Addr:        privateAddr(i),
+			FloatingIPs: heldAddrs(i, roleOf(tags)),
+			Version:     tags[tagTemplateVersion],
+			Manager:     managerOf(tags),
+			Image:       aws.ToString(i.ImageId),
 		},
 		from:  templateRef{id: tags[tagTemplateID]},
 		group: tags[tagGroup],

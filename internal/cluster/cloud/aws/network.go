@@ -94,7 +94,7 @@ func parties(groups []*group, balancers []cloud.LoadBalancer) []*party {
 		}
 	}
 	for _, lb := range balancers {
-		if lb.Aside {
+		if lb.Unmanaged {
 			continue // no node goes through it
 		}
 		balancer.lacksGroup = balancer.lacksGroup || len(lb.SecurityGroups) == 0
@@ -139,7 +139,7 @@ func networkRules(parties []*party, sgs map[string]types.SecurityGroup) cloud.Ne
 		if to.lacksGroup {
 			b.partial(true)
 			if len(to.members) == 0 {
-				b.network.Rules = append(b.network.Rules, cloud.Rule{From: cloud.PartyWorld, To: to.name, Protocol: "all", High: 65535, Name: "no security group"})
+				b.network.Rules = append(b.network.Rules, cloud.Rule{From: cloud.PartyAnyone, To: to.name, Protocol: "all", High: 65535, Name: "no security group"})
 			}
 		}
 		// Nothing is known of a party without members.
@@ -208,7 +208,7 @@ func (b *rules) add(to *party, name string, p types.IpPermission) {
 		rule.Sources = []netip.Prefix{prefix}
 		if prefix.Bits() == 0 {
 			world := rule
-			world.From = cloud.PartyWorld
+			world.From = cloud.PartyAnyone
 			b.network.Rules = append(b.network.Rules, world)
 			continue
 		}

@@ -39,11 +39,11 @@ func TestTheWorkersWayIsKnownWhereSecurityGroupsDiffer(t *testing.T) {
 		sgs              map[string]types.SecurityGroup
 		in, out          cloud.Answer // to the load balancer, and from there
 	}{
-		"beside an ingress":                 {nodes, masters, []cloud.LoadBalancer{{Aside: true, SecurityGroups: []string{"office"}}}, kopsRules(nodes, masters, "office"), cloud.Yes, cloud.Yes},
+		"beside an ingress":                 {nodes, masters, []cloud.LoadBalancer{{Unmanaged: true, SecurityGroups: []string{"office"}}}, kopsRules(nodes, masters, "office"), cloud.Yes, cloud.Yes},
 		"with a securityGroupOverride":      {workers, members, nil, kopsRules(workers, members), cloud.Yes, cloud.Yes},
 		"some workers have no rule":         {workers, members, nil, kopsRules(nodes, members, "batch"), cloud.Unknown, cloud.Yes},
 		"a control-plane node has no rule":  {workers, members, nil, kopsRules(workers, masters, "chosen"), cloud.Yes, cloud.Unknown},
-		"an unpruned one hides no bad rule": {nodes, masters, []cloud.LoadBalancer{{Aside: true}}, kopsRules(nodes, nil, "masters"), cloud.Yes, cloud.No},
+		"an unpruned one hides no bad rule": {nodes, masters, []cloud.LoadBalancer{{Unmanaged: true}}, kopsRules(nodes, nil, "masters"), cloud.Yes, cloud.No},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var groups []*group

@@ -113,8 +113,8 @@ func TestAWSObservesAClusterHalfWayThroughARoll(t *testing.T) {
 		want     cloud.Answer
 	}{
 		{cloud.PartyWorkers, cloud.PartyLoadBalancer, 3988, cloud.Yes},
-		{cloud.PartyWorld, cloud.PartyLoadBalancer, 443, cloud.Yes},
-		{cloud.PartyWorld, cloud.PartyLoadBalancer, 3988, cloud.No},
+		{cloud.PartyAnyone, cloud.PartyLoadBalancer, 443, cloud.Yes},
+		{cloud.PartyAnyone, cloud.PartyLoadBalancer, 3988, cloud.No},
 		{cloud.PartyLoadBalancer, cloud.PartyControlPlane, 3988, cloud.Yes},
 		{cloud.PartyWorkers, cloud.PartyControlPlane, 3999, cloud.Yes},
 		{cloud.PartyWorkers, cloud.PartyControlPlane, 2380, cloud.No},

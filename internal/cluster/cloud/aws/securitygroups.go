@@ -43,7 +43,7 @@ func (o *Operator) openSecurityGroups(ctx context.Context, lb types.LoadBalancer
 		return fmt.Errorf("the load balancer has the security groups %v, but neither api-elb.%s nor the spec's securityGroupOverride; run kops update cluster to correct them: %w",
 			lb.SecurityGroups, o.cluster, cloud.ErrUsage)
 	}
-	for _, member := range unique(append(named("masters", "control-plane"), want.MemberGroups...)) {
+	for _, member := range unique(append(named("masters", "control-plane"), want.ControlPlaneGroups...)) {
 		for _, s := range services {
 			if err := o.authorize(ctx, member, ec2types.IpPermission{
 				IpProtocol: aws.String("tcp"), FromPort: &s.port, ToPort: &s.port,

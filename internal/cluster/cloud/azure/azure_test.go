@@ -334,9 +334,9 @@ func TestTheFirstRuleThatMatchesDecides(t *testing.T) {
 		{From: cloud.PartyControlPlane, To: cloud.PartyControlPlane, Port: 4000, Want: cloud.Yes},
 		{From: cloud.PartyControlPlane, To: cloud.PartyWorkers, Port: 10250, Want: cloud.Yes},
 		{From: cloud.PartyWorkers, To: cloud.PartyLoadBalancer, Port: 3988, Want: cloud.Yes},
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 443, Want: cloud.Yes},
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.No},
-		{From: cloud.PartyWorld, To: cloud.PartyWorkers, Port: 22, Want: cloud.No},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 443, Want: cloud.Yes},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.No},
+		{From: cloud.PartyAnyone, To: cloud.PartyWorkers, Port: 22, Want: cloud.No},
 	})
 }
 

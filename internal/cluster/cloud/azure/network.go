@@ -59,7 +59,7 @@ func network(nsgs []networkSecurityGroup, sets []scaleSet, balancers []cloud.Loa
 		rules, complete := readRules(g)
 		n.Partial = n.Partial || !complete || len(nsgs) > 1 // the association of groups and subnets is not read
 		for _, to := range []string{cloud.PartyControlPlane, cloud.PartyWorkers} {
-			for _, from := range []string{cloud.PartyControlPlane, cloud.PartyWorkers, cloud.PartyWorld, cloud.PartyLoadBalancer} {
+			for _, from := range []string{cloud.PartyControlPlane, cloud.PartyWorkers, cloud.PartyAnyone, cloud.PartyLoadBalancer} {
 				for _, protocol := range []string{"tcp", "udp"} {
 					out, certain := allowed(rules, from, members[from], to, members[to], protocol)
 					n.Rules = append(n.Rules, out...)
@@ -70,7 +70,7 @@ func network(nsgs []networkSecurityGroup, sets []scaleSet, balancers []cloud.Loa
 	}
 	for _, lb := range balancers {
 		for _, r := range slices.Clone(n.Rules) {
-			if r.To == cloud.PartyControlPlane && (lb.Scheme == "internal" || r.From == cloud.PartyWorld) {
+			if r.To == cloud.PartyControlPlane && (lb.Scheme == "internal" || r.From == cloud.PartyAnyone) {
 				r.To = cloud.PartyLoadBalancer
 				n.Rules = append(n.Rules, r)
 			}
@@ -100,7 +100,7 @@ func (s side) match(name string, p party) cloud.Answer {
 	switch {
 	case s.anyone:
 		return cloud.Yes
-	case name == cloud.PartyWorld:
+	case name == cloud.PartyAnyone:
 		return answer(s.internet, false)
 	case name == cloud.PartyLoadBalancer:
 		return answer(s.healthProbes, false)

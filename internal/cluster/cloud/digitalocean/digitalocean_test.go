@@ -157,15 +157,15 @@ var kopsFirewalls = []godo.Firewall{{
 
 func TestFirewallsAddUpAndNoneMeansOpen(t *testing.T) {
 	cloudtest.Network(t, vendor(kopsFirewalls), []cloudtest.Reach{
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 443, Want: cloud.Yes},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 443, Want: cloud.Yes},
 		{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Yes},
 		{From: cloud.PartyLoadBalancer, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Yes},
 		// one worker of three is let in: that is neither yes nor no
 		{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Port: 3999, Want: cloud.Unknown},
-		{From: cloud.PartyWorld, To: cloud.PartyWorkers, Port: 3999, Want: cloud.Yes},
+		{From: cloud.PartyAnyone, To: cloud.PartyWorkers, Port: 3999, Want: cloud.Yes},
 	})
 	cloudtest.Network(t, vendor(nil), []cloudtest.Reach{
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Yes},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Yes},
 	})
 }
 

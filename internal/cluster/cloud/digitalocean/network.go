@@ -37,7 +37,7 @@ func network(droplets []godo.Droplet, balancers []cloud.LoadBalancer, firewalls 
 			}
 		}
 		if !guarded && len(parties[to]) > 0 {
-			n.Rules = append(n.Rules, cloud.Rule{From: cloud.PartyWorld, To: to, Protocol: "all", High: 65535, Name: "no firewall"})
+			n.Rules = append(n.Rules, cloud.Rule{From: cloud.PartyAnyone, To: to, Protocol: "all", High: 65535, Name: "no firewall"})
 		}
 	}
 	if len(balancers) > 0 {

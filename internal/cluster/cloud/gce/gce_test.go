@@ -321,7 +321,7 @@ func TestFirewallsSayWhoReachesWhom(t *testing.T) {
 		{From: cloud.PartyWorkers, To: cloud.PartyLoadBalancer, Port: 443, Want: cloud.Yes},
 		{From: cloud.PartyWorkers, To: cloud.PartyLoadBalancer, Port: 4000, Want: cloud.No},
 		{From: cloud.PartyControlPlane, To: cloud.PartyWorkers, Port: 10250, Want: cloud.Yes},
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.No},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.No},
 	})
 }
 

@@ -198,10 +198,10 @@ var firewalls = []schema.Firewall{
 
 func TestNetworkFiltersThePublicSideOnly(t *testing.T) {
 	cloudtest.Network(t, vendor(), []cloudtest.Reach{
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 443, Want: cloud.Yes},
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 22, Want: cloud.No},
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.No},
-		{From: cloud.PartyWorld, To: cloud.PartyWorkers, Port: 3999, Want: cloud.No},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 443, Want: cloud.Yes},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 22, Want: cloud.No},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.No},
+		{From: cloud.PartyAnyone, To: cloud.PartyWorkers, Port: 3999, Want: cloud.No},
 		{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Yes},
 		{From: cloud.PartyWorkers, To: cloud.PartyLoadBalancer, Port: 3988, Want: cloud.Yes},
 		{From: cloud.PartyLoadBalancer, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Yes},

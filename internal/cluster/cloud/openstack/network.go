@@ -102,7 +102,7 @@ func groupRules(name, to string, r rules.SecGroupRule, parties map[string][]stri
 	case r.RemoteAddressGroupID != "":
 		return nil, false
 	case r.RemoteIPPrefix == "":
-		rule.From = cloud.PartyWorld
+		rule.From = cloud.PartyAnyone
 		return []cloud.Rule{rule}, true
 	}
 	p, ok := survey.Prefix(r.RemoteIPPrefix)

@@ -244,7 +244,7 @@ func TestSecurityGroupsSayWhoReachesWhom(t *testing.T) {
 		{From: cloud.PartyLoadBalancer, To: cloud.PartyControlPlane, Port: 443, Want: cloud.Yes},
 		{From: cloud.PartyControlPlane, To: cloud.PartyWorkers, Port: 10250, Want: cloud.Yes},
 		{From: cloud.PartyWorkers, To: cloud.PartyLoadBalancer, Port: 443, Want: cloud.Yes},
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 22, Want: cloud.No},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 22, Want: cloud.No},
 	})
 }
 

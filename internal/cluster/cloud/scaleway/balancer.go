@@ -98,7 +98,7 @@ func (p *Provider) unfiltered(ctx context.Context, s *survey.Survey, b *lb.LB, f
 		case err != nil:
 			s.Gap(cloud.GapNetwork, b.Name, rest.Classify(fmt.Sprintf("list ACLs of port %d", port), err).Error())
 		case len(r.ACLs) == 0:
-			rules = append(rules, cloud.Rule{From: cloud.PartyWorld, To: cloud.PartyLoadBalancer, Protocol: "tcp", Low: port, High: port, Name: b.Name})
+			rules = append(rules, cloud.Rule{From: cloud.PartyAnyone, To: cloud.PartyLoadBalancer, Protocol: "tcp", Low: port, High: port, Name: b.Name})
 		}
 	}
 	return rules

@@ -82,7 +82,7 @@ func groupRules(g *instance.SecurityGroup, rules []*instance.SecurityGroupRule, 
 		return nil // an earlier drop may override a later accept: unknown
 	}
 	if g.InboundDefaultPolicy == instance.SecurityGroupPolicyAccept {
-		out = append(out, cloud.Rule{From: cloud.PartyWorld, To: party, Protocol: "all", High: 65535, Name: g.Name})
+		out = append(out, cloud.Rule{From: cloud.PartyAnyone, To: party, Protocol: "all", High: 65535, Name: g.Name})
 	}
 	return out
 }

@@ -223,9 +223,9 @@ func server(m cloudtest.Machine) *instance.Server {
 
 func TestSecurityGroupsAreNotTheWholeTruth(t *testing.T) {
 	cloudtest.Network(t, vendor(), []cloudtest.Reach{
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 443, Want: cloud.Yes},
-		{From: cloud.PartyWorld, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Unknown},
-		{From: cloud.PartyWorld, To: cloud.PartyWorkers, Port: 3999, Want: cloud.Yes},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 443, Want: cloud.Yes},
+		{From: cloud.PartyAnyone, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Unknown},
+		{From: cloud.PartyAnyone, To: cloud.PartyWorkers, Port: 3999, Want: cloud.Yes},
 		{From: cloud.PartyWorkers, To: cloud.PartyLoadBalancer, Port: 443, Want: cloud.Yes},
 		{From: cloud.PartyWorkers, To: cloud.PartyLoadBalancer, Port: 3988, Want: cloud.Unknown},
 	})

@@ -163,7 +163,7 @@ func exposureOf(manifest []byte, balancer string) (cloud.Exposure, error) {
 		case doc.Spec.Role == string(cluster.RoleNode):
 			want.WorkerGroups = append(want.WorkerGroups, own)
 		case doc.Spec.Role == "Master" || doc.Spec.Role == string(cluster.RoleControlPlane):
-			want.MemberGroups = append(want.MemberGroups, own)
+			want.ControlPlaneGroups = append(want.ControlPlaneGroups, own)
 		}
 	}
 	return want, nil

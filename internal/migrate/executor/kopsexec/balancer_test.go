@@ -34,7 +34,7 @@ metadata: {name: nodes-a}
 spec: {role: Node}
 `
 	got, err := exposureOf([]byte(manifest), "arn:lb/api")
-	want := cloud.Exposure{Balancer: "arn:lb/api", CiliumEtcd: true, BalancerGroup: "sg-chosen", MemberGroups: []string{"sg-members"}, WorkerGroups: []string{"sg-batch"}}
+	want := cloud.Exposure{Balancer: "arn:lb/api", CiliumEtcd: true, BalancerGroup: "sg-chosen", ControlPlaneGroups: []string{"sg-members"}, WorkerGroups: []string{"sg-batch"}}
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}

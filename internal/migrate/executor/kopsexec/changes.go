@@ -63,7 +63,7 @@ func (e *Executor) exposeChanges(w world) (all []reconcile.Change, err error) {
 			newChange(reconcile.Create, "listener", fmt.Sprintf("%s:%d", name, port), "TCP"))
 	}
 	if !exists || len(lb.SecurityGroups) > 0 {
-		for _, group := range append([]string{"masters." + e.Problem.Cluster}, want.MemberGroups...) {
+		for _, group := range append([]string{"masters." + e.Problem.Cluster}, want.ControlPlaneGroups...) {
 			all = append(all, newChange(reconcile.Update, "security group", group, "allow TCP "+portList(ports)+" from the load balancer"))
 		}
 		all = append(all, newChange(reconcile.Update, "security group", cmp.Or(want.BalancerGroup, "api-elb."+e.Problem.Cluster), "allow all traffic from the workers"))

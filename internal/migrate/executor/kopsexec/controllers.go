@@ -63,7 +63,7 @@ func (m *answerMemory) mark(ctx context.Context, c Controllers, o *cloud.Observa
 				continue
 			}
 			for n, t := range l.Targets {
-				if at := addressOf(o, t.ID); at.IsValid() && !t.Answers && o.Unheard(l, t) {
+				if at := addressOf(o, t.ID); at.IsValid() && !t.Answers && o.HealthCheckInconclusive(l, t) {
 					visit(&l.Targets[n], at)
 				}
 			}

@@ -135,7 +135,7 @@ func (e *Executor) closePorts(_ context.Context, w world, s plan.Planned) ([]rec
 	}}, nil
 }
 
-func isAPIClassic(lb cloud.LoadBalancer) bool { return lb.Class == "classic" && !lb.Aside }
+func isAPIClassic(lb cloud.LoadBalancer) bool { return lb.Class == "classic" && !lb.Unmanaged }
 
 func (e *Executor) dropClassic(_ context.Context, w world, s plan.Planned) (all []reconcile.Action, err error) {
 	for _, lb := range w.Cloud.LoadBalancers {

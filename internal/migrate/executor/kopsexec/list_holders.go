@@ -108,7 +108,7 @@ func (e *Executor) addressesHeld(ctx context.Context, w world) (journal.Verdict,
 		if !addr.IsValid() {
 			return journal.Fail, "no floating IP is reserved for " + g.Name
 		}
-		at := slices.IndexFunc(living, func(i cloud.Instance) bool { return slices.Contains(i.Held, addr) })
+		at := slices.IndexFunc(living, func(i cloud.Instance) bool { return slices.Contains(i.FloatingIPs, addr) })
 		if at < 0 {
 			return journal.Fail, fmt.Sprintf("no node of %s has %s", g.Name, addr)
 		}

@@ -47,7 +47,7 @@ func (h *holding) Observe(ctx context.Context) (*cloud.Observation, error) {
 		for n, i := range g.Instances {
 			if later := i.Version != "1"; g.Role == cluster.RoleControlPlane && (pods || later) && !(later && h.broken.Load()) {
 				r, _ := h.Reserve(ctx, g.Name, i.ID)
-				g.Instances[n].Held = []netip.Addr{r.Addr}
+				g.Instances[n].FloatingIPs = []netip.Addr{r.Addr}
 			}
 		}
 	}

@@ -97,7 +97,7 @@ func (w world) checkBalancerObserved() error {
 func targetProblem(w world, i cloud.Instance) string {
 	_, other := w.balancer()
 	for _, lb := range w.Cloud.LoadBalancers {
-		if lb.Aside || w.Cloud.ForPeople(lb) {
+		if lb.Unmanaged || w.Cloud.IsForExternalClients(lb) {
 			continue
 		}
 		for _, l := range lb.Listeners {
