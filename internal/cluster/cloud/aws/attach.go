@@ -18,7 +18,7 @@ func (o *Operator) AttachTargetGroups(ctx context.Context, balancer string) (err
 	if _, err := o.apiBalancer(ctx, balancer); err != nil {
 		return err
 	}
-	found, err := change(ctx, describeListeners, balancer, o.elbv2.DescribeListeners, &elbv2.DescribeListenersInput{LoadBalancerArn: &balancer})
+	found, err := callUnrecorded(ctx, describeListeners, balancer, o.elbv2.DescribeListeners, &elbv2.DescribeListenersInput{LoadBalancerArn: &balancer})
 	if err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func (o *Operator) AttachTargetGroups(ctx context.Context, balancer string) (err
 		if port != kopsController.port && port != ciliumEtcd.port {
 			continue
 		}
-		for _, group := range forwardsTo(l) {
+		for _, group := range listenerTargetGroups(l) {
 			if err := o.attachTargetGroup(ctx, group); err != nil {
 				return fmt.Errorf("port %d: %w", port, err)
 			}

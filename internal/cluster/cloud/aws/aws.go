@@ -195,15 +195,15 @@ func (c Config) retryer() aws.Retryer {
 		o.MaxBackoff = cmp.Or(o.MaxBackoff, defaultBackoff)
 		o.Backoff = retry.NewExponentialJitterBackoff(o.MaxBackoff)
 		o.RateLimiter = ratelimit.None
-		o.Retryables = slices.Insert(o.Retryables, 0, retry.IsErrorRetryable(retry.IsErrorRetryableFunc(unlessUntrusted)))
+		o.Retryables = slices.Insert(o.Retryables, 0, retry.IsErrorRetryable(retry.IsErrorRetryableFunc(noRetryIfUntrusted)))
 		o.Retryables = append(o.Retryables, retry.RetryableHTTPStatusCode{Codes: map[int]struct{}{http.StatusTooManyRequests: {}}},
-			retry.RetryableErrorCode{Codes: busy})
+			retry.RetryableErrorCode{Codes: busyCodes})
 	})
 }
 
 // noRetryIfUntrusted stops retries after a certificate error, which would only recur.
-func unlessUntrusted(err error) aws.Ternary {
-	if untrusted(err) {
+func noRetryIfUntrusted(err error) aws.Ternary {
+	if isUntrustedCertificate(err) {
 		return aws.FalseTernary
 	}
 	return aws.UnknownTernary

@@ -23,7 +23,7 @@ import (
 // findLoadBalancers returns the load balancers in front of the control plane, sorted by name. It finds them through the
 // groups that are attached to them or, if none is, through kOps's tags. It also looks for an unattached classic one,
 // which kOps leaves behind without targets when it creates a network one.
-func (l *lookup) balancers(ctx context.Context, groups []*group) []cloud.LoadBalancer {
+func (l *lookup) findLoadBalancers(ctx context.Context, groups []*group) []cloud.LoadBalancer {
 	var targets, classics []string
 	for _, g := range groups {
 		if g.Role != cluster.RoleNode && g.Role != cluster.RoleBastion {
@@ -34,11 +34,11 @@ func (l *lookup) balancers(ctx context.Context, groups []*group) []cloud.LoadBal
 	targets, classics = unique(targets), unique(classics)
 	var network, classic []cloud.LoadBalancer
 	inParallel(
-		func() { network = l.balancersOf(ctx, targets) },
-		func() { classic = l.classics(ctx, classics) },
+		func() { network = l.balancersOfTargetGroups(ctx, targets) },
+		func() { classic = l.findClassicBalancers(ctx, classics) },
 	)
 	if len(targets) == 0 && !slices.ContainsFunc(classic, func(lb cloud.LoadBalancer) bool { return !lb.Unmanaged && slices.Contains(classics, lb.Name) }) {
-		network = l.describe(ctx, l.tagged(ctx))
+		network = l.describeBalancers(ctx, l.balancersByTags(ctx))
 	}
 	all := append(network, classic...)
 	slices.SortStableFunc(all, func(a, b cloud.LoadBalancer) int { return strings.Compare(a.Name, b.Name) })
@@ -47,14 +47,14 @@ func (l *lookup) balancers(ctx context.Context, groups []*group) []cloud.LoadBal
 
 func unique(s []string) []string { return slices.Compact(slices.Sorted(slices.Values(s))) }
 
-// balancersOf returns the load balancers of target groups.
-func (l *lookup) balancersOf(ctx context.Context, targets []string) []cloud.LoadBalancer {
+// balancersOfTargetGroups returns the load balancers of target groups.
+func (l *lookup) balancersOfTargetGroups(ctx context.Context, targets []string) []cloud.LoadBalancer {
 	if len(targets) == 0 {
 		return nil
 	}
 	groups, err := l.targetGroups(ctx, &elbv2.DescribeTargetGroupsInput{TargetGroupArns: targets})
 	if err != nil {
-		l.gap(cloud.GapLoadBalancers, "", err)
+		l.addGap(cloud.GapLoadBalancers, "", err)
 		return nil
 	}
 	var arns []string
@@ -66,33 +66,33 @@ func (l *lookup) balancersOf(ctx context.Context, targets []string) []cloud.Load
 	}
 	balancers, err := l.networkBalancers(ctx, &elbv2.DescribeLoadBalancersInput{LoadBalancerArns: arns})
 	if err != nil {
-		l.gap(cloud.GapLoadBalancers, "", err)
+		l.addGap(cloud.GapLoadBalancers, "", err)
 		return nil
 	}
 	joined, err := withTags(ctx, &l.recorder, l.elbv2.DescribeTags, balancers)
 	switch {
 	case err != nil:
 		if len(balancers) > 1 { // then it is not known which is the API's
-			l.gap(cloud.GapLoadBalancers, "", err)
+			l.addGap(cloud.GapLoadBalancers, "", err)
 		}
 		for _, lb := range balancers {
 			joined = append(joined, taggedBalancer{LoadBalancer: lb})
 		}
-	case ofAPI(joined, l.cluster) < 0: // as with the spec's externalLoadBalancers alone
-		joined = append(joined, l.tagged(ctx)...)
+	case apiBalancerIndex(joined, l.cluster) < 0: // as with the spec's externalLoadBalancers alone
+		joined = append(joined, l.balancersByTags(ctx)...)
 	}
-	return l.describe(ctx, joined)
+	return l.describeBalancers(ctx, joined)
 }
 
 // balancersByTags returns the account's load balancers that are tagged as the cluster's API load balancer.
-func (l *lookup) tagged(ctx context.Context) []taggedBalancer {
+func (l *lookup) balancersByTags(ctx context.Context) []taggedBalancer {
 	balancers, err := l.networkBalancers(ctx, &elbv2.DescribeLoadBalancersInput{PageSize: aws.Int32(400)})
 	var all []taggedBalancer
 	if err == nil {
 		all, err = withTags(ctx, &l.recorder, l.elbv2.DescribeTags, balancers)
 	}
 	if err != nil {
-		l.gap(cloud.GapLoadBalancers, "", err)
+		l.addGap(cloud.GapLoadBalancers, "", err)
 		return nil
 	}
 	return slices.DeleteFunc(all, func(lb taggedBalancer) bool {
@@ -128,10 +128,10 @@ func (l *lookup) targetGroups(ctx context.Context, in *elbv2.DescribeTargetGroup
 	}
 }
 
-// describe adds listeners, target health and addresses.
-func (l *lookup) describe(ctx context.Context, balancers []taggedBalancer) []cloud.LoadBalancer {
+// describeBalancers adds listeners, target health and addresses.
+func (l *lookup) describeBalancers(ctx context.Context, balancers []taggedBalancer) []cloud.LoadBalancer {
 	all := make([]cloud.LoadBalancer, len(balancers))
-	ofAPI := ofAPI(balancers, l.cluster)
+	ofAPI := apiBalancerIndex(balancers, l.cluster)
 	var work []func()
 	for i, lb := range balancers {
 		out := &all[i]
@@ -146,7 +146,7 @@ func (l *lookup) describe(ctx context.Context, balancers []taggedBalancer) []clo
 		}
 		work = append(work,
 			func() { out.Listeners = l.listeners(ctx, out.ID, out.Name) },
-			func() { out.Addresses = l.interfaces(ctx, out.Name) })
+			func() { out.Addresses = l.balancerAddresses(ctx, out.Name) })
 	}
 	inParallel(work...)
 	return all
@@ -161,7 +161,7 @@ func schemeOf(s string) string {
 
 // balancerAddresses returns the addresses of a network load balancer from its network interfaces, since the ELB API
 // does not report them.
-func (l *lookup) interfaces(ctx context.Context, name string) []netip.Addr {
+func (l *lookup) balancerAddresses(ctx context.Context, name string) []netip.Addr {
 	in := &ec2.DescribeNetworkInterfacesInput{
 		MaxResults: aws.Int32(pageSize),
 		Filters:    []ec2types.Filter{filter("description", "ELB net/"+name+"/*"), filter("interface-type", "network_load_balancer")},
@@ -170,7 +170,7 @@ func (l *lookup) interfaces(ctx context.Context, name string) []netip.Addr {
 	for {
 		out, err := call(ctx, &l.recorder, describeInterfaces, "ELB net/"+name+"/*", l.ec2.DescribeNetworkInterfaces, in)
 		if err != nil {
-			l.gap(cloud.GapAddresses, name, err)
+			l.addGap(cloud.GapAddresses, name, err)
 			return nil
 		}
 		for _, n := range out.NetworkInterfaces {
@@ -192,7 +192,7 @@ func (l *lookup) interfaces(ctx context.Context, name string) []netip.Addr {
 		}
 	}
 	if len(all) == 0 {
-		l.gap(cloud.GapAddresses, name, errors.New("no network interface is described as ELB net/"+name+"/...; a new load balancer has none for some minutes"))
+		l.addGap(cloud.GapAddresses, name, errors.New("no network interface is described as ELB net/"+name+"/...; a new load balancer has none for some minutes"))
 	}
 	slices.SortFunc(all, netip.Addr.Compare)
 	return slices.Compact(all)
@@ -204,7 +204,7 @@ func (l *lookup) listeners(ctx context.Context, arn, name string) []cloud.Listen
 	for {
 		out, err := call(ctx, &l.recorder, describeListeners, name, l.elbv2.DescribeListeners, in)
 		if err != nil {
-			l.gap(cloud.GapListeners, name, err)
+			l.addGap(cloud.GapListeners, name, err)
 			return nil
 		}
 		found = append(found, out.Listeners...)
@@ -212,11 +212,11 @@ func (l *lookup) listeners(ctx context.Context, arn, name string) []cloud.Listen
 			break
 		}
 	}
-	checks, targets := l.targetsBehind(ctx, arn, name)
+	checks, targets := l.healthChecksAndTargets(ctx, arn, name)
 	var all []cloud.Listener
 	for _, f := range found {
 		one := cloud.Listener{Port: int(aws.ToInt32(f.Port)), Protocol: string(f.Protocol)}
-		for _, g := range forwardsTo(f) {
+		for _, g := range listenerTargetGroups(f) {
 			one.Check = checks[g]
 			one.Targets = appendTargets(one.Targets, targets[g])
 		}
@@ -235,19 +235,19 @@ func appendTargets(targets, more []cloud.Target) []cloud.Target {
 	return append(targets, more...)
 }
 
-// targetsBehind returns the health checks and targets of a load balancer's target groups, by their ARN.
-func (l *lookup) targetsBehind(ctx context.Context, arn, name string) (checks map[string]string, targets map[string][]cloud.Target) {
+// healthChecksAndTargets returns the health checks and targets of a load balancer's target groups, by their ARN.
+func (l *lookup) healthChecksAndTargets(ctx context.Context, arn, name string) (checks map[string]string, targets map[string][]cloud.Target) {
 	groups, err := l.targetGroups(ctx, &elbv2.DescribeTargetGroupsInput{LoadBalancerArn: aws.String(arn)})
 	if err != nil {
-		l.gap(cloud.GapHealth, name, err)
+		l.addGap(cloud.GapHealth, name, err)
 		return nil, nil
 	}
 	var mu sync.Mutex // guards the maps
 	checks, targets = map[string]string{}, map[string][]cloud.Target{}
 	forEach(groups, func(g types.TargetGroup) {
-		health, err := l.health(ctx, g)
+		health, err := l.targetHealth(ctx, g)
 		if err != nil {
-			l.gap(cloud.GapHealth, name, err)
+			l.addGap(cloud.GapHealth, name, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -258,7 +258,7 @@ func (l *lookup) targetsBehind(ctx context.Context, arn, name string) (checks ma
 	return checks, targets
 }
 
-func (l *lookup) health(ctx context.Context, g types.TargetGroup) ([]cloud.Target, error) {
+func (l *lookup) targetHealth(ctx context.Context, g types.TargetGroup) ([]cloud.Target, error) {
 	out, err := call(ctx, &l.recorder, describeTargetHealth, aws.ToString(g.TargetGroupName), l.elbv2.DescribeTargetHealth,
 		&elbv2.DescribeTargetHealthInput{TargetGroupArn: g.TargetGroupArn})
 	if err != nil {
@@ -294,8 +294,8 @@ func healthOf(s types.TargetHealthStateEnum) cloud.TargetHealth {
 	return cloud.TargetUnknown
 }
 
-// forwardsTo returns the target groups that a listener forwards to.
-func forwardsTo(f types.Listener) (groups []string) {
+// listenerTargetGroups returns the target groups that a listener forwards to.
+func listenerTargetGroups(f types.Listener) (groups []string) {
 	for _, a := range f.DefaultActions {
 		if a.TargetGroupArn != nil {
 			groups = append(groups, *a.TargetGroupArn)

@@ -6,7 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-func TestNoTargetsDifferFromUnreadTargets(t *testing.T) {
+func TestNoTargetsDifferFromUnreadableTargets(t *testing.T) {
 	if got := appendTargets(nil, nil); got != nil {
 		t.Errorf("a group that was not read: %v; want nil", got)
 	}

@@ -90,7 +90,7 @@ func (r *recorder) sortedCalls() []cloud.Call {
 }
 
 // attempt holds the error of a call's last attempt. The SDK drops it if a deadline ends the wait before the next one.
-type attempt struct{ fault error }
+type attempt struct{ err error }
 
 type attemptKey struct{}
 
@@ -99,7 +99,7 @@ func recordAttempts(stack *middleware.Stack) error {
 	step := middleware.FinalizeMiddlewareFunc("RememberFaults", func(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
 		out, meta, err := next.HandleFinalize(ctx, in)
 		if last, ok := ctx.Value(attemptKey{}).(*attempt); ok && err != nil && ctx.Err() == nil {
-			last.fault = err
+			last.err = err
 		}
 		return out, meta, err
 	})
@@ -116,7 +116,7 @@ func call[In, Out, Option any](
 	var last attempt
 	out, err := do(context.WithValue(ctx, attemptKey{}, &last), in)
 	if err != nil {
-		err = explain(a, err, last.fault)
+		err = classifyError(a, err, last.err)
 	}
 	c := cloud.Call{Action: string(a), Resource: resource, Permission: string(a), Took: time.Since(began)}
 	if a == metadata {

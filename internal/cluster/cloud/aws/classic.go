@@ -16,10 +16,10 @@ import (
 
 // findClassicBalancers returns the classic load balancers that are tagged as the API's, and those attached to the
 // control plane. An account may have hundreds, so it reads tags only of those attached or with kOps's name prefix.
-func (l *lookup) classics(ctx context.Context, joined []string) []cloud.LoadBalancer {
+func (l *lookup) findClassicBalancers(ctx context.Context, joined []string) []cloud.LoadBalancer {
 	found, err := l.classicBalancers(ctx, &elb.DescribeLoadBalancersInput{PageSize: aws.Int32(400)})
 	if err != nil {
-		l.gap(cloud.GapLoadBalancers, "", err)
+		l.addGap(cloud.GapLoadBalancers, "", err)
 		return nil
 	}
 	var candidates []string
@@ -28,10 +28,10 @@ func (l *lookup) classics(ctx context.Context, joined []string) []cloud.LoadBala
 			candidates = append(candidates, name)
 		}
 	}
-	own, err := l.ownClassics(ctx, candidates)
+	own, err := l.filterAPIClassics(ctx, candidates)
 	if err != nil {
 		if own = joined; len(joined) != 1 { // then it is not known which is the API's
-			l.gap(cloud.GapLoadBalancers, "", err)
+			l.addGap(cloud.GapLoadBalancers, "", err)
 		}
 	}
 	all := l.describeClassics(ctx, slices.DeleteFunc(found, func(lb types.LoadBalancerDescription) bool {
@@ -45,14 +45,14 @@ func (l *lookup) classics(ctx context.Context, joined []string) []cloud.LoadBala
 }
 
 // filterAPIClassics returns the names that belong to the cluster's API load balancers.
-func (l *lookup) ownClassics(ctx context.Context, names []string) (own []string, err error) {
+func (l *lookup) filterAPIClassics(ctx context.Context, names []string) (own []string, err error) {
 	for some := range slices.Chunk(names, 20) {
 		out, err := call(ctx, &l.recorder, describeBalancerTags, fmt.Sprintf("%d classic load balancers", len(some)), l.elb.DescribeTags, &elb.DescribeTagsInput{LoadBalancerNames: some})
 		if err != nil {
 			return nil, err
 		}
 		for _, d := range out.TagDescriptions {
-			if ofTheAPI(d.Tags, l.cluster) {
+			if hasAPIBalancerTags(d.Tags, l.cluster) {
 				own = append(own, aws.ToString(d.LoadBalancerName))
 			}
 		}
@@ -61,7 +61,7 @@ func (l *lookup) ownClassics(ctx context.Context, names []string) (own []string,
 }
 
 // hasAPIBalancerTags reports whether tags mark a classic load balancer as that of the cluster's API.
-func ofTheAPI(tags []types.Tag, cluster string) bool {
+func hasAPIBalancerTags(tags []types.Tag, cluster string) bool {
 	has := func(key, value string) bool {
 		return slices.ContainsFunc(tags, func(t types.Tag) bool { return aws.ToString(t.Key) == key && aws.ToString(t.Value) == value })
 	}
@@ -86,19 +86,19 @@ func (l *lookup) describeClassics(ctx context.Context, found []types.LoadBalance
 	all := make([]cloud.LoadBalancer, len(found))
 	work := make([]func(), len(found))
 	for i, lb := range found {
-		work[i] = func() { all[i] = l.classic(ctx, lb) }
+		work[i] = func() { all[i] = l.describeClassic(ctx, lb) }
 	}
 	inParallel(work...)
 	return all
 }
 
-// classic describes a classic load balancer, all of whose listeners have the same instances.
-func (l *lookup) classic(ctx context.Context, lb types.LoadBalancerDescription) cloud.LoadBalancer {
+// describeClassic describes a classic load balancer, all of whose listeners have the same instances.
+func (l *lookup) describeClassic(ctx context.Context, lb types.LoadBalancerDescription) cloud.LoadBalancer {
 	name := aws.ToString(lb.LoadBalancerName)
-	l.gap(cloud.GapAddresses, name, errors.New("a Classic Load Balancer has no fixed IP addresses"))
+	l.addGap(cloud.GapAddresses, name, errors.New("a Classic Load Balancer has no fixed IP addresses"))
 	targets, err := l.classicHealth(ctx, name)
 	if err != nil {
-		l.gap(cloud.GapHealth, name, err)
+		l.addGap(cloud.GapHealth, name, err)
 	}
 	out := cloud.LoadBalancer{
 		ID:             name,

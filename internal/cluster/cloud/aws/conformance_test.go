@@ -34,7 +34,7 @@ func TestConformanceNetwork(t *testing.T) {
 func vendor() cloudtest.Vendor {
 	return cloudtest.Vendor{
 		Cloud:      cluster.AWS,
-		Serve:      func(_ testing.TB, w cloudtest.World) http.Handler { return worldAPI{w} },
+		Serve:      func(_ testing.TB, w cloudtest.World) http.Handler { return fakeQueryAPI{w} },
 		Connect:    connect,
 		Credential: "the-secret-key",
 		Service: func(r *http.Request) string {
@@ -78,9 +78,9 @@ func connect(t testing.TB, url string) cloud.Provider {
 }
 
 // fakeQueryAPI serves a fixture as AWS's query APIs do: it filters by tag and state, in pages of 100 with tokens.
-type worldAPI struct{ world cloudtest.World }
+type fakeQueryAPI struct{ fixture cloudtest.World }
 
-func (a worldAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (a fakeQueryAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = r.ParseForm()
 	action := r.Form.Get("Action")
 	answers := map[string]func(url.Values) string{
@@ -151,9 +151,9 @@ func versionOf(m cloudtest.Machine) string {
 	return "2"
 }
 
-func (a worldAPI) instances(form url.Values) string {
+func (a fakeQueryAPI) instances(form url.Values) string {
 	var all []string
-	for _, m := range a.world.Machines {
+	for _, m := range a.fixture.Machines {
 		state := map[cloudtest.State]string{cloudtest.Starting: "pending", cloudtest.Stopped: "stopped"}[m.State]
 		if state == "" {
 			state = "running"
@@ -174,9 +174,9 @@ func (a worldAPI) instances(form url.Values) string {
 }
 
 // own returns the groups of the cluster, with their machines.
-func (a worldAPI) own() (names []string, members map[string][]cloudtest.Machine) {
+func (a fakeQueryAPI) own() (names []string, members map[string][]cloudtest.Machine) {
 	members = map[string][]cloudtest.Machine{}
-	for _, m := range a.world.Own() {
+	for _, m := range a.fixture.Own() {
 		if !slices.Contains(names, m.Group) {
 			names = append(names, m.Group)
 		}
@@ -185,7 +185,7 @@ func (a worldAPI) own() (names []string, members map[string][]cloudtest.Machine)
 	return names, members
 }
 
-func (a worldAPI) groups(form url.Values) string {
+func (a fakeQueryAPI) groups(form url.Values) string {
 	names, members := a.own()
 	some, next := page(names, form)
 	var b strings.Builder
@@ -203,7 +203,7 @@ func (a worldAPI) groups(form url.Values) string {
 			fmt.Fprintf(&b, "<member><Key>%s</Key><Value>%s</Value></member>", tags[0], tags[1])
 		}
 		b.WriteString("</Tags>")
-		if ms[0].Role == cluster.RoleControlPlane && a.world.Balanced {
+		if ms[0].Role == cluster.RoleControlPlane && a.fixture.Balanced {
 			b.WriteString("<TargetGroupARNs><member>tg-443</member><member>tg-3988</member></TargetGroupARNs>")
 		}
 		b.WriteString("</member>")
@@ -211,7 +211,7 @@ func (a worldAPI) groups(form url.Values) string {
 	return "<AutoScalingGroups>" + b.String() + "</AutoScalingGroups><NextToken>" + next + "</NextToken>"
 }
 
-func (a worldAPI) versions(form url.Values) string {
+func (a fakeQueryAPI) versions(form url.Values) string {
 	names, members := a.own()
 	var b strings.Builder
 	for _, name := range names {
@@ -243,7 +243,7 @@ func userData(ms []cloudtest.Machine, old bool) string {
 
 // balancers answers for both generations of the service, which share the name of
 // the call.
-func (a worldAPI) balancers(form url.Values) string {
+func (a fakeQueryAPI) balancers(form url.Values) string {
 	if form.Get("Version") == "2012-06-01" {
 		return "<LoadBalancerDescriptions/>"
 	}
@@ -251,18 +251,18 @@ func (a worldAPI) balancers(form url.Values) string {
 	if form.Has("LoadBalancerArns.member.1") {
 		other = ""
 	}
-	if a.world.Balanced {
+	if a.fixture.Balanced {
 		other += "<member><LoadBalancerArn>lb-api</LoadBalancerArn><LoadBalancerName>api</LoadBalancerName><Type>network</Type><Scheme>internet-facing</Scheme><SecurityGroups><member>sg-lb</member></SecurityGroups></member>"
 	}
 	return "<LoadBalancers>" + other + "</LoadBalancers>"
 }
 
-func (a worldAPI) tags(url.Values) string {
+func (a fakeQueryAPI) tags(url.Values) string {
 	return "<TagDescriptions><member><ResourceArn>lb-other</ResourceArn><Tags><member><Key>KubernetesCluster</Key><Value>" + cloudtest.Name + "2</Value></member></Tags></member>" +
 		"<member><ResourceArn>lb-api</ResourceArn><Tags><member><Key>KubernetesCluster</Key><Value>" + cloudtest.Name + "</Value></member><member><Key>Name</Key><Value>api." + cloudtest.Name + "</Value></member></Tags></member></TagDescriptions>"
 }
 
-func (a worldAPI) listeners(url.Values) string {
+func (a fakeQueryAPI) listeners(url.Values) string {
 	var b strings.Builder
 	for _, port := range []string{"3988", "443"} {
 		fmt.Fprintf(&b, "<member><Port>%s</Port><Protocol>TCP</Protocol><DefaultActions><member><Type>forward</Type><TargetGroupArn>tg-%s</TargetGroupArn></member></DefaultActions></member>", port, port)
@@ -270,7 +270,7 @@ func (a worldAPI) listeners(url.Values) string {
 	return "<Listeners>" + b.String() + "</Listeners>"
 }
 
-func (a worldAPI) targetGroups(url.Values) string {
+func (a fakeQueryAPI) targetGroups(url.Values) string {
 	var b strings.Builder
 	for port, check := range map[string]string{"443": "<HealthCheckProtocol>TCP</HealthCheckProtocol>", "3988": "<HealthCheckProtocol>HTTPS</HealthCheckProtocol><HealthCheckPath>/healthz</HealthCheckPath>"} {
 		fmt.Fprintf(&b, "<member><TargetGroupArn>tg-%s</TargetGroupArn><TargetGroupName>tg-%s</TargetGroupName><LoadBalancerArns><member>lb-api</member></LoadBalancerArns>%s</member>", port, port, check)
@@ -278,12 +278,12 @@ func (a worldAPI) targetGroups(url.Values) string {
 	return "<TargetGroups>" + b.String() + "</TargetGroups>"
 }
 
-func (a worldAPI) health(form url.Values) string {
+func (a fakeQueryAPI) health(form url.Values) string {
 	var b strings.Builder
 	port := strings.TrimPrefix(form.Get("TargetGroupArn"), "tg-")
-	for _, m := range a.world.ControlPlane() {
+	for _, m := range a.fixture.ControlPlane() {
 		state := "healthy"
-		if port == "3988" && m.N == a.world.Unhealthy {
+		if port == "3988" && m.N == a.fixture.Unhealthy {
 			state = "unhealthy"
 		}
 		fmt.Fprintf(&b, "<member><Target><Id>%s</Id><Port>%s</Port></Target><TargetHealth><State>%s</State></TargetHealth></member>", m.Name, port, state)
@@ -291,12 +291,12 @@ func (a worldAPI) health(form url.Values) string {
 	return "<TargetHealthDescriptions>" + b.String() + "</TargetHealthDescriptions>"
 }
 
-func (a worldAPI) interfaces(url.Values) string {
+func (a fakeQueryAPI) interfaces(url.Values) string {
 	return fmt.Sprintf("<networkInterfaceSet><item><privateIpAddress>%s</privateIpAddress><association><publicIp>%s</publicIp></association></item></networkInterfaceSet>",
 		cloudtest.PrivateVIP, cloudtest.PublicVIP)
 }
 
-func (a worldAPI) guards(form url.Values) string {
+func (a fakeQueryAPI) guards(form url.Values) string {
 	egress := "<ipPermissionsEgress><item><ipProtocol>-1</ipProtocol><ipRanges><item><cidrIp>0.0.0.0/0</cidrIp></item></ipRanges></item></ipPermissionsEgress>"
 	allow := func(protocol string, low, high int, from string) string {
 		source := "<groups><item><groupId>" + from + "</groupId></item></groups>"
@@ -318,6 +318,6 @@ func (a worldAPI) guards(form url.Values) string {
 	return "<securityGroupInfo>" + b.String() + "</securityGroupInfo>"
 }
 
-func (a worldAPI) profile(form url.Values) string {
+func (a fakeQueryAPI) profile(form url.Values) string {
 	return "<InstanceProfile><Roles><member><RoleName>role-of-" + form.Get("InstanceProfileName") + "</RoleName></member></Roles></InstanceProfile>"
 }

@@ -27,11 +27,11 @@ func TestContentIsAllThatAnInstanceIsLaunchedFrom(t *testing.T) {
 		if change != nil {
 			change(d)
 		}
-		return &version{content: contentOf(d)}
+		return &version{content: contentHash(d)}
 	}
 	swap := func(change func(*types.ResponseLaunchTemplateData)) { // what is not to matter
 		t.Helper()
-		if got := generation(made(nil), made(change)); got != "new" {
+		if got := generationOf(made(nil), made(change)); got != "new" {
 			t.Errorf("another order makes it %s", got)
 		}
 	}
@@ -47,7 +47,7 @@ func TestContentIsAllThatAnInstanceIsLaunchedFrom(t *testing.T) {
 	none := func(tags []types.LaunchTemplateTagSpecification) *version {
 		return made(func(d *types.ResponseLaunchTemplateData) { d.TagSpecifications = tags })
 	}
-	if got := generation(none(nil), none([]types.LaunchTemplateTagSpecification{{ResourceType: types.ResourceTypeLaunchTemplate}})); got != "new" {
+	if got := generationOf(none(nil), none([]types.LaunchTemplateTagSpecification{{ResourceType: types.ResourceTypeLaunchTemplate}})); got != "new" {
 		t.Errorf("tags of the template itself, where there are no others, make it %s", got)
 	}
 	for what, change := range map[string]func(*types.ResponseLaunchTemplateData){
@@ -61,12 +61,12 @@ func TestContentIsAllThatAnInstanceIsLaunchedFrom(t *testing.T) {
 		"size of a disk":   func(d *types.ResponseLaunchTemplateData) { d.BlockDeviceMappings[0].Ebs.VolumeSize = aws.Int32(9) },
 		"metadata options": func(d *types.ResponseLaunchTemplateData) { d.MetadataOptions = nil },
 	} {
-		if got := generation(made(nil), made(change)); got != "old" {
+		if got := generationOf(made(nil), made(change)); got != "old" {
 			t.Errorf("another %s makes it %s, want old", what, got)
 		}
 	}
-	for _, born := range []*version{nil, {}} {
-		if got := generation(made(nil), born); got != "unknown" {
+	for _, launchedWith := range []*version{nil, {}} {
+		if got := generationOf(made(nil), launchedWith); got != "unknown" {
 			t.Errorf("what was not read makes it %s, want unknown", got)
 		}
 	}

@@ -24,10 +24,10 @@ import (
 func (o *Operator) PutPolicy(ctx context.Context, role, name, document string) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	if err := o.ownRole(ctx, role); err != nil {
+	if err := o.checkRoleOwnership(ctx, role); err != nil {
 		return fmt.Errorf("add policy %s to role %s: %w", name, role, err)
 	}
-	_, err := change(ctx, putRolePolicy, role, o.iam.PutRolePolicy, &iam.PutRolePolicyInput{RoleName: &role, PolicyName: &name, PolicyDocument: &document})
+	_, err := callUnrecorded(ctx, putRolePolicy, role, o.iam.PutRolePolicy, &iam.PutRolePolicyInput{RoleName: &role, PolicyName: &name, PolicyDocument: &document})
 	return wrap(err, "add policy %s to role %s", name, role)
 }
 
@@ -35,9 +35,9 @@ func (o *Operator) PutPolicy(ctx context.Context, role, name, document string) e
 func (o *Operator) DeletePolicy(ctx context.Context, role, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	err := o.ownRole(ctx, role)
+	err := o.checkRoleOwnership(ctx, role)
 	if err == nil {
-		_, err = change(ctx, deleteRolePolicy, role, o.iam.DeleteRolePolicy, &iam.DeleteRolePolicyInput{RoleName: &role, PolicyName: &name})
+		_, err = callUnrecorded(ctx, deleteRolePolicy, role, o.iam.DeleteRolePolicy, &iam.DeleteRolePolicyInput{RoleName: &role, PolicyName: &name})
 	}
 	if errors.Is(err, cloud.ErrNotFound) {
 		return nil
@@ -45,8 +45,8 @@ func (o *Operator) DeletePolicy(ctx context.Context, role, name string) error {
 	return wrap(err, "remove policy %s from role %s", name, role)
 }
 
-func (o *Operator) ownRole(ctx context.Context, role string) error {
-	out, err := change(ctx, getRole, role, o.iam.GetRole, &iam.GetRoleInput{RoleName: &role})
+func (o *Operator) checkRoleOwnership(ctx context.Context, role string) error {
+	out, err := callUnrecorded(ctx, getRole, role, o.iam.GetRole, &iam.GetRoleInput{RoleName: &role})
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (o *Operator) DropVersions(ctx context.Context, template, keep string) (dro
 	if err != nil {
 		return 0, fmt.Errorf("%q is not a version number: %w", keep, cloud.ErrUsage)
 	}
-	found, err := change(ctx, describeTemplates, template, o.ec2.DescribeLaunchTemplates, &ec2.DescribeLaunchTemplatesInput{LaunchTemplateIds: []string{template}})
+	found, err := callUnrecorded(ctx, describeTemplates, template, o.ec2.DescribeLaunchTemplates, &ec2.DescribeLaunchTemplatesInput{LaunchTemplateIds: []string{template}})
 	if err != nil {
 		return 0, err
 	}
@@ -76,14 +76,14 @@ func (o *Operator) DropVersions(ctx context.Context, template, keep string) (dro
 		return 0, o.errForeign("launch template " + template)
 	}
 	if aws.ToInt64(found.LaunchTemplates[0].DefaultVersionNumber) < number {
-		if _, err := change(ctx, modifyTemplate, template, o.ec2.ModifyLaunchTemplate, &ec2.ModifyLaunchTemplateInput{LaunchTemplateId: &template, DefaultVersion: &keep}); err != nil {
+		if _, err := callUnrecorded(ctx, modifyTemplate, template, o.ec2.ModifyLaunchTemplate, &ec2.ModifyLaunchTemplateInput{LaunchTemplateId: &template, DefaultVersion: &keep}); err != nil {
 			return 0, err
 		}
 	}
 	var old []string
 	in := &ec2.DescribeLaunchTemplateVersionsInput{LaunchTemplateId: &template, MaxResults: aws.Int32(200)}
 	for {
-		out, err := change(ctx, describeTemplateVersions, template, o.ec2.DescribeLaunchTemplateVersions, in)
+		out, err := callUnrecorded(ctx, describeTemplateVersions, template, o.ec2.DescribeLaunchTemplateVersions, in)
 		if err != nil {
 			return 0, err
 		}
@@ -97,7 +97,7 @@ func (o *Operator) DropVersions(ctx context.Context, template, keep string) (dro
 		}
 	}
 	for some := range slices.Chunk(old, 200) {
-		out, err := change(ctx, deleteVersions, template, o.ec2.DeleteLaunchTemplateVersions, &ec2.DeleteLaunchTemplateVersionsInput{LaunchTemplateId: &template, Versions: some})
+		out, err := callUnrecorded(ctx, deleteVersions, template, o.ec2.DeleteLaunchTemplateVersions, &ec2.DeleteLaunchTemplateVersionsInput{LaunchTemplateId: &template, Versions: some})
 		if err != nil {
 			return dropped, err
 		}
@@ -114,15 +114,15 @@ func (o *Operator) DropVersions(ctx context.Context, template, keep string) (dro
 func (o *Operator) DeleteClassic(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	out, err := change(ctx, describeBalancerTags, name, o.elb.DescribeTags, &elb.DescribeTagsInput{LoadBalancerNames: []string{name}})
+	out, err := callUnrecorded(ctx, describeBalancerTags, name, o.elb.DescribeTags, &elb.DescribeTagsInput{LoadBalancerNames: []string{name}})
 	if errors.Is(err, cloud.ErrNotFound) {
 		return nil
 	}
-	if err == nil && !slices.ContainsFunc(out.TagDescriptions, func(d elbtypes.TagDescription) bool { return ofTheAPI(d.Tags, o.cluster) }) {
+	if err == nil && !slices.ContainsFunc(out.TagDescriptions, func(d elbtypes.TagDescription) bool { return hasAPIBalancerTags(d.Tags, o.cluster) }) {
 		err = o.errForeign("load balancer " + name)
 	}
 	if err == nil {
-		_, err = change(ctx, deleteClassic, name, o.elb.DeleteLoadBalancer, &elb.DeleteLoadBalancerInput{LoadBalancerName: &name})
+		_, err = callUnrecorded(ctx, deleteClassic, name, o.elb.DeleteLoadBalancer, &elb.DeleteLoadBalancerInput{LoadBalancerName: &name})
 	}
 	return wrap(err, "delete classic load balancer %s", name)
 }
@@ -132,7 +132,7 @@ func (o *Operator) ownSecurityGroups(ctx context.Context) ([]ec2types.SecurityGr
 	in := &ec2.DescribeSecurityGroupsInput{Filters: []ec2types.Filter{filter("tag:"+tagCluster, o.cluster)}}
 	var all []ec2types.SecurityGroup
 	for {
-		out, err := change(ctx, describeSecurityGroups, tagCluster+"="+o.cluster, o.ec2.DescribeSecurityGroups, in)
+		out, err := callUnrecorded(ctx, describeSecurityGroups, tagCluster+"="+o.cluster, o.ec2.DescribeSecurityGroups, in)
 		if err != nil {
 			return nil, err
 		}
@@ -150,18 +150,18 @@ func (o *Operator) ClosePorts(ctx context.Context, ports []int) (closed []string
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	defer func() { err = wrap(err, "close ports %v", ports) }()
-	openings, err := o.openings(ctx, ports)
+	openings, err := o.rulesToClose(ctx, ports)
 	if err != nil {
 		return nil, err
 	}
 	for _, open := range openings {
 		id := aws.ToString(open.group.GroupId)
-		for _, l := range open.left {
-			if err := o.authorize(ctx, id, l); err != nil {
+		for _, l := range open.remaining {
+			if err := o.authorizeRule(ctx, id, l); err != nil {
 				return closed, err
 			}
 		}
-		if _, err := change(ctx, revokeIngress, id, o.ec2.RevokeSecurityGroupIngress,
+		if _, err := callUnrecorded(ctx, revokeIngress, id, o.ec2.RevokeSecurityGroupIngress,
 			&ec2.RevokeSecurityGroupIngressInput{GroupId: &id, IpPermissions: []ec2types.IpPermission{open.rule}}); err != nil && !errors.Is(err, cloud.ErrNotFound) {
 			return closed, err // one that is gone may have been revoked by an attempt whose answer was lost
 		}
@@ -174,7 +174,7 @@ func (o *Operator) ClosePorts(ctx context.Context, ports []int) (closed []string
 func (o *Operator) Closable(ctx context.Context, ports []int) (rules []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	openings, err := o.openings(ctx, ports)
+	openings, err := o.rulesToClose(ctx, ports)
 	for _, open := range openings {
 		rules = append(rules, open.String())
 	}
@@ -182,18 +182,18 @@ func (o *Operator) Closable(ctx context.Context, ports []int) (rules []string, e
 }
 
 // ruleToClose is a security group rule to revoke, and the rules that replace it for the remaining ports.
-type opening struct {
-	group ec2types.SecurityGroup
-	rule  ec2types.IpPermission
-	left  []ec2types.IpPermission
+type ruleToClose struct {
+	group     ec2types.SecurityGroup
+	rule      ec2types.IpPermission
+	remaining []ec2types.IpPermission
 }
 
-func (o opening) String() string {
+func (o ruleToClose) String() string {
 	return fmt.Sprintf("%s: %s %d-%d", aws.ToString(o.group.GroupName), aws.ToString(o.rule.IpProtocol), aws.ToInt32(o.rule.FromPort), aws.ToInt32(o.rule.ToPort))
 }
 
 // rulesToClose returns the rules that allow traffic between the cluster's own security groups on any of the ports.
-func (o *Operator) openings(ctx context.Context, ports []int) (all []opening, err error) {
+func (o *Operator) rulesToClose(ctx context.Context, ports []int) (all []ruleToClose, err error) {
 	sgs, err := o.ownSecurityGroups(ctx)
 	if err != nil {
 		return nil, err
@@ -205,7 +205,7 @@ func (o *Operator) openings(ctx context.Context, ports []int) (all []opening, er
 	for _, g := range sgs {
 		for _, p := range g.IpPermissions {
 			if rule, left := splitPermission(p, own, ports); rule != nil {
-				all = append(all, opening{g, *rule, left})
+				all = append(all, ruleToClose{g, *rule, left})
 			}
 		}
 	}
@@ -250,14 +250,14 @@ func splitPermission(p ec2types.IpPermission, own map[string]bool, ports []int) 
 	return &full, left
 }
 
-// authorize adds a rule. An existing one is not an error.
-func (o *Operator) authorize(ctx context.Context, sg string, p ec2types.IpPermission) error {
+// authorizeRule adds a rule. An existing one is not an error.
+func (o *Operator) authorizeRule(ctx context.Context, sg string, p ec2types.IpPermission) error {
 	_, err := o.ec2.AuthorizeSecurityGroupIngress(ctx, &ec2.AuthorizeSecurityGroupIngressInput{GroupId: &sg, IpPermissions: []ec2types.IpPermission{p}})
 	if api, ok := errors.AsType[smithy.APIError](err); ok && strings.HasSuffix(api.ErrorCode(), ".Duplicate") {
 		return nil
 	}
 	if err != nil {
-		return explain(authorizeIngress, err, nil)
+		return classifyError(authorizeIngress, err, nil)
 	}
 	return nil
 }

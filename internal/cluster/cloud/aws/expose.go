@@ -50,18 +50,18 @@ func (o *Operator) Expose(ctx context.Context, want cloud.Exposure) (err error) 
 	if err := o.openSecurityGroups(ctx, lb.LoadBalancer, want, services); err != nil {
 		return err
 	}
-	listeners, err := change(ctx, describeListeners, want.Balancer, o.elbv2.DescribeListeners, &elbv2.DescribeListenersInput{LoadBalancerArn: &want.Balancer})
+	listeners, err := callUnrecorded(ctx, describeListeners, want.Balancer, o.elbv2.DescribeListeners, &elbv2.DescribeListenersInput{LoadBalancerArn: &want.Balancer})
 	if err != nil {
 		return err
 	}
 	for _, s := range services {
-		if err := o.serve(ctx, lb, s, listeners.Listeners); err != nil {
+		if err := o.exposeService(ctx, lb, s, listeners.Listeners); err != nil {
 			return fmt.Errorf("port %d: %w", s.port, err)
 		}
 	}
 	// Without cross-zone load balancing, an address in a zone with no control-plane node does not respond, and workers
 	// get all addresses. kOps 1.36 turns it on with its first update (pkg/model/awsmodel/api_loadbalancer.go).
-	_, err = change(ctx, modifyBalancer, want.Balancer, o.elbv2.ModifyLoadBalancerAttributes, &elbv2.ModifyLoadBalancerAttributesInput{
+	_, err = callUnrecorded(ctx, modifyBalancer, want.Balancer, o.elbv2.ModifyLoadBalancerAttributes, &elbv2.ModifyLoadBalancerAttributesInput{
 		LoadBalancerArn: &want.Balancer,
 		Attributes:      []types.LoadBalancerAttribute{{Key: aws.String("load_balancing.cross_zone.enabled"), Value: aws.String("true")}},
 	})
@@ -70,7 +70,7 @@ func (o *Operator) Expose(ctx context.Context, want cloud.Exposure) (err error) 
 
 // apiBalancer returns the load balancer with this ARN, or an error if it is not the cluster's API load balancer.
 func (o *Operator) apiBalancer(ctx context.Context, arn string) (lb taggedBalancer, err error) {
-	found, err := change(ctx, describeLoadBalancers, arn, o.elbv2.DescribeLoadBalancers, &elbv2.DescribeLoadBalancersInput{LoadBalancerArns: []string{arn}})
+	found, err := callUnrecorded(ctx, describeLoadBalancers, arn, o.elbv2.DescribeLoadBalancers, &elbv2.DescribeLoadBalancersInput{LoadBalancerArns: []string{arn}})
 	if err != nil {
 		return lb, err
 	}
@@ -83,23 +83,23 @@ func (o *Operator) apiBalancer(ctx context.Context, arn string) (lb taggedBalanc
 		return lb, err
 	case all[0].tags[tagCluster] != o.cluster:
 		return lb, o.errForeign("load balancer " + arn)
-	case ofAPI(all, o.cluster) < 0:
+	case apiBalancerIndex(all, o.cluster) < 0:
 		return lb, fmt.Errorf("kOps would not recognize %s as the API load balancer: its tag %s is %q, not %q: %w", arn, tagName, all[0].tags[tagName], balancerName(o.cluster), cloud.ErrUsage)
 	}
 	return all[0], nil
 }
 
-func (o *Operator) serve(ctx context.Context, lb taggedBalancer, s service, listeners []types.Listener) error {
+func (o *Operator) exposeService(ctx context.Context, lb taggedBalancer, s service, listeners []types.Listener) error {
 	at := slices.IndexFunc(listeners, func(l types.Listener) bool { return aws.ToInt32(l.Port) == s.port })
 	var group string
 	var err error
 	if at >= 0 {
-		targets := forwardsTo(listeners[at])
+		targets := listenerTargetGroups(listeners[at])
 		if len(targets) != 1 {
 			return fmt.Errorf("the existing listener forwards to %d target groups, but kOps expects one; delete the listener, and run the command again: %w", len(targets), cloud.ErrUsage)
 		}
 		group = targets[0]
-	} else if group, err = o.targetGroup(ctx, lb, s); err != nil {
+	} else if group, err = o.ensureTargetGroup(ctx, lb, s); err != nil {
 		return err
 	}
 	// Elastic Load Balancing is eventually consistent: any call may fail to find a target group that was just created.
@@ -121,11 +121,11 @@ const newTargetGroupTimeout = 2 * time.Minute
 
 // connectTargetGroup configures a target group, attaches it to the control plane, and creates its listener unless it has one.
 func (o *Operator) connectTargetGroup(ctx context.Context, lb taggedBalancer, s service, group string, hasListener bool) error {
-	if err := o.adoptable(ctx, group, s, lb.tags[tagRevision]); err != nil {
+	if err := o.tagForAdoption(ctx, group, s, lb.tags[tagRevision]); err != nil {
 		return err
 	}
 	// Also if it exists: a run may have been killed after it created the target group.
-	if _, err := change(ctx, modifyTargetGroup, group, o.elbv2.ModifyTargetGroupAttributes, &elbv2.ModifyTargetGroupAttributesInput{
+	if _, err := callUnrecorded(ctx, modifyTargetGroup, group, o.elbv2.ModifyTargetGroupAttributes, &elbv2.ModifyTargetGroupAttributesInput{
 		TargetGroupArn: &group, Attributes: []types.TargetGroupAttribute{
 			{Key: aws.String("deregistration_delay.timeout_seconds"), Value: aws.String("30")},
 			{Key: aws.String("deregistration_delay.connection_termination.enabled"), Value: aws.String("true")},
@@ -136,22 +136,22 @@ func (o *Operator) connectTargetGroup(ctx context.Context, lb taggedBalancer, s 
 	if err := o.attachTargetGroup(ctx, group); err != nil || hasListener {
 		return err
 	}
-	_, err := change(ctx, createListener, aws.ToString(lb.LoadBalancerArn), o.elbv2.CreateListener, &elbv2.CreateListenerInput{
+	_, err := callUnrecorded(ctx, createListener, aws.ToString(lb.LoadBalancerArn), o.elbv2.CreateListener, &elbv2.CreateListenerInput{
 		LoadBalancerArn: lb.LoadBalancerArn, Protocol: types.ProtocolEnumTcp, Port: &s.port,
 		DefaultActions: []types.Action{{Type: types.ActionTypeEnumForward, TargetGroupArn: &group}},
 	})
 	return err
 }
 
-// targetGroup returns the target group of a service, and creates it if necessary. That of a revised load balancer has a
+// ensureTargetGroup returns the target group of a service, and creates it if necessary. That of a revised load balancer has a
 // name of its own, since a target group serves one load balancer only (awstasks/targetgroup.go:348).
-func (o *Operator) targetGroup(ctx context.Context, lb taggedBalancer, s service) (arn string, err error) {
+func (o *Operator) ensureTargetGroup(ctx context.Context, lb taggedBalancer, s service) (arn string, err error) {
 	called := kops.AWSName(s.name, o.cluster)
 	name, revision := called, lb.tags[tagRevision]
 	if revision != "" {
 		name = kops.Truncate(called + revision)
 	}
-	found, err := change(ctx, describeTargetGroups, name, o.elbv2.DescribeTargetGroups, &elbv2.DescribeTargetGroupsInput{Names: []string{name}})
+	found, err := callUnrecorded(ctx, describeTargetGroups, name, o.elbv2.DescribeTargetGroups, &elbv2.DescribeTargetGroupsInput{Names: []string{name}})
 	if err == nil && len(found.TargetGroups) > 0 {
 		return aws.ToString(found.TargetGroups[0].TargetGroupArn), nil
 	}
@@ -173,7 +173,7 @@ func (o *Operator) targetGroup(ctx context.Context, lb taggedBalancer, s service
 	if revision != "" {
 		in.Tags = append(in.Tags, types.Tag{Key: aws.String(tagRevision), Value: &revision})
 	}
-	created, err := change(ctx, createTargetGroup, name, o.elbv2.CreateTargetGroup, in)
+	created, err := callUnrecorded(ctx, createTargetGroup, name, o.elbv2.CreateTargetGroup, in)
 	if err != nil {
 		return "", err
 	}
@@ -185,7 +185,7 @@ func (o *Operator) targetGroup(ctx context.Context, lb taggedBalancer, s service
 
 // tagForAdoption adds the tags by which kOps finds a target group (awstasks/targetgroup.go:118 and 149). Target groups
 // created by earlier Muster releases lack them. It refuses another cluster's target group.
-func (o *Operator) adoptable(ctx context.Context, arn string, s service, revision string) error {
+func (o *Operator) tagForAdoption(ctx context.Context, arn string, s service, revision string) error {
 	all, err := tagsByARN(ctx, &recorder{}, o.elbv2.DescribeTags, arn, []string{arn})
 	if err != nil {
 		return err
@@ -202,7 +202,7 @@ func (o *Operator) adoptable(ctx context.Context, arn string, s service, revisio
 	if len(missing) == 0 {
 		return nil
 	}
-	_, err = change(ctx, tagBalancing, arn, o.elbv2.AddTags, &elbv2.AddTagsInput{ResourceArns: []string{arn}, Tags: missing})
+	_, err = callUnrecorded(ctx, tagBalancing, arn, o.elbv2.AddTags, &elbv2.AddTagsInput{ResourceArns: []string{arn}, Tags: missing})
 	return err
 }
 
@@ -213,7 +213,7 @@ func (o *Operator) attachTargetGroup(ctx context.Context, arn string) error {
 		{Name: aws.String("tag-key"), Values: []string{tagControlPlane, tagMaster}},
 	}}
 	for {
-		out, err := change(ctx, describeGroups, tagControlPlane, o.autoscaling.DescribeAutoScalingGroups, in)
+		out, err := callUnrecorded(ctx, describeGroups, tagControlPlane, o.autoscaling.DescribeAutoScalingGroups, in)
 		if err != nil {
 			return err
 		}
@@ -221,7 +221,7 @@ func (o *Operator) attachTargetGroup(ctx context.Context, arn string) error {
 			if slices.Contains(g.TargetGroupARNs, arn) {
 				continue
 			}
-			if _, err := change(ctx, attachTargets, aws.ToString(g.AutoScalingGroupName), o.autoscaling.AttachLoadBalancerTargetGroups,
+			if _, err := callUnrecorded(ctx, attachTargets, aws.ToString(g.AutoScalingGroupName), o.autoscaling.AttachLoadBalancerTargetGroups,
 				&autoscaling.AttachLoadBalancerTargetGroupsInput{AutoScalingGroupName: g.AutoScalingGroupName, TargetGroupARNs: []string{arn}}); err != nil {
 				return err
 			}

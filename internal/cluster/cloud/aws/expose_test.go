@@ -60,10 +60,10 @@ func tagsIn(form url.Values) map[string]string {
 const apiTag = "api.lyra.k8s.local"
 
 // exposable answers for a cluster whose load balancer has some security groups and no port 3988 yet.
-func exposable(guards ...string) *fakeAWS {
+func exposable(balancerGroups ...string) *fakeAWS {
 	return &fakeAWS{answers: map[string][]answer{
 		"DescribeLoadBalancers": {elbv2Answer("DescribeLoadBalancers", "<LoadBalancers><member><LoadBalancerArn>arn:lb/api</LoadBalancerArn><VpcId>vpc-1</VpcId><SecurityGroups><member>"+
-			strings.Join(guards, "</member><member>")+"</member></SecurityGroups></member></LoadBalancers>")},
+			strings.Join(balancerGroups, "</member><member>")+"</member></SecurityGroups></member></LoadBalancers>")},
 		"DescribeTags": {elbv2Answer("DescribeTags", "<TagDescriptions>"+elbTags("arn:lb/api", "KubernetesCluster", "lyra.k8s.local", "Name", apiTag)+
 			elbTags("arn:tg/new", "KubernetesCluster", "lyra.k8s.local", "Name", "kops-controller-lyra-k8s--3ru5o4")+"</TagDescriptions>")},
 		"DescribeSecurityGroups": {{200, "<DescribeSecurityGroupsResponse><securityGroupInfo>" +
@@ -79,9 +79,9 @@ func exposable(guards ...string) *fakeAWS {
 func TestExposeOpensKopssOwnSecurityGroupAlone(t *testing.T) {
 	own := []string{"sg-masters from sg-api-elb tcp 3988", "sg-api-elb from sg-nodes -1 "}
 	for name, tt := range map[string]struct {
-		guards []string
-		want   cloud.Exposure
-		rules  []string
+		balancerGroups []string
+		want           cloud.Exposure
+		rules          []string
 	}{
 		"beside additionalSecurityGroups": {[]string{"sg-the-company", "sg-api-elb"}, cloud.Exposure{}, own},
 		"a securityGroupOverride": {[]string{"sg-the-company", "sg-chosen"}, cloud.Exposure{BalancerGroup: "sg-chosen", WorkerGroups: []string{"sg-batch"}},
@@ -91,7 +91,7 @@ func TestExposeOpensKopssOwnSecurityGroupAlone(t *testing.T) {
 		"neither is there": {[]string{"sg-the-company"}, cloud.Exposure{}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := exposable(tt.guards...)
+			f := exposable(tt.balancerGroups...)
 			tt.want.Balancer = "arn:lb/api"
 			err := operatorOn(t, f).Expose(t.Context(), tt.want)
 			if (err == nil) != (tt.rules != nil) || err != nil && !errors.Is(err, cloud.ErrUsage) {

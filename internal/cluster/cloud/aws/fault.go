@@ -18,9 +18,9 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// denied are AWS's error codes for missing, wrong, expired or insufficient credentials, with a hint unless the code is
+// deniedCodes are AWS's error codes for missing, wrong, expired or insufficient credentials, with a hint unless the code is
 // clear.
-var denied = map[string]string{
+var deniedCodes = map[string]string{
 	"AccessDenied":                "",
 	"AccessDeniedException":       "",
 	"UnauthorizedOperation":       "",
@@ -40,14 +40,14 @@ var denied = map[string]string{
 	"InvalidAccessKeyId":          "AWS does not know the access key",
 }
 
-// busy are Auto Scaling's error codes while another change of a group is under way (its API reference, errors of
+// busyCodes are Auto Scaling's error codes while another change of a group is under way (its API reference, errors of
 // UpdateAutoScalingGroup). The SDK does not retry them.
-var busy = map[string]struct{}{"ScalingActivityInProgress": {}, "ResourceContention": {}}
+var busyCodes = map[string]struct{}{"ScalingActivityInProgress": {}, "ResourceContention": {}}
 
 // isNotFound reports whether an error means that a resource does not exist. Auto Scaling has no code for that, so kOps
 // too relies on its ValidationError (v1.36.2, upup/pkg/fi/cloudup/awstasks/warmpool.go:86). A classic load balancer
 // returns InvalidInstance for an instance that is not registered (API reference, DeregisterInstancesFromLoadBalancer).
-func missing(code, message string) bool {
+func isNotFound(code, message string) bool {
 	switch code {
 	case "NoSuchEntity", "InvalidInstance":
 		return true
@@ -58,9 +58,9 @@ func missing(code, message string) bool {
 	return strings.HasSuffix(code, "NotFound") || strings.HasSuffix(code, "NotFoundException")
 }
 
-// explain turns the SDK's error into one line with its kind. last is the error of the last attempt, or nil; it is more
+// classifyError turns the SDK's error into one line with its kind. last is the error of the last attempt, or nil; it is more
 // useful than that of the deadline.
-func explain(a action, err, last error) error {
+func classifyError(a action, err, last error) error {
 	var (
 		api      smithy.APIError
 		response *awshttp.ResponseError
@@ -70,13 +70,13 @@ func explain(a action, err, last error) error {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("%s: interrupted: %w", a, context.Canceled)
 	case errors.Is(err, context.DeadlineExceeded) && last != nil:
-		return fmt.Errorf("%w within the deadline", explain(a, last, nil))
+		return fmt.Errorf("%w within the deadline", classifyError(a, last, nil))
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%s: %w within the deadline", a, cloud.ErrTransient)
 	case errors.As(err, &api):
-		return explainAPI(a, api, err)
-	case untrusted(err):
-		return fmt.Errorf("%s: %s; set AWS_CA_BUNDLE if a proxy terminates TLS: %w", a, cause(err), cloud.ErrUsage)
+		return classifyAPIError(a, api, err)
+	case isUntrustedCertificate(err):
+		return fmt.Errorf("%s: %s; set AWS_CA_BUNDLE if a proxy terminates TLS: %w", a, rootCause(err), cloud.ErrUsage)
 	case errors.As(err, &dns) && dns.IsNotFound:
 		return fmt.Errorf("%s: no such host %s; is the region right? %w", a, dns.Name, cloud.ErrUsage)
 	case errors.As(err, &response) && response.HTTPStatusCode() != 0:
@@ -85,26 +85,26 @@ func explain(a action, err, last error) error {
 		}
 		return fmt.Errorf("%s: status %d: %w", a, response.HTTPStatusCode(), cloud.ErrTransient)
 	}
-	return fmt.Errorf("%s: %s: %w", a, cause(err), cloud.ErrTransient)
+	return fmt.Errorf("%s: %s: %w", a, rootCause(err), cloud.ErrTransient)
 }
 
-// explainAPI turns an error response into one line with its kind.
-func explainAPI(a action, api smithy.APIError, err error) error {
+// classifyAPIError turns an error response into one line with its kind.
+func classifyAPIError(a action, api smithy.APIError, err error) error {
 	message, status := oneLine(api.ErrorMessage()), 0
 	if response, ok := errors.AsType[*awshttp.ResponseError](err); ok {
 		status = response.HTTPStatusCode()
 	}
 	code := api.ErrorCode()
-	hint, isDenied := denied[code]
+	hint, isDenied := deniedCodes[code]
 	switch {
 	case isDenied:
 		return fmt.Errorf("%s: %s (%d): %s: %w", a, code, status, cmp.Or(hint, message), cloud.ErrDenied)
 	case isThrottle(code):
 		return fmt.Errorf("%s: throttled (%s): %w", a, code, cloud.ErrTransient)
-	case missing(code, message):
+	case isNotFound(code, message):
 		return fmt.Errorf("%s: %s: %w", a, message, cloud.ErrNotFound)
 	}
-	if _, is := busy[code]; is {
+	if _, is := busyCodes[code]; is {
 		return fmt.Errorf("%s: another change of the Auto Scaling group is in progress (%s): %w", a, code, cloud.ErrTransient)
 	}
 	switch {
@@ -116,15 +116,17 @@ func explainAPI(a action, api smithy.APIError, err error) error {
 	return fmt.Errorf("%s: %s: %s: %w", a, code, message, cloud.ErrUsage)
 }
 
-func untrusted(err error) bool { return errors.As(err, new(*tls.CertificateVerificationError)) }
+func isUntrustedCertificate(err error) bool {
+	return errors.As(err, new(*tls.CertificateVerificationError))
+}
 
 func isThrottle(code string) bool {
 	_, ok := retry.DefaultThrottleErrorCodes[code]
 	return ok
 }
 
-// cause returns the innermost error's text: the SDK's wrappers repeat themselves.
-func cause(err error) string {
+// rootCause returns the innermost error's text: the SDK's wrappers repeat themselves.
+func rootCause(err error) string {
 	for {
 		inner := errors.Unwrap(err)
 		if inner == nil {

@@ -35,7 +35,7 @@ func TestExplain(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			err := explain(describeInstances, tt.err, tt.last)
+			err := classifyError(describeInstances, tt.err, tt.last)
 			if !errors.Is(err, tt.kind) || !strings.Contains(err.Error(), tt.want) || !strings.HasPrefix(err.Error(), "ec2:DescribeInstances: ") || strings.Contains(err.Error(), "\n") {
 				t.Errorf("error %q, want one line of kind %q with %q", err, tt.kind, tt.want)
 			}

@@ -53,8 +53,8 @@ type machine struct {
 	asg     string // Auto Scaling group, also of a warm pool
 }
 
-// machines returns the groups with their instances, sorted by name. It fails if both lists cannot be read or are empty.
-func (l *lookup) machines(ctx context.Context) ([]*group, error) {
+// listGroupsWithInstances returns the groups with their instances, sorted by name. It fails if both lists cannot be read or are empty.
+func (l *lookup) listGroupsWithInstances(ctx context.Context) ([]*group, error) {
 	// In this order, an instance that no group lists is newer than the list of groups. In the other order it could have
 	// terminated since, and would count as running.
 	groups, groupErr := l.scalingGroups(ctx)
@@ -63,13 +63,13 @@ func (l *lookup) machines(ctx context.Context) ([]*group, error) {
 	case groupErr != nil && ecErr != nil:
 		return nil, groupErr
 	case groupErr != nil:
-		l.gap(cloud.GapScalingGroups, "", groupErr)
+		l.addGap(cloud.GapScalingGroups, "", groupErr)
 	case ecErr != nil:
-		l.gap(cloud.GapInstances, "", ecErr)
+		l.addGap(cloud.GapInstances, "", ecErr)
 	case len(groups) == 0 && len(machines) == 0:
 		return nil, fmt.Errorf("no Auto Scaling group and no instance is tagged %s=%s; is the region right? %w", tagCluster, l.cluster, cloud.ErrNotFound)
 	}
-	return l.join(groups, machines), nil
+	return l.assignToGroups(groups, machines), nil
 }
 
 func (l *lookup) scalingGroups(ctx context.Context) ([]*group, error) {
@@ -90,23 +90,23 @@ func (l *lookup) scalingGroups(ctx context.Context) ([]*group, error) {
 			}
 		}
 		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
-			forEach(warm, func(g *group) { l.warmPool(ctx, g) })
+			forEach(warm, func(g *group) { l.addWarmPoolInstances(ctx, g) })
 			return groups, nil
 		}
 	}
 }
 
-// warmPool adds the instances that wait in a group's warm pool, which the group itself does not list.
-func (l *lookup) warmPool(ctx context.Context, g *group) {
+// addWarmPoolInstances adds the instances that wait in a group's warm pool, which the group itself does not list.
+func (l *lookup) addWarmPoolInstances(ctx context.Context, g *group) {
 	in := &autoscaling.DescribeWarmPoolInput{AutoScalingGroupName: &g.ID}
 	for {
 		out, err := call(ctx, &l.recorder, describeWarmPool, g.ID, l.autoscaling.DescribeWarmPool, in)
 		if err != nil {
-			l.gap(cloud.GapWarmPool, g.Name, err)
+			l.addGap(cloud.GapWarmPool, g.Name, err)
 			return
 		}
 		for _, i := range out.Instances {
-			g.machines = append(g.machines, memberMachine(i))
+			g.machines = append(g.machines, machineFromASGInstance(i))
 		}
 		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
 			return
@@ -146,13 +146,13 @@ func (l *lookup) groupOf(g asgtypes.AutoScalingGroup) *group {
 	}
 	out.from, out.version = refOf(spec)
 	for _, i := range g.Instances {
-		out.machines = append(out.machines, memberMachine(i))
+		out.machines = append(out.machines, machineFromASGInstance(i))
 	}
 	return out
 }
 
-// memberMachine returns an instance as Auto Scaling lists it.
-func memberMachine(i asgtypes.Instance) machine {
+// machineFromASGInstance returns an instance as Auto Scaling lists it.
+func machineFromASGInstance(i asgtypes.Instance) machine {
 	from, version := refOf(i.LaunchTemplate)
 	return machine{from: from, Instance: cloud.Instance{
 		ID:       aws.ToString(i.InstanceId),
@@ -215,7 +215,7 @@ func machineOf(i ec2types.Instance) machine {
 			ID:          aws.ToString(i.InstanceId),
 			Name:        aws.ToString(i.InstanceId),
 			Addr:        privateAddr(i),
-			FloatingIPs: heldAddrs(i, roleOf(tags)),
+			FloatingIPs: floatingIPs(i, roleOf(tags)),
 			Version:     tags[tagTemplateVersion],
 			Manager:     managerOf(tags),
 			Image:       aws.ToString(i.ImageId),
@@ -247,9 +247,9 @@ func machineOf(i ec2types.Instance) machine {
 // profileName is the last part of an instance profile's ARN, or the name itself.
 func profileName(arn string) string { return arn[strings.LastIndex(arn, "/")+1:] }
 
-// join assigns instances to their groups, and sorts both. An instance that its group does not list is detached; one whose
+// assignToGroups assigns instances to their groups, and sorts both. An instance that its group does not list is detached; one whose
 // group does not exist, as Karpenter's, gets a group of its own.
-func (l *lookup) join(groups []*group, machines []machine) []*group {
+func (l *lookup) assignToGroups(groups []*group, machines []machine) []*group {
 	byName := map[string]*group{}
 	listed := map[string]*machine{}
 	detached := map[*group][]machine{} // separate, since listed points into the slices
@@ -293,9 +293,9 @@ func (l *lookup) join(groups []*group, machines []machine) []*group {
 	return groups
 }
 
-// resolve adds what depends on launch templates: the next instance's boot configuration, and the generation of each
+// resolveGroup adds what depends on launch templates: the next instance's boot configuration, and the generation of each
 // instance.
-func (l *lookup) resolve(g *group, templates *templateSet) {
+func (l *lookup) resolveGroup(g *group, templates *templateSet) {
 	next, err := templates.find(g.from, g.version)
 	switch {
 	case g.from.empty() && g.ID != "":
@@ -304,25 +304,25 @@ func (l *lookup) resolve(g *group, templates *templateSet) {
 		err = errors.New("no Auto Scaling group of this name; cannot tell what launches its instances")
 	}
 	if err != nil {
-		l.gap(cloud.GapBoot, g.Name, err)
+		l.addGap(cloud.GapBoot, g.Name, err)
 	} else {
 		l.resolveTemplate(g, next, templates)
 	}
 	for n := range g.machines {
 		m := &g.machines[n]
-		born, err := templates.find(m.from, m.Version)
-		m.Generation = generation(next, born)
+		launchedWith, err := templates.find(m.from, m.Version)
+		m.Generation = generationOf(next, launchedWith)
 		if err == nil {
-			m.Version = born.numberText()
-			m.profile = cmp.Or(m.profile, born.profile)
+			m.Version = launchedWith.numberText()
+			m.profile = cmp.Or(m.profile, launchedWith.profile)
 		}
 		if m.Generation == cloud.GenerationOld {
-			m.Boot = born.boot
+			m.Boot = launchedWith.boot
 		}
 		g.Instances = append(g.Instances, m.Instance)
 	}
 	if g.Role == "" {
-		l.gap("role", g.Name, errors.New("neither a k8s.io/role/... tag nor the user data names the role"))
+		l.addGap("role", g.Name, errors.New("neither a k8s.io/role/... tag nor the user data names the role"))
 	}
 }
 
@@ -332,7 +332,7 @@ func (l *lookup) resolveTemplate(g *group, next *version, templates *templateSet
 		Version: next.numberText(),
 		Hash:    next.hash,
 		Boot:    next.boot,
-		Older:   next.template.older(next.number),
+		Older:   next.template.countOlder(next.number),
 
 		MachineType: next.machineType,
 		Image:       next.image,
@@ -343,25 +343,25 @@ func (l *lookup) resolveTemplate(g *group, next *version, templates *templateSet
 	}
 	// A bastion boots without kOps.
 	if next.boot == nil && g.Role != cluster.RoleBastion {
-		l.gap(cloud.GapBoot, g.Name, fmt.Errorf("launch template %s version %d: %w", next.template.name, next.number, next.fault))
+		l.addGap(cloud.GapBoot, g.Name, fmt.Errorf("launch template %s version %d: %w", next.template.name, next.number, next.bootErr))
 	}
 	if b := next.boot; b != nil && b.Cluster != l.cluster {
-		l.gap(cloud.GapForeignBoot, g.Name, fmt.Errorf("launch template %s boots into cluster %q", next.template.name, b.Cluster))
+		l.addGap(cloud.GapForeignBoot, g.Name, fmt.Errorf("launch template %s boots into cluster %q", next.template.name, b.Cluster))
 		g.Template.Boot = nil
 	}
 }
 
-// generation compares the template version of an instance with that of the next one, by content and not by number: kOps
+// generationOf compares the template version of an instance with that of the next one, by content and not by number: kOps
 // creates a new version even to restore an earlier content.
-func generation(next, born *version) cloud.Generation {
+func generationOf(next, launchedWith *version) cloud.Generation {
 	switch {
-	case next == nil || born == nil:
+	case next == nil || launchedWith == nil:
 		return cloud.GenerationUnknown
-	case next == born:
+	case next == launchedWith:
 		return cloud.GenerationNew
-	case next.content == "" || born.content == "":
+	case next.content == "" || launchedWith.content == "":
 		return cloud.GenerationUnknown
-	case next.content == born.content:
+	case next.content == launchedWith.content:
 		return cloud.GenerationNew
 	}
 	return cloud.GenerationOld

@@ -57,7 +57,7 @@ func (l *lookup) readKarpenterBoots(ctx context.Context, groups []*group) {
 			m.Boot, err = l.instanceBoot(ctx, m.ID)
 		}
 		if err != nil && !errors.Is(err, cloud.ErrNotFound) { // it has just been launched or terminated
-			l.gap(cloud.GapUserData, m.group, err)
+			l.addGap(cloud.GapUserData, m.group, err)
 		}
 	})
 

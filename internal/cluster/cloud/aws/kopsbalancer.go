@@ -30,8 +30,8 @@ type taggedBalancer struct {
 	tags map[string]string
 }
 
-// ofAPI returns the index of the API's load balancer among some, or -1.
-func ofAPI(all []taggedBalancer, cluster string) int {
+// apiBalancerIndex returns the index of the API's load balancer among some, or -1.
+func apiBalancerIndex(all []taggedBalancer, cluster string) int {
 	at, latest := -1, 0
 	for i, lb := range all {
 		if lb.tags[tagCluster] != cluster || lb.tags[tagName] != balancerName(cluster) {

@@ -26,9 +26,9 @@ type membership struct {
 	state asgtypes.LifecycleState
 }
 
-// memberOf returns an instance's Auto Scaling group, or nothing.
-func (o *Operator) memberOf(ctx context.Context, id string) (membership, error) {
-	out, err := change(ctx, describeMembers, id, o.autoscaling.DescribeAutoScalingInstances, &autoscaling.DescribeAutoScalingInstancesInput{InstanceIds: []string{id}})
+// groupMembership returns an instance's Auto Scaling group, or nothing.
+func (o *Operator) groupMembership(ctx context.Context, id string) (membership, error) {
+	out, err := callUnrecorded(ctx, describeMembers, id, o.autoscaling.DescribeAutoScalingInstances, &autoscaling.DescribeAutoScalingInstancesInput{InstanceIds: []string{id}})
 	if err != nil {
 		return membership{}, err
 	}
@@ -56,7 +56,7 @@ func (o *Operator) Detach(ctx context.Context, id string) error {
 	// Only an instance in service can be detached (Auto Scaling User Guide, "Detach or attach instances from your Auto
 	// Scaling group"), so wait for one that is starting.
 	err = o.await(ctx, "instance "+id+" is in service", func(ctx context.Context) (bool, error) {
-		in, err = o.memberOf(ctx, id)
+		in, err = o.groupMembership(ctx, id)
 		return !strings.HasPrefix(string(in.state), "Pending") && in.state != asgtypes.LifecycleStateEnteringStandby, err
 	})
 	switch {
@@ -72,12 +72,12 @@ func (o *Operator) Detach(ctx context.Context, id string) error {
 
 // tagAndDetach detaches an instance that is in service. With decrement its group launches no replacement.
 func (o *Operator) tagAndDetach(ctx context.Context, group, id string, decrement bool) error {
-	if _, err := change(ctx, markInstance, id, o.ec2.CreateTags, &ec2.CreateTagsInput{
+	if _, err := callUnrecorded(ctx, markInstance, id, o.ec2.CreateTags, &ec2.CreateTagsInput{
 		Resources: []string{id}, Tags: []ec2types.Tag{{Key: aws.String(tagDetached), Value: &group}},
 	}); err != nil {
 		return err
 	}
-	_, err := change(ctx, detachInstances, id, o.autoscaling.DetachInstances,
+	_, err := callUnrecorded(ctx, detachInstances, id, o.autoscaling.DetachInstances,
 		&autoscaling.DetachInstancesInput{AutoScalingGroupName: &group, InstanceIds: []string{id}, ShouldDecrementDesiredCapacity: &decrement})
 	return err
 }
@@ -90,7 +90,7 @@ func (o *Operator) Terminate(ctx context.Context, id string) error {
 	defer cancel()
 	i, err := o.instance(ctx, id)
 	if err == nil && i != nil {
-		_, err = change(ctx, terminate, id, o.ec2.TerminateInstances, &ec2.TerminateInstancesInput{InstanceIds: []string{id}})
+		_, err = callUnrecorded(ctx, terminate, id, o.ec2.TerminateInstances, &ec2.TerminateInstancesInput{InstanceIds: []string{id}})
 	}
 	if errors.Is(err, cloud.ErrNotFound) {
 		return nil

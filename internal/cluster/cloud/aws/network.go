@@ -19,26 +19,26 @@ import (
 // party is one side of a rule: the workers, the control plane or the load balancer. Its members are instances or load
 // balancers.
 type party struct {
-	name    string
-	members [][]string // security groups of each member, once for all that have the same
-	addrs   []netip.Addr
-	// sendsFreely is true if every member's security groups allow all egress.
-	sendsFreely bool
+	name              string
+	securityGroupSets [][]string // security groups of each member, once for all that have the same
+	addrs             []netip.Addr
+	// allowsEgress is true if every member's security groups allow all egress.
+	allowsEgress bool
 	// lacksGroup is true if some member has no security group, as a network load balancer may, and so accepts all ingress.
 	lacksGroup bool
 }
 
 // addSecurityGroups records the security groups of one member, if they are known.
-func (p *party) join(sgs []string) {
-	if len(sgs) > 0 && !slices.ContainsFunc(p.members, func(have []string) bool { return slices.Equal(have, sgs) }) {
-		p.members = append(p.members, sgs)
+func (p *party) addSecurityGroups(sgs []string) {
+	if len(sgs) > 0 && !slices.ContainsFunc(p.securityGroupSets, func(have []string) bool { return slices.Equal(have, sgs) }) {
+		p.securityGroupSets = append(p.securityGroupSets, sgs)
 	}
 }
 
-// carry reports whether all members have a security group, and whether some do.
-func (p *party) carry(sg string) (all, some bool) {
-	all = len(p.members) > 0
-	for _, sgs := range p.members {
+// hasSecurityGroup reports whether all members have a security group, and whether some do.
+func (p *party) hasSecurityGroup(sg string) (all, some bool) {
+	all = len(p.securityGroupSets) > 0
+	for _, sgs := range p.securityGroupSets {
 		if slices.Contains(sgs, sg) {
 			some = true
 		} else {
@@ -54,17 +54,17 @@ func (l *lookup) network(ctx context.Context, groups []*group, balancers []cloud
 	parties := parties(groups, balancers)
 	var ids []string
 	for _, p := range parties {
-		for _, sgs := range p.members {
+		for _, sgs := range p.securityGroupSets {
 			ids = append(ids, sgs...)
 		}
 	}
 	if ids = unique(ids); len(ids) == 0 {
-		l.gap(cloud.GapNetwork, "", errors.New("no security group of an instance or load balancer could be read"))
+		l.addGap(cloud.GapNetwork, "", errors.New("no security group of an instance or load balancer could be read"))
 		return cloud.Network{Partial: true}
 	}
 	sgs, err := l.securityGroups(ctx, ids)
 	if err != nil {
-		l.gap(cloud.GapNetwork, "", err)
+		l.addGap(cloud.GapNetwork, "", err)
 		return cloud.Network{Partial: true}
 	}
 	return networkRules(parties, sgs)
@@ -85,9 +85,9 @@ func parties(groups []*group, balancers []cloud.LoadBalancer) []*party {
 		default:
 			continue
 		}
-		p.join(g.sgs) // the next instance counts as a member too
+		p.addSecurityGroups(g.sgs) // the next instance counts as a member too
 		for _, m := range g.machines {
-			p.join(m.sgs)
+			p.addSecurityGroups(m.sgs)
 			if m.Addr.IsValid() {
 				p.addrs = append(p.addrs, m.Addr)
 			}
@@ -98,7 +98,7 @@ func parties(groups []*group, balancers []cloud.LoadBalancer) []*party {
 			continue // no node goes through it
 		}
 		balancer.lacksGroup = balancer.lacksGroup || len(lb.SecurityGroups) == 0
-		balancer.join(lb.SecurityGroups)
+		balancer.addSecurityGroups(lb.SecurityGroups)
 		for _, a := range lb.Addresses {
 			if a.IsPrivate() {
 				balancer.addrs = append(balancer.addrs, a)
@@ -131,30 +131,30 @@ func (l *lookup) securityGroups(ctx context.Context, ids []string) (map[string]t
 // networkRules turns security groups into rules that hold for all members of a party. A security group that only some have
 // makes the network partial.
 func networkRules(parties []*party, sgs map[string]types.SecurityGroup) cloud.Network {
-	b := rules{parties: parties, network: cloud.Network{Rules: []cloud.Rule{}}}
+	b := networkBuilder{parties: parties, network: cloud.Network{Rules: []cloud.Rule{}}}
 	for _, p := range parties {
-		p.sendsFreely = allSendFreely(p, sgs)
+		p.allowsEgress = allAllowEgress(p, sgs)
 	}
 	for _, to := range parties {
 		if to.lacksGroup {
-			b.partial(true)
-			if len(to.members) == 0 {
+			b.markPartialIf(true)
+			if len(to.securityGroupSets) == 0 {
 				b.network.Rules = append(b.network.Rules, cloud.Rule{From: cloud.PartyAnyone, To: to.name, Protocol: "all", High: 65535, Name: "no security group"})
 			}
 		}
 		// Nothing is known of a party without members.
-		b.partial(len(to.members) == 0 && to.name != cloud.PartyLoadBalancer)
+		b.markPartialIf(len(to.securityGroupSets) == 0 && to.name != cloud.PartyLoadBalancer)
 		for id, sg := range sgs {
-			switch all, some := to.carry(id); {
+			switch all, some := to.hasSecurityGroup(id); {
 			case all:
 				for _, permission := range sg.IpPermissions {
-					b.add(to, aws.ToString(sg.GroupName), permission)
+					b.addPermission(to, aws.ToString(sg.GroupName), permission)
 				}
 			case some:
-				b.partial(true)
+				b.markPartialIf(true)
 			}
 		}
-		b.addJoint(to, sgs)
+		b.addJointRules(to, sgs)
 	}
 	slices.SortStableFunc(b.network.Rules, func(a, b cloud.Rule) int { return strings.Compare(sortKey(a), sortKey(b)) })
 	return b.network
@@ -164,9 +164,9 @@ func sortKey(r cloud.Rule) string {
 	return fmt.Sprintf("%s|%s|%s|%05d|%05d|%s|%v", r.To, r.From, r.Protocol, r.Low, r.High, r.Name, r.Sources)
 }
 
-// allSendFreely reports whether every member of a party has a security group that allows all egress, as kOps's do.
-func allSendFreely(p *party, sgs map[string]types.SecurityGroup) bool {
-	return !slices.ContainsFunc(p.members, func(member []string) bool {
+// allAllowEgress reports whether every member of a party has a security group that allows all egress, as kOps's do.
+func allAllowEgress(p *party, sgs map[string]types.SecurityGroup) bool {
+	return !slices.ContainsFunc(p.securityGroupSets, func(member []string) bool {
 		return !slices.ContainsFunc(member, func(id string) bool { return allowsAllEgress(sgs[id]) })
 	})
 }
@@ -177,61 +177,61 @@ func allowsAllEgress(g types.SecurityGroup) bool {
 	})
 }
 
-// rules builds a network.
-type rules struct {
+// networkBuilder builds a network.
+type networkBuilder struct {
 	parties []*party
 	network cloud.Network
 }
 
-func (b *rules) partial(yes bool) { b.network.Partial = b.network.Partial || yes }
+func (b *networkBuilder) markPartialIf(yes bool) { b.network.Partial = b.network.Partial || yes }
 
-// add adds the rules of one permission of a security group that every member of a party has.
-func (b *rules) add(to *party, name string, p types.IpPermission) {
+// addPermission adds the rules of one permission of a security group that every member of a party has.
+func (b *networkBuilder) addPermission(to *party, name string, p types.IpPermission) {
 	rule := cloud.Rule{To: to.name, Name: name}
 	rule.Protocol, rule.Low, rule.High = portsOf(p)
 	for _, pair := range p.UserIdGroupPairs {
 		for _, from := range b.parties {
-			switch all, some := from.carry(aws.ToString(pair.GroupId)); {
+			switch all, some := from.hasSecurityGroup(aws.ToString(pair.GroupId)); {
 			case all:
-				b.allow(rule, from)
+				b.allowFrom(rule, from)
 			case some:
-				b.partial(true)
+				b.markPartialIf(true)
 			}
 		}
 	}
 	for _, text := range rangesOf(p) {
 		prefix, err := netip.ParsePrefix(text)
 		if err != nil {
-			b.partial(true)
+			b.markPartialIf(true)
 			continue
 		}
 		rule.Sources = []netip.Prefix{prefix}
 		if prefix.Bits() == 0 {
-			world := rule
-			world.From = cloud.PartyAnyone
-			b.network.Rules = append(b.network.Rules, world)
+			anyone := rule
+			anyone.From = cloud.PartyAnyone
+			b.network.Rules = append(b.network.Rules, anyone)
 			continue
 		}
 		b.network.Rules = append(b.network.Rules, rule)
 		for _, from := range b.parties {
 			// A range admits a party if it contains every address of the party.
 			if len(from.addrs) > 0 && !slices.ContainsFunc(from.addrs, func(a netip.Addr) bool { return !prefix.Contains(a) }) {
-				b.allow(rule, from)
+				b.allowFrom(rule, from)
 			}
 		}
 	}
 	// Prefix lists are not resolved.
-	b.partial(len(p.PrefixListIds) > 0)
+	b.markPartialIf(len(p.PrefixListIds) > 0)
 }
 
-// addJoint adds the rules that hold for all members by different security groups. An instance group with a
+// addJointRules adds the rules that hold for all members by different security groups. An instance group with a
 // securityGroupOverride has none in common with the others, and kOps gives each pair the same rules (v1.36.2,
 // pkg/model/awsmodel/firewall.go).
-func (b *rules) addJoint(to *party, sgs map[string]types.SecurityGroup) {
-	if len(to.members) == 0 {
+func (b *networkBuilder) addJointRules(to *party, sgs map[string]types.SecurityGroup) {
+	if len(to.securityGroupSets) == 0 {
 		return
 	}
-	for _, id := range to.members[0] {
+	for _, id := range to.securityGroupSets[0] {
 		for _, p := range sgs[id].IpPermissions {
 			for _, from := range b.parties {
 				rule := cloud.Rule{From: from.name, To: to.name, Name: aws.ToString(sgs[id].GroupName)}
@@ -239,8 +239,8 @@ func (b *rules) addJoint(to *party, sgs map[string]types.SecurityGroup) {
 				known := slices.ContainsFunc(b.network.Rules, func(r cloud.Rule) bool {
 					return r.From == rule.From && r.To == rule.To && r.Protocol == rule.Protocol && r.Low == rule.Low && r.High == rule.High
 				})
-				if !known && to.admits(from, rule, sgs) {
-					b.allow(rule, from)
+				if !known && to.allowsIngressFrom(from, rule, sgs) {
+					b.allowFrom(rule, from)
 				}
 			}
 		}
@@ -249,8 +249,8 @@ func (b *rules) addJoint(to *party, sgs map[string]types.SecurityGroup) {
 
 // allowsIngressFrom reports whether every member of p accepts the rule's ports from a security group of every member of
 // from.
-func (p *party) admits(from *party, rule cloud.Rule, sgs map[string]types.SecurityGroup) bool {
-	for _, member := range p.members {
+func (p *party) allowsIngressFrom(from *party, rule cloud.Rule, sgs map[string]types.SecurityGroup) bool {
+	for _, member := range p.securityGroupSets {
 		sources := map[string]bool{}
 		for _, id := range member {
 			for _, permission := range sgs[id].IpPermissions {
@@ -262,19 +262,19 @@ func (p *party) admits(from *party, rule cloud.Rule, sgs map[string]types.Securi
 				}
 			}
 		}
-		for _, sender := range from.members {
+		for _, sender := range from.securityGroupSets {
 			if !slices.ContainsFunc(sender, func(id string) bool { return sources[id] }) {
 				return false
 			}
 		}
 	}
-	return len(from.members) > 0
+	return len(from.securityGroupSets) > 0
 }
 
-// allow adds a rule from a party, unless that party's own security groups may restrict egress.
-func (b *rules) allow(rule cloud.Rule, from *party) {
-	if !from.sendsFreely {
-		b.partial(true)
+// allowFrom adds a rule from a party, unless that party's own security groups may restrict egress.
+func (b *networkBuilder) allowFrom(rule cloud.Rule, from *party) {
+	if !from.allowsEgress {
+		b.markPartialIf(true)
 		return
 	}
 	rule.From = from.name

@@ -25,16 +25,16 @@ type lookup struct {
 	gaps   []cloud.Gap
 }
 
-// gap records what could not be observed.
-func (l *lookup) gap(what, subject string, why error) {
+// addGap records what could not be observed.
+func (l *lookup) addGap(what, subject string, why error) {
 	l.gapsMu.Lock()
 	defer l.gapsMu.Unlock()
 	absent := errors.Is(why, cloud.ErrNotFound) || errors.Is(why, bootconfig.ErrEmpty)
 	l.gaps = append(l.gaps, cloud.Gap{What: what, Subject: subject, Why: why.Error(), Absent: absent})
 }
 
-// sorted returns the gaps, sorted and without duplicates.
-func (l *lookup) sorted() []cloud.Gap {
+// sortedGaps returns the gaps, sorted and without duplicates.
+func (l *lookup) sortedGaps() []cloud.Gap {
 	slices.SortFunc(l.gaps, func(a, b cloud.Gap) int {
 		return cmp.Or(strings.Compare(a.What, b.What), strings.Compare(a.Subject, b.Subject), strings.Compare(a.Why, b.Why))
 	})
@@ -50,20 +50,20 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		return nil, fmt.Errorf("observe %s: %w", p.cluster, err)
 	}
 	l := &lookup{Provider: p}
-	groups, err := l.machines(ctx)
+	groups, err := l.listGroupsWithInstances(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("observe %s in %s: %w", p.cluster, p.region, err)
 	}
 	l.readKarpenterBoots(ctx, groups)
-	templates := l.templates(ctx, groups)
+	templates := l.readTemplates(ctx, groups)
 	for _, g := range groups {
-		l.resolve(g, templates)
+		l.resolveGroup(g, templates)
 	}
 
 	o := &cloud.Observation{Cluster: p.cluster, Cloud: cluster.AWS}
 	var roles map[string]string // instance profiles and the role of each
 	inParallel(
-		func() { o.LoadBalancers = l.balancers(ctx, groups) },
+		func() { o.LoadBalancers = l.findLoadBalancers(ctx, groups) },
 		func() { o.Roles, roles = l.roles(ctx, groups) },
 	)
 	o.Network = l.network(ctx, groups, o.LoadBalancers)
@@ -75,7 +75,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		g.Template.Permissions = cmp.Or(roles[g.profile], g.profile) // a gap about the profile has its name
 		o.Groups = append(o.Groups, g.Group)
 	}
-	o.Calls, o.Gaps = l.sortedCalls(), l.sorted()
+	o.Calls, o.Gaps = l.sortedCalls(), l.sortedGaps()
 	return o, nil
 }
 

@@ -92,8 +92,8 @@ const (
 	updateGroup         action = "autoscaling:UpdateAutoScalingGroup"
 )
 
-// changes are the actions of an operator in addition to a provider's, and what each is for.
-var changes = map[action]string{
+// changePermissions are the actions of an operator in addition to a provider's, and what each is for.
+var changePermissions = map[action]string{
 	attachInstances:     "reattach an instance whose replacement did not join",
 	attachTargets:       "attach the control plane to the target group for port 3988",
 	authorizeIngress:    "open port 3988 to the load balancer; keep other ports open when the gossip ports are closed",
@@ -127,7 +127,7 @@ var changes = map[action]string{
 
 // ChangePermissions returns the IAM actions, sorted, that executing a plan needs in addition to [Permissions].
 func ChangePermissions() []string {
-	return lists.Strings(slices.Sorted(maps.Keys(changes)))
+	return lists.Strings(slices.Sorted(maps.Keys(changePermissions)))
 }
 
 // errForeign returns the error for a resource without the cluster's tag.
@@ -136,7 +136,7 @@ func (o *Operator) errForeign(what string) error {
 }
 
 // callUnrecorded makes one call without recording it: the journal records what was done.
-func change[In, Out, Option any](
+func callUnrecorded[In, Out, Option any](
 	ctx context.Context, a action, resource string,
 	do func(context.Context, *In, ...func(*Option)) (*Out, error), in *In,
 ) (*Out, error) {
@@ -160,7 +160,7 @@ func (o *Operator) await(ctx context.Context, what string, done func(context.Con
 
 // instance returns one of the cluster's instances; nil if it is terminated or about to be.
 func (o *Operator) instance(ctx context.Context, id string) (*ec2types.Instance, error) {
-	out, err := change(ctx, describeInstances, id, o.ec2.DescribeInstances, &ec2.DescribeInstancesInput{InstanceIds: []string{id}})
+	out, err := callUnrecorded(ctx, describeInstances, id, o.ec2.DescribeInstances, &ec2.DescribeInstancesInput{InstanceIds: []string{id}})
 	if errors.Is(err, cloud.ErrNotFound) {
 		return nil, nil
 	}
@@ -199,10 +199,10 @@ func (o *Operator) Console(ctx context.Context, id string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	in := &ec2.GetConsoleOutputInput{InstanceId: &id, Latest: aws.Bool(true)}
-	out, err := change(ctx, getConsole, id, o.ec2.GetConsoleOutput, in)
+	out, err := callUnrecorded(ctx, getConsole, id, o.ec2.GetConsoleOutput, in)
 	if err != nil && errors.Is(err, cloud.ErrUsage) { // older machine types only have the output of the boot
 		in.Latest = nil
-		out, err = change(ctx, getConsole, id, o.ec2.GetConsoleOutput, in)
+		out, err = callUnrecorded(ctx, getConsole, id, o.ec2.GetConsoleOutput, in)
 	}
 	if err != nil {
 		return "", fmt.Errorf("read console of instance %s: %w", id, err)

@@ -50,7 +50,7 @@ func TestTheOperatorsPermissionsAreItsCalls(t *testing.T) {
 	if diff := cmp.Diff([]string(nil), missing); diff != "" {
 		t.Errorf("listed and never called (-want +got):\n%s", diff)
 	}
-	for a := range changes {
+	for a := range changePermissions {
 		if _, both := permissions[a]; both {
 			t.Errorf("%s is what a provider calls, too", a)
 		}

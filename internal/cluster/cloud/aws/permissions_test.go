@@ -32,8 +32,8 @@ func TestThePermissionsAreTheCalls(t *testing.T) {
 	called["ec2:DescribeImages"] = true  // by Images, which is not part of an observation
 	called["ec2:DescribeSubnets"] = true // by Subnets, likewise
 	for _, api := range []http.Handler{
-		worldAPI{cloudtest.Small()},
-		worldAPI{unbalanced},
+		fakeQueryAPI{cloudtest.Small()},
+		fakeQueryAPI{unbalanced},
 		karpenterAPI(),
 		&fakeAWS{answers: map[string][]answer{
 			"DescribeAutoScalingGroups": {{http.StatusOK, classicGroup}},
@@ -76,13 +76,13 @@ func (m *manyTemplates) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		for n := range m.groups {
 			// Of the first group an instance of version 3 lives, of the second one of
 			// a version that was deleted; the others are at the newest.
-			born := map[int]int{0: 3, 1: 1}[n]
-			if born == 0 {
-				born = 5
+			launchedWith := map[int]int{0: 3, 1: 1}[n]
+			if launchedWith == 0 {
+				launchedWith = 5
 			}
 			fmt.Fprintf(&b, `<member><AutoScalingGroupName>nodes-%d</AutoScalingGroupName><LaunchTemplate><LaunchTemplateId>lt-%d</LaunchTemplateId><Version>$Latest</Version></LaunchTemplate>
 <Instances><member><InstanceId>i-%d</InstanceId><LifecycleState>InService</LifecycleState><LaunchTemplate><LaunchTemplateId>lt-%d</LaunchTemplateId><Version>%d</Version></LaunchTemplate></member></Instances>
-<Tags><member><Key>kops.k8s.io/instancegroup</Key><Value>nodes-%d</Value></member><member><Key>k8s.io/role/node</Key><Value>1</Value></member></Tags></member>`, n, n, n, n, born, n)
+<Tags><member><Key>kops.k8s.io/instancegroup</Key><Value>nodes-%d</Value></member><member><Key>k8s.io/role/node</Key><Value>1</Value></member></Tags></member>`, n, n, n, n, launchedWith, n)
 		}
 		fmt.Fprintf(w, "<R><DescribeAutoScalingGroupsResult><AutoScalingGroups>%s</AutoScalingGroups></DescribeAutoScalingGroupsResult></R>", b.String())
 		return

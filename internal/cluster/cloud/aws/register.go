@@ -27,7 +27,7 @@ func (o *Operator) Deregister(ctx context.Context, id string) error {
 		}
 	}
 	for _, name := range classics {
-		_, err := change(ctx, deregisterInstances, name, o.elb.DeregisterInstancesFromLoadBalancer,
+		_, err := callUnrecorded(ctx, deregisterInstances, name, o.elb.DeregisterInstancesFromLoadBalancer,
 			&elb.DeregisterInstancesFromLoadBalancerInput{LoadBalancerName: &name, Instances: []elbtypes.Instance{{InstanceId: &id}}})
 		if err != nil && !errors.Is(err, cloud.ErrNotFound) {
 			return fmt.Errorf("deregister instance %s: %w", id, err)
@@ -43,7 +43,7 @@ func (o *Operator) Deregister(ctx context.Context, id string) error {
 	}
 	for _, name := range classics {
 		if err := o.await(ctx, "the classic load balancer stops sending to "+id, func(ctx context.Context) (bool, error) {
-			in, err := o.inClassic(ctx, name, id)
+			in, err := o.isRegisteredWithClassic(ctx, name, id)
 			return !in, err
 		}); err != nil {
 			return err
@@ -61,12 +61,12 @@ func (o *Operator) Register(ctx context.Context, id string) error {
 		return fmt.Errorf("register instance %s: %w", id, err)
 	}
 	for _, arn := range targets {
-		if _, err := change(ctx, registerTargets, arn, o.elbv2.RegisterTargets, &elbv2.RegisterTargetsInput{TargetGroupArn: &arn, Targets: []types.TargetDescription{{Id: &id}}}); err != nil {
+		if _, err := callUnrecorded(ctx, registerTargets, arn, o.elbv2.RegisterTargets, &elbv2.RegisterTargetsInput{TargetGroupArn: &arn, Targets: []types.TargetDescription{{Id: &id}}}); err != nil {
 			return fmt.Errorf("register instance %s: %w", id, err)
 		}
 	}
 	for _, name := range classics {
-		if _, err := change(ctx, registerInstances, name, o.elb.RegisterInstancesWithLoadBalancer,
+		if _, err := callUnrecorded(ctx, registerInstances, name, o.elb.RegisterInstancesWithLoadBalancer,
 			&elb.RegisterInstancesWithLoadBalancerInput{LoadBalancerName: &name, Instances: []elbtypes.Instance{{InstanceId: &id}}}); err != nil {
 			return fmt.Errorf("register instance %s: %w", id, err)
 		}
@@ -81,7 +81,7 @@ func (o *Operator) registrations(ctx context.Context, id string) (targets, class
 	if err != nil || i == nil {
 		return nil, nil, err
 	}
-	in, err := o.memberOf(ctx, id)
+	in, err := o.groupMembership(ctx, id)
 	if in.group == "" {
 		in.group = tagsOf(i.Tags)[tagDetached]
 	}
@@ -94,7 +94,7 @@ func (o *Operator) registrations(ctx context.Context, id string) (targets, class
 
 // targetState returns the health of an instance in a target group; empty if it is not registered.
 func (o *Operator) targetState(ctx context.Context, arn, id string) (types.TargetHealthStateEnum, error) {
-	out, err := change(ctx, describeTargetHealth, arn, o.elbv2.DescribeTargetHealth, &elbv2.DescribeTargetHealthInput{TargetGroupArn: &arn})
+	out, err := callUnrecorded(ctx, describeTargetHealth, arn, o.elbv2.DescribeTargetHealth, &elbv2.DescribeTargetHealthInput{TargetGroupArn: &arn})
 	if err != nil {
 		return "", err
 	}
@@ -111,12 +111,12 @@ func (o *Operator) deregister(ctx context.Context, arn, id string) error {
 	if err != nil || state == "" || state == types.TargetHealthStateEnumDraining {
 		return err
 	}
-	_, err = change(ctx, deregisterTargets, arn, o.elbv2.DeregisterTargets, &elbv2.DeregisterTargetsInput{TargetGroupArn: &arn, Targets: []types.TargetDescription{{Id: &id}}})
+	_, err = callUnrecorded(ctx, deregisterTargets, arn, o.elbv2.DeregisterTargets, &elbv2.DeregisterTargetsInput{TargetGroupArn: &arn, Targets: []types.TargetDescription{{Id: &id}}})
 	return err
 }
 
-func (o *Operator) inClassic(ctx context.Context, name, id string) (bool, error) {
-	out, err := change(ctx, describeInstanceHealth, name, o.elb.DescribeInstanceHealth, &elb.DescribeInstanceHealthInput{LoadBalancerName: &name})
+func (o *Operator) isRegisteredWithClassic(ctx context.Context, name, id string) (bool, error) {
+	out, err := callUnrecorded(ctx, describeInstanceHealth, name, o.elb.DescribeInstanceHealth, &elb.DescribeInstanceHealthInput{LoadBalancerName: &name})
 	if err != nil {
 		return true, err
 	}

@@ -59,7 +59,7 @@ func (o *Operator) Reserve(ctx context.Context, group, instance string) (r cloud
 	if r.Addr = lastFree(network, used, ranges); !r.Addr.IsValid() {
 		return r, fmt.Errorf("subnet %s has no free address", r.Subnet)
 	}
-	_, err = change(ctx, createReservation, r.Subnet, o.ec2.CreateSubnetCidrReservation, &ec2.CreateSubnetCidrReservationInput{
+	_, err = callUnrecorded(ctx, createReservation, r.Subnet, o.ec2.CreateSubnetCidrReservation, &ec2.CreateSubnetCidrReservationInput{
 		SubnetId: &r.Subnet, Cidr: aws.String(r.Addr.String() + "/32"), ReservationType: ec2types.SubnetCidrReservationTypeExplicit, Description: &description,
 	})
 	return r, err
@@ -75,7 +75,7 @@ func (o *Operator) subnetOf(ctx context.Context, instance string) (r cloud.Reser
 		return r, network, fmt.Errorf("instance %s: %w", instance, cloud.ErrNotFound)
 	}
 	r.Subnet = aws.ToString(i.SubnetId)
-	out, err := change(ctx, describeSubnets, r.Subnet, o.ec2.DescribeSubnets, &ec2.DescribeSubnetsInput{SubnetIds: []string{r.Subnet}})
+	out, err := callUnrecorded(ctx, describeSubnets, r.Subnet, o.ec2.DescribeSubnets, &ec2.DescribeSubnetsInput{SubnetIds: []string{r.Subnet}})
 	if err != nil {
 		return r, network, err
 	}
@@ -91,7 +91,7 @@ func (o *Operator) subnetOf(ctx context.Context, instance string) (r cloud.Reser
 
 func (o *Operator) reservations(ctx context.Context, subnet string) (all []ec2types.SubnetCidrReservation, err error) {
 	for in := (ec2.GetSubnetCidrReservationsInput{SubnetId: &subnet}); ; {
-		out, err := change(ctx, getReservations, subnet, o.ec2.GetSubnetCidrReservations, &in)
+		out, err := callUnrecorded(ctx, getReservations, subnet, o.ec2.GetSubnetCidrReservations, &in)
 		if err != nil {
 			return nil, err
 		}
@@ -106,7 +106,7 @@ func (o *Operator) reservations(ctx context.Context, subnet string) (all []ec2ty
 func (o *Operator) usedAddresses(ctx context.Context, subnet string) (map[netip.Addr]bool, error) {
 	used := map[netip.Addr]bool{}
 	for in := (ec2.DescribeNetworkInterfacesInput{Filters: []ec2types.Filter{filter("subnet-id", subnet)}, MaxResults: aws.Int32(1000)}); ; {
-		out, err := change(ctx, describeInterfaces, subnet, o.ec2.DescribeNetworkInterfaces, &in)
+		out, err := callUnrecorded(ctx, describeInterfaces, subnet, o.ec2.DescribeNetworkInterfaces, &in)
 		if err != nil {
 			return nil, err
 		}
@@ -142,7 +142,7 @@ func lastFree(network netip.Prefix, used map[netip.Addr]bool, reserved []netip.P
 }
 
 // floatingIPs returns the secondary private addresses of a control-plane instance. On workers those belong to pods.
-func heldAddrs(i ec2types.Instance, role cluster.Role) (all []netip.Addr) {
+func floatingIPs(i ec2types.Instance, role cluster.Role) (all []netip.Addr) {
 	if role != cluster.RoleControlPlane {
 		return nil
 	}

@@ -42,7 +42,7 @@ func (l *lookup) roles(ctx context.Context, groups []*group) ([]cloud.Role, map[
 	forEach(slices.Sorted(maps.Keys(users)), func(name string) {
 		role, err := l.roleOf(ctx, name)
 		if err != nil {
-			l.gap(cloud.GapPermissions, name, err)
+			l.addGap(cloud.GapPermissions, name, err)
 			return
 		}
 		mu.Lock()
@@ -56,7 +56,7 @@ func (l *lookup) roles(ctx context.Context, groups []*group) ([]cloud.Role, map[
 		r.Roles = slices.Compact(slices.Sorted(slices.Values(append(r.Roles, slices.Collect(maps.Keys(users[name]))...))))
 	})
 	names := slices.Sorted(maps.Keys(byName))
-	forEach(names, func(name string) { l.permissions(ctx, byName[name]) })
+	forEach(names, func(name string) { l.addPolicies(ctx, byName[name]) })
 	var all []cloud.Role
 	for _, name := range names {
 		all = append(all, *byName[name])
@@ -76,20 +76,20 @@ func (l *lookup) roleOf(ctx context.Context, profile string) (string, error) {
 	return aws.ToString(out.InstanceProfile.Roles[0].RoleName), nil
 }
 
-// permissions adds a role's policies: the documents of inline ones, the names of attached ones.
-func (l *lookup) permissions(ctx context.Context, role *cloud.Role) {
+// addPolicies adds a role's policies: the documents of inline ones, the names of attached ones.
+func (l *lookup) addPolicies(ctx context.Context, role *cloud.Role) {
 	inParallel(
 		func() {
-			names, err := l.inlineNames(ctx, role.Name)
+			names, err := l.inlinePolicyNames(ctx, role.Name)
 			if err != nil {
-				l.gap(cloud.GapPermissions, role.Name, err)
+				l.addGap(cloud.GapPermissions, role.Name, err)
 				return
 			}
 			role.Policies = map[string]string{}
 			for _, name := range names {
-				text, err := l.inline(ctx, role.Name, name)
+				text, err := l.inlinePolicy(ctx, role.Name, name)
 				if err != nil {
-					l.gap(cloud.GapPermissions, role.Name, err)
+					l.addGap(cloud.GapPermissions, role.Name, err)
 					continue
 				}
 				role.Policies[name] = text
@@ -97,14 +97,14 @@ func (l *lookup) permissions(ctx context.Context, role *cloud.Role) {
 		},
 		func() {
 			var err error
-			if role.Managed, err = l.attached(ctx, role.Name); err != nil {
-				l.gap(cloud.GapPermissions, role.Name, err)
+			if role.Managed, err = l.attachedPolicyNames(ctx, role.Name); err != nil {
+				l.addGap(cloud.GapPermissions, role.Name, err)
 			}
 		},
 	)
 }
 
-func (l *lookup) inlineNames(ctx context.Context, role string) (names []string, err error) {
+func (l *lookup) inlinePolicyNames(ctx context.Context, role string) (names []string, err error) {
 	in := &iam.ListRolePoliciesInput{RoleName: aws.String(role)}
 	for {
 		out, err := call(ctx, &l.recorder, listRolePolicies, role, l.iam.ListRolePolicies, in)
@@ -119,8 +119,8 @@ func (l *lookup) inlineNames(ctx context.Context, role string) (names []string, 
 	}
 }
 
-// inline returns the document of a policy, which the API URL-encodes.
-func (l *lookup) inline(ctx context.Context, role, name string) (string, error) {
+// inlinePolicy returns the document of a policy, which the API URL-encodes.
+func (l *lookup) inlinePolicy(ctx context.Context, role, name string) (string, error) {
 	out, err := call(ctx, &l.recorder, getRolePolicy, role+" "+name, l.iam.GetRolePolicy, &iam.GetRolePolicyInput{RoleName: aws.String(role), PolicyName: aws.String(name)})
 	if err != nil {
 		return "", err
@@ -132,7 +132,7 @@ func (l *lookup) inline(ctx context.Context, role, name string) (string, error) 
 	return text, nil
 }
 
-func (l *lookup) attached(ctx context.Context, role string) (names []string, err error) {
+func (l *lookup) attachedPolicyNames(ctx context.Context, role string) (names []string, err error) {
 	in := &iam.ListAttachedRolePoliciesInput{RoleName: aws.String(role)}
 	for {
 		out, err := call(ctx, &l.recorder, listAttached, role, l.iam.ListAttachedRolePolicies, in)

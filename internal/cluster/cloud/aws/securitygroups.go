@@ -34,27 +34,27 @@ func (o *Operator) openSecurityGroups(ctx context.Context, lb types.LoadBalancer
 		}
 		return ids
 	}
-	guards := named("api-elb")
+	balancerGroups := named("api-elb")
 	if want.BalancerGroup != "" {
-		guards = []string{want.BalancerGroup}
+		balancerGroups = []string{want.BalancerGroup}
 	}
-	at := slices.IndexFunc(guards, func(id string) bool { return slices.Contains(lb.SecurityGroups, id) })
+	at := slices.IndexFunc(balancerGroups, func(id string) bool { return slices.Contains(lb.SecurityGroups, id) })
 	if at < 0 {
 		return fmt.Errorf("the load balancer has the security groups %v, but neither api-elb.%s nor the spec's securityGroupOverride; run kops update cluster to correct them: %w",
 			lb.SecurityGroups, o.cluster, cloud.ErrUsage)
 	}
 	for _, member := range unique(append(named("masters", "control-plane"), want.ControlPlaneGroups...)) {
 		for _, s := range services {
-			if err := o.authorize(ctx, member, ec2types.IpPermission{
+			if err := o.authorizeRule(ctx, member, ec2types.IpPermission{
 				IpProtocol: aws.String("tcp"), FromPort: &s.port, ToPort: &s.port,
-				UserIdGroupPairs: []ec2types.UserIdGroupPair{{GroupId: &guards[at]}},
+				UserIdGroupPairs: []ec2types.UserIdGroupPair{{GroupId: &balancerGroups[at]}},
 			}); err != nil {
 				return err
 			}
 		}
 	}
 	for _, workers := range unique(append(named("nodes"), want.WorkerGroups...)) {
-		if err := o.authorize(ctx, guards[at], ec2types.IpPermission{
+		if err := o.authorizeRule(ctx, balancerGroups[at], ec2types.IpPermission{
 			IpProtocol: aws.String("-1"), UserIdGroupPairs: []ec2types.UserIdGroupPair{{GroupId: &workers}},
 		}); err != nil {
 			return err

@@ -15,15 +15,15 @@ import (
 var _ cloud.SubnetLister = (*Provider)(nil)
 
 // Subnets implements [cloud.SubnetLister].
-func (p *Provider) Subnets(ctx context.Context, besideID string) ([]cloud.Subnet, error) {
+func (p *Provider) Subnets(ctx context.Context, subnetID string) ([]cloud.Subnet, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	found, err := p.findSubnets(ctx, "subnet-id", besideID)
+	found, err := p.findSubnets(ctx, "subnet-id", subnetID)
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("subnet %s: %w", besideID, cloud.ErrNotFound)
+		return nil, fmt.Errorf("subnet %s: %w", subnetID, cloud.ErrNotFound)
 	}
 	if found, err = p.findSubnets(ctx, "vpc-id", aws.ToString(found[0].VpcId)); err != nil {
 		return nil, err

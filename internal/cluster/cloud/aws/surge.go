@@ -31,7 +31,7 @@ type sizes struct{ min, desired, max int32 }
 
 // scalingGroup returns one of the cluster's Auto Scaling groups.
 func (o *Operator) scalingGroup(ctx context.Context, name string) (types.AutoScalingGroup, error) {
-	out, err := change(ctx, describeGroups, name, o.autoscaling.DescribeAutoScalingGroups, &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{name}})
+	out, err := callUnrecorded(ctx, describeGroups, name, o.autoscaling.DescribeAutoScalingGroups, &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{name}})
 	if err != nil {
 		return types.AutoScalingGroup{}, err
 	}
@@ -56,7 +56,7 @@ func (o *Operator) scalingGroup(ctx context.Context, name string) (types.AutoSca
 // still deregistering.
 func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) (err error) {
 	defer func() { err = wrap(err, "reattach %v to %s", old, group) }()
-	back, gone, err := o.attachable(ctx, group, old)
+	back, gone, err := o.attachableInstances(ctx, group, old)
 	if err != nil {
 		return err
 	}
@@ -76,27 +76,27 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 			return err
 		}
 	}
-	inside := members(g)
+	inGroup := activeInstanceIDs(g)
 	if len(back) > 0 {
 		// Replacements that the group has not started yet are not needed any more, and there has to be room for the old ones.
-		now, room := int32(len(inside)), int32(len(inside)+len(back))
+		now, room := int32(len(inGroup)), int32(len(inGroup)+len(back))
 		if err := o.resize(ctx, group, sizes{min(was.min, now), now, max(was.max, room)}); err != nil {
 			return err
 		}
 		for ids := range slices.Chunk(back, maxAttach) {
-			if _, err := change(ctx, attachInstances, group, o.autoscaling.AttachInstances, &autoscaling.AttachInstancesInput{AutoScalingGroupName: &group, InstanceIds: ids}); err != nil {
+			if _, err := callUnrecorded(ctx, attachInstances, group, o.autoscaling.AttachInstances, &autoscaling.AttachInstancesInput{AutoScalingGroupName: &group, InstanceIds: ids}); err != nil {
 				// For example, the instance's AMI may be gone, and AttachInstances requires it.
-				was.desired = max(was.desired, int32(len(inside)))
+				was.desired = max(was.desired, int32(len(inGroup)))
 				return errors.Join(gone, err, o.restoreSizes(ctx, group, was))
 			}
-			inside = append(inside, ids...)
+			inGroup = append(inGroup, ids...)
 		}
 	}
 	for _, id := range remove {
-		if len(inside) <= int(was.desired) {
+		if len(inGroup) <= int(was.desired) {
 			break
 		}
-		at := slices.Index(inside, id)
+		at := slices.Index(inGroup, id)
 		if at < 0 {
 			continue
 		}
@@ -104,17 +104,17 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 			gone = errors.Join(gone, err)
 			continue
 		}
-		_, err := change(ctx, terminateMember, id, o.autoscaling.TerminateInstanceInAutoScalingGroup,
+		_, err := callUnrecorded(ctx, terminateMember, id, o.autoscaling.TerminateInstanceInAutoScalingGroup,
 			&autoscaling.TerminateInstanceInAutoScalingGroupInput{InstanceId: &id, ShouldDecrementDesiredCapacity: aws.Bool(true)})
 		if err != nil && !errors.Is(err, cloud.ErrNotFound) {
 			return err
 		}
-		inside = slices.Delete(inside, at, at+1)
+		inGroup = slices.Delete(inGroup, at, at+1)
 	}
 	if begun {
 		back = old // the interrupted call may have attached any of them
 	}
-	return errors.Join(gone, o.shrinkTo(ctx, group, was, inside, back))
+	return errors.Join(gone, o.shrinkTo(ctx, group, was, inGroup, back))
 }
 
 // RestoreSize gives a group its former sizes if [Operator.UndoSurge] was interrupted, and otherwise changes nothing. It
@@ -131,25 +131,25 @@ func (o *Operator) RestoreSize(ctx context.Context, group string, old []string) 
 	if !begun {
 		return o.restoreMin(ctx, g)
 	}
-	return o.shrinkTo(ctx, group, was, members(g), old)
+	return o.shrinkTo(ctx, group, was, activeInstanceIDs(g), old)
 }
 
 // shrinkTo restores a group's sizes, after it has detached as many of the candidates as the group has instances too many.
-func (o *Operator) shrinkTo(ctx context.Context, group string, to sizes, inside, candidates []string) error {
-	candidates = slices.DeleteFunc(slices.Clone(candidates), func(id string) bool { return !slices.Contains(inside, id) })
-	detached, err := o.shrink(ctx, group, candidates[:min(len(candidates), max(len(inside)-int(to.desired), 0))])
+func (o *Operator) shrinkTo(ctx context.Context, group string, to sizes, inGroup, candidates []string) error {
+	candidates = slices.DeleteFunc(slices.Clone(candidates), func(id string) bool { return !slices.Contains(inGroup, id) })
+	detached, err := o.detachWithoutReplacement(ctx, group, candidates[:min(len(candidates), max(len(inGroup)-int(to.desired), 0))])
 	// Never go below the current count: the group would choose which instances to terminate, oldest first.
-	to.desired = max(to.desired, int32(len(inside)-detached))
+	to.desired = max(to.desired, int32(len(inGroup)-detached))
 	return errors.Join(err, o.restoreSizes(ctx, group, to))
 }
 
-// shrink detaches instances without replacement, and returns how many it has detached.
-func (o *Operator) shrink(ctx context.Context, group string, ids []string) (int, error) {
+// detachWithoutReplacement detaches instances without replacement, and returns how many it has detached.
+func (o *Operator) detachWithoutReplacement(ctx context.Context, group string, ids []string) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	for n, id := range ids {
 		err := o.await(ctx, "instance "+id+" is in service", func(ctx context.Context) (bool, error) {
-			in, err := o.memberOf(ctx, id)
+			in, err := o.groupMembership(ctx, id)
 			return in.state == types.LifecycleStateInService, err
 		})
 		if err == nil {
@@ -164,7 +164,7 @@ func (o *Operator) shrink(ctx context.Context, group string, ids []string) (int,
 
 // attachableInstances returns the instances that can be reattached, and an error that names those that no longer exist.
 // It waits for instances that are still detaching.
-func (o *Operator) attachable(ctx context.Context, group string, old []string) (back []string, gone, err error) {
+func (o *Operator) attachableInstances(ctx context.Context, group string, old []string) (back []string, gone, err error) {
 	for _, id := range old {
 		i, err := o.instance(ctx, id)
 		if err != nil {
@@ -176,7 +176,7 @@ func (o *Operator) attachable(ctx context.Context, group string, old []string) (
 		}
 		var in membership
 		if err := o.await(ctx, id+" has left "+group, func(ctx context.Context) (bool, error) {
-			in, err = o.memberOf(ctx, id)
+			in, err = o.groupMembership(ctx, id)
 			return !isDetaching(in.state), err
 		}); err != nil {
 			return nil, nil, err
@@ -190,7 +190,7 @@ func (o *Operator) attachable(ctx context.Context, group string, old []string) (
 
 // activeInstanceIDs returns the instances that count toward a group's size: not those detaching, terminating or in
 // standby.
-func members(g types.AutoScalingGroup) (ids []string) {
+func activeInstanceIDs(g types.AutoScalingGroup) (ids []string) {
 	for _, i := range g.Instances {
 		if s := string(i.LifecycleState); !isDetaching(i.LifecycleState) && !strings.HasPrefix(s, "Terminat") && !strings.Contains(s, "Standby") {
 			ids = append(ids, aws.ToString(i.InstanceId))
@@ -200,13 +200,13 @@ func members(g types.AutoScalingGroup) (ids []string) {
 }
 
 func (o *Operator) resize(ctx context.Context, group string, to sizes) error {
-	_, err := change(ctx, updateGroup, group, o.autoscaling.UpdateAutoScalingGroup,
+	_, err := callUnrecorded(ctx, updateGroup, group, o.autoscaling.UpdateAutoScalingGroup,
 		&autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: &group, MinSize: &to.min, DesiredCapacity: &to.desired, MaxSize: &to.max})
 	return err
 }
 
 func (o *Operator) saveSizes(ctx context.Context, group string, s sizes) error {
-	_, err := change(ctx, createTags, group, o.autoscaling.CreateOrUpdateTags,
+	_, err := callUnrecorded(ctx, createTags, group, o.autoscaling.CreateOrUpdateTags,
 		&autoscaling.CreateOrUpdateTagsInput{Tags: []types.Tag{sizeTag(group, tagSizes, fmt.Sprintf("%d %d %d", s.min, s.desired, s.max))}})
 	return err
 }
@@ -218,7 +218,7 @@ func (o *Operator) restoreSizes(ctx context.Context, group string, to sizes) err
 	if err := o.resize(ctx, group, to); err != nil {
 		return err
 	}
-	_, err := change(ctx, deleteTags, group, o.autoscaling.DeleteTags, &autoscaling.DeleteTagsInput{Tags: []types.Tag{sizeTag(group, tagSizes, "")}})
+	_, err := callUnrecorded(ctx, deleteTags, group, o.autoscaling.DeleteTags, &autoscaling.DeleteTagsInput{Tags: []types.Tag{sizeTag(group, tagSizes, "")}})
 	return err
 }
 
@@ -230,10 +230,10 @@ func (o *Operator) restoreMin(ctx context.Context, g types.AutoScalingGroup) err
 		return nil
 	}
 	least := int32(size)
-	if _, err := change(ctx, updateGroup, aws.ToString(g.AutoScalingGroupName), o.autoscaling.UpdateAutoScalingGroup, &autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: g.AutoScalingGroupName, MinSize: &least}); err != nil {
+	if _, err := callUnrecorded(ctx, updateGroup, aws.ToString(g.AutoScalingGroupName), o.autoscaling.UpdateAutoScalingGroup, &autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: g.AutoScalingGroupName, MinSize: &least}); err != nil {
 		return err
 	}
-	_, err = change(ctx, deleteTags, aws.ToString(g.AutoScalingGroupName), o.autoscaling.DeleteTags, &autoscaling.DeleteTagsInput{Tags: []types.Tag{sizeTag(aws.ToString(g.AutoScalingGroupName), tagMin, value)}})
+	_, err = callUnrecorded(ctx, deleteTags, aws.ToString(g.AutoScalingGroupName), o.autoscaling.DeleteTags, &autoscaling.DeleteTagsInput{Tags: []types.Tag{sizeTag(aws.ToString(g.AutoScalingGroupName), tagMin, value)}})
 	return err
 }
 

@@ -51,8 +51,8 @@ type template struct {
 	complete      bool  // all versions were read
 }
 
-// older returns the number of versions before one, or the maximum possible if not all were read.
-func (t *template) older(number int64) int {
+// countOlder returns the number of versions before one, or the maximum possible if not all were read.
+func (t *template) countOlder(number int64) int {
 	if !t.complete {
 		return int(number - 1)
 	}
@@ -72,7 +72,7 @@ type version struct {
 	hash     string // of the user-data; empty if there is none
 	content  string // of all that an instance is launched from; empty if not returned
 	boot     *cloud.BootConfig
-	fault    error // why boot is nil
+	bootErr  error // why boot is nil
 	profile  string
 	sgs      []string
 
@@ -83,9 +83,9 @@ func (v *version) numberText() string { return strconv.FormatInt(v.number, 10) }
 
 // templateSet holds templates by id and by name.
 type templateSet struct {
-	mu     sync.Mutex // guards the fields below
-	byKey  map[string]*template
-	faults map[string]error // why a template is not there, by key
+	mu    sync.Mutex // guards the fields below
+	byKey map[string]*template
+	errs  map[string]error // why a template is not there, by key
 }
 
 // find returns the version that a group or an instance refers to.
@@ -95,10 +95,10 @@ func (s *templateSet) find(ref templateRef, want string) (*version, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t, fault := s.byKey[ref.key()], s.faults[ref.key()]
+	t, readErr := s.byKey[ref.key()], s.errs[ref.key()]
 	switch {
-	case t == nil && fault != nil:
-		return nil, fault
+	case t == nil && readErr != nil:
+		return nil, readErr
 	case t == nil:
 		return nil, fmt.Errorf("launch template %s: %w", ref, cloud.ErrNotFound)
 	}
@@ -113,8 +113,8 @@ func (s *templateSet) find(ref templateRef, want string) (*version, error) {
 	}
 	v, ok := t.versions[number]
 	switch {
-	case !ok && fault != nil:
-		return nil, fault
+	case !ok && readErr != nil:
+		return nil, readErr
 	case !ok && t.complete:
 		return nil, fmt.Errorf("launch template %s, version %s: %w", t.name, want, cloud.ErrNotFound)
 	case !ok:
@@ -147,11 +147,11 @@ func (s *templateSet) add(in types.LaunchTemplateVersion, hasLatest bool) {
 	}
 	d := in.LaunchTemplateData
 	if d == nil {
-		v.fault = errors.New("user-data was not returned")
+		v.bootErr = errors.New("user-data was not returned")
 		return
 	}
-	v.hash, v.boot, v.fault = readUserData(aws.ToString(d.UserData))
-	v.content = contentOf(d)
+	v.hash, v.boot, v.bootErr = readUserData(aws.ToString(d.UserData))
+	v.content = contentHash(d)
 	v.machineType, v.image = string(d.InstanceType), aws.ToString(d.ImageId)
 	if p := d.IamInstanceProfile; p != nil {
 		if v.profile = aws.ToString(p.Name); v.profile == "" {
@@ -164,9 +164,9 @@ func (s *templateSet) add(in types.LaunchTemplateVersion, hasLatest bool) {
 	}
 }
 
-// contentOf returns the hexadecimal SHA-256 of a version's content. The order of tags, disks and security groups makes no
+// contentHash returns the hexadecimal SHA-256 of a version's content. The order of tags, disks and security groups makes no
 // difference, nor do tags of the template itself.
-func contentOf(d *types.ResponseLaunchTemplateData) string {
+func contentHash(d *types.ResponseLaunchTemplateData) string {
 	c := *d
 	c.SecurityGroupIds = sortedBy(d.SecurityGroupIds, strings.Clone)
 	c.BlockDeviceMappings = sortedBy(d.BlockDeviceMappings, func(m types.LaunchTemplateBlockDeviceMapping) string { return aws.ToString(m.DeviceName) })
@@ -195,53 +195,53 @@ func sortedBy[T any](all []T, key func(T) string) []T {
 }
 
 // readUserData decodes what EC2 returns as base64.
-func readUserData(encoded string) (hash string, boot *cloud.BootConfig, fault error) {
+func readUserData(encoded string) (hash string, boot *cloud.BootConfig, readErr error) {
 	data, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
 		return "", nil, errors.New("user-data is not base64")
 	}
-	boot, fault = bootconfig.Parse(data)
+	boot, readErr = bootconfig.Parse(data)
 	if len(data) > 0 {
 		hash = bootconfig.Hash(data)
 	}
-	return hash, boot, fault
+	return hash, boot, readErr
 }
 
-// templates reads the groups' launch templates: the versions of the next instances and of existing ones.
-func (l *lookup) templates(ctx context.Context, groups []*group) *templateSet {
-	set := &templateSet{byKey: map[string]*template{}, faults: map[string]error{}}
+// readTemplates reads the groups' launch templates: the versions of the next instances and of existing ones.
+func (l *lookup) readTemplates(ctx context.Context, groups []*group) *templateSet {
+	set := &templateSet{byKey: map[string]*template{}, errs: map[string]error{}}
 	wanted := wantedTemplates(groups)
 	if len(wanted) <= maxSingleReads {
-		forEach(wanted, func(w want) { l.allVersions(ctx, set, w.ref) })
+		forEach(wanted, func(w templateRequest) { l.readAllVersions(ctx, set, w.ref) })
 		return set
 	}
-	if err := l.latestAndDefault(ctx, set, wanted); err != nil {
+	if err := l.readLatestAndDefault(ctx, set, wanted); err != nil {
 		for _, w := range wanted {
-			set.faults[w.ref.key()] = err
+			set.errs[w.ref.key()] = err
 		}
 		return set
 	}
-	var missing []want
+	var missing []templateRequest
 	for _, w := range wanted {
-		if w.versions = set.missing(w); len(w.versions) > 0 {
+		if w.versions = set.missingVersions(w); len(w.versions) > 0 {
 			missing = append(missing, w)
 		}
 	}
-	forEach(missing, func(w want) { l.versions(ctx, set, w) })
+	forEach(missing, func(w templateRequest) { l.readVersions(ctx, set, w) })
 	return set
 }
 
-// want is a template and the versions of it to read.
-type want struct {
+// templateRequest is a template and the versions of it to read.
+type templateRequest struct {
 	ref      templateRef
 	versions []string
 }
 
 // wantedTemplates returns the templates of the groups and their instances, each once.
-func wantedTemplates(groups []*group) []want {
+func wantedTemplates(groups []*group) []templateRequest {
 	var (
-		order []*want
-		seen  = map[string]*want{}
+		order []*templateRequest
+		seen  = map[string]*templateRequest{}
 		asked = map[[2]string]bool{}
 	)
 	add := func(ref templateRef, version string) {
@@ -250,7 +250,7 @@ func wantedTemplates(groups []*group) []want {
 		}
 		w, ok := seen[ref.key()]
 		if !ok {
-			w = &want{ref: ref}
+			w = &templateRequest{ref: ref}
 			seen[ref.key()] = w
 			order = append(order, w)
 		}
@@ -265,11 +265,11 @@ func wantedTemplates(groups []*group) []want {
 			add(m.from, m.Version)
 		}
 	}
-	return lists.Map(order, func(w *want) want { return *w })
+	return lists.Map(order, func(w *templateRequest) templateRequest { return *w })
 }
 
-// missing returns the versions of w that have not been read.
-func (s *templateSet) missing(w want) (missing []string) {
+// missingVersions returns the versions of w that have not been read.
+func (s *templateSet) missingVersions(w templateRequest) (missing []string) {
 	for _, v := range w.versions {
 		if _, err := s.find(w.ref, v); err != nil {
 			missing = append(missing, v)
@@ -278,15 +278,15 @@ func (s *templateSet) missing(w want) (missing []string) {
 	return missing
 }
 
-// allVersions reads all versions of one template.
-func (l *lookup) allVersions(ctx context.Context, set *templateSet, ref templateRef) {
+// readAllVersions reads all versions of one template.
+func (l *lookup) readAllVersions(ctx context.Context, set *templateSet, ref templateRef) {
 	in := &ec2.DescribeLaunchTemplateVersionsInput{MaxResults: aws.Int32(200)}
-	in.LaunchTemplateId, in.LaunchTemplateName = ref.input()
+	in.LaunchTemplateId, in.LaunchTemplateName = ref.idOrName()
 	err := l.eachVersion(ctx, in, ref.String(), func(v types.LaunchTemplateVersion) { set.add(v, true) })
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	if err != nil {
-		set.faults[ref.key()] = err
+		set.errs[ref.key()] = err
 		return
 	}
 	if t := set.byKey[ref.key()]; t != nil {
@@ -294,8 +294,8 @@ func (l *lookup) allVersions(ctx context.Context, set *templateSet, ref template
 	}
 }
 
-// latestAndDefault reads the latest and the default version of all launch templates, and keeps the wanted ones.
-func (l *lookup) latestAndDefault(ctx context.Context, set *templateSet, wanted []want) error {
+// readLatestAndDefault reads the latest and the default version of all launch templates, and keeps the wanted ones.
+func (l *lookup) readLatestAndDefault(ctx context.Context, set *templateSet, wanted []templateRequest) error {
 	keep := map[string]bool{}
 	for _, w := range wanted {
 		keep[w.ref.id], keep[w.ref.name] = true, true
@@ -309,24 +309,24 @@ func (l *lookup) latestAndDefault(ctx context.Context, set *templateSet, wanted 
 	})
 }
 
-// versions reads the given versions of one template.
-func (l *lookup) versions(ctx context.Context, set *templateSet, w want) {
+// readVersions reads the given versions of one template.
+func (l *lookup) readVersions(ctx context.Context, set *templateSet, w templateRequest) {
 	in := &ec2.DescribeLaunchTemplateVersionsInput{Versions: w.versions}
-	in.LaunchTemplateId, in.LaunchTemplateName = w.ref.input()
+	in.LaunchTemplateId, in.LaunchTemplateName = w.ref.idOrName()
 	err := l.eachVersion(ctx, in, w.ref.String(), func(v types.LaunchTemplateVersion) { set.add(v, false) })
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
 		// One deleted version fails the call for the others, too.
-		l.allVersions(ctx, set, w.ref)
+		l.readAllVersions(ctx, set, w.ref)
 	case err != nil:
 		set.mu.Lock()
 		defer set.mu.Unlock()
-		set.faults[w.ref.key()] = err
+		set.errs[w.ref.key()] = err
 	}
 }
 
-// input returns the ID or the name for a call, which accepts only one of them.
-func (r templateRef) input() (id, name *string) {
+// idOrName returns the ID or the name for a call, which accepts only one of them.
+func (r templateRef) idOrName() (id, name *string) {
 	if r.id != "" {
 		return aws.String(r.id), nil
 	}
