@@ -33,8 +33,8 @@ const (
 	tagRole    = "k8s.io_role_" // and the role
 )
 
-// unreadable is the reason of the gap for a missing boot configuration.
-const unreadable = "the scale set has no user-data, or it could not be read"
+// noUserDataReason is the reason of the gap for a missing boot configuration.
+const noUserDataReason = "the scale set has no user-data, or it could not be read"
 
 // Config identifies the cluster and how to reach the API.
 type Config struct {
@@ -196,7 +196,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 			if sets, err = p.scaleSets(ctx); err != nil {
 				return err
 			}
-			groups = p.groups(ctx, s, sets)
+			groups = p.observeGroups(ctx, s, sets)
 			roles = p.roles(ctx, s, sets)
 			return nil
 		}},
@@ -209,11 +209,11 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	if err != nil {
 		return nil, err
 	}
-	nameTargets(balancers, groups)
+	normalizeTargetIDs(balancers, groups)
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
-		Network:       network(nsgs, sets, balancers, s.Missing(cloud.GapNetwork) || s.Missing(cloud.GapGroups)),
+		Network:       evaluateNetwork(nsgs, sets, balancers, s.Missing(cloud.GapNetwork) || s.Missing(cloud.GapGroups)),
 		Roles:         roles,
 	}), nil
 }

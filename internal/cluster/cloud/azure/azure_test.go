@@ -204,7 +204,7 @@ func machineID(m cloudtest.Machine) string {
 func machines(rw http.ResponseWriter, r *http.Request, w cloudtest.World, segments []string) {
 	var all []object
 	for _, m := range w.Machines {
-		vm := machine(m)
+		vm := toMachine(m)
 		if strings.HasSuffix(r.URL.Path, machineID(m)) {
 			if r.URL.Query().Get("$expand") == "userData" {
 				vm["properties"].(object)["userData"] = base64.StdEncoding.EncodeToString([]byte(m.UserData))
@@ -219,7 +219,7 @@ func machines(rw http.ResponseWriter, r *http.Request, w cloudtest.World, segmen
 	page(rw, r, all, 40)
 }
 
-func machine(m cloudtest.Machine) object {
+func toMachine(m cloudtest.Machine) object {
 	power := map[cloudtest.State]string{
 		cloudtest.Running: "PowerState/running", cloudtest.Starting: "PowerState/starting", cloudtest.Stopped: "PowerState/deallocated",
 	}[m.State]
@@ -422,7 +422,7 @@ func TestAnExpiredSecretIsOneLine(t *testing.T) {
 	cloudtest.WantError(t, err, cloud.ErrDenied, "AADSTS7000222")
 }
 
-func TestWithoutASubscriptionItSaysWhatToSet(t *testing.T) {
+func TestMissingSubscriptionErrorNamesTheVariable(t *testing.T) {
 	_, err := azure.New(azure.FromEnv(cloudtest.Name, func(string) string { return "" }))
 	cloudtest.WantError(t, err, cloud.ErrUsage, "AZURE_SUBSCRIPTION_ID")
 }

@@ -11,7 +11,7 @@ import (
 
 // loadBalancers returns those with the cluster's tag.
 func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) ([]cloud.LoadBalancer, error) {
-	all, err := list[loadBalancer](ctx, p, "list load balancers", p.inGroup("Microsoft.Network/loadBalancers"+networkVersion))
+	all, err := list[loadBalancer](ctx, p, "list load balancers", p.resourceGroupURL("Microsoft.Network/loadBalancers"+networkVersion))
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) ([]cloud
 
 // publicAddrs returns the public addresses of the resource group by ID.
 func (p *Provider) publicAddrs(ctx context.Context) (map[string]string, error) {
-	all, err := list[publicIPAddress](ctx, p, "list public addresses", p.inGroup("Microsoft.Network/publicIPAddresses"+networkVersion))
+	all, err := list[publicIPAddress](ctx, p, "list public addresses", p.resourceGroupURL("Microsoft.Network/publicIPAddresses"+networkVersion))
 	out := map[string]string{}
 	for _, a := range all {
 		out[strings.ToLower(a.ID)] = a.Properties.IPAddress
@@ -83,19 +83,19 @@ func listeners(lb loadBalancer) (out []cloud.Listener) {
 	return out
 }
 
-var member = regexp.MustCompile(`(?i)/virtualMachineScaleSets/([^/]+)/virtualMachines/([^/]+)/`)
+var scaleSetVMPattern = regexp.MustCompile(`(?i)/virtualMachineScaleSets/([^/]+)/virtualMachines/([^/]+)/`)
 
-// machineOf returns the machine of an address configuration, with the ID that [machine] gives it.
+// machineOf returns the machine of an address configuration, with the ID that [toMachine] gives it.
 func machineOf(id string) string {
-	m := member.FindStringSubmatch(id)
+	m := scaleSetVMPattern.FindStringSubmatch(id)
 	if m == nil {
 		return ""
 	}
 	return m[1] + "_" + m[2]
 }
 
-// nameTargets replaces the IDs of targets by those of the instances: Azure's IDs are case-insensitive.
-func nameTargets(balancers []cloud.LoadBalancer, groups []cloud.Group) {
+// normalizeTargetIDs replaces the IDs of targets by those of the instances: Azure's IDs are case-insensitive.
+func normalizeTargetIDs(balancers []cloud.LoadBalancer, groups []cloud.Group) {
 	ids := map[string]string{}
 	for _, g := range groups {
 		for _, in := range g.Instances {

@@ -11,19 +11,19 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
 )
 
-// inSubscription returns the URL of a path in the subscription.
-func (p *Provider) inSubscription(path string) string {
+// subscriptionURL returns the URL of a path in the subscription.
+func (p *Provider) subscriptionURL(path string) string {
 	return strings.TrimSuffix(p.manager.Endpoint(), "/") + "/subscriptions/" + url.PathEscape(p.config.Subscription) + path
 }
 
-// inGroup returns the URL of a provider's path in the cluster's resource group.
-func (p *Provider) inGroup(path string) string {
-	return p.inSubscription("/resourceGroups/" + url.PathEscape(p.config.ResourceGroup) + "/providers/" + path)
+// resourceGroupURL returns the URL of a provider's path in the cluster's resource group.
+func (p *Provider) resourceGroupURL(path string) string {
+	return p.subscriptionURL("/resourceGroups/" + url.PathEscape(p.config.ResourceGroup) + "/providers/" + path)
 }
 
-// ofSet returns the URL of a path in a scale set.
-func (p *Provider) ofSet(name, path string) string {
-	return p.inGroup("Microsoft.Compute/virtualMachineScaleSets/" + url.PathEscape(name) + path)
+// scaleSetURL returns the URL of a path in a scale set.
+func (p *Provider) scaleSetURL(name, path string) string {
+	return p.resourceGroupURL("Microsoft.Compute/virtualMachineScaleSets/" + url.PathEscape(name) + path)
 }
 
 // get reads one document.

@@ -12,7 +12,7 @@ import (
 )
 
 func (p *Provider) securityGroups(ctx context.Context) ([]networkSecurityGroup, error) {
-	return list[networkSecurityGroup](ctx, p, "list network security groups", p.inGroup("Microsoft.Network/networkSecurityGroups"+networkVersion))
+	return list[networkSecurityGroup](ctx, p, "list network security groups", p.resourceGroupURL("Microsoft.Network/networkSecurityGroups"+networkVersion))
 }
 
 // maxPort is the highest port.
@@ -39,10 +39,10 @@ type side struct {
 	unsupported    bool // has something that is not represented
 }
 
-// network evaluates the security groups. They have priorities and denials, which cloud.Rule does not, so each pair of
+// evaluateNetwork evaluates the security groups. They have priorities and denials, which cloud.Rule does not, so each pair of
 // parties is evaluated port range by port range. Load balancers pass packets through unchanged; packets from the cluster's
 // network keep their source address at an internal one only.
-func network(nsgs []networkSecurityGroup, sets []scaleSet, balancers []cloud.LoadBalancer, missing bool) cloud.Network {
+func evaluateNetwork(nsgs []networkSecurityGroup, sets []scaleSet, balancers []cloud.LoadBalancer, missing bool) cloud.Network {
 	n := cloud.Network{Rules: []cloud.Rule{}, Partial: missing || len(nsgs) == 0}
 	if missing {
 		return n
@@ -61,7 +61,7 @@ func network(nsgs []networkSecurityGroup, sets []scaleSet, balancers []cloud.Loa
 		for _, to := range []string{cloud.PartyControlPlane, cloud.PartyWorkers} {
 			for _, from := range []string{cloud.PartyControlPlane, cloud.PartyWorkers, cloud.PartyAnyone, cloud.PartyLoadBalancer} {
 				for _, protocol := range []string{"tcp", "udp"} {
-					out, certain := allowed(rules, from, members[from], to, members[to], protocol)
+					out, certain := allowedPortRanges(rules, from, members[from], to, members[to], protocol)
 					n.Rules = append(n.Rules, out...)
 					n.Partial = n.Partial || !certain
 				}
@@ -101,9 +101,9 @@ func (s side) match(name string, p party) cloud.Answer {
 	case s.anyone:
 		return cloud.Yes
 	case name == cloud.PartyAnyone:
-		return answer(s.internet, false)
+		return answerOf(s.internet, false)
 	case name == cloud.PartyLoadBalancer:
-		return answer(s.healthProbes, false)
+		return answerOf(s.healthProbes, false)
 	case s.virtualNetwork:
 		return cloud.Yes
 	case s.unsupported:
@@ -123,10 +123,10 @@ func (s side) match(name string, p party) cloud.Answer {
 			}
 		}
 	}
-	return answer(hits > 0 && hits == all, hits > 0)
+	return answerOf(hits > 0 && hits == all, hits > 0)
 }
 
-func answer(yes, perhaps bool) cloud.Answer {
+func answerOf(yes, perhaps bool) cloud.Answer {
 	switch {
 	case yes:
 		return cloud.Yes
@@ -136,9 +136,9 @@ func answer(yes, perhaps bool) cloud.Answer {
 	return cloud.No
 }
 
-// allowed returns the ports of to that from may reach. certain is false if, for any port, a rule that may match precedes
+// allowedPortRanges returns the ports of to that from may reach. certain is false if, for any port, a rule that may match precedes
 // the one that does.
-func allowed(rules []rule, from string, source party, to string, target party, protocol string) (out []cloud.Rule, certain bool) {
+func allowedPortRanges(rules []rule, from string, source party, to string, target party, protocol string) (out []cloud.Rule, certain bool) {
 	edges := []int{0, maxPort + 1}
 	for _, r := range rules {
 		for _, p := range r.ports {

@@ -57,7 +57,7 @@ func (p *Provider) roles(ctx context.Context, s *survey.Survey, sets []scaleSet)
 
 // assignments lists the role assignments of a principal in the subscription.
 func (p *Provider) assignments(ctx context.Context, principal string) ([]roleAssignment, error) {
-	all, err := list[roleAssignment](ctx, p, "list the role assignments of "+principal, p.inSubscription(
+	all, err := list[roleAssignment](ctx, p, "list the role assignments of "+principal, p.subscriptionURL(
 		"/providers/Microsoft.Authorization/roleAssignments"+authorizationVersion+"&$filter=principalId eq '"+principal+"'"))
 	return slices.DeleteFunc(all, func(a roleAssignment) bool { return !strings.EqualFold(a.Properties.PrincipalID, principal) }), err
 }

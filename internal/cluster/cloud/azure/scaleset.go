@@ -31,17 +31,17 @@ type scaleSet struct {
 // scaleSets lists the cluster's scale sets. A tag without a value does not match.
 func (p *Provider) scaleSets(ctx context.Context) ([]scaleSet, error) {
 	all, err := list[virtualMachineScaleSet](ctx, p, "list scale sets of "+p.config.Cluster,
-		p.inGroup("Microsoft.Compute/virtualMachineScaleSets"+computeVersion))
+		p.resourceGroupURL("Microsoft.Compute/virtualMachineScaleSets"+computeVersion))
 	var out []scaleSet
 	for _, v := range all {
 		if v.Tags[tagCluster] == p.config.Cluster {
-			out = append(out, describe(v, p.config.Cluster))
+			out = append(out, toScaleSet(v, p.config.Cluster))
 		}
 	}
 	return out, err
 }
 
-func describe(v virtualMachineScaleSet, name string) scaleSet {
+func toScaleSet(v virtualMachineScaleSet, name string) scaleSet {
 	s := scaleSet{name: v.Name, group: v.Tags[tagGroup], capacity: v.SKU.Capacity, principal: v.Identity.PrincipalID}
 	s.group = cmp.Or(s.group, strings.TrimSuffix(s.name, "."+name))
 	for tag := range v.Tags {
@@ -50,7 +50,7 @@ func describe(v virtualMachineScaleSet, name string) scaleSet {
 		}
 	}
 	for _, z := range v.Zones {
-		s.zones = append(s.zones, zone(v.Location, z))
+		s.zones = append(s.zones, zoneName(v.Location, z))
 	}
 	for _, nic := range v.Properties.VirtualMachineProfile.NetworkProfile.NetworkInterfaceConfigurations {
 		for _, ip := range nic.Properties.IPConfigurations {
@@ -62,18 +62,18 @@ func describe(v virtualMachineScaleSet, name string) scaleSet {
 	return s
 }
 
-// zone returns a zone as kOps writes it: location and number.
-func zone(location, number string) string { return location + "-" + number }
+// zoneName returns a zone as kOps writes it: location and number.
+func zoneName(location, number string) string { return location + "-" + number }
 
 // machines lists a scale set's machines with their addresses.
 func (p *Provider) machines(ctx context.Context, set scaleSet) ([]survey.Machine, error) {
 	vms, err := list[virtualMachineScaleSetVM](ctx, p, "list machines of "+set.name,
-		p.ofSet(set.name, "/virtualMachines"+computeVersion+"&$expand=instanceView"))
+		p.scaleSetURL(set.name, "/virtualMachines"+computeVersion+"&$expand=instanceView"))
 	if err != nil {
 		return nil, err
 	}
 	nics, err := list[networkInterface](ctx, p, "list network interfaces of "+set.name,
-		p.ofSet(set.name, "/networkInterfaces"+setNetworkVersion))
+		p.scaleSetURL(set.name, "/networkInterfaces"+setNetworkVersion))
 	if err != nil {
 		return nil, err
 	}
@@ -87,26 +87,26 @@ func (p *Provider) machines(ctx context.Context, set scaleSet) ([]survey.Machine
 	}
 	machines := make([]survey.Machine, 0, len(vms))
 	for _, vm := range vms {
-		machines = append(machines, machine(vm, set, addrs[strings.ToLower(vm.ID)]))
+		machines = append(machines, toMachine(vm, set, addrs[strings.ToLower(vm.ID)]))
 	}
 	return machines, nil
 }
 
-func machine(vm virtualMachineScaleSetVM, set scaleSet, addr string) survey.Machine {
+func toMachine(vm virtualMachineScaleSetVM, set scaleSet, addr string) survey.Machine {
 	m := survey.Machine{
 		Instance: cloud.Instance{
 			ID:         set.name + "_" + vm.InstanceID,
 			Name:       cmp.Or(strings.ToLower(vm.Properties.OSProfile.ComputerName), vm.Name),
 			Addr:       survey.Addr(addr),
 			Zone:       vm.Location,
-			State:      state(vm),
+			State:      vmState(vm),
 			Generation: cloud.GenerationUnknown,
 		},
 		Group: set.group,
 		Role:  set.role,
 	}
 	if len(vm.Zones) > 0 {
-		m.Zone = zone(vm.Location, vm.Zones[0])
+		m.Zone = zoneName(vm.Location, vm.Zones[0])
 	}
 	if created := vm.Properties.TimeCreated; created != nil {
 		m.Launched = time.Time(*created)
@@ -121,8 +121,8 @@ func machine(vm virtualMachineScaleSetVM, set scaleSet, addr string) survey.Mach
 	return m
 }
 
-// state returns the power state, or else the provisioning state.
-func state(vm virtualMachineScaleSetVM) string {
+// vmState returns the power state, or else the provisioning state.
+func vmState(vm virtualMachineScaleSetVM) string {
 	for _, st := range vm.Properties.InstanceView.Statuses {
 		if power, ok := strings.CutPrefix(st.Code, "PowerState/"); ok {
 			return power
@@ -131,28 +131,28 @@ func state(vm virtualMachineScaleSetVM) string {
 	return cmp.Or(strings.ToLower(vm.Properties.ProvisioningState), "unknown")
 }
 
-// groups reads each scale set; failures are gaps of the group.
-func (p *Provider) groups(ctx context.Context, s *survey.Survey, sets []scaleSet) []cloud.Group {
+// observeGroups reads each scale set; failures are gaps of the group.
+func (p *Provider) observeGroups(ctx context.Context, s *survey.Survey, sets []scaleSet) []cloud.Group {
 	groups := make([]cloud.Group, len(sets))
 	// errors are gaps, so none is returned
 	_ = survey.Each(ctx, sets, func(ctx context.Context, i int, set scaleSet) error {
-		groups[i] = p.group(ctx, s, &sets[i])
+		groups[i] = p.observeGroup(ctx, s, &sets[i])
 		return nil
 	})
 	return groups
 }
 
-func (p *Provider) group(ctx context.Context, s *survey.Survey, set *scaleSet) cloud.Group {
+func (p *Provider) observeGroup(ctx context.Context, s *survey.Survey, set *scaleSet) cloud.Group {
 	g := cloud.Group{
 		Name: set.group, ID: set.name, Role: set.role, Min: set.capacity, Max: set.capacity, Desired: set.capacity,
 		Zones: set.zones, Instances: []cloud.Instance{},
 	}
-	got, err := get[virtualMachineScaleSet](ctx, p, p.ofSet(set.name, computeVersion+"&$expand=userData"))
+	got, err := get[virtualMachineScaleSet](ctx, p, p.scaleSetURL(set.name, computeVersion+"&$expand=userData"))
 	if err = rest.Classify("read the user-data of "+set.name, err); err != nil {
 		s.Gap(cloud.GapBoot, set.group, err.Error())
 		g.Template.ID = set.name
 	} else {
-		g.Template = s.Template(set.group, set.name, decodeUserData(got.Properties.VirtualMachineProfile.UserData), unreadable)
+		g.Template = s.Template(set.group, set.name, decodeUserData(got.Properties.VirtualMachineProfile.UserData), noUserDataReason)
 		g.Template.Version = got.Etag
 	}
 	if set.principal != "" {
@@ -177,7 +177,7 @@ func (p *Provider) group(ctx context.Context, s *survey.Survey, set *scaleSet) c
 // bootOf returns the boot configuration of a machine, or nil.
 func (p *Provider) bootOf(ctx context.Context, set, id string) *cloud.BootConfig {
 	got, err := get[virtualMachineScaleSetVM](ctx, p,
-		p.ofSet(set, "/virtualMachines/"+url.PathEscape(strings.TrimPrefix(id, set+"_"))+computeVersion+"&$expand=userData"))
+		p.scaleSetURL(set, "/virtualMachines/"+url.PathEscape(strings.TrimPrefix(id, set+"_"))+computeVersion+"&$expand=userData"))
 	if err != nil {
 		return nil
 	}
