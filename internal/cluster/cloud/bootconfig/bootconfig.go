@@ -55,7 +55,7 @@ func Parse(userData []byte) (*cloud.BootConfig, error) {
 		return nil, ErrEmpty
 	}
 	f := unpacker{left: MaxUnpacked, credentials: map[string]bool{}, releases: map[string]bool{}}
-	if err := f.walk(userData, 0); err != nil {
+	if err := f.unpack(userData, 0); err != nil {
 		return nil, err
 	}
 	if f.boot == nil {
@@ -68,7 +68,7 @@ func Parse(userData []byte) (*cloud.BootConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	addList(b, f.boothook)
+	addBoothookAddresses(b, f.boothook)
 	b.Hosts, b.PreservesHosts = f.hosts, f.preserves || f.boothook != ""
 	for name := range f.credentials {
 		b.Credentials = append(b.Credentials, name)

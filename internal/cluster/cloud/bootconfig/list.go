@@ -11,7 +11,7 @@ import (
 
 // addBoothookAddresses adds the API addresses that Muster's boothook writes into the hosts file. If kOps has addresses
 // of its own, nodeup overwrites the boothook's.
-func addList(b *cloud.BootConfig, boothook string) {
+func addBoothookAddresses(b *cloud.BootConfig, boothook string) {
 	if len(b.APIServerIPs) > 0 || Path(b) != cloud.BootName {
 		return
 	}

@@ -156,7 +156,7 @@ func TestParseReadsEveryWrapping(t *testing.T) {
 	}
 }
 
-func TestPathSaysWhereABootLeads(t *testing.T) {
+func TestPathClassifiesBootConfigurations(t *testing.T) {
 	tests := map[string]struct {
 		boot string
 		want cloud.BootPath

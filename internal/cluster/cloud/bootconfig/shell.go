@@ -26,9 +26,9 @@ var (
 	assignment = regexp.MustCompile(`(?m)(?:^|[ \t;"'])([A-Z][A-Z0-9_]*)=("?'?)([^\s"';]*)`)
 )
 
-// shell finds the boot YAML in a shell script: in a here-document, or in base64 text piped through decoders.
-func (f *unpacker) shell(text []byte, depth int) error {
-	f.scan(text)
+// unpackShell finds the boot YAML in a shell script: in a here-document, or in base64 text piped through decoders.
+func (f *unpacker) unpackShell(text []byte, depth int) error {
+	f.scanReleaseAndSecrets(text)
 	lines := strings.Split(strings.ReplaceAll(string(text), "\r\n", "\n"), "\n")
 	for i := 0; i < len(lines); i++ {
 		line := lines[i]
@@ -38,7 +38,7 @@ func (f *unpacker) shell(text []byte, depth int) error {
 		var (
 			body    []byte
 			literal = true
-			here    = parseHere(line)
+			here    = parseHereDoc(line)
 		)
 		switch {
 		case here != nil:
@@ -64,7 +64,7 @@ func (f *unpacker) shell(text []byte, depth int) error {
 			continue
 		}
 		if !writesBoot.MatchString(line) {
-			if err := f.embedded(body, depth); err != nil {
+			if err := f.unpackEmbedded(body, depth); err != nil {
 				return err
 			}
 			continue
@@ -72,7 +72,7 @@ func (f *unpacker) shell(text []byte, depth int) error {
 		if !literal && bytes.ContainsAny(body, "$`\\") {
 			return fmt.Errorf("user-data uses shell expansion in %s, so Muster cannot determine its content", fileName)
 		}
-		body, err := f.pipeline(line, body)
+		body, err := f.decodePipeline(line, body)
 		if err != nil {
 			return err
 		}
@@ -83,16 +83,16 @@ func (f *unpacker) shell(text []byte, depth int) error {
 	return nil
 }
 
-// embedded unpacks a here-document of another file, such as a script that contains the boot YAML.
-func (f *unpacker) embedded(body []byte, depth int) error {
+// unpackEmbedded unpacks a here-document of another file, such as a script that contains the boot YAML.
+func (f *unpacker) unpackEmbedded(body []byte, depth int) error {
 	if !bytes.Contains(body, []byte(fileName)) {
 		return nil
 	}
-	return f.walk(body, depth+1)
+	return f.unpack(body, depth+1)
 }
 
-// pipeline applies the decoders of a line's pipeline.
-func (f *unpacker) pipeline(line string, body []byte) ([]byte, error) {
+// decodePipeline applies the decoders of a line's pipeline.
+func (f *unpacker) decodePipeline(line string, body []byte) ([]byte, error) {
 	var err error
 	if decodesBase64.MatchString(line) {
 		if body, err = f.unbase64(body); err != nil {
@@ -107,21 +107,21 @@ func (f *unpacker) pipeline(line string, body []byte) ([]byte, error) {
 	return body, nil
 }
 
-// here is the operator of a here-document.
-type here struct {
+// hereDocOperator is the operator of a here-document.
+type hereDocOperator struct {
 	delimiter string
 	tabs      bool // leading tabs are dropped
 	literal   bool // the shell expands nothing in it
 }
 
-// parseHere returns the here-document that a line opens, or nil.
-func parseHere(line string) *here {
+// parseHereDoc returns the here-document that a line opens, or nil.
+func parseHereDoc(line string) *hereDocOperator {
 	for _, m := range hereDoc.FindAllStringSubmatchIndex(line, -1) {
 		// "<<<" is a here-string, which has no body.
 		if m[0] > 0 && line[m[0]-1] == '<' {
 			continue
 		}
-		return &here{
+		return &hereDocOperator{
 			delimiter: line[m[6]:m[7]],
 			tabs:      m[2] != m[3],
 			literal:   m[4] != m[5],
@@ -131,7 +131,7 @@ func parseHere(line string) *here {
 }
 
 // end returns the index of the line that ends the here-document, or -1.
-func (h *here) end(lines []string, from int) int {
+func (h *hereDocOperator) end(lines []string, from int) int {
 	for i, line := range lines[from:] {
 		if h.tabs {
 			line = strings.TrimLeft(line, "\t")
@@ -143,7 +143,7 @@ func (h *here) end(lines []string, from int) int {
 	return -1
 }
 
-func (h *here) body(lines []string) []byte {
+func (h *hereDocOperator) body(lines []string) []byte {
 	if h.tabs {
 		lines = slices.Clone(lines)
 		for i := range lines {
@@ -153,8 +153,8 @@ func (h *here) body(lines []string) []byte {
 	return []byte(strings.Join(lines, "\n") + "\n")
 }
 
-// scan records the kOps release and the names of variables with secrets.
-func (f *unpacker) scan(text []byte) {
+// scanReleaseAndSecrets records the kOps release and the names of variables with secrets.
+func (f *unpacker) scanReleaseAndSecrets(text []byte) {
 	for line := range bytes.SplitSeq(text, []byte("\n")) {
 		if bytes.Contains(line, []byte("NODEUP_URL")) {
 			for _, m := range release.FindAllSubmatch(line, -1) {

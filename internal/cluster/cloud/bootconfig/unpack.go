@@ -34,9 +34,9 @@ type unpacker struct {
 	read        map[string]bool // texts of a cloud-config so far: aliases repeat them
 }
 
-// repeated reports whether a text was read before. Reading it again would add nothing, and a cloud-config with aliases can
+// seenBefore reports whether a text was read before. Reading it again would add nothing, and a cloud-config with aliases can
 // repeat a long one thousands of times.
-func (f *unpacker) repeated(text []byte) bool {
+func (f *unpacker) seenBefore(text []byte) bool {
 	if f.read[string(text)] {
 		return true
 	}
@@ -56,8 +56,8 @@ func (f *unpacker) setBoot(boot []byte) error {
 	return nil
 }
 
-// walk unpacks data of any supported format.
-func (f *unpacker) walk(data []byte, depth int) error {
+// unpack unpacks data of any supported format.
+func (f *unpacker) unpack(data []byte, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("user-data is wrapped more than %d times", maxDepth)
 	}
@@ -69,30 +69,30 @@ func (f *unpacker) walk(data []byte, depth int) error {
 		if err != nil {
 			return err
 		}
-		return f.walk(plain, depth+1)
+		return f.unpack(plain, depth+1)
 	case isMultipart(text):
 		f.noteWrapping("MIME")
-		return f.multipart(text, depth)
+		return f.unpackMultipart(text, depth)
 	case bytes.HasPrefix(text, []byte("#cloud-config")):
 		f.noteWrapping("cloud-init")
-		return f.cloudInit(text, depth)
+		return f.unpackCloudConfig(text, depth)
 	case bytes.HasPrefix(text, []byte("#include")):
 		return errors.New("user-data is a list of URLs (#include), which Muster does not download")
 	case bytes.HasPrefix(text, []byte("#!")), bytes.Contains(text, []byte("<<")):
 		f.noteWrapping("shell script")
-		return f.shell(text, depth)
+		return f.unpackShell(text, depth)
 	case isBootYAML(text):
 		f.noteWrapping("boot YAML")
 		return f.setBoot(text)
 	}
 	if plain, err := f.unbase64(text); err == nil && len(plain) > 0 {
 		f.noteWrapping("base64")
-		return f.walk(plain, depth+1)
+		return f.unpack(plain, depth+1)
 	}
 	if !utf8.Valid(text) {
 		f.noteWrapping("binary data")
 	}
-	f.scan(text)
+	f.scanReleaseAndSecrets(text)
 	return nil
 }
 
@@ -106,8 +106,8 @@ func isBootYAML(text []byte) bool {
 	return has("InstanceGroupName:") && (has("ClusterName:") || has("NodeupConfigHash:"))
 }
 
-// charge counts n unpacked bytes.
-func (f *unpacker) charge(n int) error {
+// countBytes counts n unpacked bytes.
+func (f *unpacker) countBytes(n int) error {
 	if f.left -= n; f.left < 0 {
 		return fmt.Errorf("user-data unpacks to more than %d bytes", MaxUnpacked)
 	}
@@ -120,7 +120,7 @@ func (f *unpacker) readAll(r io.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return data, f.charge(len(data))
+	return data, f.countBytes(len(data))
 }
 
 func (f *unpacker) gunzip(data []byte) ([]byte, error) {
@@ -151,7 +151,7 @@ func (f *unpacker) unbase64(text []byte) ([]byte, error) {
 	if err != nil {
 		return nil, errors.New("user-data contains invalid base64")
 	}
-	return plain[:n], f.charge(n)
+	return plain[:n], f.countBytes(n)
 }
 
 // isMultipart reports whether text begins with the header of a MIME multipart
@@ -162,7 +162,7 @@ func isMultipart(text []byte) bool {
 		bytes.Contains(head, []byte("multipart/"))
 }
 
-func (f *unpacker) multipart(text []byte, depth int) error {
+func (f *unpacker) unpackMultipart(text []byte, depth int) error {
 	msg, err := mail.ReadMessage(bytes.NewReader(text))
 	if err != nil {
 		return fmt.Errorf("read MIME header of user-data: %w", err)
@@ -184,7 +184,7 @@ func (f *unpacker) multipart(text []byte, depth int) error {
 		if err != nil {
 			return fmt.Errorf("user-data is truncated MIME: %w", err)
 		}
-		if body, err = f.transfer(part.Header.Get("Content-Transfer-Encoding"), body); err != nil {
+		if body, err = f.decodeTransferEncoding(part.Header.Get("Content-Transfer-Encoding"), body); err != nil {
 			return err
 		}
 		// The header of a part may replace the first line that unpack recognizes.
@@ -198,14 +198,14 @@ func (f *unpacker) multipart(text []byte, depth int) error {
 		case strings.HasPrefix(kind, "text/cloud-config"):
 			body = append([]byte("#cloud-config\n"), body...)
 		}
-		if err := f.walk(body, depth+1); err != nil {
+		if err := f.unpack(body, depth+1); err != nil {
 			return err
 		}
 	}
 }
 
-// transfer decodes a MIME transfer encoding.
-func (f *unpacker) transfer(encoding string, body []byte) ([]byte, error) {
+// decodeTransferEncoding decodes a MIME transfer encoding.
+func (f *unpacker) decodeTransferEncoding(encoding string, body []byte) ([]byte, error) {
 	switch strings.ToLower(strings.TrimSpace(encoding)) {
 	case "", "7bit", "8bit", "binary":
 		return body, nil
@@ -229,17 +229,17 @@ type cloudConfig struct {
 	BootCmd any `yaml:"bootcmd"`
 }
 
-func (f *unpacker) cloudInit(text []byte, depth int) error {
+func (f *unpacker) unpackCloudConfig(text []byte, depth int) error {
 	config, err := unmarshal[cloudConfig](text)
 	if err != nil {
 		return fmt.Errorf("user-data is #cloud-config but not YAML: %w", err)
 	}
 	f.hosts = f.hosts.AfterCloudConfig(text)
 	for _, file := range config.WriteFiles {
-		if err := f.charge(len(file.Path) + len(file.Encoding) + len(file.Content)); err != nil {
+		if err := f.countBytes(len(file.Path) + len(file.Encoding) + len(file.Content)); err != nil {
 			return err
 		}
-		body, err := f.content(file.Encoding, []byte(file.Content))
+		body, err := f.decodeFileContent(file.Encoding, []byte(file.Content))
 		if err != nil {
 			return fmt.Errorf("write_files of %q: %w", humanize.Short(file.Path), err)
 		}
@@ -249,37 +249,37 @@ func (f *unpacker) cloudInit(text []byte, depth int) error {
 			}
 			continue
 		}
-		if f.repeated(body) {
+		if f.seenBefore(body) {
 			continue
 		}
-		if err := f.walk(body, depth+1); err != nil {
+		if err := f.unpack(body, depth+1); err != nil {
 			return err
 		}
 	}
 	for _, commands := range []any{config.BootCmd, config.RunCmd} {
-		if err := f.commands(commands, depth); err != nil {
+		if err := f.unpackCommands(commands, depth); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// commands unpacks cloud-init's commands: shell scripts, or lists of arguments that may include one.
-func (f *unpacker) commands(v any, depth int) error {
+// unpackCommands unpacks cloud-init's commands: shell scripts, or lists of arguments that may include one.
+func (f *unpacker) unpackCommands(v any, depth int) error {
 	switch v := v.(type) {
 	case string:
-		if err := f.charge(len(v)); err != nil { // as often as aliases name it
+		if err := f.countBytes(len(v)); err != nil { // as often as aliases name it
 			return err
 		}
-		if text := []byte(v); !f.repeated(text) {
-			return f.shell(text, depth+1)
+		if text := []byte(v); !f.seenBefore(text) {
+			return f.unpackShell(text, depth+1)
 		}
 	case []any:
 		if depth > maxDepth {
 			return fmt.Errorf("user-data is wrapped more than %d times", maxDepth)
 		}
 		for _, item := range v {
-			if err := f.commands(item, depth+1); err != nil {
+			if err := f.unpackCommands(item, depth+1); err != nil {
 				return err
 			}
 		}
@@ -287,8 +287,8 @@ func (f *unpacker) commands(v any, depth int) error {
 	return nil
 }
 
-// content decodes cloud-init's encoding of a file.
-func (f *unpacker) content(encoding string, body []byte) ([]byte, error) {
+// decodeFileContent decodes cloud-init's encoding of a file.
+func (f *unpacker) decodeFileContent(encoding string, body []byte) ([]byte, error) {
 	switch strings.ToLower(strings.TrimSpace(encoding)) {
 	case "", "text/plain":
 		return body, nil
