@@ -21,13 +21,13 @@ func (p *Provider) loadBalancers(ctx context.Context) ([]cloud.LoadBalancer, err
 	var out []cloud.LoadBalancer
 	for _, lb := range all {
 		if lb.Name == "api-"+hyphenated(p.config.Cluster) {
-			out = append(out, loadBalancer(lb))
+			out = append(out, toLoadBalancer(lb))
 		}
 	}
 	return out, nil
 }
 
-func loadBalancer(lb godo.LoadBalancer) cloud.LoadBalancer {
+func toLoadBalancer(lb godo.LoadBalancer) cloud.LoadBalancer {
 	out := cloud.LoadBalancer{ID: lb.ID, Name: lb.Name, Class: strings.ToLower(lb.Type), Scheme: "public"}
 	out.Class = cmp.Or(out.Class, "regional") // the API omits this type
 	if lb.Network == godo.LoadBalancerNetworkTypeInternal {
@@ -35,7 +35,7 @@ func loadBalancer(lb godo.LoadBalancer) cloud.LoadBalancer {
 	}
 	out.Addresses = append(out.Addresses, survey.Addr(lb.IP), survey.Addr(lb.IPv6))
 	for _, rule := range lb.ForwardingRules {
-		l := cloud.Listener{Port: rule.EntryPort, Protocol: rule.EntryProtocol, Check: check(lb.HealthCheck), Targets: []cloud.Target{}}
+		l := cloud.Listener{Port: rule.EntryPort, Protocol: rule.EntryProtocol, Check: describeHealthCheck(lb.HealthCheck), Targets: []cloud.Target{}}
 		if rule.TlsPassthrough {
 			l.Protocol = "tcp" // kOps's rules are called https but do not terminate TLS
 		}
@@ -47,8 +47,8 @@ func loadBalancer(lb godo.LoadBalancer) cloud.LoadBalancer {
 	return out
 }
 
-// check describes the health check, which all ports share.
-func check(c *godo.HealthCheck) string {
+// describeHealthCheck describes the health check, which all ports share.
+func describeHealthCheck(c *godo.HealthCheck) string {
 	if c == nil {
 		return ""
 	}

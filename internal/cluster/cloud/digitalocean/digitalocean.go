@@ -40,8 +40,8 @@ const (
 // perPage is the API's maximum page size.
 const perPage = 200
 
-// unreadable is the reason of the gap for a missing boot configuration.
-const unreadable = "the DigitalOcean API does not return user-data"
+// noUserDataReason is the reason of the gap for a missing boot configuration.
+const noUserDataReason = "the DigitalOcean API does not return user-data"
 
 // Config identifies the cluster and how to reach the API.
 type Config struct {
@@ -108,7 +108,7 @@ func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return survey.Seeds(p.config.Cluster, machines(droplets))
+	return survey.Seeds(p.config.Cluster, toMachines(droplets))
 }
 
 // Workers implements [cloud.GossipProvider].
@@ -116,7 +116,7 @@ func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	ctx, cancel := survey.WithDeadline(ctx)
 	defer cancel()
 	droplets, err := p.droplets(ctx)
-	return survey.Workers(machines(droplets), err)
+	return survey.Workers(toMachines(droplets), err)
 }
 
 // Observe implements [cloud.Provider].
@@ -142,11 +142,11 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	for _, lb := range balancers {
 		s.Gap(cloud.GapHealth, lb.Name, "the DigitalOcean API does not report the health of load balancer targets")
 	}
-	groups := s.Groups(machines(droplets), unreadable)
+	groups := s.Groups(toMachines(droplets), noUserDataReason)
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
-		Network:       network(droplets, balancers, firewalls, s.Missing(cloud.GapNetwork) || s.Missing(cloud.GapInstances)),
+		Network:       evaluateNetwork(droplets, balancers, firewalls, s.Missing(cloud.GapNetwork) || s.Missing(cloud.GapInstances)),
 		Roles:         s.Tokens(groups),
 	}), nil
 }
@@ -179,13 +179,13 @@ func (p *Provider) droplets(ctx context.Context) ([]godo.Droplet, error) {
 	return slices.DeleteFunc(all, func(d godo.Droplet) bool { return !slices.Contains(d.Tags, tag) }), err
 }
 
-func machines(droplets []godo.Droplet) []survey.Machine {
+func toMachines(droplets []godo.Droplet) []survey.Machine {
 	out := make([]survey.Machine, 0, len(droplets))
 	for _, d := range droplets {
 		m := survey.Machine{
 			Instance: cloud.Instance{ID: strconv.Itoa(d.ID), Name: d.Name, State: d.Status},
 			Group:    tagValue(d.Tags, tagGroup),
-			Role:     role(d.Tags),
+			Role:     roleFromTags(d.Tags),
 			Alive:    d.Status == "new" || d.Status == "active",
 		}
 		if d.Region != nil {
@@ -204,7 +204,7 @@ func machines(droplets []godo.Droplet) []survey.Machine {
 
 // roleFromTags returns a droplet's role. Before kOps 1.36 only the control plane has a role tag, and kOps treats all
 // other droplets as workers (pkg/nodeidentity/do/identify.go, fallbackRoleFromTags).
-func role(tags []string) cluster.Role {
+func roleFromTags(tags []string) cluster.Role {
 	switch text := tagValue(tags, tagRole); {
 	case text != "":
 		return survey.Role(text)

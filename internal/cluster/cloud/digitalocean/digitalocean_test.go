@@ -208,7 +208,7 @@ func TestANodeFindsItsClusterAndItsSeeds(t *testing.T) {
 	}
 }
 
-func TestWithoutATokenItSaysWhatToSet(t *testing.T) {
+func TestMissingTokenErrorNamesTheVariable(t *testing.T) {
 	_, err := digitalocean.New(digitalocean.FromEnv(cloudtest.Name, func(string) string { return "" }))
 	cloudtest.WantError(t, err, cloud.ErrDenied, "DIGITALOCEAN_ACCESS_TOKEN")
 }

@@ -9,29 +9,29 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
-// network returns what the firewalls allow, which is cumulative. A droplet without one is open to all.
-func network(droplets []godo.Droplet, balancers []cloud.LoadBalancer, firewalls []godo.Firewall, missing bool) cloud.Network {
+// evaluateNetwork returns what the firewalls allow, which is cumulative. A droplet without one is open to all.
+func evaluateNetwork(droplets []godo.Droplet, balancers []cloud.LoadBalancer, firewalls []godo.Firewall, missing bool) cloud.Network {
 	n := cloud.Network{Rules: []cloud.Rule{}, Partial: missing}
 	if missing {
 		return n
 	}
 	parties := map[string][]godo.Droplet{}
 	for _, d := range droplets {
-		if p := survey.Party(role(d.Tags)); p != "" {
+		if p := survey.Party(roleFromTags(d.Tags)); p != "" {
 			parties[p] = append(parties[p], d)
 		}
 	}
 	for _, to := range []string{cloud.PartyControlPlane, cloud.PartyWorkers} {
 		guarded := false
 		for _, f := range firewalls {
-			all, some := selects(parties[to], f.Tags, f.DropletIDs)
+			all, some := matchDroplets(parties[to], f.Tags, f.DropletIDs)
 			guarded = guarded || some
 			if !all {
 				n.Partial = n.Partial || some
 				continue
 			}
 			for _, r := range f.InboundRules {
-				rules, complete := inbound(f.Name, to, r, parties, balancers)
+				rules, complete := convertInboundRule(f.Name, to, r, parties, balancers)
 				n.Rules = append(n.Rules, rules...)
 				n.Partial = n.Partial || !complete
 			}
@@ -47,8 +47,8 @@ func network(droplets []godo.Droplet, balancers []cloud.LoadBalancer, firewalls 
 	return n
 }
 
-// selects reports whether tags and IDs select all droplets, or some.
-func selects(droplets []godo.Droplet, tags []string, ids []int) (all, some bool) {
+// matchDroplets reports whether tags and IDs select all droplets, or some.
+func matchDroplets(droplets []godo.Droplet, tags []string, ids []int) (all, some bool) {
 	all = len(droplets) > 0
 	for _, d := range droplets {
 		hit := slices.Contains(ids, d.ID) || slices.ContainsFunc(d.Tags, func(t string) bool { return slices.Contains(tags, t) })
@@ -57,8 +57,8 @@ func selects(droplets []godo.Droplet, tags []string, ids []int) (all, some bool)
 	return all, some
 }
 
-// inbound converts a rule; complete is false if part of it cannot be represented.
-func inbound(name, to string, r godo.InboundRule, parties map[string][]godo.Droplet, balancers []cloud.LoadBalancer) (rules []cloud.Rule, complete bool) {
+// convertInboundRule converts a rule; complete is false if part of it cannot be represented.
+func convertInboundRule(name, to string, r godo.InboundRule, parties map[string][]godo.Droplet, balancers []cloud.LoadBalancer) (rules []cloud.Rule, complete bool) {
 	rule := cloud.Rule{To: to, Protocol: r.Protocol, High: 65535, Name: name}
 	if r.PortRange != "" && r.PortRange != "0" && r.PortRange != "all" {
 		var ok bool
@@ -71,7 +71,7 @@ func inbound(name, to string, r godo.InboundRule, parties map[string][]godo.Drop
 		return nil, true
 	}
 	for _, from := range []string{cloud.PartyControlPlane, cloud.PartyWorkers} {
-		all, some := selects(parties[from], r.Sources.Tags, r.Sources.DropletIDs)
+		all, some := matchDroplets(parties[from], r.Sources.Tags, r.Sources.DropletIDs)
 		if all {
 			rule.From = from
 			rules = append(rules, rule)
