@@ -30,12 +30,12 @@ type forwardingRule struct {
 	Labels              map[string]string
 }
 
-// owned reports whether kOps created the rule for the cluster, by its label or, without one as from older releases, by its
+// isOwnedBy reports whether kOps created the rule for the cluster, by its label or, without one as from older releases, by its
 // name.
-func (f forwardingRule) owned(name string) bool {
+func (f forwardingRule) isOwnedBy(name string) bool {
 	dashed := strings.ReplaceAll(name, ".", "-")
 	if v, ok := f.Labels[labelCluster]; ok {
-		return v == dashed || truncated(dashed, v, maxLabel)
+		return v == dashed || isTruncationOf(dashed, v, maxLabel)
 	}
 	return f.Name == "api-"+dashed || f.Name == "kops-controller-"+dashed
 }
@@ -48,11 +48,11 @@ func (f forwardingRule) portRange() (low, high int, ok bool) {
 }
 
 func (s *session) loadBalancers(ctx context.Context, sv *survey.Survey) ([]cloud.LoadBalancer, error) {
-	rules, unseen := list[forwardingRule](ctx, s, "list forwarding rules of "+s.config.Cluster, "aggregated/forwardingRules", "forwardingRules")
+	rules, partialErr := list[forwardingRule](ctx, s, "list forwarding rules of "+s.config.Cluster, "aggregated/forwardingRules", "forwardingRules")
 	slices.SortStableFunc(rules, func(a, b forwardingRule) int { return strings.Compare(a.Name, b.Name) })
 	byScheme := map[string]*cloud.LoadBalancer{}
 	for _, f := range rules {
-		if !f.owned(s.config.Cluster) {
+		if !f.isOwnedBy(s.config.Cluster) {
 			continue
 		}
 		scheme := "public"
@@ -72,19 +72,19 @@ func (s *session) loadBalancers(ctx context.Context, sv *survey.Survey) ([]cloud
 		if _, twice := lb.Listener(port); !ok || twice {
 			continue // one rule per subnet, with the same backends
 		}
-		lb.Listeners = append(lb.Listeners, s.listener(ctx, sv, f, port))
+		lb.Listeners = append(lb.Listeners, s.readListener(ctx, sv, f, port))
 	}
 	var out []cloud.LoadBalancer
 	for _, lb := range byScheme {
 		out = append(out, *lb)
 	}
-	return out, unseen
+	return out, partialErr
 }
 
-// listener reads the backend of a rule; what cannot be read is a gap.
-func (s *session) listener(ctx context.Context, sv *survey.Survey, f forwardingRule, port int) cloud.Listener {
+// readListener reads the backend of a rule; what cannot be read is a gap.
+func (s *session) readListener(ctx context.Context, sv *survey.Survey, f forwardingRule, port int) cloud.Listener {
 	l := cloud.Listener{Port: port, Protocol: strings.ToLower(f.IPProtocol)}
-	if err := s.backend(ctx, cmp.Or(f.BackendService, f.Target), &l); err != nil {
+	if err := s.readBackend(ctx, cmp.Or(f.BackendService, f.Target), &l); err != nil {
 		sv.Gap(cloud.GapHealth, f.Name, err.Error())
 	}
 	return l
@@ -114,21 +114,21 @@ func (h health) targets(port int) (out []cloud.Target) {
 	return out
 }
 
-// backend reads a backend service or, for a public load balancer, a target pool: its health check, and the health of each
+// readBackend reads a backend service or, for a public load balancer, a target pool: its health check, and the health of each
 // member, which is an instance group or an instance.
-func (s *session) backend(ctx context.Context, link string, l *cloud.Listener) error {
+func (s *session) readBackend(ctx context.Context, link string, l *cloud.Listener) error {
 	attempt := "read the backends of the load balancer at " + lastSegment(link)
 	var doc struct {
 		HealthChecks []string
 		Backends     []struct{ Group string } // of a backend service
 		Instances    []string                 // of a target pool
 	}
-	if err := s.get(ctx, attempt, s.at(link), nil, &doc); err != nil {
+	if err := s.get(ctx, attempt, s.resolveLink(link), nil, &doc); err != nil {
 		return err
 	}
 	for _, hc := range doc.HealthChecks {
 		var err error
-		if l.Check, err = s.check(ctx, hc); err != nil {
+		if l.Check, err = s.describeHealthCheck(ctx, hc); err != nil {
 			return err
 		}
 	}
@@ -142,7 +142,7 @@ func (s *session) backend(ctx context.Context, link string, l *cloud.Listener) e
 	targets := []cloud.Target{}
 	for _, m := range members {
 		var h health
-		if err := s.get(ctx, attempt, s.at(link)+"/getHealth", m, &h); err != nil {
+		if err := s.get(ctx, attempt, s.resolveLink(link)+"/getHealth", m, &h); err != nil {
 			return err
 		}
 		targets = append(targets, h.targets(l.Port)...)
@@ -156,8 +156,8 @@ type probe struct {
 	RequestPath string
 }
 
-// check describes a health check.
-func (s *session) check(ctx context.Context, link string) (string, error) {
+// describeHealthCheck describes a health check.
+func (s *session) describeHealthCheck(ctx context.Context, link string) (string, error) {
 	var c struct {
 		Type             string
 		Port             int    // of legacy checks
@@ -167,7 +167,7 @@ func (s *session) check(ctx context.Context, link string) (string, error) {
 		HTTPHealthCheck  *probe
 		HTTPSHealthCheck *probe
 	}
-	if err := s.get(ctx, "read health check "+lastSegment(link), s.at(link), nil, &c); err != nil {
+	if err := s.get(ctx, "read health check "+lastSegment(link), s.resolveLink(link), nil, &c); err != nil {
 		return "", err
 	}
 	for _, p := range []*probe{c.TCPHealthCheck, c.SSLHealthCheck, c.HTTPHealthCheck, c.HTTPSHealthCheck} {

@@ -62,7 +62,7 @@ type page struct {
 // aggregated list, empty for others. If a zone or region is unreachable, it returns both what the others have and an error.
 func list[T any](ctx context.Context, s *session, attempt, path, kind string) ([]T, error) {
 	var all []T
-	var unseen error
+	var partialErr error
 	q := url.Values{"maxResults": {perPage}}
 	if kind != "" {
 		q.Set("returnPartialSuccess", "true") // otherwise one zone's outage may hide all others
@@ -79,15 +79,15 @@ func list[T any](ctx context.Context, s *session, attempt, path, kind string) ([
 				return nil, rest.Classify(attempt, err)
 			}
 			all = append(all, items...)
-			if len(missing) > 0 && unseen == nil {
-				unseen = fmt.Errorf("%s: %w: %s", attempt, cloud.ErrTransient, strings.Join(missing, "; "))
+			if len(missing) > 0 && partialErr == nil {
+				partialErr = fmt.Errorf("%s: %w: %s", attempt, cloud.ErrTransient, strings.Join(missing, "; "))
 			}
 		}
-		if len(p.Unreachables) > 0 && unseen == nil {
-			unseen = fmt.Errorf("%s: %w: %s UNREACHABLE", attempt, cloud.ErrTransient, strings.Join(p.Unreachables, ", "))
+		if len(p.Unreachables) > 0 && partialErr == nil {
+			partialErr = fmt.Errorf("%s: %w: %s UNREACHABLE", attempt, cloud.ErrTransient, strings.Join(p.Unreachables, ", "))
 		}
 		if p.Next == "" {
-			return all, unseen
+			return all, partialErr
 		}
 		q.Set("pageToken", p.Next)
 	}
@@ -124,8 +124,8 @@ func decodeItems[T any](raw json.RawMessage, kind string) (items []T, missing []
 	return items, missing, nil
 }
 
-// at rewrites the link of a resource, which has Google's host, to the configured base URL.
-func (s *session) at(link string) string {
+// resolveLink rewrites the link of a resource, which has Google's host, to the configured base URL.
+func (s *session) resolveLink(link string) string {
 	if _, path, ok := strings.Cut(link, "/projects/"); ok {
 		return s.config.Compute + "/projects/" + path
 	}

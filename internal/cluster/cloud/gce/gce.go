@@ -36,8 +36,8 @@ const (
 	scope = "https://www.googleapis.com/auth/cloud-platform"
 )
 
-// unreadable is the reason of the gap for a missing boot configuration.
-const unreadable = "the instance template has neither a startup-script nor user-data, or it could not be read"
+// noUserDataReason is the reason of the gap for a missing boot configuration.
+const noUserDataReason = "the instance template has neither a startup-script nor user-data, or it could not be read"
 
 // Config identifies the cluster and how to reach the API.
 type Config struct {
@@ -94,8 +94,8 @@ func New(c Config) (*Provider, error) {
 	return &Provider{config: c}, nil
 }
 
-// throttled recognises throttling, which is a 403 like a denial.
-func throttled(status int, body []byte) bool {
+// isThrottled recognises throttling, which is a 403 like a denial.
+func isThrottled(status int, body []byte) bool {
 	text := string(body)
 	return status == http.StatusForbidden && (strings.Contains(text, `"rateLimitExceeded"`) || strings.Contains(text, `"userRateLimitExceeded"`))
 }
@@ -103,7 +103,7 @@ func throttled(status int, body []byte) bool {
 // login finds the credentials and fetches a token. The session is valid for calls under ctx only.
 func (p *Provider) login(ctx context.Context) (*session, error) {
 	t := p.config.HTTP
-	t.Routes, t.Throttled = routes, throttled
+	t.Routes, t.Throttled = routes, isThrottled
 	transport := t.Session(ctx)
 	anonymous := t.Client()
 	anonymous.Transport = transport
@@ -165,7 +165,7 @@ func (p *Provider) listMachines(ctx context.Context) ([]survey.Machine, error) {
 	list, err := s.instances(ctx)
 	machines := make([]survey.Machine, 0, len(list))
 	for _, in := range list {
-		machines = append(machines, survey.Machine{Instance: in.instance(), Role: in.role(p.config.Cluster), Alive: in.alive()})
+		machines = append(machines, survey.Machine{Instance: in.toInstance(), Role: in.role(p.config.Cluster), Alive: in.isAlive()})
 	}
 	return machines, err
 }
@@ -200,7 +200,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	if err != nil {
 		return nil, err
 	}
-	groups := assemble(s, p.config.Cluster, list, managers, templates)
+	groups := assembleGroups(s, p.config.Cluster, list, managers, templates)
 	var roles []cloud.Role // unknown without the project's policy
 	if !s.Missing(cloud.GapPermissions) {
 		roles = in.roles(ctx, s, groups, policy)
@@ -209,7 +209,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
-		Network:       network(p.config.Cluster, list, firewalls, partial),
+		Network:       evaluateNetwork(p.config.Cluster, list, firewalls, partial),
 		Roles:         roles,
 	}), nil
 }

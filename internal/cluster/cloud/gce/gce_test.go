@@ -313,7 +313,7 @@ var firewalls = []object{
 	},
 }
 
-func TestFirewallsSayWhoReachesWhom(t *testing.T) {
+func TestFirewallsBecomeNetworkRules(t *testing.T) {
 	cloudtest.Network(t, vendor(), []cloudtest.Reach{
 		{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Yes},
 		{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Port: 10250, Want: cloud.Yes},
@@ -370,7 +370,7 @@ func TestManagersThatDisagreeHaveNoTemplateInCommon(t *testing.T) {
 	}
 }
 
-func TestAPublicLoadBalancerIsSeenBesideTheInternalOne(t *testing.T) {
+func TestPublicAndInternalLoadBalancersAreBothObserved(t *testing.T) {
 	w := cloudtest.Small()
 	outer := http.NewServeMux()
 	outer.Handle("/", fake(w))
@@ -402,7 +402,7 @@ func TestAPublicLoadBalancerIsSeenBesideTheInternalOne(t *testing.T) {
 	}
 }
 
-func TestTheRateLimitThatLooksLikeARefusalPasses(t *testing.T) {
+func TestARateLimitWithStatus403IsTransient(t *testing.T) {
 	var once sync.Once
 	inner := fake(cloudtest.Small())
 	srv := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
@@ -455,7 +455,7 @@ func TestALongNameIsCutShortInTags(t *testing.T) {
 	}
 }
 
-func TestSelfIsWhatMetadataSays(t *testing.T) {
+func TestSelfIsReadFromMetadata(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answers := map[string]string{
 			"/instance/attributes/cluster-name": cloudtest.Name, "/instance/name": "cp-1", "/instance/network-interfaces/0/ip": "172.20.0.3",

@@ -42,7 +42,7 @@ func (g *group) finish(s *survey.Survey, byName map[string]template, all []templ
 		s.Gap(cloud.GapBoot, g.Name, "its instances belong to no managed instance group with a readable instance template")
 	case 1:
 		t := byName[g.templates[0]]
-		g.Template = s.Template(g.Name, t.Name, t.userData(), unreadable)
+		g.Template = s.Template(g.Name, t.Name, t.userData(), noUserDataReason)
 		g.Template.Version = t.Name
 		if accounts := t.Properties.ServiceAccounts; len(accounts) > 0 {
 			g.Template.Permissions = accounts[0].Email
@@ -58,8 +58,8 @@ func (g *group) finish(s *survey.Survey, byName map[string]template, all []templ
 	return g.Group
 }
 
-// boot returns a template's boot configuration, or nil.
-func boot(t template) *cloud.BootConfig {
+// bootConfigOf returns a template's boot configuration, or nil.
+func bootConfigOf(t template) *cloud.BootConfig {
 	b, err := bootconfig.Parse(t.userData())
 	if err != nil {
 		return nil

@@ -19,8 +19,8 @@ type policy struct {
 	}
 }
 
-// of returns an account's roles on a resource, as text.
-func (p policy) of(account, resource string) (out []string) {
+// bindingsOf returns an account's roles on a resource, as text.
+func (p policy) bindingsOf(account, resource string) (out []string) {
 	for _, b := range p.Bindings {
 		if !slices.Contains(b.Members, "serviceAccount:"+account) {
 			continue
@@ -69,9 +69,9 @@ func (s *session) roles(ctx context.Context, sv *survey.Survey, groups []cloud.G
 	}
 	out := make([]cloud.Role, 0, len(byAccount))
 	for account, r := range byAccount {
-		r.Bindings = project.of(account, "project "+s.project)
+		r.Bindings = project.bindingsOf(account, "project "+s.project)
 		for name, p := range buckets {
-			r.Bindings = append(r.Bindings, p.of(account, "gs://"+name)...)
+			r.Bindings = append(r.Bindings, p.bindingsOf(account, "gs://"+name)...)
 		}
 		slices.Sort(r.Bindings)
 		slices.Sort(r.Roles)

@@ -55,7 +55,7 @@ func (t tags) role(name string) cluster.Role {
 			if !ok {
 				continue
 			}
-			if prefix == dashed || truncated(dashed, prefix, maxTag-len(suffix)) {
+			if prefix == dashed || isTruncationOf(dashed, prefix, maxTag-len(suffix)) {
 				return role
 			}
 		}
@@ -63,9 +63,9 @@ func (t tags) role(name string) cluster.Role {
 	return ""
 }
 
-// truncated reports whether got is text as kOps truncates it to limit: its beginning, a hyphen and six characters of a
+// isTruncationOf reports whether got is text as kOps truncates it to limit: its beginning, a hyphen and six characters of a
 // hash.
-func truncated(text, got string, limit int) bool {
+func isTruncationOf(text, got string, limit int) bool {
 	return len(text) > limit && len(got) == limit && limit > 7 && got[limit-7] == '-' && strings.HasPrefix(text, got[:limit-7])
 }
 
@@ -92,11 +92,11 @@ type instance struct {
 
 func (i instance) role(name string) cluster.Role { return i.Tags.role(name) }
 
-func (i instance) alive() bool {
+func (i instance) isAlive() bool {
 	return slices.Contains([]string{"PROVISIONING", "STAGING", "RUNNING", "REPAIRING"}, i.Status)
 }
 
-func (i instance) instance() cloud.Instance {
+func (i instance) toInstance() cloud.Instance {
 	out := cloud.Instance{
 		ID: i.ID, Name: i.Name, Zone: lastSegment(i.Zone), State: strings.ToLower(i.Status), Launched: i.CreationTimestamp,
 		Version: lastSegment(i.Metadata.get(metaTemplate)), Generation: cloud.GenerationUnknown, Link: i.SelfLink,
@@ -151,9 +151,9 @@ func (s *session) templates(ctx context.Context) ([]template, error) {
 	return slices.DeleteFunc(all, func(t template) bool { return t.Properties.Metadata.get(metaCluster) != s.config.Cluster }), err
 }
 
-// assemble returns kOps's groups. A group has one manager per zone; templates tell which. Without managers or templates the
+// assembleGroups returns kOps's groups. A group has one manager per zone; templates tell which. Without managers or templates the
 // groups are those of the instances' metadata.
-func assemble(s *survey.Survey, name string, list []instance, managers []manager, templates []template) []cloud.Group {
+func assembleGroups(s *survey.Survey, name string, list []instance, managers []manager, templates []template) []cloud.Group {
 	byTemplate := map[string]template{}
 	for _, t := range templates {
 		byTemplate[t.Name] = t
@@ -181,7 +181,7 @@ func assemble(s *survey.Survey, name string, list []instance, managers []manager
 			continue
 		}
 		g := of(i.Metadata.get(metaGroup), i.role(name))
-		in := i.instance()
+		in := i.toInstance()
 		createdBy := i.Metadata.get(metaManager)
 		in.Detached = createdBy == ""
 		if now := current[managerKey(createdBy)]; now != "" && in.Version != "" {
@@ -191,7 +191,7 @@ func assemble(s *survey.Survey, name string, list []instance, managers []manager
 			}
 		}
 		if t, ok := byTemplate[in.Version]; ok && in.Generation != cloud.GenerationNew {
-			in.Boot = boot(t)
+			in.Boot = bootConfigOf(t)
 		}
 		g.Instances = append(g.Instances, in)
 	}

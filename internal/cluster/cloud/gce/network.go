@@ -33,9 +33,9 @@ func (s *session) firewalls(ctx context.Context) ([]firewall, error) {
 	return list[firewall](ctx, s, "list firewall rules", "global/firewalls", "")
 }
 
-// network returns what the firewall rules of the cluster's networks allow. A load balancer passes packets through, so what
+// evaluateNetwork returns what the firewall rules of the cluster's networks allow. A load balancer passes packets through, so what
 // may reach the control plane may reach the load balancer.
-func network(name string, instances []instance, rules []firewall, missing bool) cloud.Network {
+func evaluateNetwork(name string, instances []instance, rules []firewall, missing bool) cloud.Network {
 	n := cloud.Network{Rules: []cloud.Rule{}, Partial: missing}
 	parties := map[string][]string{} // by network tag
 	var networks []string
@@ -66,7 +66,7 @@ func network(name string, instances []instance, rules []firewall, missing bool) 
 			continue
 		}
 		for _, to := range targets {
-			out, ok := f.rules(to, partiesOf(parties, f.SourceTags))
+			out, ok := f.toRules(to, partiesOf(parties, f.SourceTags))
 			n.Rules = append(n.Rules, out...)
 			n.Partial = n.Partial || !ok
 		}
@@ -95,8 +95,8 @@ func partiesOf(parties map[string][]string, tags []string) (out []string) {
 	return out
 }
 
-// rules converts a firewall rule; ok is false if part of it cannot be represented.
-func (f firewall) rules(to string, from []string) (out []cloud.Rule, ok bool) {
+// toRules converts a firewall rule; ok is false if part of it cannot be represented.
+func (f firewall) toRules(to string, from []string) (out []cloud.Rule, ok bool) {
 	var sources []netip.Prefix
 	ok = true
 	for _, r := range f.SourceRanges {
