@@ -14,14 +14,14 @@ import (
 )
 
 func (p *Provider) loadBalancers(ctx context.Context) ([]cloud.LoadBalancer, error) {
-	all, err := p.client.LoadBalancer.AllWithOpts(ctx, hcloud.LoadBalancerListOpts{ListOpts: p.selection("")})
+	all, err := p.client.LoadBalancer.AllWithOpts(ctx, hcloud.LoadBalancerListOpts{ListOpts: p.listOptions("")})
 	if err != nil {
 		return nil, rest.Classify("list load balancers of "+p.config.Cluster, err)
 	}
-	return lists.Map(all, loadBalancer), nil
+	return lists.Map(all, toLoadBalancer), nil
 }
 
-func loadBalancer(lb *hcloud.LoadBalancer) cloud.LoadBalancer {
+func toLoadBalancer(lb *hcloud.LoadBalancer) cloud.LoadBalancer {
 	out := cloud.LoadBalancer{ID: strconv.FormatInt(lb.ID, 10), Name: lb.Name, Scheme: "internal"}
 	if lb.LoadBalancerType != nil {
 		out.Class = lb.LoadBalancerType.Name
@@ -37,22 +37,22 @@ func loadBalancer(lb *hcloud.LoadBalancer) cloud.LoadBalancer {
 		l := cloud.Listener{
 			Port:     service.ListenPort,
 			Protocol: string(service.Protocol),
-			Check:    check(service.HealthCheck),
+			Check:    describeHealthCheck(service.HealthCheck),
 			Targets:  []cloud.Target{},
 		}
-		for _, t := range flatten(lb.Targets) {
-			l.Targets = append(l.Targets, target(t, service))
+		for _, t := range expandSelectors(lb.Targets) {
+			l.Targets = append(l.Targets, toTarget(t, service))
 		}
 		out.Listeners = append(out.Listeners, l)
 	}
 	return out
 }
 
-// flatten replaces label selectors by the servers that they select.
-func flatten(targets []hcloud.LoadBalancerTarget) (out []hcloud.LoadBalancerTarget) {
+// expandSelectors replaces label selectors by the servers that they select.
+func expandSelectors(targets []hcloud.LoadBalancerTarget) (out []hcloud.LoadBalancerTarget) {
 	for _, t := range targets {
 		if t.Type == hcloud.LoadBalancerTargetTypeLabelSelector {
-			out = append(out, flatten(t.Targets)...)
+			out = append(out, expandSelectors(t.Targets)...)
 			continue
 		}
 		out = append(out, t)
@@ -60,7 +60,7 @@ func flatten(targets []hcloud.LoadBalancerTarget) (out []hcloud.LoadBalancerTarg
 	return out
 }
 
-func target(t hcloud.LoadBalancerTarget, service hcloud.LoadBalancerService) cloud.Target {
+func toTarget(t hcloud.LoadBalancerTarget, service hcloud.LoadBalancerService) cloud.Target {
 	out := cloud.Target{Port: service.DestinationPort, Health: cloud.TargetUnknown}
 	switch {
 	case t.Server != nil && t.Server.Server != nil:
@@ -85,7 +85,7 @@ func target(t hcloud.LoadBalancerTarget, service hcloud.LoadBalancerService) clo
 	return out
 }
 
-func check(c hcloud.LoadBalancerServiceHealthCheck) string {
+func describeHealthCheck(c hcloud.LoadBalancerServiceHealthCheck) string {
 	protocol := strings.ToUpper(string(c.Protocol))
 	if c.HTTP == nil {
 		return protocol

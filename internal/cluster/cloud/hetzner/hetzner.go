@@ -35,8 +35,8 @@ const (
 // perPage is the API's maximum page size.
 const perPage = 50
 
-// unreadable is the reason of the gap for a missing boot configuration.
-const unreadable = "the Hetzner API does not return user-data"
+// noUserDataReason is the reason of the gap for a missing boot configuration.
+const noUserDataReason = "the Hetzner API does not return user-data"
 
 // Config identifies the cluster and how to reach the API.
 type Config struct {
@@ -132,29 +132,29 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	if err != nil {
 		return nil, err
 	}
-	groups := s.Groups(machines, unreadable)
+	groups := s.Groups(machines, noUserDataReason)
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
-		Network:       network(machines, balancers, firewalls, s.Missing(cloud.GapNetwork)),
+		Network:       evaluateNetwork(machines, balancers, firewalls, s.Missing(cloud.GapNetwork)),
 		Roles:         s.Tokens(groups),
 	}), nil
 }
 
 // machines lists the cluster's servers that match a further label selector, which begins with a comma or is empty.
 func (p *Provider) machines(ctx context.Context, selector string) ([]survey.Machine, error) {
-	servers, err := p.client.Server.AllWithOpts(ctx, hcloud.ServerListOpts{ListOpts: p.selection(selector)})
+	servers, err := p.client.Server.AllWithOpts(ctx, hcloud.ServerListOpts{ListOpts: p.listOptions(selector)})
 	if err != nil {
 		return nil, rest.Classify("list servers of "+p.config.Cluster, err)
 	}
-	return lists.Map(servers, machine), nil
+	return lists.Map(servers, toMachine), nil
 }
 
-func (p *Provider) selection(selector string) hcloud.ListOpts {
+func (p *Provider) listOptions(selector string) hcloud.ListOpts {
 	return hcloud.ListOpts{PerPage: perPage, LabelSelector: labelCluster + "=" + p.config.Cluster + selector}
 }
 
-func machine(s *hcloud.Server) survey.Machine {
+func toMachine(s *hcloud.Server) survey.Machine {
 	_, outdated := s.Labels[labelNeedsUpdate]
 	m := survey.Machine{
 		Instance: cloud.Instance{

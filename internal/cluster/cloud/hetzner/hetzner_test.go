@@ -221,7 +221,7 @@ func TestANodeFindsItsClusterAndItsSeeds(t *testing.T) {
 	cloudtest.FindsSeeds(t, p, err)
 }
 
-func TestWithoutATokenItSaysWhatToSet(t *testing.T) {
+func TestMissingTokenErrorNamesTheVariable(t *testing.T) {
 	_, err := hetzner.New(hetzner.FromEnv(cloudtest.Name, func(string) string { return "" }))
 	cloudtest.WantError(t, err, cloud.ErrDenied, "HCLOUD_TOKEN")
 }

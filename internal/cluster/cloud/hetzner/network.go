@@ -14,12 +14,12 @@ import (
 )
 
 func (p *Provider) firewalls(ctx context.Context) ([]*hcloud.Firewall, error) {
-	all, err := p.client.Firewall.AllWithOpts(ctx, hcloud.FirewallListOpts{ListOpts: p.selection("")})
+	all, err := p.client.Firewall.AllWithOpts(ctx, hcloud.FirewallListOpts{ListOpts: p.listOptions("")})
 	return all, rest.Classify("list firewalls of "+p.config.Cluster, err)
 }
 
-// network returns what the firewalls allow from outside; between machines of a private network everything is allowed.
-func network(machines []survey.Machine, balancers []cloud.LoadBalancer, firewalls []*hcloud.Firewall, missing bool) cloud.Network {
+// evaluateNetwork returns what the firewalls allow from outside; between machines of a private network everything is allowed.
+func evaluateNetwork(machines []survey.Machine, balancers []cloud.LoadBalancer, firewalls []*hcloud.Firewall, missing bool) cloud.Network {
 	n := cloud.Network{Rules: []cloud.Rule{}, Partial: missing}
 	hasFirewall := map[string]bool{}
 	for _, f := range firewalls {

@@ -38,6 +38,6 @@ func Self(ctx context.Context, c Config) (cloud.Self, error) {
 	if name == "" {
 		return cloud.Self{}, fmt.Errorf("server %s: %w: it has no label %s", id, cloud.ErrUsage, labelCluster)
 	}
-	m := machine(server)
+	m := toMachine(server)
 	return cloud.Self{Cluster: name, Name: m.ID, Addr: m.Addr}, nil
 }
