@@ -8,7 +8,7 @@ import (
 // clouds are all clouds on which kOps supports gossip.
 func clouds() protokube.Clouds {
 	all := protokube.Clouds{}
-	for _, c := range open.Gossiping() {
+	for _, c := range open.GossipClouds() {
 		all[c] = open.OnNode(c)
 	}
 	return all

@@ -74,8 +74,8 @@ func (n *Node) Workers(ctx context.Context, cluster string) ([]netip.Addr, error
 	return p.Workers(ctx)
 }
 
-// Gossiping returns the clouds on which nodes gossip, sorted.
-func Gossiping() []cluster.Cloud {
+// GossipClouds returns the clouds on which nodes gossip, sorted.
+func GossipClouds() []cluster.Cloud {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(vendors)), func(c cluster.Cloud) bool { return vendors[c].node == nil })
 }
 

@@ -25,7 +25,7 @@ func TestRegionComesFromTheZones(t *testing.T) {
 	}
 }
 
-func TestEveryCloudOfKopsHasAProviderOrSaysThatItHasNone(t *testing.T) {
+func TestEveryKopsCloudHasAProviderOrReportsThatItHasNone(t *testing.T) {
 	missing := []cluster.Cloud{cluster.Linode}
 	for _, c := range []cluster.Cloud{
 		cluster.AWS, cluster.Azure, cluster.DigitalOcean, cluster.GCE, cluster.Hetzner, cluster.Linode, cluster.Metal, cluster.OpenStack, cluster.Scaleway,
@@ -52,7 +52,7 @@ func TestEveryCloudOfKopsHasAProviderOrSaysThatItHasNone(t *testing.T) {
 }
 
 // The table of what works where agrees with what the code goes by.
-func TestTheDocumentationSaysWhatWorksOnEachCloud(t *testing.T) {
+func TestTheDocumentationListsWhatWorksOnEachCloud(t *testing.T) {
 	data, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "clouds.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +77,7 @@ func TestTheDocumentationSaysWhatWorksOnEachCloud(t *testing.T) {
 			5: on.Groups || on.UpdatesAll,
 			6: on.Machines != "" && on.Applied != kops.Loses,
 		} {
-			if says := !strings.HasPrefix(row[column], "no"); says != works {
+			if documented := !strings.HasPrefix(row[column], "no"); documented != works {
 				t.Errorf("%s: the table says %q, and it works: %v", c, row[column], works)
 			}
 		}

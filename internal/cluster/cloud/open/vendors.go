@@ -24,34 +24,34 @@ import (
 
 var vendors = map[cluster.Cloud]vendor{
 	cluster.AWS:          {operatorOnAWS, nodeOnAWS()},
-	cluster.Azure:        vendorOf(azure.FromEnv, azure.Self, azure.New, azure.OnNode, placeOnAzure),
+	cluster.Azure:        vendorOf(azure.FromEnv, azure.Self, azure.New, azure.OnNode, configureAzure),
 	cluster.DigitalOcean: vendorOf(digitalocean.FromEnv, digitalocean.Self, digitalocean.New, nil, nil),
-	cluster.GCE:          vendorOf(gce.FromEnv, gce.Self, gce.New, nil, placeOnGCE),
+	cluster.GCE:          vendorOf(gce.FromEnv, gce.Self, gce.New, nil, configureGCE),
 	cluster.Hetzner:      vendorOf(hetzner.FromEnv, hetzner.Self, hetzner.New, nil, nil),
 	cluster.Metal: {provider: func(_ context.Context, spec *cluster.Cluster, c Config) (cloud.Provider, error) {
-		return opened(static.New(static.FromEnv(spec.Name, c.Getenv)))
+		return asProvider(static.New(static.FromEnv(spec.Name, c.Getenv)))
 	}},
-	cluster.OpenStack: vendorOf(openstack.FromEnv, openstack.Self, openstack.New, nil, placeOnOpenStack),
-	cluster.Scaleway:  vendorOf(scaleway.FromEnv, scaleway.Self, scaleway.New, nil, placeOnScaleway),
+	cluster.OpenStack: vendorOf(openstack.FromEnv, openstack.Self, openstack.New, nil, configureOpenStack),
+	cluster.Scaleway:  vendorOf(scaleway.FromEnv, scaleway.Self, scaleway.New, nil, configureScaleway),
 }
 
-func placeOnAzure(c *azure.Config, spec *cluster.Cluster) {
+func configureAzure(c *azure.Config, spec *cluster.Cluster) {
 	c.Subscription = cmp.Or(spec.Place.Subscription, c.Subscription)
 	c.ResourceGroup = cmp.Or(spec.Place.ResourceGroup, c.ResourceGroup)
 }
 
-func placeOnGCE(c *gce.Config, spec *cluster.Cluster) {
+func configureGCE(c *gce.Config, spec *cluster.Cluster) {
 	c.Project = cmp.Or(spec.Place.Project, c.Project)
 }
 
-func placeOnOpenStack(c *openstack.Config, spec *cluster.Cluster) {
+func configureOpenStack(c *openstack.Config, spec *cluster.Cluster) {
 	c.Balancer = spec.API.PublicName // v1.36.2:pkg/model/openstackmodel/context.go:74
 	if spec.Place.Unverified {
 		c.HTTP.Base = rest.Unverified()
 	}
 }
 
-func placeOnScaleway(c *scaleway.Config, spec *cluster.Cluster) {
+func configureScaleway(c *scaleway.Config, spec *cluster.Cluster) {
 	for _, s := range spec.Subnets {
 		if region, err := scw.Zone(s.Zone).Region(); err == nil {
 			c.Region = string(region)
@@ -74,7 +74,7 @@ func vendorOf[C any, P cloud.GossipProvider](
 			if place != nil {
 				place(&config, spec)
 			}
-			return opened(open(config))
+			return asProvider(open(config))
 		},
 		node: &Node{
 			self: func(ctx context.Context) (cloud.Self, error) { return self(ctx, fromEnv("", os.Getenv)) },
@@ -86,7 +86,7 @@ func vendorOf[C any, P cloud.GossipProvider](
 }
 
 func operatorOnAWS(ctx context.Context, spec *cluster.Cluster, c Config) (cloud.Provider, error) {
-	return opened(aws.New(ctx, aws.Config{Cluster: spec.Name, Region: Region(spec), Timeout: c.Timeout}))
+	return asProvider(aws.New(ctx, aws.Config{Cluster: spec.Name, Region: Region(spec), Timeout: c.Timeout}))
 }
 
 // nodeOnAWS takes credentials and region from the instance.
@@ -106,8 +106,8 @@ func nodeOnAWS() *Node {
 	}
 }
 
-// opened converts a provider to the interface; a nil pointer becomes a nil interface.
-func opened[P cloud.Provider](p P, err error) (cloud.Provider, error) {
+// asProvider converts a provider to the interface; a nil pointer becomes a nil interface.
+func asProvider[P cloud.Provider](p P, err error) (cloud.Provider, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -12,11 +12,11 @@ import (
 func TestProjectAndResourceGroupAreTheSpecs(t *testing.T) {
 	other := func(string) string { return "other" }
 	g := gce.FromEnv("", other)
-	if placeOnGCE(&g, cloudtest.ReadGolden(t, "1.36/gossip-gce").Spec); g.Project != "testproject" {
+	if configureGCE(&g, cloudtest.ReadGolden(t, "1.36/gossip-gce").Spec); g.Project != "testproject" {
 		t.Errorf("project %s", g.Project)
 	}
 	a := azure.FromEnv("", other)
-	placeOnAzure(&a, cloudtest.ReadGolden(t, "1.36/gossip-azure", "    azure:\n", "    azure:\n      resourceGroupName: shared\n").Spec)
+	configureAzure(&a, cloudtest.ReadGolden(t, "1.36/gossip-azure", "    azure:\n", "    azure:\n      resourceGroupName: shared\n").Spec)
 	if a.Subscription == "other" || a.ResourceGroup != "shared" {
 		t.Errorf("subscription %s, resource group %s", a.Subscription, a.ResourceGroup)
 	}
