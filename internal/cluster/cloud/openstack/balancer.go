@@ -44,7 +44,7 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey, in *sess
 		for _, vip := range lb.AdditionalVips {
 			b.Addresses = append(b.Addresses, survey.Addr(vip.IPAddress))
 		}
-		floating, err := p.floating(ctx, in, lb.VipPortID)
+		floating, err := p.floatingIPs(ctx, in, lb.VipPortID)
 		if err != nil {
 			s.Gap(cloud.GapAddresses, lb.Name, err.Error())
 		}
@@ -62,7 +62,7 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey, in *sess
 	return out, nil
 }
 
-func (p *Provider) floating(ctx context.Context, in *session, port string) ([]floatingips.FloatingIP, error) {
+func (p *Provider) floatingIPs(ctx context.Context, in *session, port string) ([]floatingips.FloatingIP, error) {
 	const attempt = "list floating addresses"
 	client, err := openstack.NewNetworkV2(in.provider, in.region)
 	if err != nil {
@@ -89,10 +89,10 @@ func readListeners(ctx context.Context, s *survey.Survey, client *gophercloud.Se
 	var out []cloud.Listener
 	for _, l := range list {
 		listener := cloud.Listener{Port: l.ProtocolPort, Protocol: strings.ToLower(l.Protocol)}
-		if listener.Targets, err = members(ctx, client, l.DefaultPoolID); err != nil {
+		if listener.Targets, err = poolTargets(ctx, client, l.DefaultPoolID); err != nil {
 			s.Gap(cloud.GapHealth, lb.Name, err.Error())
 		}
-		if listener.Check, err = check(ctx, client, l.DefaultPoolID); err != nil {
+		if listener.Check, err = describeHealthCheck(ctx, client, l.DefaultPoolID); err != nil {
 			s.Gap(cloud.GapHealth, lb.Name, err.Error())
 		}
 		out = append(out, listener)
@@ -100,7 +100,7 @@ func readListeners(ctx context.Context, s *survey.Survey, client *gophercloud.Se
 	return out, nil
 }
 
-func members(ctx context.Context, client *gophercloud.ServiceClient, pool string) ([]cloud.Target, error) {
+func poolTargets(ctx context.Context, client *gophercloud.ServiceClient, pool string) ([]cloud.Target, error) {
 	attempt := "list members of pool " + pool
 	if pool == "" {
 		return []cloud.Target{}, nil
@@ -137,7 +137,7 @@ func targetHealth(status string) cloud.TargetHealth {
 	return cloud.TargetUnknown
 }
 
-func check(ctx context.Context, client *gophercloud.ServiceClient, pool string) (string, error) {
+func describeHealthCheck(ctx context.Context, client *gophercloud.ServiceClient, pool string) (string, error) {
 	attempt := "list health monitors of pool " + pool
 	if pool == "" {
 		return "", nil

@@ -30,9 +30,9 @@ func (p *Provider) securityGroups(ctx context.Context, in *session) ([]securityG
 	return all, rest.Classify(attempt, err)
 }
 
-// network returns what the servers' security groups allow. Nova identifies groups by name, Neutron by ID; a name of two
+// evaluateNetwork returns what the servers' security groups allow. Nova identifies groups by name, Neutron by ID; a name of two
 // groups makes the network partial.
-func (p *Provider) network(list []servers.Server, all []securityGroup, missing bool) cloud.Network {
+func (p *Provider) evaluateNetwork(list []servers.Server, all []securityGroup, missing bool) cloud.Network {
 	n := cloud.Network{Rules: []cloud.Rule{}, Partial: missing}
 	byName := map[string][]string{"api." + p.config.Cluster: {cloud.PartyLoadBalancer}}
 	for _, s := range list {

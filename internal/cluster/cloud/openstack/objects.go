@@ -18,7 +18,7 @@ func Objects(ctx context.Context, c Config) (*gophercloud.ServiceClient, error) 
 		return nil, err
 	}
 	p.config.Auth.AllowReauth = true
-	in, err := p.loginBy(ctx, func(t *rest.Transport) http.RoundTripper { return t })
+	in, err := p.loginWithTransport(ctx, func(t *rest.Transport) http.RoundTripper { return t })
 	if err != nil {
 		return nil, err
 	}

@@ -42,8 +42,8 @@ const (
 )
 
 const (
-	// unreadable is the reason of the gap for a missing boot configuration.
-	unreadable = "Nova returns user-data only to administrators"
+	// noUserDataReason is the reason of the gap for a missing boot configuration.
+	noUserDataReason = "Nova returns user-data only to administrators"
 	// microversion is Nova's first with user-data.
 	microversion = "2.3"
 )
@@ -69,7 +69,7 @@ type Config struct {
 // FromEnv returns the configuration of a cluster from kOps's environment variables, and from those that Horizon writes into an
 // openrc file.
 func FromEnv(name string, getenv func(string) string) Config {
-	c := Config{Cluster: name, Region: strings.Trim(getenv("OS_REGION_NAME"), "'"), Auth: auth(getenv), CloudInit: os.DirFS("/var/lib/cloud")}
+	c := Config{Cluster: name, Region: strings.Trim(getenv("OS_REGION_NAME"), "'"), Auth: authOptionsFromEnv(getenv), CloudInit: os.DirFS("/var/lib/cloud")}
 	insecure := getenv("KOPS_OS_TLS_INSECURE_SKIP_VERIFY")
 	if insecure == "true" || insecure == "1" {
 		c.HTTP.Base = rest.Unverified()
@@ -79,7 +79,7 @@ func FromEnv(name string, getenv func(string) string) Config {
 
 // authOptionsFromEnv returns the login. A user and a project may be in different domains, each given by ID or by name,
 // not both. A user or project given by ID needs no domain.
-func auth(getenv func(string) string) gophercloud.AuthOptions {
+func authOptionsFromEnv(getenv func(string) string) gophercloud.AuthOptions {
 	domain := func(prefixes ...string) (id, name string) {
 		for _, p := range prefixes {
 			if id = getenv(p + "DOMAIN_ID"); id != "" {
@@ -155,11 +155,11 @@ type session struct {
 
 // login logs in. The session is valid for calls under ctx only.
 func (p *Provider) login(ctx context.Context) (*session, error) {
-	return p.loginBy(ctx, func(t *rest.Transport) http.RoundTripper { return t.Session(ctx) })
+	return p.loginWithTransport(ctx, func(t *rest.Transport) http.RoundTripper { return t.Session(ctx) })
 }
 
 // loginWithTransport logs in through the round tripper that transport derives from the configured one.
-func (p *Provider) loginBy(ctx context.Context, transport func(*rest.Transport) http.RoundTripper) (*session, error) {
+func (p *Provider) loginWithTransport(ctx context.Context, transport func(*rest.Transport) http.RoundTripper) (*session, error) {
 	const attempt = "log in to OpenStack"
 	client, err := openstack.NewClient(p.config.Auth.IdentityEndpoint)
 	if err != nil {
@@ -202,7 +202,7 @@ func (p *Provider) listMachines(ctx context.Context) ([]survey.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.machines(list), nil
+	return p.toMachines(list), nil
 }
 
 // Observe implements [cloud.Provider].
@@ -235,13 +235,13 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	if err != nil {
 		return nil, err
 	}
-	machines := p.machines(list)
+	machines := p.toMachines(list)
 	survey.NameTargets(balancers, machines)
-	groups := s.Groups(machines, unreadable)
+	groups := s.Groups(machines, noUserDataReason)
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
-		Network:       p.network(list, secGroups, s.Missing(cloud.GapNetwork) || s.Missing(cloud.GapInstances)),
+		Network:       p.evaluateNetwork(list, secGroups, s.Missing(cloud.GapNetwork) || s.Missing(cloud.GapInstances)),
 		Roles:         s.Tokens(groups),
 	}), nil
 }
@@ -273,7 +273,7 @@ func (s *session) explainEndpoint(attempt string, err error) error {
 	return rest.Classify(attempt, err)
 }
 
-func (p *Provider) machines(list []servers.Server) []survey.Machine {
+func (p *Provider) toMachines(list []servers.Server) []survey.Machine {
 	out := make([]survey.Machine, 0, len(list))
 	for _, s := range list {
 		m := survey.Machine{

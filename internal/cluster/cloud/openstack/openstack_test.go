@@ -236,7 +236,7 @@ var securityGroups = []object{
 	}},
 }
 
-func TestSecurityGroupsSayWhoReachesWhom(t *testing.T) {
+func TestSecurityGroupsBecomeNetworkRules(t *testing.T) {
 	cloudtest.Network(t, vendor(true), []cloudtest.Reach{
 		{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Port: 3988, Want: cloud.Yes},
 		{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Port: 3999, Want: cloud.Yes},
@@ -262,7 +262,7 @@ func TestARegionWithoutTheServiceIsNamed(t *testing.T) {
 	}
 }
 
-func TestSelfIsWhatMetadataSays(t *testing.T) {
+func TestSelfIsReadFromMetadata(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/openstack/latest/meta_data.json", func(w http.ResponseWriter, _ *http.Request) {
 		cloudtest.JSON(w, object{"uuid": "u-1", "meta": map[string]string{"KubernetesCluster": cloudtest.Name}})
@@ -274,11 +274,11 @@ func TestSelfIsWhatMetadataSays(t *testing.T) {
 	cloudtest.Self(t, got, err, cloud.Self{Cluster: cloudtest.Name, Name: "u-1", Addr: netip.MustParseAddr("172.20.0.3")})
 }
 
-func TestWithoutCredentialsItSaysWhatToSet(t *testing.T) {
+func TestMissingCredentialsErrorNamesTheVariables(t *testing.T) {
 	tests := map[string]struct {
-		env  map[string]string
-		kind error
-		says string
+		env      map[string]string
+		kind     error
+		wantText string
 	}{
 		"nothing":     {nil, cloud.ErrUsage, "OS_AUTH_URL"},
 		"no password": {map[string]string{"OS_AUTH_URL": "https://id.example.net/v3", "OS_USERNAME": "kops"}, cloud.ErrDenied, "OS_PASSWORD"},
@@ -286,7 +286,7 @@ func TestWithoutCredentialsItSaysWhatToSet(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			_, err := openstack.New(openstack.FromEnv(cloudtest.Name, func(n string) string { return tt.env[n] }))
-			cloudtest.WantError(t, err, tt.kind, tt.says)
+			cloudtest.WantError(t, err, tt.kind, tt.wantText)
 		})
 	}
 }
@@ -343,7 +343,7 @@ func TestHorizonsOpenrcLogsIn(t *testing.T) {
 	}
 }
 
-func TestACertificateIsRefusedAtOnceOrNotLookedAt(t *testing.T) {
+func TestAnUntrustedCertificateFailsAtOnceUnlessVerificationIsOff(t *testing.T) {
 	srv := httptest.NewUnstartedServer(fake(cloudtest.Small(), false))
 	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
 	srv.StartTLS()

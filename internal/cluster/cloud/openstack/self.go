@@ -20,7 +20,7 @@ const metadataURL = "http://169.254.169.254"
 // Self identifies this server without a login. A cloud with config drives may have no metadata service, so Self first
 // tries the files that cloud-init saved, which lack the address.
 func Self(ctx context.Context, c Config) (cloud.Self, error) {
-	if self, ok := kept(c.CloudInit); ok {
+	if self, ok := selfFromCloudInit(c.CloudInit); ok {
 		return self, nil
 	}
 	m := rest.Metadata{Base: cmp.Or(c.Metadata, metadataURL), HTTP: c.HTTP}
@@ -47,8 +47,8 @@ func Self(ctx context.Context, c Config) (cloud.Self, error) {
 	return self, nil
 }
 
-// kept identifies this server by what cloud-init read when it booted (cloud-init, "Internal Files").
-func kept(dir fs.FS) (self cloud.Self, ok bool) {
+// selfFromCloudInit identifies this server by what cloud-init read when it booted (cloud-init, "Internal Files").
+func selfFromCloudInit(dir fs.FS) (self cloud.Self, ok bool) {
 	if dir == nil {
 		return self, false
 	}
