@@ -115,9 +115,9 @@ func withoutURL(err error) error {
 	return err
 }
 
-// message extracts the vendor's message from an error body: the first string called message, error_description, detail or
+// vendorMessage extracts the vendor's message from an error body: the first string called message, error_description, detail or
 // error, up to three levels deep.
-func message(body []byte) string {
+func vendorMessage(body []byte) string {
 	var v any
 	if json.Unmarshal(body, &v) != nil {
 		if strings.HasPrefix(strings.TrimSpace(string(body)), "<") {

@@ -8,8 +8,8 @@ import (
 	"net/http"
 )
 
-// direct returns a transport that uses no proxy, for addresses of this machine's own cloud.
-func direct() http.RoundTripper {
+// noProxyTransport returns a transport that uses no proxy, for addresses of this machine's own cloud.
+func noProxyTransport() http.RoundTripper {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.Proxy = nil
 	return t

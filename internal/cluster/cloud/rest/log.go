@@ -29,7 +29,7 @@ func WithLog(ctx context.Context) (context.Context, *Log) {
 	return context.WithValue(ctx, logKey{}, l), l
 }
 
-func record(ctx context.Context, c cloud.Call) {
+func recordCall(ctx context.Context, c cloud.Call) {
 	l, ok := ctx.Value(logKey{}).(*Log)
 	if !ok {
 		return

@@ -24,7 +24,7 @@ func (m Metadata) All(ctx context.Context, paths ...string) ([]string, error) {
 	defer cancel()
 	t := m.HTTP
 	if t.Base == nil {
-		t.Base = direct()
+		t.Base = noProxyTransport()
 	}
 	out := make([]string, 0, len(paths))
 	for _, p := range paths {

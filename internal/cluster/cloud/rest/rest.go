@@ -58,18 +58,18 @@ type Transport struct {
 // RoundTrip implements [http.RoundTripper]. It returns a successful response with its body read, or an error that wraps an
 // [Error].
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	route, known := t.route(req)
+	route, known := t.matchRoute(req)
 	if !known && req.Method != http.MethodGet && req.Method != http.MethodHead {
 		closeBody(req)
 		return nil, &Error{Action: route.Action, Kind: cloud.ErrUsage, Message: "refused: not a read"}
 	}
 	start := time.Now()
 	resp, err := t.retry(req, route)
-	call := cloud.Call{Action: route.Action, Resource: resource(req), Permission: route.Permission, Took: time.Since(start)}
+	call := cloud.Call{Action: route.Action, Resource: pathAndQuery(req), Permission: route.Permission, Took: time.Since(start)}
 	if err != nil {
 		call.Err = err.Error()
 	}
-	record(req.Context(), call)
+	recordCall(req.Context(), call)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (t *Transport) retry(req *http.Request, route Route) (*http.Response, error
 		if !errors.Is(failure, cloud.ErrTransient) {
 			return nil, failure
 		}
-		timer := time.NewTimer(max(wait, t.wait(attempt)))
+		timer := time.NewTimer(max(wait, t.backoffAfter(attempt)))
 		select {
 		case <-ctx.Done():
 			timer.Stop()
@@ -140,7 +140,7 @@ func (t *Transport) attempt(req *http.Request, route Route) (*http.Response, *Er
 		Status: resp.StatusCode,
 		Kind:   kind,
 		// redact before the text is truncated, or part of a secret might stay
-		Message: humanize.Line(Redact(message(body), append(credentials(req), t.Secrets...)...)),
+		Message: humanize.Line(Redact(vendorMessage(body), append(requestSecrets(req), t.Secrets...)...)),
 	}
 	if errors.Is(kind, cloud.ErrDenied) && route.Permission != "" && !route.Login {
 		failure.Needs = route.Permission
@@ -148,8 +148,8 @@ func (t *Transport) attempt(req *http.Request, route Route) (*http.Response, *Er
 	return nil, failure, retryAfter(resp.Header)
 }
 
-// wait returns the backoff after attempt n, counted from 0.
-func (t *Transport) wait(n int) time.Duration {
+// backoffAfter returns the backoff after attempt n, counted from 0.
+func (t *Transport) backoffAfter(n int) time.Duration {
 	d := t.Backoff
 	if d <= 0 {
 		d = DefaultBackoff
@@ -192,8 +192,8 @@ func retryAfter(h http.Header) time.Duration {
 	return time.Duration(min(n, 3600)) * time.Second
 }
 
-// resource returns the path and query of a request.
-func resource(req *http.Request) string {
+// pathAndQuery returns the path and query of a request.
+func pathAndQuery(req *http.Request) string {
 	if req.URL.RawQuery == "" {
 		return req.URL.Path
 	}

@@ -129,7 +129,7 @@ func TestBackoffDoublesIsRandomAndHonoursRetryAfter(t *testing.T) {
 			t.Errorf("it took %s, want half a second to a second and the minute that was asked for", took)
 		}
 		for n := range 40 {
-			if w := tr.wait(n); w < time.Second/2 || w > maxBackoff {
+			if w := tr.backoffAfter(n); w < time.Second/2 || w > maxBackoff {
 				t.Errorf("wait %d is %s", n, w)
 			}
 		}

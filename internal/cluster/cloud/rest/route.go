@@ -21,7 +21,7 @@ type Route struct {
 	Login bool
 }
 
-func (t *Transport) route(req *http.Request) (Route, bool) {
+func (t *Transport) matchRoute(req *http.Request) (Route, bool) {
 	for _, r := range t.Routes {
 		if r.Method == req.Method && matchEnd(r.Path, req.URL.Path) {
 			return r, true
@@ -45,8 +45,8 @@ func matchEnd(pattern, p string) bool {
 	return true
 }
 
-// credentials returns the secrets of a request.
-func credentials(req *http.Request) (secrets []string) {
+// requestSecrets returns the secrets of a request.
+func requestSecrets(req *http.Request) (secrets []string) {
 	for _, name := range []string{"Authorization", "X-Auth-Token", "X-Subject-Token"} {
 		for _, v := range req.Header.Values(name) {
 			if _, token, ok := strings.Cut(v, " "); ok {
