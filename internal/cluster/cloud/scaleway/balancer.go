@@ -19,8 +19,8 @@ import (
 func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) (out []cloud.LoadBalancer, open []cloud.Rule, err error) {
 	name := "api." + p.config.Cluster
 	var mu sync.Mutex // guards the results
-	err = survey.Each(ctx, p.within(p.balancers.Zones()), func(ctx context.Context, _ int, zone scw.Zone) error {
-		r, err := p.balancers.ListLBs(&lb.ZonedAPIListLBsRequest{Zone: zone, Name: &name, ProjectID: p.project()},
+	err = survey.Each(ctx, p.zonesInRegion(p.balancers.Zones()), func(ctx context.Context, _ int, zone scw.Zone) error {
+		r, err := p.balancers.ListLBs(&lb.ZonedAPIListLBsRequest{Zone: zone, Name: &name, ProjectID: p.projectFilter()},
 			scw.WithContext(ctx), scw.WithAllPages())
 		if err = rest.Classify(fmt.Sprintf("list load balancers in %s", zone), err); errors.Is(err, cloud.ErrNotFound) {
 			return nil // a zone without load balancers has no such list
@@ -36,9 +36,9 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) (out []c
 			if err != nil {
 				return rest.Classify("list frontends of "+b.Name, err)
 			}
-			listeners, rules := p.listeners(ctx, s, b, fronts.Frontends), p.unfiltered(ctx, s, b, fronts.Frontends)
+			listeners, rules := p.listeners(ctx, s, b, fronts.Frontends), p.openFrontendRules(ctx, s, b, fronts.Frontends)
 			mu.Lock()
-			out, open = append(out, loadBalancer(b, listeners)), append(open, rules...)
+			out, open = append(out, toLoadBalancer(b, listeners)), append(open, rules...)
 			mu.Unlock()
 		}
 		return nil
@@ -46,7 +46,7 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) (out []c
 	return out, open, err
 }
 
-func loadBalancer(b *lb.LB, listeners []cloud.Listener) cloud.LoadBalancer {
+func toLoadBalancer(b *lb.LB, listeners []cloud.Listener) cloud.LoadBalancer {
 	out := cloud.LoadBalancer{ID: b.ID, Name: b.Name, Class: strings.ToLower(b.Type), Scheme: "internal", Listeners: listeners}
 	for _, ip := range b.IP {
 		addr := survey.Addr(ip.IPAddress)
@@ -75,7 +75,7 @@ func (p *Provider) listeners(ctx context.Context, s *survey.Survey, b *lb.LB, fr
 		l := cloud.Listener{Port: int(f.InboundPort), Protocol: "tcp", Targets: []cloud.Target{}}
 		if f.Backend != nil {
 			l.Protocol = string(f.Backend.ForwardProtocol)
-			l.Check = check(f.Backend.HealthCheck)
+			l.Check = describeHealthCheck(f.Backend.HealthCheck)
 			for _, ip := range f.Backend.Pool {
 				t := cloud.Target{ID: ip, Port: int(f.Backend.ForwardPort), Health: cloud.TargetUnknown}
 				if st := health[[2]string{f.Backend.ID, ip}]; st != nil {
@@ -91,7 +91,7 @@ func (p *Provider) listeners(ctx context.Context, s *survey.Survey, b *lb.LB, fr
 
 // openFrontendRules returns an allow-all rule for each frontend without ACLs, as kOps creates them. Access to other
 // frontends stays unknown.
-func (p *Provider) unfiltered(ctx context.Context, s *survey.Survey, b *lb.LB, fronts []*lb.Frontend) (rules []cloud.Rule) {
+func (p *Provider) openFrontendRules(ctx context.Context, s *survey.Survey, b *lb.LB, fronts []*lb.Frontend) (rules []cloud.Rule) {
 	for _, f := range fronts {
 		r, err := p.balancers.ListACLs(&lb.ZonedAPIListACLsRequest{Zone: b.Zone, FrontendID: f.ID}, scw.WithContext(ctx))
 		switch port := int(f.InboundPort); {
@@ -120,7 +120,7 @@ func targetHealth(st *lb.BackendServerStats) (cloud.TargetHealth, string) {
 	return cloud.TargetUnknown, "last check " + string(st.LastHealthCheckStatus)
 }
 
-func check(c *lb.HealthCheck) string {
+func describeHealthCheck(c *lb.HealthCheck) string {
 	switch {
 	case c == nil:
 		return ""

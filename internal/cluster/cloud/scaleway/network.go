@@ -13,10 +13,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
-// network returns what the servers' security groups allow. kOps creates none: servers are in the project's default group,
+// evaluateNetwork returns what the servers' security groups allow. kOps creates none: servers are in the project's default group,
 // which allows everything unless it was changed. Private networks are not filtered, and the load balancer has its own rules,
 // so the network is always partial.
-func (p *Provider) network(ctx context.Context, servers []*instance.Server) (cloud.Network, error) {
+func (p *Provider) evaluateNetwork(ctx context.Context, servers []*instance.Server) (cloud.Network, error) {
 	n := cloud.Network{Rules: []cloud.Rule{}, Partial: true}
 	parties := map[string]map[string]bool{} // group ID to the parties in it
 	zones := map[string]scw.Zone{}
@@ -29,7 +29,7 @@ func (p *Provider) network(ctx context.Context, servers []*instance.Server) (clo
 		if parties[id] == nil {
 			parties[id] = map[string]bool{}
 		}
-		if party := survey.Party(role(s.Tags)); party != "" {
+		if party := survey.Party(roleFromTags(s.Tags)); party != "" {
 			parties[id][party] = true
 		}
 	}

@@ -40,8 +40,8 @@ const (
 const (
 	// userDataKey is the key of the boot script in user-data.
 	userDataKey = "cloud-init"
-	// unreadable is the reason of the gap for a missing boot configuration.
-	unreadable = "the server has no user-data " + userDataKey + ", or it could not be read"
+	// noUserDataReason is the reason of the gap for a missing boot configuration.
+	noUserDataReason = "the server has no user-data " + userDataKey + ", or it could not be read"
 )
 
 // Config identifies the cluster and how to reach the API.
@@ -157,12 +157,12 @@ func New(c Config) (*Provider, error) {
 		return nil, fmt.Errorf("scaleway: %w: %s", cloud.ErrUsage, rest.Redact(err.Error(), c.SecretKey, c.AccessKey))
 	}
 	p := &Provider{config: c, instances: instance.NewAPI(client), addresses: ipam.NewAPI(client), balancers: lb.NewZonedAPI(client)}
-	p.zones = p.within(p.instances.Zones())
+	p.zones = p.zonesInRegion(p.instances.Zones())
 	return p, nil
 }
 
-// within returns the zones of the cluster's region: not every product is in every zone.
-func (p *Provider) within(zones []scw.Zone) []scw.Zone {
+// zonesInRegion returns the zones of the cluster's region: not every product is in every zone.
+func (p *Provider) zonesInRegion(zones []scw.Zone) []scw.Zone {
 	return slices.DeleteFunc(zones, func(z scw.Zone) bool {
 		region, err := z.Region()
 		return p.config.Region != "" && (err != nil || string(region) != p.config.Region)
@@ -173,10 +173,10 @@ func (p *Provider) within(zones []scw.Zone) []scw.Zone {
 func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	ctx, cancel := survey.WithDeadline(ctx)
 	defer cancel()
-	servers, unseen := p.servers(ctx, tagRole+"="+string(cluster.RoleControlPlane))
-	machines, err := p.machines(ctx, servers)
-	if unseen = cmp.Or(unseen, err); unseen != nil && !slices.ContainsFunc(machines, func(m survey.Machine) bool { return m.Addr.IsValid() }) {
-		return nil, unseen
+	servers, partialErr := p.servers(ctx, tagRole+"="+string(cluster.RoleControlPlane))
+	machines, err := p.toMachines(ctx, servers)
+	if partialErr = cmp.Or(partialErr, err); partialErr != nil && !slices.ContainsFunc(machines, func(m survey.Machine) bool { return m.Addr.IsValid() }) {
+		return nil, partialErr
 	}
 	return survey.Seeds(p.config.Cluster, machines) // some are better than none
 }
@@ -186,7 +186,7 @@ func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	ctx, cancel := survey.WithDeadline(ctx)
 	defer cancel()
 	servers, listErr := p.servers(ctx)
-	machines, err := p.machines(ctx, servers)
+	machines, err := p.toMachines(ctx, servers)
 	return survey.Workers(machines, cmp.Or(listErr, err))
 }
 
@@ -202,19 +202,19 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	)
 	err := s.Look(ctx,
 		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) error {
-			servers, unseen := p.servers(ctx)
-			if unseen != nil && len(servers) == 0 {
-				return unseen
+			servers, partialErr := p.servers(ctx)
+			if partialErr != nil && len(servers) == 0 {
+				return partialErr
 			}
 			var err error
-			if machines, err = p.machines(ctx, servers); err != nil {
+			if machines, err = p.toMachines(ctx, servers); err != nil {
 				s.Gap(cloud.GapAddresses, "", err.Error()) // continue with the addresses in the list
 			}
-			p.userData(ctx, s, servers, machines)
-			if network, err = p.network(ctx, servers); err != nil {
+			p.readUserData(ctx, s, servers, machines)
+			if network, err = p.evaluateNetwork(ctx, servers); err != nil {
 				s.Gap(cloud.GapNetwork, "", err.Error())
 			}
-			return unseen
+			return partialErr
 		}},
 		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
 			balancers, open, err = p.loadBalancers(ctx, s)
@@ -226,7 +226,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	}
 	network.Rules = append(network.Rules, open...)
 	survey.NameTargets(balancers, machines)
-	groups := s.Groups(machines, unreadable)
+	groups := s.Groups(machines, noUserDataReason)
 	return s.Finish(cloud.Observation{
 		Groups:        groups,
 		LoadBalancers: balancers,
@@ -235,8 +235,8 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	}), nil
 }
 
-// project is the filter for a list call.
-func (p *Provider) project() *string {
+// projectFilter is the filter for a list call.
+func (p *Provider) projectFilter() *string {
 	if p.config.Project == "" {
 		return nil
 	}
@@ -251,7 +251,7 @@ func (p *Provider) servers(ctx context.Context, extraTags ...string) ([]*instanc
 	errs := make([]error, len(p.zones))
 	// errors are collected, so none is returned
 	_ = survey.Each(ctx, p.zones, func(ctx context.Context, i int, zone scw.Zone) error {
-		r, err := p.instances.ListServers(&instance.ListServersRequest{Zone: zone, Project: p.project(), Tags: tags},
+		r, err := p.instances.ListServers(&instance.ListServersRequest{Zone: zone, Project: p.projectFilter(), Tags: tags},
 			scw.WithContext(ctx), scw.WithAllPages())
 		if err = rest.Classify(fmt.Sprintf("list servers of %s in %s", p.config.Cluster, zone), err); err == nil {
 			lists[i] = r.Servers
@@ -266,15 +266,15 @@ func (p *Provider) servers(ctx context.Context, extraTags ...string) ([]*instanc
 	}), cmp.Or(errs...)
 }
 
-// machines converts servers. If their addresses cannot be read, it returns both the machines without and the error.
-func (p *Provider) machines(ctx context.Context, servers []*instance.Server) ([]survey.Machine, error) {
+// toMachines converts servers. If their addresses cannot be read, it returns both the machines without and the error.
+func (p *Provider) toMachines(ctx context.Context, servers []*instance.Server) ([]survey.Machine, error) {
 	addrs, err := p.addrs(ctx, servers)
 	machines := make([]survey.Machine, 0, len(servers))
 	for _, s := range servers {
 		m := survey.Machine{
 			Instance: cloud.Instance{ID: s.ID, Name: s.Name, Zone: string(s.Zone), State: string(s.State), Addr: addrs[s.ID]},
 			Group:    tagValue(s.Tags, tagGroup),
-			Role:     role(s.Tags),
+			Role:     roleFromTags(s.Tags),
 			Alive:    s.State == instance.ServerStateRunning || s.State == instance.ServerStateStarting,
 			Outdated: slices.Contains(s.Tags, tagNeedsUpdate),
 		}
@@ -308,7 +308,7 @@ func (p *Provider) addrs(ctx context.Context, servers []*instance.Server) (map[s
 			return fmt.Errorf("zone %q: %w: %w", zone, cloud.ErrUsage, err)
 		}
 		r, err := p.addresses.ListIPs(&ipam.ListIPsRequest{
-			Region: region, ProjectID: p.project(), Zonal: new(string(zone)), IsIPv6: &v4, ResourceType: ipam.ResourceTypeInstanceServer,
+			Region: region, ProjectID: p.projectFilter(), Zonal: new(string(zone)), IsIPv6: &v4, ResourceType: ipam.ResourceTypeInstanceServer,
 		}, scw.WithContext(ctx), scw.WithAllPages())
 		if err != nil {
 			return rest.Classify(fmt.Sprintf("list addresses in %s", zone), err)
@@ -326,8 +326,8 @@ func (p *Provider) addrs(ctx context.Context, servers []*instance.Server) (map[s
 	return addrs, err
 }
 
-// userData sets the user-data of each machine.
-func (p *Provider) userData(ctx context.Context, s *survey.Survey, servers []*instance.Server, machines []survey.Machine) {
+// readUserData sets the user-data of each machine.
+func (p *Provider) readUserData(ctx context.Context, s *survey.Survey, servers []*instance.Server, machines []survey.Machine) {
 	// errors are gaps, so none is returned
 	_ = survey.Each(ctx, servers, func(ctx context.Context, i int, server *instance.Server) error {
 		r, err := p.instances.GetServerUserData(&instance.GetServerUserDataRequest{
@@ -343,9 +343,9 @@ func (p *Provider) userData(ctx context.Context, s *survey.Survey, servers []*in
 	})
 }
 
-// role returns the role of a server of the cluster. kOps tags the control plane alone with one
+// roleFromTags returns the role of a server of the cluster. kOps tags the control plane alone with one
 // (pkg/model/scalewaymodel/instances.go:77); the others are workers.
-func role(tags []string) cluster.Role {
+func roleFromTags(tags []string) cluster.Role {
 	if text := tagValue(tags, tagRole); text != "" {
 		return survey.Role(text)
 	}

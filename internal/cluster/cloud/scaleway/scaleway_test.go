@@ -255,9 +255,9 @@ func TestANodeFindsItsClusterAndItsSeeds(t *testing.T) {
 
 func TestNewRefusesWhatCannotBeRight(t *testing.T) {
 	tests := map[string]struct {
-		change func(*scaleway.Config)
-		kind   error
-		says   string
+		change   func(*scaleway.Config)
+		kind     error
+		wantText string
 	}{
 		"no key":                     {func(c *scaleway.Config) { c.SecretKey = "" }, cloud.ErrDenied, "SCW_SECRET_KEY"},
 		"a key in the wrong form":    {func(c *scaleway.Config) { c.SecretKey = "hush-hush" }, cloud.ErrUsage, "secret key"},
@@ -268,7 +268,7 @@ func TestNewRefusesWhatCannotBeRight(t *testing.T) {
 			c := config("https://api.example.net")
 			tt.change(&c)
 			_, err := scaleway.New(c)
-			cloudtest.WantError(t, err, tt.kind, tt.says)
+			cloudtest.WantError(t, err, tt.kind, tt.wantText)
 		})
 	}
 }
@@ -339,13 +339,13 @@ func TestAProfileGivesTheKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("SCW_CONFIG_PATH", path)
-	for profile, says := range map[string]string{"kops": "", "other": `no profile "other"`} {
+	for profile, wantText := range map[string]string{"kops": "", "other": `no profile "other"`} {
 		_, err := scaleway.New(scaleway.FromEnv(cloudtest.Name, func(k string) string { return map[string]string{"SCW_PROFILE": profile}[k] }))
-		if says == "" && err != nil {
+		if wantText == "" && err != nil {
 			t.Errorf("profile %s: %v", profile, err)
 		}
-		if says != "" {
-			cloudtest.WantError(t, err, cloud.ErrUsage, says)
+		if wantText != "" {
+			cloudtest.WantError(t, err, cloud.ErrUsage, wantText)
 		}
 	}
 }
