@@ -47,16 +47,16 @@ type loadBalancer struct {
 	Ports     []int    `yaml:"ports"`
 }
 
-// fault is an error at a line of the file.
-type fault struct {
+// lineError is an error at a line of the file.
+type lineError struct {
 	line int
 	text string
 }
 
-func (f fault) Error() string { return fmt.Sprintf("%d: %s", f.line, f.text) }
+func (f lineError) Error() string { return fmt.Sprintf("%d: %s", f.line, f.text) }
 
-func faultf(line int, format string, args ...any) error {
-	return fault{line: line, text: fmt.Sprintf(format, args...)}
+func lineErrorf(line int, format string, args ...any) error {
+	return lineError{line: line, text: fmt.Sprintf(format, args...)}
 }
 
 func read(c Config) (file, error) {
@@ -75,7 +75,7 @@ func read(c Config) (file, error) {
 	}
 	out, err := parse(data)
 	if err == nil && c.Cluster != "" && c.Cluster != out.Cluster {
-		err = faultf(1, "it describes cluster %q, not %q", out.Cluster, c.Cluster)
+		err = lineErrorf(1, "it describes cluster %q, not %q", out.Cluster, c.Cluster)
 	}
 	if err != nil {
 		return file{}, fmt.Errorf("%s:%w (%w)", c.Path, err, cloud.ErrUsage)
@@ -86,14 +86,14 @@ func read(c Config) (file, error) {
 // parse parses and validates a file. Its error is one line that begins with a line number.
 func parse(data []byte) (file, error) {
 	if len(data) > maxFile {
-		return file{}, faultf(1, "it has more than %d bytes", maxFile)
+		return file{}, lineErrorf(1, "it has more than %d bytes", maxFile)
 	}
 	f, err := strictyaml.Decode[file](data, "a machines file")
 	switch {
 	case errors.Is(err, strictyaml.ErrEmpty):
-		return file{}, faultf(1, "it is empty; add the fields cluster and groups")
+		return file{}, lineErrorf(1, "it is empty; add the fields cluster and groups")
 	case err != nil:
-		return file{}, firstFault(err)
+		return file{}, firstDecodeError(err)
 	}
 	f.setLines(data)
 	return f, f.validate()
@@ -140,41 +140,41 @@ func listItems(n *yaml.Node, key string) []*yaml.Node {
 	return nil
 }
 
-func firstFault(err error) error {
+func firstDecodeError(err error) error {
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	var line int
 	if _, err := fmt.Sscanf(text, "line %d:", &line); err == nil {
 		_, text, _ = strings.Cut(text, ": ")
 	}
-	return fault{line: max(line, 1), text: text}
+	return lineError{line: max(line, 1), text: text}
 }
 
 func (f file) validate() error {
 	if f.Cluster == "" {
-		return faultf(1, "cluster is missing")
+		return lineErrorf(1, "cluster is missing")
 	}
 	groups := map[string]bool{}
 	addrs := map[netip.Addr]string{}
 	for _, g := range f.Groups {
 		switch {
 		case g.Name == "":
-			return faultf(g.line, "a group has no name")
+			return lineErrorf(g.line, "a group has no name")
 		case groups[g.Name]:
-			return faultf(g.line, "group %q is listed twice", g.Name)
+			return lineErrorf(g.line, "group %q is listed twice", g.Name)
 		case survey.Role(g.Role) == "":
-			return faultf(g.line, "group %q has role %q; use one of ControlPlane, Node, APIServer, Bastion", g.Name, g.Role)
+			return lineErrorf(g.line, "group %q has role %q; use one of ControlPlane, Node, APIServer, Bastion", g.Name, g.Role)
 		}
 		groups[g.Name] = true
 		for _, m := range g.Machines {
-			a, err := address(m.Address)
+			a, err := parseAddress(m.Address)
 			if err != nil {
-				return faultf(m.line, "machine %q: %v", m.Name, err)
+				return lineErrorf(m.line, "machine %q: %v", m.Name, err)
 			}
 			if m.Name == "" {
-				return faultf(m.line, "machine %s has no name", a)
+				return lineErrorf(m.line, "machine %s has no name", a)
 			}
 			if other, ok := addrs[a]; ok {
-				return faultf(m.line, "machines %q and %q have the same address %s", other, m.Name, a)
+				return lineErrorf(m.line, "machines %q and %q have the same address %s", other, m.Name, a)
 			}
 			addrs[a] = m.Name
 		}
@@ -183,20 +183,20 @@ func (f file) validate() error {
 		return nil
 	}
 	for _, text := range f.LoadBalancer.Addresses {
-		if _, err := address(text); err != nil {
-			return faultf(f.LoadBalancer.line, "loadBalancer: %v", err)
+		if _, err := parseAddress(text); err != nil {
+			return lineErrorf(f.LoadBalancer.line, "loadBalancer: %v", err)
 		}
 	}
 	for _, p := range f.LoadBalancer.Ports {
 		if p < 1 || p > 65535 {
-			return faultf(f.LoadBalancer.line, "loadBalancer: port %d is not between 1 and 65535", p)
+			return lineErrorf(f.LoadBalancer.line, "loadBalancer: port %d is not between 1 and 65535", p)
 		}
 	}
 	return nil
 }
 
-// address parses an address that other machines can reach.
-func address(text string) (netip.Addr, error) {
+// parseAddress parses an address that other machines can reach.
+func parseAddress(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(text)
 	if err != nil {
 		return a, fmt.Errorf("%q is not an IP address", text)

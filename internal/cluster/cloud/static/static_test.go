@@ -79,7 +79,7 @@ func TestAChangeOfTheFileCountsAtOnce(t *testing.T) {
 	}
 }
 
-func TestObserveShowsTheFileAndWhatItCannotSay(t *testing.T) {
+func TestObserveReturnsTheFileAndItsGaps(t *testing.T) {
 	o, err := provider(t, Config{Path: written(t, whole)}).Observe(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -110,8 +110,8 @@ func TestObserveShowsTheFileAndWhatItCannotSay(t *testing.T) {
 func TestAFileThatCannotBeRightNamesTheLine(t *testing.T) {
 	replaced := func(old, new string) string { return strings.Replace(whole, old, new, 1) }
 	tests := map[string]struct {
-		text string
-		says string
+		text     string
+		wantText string
 	}{
 		"it is empty":                       {"", ":1: it is empty"},
 		"it only holds a comment":           {"# later\n", ":1: it is empty"},
@@ -141,8 +141,8 @@ func TestAFileThatCannotBeRightNamesTheLine(t *testing.T) {
 			if !errors.Is(err, cloud.ErrUsage) || got != nil {
 				t.Fatalf("got %v, %v", got, err)
 			}
-			if !strings.HasPrefix(err.Error(), path+tt.says) || strings.Contains(err.Error(), "\n") {
-				t.Errorf("got %q, want it to begin with %q", err, path+tt.says)
+			if !strings.HasPrefix(err.Error(), path+tt.wantText) || strings.Contains(err.Error(), "\n") {
+				t.Errorf("got %q, want it to begin with %q", err, path+tt.wantText)
 			}
 			if _, err := p.Observe(t.Context()); !errors.Is(err, cloud.ErrUsage) {
 				t.Errorf("observe: %v", err)
@@ -165,7 +165,7 @@ func TestNoControlPlaneOrNoFileIsNotFound(t *testing.T) {
 	}
 }
 
-func TestWithoutAFileItSaysWhatToSet(t *testing.T) {
+func TestMissingFileErrorNamesTheVariable(t *testing.T) {
 	if _, err := New(FromEnv("", func(string) string { return "" })); !errors.Is(err, cloud.ErrUsage) || !strings.Contains(err.Error(), "MUSTER_MACHINES") {
 		t.Errorf("got %v", err)
 	}
