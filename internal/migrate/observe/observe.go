@@ -108,7 +108,7 @@ func (c *Cluster) Look(ctx context.Context, p cloud.Provider) error {
 
 // Adopt is [Cluster.Look] for an observation that the provider has made already.
 func (c *Cluster) Adopt(p cloud.Provider, observation *cloud.Observation) {
-	survey.Judge(c.Spec, c.written, observation)
+	survey.ApplySpec(c.Spec, c.written, observation)
 	c.addKarpenterGroups(observation)
 	c.Cloud, c.Blind, c.provider = observation, "", p
 }

@@ -191,8 +191,8 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		nsgs      []networkSecurityGroup
 		sets      []scaleSet
 	)
-	err := s.Look(ctx,
-		survey.Part{What: cloud.GapGroups, Look: func(ctx context.Context) (err error) {
+	err := s.Observe(ctx,
+		survey.Part{What: cloud.GapGroups, Observe: func(ctx context.Context) (err error) {
 			if sets, err = p.scaleSets(ctx); err != nil {
 				return err
 			}
@@ -200,7 +200,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 			roles = p.roles(ctx, s, sets)
 			return nil
 		}},
-		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapLoadBalancers, Observe: func(ctx context.Context) (err error) {
 			balancers, err = p.loadBalancers(ctx, s)
 			return err
 		}},

@@ -128,10 +128,10 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		balancers []cloud.LoadBalancer
 		firewalls []godo.Firewall
 	)
-	err := s.Look(ctx,
+	err := s.Observe(ctx,
 		survey.Into(&droplets, cloud.GapInstances, p.droplets),
 		survey.Into(&balancers, cloud.GapLoadBalancers, p.loadBalancers),
-		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapNetwork, Observe: func(ctx context.Context) (err error) {
 			firewalls, err = allPages(ctx, "list firewalls", p.client.Firewalls.List)
 			return err
 		}},

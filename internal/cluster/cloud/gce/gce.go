@@ -186,11 +186,11 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		firewalls []firewall
 		policy    policy
 	)
-	err = s.Look(ctx,
+	err = s.Observe(ctx,
 		survey.Into(&list, cloud.GapInstances, in.instances),
 		survey.Into(&managers, cloud.GapGroups, in.managers),
 		survey.Into(&templates, cloud.GapBoot, in.templates),
-		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapLoadBalancers, Observe: func(ctx context.Context) (err error) {
 			balancers, err = in.loadBalancers(ctx, s)
 			return err
 		}},

@@ -121,8 +121,8 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		balancers []cloud.LoadBalancer
 		firewalls []*hcloud.Firewall
 	)
-	err := s.Look(ctx,
-		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) (err error) {
+	err := s.Observe(ctx,
+		survey.Part{What: cloud.GapInstances, Observe: func(ctx context.Context) (err error) {
 			machines, err = p.machines(ctx, "")
 			return err
 		}},

@@ -218,16 +218,16 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		balancers []cloud.LoadBalancer
 		secGroups []securityGroup
 	)
-	err = s.Look(ctx,
-		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) (err error) {
+	err = s.Observe(ctx,
+		survey.Part{What: cloud.GapInstances, Observe: func(ctx context.Context) (err error) {
 			list, err = p.servers(ctx, in)
 			return err
 		}},
-		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapLoadBalancers, Observe: func(ctx context.Context) (err error) {
 			balancers, err = p.loadBalancers(ctx, s, in)
 			return err
 		}},
-		survey.Part{What: cloud.GapNetwork, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapNetwork, Observe: func(ctx context.Context) (err error) {
 			secGroups, err = p.securityGroups(ctx, in)
 			return err
 		}},

@@ -86,7 +86,7 @@ func (j judged) Observe(ctx context.Context) (*cloud.Observation, error) {
 	for _, g := range o.Groups {
 		spec.Groups = append(spec.Groups, cluster.Group{Name: g.Name, Generation: "2"})
 	}
-	survey.Judge(spec, nil, o)
+	survey.ApplySpec(spec, nil, o)
 	return o, nil
 }
 

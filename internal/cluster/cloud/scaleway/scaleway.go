@@ -200,8 +200,8 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 		open      []cloud.Rule
 		network   = cloud.Network{Partial: true}
 	)
-	err := s.Look(ctx,
-		survey.Part{What: cloud.GapInstances, Look: func(ctx context.Context) error {
+	err := s.Observe(ctx,
+		survey.Part{What: cloud.GapInstances, Observe: func(ctx context.Context) error {
 			servers, partialErr := p.servers(ctx)
 			if partialErr != nil && len(servers) == 0 {
 				return partialErr
@@ -216,7 +216,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 			}
 			return partialErr
 		}},
-		survey.Part{What: cloud.GapLoadBalancers, Look: func(ctx context.Context) (err error) {
+		survey.Part{What: cloud.GapLoadBalancers, Observe: func(ctx context.Context) (err error) {
 			balancers, open, err = p.loadBalancers(ctx, s)
 			return err
 		}},

@@ -77,12 +77,12 @@ func (s *Survey) Groups(machines []Machine, unreadable string) []cloud.Group {
 	}
 	groups := make([]cloud.Group, 0, len(byName))
 	for name, ms := range byName {
-		groups = append(groups, s.group(name, ms, unreadable))
+		groups = append(groups, s.buildGroup(name, ms, unreadable))
 	}
 	return groups
 }
 
-func (s *Survey) group(name string, machines []Machine, unreadable string) cloud.Group {
+func (s *Survey) buildGroup(name string, machines []Machine, unreadable string) cloud.Group {
 	slices.SortStableFunc(machines, func(a, b Machine) int {
 		return cmp.Or(b.Launched.Compare(a.Launched), strings.Compare(a.ID, b.ID))
 	})
@@ -91,7 +91,7 @@ func (s *Survey) group(name string, machines []Machine, unreadable string) cloud
 	g.Template = s.Template(name, newest.ID, newest.UserData, unreadable)
 	g.Template.Version = newest.Fingerprint
 	for _, m := range machines {
-		m.Generation, m.Version = generation(m, newest), m.Fingerprint
+		m.Generation, m.Version = generationOf(m, newest), m.Fingerprint
 		if m.Generation != cloud.GenerationNew && m.UserData != nil {
 			m.Boot, _ = bootconfig.Parse(m.UserData) // nil, as documented, if it cannot be read
 		}
@@ -110,7 +110,7 @@ func (s *Survey) group(name string, machines []Machine, unreadable string) cloud
 
 // generationOf compares m with the newest machine of its group by fingerprint and by user-data: the fingerprint alone
 // does not change when another kOps release writes different user-data. The result is unknown if neither is available.
-func generation(m, newest Machine) cloud.Generation {
+func generationOf(m, newest Machine) cloud.Generation {
 	marked := m.Fingerprint != "" && newest.Fingerprint != ""
 	read := m.UserData != nil && newest.UserData != nil
 	switch {

@@ -33,9 +33,9 @@ func Prefix(text string) (netip.Prefix, bool) {
 	return netip.PrefixFrom(a, a.BitLen()), true
 }
 
-// addContained adds, for each rule whose sources are networks, rules for the parties in them: a rule for the cluster's own
+// addRulesForContainedParties adds, for each rule whose sources are networks, rules for the parties in them: a rule for the cluster's own
 // network admits the workers. Networks that contain only some of a party make the observation partial.
-func addContained(o *cloud.Observation) {
+func addRulesForContainedParties(o *cloud.Observation) {
 	parties := map[string][]netip.Addr{}
 	for _, g := range o.Groups {
 		for _, in := range g.Instances {

@@ -20,10 +20,10 @@ type NodeConfig struct {
 // ApplySpec corrects an observation with the state store, on clouds where kOps creates each machine itself. Such a
 // cloud knows neither how many machines a group should have nor what the next one would boot with: the newest may be as
 // outdated as the others. On those clouds, Azure and GCE, machines of a group that the spec lacks are a gap.
-func Judge(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observation) {
+func ApplySpec(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observation) {
 	on := kops.On(o.Cloud)
 	if on.Whole {
-		addStrays(spec, o)
+		addOrphanedGroupGaps(spec, o)
 	}
 	if on.Groups || !on.UpdatesAll {
 		return
@@ -47,7 +47,7 @@ func Judge(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observ
 			if in.Generation == cloud.GenerationNew {
 				boot = g.Template.Boot
 			}
-			in.Generation = configs[g.Name].generation(*in, boot)
+			in.Generation = configs[g.Name].generationOf(*in, boot)
 			if o.Cloud == cluster.OpenStack && in.Version != specs {
 				in.Generation = cloud.GenerationOld
 			}
@@ -65,7 +65,7 @@ func Judge(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observ
 // addOrphanedGroupGaps adds a gap for each group that has machines but is not in the spec. kOps renders nothing for
 // such a group, so its machines are never updated, and kops delete instance does not find them (GetCloudGroups of each
 // cloud).
-func addStrays(spec *cluster.Cluster, o *cloud.Observation) {
+func addOrphanedGroupGaps(spec *cluster.Cluster, o *cloud.Observation) {
 	for _, g := range o.Groups {
 		if len(g.Existing()) > 0 && !slices.ContainsFunc(spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name }) {
 			o.Gaps = append(o.Gaps, cloud.Gap{What: cloud.GapGroups, Subject: g.Name,
@@ -76,20 +76,20 @@ func addStrays(spec *cluster.Cluster, o *cloud.Observation) {
 
 // sameUpdateWindow is how much older a machine may be than the node configuration of the same update: kOps writes the
 // configuration while it creates the machine. No machine boots and fetches its configuration in this time.
-const sameUpdate = 15 * time.Second
+const sameUpdateWindow = 15 * time.Second
 
 // generationOf compares a machine with the node configuration. If its user-data cannot be read, its launch time
 // decides: kOps writes the configuration only when it changes (upup/pkg/fi/fitasks/managedfile.go), and nodeup accepts
 // only the one that its user-data pins (upup/pkg/fi/nodeup/command.go:154). So a machine launched later has that
 // configuration, or never becomes a node.
-func (c NodeConfig) generation(in cloud.Instance, boot *cloud.BootConfig) cloud.Generation {
+func (c NodeConfig) generationOf(in cloud.Instance, boot *cloud.BootConfig) cloud.Generation {
 	var current bool
 	switch {
 	case in.Generation == cloud.GenerationOld:
 	case boot != nil && boot.ConfigHash != "" && c.Hash != "":
 		current = boot.ConfigHash == c.Hash
 	case !c.Written.IsZero() && !in.Launched.IsZero():
-		current = in.Launched.After(c.Written.Add(-sameUpdate))
+		current = in.Launched.After(c.Written.Add(-sameUpdateWindow))
 	default:
 		return in.Generation
 	}

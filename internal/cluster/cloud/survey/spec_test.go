@@ -9,7 +9,7 @@ import (
 
 // Machines of one generation of the spec may be by two releases of kOps; machines of another one are outdated even if there is no
 // newer one.
-func TestOnOpenStackTheSpecSaysWhatIsCurrent(t *testing.T) {
+func TestOnOpenStackTheSpecDecidesWhatIsCurrent(t *testing.T) {
 	boot := func(text string) []byte {
 		return []byte("#!/bin/bash\ncat > conf/kube_env.yaml << '__EOF_KUBE_ENV'\nClusterName: a.k8s.local\n" + text + "\nInstanceGroupName: nodes\nInstanceGroupRole: Node\n__EOF_KUBE_ENV\n")
 	}
@@ -32,7 +32,7 @@ func TestOnOpenStackTheSpecSaysWhatIsCurrent(t *testing.T) {
 			first := Machine{Instance: cloud.Instance{ID: "1"}, Group: "nodes", Fingerprint: "3-1", UserData: gossips}
 			tt.second.ID, tt.second.Group, tt.second.Launched = "2", "nodes", first.Launched.AddDate(0, 0, 1)
 			o := s.Finish(cloud.Observation{Groups: s.Groups([]Machine{first, tt.second}, "why")})
-			Judge(&cluster.Cluster{Generation: tt.spec, Groups: []cluster.Group{{Name: "nodes", Generation: "1"}}}, nil, o)
+			ApplySpec(&cluster.Cluster{Generation: tt.spec, Groups: []cluster.Group{{Name: "nodes", Generation: "1"}}}, nil, o)
 			g := o.Groups[0]
 			for i, want := range tt.want {
 				if g.Instances[i].Generation != want {

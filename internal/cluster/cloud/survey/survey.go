@@ -57,25 +57,25 @@ func WithDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 // Part is one part of an observation. Observe stores its result in a variable of the caller, which may be read after
 // [Survey.Observe].
 type Part struct {
-	What string
-	Look func(context.Context) error
+	What    string
+	Observe func(context.Context) error
 }
 
 // Into returns a part that stores the result of read in result, also if read fails.
 func Into[T any](result *T, what string, read func(context.Context) (T, error)) Part {
-	return Part{What: what, Look: func(ctx context.Context) (err error) {
+	return Part{What: what, Observe: func(ctx context.Context) (err error) {
 		*result, err = read(ctx)
 		return err
 	}}
 }
 
-// Look reads all parts concurrently and waits. A failed part is a gap. Only if all fail it returns an error, that of the
+// Observe reads all parts concurrently and waits. A failed part is a gap. Only if all fail it returns an error, that of the
 // first part.
-func (s *Survey) Look(ctx context.Context, parts ...Part) error {
+func (s *Survey) Observe(ctx context.Context, parts ...Part) error {
 	errs := make([]error, len(parts))
 	var wg sync.WaitGroup
 	for i, p := range parts {
-		wg.Go(func() { errs[i] = p.Look(ctx) })
+		wg.Go(func() { errs[i] = p.Observe(ctx) })
 	}
 	wg.Wait()
 	if len(parts) > 0 && !slices.Contains(errs, nil) {
@@ -117,7 +117,7 @@ func (s *Survey) Finish(o cloud.Observation) *cloud.Observation {
 			s.gaps = append(s.gaps, cloud.Gap{What: cloud.GapAddresses, Subject: lb.Name, Why: "the load balancer has no IP address yet"})
 		}
 	}
-	addContained(&o)
+	addRulesForContainedParties(&o)
 	o.Gaps = slices.Clone(s.gaps)
 	slices.SortFunc(o.Gaps, func(a, b cloud.Gap) int {
 		return cmp.Or(strings.Compare(a.What, b.What), strings.Compare(a.Subject, b.Subject), strings.Compare(a.Why, b.Why))

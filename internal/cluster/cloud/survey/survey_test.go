@@ -28,16 +28,16 @@ func TestGenerationIsUnknownWithoutAComparison(t *testing.T) {
 		"the newest's user-data is not known": {Machine{UserData: []byte("x")}, Machine{}, cloud.GenerationUnknown},
 	}
 	for name, tt := range tests {
-		if got := generation(tt.machine, tt.newest); got != tt.want {
+		if got := generationOf(tt.machine, tt.newest); got != tt.want {
 			t.Errorf("%s: %s, want %s", name, got, tt.want)
 		}
 	}
 }
 
-func TestLookFailsOnlyIfEverythingDoes(t *testing.T) {
-	fine := Part{What: "a", Look: func(context.Context) error { return nil }}
-	denied := Part{What: "b", Look: func(context.Context) error { return cloud.ErrDenied }}
-	lost := Part{What: "c", Look: func(context.Context) error { return cloud.ErrTransient }}
+func TestObserveFailsOnlyIfEveryPartDoes(t *testing.T) {
+	fine := Part{What: "a", Observe: func(context.Context) error { return nil }}
+	denied := Part{What: "b", Observe: func(context.Context) error { return cloud.ErrDenied }}
+	lost := Part{What: "c", Observe: func(context.Context) error { return cloud.ErrTransient }}
 	tests := map[string]struct {
 		parts []Part
 		kind  error
@@ -50,7 +50,7 @@ func TestLookFailsOnlyIfEverythingDoes(t *testing.T) {
 	}
 	for name, tt := range tests {
 		s, ctx, cancel := Begin(t.Context(), "a.k8s.local", cluster.Metal)
-		if err := s.Look(ctx, tt.parts...); !errors.Is(err, tt.kind) {
+		if err := s.Observe(ctx, tt.parts...); !errors.Is(err, tt.kind) {
 			t.Errorf("%s: %v, want %v", name, err, tt.kind)
 		}
 		if diff := cmp.Diff(tt.gaps, s.Finish(cloud.Observation{}).Gaps); diff != "" {
