@@ -73,8 +73,8 @@ func IsFlatcar(name string) bool {
 	return strings.Contains(strings.ToLower(name), "flatcar") || strings.HasPrefix(name, "075585003325/") // its AWS account
 }
 
-// NamesDistribution reports whether the name of an image contains that of a distribution with cloud-init.
-func NamesDistribution(image string) bool {
+// HasDistributionName reports whether the name of an image contains that of a distribution with cloud-init.
+func HasDistributionName(image string) bool {
 	return slices.ContainsFunc(distributions, func(word string) bool { return strings.Contains(strings.ToLower(image), word) })
 }
 
@@ -92,7 +92,7 @@ func FromImage(image string, onAWS bool) Evidence {
 	case image == "", keepingImages.MatchString(name): // kOps chooses Ubuntu
 		return Evidence{Kept, source, true}
 	}
-	return Evidence{Unknown, source + " is not recognized", NamesDistribution(image)}
+	return Evidence{Unknown, source + " is not recognized", HasDistributionName(image)}
 }
 
 // AfterCloudConfig returns the setting once cloud-init has merged one more cloud-config part of the user-data into the

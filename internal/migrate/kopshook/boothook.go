@@ -113,7 +113,7 @@ func (c Config) runsBoothooks(image string) error {
 		return fmt.Errorf("image %s is Flatcar, whose nodes do not come up with a boothook (spec.additionalUserData); add spec.api.loadBalancer to the cluster, or use another distribution for this instance group", image)
 	case image == "": // kOps chooses Ubuntu
 	case c.CloudInit:
-	case !cloudinit.NamesDistribution(image):
+	case !cloudinit.HasDistributionName(image):
 		return fmt.Errorf("cannot identify the distribution of image %s, and Flatcar nodes do not come up with a boothook (spec.additionalUserData); if the image uses cloud-init, add --cloud-init", image)
 	}
 	return nil
