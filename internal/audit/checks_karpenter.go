@@ -138,7 +138,7 @@ func (c karpenterCheck) checkObjects() {
 			"no EC2NodeClass has the nodeup script of %s or the tag %s=%[1]s", name, karpenter.GroupTag)
 	}
 	// A run that was interrupted between kOps's update and its own change has left the previous script.
-	interrupted := slices.ContainsFunc(own.Pools, karpenter.NodePool.Marked)
+	interrupted := slices.ContainsFunc(own.Pools, karpenter.NodePool.HasPauseAnnotation)
 	for _, class := range own.Classes {
 		if own.InUse(class) {
 			c.checkNodeClass(class, interrupted)

@@ -71,8 +71,8 @@ func (c NodeClass) Group() string {
 	return c.Spec.Tags[GroupTag]
 }
 
-// NotReady says why Karpenter would launch nothing from the class; empty if it would (provider:pkg/cloudprovider/cloudprovider.go:109).
-func (c NodeClass) NotReady() string {
+// NotReadyReason says why Karpenter would launch nothing from the class; empty if it would (provider:pkg/cloudprovider/cloudprovider.go:109).
+func (c NodeClass) NotReadyReason() string {
 	for _, condition := range c.Status.Conditions {
 		switch {
 		case condition.Type != "Ready" || condition.ObservedGeneration != c.Generation:

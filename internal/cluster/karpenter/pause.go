@@ -14,15 +14,15 @@ const PausedAnnotation = "muster.dev/disruption-paused"
 
 var noDisruption = map[string]any{"nodes": "0"}
 
-// Marked reports whether Muster has paused the NodePool and not resumed it.
-func (p NodePool) Marked() bool { return p.Annotations[PausedAnnotation] != "" }
+// HasPauseAnnotation reports whether Muster has paused the NodePool and not resumed it.
+func (p NodePool) HasPauseAnnotation() bool { return p.Annotations[PausedAnnotation] != "" }
 
 // Paused reports whether Muster's budget is in effect. A NodePool that has only the annotation has had its budgets
 // overwritten since.
-func (p NodePool) Paused() bool { return p.Marked() && p.pauseBudget() >= 0 }
+func (p NodePool) Paused() bool { return p.HasPauseAnnotation() && p.pauseBudgetIndex() >= 0 }
 
-// pauseBudget returns the index of the last budget that is like Muster's, or -1. An earlier one is the operator's.
-func (p NodePool) pauseBudget() int {
+// pauseBudgetIndex returns the index of the last budget that is like Muster's, or -1. An earlier one is the operator's.
+func (p NodePool) pauseBudgetIndex() int {
 	for at, budget := range slices.Backward(p.Spec.Disruption.Budgets) {
 		if reflect.DeepEqual(budget, noDisruption) {
 			return at
@@ -40,7 +40,7 @@ func (p NodePool) PausePatch() map[string]any {
 func (p NodePool) ResumePatch() map[string]any {
 	budgets := slices.Clone(p.Spec.Disruption.Budgets)
 	if p.Paused() {
-		budgets = slices.Delete(budgets, p.pauseBudget(), p.pauseBudget()+1)
+		budgets = slices.Delete(budgets, p.pauseBudgetIndex(), p.pauseBudgetIndex()+1)
 	}
 	return p.budgetPatch(nil, budgets)
 }

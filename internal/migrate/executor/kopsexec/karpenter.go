@@ -97,7 +97,7 @@ func (g karpenterGroup) settled() bool {
 // needsCleanUp reports whether [Executor.resumeDisruption] has something to do.
 func (g karpenterGroup) needsCleanUp(rollback bool) bool {
 	pools, classes := g.unwantedGenerated(rollback)
-	return g.settled() && (slices.ContainsFunc(g.Pools, karpenter.NodePool.Marked) || len(pools)+len(classes) > 0)
+	return g.settled() && (slices.ContainsFunc(g.Pools, karpenter.NodePool.HasPauseAnnotation) || len(pools)+len(classes) > 0)
 }
 
 // withNodeClasses extends kOps's update of the workers. The EC2NodeClasses follow at once, even if kOps fails: nodeup refuses
@@ -187,7 +187,7 @@ func (e *Executor) nodeClassGate() reconcile.Gate {
 		}
 		for _, p := range g.Pools {
 			class, _ := g.ClassOf(p)
-			if why := class.NotReady(); why != "" && (!class.Generated() || g.HasClaims(p)) {
+			if why := class.NotReadyReason(); why != "" && (!class.Generated() || g.HasClaims(p)) {
 				return fmt.Sprintf("EC2NodeClass %s: %s", class.Name, why)
 			}
 		}
@@ -232,7 +232,7 @@ func (e *Executor) resumeDisruption(ctx context.Context, rollback bool, say func
 			return nil
 		}
 		for _, p := range g.Pools {
-			if !p.Marked() {
+			if !p.HasPauseAnnotation() {
 				continue
 			}
 			if err := e.patchObject(ctx, karpenter.NodePoolsPath, p.Name, p.ResumePatch()); err != nil {

@@ -57,7 +57,7 @@ func (k *fakeKarpenter) wantSettled(nodes int) {
 		k.t.Error("the EC2NodeClass does not have the state store's script")
 	}
 	for _, object := range k.list(karpenter.NodePoolsPath) {
-		if pool := decodeAs[karpenter.NodePool](object); pool.Marked() || len(pool.Spec.Disruption.Budgets) != 1 {
+		if pool := decodeAs[karpenter.NodePool](object); pool.HasPauseAnnotation() || len(pool.Spec.Disruption.Budgets) != 1 {
 			k.t.Errorf("NodePool %s is still paused: %v", pool.Name, object)
 		}
 	}
