@@ -112,7 +112,7 @@ type groupSpec struct {
 	Zones       []string `yaml:"zones,omitempty"`
 }
 
-func (c Config) cluster(controlPlane []groupDoc) clusterDoc {
+func (c Config) buildClusterDoc(controlPlane []groupDoc) clusterDoc {
 	spec := clusterSpec{
 		API:                 api{&loadBalancer{Type: c.LoadBalancer}},
 		Authorization:       map[string]any{"rbac": empty{}},
@@ -177,11 +177,11 @@ func (c Config) subnets() []clusterSubnet {
 		u := s
 		u.Name, u.Type = "utility-"+s.Name, "Utility"
 		if c.hasSubnetCIDRs() {
-			s.CIDR = part(c.Network, i).String()
-			u.CIDR = part(part(c.Network, maxSubnets-1), i).String()
+			s.CIDR = nthSubnet(c.Network, i).String()
+			u.CIDR = nthSubnet(nthSubnet(c.Network, maxSubnets-1), i).String()
 		}
 		list = append(list, s)
-		if c.hasUtility() {
+		if c.hasUtilitySubnets() {
 			utility = append(utility, u)
 		}
 		if c.spansZones() {
@@ -202,8 +202,8 @@ func (c Config) subnetOf(zone string) string {
 	return zone
 }
 
-// controlPlane returns an instance group for each control-plane node, round-robin over the zones.
-func (c Config) controlPlane() []groupDoc {
+// controlPlaneGroups returns an instance group for each control-plane node, round-robin over the zones.
+func (c Config) controlPlaneGroups() []groupDoc {
 	var groups []groupDoc
 	for i := range c.ControlPlaneCount {
 		zone := c.Zones[i%len(c.Zones)]
@@ -212,13 +212,13 @@ func (c Config) controlPlane() []groupDoc {
 			name = fmt.Sprintf("%s-%d", name, i/len(c.Zones)+1)
 		}
 		// Master is how kOps writes the role.
-		groups = append(groups, c.group(name, "Master", c.ControlPlaneSize, zone, 1))
+		groups = append(groups, c.buildGroupDoc(name, "Master", c.ControlPlaneSize, zone, 1))
 	}
 	return groups
 }
 
-// nodes returns an instance group for each zone that gets a worker.
-func (c Config) nodes() []groupDoc {
+// workerGroups returns an instance group for each zone that gets a worker.
+func (c Config) workerGroups() []groupDoc {
 	var groups []groupDoc
 	for i, zone := range c.Zones {
 		n := c.NodeCount / len(c.Zones)
@@ -226,13 +226,13 @@ func (c Config) nodes() []groupDoc {
 			n++
 		}
 		if n > 0 {
-			groups = append(groups, c.group("nodes-"+zone, "Node", c.NodeSize, zone, n))
+			groups = append(groups, c.buildGroupDoc("nodes-"+zone, "Node", c.NodeSize, zone, n))
 		}
 	}
 	return groups
 }
 
-func (c Config) group(name, role, size, zone string, n int) groupDoc {
+func (c Config) buildGroupDoc(name, role, size, zone string, n int) groupDoc {
 	g := groupDoc{APIVersion: apiVersion, Kind: "InstanceGroup", Metadata: metadata{Labels: map[string]string{"kops.k8s.io/cluster": c.Name}, Name: name}}
 	g.Spec = groupSpec{Image: c.Image, MachineType: size, MaxSize: n, MinSize: n, Role: role, Subnets: []string{c.subnetOf(zone)}}
 	if c.spansZones() {

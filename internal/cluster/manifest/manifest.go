@@ -73,9 +73,9 @@ func New(c Config) (*Manifest, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	controlPlane, nodes := c.controlPlane(), c.nodes()
+	controlPlane, nodes := c.controlPlaneGroups(), c.workerGroups()
 	m := &Manifest{}
-	data, err := encode(c.cluster(controlPlane))
+	data, err := encode(c.buildClusterDoc(controlPlane))
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (c Config) validate() error {
 		add("no project; gce needs one")
 	}
 	errs = append(errs, c.validateZones()...)
-	if n := c.Network; c.hasUtility() && n.IsValid() && n.Bits() > 22 {
+	if n := c.Network; c.hasUtilitySubnets() && n.IsValid() && n.Bits() > 22 {
 		add("network %s; an internal load balancer needs a /22 or larger, since each zone has two subnets", n)
 	}
 	if n := c.Network; n.IsValid() && (!n.Addr().Is4() || n != n.Masked() || n.Bits() > 24 || n.Bits() < 8) {
@@ -148,7 +148,7 @@ var kubernetesVersion = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+([-+][0-9A-
 
 func (c Config) validateZones() (errs []error) {
 	most := maxSubnets
-	if c.hasUtility() {
+	if c.hasUtilitySubnets() {
 		most-- // the last part of the network is divided further
 	}
 	if len(c.Zones) == 0 || len(c.Zones) > most {
@@ -181,7 +181,7 @@ func (c Config) isRegional() bool {
 
 // hasUtilitySubnets reports whether the cluster has internet-facing utility subnets. kOps requires private subnets for
 // an internal load balancer, and nodes in them reach the internet through a gateway in another subnet.
-func (c Config) hasUtility() bool {
+func (c Config) hasUtilitySubnets() bool {
 	return c.LoadBalancer == cluster.LoadBalancerInternal && c.Cloud != cluster.GCE && c.Cloud != cluster.Metal
 }
 
@@ -203,7 +203,7 @@ func (c Config) region(zone string) string {
 }
 
 // nthSubnet divides a network into maxSubnets equal parts and returns part i.
-func part(n netip.Prefix, i int) netip.Prefix {
+func nthSubnet(n netip.Prefix, i int) netip.Prefix {
 	const bits = 3 // maxSubnets parts
 	length := n.Bits() + bits
 	base := n.Addr().As4()
