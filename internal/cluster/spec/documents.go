@@ -25,7 +25,7 @@ func Documents(data []byte) []Document {
 	current := Document{Line: 1}
 	line := 0
 	flush := func() {
-		if !blank(current.Data) {
+		if !isBlank(current.Data) {
 			docs = append(docs, current)
 		}
 	}
@@ -48,7 +48,7 @@ func isSeparatorRest(rest []byte) bool {
 	return text == "" || strings.HasPrefix(strings.TrimLeft(text, " \t"), "#") && text[0] != '#'
 }
 
-func blank(data []byte) bool {
+func isBlank(data []byte) bool {
 	for text := range bytes.Lines(data) {
 		text = bytes.TrimSpace(text)
 		if len(text) > 0 && text[0] != '#' {
@@ -65,11 +65,11 @@ func Objects(data []byte) ([]Document, error) {
 	for _, d := range Documents(plaintext.AsYAML(data)) {
 		var doc, second yaml.Node
 		dec := yaml.NewDecoder(bytes.NewReader(d.Data))
-		if err := recovered(func() error { return dec.Decode(&doc) }); err != nil || len(doc.Content) != 1 {
+		if err := catchPanic(func() error { return dec.Decode(&doc) }); err != nil || len(doc.Content) != 1 {
 			all = append(all, d) // the caller's decoder reports the error
 			continue
 		}
-		if err := recovered(func() error { return dec.Decode(&second) }); !errors.Is(err, io.EOF) {
+		if err := catchPanic(func() error { return dec.Decode(&second) }); !errors.Is(err, io.EOF) {
 			return nil, &Error{Line: d.Line, Msg: "unexpected content after the document that begins here; put --- on a line of its own between documents"}
 		}
 		root := doc.Content[0]
@@ -82,7 +82,7 @@ func Objects(data []byte) ([]Document, error) {
 			continue
 		}
 		for _, item := range items {
-			object, err := block(item)
+			object, err := encodeBlockStyle(item)
 			if err != nil {
 				return nil, &Error{Line: d.Line + item.Line - 1, Msg: err.Error()}
 			}
@@ -114,17 +114,17 @@ func itemsOf(root *yaml.Node) []*yaml.Node {
 }
 
 // encodeBlockStyle encodes a node as kOps does, with one line for each field.
-func block(n *yaml.Node) ([]byte, error) {
-	before, err := build(n, new(maxNodes), nil)
+func encodeBlockStyle(n *yaml.Node) ([]byte, error) {
+	before, err := buildTree(n, new(maxNodes), nil)
 	if err != nil {
 		return nil, err
 	}
-	plain(n)
+	clearFlowStyle(n)
 	var out bytes.Buffer
 	enc := yaml.NewEncoder(&out)
 	enc.SetIndent(2)
 	enc.CompactSeqIndent()
-	if err := recovered(func() error { return errors.Join(enc.Encode(n), enc.Close()) }); err != nil {
+	if err := catchPanic(func() error { return errors.Join(enc.Encode(n), enc.Close()) }); err != nil {
 		return nil, err
 	}
 	after, _, err := parse(out.Bytes())
@@ -139,12 +139,12 @@ func block(n *yaml.Node) ([]byte, error) {
 
 // clearFlowStyle removes braces, brackets and needless quotes from a tree. The quotes of "yes" and "off" are needed,
 // because kOps reads YAML 1.1.
-func plain(n *yaml.Node) {
+func clearFlowStyle(n *yaml.Node) {
 	if n.Kind == yaml.ScalarNode && n.Decode(new(bool)) == nil {
 		return
 	}
 	n.Style &^= yaml.FlowStyle | yaml.DoubleQuotedStyle
 	for _, c := range n.Content {
-		plain(c)
+		clearFlowStyle(c)
 	}
 }

@@ -118,7 +118,7 @@ func edit(data []byte, c Change) ([]byte, error) {
 		return nil, err
 	}
 	source := newSource(data)
-	c.value = c.typed(root)
+	c.value = c.typedValue(root)
 	want, err := apply(before, c)
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func edit(data []byte, c Change) ([]byte, error) {
 	if !c.remove && equal(before, want) {
 		return data, nil
 	}
-	cut, err := source.locate(root, c)
+	cut, err := source.replacementFor(root, c)
 	if err != nil {
 		return nil, err
 	}
@@ -138,8 +138,8 @@ func edit(data []byte, c Change) ([]byte, error) {
 	return edited, nil
 }
 
-// typed returns the value to set. A field that holds a string keeps one: 1.30 is not a number there.
-func (c Change) typed(root *yaml.Node) any {
+// typedValue returns the value to set. A field that holds a string keeps one: 1.30 is not a number there.
+func (c Change) typedValue(root *yaml.Node) any {
 	if c.text == "" {
 		return c.value
 	}

@@ -408,7 +408,7 @@ func inside(root *yaml.Node, path Path, text string) int {
 	}
 	s := newSource([]byte(text))
 	parent, _ := descend(root, path[:len(path)-1])
-	from, to, err := s.entry(parent, path[len(path)-1])
+	from, to, err := s.entryExtent(parent, path[len(path)-1])
 	if err != nil {
 		return 0
 	}

@@ -10,8 +10,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// cut is one replacement in the source.
-type cut struct {
+// replacement is one replacement in the source.
+type replacement struct {
 	from, to int
 	text     string
 }
@@ -104,28 +104,28 @@ func keyIndex(n *yaml.Node, key string) int {
 	return -1
 }
 
-// locate returns the replacement for a change that apply accepted.
-func (s *source) locate(root *yaml.Node, c Change) (cut, error) {
+// replacementFor returns the replacement for a change that apply accepted.
+func (s *source) replacementFor(root *yaml.Node, c Change) (replacement, error) {
 	at, rest := descend(root, c.path)
 	if c.remove {
 		parent, _ := descend(root, c.path[:len(c.path)-1])
-		return s.removal(root, parent, c.path)
+		return s.removeEntry(root, parent, c.path)
 	}
 	if len(rest) > 0 && !isNull(at) && !isEmptyFlow(at) {
 		// The first missing step becomes a new entry that contains the others.
-		return s.addition(at, rest[0], nest(rest[1:], c.value), c.path)
+		return s.insertEntry(at, rest[0], nest(rest[1:], c.value), c.path)
 	}
 	value := nest(rest, c.value)
-	if text, ok := s.inline(at, value); ok {
+	if text, ok := s.inlineText(at, value); ok {
 		from, to, err := s.extent(at, 0)
-		return cut{from, to, text}, s.wrap(err, c.path)
+		return replacement{from, to, text}, s.wrap(err, c.path)
 	}
 	done := c.path[:len(c.path)-len(rest)]
 	if len(done) == 0 {
-		return cut{}, s.unsupported(c.path, at)
+		return replacement{}, s.errUnsupported(c.path, at)
 	}
 	parent, _ := descend(root, done[:len(done)-1])
-	return s.rewrite(parent, done[len(done)-1], value, c.path)
+	return s.rewriteEntry(parent, done[len(done)-1], value, c.path)
 }
 
 // nest wraps a value in the mappings and lists of a path.
@@ -147,37 +147,37 @@ func isFlow(n *yaml.Node) bool { return n.Style&yaml.FlowStyle != 0 }
 // isEmptyFlow reports {} or [], which becomes block style with its first entry, as kOps writes it.
 func isEmptyFlow(n *yaml.Node) bool { return isFlow(n) && len(n.Content) == 0 }
 
-// inline returns the text of a value that can replace a token on its line.
-func (s *source) inline(old *yaml.Node, value any) (string, bool) {
+// inlineText returns the text of a value that can replace a token on its line.
+func (s *source) inlineText(old *yaml.Node, value any) (string, bool) {
 	if old.Kind == yaml.MappingNode || old.Kind == yaml.SequenceNode {
 		if !isFlow(old) || isEmptyFlow(old) { // flow style stays flow style
 			return "", false
 		}
-		return flow(value)
+		return encodeFlowStyle(value)
 	}
 	if old.Kind != yaml.ScalarNode || old.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 || isNull(old) && old.Value == "" {
 		return "", false
 	}
 	var n yaml.Node
-	if recovered(func() error { return n.Encode(value) }) != nil || n.Kind != yaml.ScalarNode {
+	if catchPanic(func() error { return n.Encode(value) }) != nil || n.Kind != yaml.ScalarNode {
 		return "", false
 	}
 	if n.ShortTag() == "!!str" && old.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 {
 		n.Style = old.Style & (yaml.SingleQuotedStyle | yaml.DoubleQuotedStyle)
 	}
-	return oneLine(&n)
+	return encodeOneLine(&n)
 }
 
-func flow(value any) (string, bool) {
+func encodeFlowStyle(value any) (string, bool) {
 	var n yaml.Node
-	if recovered(func() error { return n.Encode(value) }) != nil {
+	if catchPanic(func() error { return n.Encode(value) }) != nil {
 		return "", false
 	}
 	n.Style |= yaml.FlowStyle
-	return oneLine(&n)
+	return encodeOneLine(&n)
 }
 
-func oneLine(n *yaml.Node) (string, bool) {
+func encodeOneLine(n *yaml.Node) (string, bool) {
 	text, err := encode(n)
 	text = strings.TrimSuffix(text, "\n")
 	return text, err == nil && !strings.Contains(text, "\n")
@@ -185,7 +185,7 @@ func oneLine(n *yaml.Node) (string, bool) {
 
 func encode(v any) (string, error) {
 	var b strings.Builder
-	err := recovered(func() error {
+	err := catchPanic(func() error {
 		enc := yaml.NewEncoder(&b)
 		enc.SetIndent(2)
 		if err := enc.Encode(v); err != nil {
@@ -196,8 +196,8 @@ func encode(v any) (string, error) {
 	return b.String(), err
 }
 
-// render returns the indented lines of an entry of a mapping or a list.
-func (s *source) render(step Step, value any, indent int) (string, error) {
+// renderEntry returns the indented lines of an entry of a mapping or a list.
+func (s *source) renderEntry(step Step, value any, indent int) (string, error) {
 	var entry any = map[string]any{step.Key: value}
 	if step.List {
 		entry = []any{value}
@@ -217,13 +217,13 @@ func (s *source) render(step Step, value any, indent int) (string, error) {
 	return b.String(), nil
 }
 
-// addition inserts an entry into a mapping or a list.
-func (s *source) addition(parent *yaml.Node, step Step, value any, path Path) (cut, error) {
+// insertEntry inserts an entry into a mapping or a list.
+func (s *source) insertEntry(parent *yaml.Node, step Step, value any, path Path) (replacement, error) {
 	if parent.Kind == yaml.AliasNode || len(parent.Content) == 0 {
-		return cut{}, s.unsupported(path, parent)
+		return replacement{}, s.errUnsupported(path, parent)
 	}
 	if isFlow(parent) {
-		return s.flowAddition(parent, step, value, path)
+		return s.insertFlowEntry(parent, step, value, path)
 	}
 	// After the last entry that sorts before the new one, since kOps sorts, and after all of that entry's lines, so that
 	// comments stay with their fields.
@@ -238,39 +238,39 @@ func (s *source) addition(parent *yaml.Node, step Step, value any, path Path) (c
 	}
 	_, end, err := s.extent(last, parent.Column-1)
 	if err != nil {
-		return cut{}, s.wrap(err, path)
+		return replacement{}, s.wrap(err, path)
 	}
-	text, err := s.render(step, value, parent.Column-1)
+	text, err := s.renderEntry(step, value, parent.Column-1)
 	if err != nil {
-		return cut{}, s.wrap(err, path)
+		return replacement{}, s.wrap(err, path)
 	}
 	at := s.afterLine(end)
 	if at == len(s.data) && at > 0 && s.data[at-1] != '\n' { // no newline at the end of the file
-		return cut{at, at, s.eol + strings.TrimSuffix(text, s.eol)}, nil
+		return replacement{at, at, s.eol + strings.TrimSuffix(text, s.eol)}, nil
 	}
-	return cut{at, at, text}, nil
+	return replacement{at, at, text}, nil
 }
 
-// flowAddition inserts an entry into a mapping or list in flow style.
-func (s *source) flowAddition(parent *yaml.Node, step Step, value any, path Path) (cut, error) {
+// insertFlowEntry inserts an entry into a mapping or list in flow style.
+func (s *source) insertFlowEntry(parent *yaml.Node, step Step, value any, path Path) (replacement, error) {
 	var entry any = map[string]any{step.Key: value}
 	if step.List {
 		entry = []any{value}
 	}
-	text, ok := flow(entry)
+	text, ok := encodeFlowStyle(entry)
 	if !ok {
-		return cut{}, s.unsupported(path, parent)
+		return replacement{}, s.errUnsupported(path, parent)
 	}
 	_, end, err := s.extent(parent.Content[len(parent.Content)-1], 0)
 	if err != nil {
-		return cut{}, s.wrap(err, path)
+		return replacement{}, s.wrap(err, path)
 	}
-	return cut{end, end, ", " + text[1:len(text)-1]}, nil
+	return replacement{end, end, ", " + text[1:len(text)-1]}, nil
 }
 
-// entry returns where an entry of a mapping or a list begins and ends: from its key or dash to the last byte of its
+// entryExtent returns where an entry of a mapping or a list begins and ends: from its key or dash to the last byte of its
 // value.
-func (s *source) entry(parent *yaml.Node, step Step) (from, to int, err error) {
+func (s *source) entryExtent(parent *yaml.Node, step Step) (from, to int, err error) {
 	var value *yaml.Node
 	if step.List {
 		value = parent.Content[step.Index]
@@ -297,54 +297,54 @@ func (s *source) entry(parent *yaml.Node, step Step) (from, to int, err error) {
 	return from, to, err
 }
 
-// rewrite replaces one entry, its lines and no others.
-func (s *source) rewrite(parent *yaml.Node, step Step, value any, path Path) (cut, error) {
+// rewriteEntry replaces one entry, its lines and no others.
+func (s *source) rewriteEntry(parent *yaml.Node, step Step, value any, path Path) (replacement, error) {
 	if parent.Kind == yaml.AliasNode || isFlow(parent) || step.List && step.Index == Append {
-		return cut{}, s.unsupported(path, parent)
+		return replacement{}, s.errUnsupported(path, parent)
 	}
-	from, to, err := s.entry(parent, step)
+	from, to, err := s.entryExtent(parent, step)
 	if err != nil {
-		return cut{}, s.wrap(err, path)
+		return replacement{}, s.wrap(err, path)
 	}
-	text, err := s.render(step, value, parent.Column-1)
+	text, err := s.renderEntry(step, value, parent.Column-1)
 	if err != nil {
-		return cut{}, s.wrap(err, path)
+		return replacement{}, s.wrap(err, path)
 	}
-	return cut{from, to, strings.TrimSpace(text)}, nil
+	return replacement{from, to, strings.TrimSpace(text)}, nil
 }
 
-// removal deletes an entry's lines.
-func (s *source) removal(root, parent *yaml.Node, path Path) (cut, error) {
+// removeEntry deletes an entry's lines.
+func (s *source) removeEntry(root, parent *yaml.Node, path Path) (replacement, error) {
 	step := path[len(path)-1]
 	if parent.Kind == yaml.AliasNode || isFlow(parent) {
-		return cut{}, s.unsupported(path, parent)
+		return replacement{}, s.errUnsupported(path, parent)
 	}
 	only := len(parent.Content) == 1 || parent.Kind == yaml.MappingNode && len(parent.Content) == 2
 	if only {
-		return s.emptied(root, parent, path)
+		return s.removeOnlyEntry(root, parent, path)
 	}
-	from, to, err := s.entry(parent, step)
+	from, to, err := s.entryExtent(parent, step)
 	if err != nil {
-		return cut{}, s.wrap(err, path)
+		return replacement{}, s.wrap(err, path)
 	}
 	if s.indentOnly(from) {
-		return cut{s.lines[s.lineOf(from)-1], s.afterLine(to), ""}, nil
+		return replacement{s.lines[s.lineOf(from)-1], s.afterLine(to), ""}, nil
 	}
 	// The first field of a list element shares the line of the dash: what follows, a comment or the second field, moves
 	// there.
 	if i := keyIndex(parent, step.Key); !step.List && i+2 < len(parent.Content) {
 		at := s.afterLine(to)
 		at += len(s.data[at:]) - len(bytes.TrimLeft(s.data[at:], " \r\n"))
-		return cut{from, at, ""}, nil
+		return replacement{from, at, ""}, nil
 	}
-	return cut{}, s.unsupported(path, parent)
+	return replacement{}, s.errUnsupported(path, parent)
 }
 
-// emptied removes the only entry of a mapping or a list, which becomes {} or []. Comments between its key and the entry
+// removeOnlyEntry removes the only entry of a mapping or a list, which becomes {} or []. Comments between its key and the entry
 // stay.
-func (s *source) emptied(root, parent *yaml.Node, path Path) (cut, error) {
+func (s *source) removeOnlyEntry(root, parent *yaml.Node, path Path) (replacement, error) {
 	if len(path) == 1 {
-		return cut{}, s.unsupported(path, parent)
+		return replacement{}, s.errUnsupported(path, parent)
 	}
 	step, field := path[len(path)-1], path[len(path)-2]
 	above, _ := descend(root, path[:len(path)-2])
@@ -352,23 +352,23 @@ func (s *source) emptied(root, parent *yaml.Node, path Path) (cut, error) {
 	if step.List {
 		text, empty = " []", []any{}
 	}
-	from, to, err := s.entry(parent, step)
+	from, to, err := s.entryExtent(parent, step)
 	if err != nil {
-		return cut{}, s.wrap(err, path)
+		return replacement{}, s.wrap(err, path)
 	}
 	if field.List || isFlow(above) || above.Kind != yaml.MappingNode || !s.indentOnly(from) {
-		return s.rewrite(above, field, empty, path)
+		return s.rewriteEntry(above, field, empty, path)
 	}
 	_, key, err := s.extent(above.Content[keyIndex(above, field.Key)], 0)
 	if err != nil {
-		return cut{}, s.wrap(err, path)
+		return replacement{}, s.wrap(err, path)
 	}
 	colon := key + bytes.IndexByte(s.data[key:], ':') + 1
 	between := s.data[colon:s.lines[s.lineOf(from)-1]]
-	return cut{colon, to, text + string(bytes.TrimRight(between, "\r\n"))}, nil
+	return replacement{colon, to, text + string(bytes.TrimRight(between, "\r\n"))}, nil
 }
 
-func (s *source) unsupported(path Path, n *yaml.Node) error {
+func (s *source) errUnsupported(path Path, n *yaml.Node) error {
 	return &Error{Path: path.String(), Line: n.Line, Msg: "uses YAML syntax that muster cannot edit; change it in an editor"}
 }
 

@@ -27,36 +27,36 @@ func parse(data []byte) (any, *yaml.Node, error) {
 	if len(data) > MaxSize {
 		return nil, nil, &Error{Msg: fmt.Sprintf("document has %d bytes, over the limit of %d", len(data), MaxSize)}
 	}
-	if i := bytes.IndexFunc(data, ambiguousBreak); i >= 0 || bytes.Contains(bytes.ReplaceAll(data, []byte("\r\n"), nil), []byte("\r")) {
+	if i := bytes.IndexFunc(data, isAmbiguousBreak); i >= 0 || bytes.Contains(bytes.ReplaceAll(data, []byte("\r\n"), nil), []byte("\r")) {
 		return nil, nil, &Error{Msg: "document has unusual line separators, which YAML parsers treat differently; save it with plain line breaks"}
 	}
 	var doc, second yaml.Node
 	dec := yaml.NewDecoder(bytes.NewReader(data))
-	if err := recovered(func() error { return dec.Decode(&doc) }); err != nil {
+	if err := catchPanic(func() error { return dec.Decode(&doc) }); err != nil {
 		if errors.Is(err, io.EOF) {
 			return nil, nil, &Error{Msg: "document is empty"}
 		}
 		return nil, nil, notYAML(err)
 	}
-	if err := recovered(func() error { return dec.Decode(&second) }); !errors.Is(err, io.EOF) {
+	if err := catchPanic(func() error { return dec.Decode(&second) }); !errors.Is(err, io.EOF) {
 		return nil, nil, &Error{Msg: "more than one document; edit them one at a time"}
 	}
 	if doc.Kind != yaml.DocumentNode || len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
 		return nil, nil, &Error{Msg: "document is not a mapping"}
 	}
 	left := maxNodes
-	tree, err := build(doc.Content[0], &left, nil)
+	tree, err := buildTree(doc.Content[0], &left, nil)
 	return tree, doc.Content[0], err
 }
 
-// ambiguousBreak reports characters that the library takes for line breaks and most editors do not, and the byte order
+// isAmbiguousBreak reports characters that the library takes for line breaks and most editors do not, and the byte order
 // mark, which shifts the library's columns.
-func ambiguousBreak(r rune) bool {
+func isAmbiguousBreak(r rune) bool {
 	return r == '\u0085' || r == '\u2028' || r == '\u2029' || r == '\ufeff'
 }
 
 // catchPanic runs do and turns a panic of the YAML library, which untrusted input can cause, into an error.
-func recovered(do func() error) (err error) {
+func catchPanic(do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("yaml: parser failed (%q)", fmt.Sprint(p))
@@ -67,7 +67,7 @@ func recovered(do func() error) (err error) {
 
 // Decode reads one YAML document into v. It never panics on foreign input, and its error is one line.
 func Decode(data []byte, v any) error {
-	err := recovered(func() error { return yaml.Unmarshal(data, v) })
+	err := catchPanic(func() error { return yaml.Unmarshal(data, v) })
 	if several, ok := errors.AsType[*yaml.TypeError](err); ok && len(several.Errors) > 0 {
 		err = errors.New(several.Errors[0])
 	}
@@ -89,9 +89,9 @@ func notYAML(err error) error {
 	return &Error{Line: line, Msg: "not YAML: " + humanize.Short(msg)}
 }
 
-// build turns nodes into a tree of map[string]any, []any and scalar. left bounds the nodes to come; open are the
+// buildTree turns nodes into a tree of map[string]any, []any and scalar. left bounds the nodes to come; open are the
 // enclosing nodes, to detect cycles.
-func build(n *yaml.Node, left *int, open []*yaml.Node) (any, error) {
+func buildTree(n *yaml.Node, left *int, open []*yaml.Node) (any, error) {
 	if *left--; *left < 0 {
 		return nil, &Error{Line: n.Line, Msg: "aliases expand to too many values; write the values out"}
 	}
@@ -109,7 +109,7 @@ func build(n *yaml.Node, left *int, open []*yaml.Node) (any, error) {
 			if _, ok := m[key.Value]; ok {
 				return nil, &Error{Line: key.Line, Msg: fmt.Sprintf("%q appears twice in one mapping; keep one", humanize.Short(key.Value))}
 			}
-			v, err := build(n.Content[i+1], left, append(open, n))
+			v, err := buildTree(n.Content[i+1], left, append(open, n))
 			if err != nil {
 				return nil, err
 			}
@@ -119,7 +119,7 @@ func build(n *yaml.Node, left *int, open []*yaml.Node) (any, error) {
 	case yaml.SequenceNode:
 		list := make([]any, len(n.Content))
 		for i, c := range n.Content {
-			v, err := build(c, left, append(open, n))
+			v, err := buildTree(c, left, append(open, n))
 			if err != nil {
 				return nil, err
 			}
@@ -127,7 +127,7 @@ func build(n *yaml.Node, left *int, open []*yaml.Node) (any, error) {
 		}
 		return list, nil
 	case yaml.AliasNode:
-		return build(n.Alias, left, append(open, n))
+		return buildTree(n.Alias, left, append(open, n))
 	default:
 		if n.ShortTag() == "!!null" { // null, ~ and an empty value are the same
 			return scalar{tag: "!!null"}, nil
@@ -139,11 +139,11 @@ func build(n *yaml.Node, left *int, open []*yaml.Node) (any, error) {
 // toTree turns a value that a caller sets into such a tree.
 func toTree(v any) (any, error) {
 	var n yaml.Node
-	if err := recovered(func() error { return n.Encode(v) }); err != nil {
+	if err := catchPanic(func() error { return n.Encode(v) }); err != nil {
 		return nil, err
 	}
 	left := maxNodes
-	return build(&n, &left, nil)
+	return buildTree(&n, &left, nil)
 }
 
 func equal(a, b any) bool { return reflect.DeepEqual(a, b) }
