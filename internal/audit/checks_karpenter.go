@@ -150,7 +150,7 @@ func (c karpenterCheck) checkObjects() {
 func (c karpenterCheck) checkNodeClass(class karpenter.NodeClass, interrupted bool) {
 	script, known := c.Scripts[c.group.Name]
 	paste := fmt.Sprintf("copy %s from the state store into spec.userData unchanged (kubectl edit ec2nodeclass %s); put your own commands "+
-		"before or after it, or into spec.hooks. Karpenter then replaces the nodes", store.Layout(c.in.Spec.Name).NodeupScript(c.group.Name), class.Name)
+		"before or after it, or into spec.hooks. Karpenter then replaces the nodes", store.Paths(c.in.Spec.Name).NodeupScript(c.group.Name), class.Name)
 	switch _, recognized := class.WithScript(script); {
 	case !recognized:
 		c.addBlocker(paste, "spec.userData of EC2NodeClass %s does not contain kOps's nodeup script in plain text, so Muster cannot replace it", class.Name)

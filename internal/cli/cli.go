@@ -164,7 +164,7 @@ func exitCode(err error) int {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT): // the path was good
 		return ExitFailed
 	case is[console.UsageError](err), is[console.CommandLineError](err), is[*cluster.SpecError](err), is[*config.ConfigError](err),
-		is[*lab.UsageError](err), is[*plan.FileError](err), is[*plan.SizeError](err), is[*policy.SyntaxError](err), isKubeconfigError(err), is[*store.Fault](err):
+		is[*lab.UsageError](err), is[*plan.FileError](err), is[*plan.SizeError](err), is[*policy.SyntaxError](err), isKubeconfigError(err), is[*store.Error](err):
 		return ExitUsage
 	default:
 		return ExitFailed

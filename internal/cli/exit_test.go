@@ -23,7 +23,7 @@ func TestEachKindOfErrorHasItsExitCode(t *testing.T) {
 		{console.CommandLinef(Commands(), "unknown command"), ExitUsage},
 		{console.Usagef("write the plan: %w", syscall.ENOSPC), ExitFailed},
 		{&kube.ConfigError{}, ExitUsage},
-		{&store.Fault{}, ExitUsage},
+		{&store.Error{}, ExitUsage},
 		{console.Refusef("not safe"), ExitRefused},
 		{console.Refusal{Err: console.Usagef("a refusal that wraps a fault")}, ExitRefused},
 		{console.ErrFound, ExitFindings},

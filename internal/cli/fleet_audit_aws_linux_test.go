@@ -47,7 +47,7 @@ func emulateFleet(t testing.TB, live, stored int) map[string]string {
 	}
 	goldens := fixture.GoldenFiles(t, "in-v1alpha2.yaml")
 	for i := 0; stored > 0; i++ {
-		if storeGolden(t, st, goldens[i%len(goldens)], store.Layout(fmt.Sprintf("g%03d.k8s.local", i))) {
+		if storeGolden(t, st, goldens[i%len(goldens)], store.Paths(fmt.Sprintf("g%03d.k8s.local", i))) {
 			stored--
 		}
 	}
@@ -55,7 +55,7 @@ func emulateFleet(t testing.TB, live, stored int) map[string]string {
 }
 
 // storeGolden stores a golden spec under another name, if it is one for AWS.
-func storeGolden(t testing.TB, st store.Store, file fixture.GoldenFile, at store.Layout) bool {
+func storeGolden(t testing.TB, st store.Store, file fixture.GoldenFile, at store.Paths) bool {
 	data, err := os.ReadFile(file.Path)
 	if err != nil {
 		t.Fatal(err)

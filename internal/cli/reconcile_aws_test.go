@@ -45,7 +45,7 @@ func TestAWSARunIsNotResumedInAnotherAccount(t *testing.T) {
 	must(err)
 	st, err := open.Store(t.Context(), state, open.Config{Getenv: os.Getenv})
 	must(err)
-	dir := store.Layout(name).Muster("runs", reconcile.RunID(file))
+	dir := store.Paths(name).Muster("runs", reconcile.RunID(file))
 	_, err = st.Put(t.Context(), dir+"/plan.json", data, store.Absent)
 	must(err)
 	j, err := journal.Open(t.Context(), st, dir+"/journal")

@@ -57,7 +57,7 @@ func (s *runScene) must(err error) {
 func (s *runScene) name() string { return s.file.Problem.Cluster }
 
 func (s *runScene) key(part string) string {
-	return store.Layout(s.name()).Muster("runs", reconcile.RunID(s.file), part)
+	return store.Paths(s.name()).Muster("runs", reconcile.RunID(s.file), part)
 }
 
 // past journals a process that finished the first steps of a pass, optionally started the next one, and was killed.

@@ -61,7 +61,7 @@ func begun(ts *testscript.TestScript, manifest, state, by string, ask plan.Optio
 	ts.Check(err)
 	st, err := open.Store(ctx, state, open.Config{Getenv: os.Getenv})
 	ts.Check(err)
-	dir := store.Layout(c.Name).Muster("runs", reconcile.RunID(file))
+	dir := store.Paths(c.Name).Muster("runs", reconcile.RunID(file))
 	_, err = st.Put(ctx, dir+"/plan.json", data, store.Absent)
 	ts.Check(err)
 	j, err := journal.Open(ctx, st, dir+"/journal")

@@ -87,7 +87,7 @@ func readControl(ctx context.Context, s store.Store, key string) (Control, error
 func parseControl(where string, data []byte) (Control, error) {
 	c := Control{Failed: map[string]string{}, Retried: map[string]int{}}
 	if len(data) > 0 && (json.Unmarshal(data, &c) != nil || c.Passed < 0 || c.Failed == nil || c.Retried == nil) {
-		return c, &store.Fault{Where: where, What: "not a valid record of a fleet's progress", Next: "inspect the object, and delete it"}
+		return c, &store.Error{Where: where, What: "not a valid record of a fleet's progress", Next: "inspect the object, and delete it"}
 	}
 	return c, nil
 }

@@ -109,7 +109,7 @@ func (s *scene) count(change func()) {
 }
 
 func journalOf(m wave.Member) string {
-	return store.Layout(m.Name).Muster("runs", reconcile.RunID(m.Plan), "journal")
+	return store.Paths(m.Name).Muster("runs", reconcile.RunID(m.Plan), "journal")
 }
 
 // migrate takes the lock and writes the journal as a run without --wait does.

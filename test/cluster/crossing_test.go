@@ -43,7 +43,7 @@ func (s *realScene) standIn(world func() kopstest.World) {
 	s.kube = startControlPlane(s.T, s.name, ca)
 	s.Setenv("KUBECONFIG", s.kube.admin)
 	s.site = newSite(s.T, s.name, s.kube.addr, ca, func(ctx context.Context, group string) ([]byte, error) {
-		o, err := s.store.Get(ctx, store.Layout(s.name).NodeConfig("node", group))
+		o, err := s.store.Get(ctx, store.Paths(s.name).NodeConfig("node", group))
 		return o.Data, err
 	})
 	s.overlay = s.startOverlay()

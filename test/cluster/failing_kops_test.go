@@ -34,7 +34,7 @@ func (s *realScene) kopsPanics() {
 		}
 	}
 	label(`""`)
-	key := store.Layout(s.name).Muster("kops", "failed-update.log")
+	key := store.Paths(s.name).Muster("kops", "failed-update.log")
 	s.wantStop(func() *command { return s.reconcile(nil) }, "kops update: exit status 2: it panicked: Error parsing version", key)
 	if kept, err := s.store.Get(s.Context(), key); err != nil || !strings.Contains(string(kept.Data), "checkControlPlaneRunningVersion") {
 		s.Errorf("%s lacks the stack: %v\n%s", key, err, kept.Data)

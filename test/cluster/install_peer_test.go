@@ -81,8 +81,8 @@ func (s *scene) handedOn(folder, group string) []byte {
 		Files []nodeFile   `yaml:"FileAssets"`
 		Hooks [][]nodeHook `yaml:"Hooks"`
 	}
-	read(store.Layout(s.name).Group(group), &written)
-	config := read(store.Layout(s.name).NodeConfig(folder, group), &rendered)
+	read(store.Paths(s.name).Group(group), &written)
+	config := read(store.Paths(s.name).NodeConfig(folder, group), &rendered)
 	want := written.Spec
 	if len(want.Files) != 1 || len(want.Hooks) != 1 || !slices.Contains(rendered.Files, want.Files[0]) || !slices.Equal(slices.Concat(rendered.Hooks...), want.Hooks) {
 		s.Errorf("nodeup gets %+v; want %+v", rendered, want)

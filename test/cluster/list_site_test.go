@@ -172,7 +172,7 @@ func (l *listSite) bootControlPlane(ctx context.Context, m *machine, g cloud.Gro
 	if err := shell(fmt.Sprintf("ip link add eth0 up type veth; ip address add %s/16 dev eth0", i.Addr)); err != nil {
 		return err
 	}
-	config, err := l.scene.store.Get(ctx, store.Layout(l.scene.name).NodeConfig("control-plane", g.Name))
+	config, err := l.scene.store.Get(ctx, store.Paths(l.scene.name).NodeConfig("control-plane", g.Name))
 	if _, args, ok := strings.Cut(fileAsset(config.Data, kopstest.UserData(g, i), "/etc/muster/hold-address.sh"), `exec "$program"`); ok {
 		_, err = l.agent(m, strings.Fields(args)...)
 	}

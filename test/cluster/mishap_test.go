@@ -177,7 +177,7 @@ func (s *scene) noCordon() {
 func (s *scene) specEdited() {
 	s.Helper()
 	c := s.runUntil(`(?m)^ +replace i-`, linger)
-	key := store.Layout(s.name).Config()
+	key := store.Paths(s.name).Config()
 	before, err := s.store.Get(s.Context(), key)
 	if err != nil {
 		s.Fatal(err)

@@ -90,7 +90,7 @@ func (s *scene) clusterCA() *testca.Authority {
 			s.Fatalf("read the cluster's certificate authority: %v", err)
 		}
 	}
-	o, err := s.store.Get(s.Context(), string(store.Layout(s.name))+"/pki/private/kubernetes-ca/keyset.yaml")
+	o, err := s.store.Get(s.Context(), string(store.Paths(s.name))+"/pki/private/kubernetes-ca/keyset.yaml")
 	must(err)
 	var keyset struct {
 		Spec struct {

@@ -180,7 +180,7 @@ func (v *versus) restoreWorkers() {
 
 // restoreRun restores Muster's objects in the state store. Journal entries are only ever added.
 func (v *versus) restoreRun() {
-	prefix := store.Layout(v.name).Muster()
+	prefix := store.Paths(v.name).Muster()
 	before := v.nodes.keysBelow(prefix)
 	for _, key := range v.keysBelow(prefix) {
 		if !slices.Contains(before, key) {

@@ -166,12 +166,12 @@ func (o operatorOptions) stateStoreStatements(arn, path string) []policy.Stateme
 	if o.name != "" {
 		read.Resource.Patterns = []string{root + o.name + "/*", root + store.Fleets + "/*"}
 	}
-	return []policy.Statement{list, read, storeWriteStatement(root, store.Layout(cmp.Or(o.name, "*")))}
+	return []policy.Statement{list, read, storeWriteStatement(root, store.Paths(cmp.Or(o.name, "*")))}
 }
 
 // storeWriteStatement allows what a migration writes in a state store: the spec, its groups, and Muster's own objects, also where
 // the first release kept those, and those of fleets.
-func storeWriteStatement(root string, l store.Layout) policy.Statement {
+func storeWriteStatement(root string, l store.Paths) policy.Statement {
 	return allowStatement("KeepJournalAndSpec", []string{"s3:DeleteObject", "s3:PutObject"},
 		root+l.Config(), root+l.Group("*"), root+l.Muster("*"), root+string(l)+"/muster/*", root+store.Fleets+"/*")
 }

@@ -40,7 +40,7 @@ func TestTheOperatorMayWriteWhatAMigrationWrites(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own, other := store.Layout("a.k8s.local"), store.Layout("b.k8s.local")
+	own, other := store.Paths("a.k8s.local"), store.Paths("b.k8s.local")
 	for key, want := range map[string]bool{
 		own.Config(): true, own.Group("nodes"): true, own.Muster("lock"): true, store.Fleets + "/de4b.json": true,
 		other.Config(): false, other.Muster("lock"): false, "a.k8s.local/backups/etcd/main/x": false,

@@ -177,7 +177,7 @@ func runCreate(ctx context.Context, s console.Streams, o createOptions) error {
 // a killed writer left are overwritten; others would become part of the cluster, and are
 // an error.
 func proposeNew(ctx context.Context, st store.Store, name string, spec []byte, groups []manifest.Document) (statestore.Proposal, error) {
-	layout := store.Layout(name)
+	layout := store.Paths(name)
 	config := store.Object{Key: layout.Config(), Data: spec}
 	p := statestore.Proposal{Store: st, Now: store.Draft(st, name, config)}
 	left, err := store.Groups(ctx, st, name)

@@ -88,9 +88,9 @@ func runReplace(ctx context.Context, s console.Streams, o replaceOptions) error 
 		return err
 	}
 	for i := range docs {
-		docs[i].key = store.Layout(o.Name).Config()
+		docs[i].key = store.Paths(o.Name).Config()
 		if docs[i].Kind == "InstanceGroup" {
-			docs[i].key = store.Layout(o.Name).Group(docs[i].Meta.Name)
+			docs[i].key = store.Paths(o.Name).Group(docs[i].Meta.Name)
 		}
 	}
 	reading, cancel := context.WithTimeout(ctx, statestore.Timeout)
@@ -213,7 +213,7 @@ func clusterOf(docs []manifestDoc, flag string) (string, error) {
 func proposeDocuments(st store.Store, name string, was *store.Cluster, left []store.Object, docs []manifestDoc, force bool) (statestore.Proposal, error) {
 	p := statestore.Proposal{Store: st, Was: was, Now: was}
 	if was == nil {
-		p.Now = store.Draft(st, name, store.Object{Key: store.Layout(name).Config()}, left...)
+		p.Now = store.Draft(st, name, store.Object{Key: store.Paths(name).Config()}, left...)
 	}
 	there := p.Now
 	var last []store.Write

@@ -81,7 +81,7 @@ func validateCluster(ctx context.Context, s console.Streams, f statestore.Flags,
 	if err != nil {
 		return console.FirstError(err)
 	}
-	completed, err := st.Get(ctx, store.Layout(c.Name).CompletedSpec())
+	completed, err := st.Get(ctx, store.Paths(c.Name).CompletedSpec())
 	if err != nil && !errors.Is(err, store.ErrNotFound) {
 		return err
 	}
@@ -125,7 +125,7 @@ func specFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
 	r, ok, err := c.Release()
 	if unknown, ok := errors.AsType[*cluster.SpecError](err); ok {
 		all = append(all, finding{
-			Code: "kops-version", Where: path.Base(store.Layout(c.Name).KopsVersion()), Why: unknown.Msg,
+			Code: "kops-version", Where: path.Base(store.Paths(c.Name).KopsVersion()), Why: unknown.Msg,
 			Next: "inspect the cluster with the kOps that wrote it, and use a muster release that supports that kOps",
 		})
 	}

@@ -23,7 +23,7 @@ import (
 func withWorkerLog(t *testing.T, log string) liveCluster {
 	t.Helper()
 	const name, head = "a.k8s.local", "apiVersion: kops.k8s.io/v1alpha2\nkind: "
-	st, layout := &mem.Store{}, store.Layout(name)
+	st, layout := &mem.Store{}, store.Paths(name)
 	for key, text := range map[string]string{
 		layout.Config(): head + "Cluster\nmetadata: {name: " + name + "}\nspec: {cloudProvider: aws, api: {loadBalancer: {class: Network, type: Public}}, " +
 			"networkCIDR: 10.0.0.0/16, subnets: [{cidr: 10.0.0.0/19, name: a, type: Public, zone: us-east-1a}]}\n",

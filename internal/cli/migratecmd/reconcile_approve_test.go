@@ -41,7 +41,7 @@ func newStoredRun(t *testing.T, steps ...plan.Planned) *storedRun {
 	r.must(err)
 	r.store, err = (&statestore.Flags{State: r.state}).Open(t.Context(), console.Streams{Err: io.Discard})
 	r.must(err)
-	dir := store.Layout("atlas.k8s.local").Muster("runs", reconcile.RunID(r.file))
+	dir := store.Paths("atlas.k8s.local").Muster("runs", reconcile.RunID(r.file))
 	_, err = r.store.Put(t.Context(), dir+"/plan.json", data, store.Absent)
 	r.must(err)
 	r.journal, err = journal.Open(t.Context(), r.store, dir+"/journal")

@@ -21,7 +21,7 @@ func TestTheApproveKeyApprovesOnlyTheStepThatTheRunWaitsAt(t *testing.T) {
 		Steps:   []plan.Planned{{Number: 1, ID: "roll-workers", Title: "roll"}, {Number: 2, ID: "narrow", Title: "narrow", Hold: true}},
 	}, nil)
 	st := &mem.Store{Name: "state"}
-	dir := store.Layout("atlas.k8s.local").Muster("runs", reconcile.RunID(file))
+	dir := store.Paths("atlas.k8s.local").Muster("runs", reconcile.RunID(file))
 	data, err := file.JSON()
 	if err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 		t.Fatal(err)
 	}
 	var st mem.Store
-	layout := store.Layout(spec.Name)
+	layout := store.Paths(spec.Name)
 	for _, doc := range strings.Split(string(manifest), "\n---\n") {
 		key := layout.Config()
 		if strings.Contains(doc, "kind: InstanceGroup") {

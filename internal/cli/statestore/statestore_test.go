@@ -56,11 +56,11 @@ func specOf(dns string) string {
 func proposed(t *testing.T, was, now string) (Proposal, store.Store) {
 	t.Helper()
 	st := &mem.Store{Name: "state"}
-	key := store.Layout("atlas.k8s.local").Config()
+	key := store.Paths("atlas.k8s.local").Config()
 	group := func(name, role string) string {
 		return "apiVersion: kops.k8s.io/v1alpha2\nkind: InstanceGroup\nmetadata: {name: " + name + "}\nspec: {role: " + role + ", minSize: 1, maxSize: 1}\n"
 	}
-	layout := store.Layout("atlas.k8s.local")
+	layout := store.Paths("atlas.k8s.local")
 	for key, text := range map[string]string{key: was, layout.Group("control-plane"): group("control-plane", "ControlPlane"), layout.Group("nodes"): group("nodes", "Node")} {
 		if _, err := st.Put(t.Context(), key, []byte(text), store.Absent); err != nil {
 			t.Fatal(err)
@@ -76,7 +76,7 @@ func proposed(t *testing.T, was, now string) (Proposal, store.Store) {
 // stored is the spec that a store holds.
 func stored(t *testing.T, st store.Store) string {
 	t.Helper()
-	o, err := st.Get(t.Context(), store.Layout("atlas.k8s.local").Config())
+	o, err := st.Get(t.Context(), store.Paths("atlas.k8s.local").Config())
 	if err != nil {
 		t.Fatal(err)
 	}

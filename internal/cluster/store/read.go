@@ -50,7 +50,7 @@ func Clusters(ctx context.Context, s Store) ([]string, error) {
 			if err != nil {
 				return fmt.Errorf("list clusters in %s: %w", s.URL(), err)
 			}
-			found[i] = slices.Contains(below, path.Base(Layout(name).Config()))
+			found[i] = slices.Contains(below, path.Base(Paths(name).Config()))
 			return nil
 		})
 	}
@@ -70,12 +70,12 @@ func Clusters(ctx context.Context, s Store) ([]string, error) {
 // [ErrNotFound].
 func Read(ctx context.Context, s Store, name string) (*Cluster, error) {
 	if err := CheckKey(name); err != nil || strings.Contains(name, "/") {
-		return nil, &Fault{Where: s.URL(), What: fmt.Sprintf("%q is not a valid cluster name", name), Next: "give the name that the spec has, such as atlas.k8s.local"}
+		return nil, &Error{Where: s.URL(), What: fmt.Sprintf("%q is not a valid cluster name", name), Next: "give the name that the spec has, such as atlas.k8s.local"}
 	}
-	layout := Layout(name)
-	spec, err := s.Get(ctx, layout.Config())
+	paths := Paths(name)
+	spec, err := s.Get(ctx, paths.Config())
 	if errors.Is(err, ErrNotFound) {
-		return nil, &Fault{
+		return nil, &Error{
 			Where: s.URL(), What: fmt.Sprintf("no cluster %q", name),
 			Next: "list the clusters with muster get clusters --state " + s.URL(), Err: ErrNotFound,
 		}
@@ -87,7 +87,7 @@ func Read(ctx context.Context, s Store, name string) (*Cluster, error) {
 	if c.Groups, err = Groups(ctx, s, name); err != nil {
 		return nil, err
 	}
-	version, err := s.Get(ctx, layout.KopsVersion())
+	version, err := s.Get(ctx, paths.KopsVersion())
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return nil, fmt.Errorf("read kOps version of %s: %w", name, err)
 	}
@@ -118,15 +118,15 @@ func ReadAll(ctx context.Context, s Store, names []string) ([]*Cluster, error) {
 
 // Groups reads the instance groups of a cluster, even without a spec: a writer that was killed leaves such groups.
 func Groups(ctx context.Context, s Store, name string) ([]Object, error) {
-	groups, err := readGroups(ctx, s, Layout(name))
+	groups, err := readGroups(ctx, s, Paths(name))
 	if err != nil {
 		return nil, fmt.Errorf("read instance groups of %s: %w", name, err)
 	}
 	return groups, nil
 }
 
-func readGroups(ctx context.Context, s Store, layout Layout) ([]Object, error) {
-	keys, err := s.List(ctx, layout.Groups())
+func readGroups(ctx context.Context, s Store, paths Paths) ([]Object, error) {
+	keys, err := s.List(ctx, paths.Groups())
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ func (c *Cluster) With(o Object) *Cluster {
 		changed.Spec = o
 		return &changed
 	}
-	if path.Dir(o.Key) != Layout(c.Name).Groups() {
+	if path.Dir(o.Key) != Paths(c.Name).Groups() {
 		return &changed
 	}
 	changed.Groups = slices.DeleteFunc(slices.Clone(c.Groups), func(g Object) bool { return g.Key == o.Key })
@@ -211,7 +211,7 @@ func (c *Cluster) Release() (r kops.Release, ok bool, err error) {
 	}
 	r, err = kops.ParseRelease(c.KopsVersion)
 	if err != nil {
-		return 0, false, &cluster.SpecError{File: strings.TrimSuffix(c.where, "/") + "/" + Layout(c.Name).KopsVersion(), Line: 1, Msg: err.Error()}
+		return 0, false, &cluster.SpecError{File: strings.TrimSuffix(c.where, "/") + "/" + Paths(c.Name).KopsVersion(), Line: 1, Msg: err.Error()}
 	}
 	return r, true, nil
 }

@@ -74,8 +74,8 @@ var (
 	ErrUnsupported = errors.New("not supported")
 )
 
-// Fault is an error that the user can correct.
-type Fault struct {
+// Error is an error that the user can correct.
+type Error struct {
 	// Where is the URL of the store or object.
 	Where string
 	// What is wrong, as one line.
@@ -87,13 +87,13 @@ type Fault struct {
 }
 
 // Error returns "where: what; what to do" on one line.
-func (f *Fault) Error() string {
+func (f *Error) Error() string {
 	line := f.Where + ": " + f.What + "; " + f.Next
 	return strings.Join(strings.FieldsFunc(line, func(r rune) bool { return r == '\n' || r == '\r' }), " ")
 }
 
 // Unwrap returns the kind or the cause.
-func (f *Fault) Unwrap() error { return f.Err }
+func (f *Error) Unwrap() error { return f.Err }
 
 // CheckKey returns an error for an invalid key. Keys are UTF-8 text of at most 900 bytes without control characters or
 // backslashes, in components separated by single slashes, none of them empty or beginning with a dot.
@@ -127,11 +127,11 @@ func Where(s Store, key string) string {
 	return strings.TrimSuffix(s.URL(), "/") + "/" + key
 }
 
-// ErrTooLarge is what [Content] returns for more than [MaxSize] bytes.
+// ErrTooLarge is what [ReadContent] returns for more than [MaxSize] bytes.
 var ErrTooLarge = fmt.Errorf("larger than %d bytes; not a state store's object", MaxSize)
 
-// Content reads an object's content for a driver.
-func Content(r io.Reader) ([]byte, error) {
+// ReadContent reads an object's content for a driver.
+func ReadContent(r io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, MaxSize+1))
 	if len(data) > MaxSize {
 		return nil, ErrTooLarge

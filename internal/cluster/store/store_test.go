@@ -102,7 +102,7 @@ func TestAClusterIsReadWithItsGroupsAndVersion(t *testing.T) {
 	}
 }
 
-func TestFaultsNameTheObjectAndItsOwnLine(t *testing.T) {
+func TestErrorsNameTheObjectAndItsOwnLine(t *testing.T) {
 	tests := []struct {
 		name    string
 		changes map[string]string
@@ -149,11 +149,11 @@ func TestASpecUnderAnotherNameIsAFault(t *testing.T) {
 	}
 }
 
-func TestAMissingClusterSaysWhatToDo(t *testing.T) {
+func TestMissingClusterErrorSuggestsAFix(t *testing.T) {
 	for _, name := range []string{"chaos.k8s.local", "not-a-cluster", "../x", "a/b", ""} {
 		_, err := store.Read(t.Context(), atlas(t, nil), name)
-		var fault *store.Fault
-		if !errors.As(err, &fault) {
+		var storeErr *store.Error
+		if !errors.As(err, &storeErr) {
 			t.Errorf("%q: %v, want a fault", name, err)
 		}
 	}

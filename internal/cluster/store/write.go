@@ -61,7 +61,7 @@ func WriteAll(ctx context.Context, s Store, writes []Write) error {
 	for _, w := range writes {
 		v, err := s.Put(ctx, w.Old.Key, w.Data, w.Old.Version)
 		if err != nil {
-			v, err = settle(ctx, s, writes, made, err)
+			v, err = recoverFailedWrite(ctx, s, writes, made, err)
 		}
 		if err != nil {
 			return err
@@ -76,13 +76,13 @@ const undoTimeout = 30 * time.Second
 
 // recoverFailedWrite handles the failure of writes[len(made)]. If that write took effect anyway, it returns its
 // version. Otherwise it rolls back and returns the error for WriteAll.
-func settle(ctx context.Context, s Store, writes []Write, made []Version, cause error) (Version, error) {
+func recoverFailedWrite(ctx context.Context, s Store, writes []Write, made []Version, cause error) (Version, error) {
 	after, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
 	if isRefusal(cause) {
 		return "", rollBack(after, s, writes, made, notWritten, cause)
 	}
-	next, v := lookUp(after, s, writes[len(made)])
+	next, v := readOutcome(after, s, writes[len(made)])
 	switch {
 	case next == written && ctx.Err() == nil:
 		return v, nil
@@ -97,10 +97,10 @@ func isRefusal(err error) bool {
 	return slices.ContainsFunc([]error{ErrConflict, ErrDenied, ErrNotFound, ErrUnsupported}, func(kind error) bool { return errors.Is(err, kind) })
 }
 
-type fate int
+type writeOutcome int
 
 const (
-	notWritten fate = iota
+	notWritten writeOutcome = iota
 	written
 	rolledBack
 	changed // by another writer
@@ -108,7 +108,7 @@ const (
 )
 
 // readOutcome reads the object to find out whether a write without a response took effect.
-func lookUp(ctx context.Context, s Store, w Write) (fate, Version) {
+func readOutcome(ctx context.Context, s Store, w Write) (writeOutcome, Version) {
 	o, err := s.Get(ctx, w.Old.Key)
 	switch {
 	case errors.Is(err, ErrNotFound) && w.Old.Version == Absent:
@@ -127,17 +127,17 @@ func lookUp(ctx context.Context, s Store, w Write) (fate, Version) {
 
 // rollBack reverts the writes in made, newest first, and returns the error for WriteAll. next is the outcome of the
 // failed write, unless that write is in made.
-func rollBack(ctx context.Context, s Store, writes []Write, made []Version, next fate, cause error) error {
-	fates := make([]fate, len(writes)) // not written
+func rollBack(ctx context.Context, s Store, writes []Write, made []Version, next writeOutcome, cause error) error {
+	outcomes := make([]writeOutcome, len(writes)) // not written
 	if next != written {
-		fates[len(made)] = next
+		outcomes[len(made)] = next
 	}
 	for i, v := range slices.Backward(made) {
-		fates[i] = takeBack(ctx, s, writes[i], v)
+		outcomes[i] = rollBackWrite(ctx, s, writes[i], v)
 	}
 	e := &PartialWriteError{Err: cause}
 	for i, w := range writes {
-		at := map[fate]*[]string{notWritten: &e.NotWritten, written: &e.Written, rolledBack: &e.RolledBack, changed: &e.Changed, unknown: &e.Unknown}[fates[i]]
+		at := map[writeOutcome]*[]string{notWritten: &e.NotWritten, written: &e.Written, rolledBack: &e.RolledBack, changed: &e.Changed, unknown: &e.Unknown}[outcomes[i]]
 		*at = append(*at, Where(s, w.Old.Key))
 	}
 	if len(e.Written)+len(e.Unknown)+len(e.Changed) == 0 {
@@ -148,7 +148,7 @@ func rollBack(ctx context.Context, s Store, writes []Write, made []Version, next
 	return e
 }
 
-func takeBack(ctx context.Context, s Store, w Write, v Version) fate {
+func rollBackWrite(ctx context.Context, s Store, w Write, v Version) writeOutcome {
 	var err error
 	if w.Old.Version == Absent {
 		err = s.Delete(ctx, w.Old.Key, v)
@@ -158,7 +158,7 @@ func takeBack(ctx context.Context, s Store, w Write, v Version) fate {
 	if err == nil {
 		return rolledBack
 	}
-	is, _ := lookUp(ctx, s, w)
+	is, _ := readOutcome(ctx, s, w)
 	if is == notWritten {
 		return rolledBack // the answer was lost
 	}

@@ -175,7 +175,7 @@ func (u *unreliable) Delete(ctx context.Context, key string, old store.Version) 
 	return u.answer(ctx, "undo", key, func() error { return u.Store.Delete(ctx, key, old) })
 }
 
-func TestWhatIsLeftOfSeveralWritesIsSaidOfEach(t *testing.T) {
+func TestAPartialWriteReportsTheOutcomeOfEachObject(t *testing.T) {
 	const next = "; review the current state (muster export cluster a --state memory://x), then run the command again to finish the change"
 	for name, test := range map[string]struct {
 		faults map[string]string

@@ -20,7 +20,7 @@ import (
 func put(t testing.TB, st store.Store, name, labels string, workers int) {
 	t.Helper()
 	const group = "apiVersion: kops.k8s.io/v1alpha2\nkind: InstanceGroup\nmetadata: {name: %s}\nspec: {role: %s, minSize: %d, maxSize: %[3]d, subnets: [a]}\n"
-	layout := store.Layout(name + ".k8s.local")
+	layout := store.Paths(name + ".k8s.local")
 	for key, text := range map[string]string{
 		layout.Config(): fmt.Sprintf(`apiVersion: kops.k8s.io/v1alpha2
 kind: Cluster

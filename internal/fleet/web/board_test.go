@@ -121,7 +121,7 @@ func (s *scene) begin(steps ...plan.Planned) process {
 		Groups: []plan.Group{{Name: "nodes", Live: map[string]int{"gossip": 2}}, {Name: "empty"}},
 	}, Steps: steps}, nil)
 	ctx, p := s.t.Context(), process{scene: s, id: reconcile.RunID(f)}
-	dir := store.Layout("c0").Muster("runs", p.id)
+	dir := store.Paths("c0").Muster("runs", p.id)
 	data, err := f.JSON()
 	s.must(err)
 	p.lock, err = lock.Acquire(ctx, &s.real, reconcile.LockKey("c0"), "ci", "test")

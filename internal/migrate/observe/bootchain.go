@@ -75,7 +75,7 @@ func (c *Cluster) compareAddons(ctx context.Context, chain *audit.BootChain) (ma
 	for i, a := range all {
 		if a.Manifest != "" {
 			g.Go(func() error {
-				objects[i], errs[i] = c.store.Get(ctx, store.Layout(c.Spec.Name).Addons()+"/"+a.Manifest)
+				objects[i], errs[i] = c.store.Get(ctx, store.Paths(c.Spec.Name).Addons()+"/"+a.Manifest)
 				return nil
 			})
 		}
@@ -158,7 +158,7 @@ func (x objectIndex) findBootObjects(ctx context.Context, group string) (result 
 func (x objectIndex) exists(ctx context.Context, path string) (bool, error) {
 	c := x.cluster
 	key := c.Spec.Name + "/" + path
-	if key == store.Layout(c.Spec.Name).BootstrapChannel() && c.channelErr == nil {
+	if key == store.Paths(c.Spec.Name).BootstrapChannel() && c.channelErr == nil {
 		return true, nil
 	}
 	folder, _, _ := strings.Cut(path, "/")

@@ -17,7 +17,7 @@ import (
 func (c *Cluster) inspectLastUpdate(ctx context.Context, from Sources) {
 	last := &c.Inspection.LastUpdate
 	last.NodeConfigs = c.raw
-	object, err := from.Store.Get(ctx, store.Layout(c.Spec.Name).CompletedSpec())
+	object, err := from.Store.Get(ctx, store.Paths(c.Spec.Name).CompletedSpec())
 	if err == nil {
 		last.Completed, err = unapplied.ParseCompleted(object.Data)
 	}

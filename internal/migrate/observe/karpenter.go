@@ -26,7 +26,7 @@ func (c *Cluster) readNodeupScripts(ctx context.Context, st store.Store) {
 	c.scripts = map[string]nodeupScript{}
 	for _, g := range c.Spec.Groups {
 		if g.Karpenter {
-			object, err := st.Get(ctx, store.Layout(c.Spec.Name).NodeupScript(g.Name))
+			object, err := st.Get(ctx, store.Paths(c.Spec.Name).NodeupScript(g.Name))
 			c.scripts[g.Name] = nodeupScript{object.Data, err}
 		}
 	}

@@ -118,7 +118,7 @@ const concurrentReads = 8
 
 // nodeConfigs reads the nodes' boot configurations. The list is complete: a group without an object has none.
 func (c *Cluster) nodeConfigs(ctx context.Context, st store.Store) error {
-	keys, err := st.List(ctx, store.Layout(c.Spec.Name).NodeConfigs())
+	keys, err := st.List(ctx, store.Paths(c.Spec.Name).NodeConfigs())
 	if err != nil {
 		return fmt.Errorf("list node configurations of %s: %w", c.Spec.Name, err)
 	}
@@ -157,7 +157,7 @@ const nodeConfiguration = "node configuration"
 
 // channel reads the add-ons that the control plane applies.
 func (c *Cluster) channel(ctx context.Context, st store.Store) {
-	key := store.Layout(c.Spec.Name).BootstrapChannel()
+	key := store.Paths(c.Spec.Name).BootstrapChannel()
 	object, err := st.Get(ctx, key)
 	if err == nil {
 		c.channelAddons, err = addons.Parse(object.Data)

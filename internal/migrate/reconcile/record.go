@@ -21,13 +21,13 @@ import (
 //	muster/runs/<id>/control             people's requests: pause, abort, approvals, limit
 
 // LockKey returns the key of a cluster's lock.
-func LockKey(cluster string) string { return store.Layout(cluster).Muster("lock") }
+func LockKey(cluster string) string { return store.Paths(cluster).Muster("lock") }
 
 // RunID returns the ID of a plan's run: the first 12 digits of the plan's ID.
 func RunID(f plan.File) string { return f.ID[:min(12, len(f.ID))] }
 
 func runKey(cluster, id, part string) string {
-	return store.Layout(cluster).Muster("runs", id, part)
+	return store.Paths(cluster).Muster("runs", id, part)
 }
 
 // Record is what the state store holds about one run.
@@ -43,7 +43,7 @@ var ErrNoRun = errors.New("no plan has been started")
 
 // Runs returns the IDs of all runs of a cluster, sorted.
 func Runs(ctx context.Context, s store.Store, cluster string) ([]string, error) {
-	return s.Names(ctx, store.Layout(cluster).Muster("runs"))
+	return s.Names(ctx, store.Paths(cluster).Muster("runs"))
 }
 
 // Read reads one run by its ID. That includes a run whose plan was made with another cluster model, which can only be

@@ -14,7 +14,7 @@ import (
 // PutChannel writes a bootstrap channel and, as kOps does, a manifest for each of its hashes. Samples leave most manifests out, so
 // one that the store does not have becomes a placeholder, and the channel gets the placeholder's hash.
 func PutChannel(ctx context.Context, st store.Store, clusterName string, channel []byte) error {
-	layout := store.Layout(clusterName)
+	layout := store.Paths(clusterName)
 	all, err := addons.Parse(channel)
 	if err != nil {
 		return err

@@ -197,7 +197,7 @@ func (k *run) balancer() (lb cloud.LoadBalancer, uses bool) {
 
 // mayUpdate refuses what a newer kOps has updated.
 func (k *run) mayUpdate(ctx context.Context, downgrade bool) error {
-	last, err := k.Store.Get(ctx, store.Layout(k.name).KopsVersion())
+	last, err := k.Store.Get(ctx, store.Paths(k.name).KopsVersion())
 	if errors.Is(err, store.ErrNotFound) || downgrade {
 		return nil
 	}
@@ -249,7 +249,7 @@ func (k *run) update(ctx context.Context, roles string, keepRole bool) error {
 			}
 		}
 	}
-	if err := k.put(ctx, store.Layout(k.name).KopsVersion(), []byte(k.Version)); err != nil {
+	if err := k.put(ctx, store.Paths(k.name).KopsVersion(), []byte(k.Version)); err != nil {
 		return err
 	}
 	fmt.Fprintln(k.out, "Cluster changes have been applied to the cloud.")
@@ -304,7 +304,7 @@ func (k *run) role(ctx context.Context, uses, keep bool) error {
 var dnsEntry = regexp.MustCompile(`(?s)(manifest: dns-controller\.addons\.k8s\.io/k8s-1\.12\.yaml\n\s*manifestHash: )[0-9a-f]+`)
 
 func (k *run) addons(ctx context.Context) error {
-	layout := store.Layout(k.name)
+	layout := store.Paths(k.name)
 	manifest := []byte("kind: Deployment\nmetadata:\n  name: dns-controller")
 	if !k.gossips() {
 		manifest = nil
@@ -330,7 +330,7 @@ func (k *run) group(ctx context.Context, g cloud.Group, lb cloud.LoadBalancer, u
 	if g.Role == cluster.RoleControlPlane {
 		dir, role = "control-plane", "ControlPlane"
 	}
-	key := store.Layout(k.name).NodeConfig(dir, g.Name)
+	key := store.Paths(k.name).NodeConfig(dir, g.Name)
 	old, err := k.Store.Get(ctx, key)
 	if err != nil && !errors.Is(err, store.ErrNotFound) {
 		return err

@@ -39,7 +39,7 @@ func configFolder(g cloud.Group) string {
 
 // readNodeConfig returns the node configuration of a group; the zero value if it has none.
 func (b *Booter) readNodeConfig(ctx context.Context, g cloud.Group) (c nodeConfig, err error) {
-	object, err := b.Store.Get(ctx, store.Layout(b.Cluster).NodeConfig(configFolder(g), g.Name))
+	object, err := b.Store.Get(ctx, store.Paths(b.Cluster).NodeConfig(configFolder(g), g.Name))
 	if errors.Is(err, store.ErrNotFound) {
 		return c, nil
 	}

@@ -17,7 +17,7 @@ func (k *run) withParts(ctx context.Context, group, script string) (string, erro
 			Parts []part `yaml:"additionalUserData"`
 		}
 	}
-	o, err := k.Store.Get(ctx, store.Layout(k.name).Group(group))
+	o, err := k.Store.Get(ctx, store.Paths(k.name).Group(group))
 	if err == nil {
 		err = spec.Decode(o.Data, &doc)
 	}

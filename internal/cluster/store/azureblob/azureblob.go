@@ -135,7 +135,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	}
 	body := res.NewRetryReader(ctx, nil) // resumes after a broken connection
 	defer func() { _ = body.Close() }()
-	data, err := store.Content(body)
+	data, err := store.ReadContent(body)
 	switch {
 	case err != nil:
 		return store.Object{}, s.fault(ctx, "read", key, err)
@@ -178,7 +178,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 
 // isMissing tells a missing object from a missing container.
 func isMissing(err error) bool {
-	var fault *store.Fault
+	var fault *store.Error
 	return errors.Is(err, store.ErrNotFound) && !errors.As(err, &fault)
 }
 
@@ -281,7 +281,7 @@ func (s *Store) blob(key string) *blockblob.Client {
 }
 
 func (s *Store) noCredentials() error {
-	return &store.Fault{
+	return &store.Error{
 		Where: s.url, What: "no credentials (tried environment, managed identity, az)",
 		Next: "run az login, or run with --state file://...", Err: store.ErrDenied,
 	}
@@ -302,7 +302,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	case errors.As(err, &unauthenticated), strings.Contains(err.Error(), "DefaultAzureCredential:"):
 		return s.noCredentials()
 	case errors.As(err, &lookup) && lookup.IsNotFound:
-		return &store.Fault{Where: s.url, What: fmt.Sprintf("there is no storage account %q", s.account), Next: "write the state store as azureblob://account/container", Err: store.ErrNotFound}
+		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no storage account %q", s.account), Next: "write the state store as azureblob://account/container", Err: store.ErrNotFound}
 	case errors.Is(err, store.ErrTooLarge):
 		return fmt.Errorf("%s %s: %w", verb, where, err)
 	case !errors.As(err, &response):
@@ -310,11 +310,11 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	}
 	switch status := response.StatusCode; {
 	case bloberror.HasCode(err, bloberror.ContainerNotFound):
-		return &store.Fault{Where: s.url, What: fmt.Sprintf("there is no container %q in account %q", s.container, s.account), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
+		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no container %q in account %q", s.container, s.account), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
 	case status == http.StatusUnauthorized, bloberror.HasCode(err, bloberror.AuthenticationFailed, bloberror.InvalidAuthenticationInfo):
-		return &store.Fault{Where: s.url, What: fmt.Sprintf("the credentials are not accepted (%s)", response.ErrorCode), Next: "run az login, then repeat the command", Err: store.ErrDenied}
+		return &store.Error{Where: s.url, What: fmt.Sprintf("the credentials are not accepted (%s)", response.ErrorCode), Next: "run az login, then repeat the command", Err: store.ErrDenied}
 	case status == http.StatusForbidden:
-		return &store.Fault{Where: where, What: verb + " is denied", Next: "give these credentials the role Storage Blob Data Contributor on the container (Reader to read)", Err: store.ErrDenied}
+		return &store.Error{Where: where, What: verb + " is denied", Next: "give these credentials the role Storage Blob Data Contributor on the container (Reader to read)", Err: store.ErrDenied}
 	case status == http.StatusNotFound:
 		return fmt.Errorf("%s %s: %w", verb, where, store.ErrNotFound)
 	case status == http.StatusPreconditionFailed, status == http.StatusConflict:

@@ -75,7 +75,7 @@ func TestAMissingPermissionSaysWhereAndWhatToDo(t *testing.T) {
 			},
 		} {
 			err := ask()
-			var fault *store.Fault
+			var fault *store.Error
 			if !errors.As(err, &fault) || !errors.Is(err, store.ErrDenied) {
 				t.Errorf("%s: %v; want a fault, of what is denied", name, err)
 				continue

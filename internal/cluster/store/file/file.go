@@ -49,13 +49,13 @@ func Open(dir string) (*Store, error) {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, &store.Fault{Where: url, What: "no such directory", Next: "correct the path, or make it with mkdir -p " + dir, Err: store.ErrNotFound}
+		return nil, &store.Error{Where: url, What: "no such directory", Next: "correct the path, or make it with mkdir -p " + dir, Err: store.ErrNotFound}
 	case errors.Is(err, fs.ErrPermission):
 		return nil, notPermitted(url, "open")
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", url, err)
 	case !info.IsDir():
-		return nil, &store.Fault{Where: url, What: "is a file", Next: "give the directory that contains the clusters"}
+		return nil, &store.Error{Where: url, What: "is a file", Next: "give the directory that contains the clusters"}
 	}
 	return &Store{dir: dir, url: url, writing: make(chan struct{}, 1)}, nil
 }
@@ -192,7 +192,7 @@ func (s *Store) withPrefix(ctx context.Context, prefix string, do func(root *os.
 
 // notPermitted is the error of an access that the operating system refuses.
 func notPermitted(where, verb string) error {
-	return &store.Fault{
+	return &store.Error{
 		Where: where, What: verb + " is not permitted",
 		Next: "run as a user with access, or change the owner of the directory", Err: store.ErrDenied,
 	}
@@ -274,7 +274,7 @@ func read(root *os.Root, key string) ([]byte, error) {
 	if !info.Mode().IsRegular() {
 		return nil, fs.ErrNotExist
 	}
-	return store.Content(f)
+	return store.ReadContent(f)
 }
 
 // write creates the object's directory, removes stale temporary files and replaces the file.

@@ -90,7 +90,7 @@ func (c *client) attempt(ctx context.Context, r request) ([]byte, http.Header, e
 		return nil, nil, err
 	}
 	defer res.Body.Close()
-	body, err := store.Content(res.Body)
+	body, err := store.ReadContent(res.Body)
 	switch {
 	case errors.Is(err, store.ErrTooLarge):
 		return nil, nil, &statusError{status: res.StatusCode, message: err.Error()}

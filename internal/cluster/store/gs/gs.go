@@ -64,7 +64,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 		// The credentials keep this context, which must outlive the call; each request has its own deadline.
 		credentials, err := google.FindDefaultCredentials(context.WithoutCancel(ctx), scope)
 		if err != nil {
-			return nil, &store.Fault{
+			return nil, &store.Error{
 				Where: s.url, What: "no credentials (tried GOOGLE_APPLICATION_CREDENTIALS, gcloud, instance)",
 				Next: "run gcloud auth application-default login, or run with --state file://...", Err: store.ErrDenied,
 			}
@@ -75,7 +75,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	defer cancel()
 	_, err := s.page(ctx, url.Values{"maxResults": {"1"}, "prefix": {s.prefix}})
 	if errors.Is(err, store.ErrNotFound) {
-		return nil, &store.Fault{Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
+		return nil, &store.Error{Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
 	}
 	if err != nil {
 		return nil, err
@@ -262,7 +262,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 		where = store.Where(s, key)
 	}
 	if expired, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		return &store.Fault{Where: s.url, What: "Google issues no token for these credentials" + quoted(expired.ErrorCode), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
+		return &store.Error{Where: s.url, What: "Google issues no token for these credentials" + quoted(expired.ErrorCode), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
 	}
 	var a *statusError
 	if !errors.As(err, &a) {
@@ -273,11 +273,11 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	}
 	switch {
 	case a.status == http.StatusUnauthorized:
-		return &store.Fault{Where: s.url, What: "the credentials are not accepted" + quoted(a.message), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
+		return &store.Error{Where: s.url, What: "the credentials are not accepted" + quoted(a.message), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
 	case a.status == http.StatusForbidden:
-		return &store.Fault{Where: where, What: verb + " is denied", Next: "give these credentials roles/storage.objectAdmin on the bucket (objectViewer to read)", Err: store.ErrDenied}
+		return &store.Error{Where: where, What: verb + " is denied", Next: "give these credentials roles/storage.objectAdmin on the bucket (objectViewer to read)", Err: store.ErrDenied}
 	case a.status == http.StatusNotFound && strings.Contains(a.message, "bucket does not exist"):
-		return &store.Fault{Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
+		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
 	case a.status == http.StatusNotFound:
 		return fmt.Errorf("%s %s: %w", verb, where, store.ErrNotFound)
 	case a.status == http.StatusPreconditionFailed:

@@ -42,7 +42,7 @@ type observation struct {
 
 // locked runs do with other writers of the cluster excluded. do's deadline is half the expiry after the last renewal, by
 // when the ticket is certain to be valid still.
-func (s *Store) locked(ctx context.Context, cluster store.Layout, do func(context.Context) error) error {
+func (s *Store) locked(ctx context.Context, cluster store.Paths, do func(context.Context) error) error {
 	select {
 	case s.writing <- struct{}{}:
 		defer func() { <-s.writing }()

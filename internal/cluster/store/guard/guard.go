@@ -118,16 +118,16 @@ func (s *Store) compare(ctx context.Context, verb, key string, old store.Version
 
 // clusterOf returns the paths of the cluster that a key belongs to, or those under "muster" for a key without a
 // cluster.
-func clusterOf(key string) store.Layout {
+func clusterOf(key string) store.Paths {
 	cluster, _, ok := strings.Cut(key, "/")
 	if !ok {
 		cluster = "muster"
 	}
-	return store.Layout(cluster)
+	return store.Paths(cluster)
 }
 
 // trusts reports whether the server honours preconditions. The first call probes.
-func (s *Store) trusts(ctx context.Context, cluster store.Layout) (bool, error) {
+func (s *Store) trusts(ctx context.Context, cluster store.Paths) (bool, error) {
 	select {
 	case s.probing <- struct{}{}:
 		defer func() { <-s.probing }()

@@ -176,7 +176,7 @@ func (s *Store) move(ctx context.Context, cluster string) error {
 		if err != nil {
 			return err
 		}
-		to := store.Layout(cluster).Muster(strings.TrimPrefix(key, cluster+"/muster/"))
+		to := store.Paths(cluster).Muster(strings.TrimPrefix(key, cluster+"/muster/"))
 		version, err := s.Store.Put(ctx, to, o.Data, store.Absent)
 		if errors.Is(err, store.ErrConflict) {
 			continue

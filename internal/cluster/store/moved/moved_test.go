@@ -23,7 +23,7 @@ func TestConformance(t *testing.T) {
 	storetest.Run(t, storetest.Knobs{}, func(*testing.T) store.Store { return moved.New(&mem.Store{}) })
 }
 
-const cluster = store.Layout("atlas.k8s.local")
+const cluster = store.Paths("atlas.k8s.local")
 
 // earlier is a store with what an earlier muster left.
 func earlier(t *testing.T, objects map[string]string) *mem.Store {

@@ -39,12 +39,12 @@ func driver(ctx context.Context, where string, c Config) (store.Store, error) {
 	}
 	scheme, rest, ok := strings.Cut(where, "://")
 	if !ok {
-		return nil, &store.Fault{Where: fmt.Sprintf("%q", where), What: "is not a state store URL", Next: "write it as kOps does, such as s3://kops-state; muster reads " + knownSchemes}
+		return nil, &store.Error{Where: fmt.Sprintf("%q", where), What: "is not a state store URL", Next: "write it as kOps does, such as s3://kops-state; muster reads " + knownSchemes}
 	}
 	switch scheme {
 	case "file":
 		if rest == "" {
-			return nil, &store.Fault{Where: where, What: "names no directory", Next: "write it as file:///path/to/state"}
+			return nil, &store.Error{Where: where, What: "names no directory", Next: "write it as file:///path/to/state"}
 		}
 		return file.Open(rest)
 	case "memory":

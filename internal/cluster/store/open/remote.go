@@ -33,17 +33,17 @@ func remote(ctx context.Context, scheme, rest string, c Config) (store.Store, er
 		// If the container's name were treated as an account, the user's token would go to whoever owns an account of
 		// that name.
 		if account := c.Getenv("AZURE_STORAGE_ACCOUNT"); account != "" && account != bucket {
-			return nil, &store.Fault{Where: where, What: "AZURE_STORAGE_ACCOUNT is set, so this URL has the format used before kOps 1.36, without an account", Next: "unset the variable, and write the URL as azureblob://" + account + "/" + rest}
+			return nil, &store.Error{Where: where, What: "AZURE_STORAGE_ACCOUNT is set, so this URL has the format used before kOps 1.36, without an account", Next: "unset the variable, and write the URL as azureblob://" + account + "/" + rest}
 		}
 		container, prefix, _ := strings.Cut(prefix, "/")
 		if container == "" {
-			return nil, &store.Fault{Where: where, What: "names no container", Next: "write it as azureblob://account/container or azureblob://account/container/path, as kOps does since 1.36"}
+			return nil, &store.Error{Where: where, What: "names no container", Next: "write it as azureblob://account/container or azureblob://account/container/path, as kOps does since 1.36"}
 		}
 		return azureblob.Open(ctx, azureblob.Config{Account: bucket, Container: container, Prefix: prefix})
 	case "swift":
 		return opened(swift.Open(ctx, swift.Config{Container: bucket, Prefix: prefix, Login: openstack.FromEnv("", c.Getenv)}))
 	default:
-		return nil, &store.Fault{Where: where, What: fmt.Sprintf("scheme %q is not one that muster knows", scheme), Next: "use one of " + knownSchemes}
+		return nil, &store.Error{Where: where, What: fmt.Sprintf("scheme %q is not one that muster knows", scheme), Next: "use one of " + knownSchemes}
 	}
 }
 
@@ -62,10 +62,10 @@ func splitBucket(where, rest string) (bucket, prefix string, err error) {
 		where = where[:strings.Index(where, "://")] + "://..."
 	}
 	if u, err := url.Parse("//" + bucket); bucket == "" || err != nil || u.Host != bucket || u.User != nil || strings.ContainsAny(rest, "?#") {
-		return "", "", &store.Fault{Where: where, What: "names no bucket", Next: "write it as scheme://bucket, or scheme://bucket/path"}
+		return "", "", &store.Error{Where: where, What: "names no bucket", Next: "write it as scheme://bucket, or scheme://bucket/path"}
 	}
 	if prefix != "" && store.CheckKey(prefix) != nil {
-		return "", "", &store.Fault{Where: where, What: fmt.Sprintf("the path %q cannot be used", prefix), Next: "write it as scheme://bucket/path, without dots and double slashes"}
+		return "", "", &store.Error{Where: where, What: fmt.Sprintf("the path %q cannot be used", prefix), Next: "write it as scheme://bucket/path, without dots and double slashes"}
 	}
 	return bucket, prefix, nil
 }
@@ -83,7 +83,7 @@ func openS3(ctx context.Context, c Config, s s3.Config) (store.Store, error) {
 	s.Endpoint = c.Getenv("S3_ENDPOINT")
 	if s.Endpoint == "" {
 		if s.Scheme != "s3" {
-			return nil, &store.Fault{Where: where, What: "no S3 endpoint is set", Next: "set S3_ENDPOINT, S3_REGION, S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY, as for kOps"}
+			return nil, &store.Error{Where: where, What: "no S3 endpoint is set", Next: "set S3_ENDPOINT, S3_REGION, S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY, as for kOps"}
 		}
 		return openGuarded(ctx, c, s)
 	}
@@ -91,12 +91,12 @@ func openS3(ctx context.Context, c Config, s s3.Config) (store.Store, error) {
 		s.Endpoint = "https://" + s.Endpoint
 	}
 	if u, err := url.Parse(s.Endpoint); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, &store.Fault{Where: where, What: fmt.Sprintf("S3_ENDPOINT %q is not a URL", s.Endpoint), Next: "write it as https://host"}
+		return nil, &store.Error{Where: where, What: fmt.Sprintf("S3_ENDPOINT %q is not a URL", s.Endpoint), Next: "write it as https://host"}
 	}
 	s.Region = c.Getenv("S3_REGION")
 	s.AccessKey, s.SecretKey = c.Getenv("S3_ACCESS_KEY_ID"), c.Getenv("S3_SECRET_ACCESS_KEY")
 	if (s.AccessKey == "") != (s.SecretKey == "") {
-		return nil, &store.Fault{Where: where, What: "only one of S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY is set", Next: "set both, or neither to use the AWS credentials", Err: store.ErrDenied}
+		return nil, &store.Error{Where: where, What: "only one of S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY is set", Next: "set both, or neither to use the AWS credentials", Err: store.ErrDenied}
 	}
 	return openGuarded(ctx, c, s)
 }

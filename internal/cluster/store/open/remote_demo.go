@@ -10,5 +10,5 @@ import (
 
 // remote refuses: make demo reads a file, and the clouds' SDKs take minutes to compile.
 func remote(_ context.Context, scheme, _ string, _ Config) (store.Store, error) {
-	return nil, &store.Fault{Where: scheme + "://", What: "is not built into the demo", Next: "run make build for the full muster binary"}
+	return nil, &store.Error{Where: scheme + "://", What: "is not built into the demo", Next: "run make build for the full muster binary"}
 }

@@ -30,13 +30,13 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	case "NoSuchBucket":
 		return s.noBucket(err)
 	case "ExpiredToken", "ExpiredTokenException", "RequestExpired", "TokenRefreshRequired":
-		return &store.Fault{Where: s.url, What: "the credentials have expired", Next: "log in again (aws sso login, or a new session), then repeat the command", Err: store.ErrDenied}
+		return &store.Error{Where: s.url, What: "the credentials have expired", Next: "log in again (aws sso login, or a new session), then repeat the command", Err: store.ErrDenied}
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "UnrecognizedClientException":
-		return &store.Fault{Where: s.url, What: fmt.Sprintf("the server does not know these credentials (%s)", code), Next: "check AWS_PROFILE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY with S3_ENDPOINT" + s.partitionHint(), Err: store.ErrDenied}
+		return &store.Error{Where: s.url, What: fmt.Sprintf("the server does not know these credentials (%s)", code), Next: "check AWS_PROFILE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY with S3_ENDPOINT" + s.partitionHint(), Err: store.ErrDenied}
 	case "RequestTimeTooSkewed":
-		return &store.Fault{Where: s.url, What: "this machine's clock is wrong", Next: "correct the clock, then repeat the command", Err: store.ErrDenied}
+		return &store.Error{Where: s.url, What: "this machine's clock is wrong", Next: "correct the clock, then repeat the command", Err: store.ErrDenied}
 	case "PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException":
-		return &store.Fault{Where: s.url, What: fmt.Sprintf("the bucket is not in region %s%s", s.region, regionHint(message)), Next: "set AWS_REGION, or S3_REGION with S3_ENDPOINT, to the bucket's region", Err: err}
+		return &store.Error{Where: s.url, What: fmt.Sprintf("the bucket is not in region %s%s", s.region, regionHint(message)), Next: "set AWS_REGION, or S3_REGION with S3_ENDPOINT, to the bucket's region", Err: err}
 	case "NotImplemented":
 		return fmt.Errorf("%s %s: %w: %s", verb, where, store.ErrUnsupported, message)
 	}
@@ -44,7 +44,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()): // a request's own timeout is transient
 		return fmt.Errorf("%s %s: %w", verb, where, err)
 	case code == "AccessDenied" || status == http.StatusForbidden:
-		return &store.Fault{Where: where, What: verb + " is denied", Next: "allow " + permissionFor(verb) + " on the bucket to these credentials" + s.partitionHint(), Err: store.ErrDenied}
+		return &store.Error{Where: where, What: verb + " is denied", Next: "allow " + permissionFor(verb) + " on the bucket to these credentials" + s.partitionHint(), Err: store.ErrDenied}
 	case code == "NoSuchKey" || status == http.StatusNotFound:
 		return fmt.Errorf("%s %s: %w", verb, where, store.ErrNotFound)
 	case status == http.StatusPreconditionFailed, status == http.StatusConflict:
@@ -91,14 +91,14 @@ func (s *Store) partitionHint() string {
 }
 
 func (s *Store) noBucket(err error) error {
-	return &store.Fault{
+	return &store.Error{
 		Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket),
 		Next: "correct --state or KOPS_STATE_STORE" + s.partitionHint(), Err: errors.Join(store.ErrNotFound, err),
 	}
 }
 
 func (s *Store) noCredentials(err error) error {
-	f := &store.Fault{
+	f := &store.Error{
 		Where: s.url, What: "no credentials (tried environment, profile, instance)",
 		Next: "set AWS_PROFILE, or run with --state file://...", Err: store.ErrDenied,
 	}

@@ -90,7 +90,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	}
 	s.acl = types.ObjectCannedACL(cmp.Or(c.ACL, strings.TrimSpace(os.Getenv("KOPS_STATE_S3_ACL"))))
 	if known := s.acl.Values(); s.acl != "" && !slices.Contains(known, s.acl) {
-		return nil, &store.Fault{Where: s.url, What: fmt.Sprintf("KOPS_STATE_S3_ACL %.40q is not an S3 object ACL", s.acl), Next: "set bucket-owner-full-control, or unset it"}
+		return nil, &store.Error{Where: s.url, What: fmt.Sprintf("KOPS_STATE_S3_ACL %.40q is not an S3 object ACL", s.acl), Next: "set bucket-owner-full-control, or unset it"}
 	}
 	load := []func(*config.LoadOptions) error{
 		config.WithRetryer(func() aws.Retryer { return retryer() }),
@@ -105,7 +105,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	}
 	cfg, err := config.LoadDefaultConfig(ctx, load...)
 	if err != nil {
-		return nil, &store.Fault{Where: s.url, What: fmt.Sprintf("the AWS configuration cannot be used: %v", err), Next: "correct AWS_PROFILE or the files that it names", Err: err}
+		return nil, &store.Error{Where: s.url, What: fmt.Sprintf("the AWS configuration cannot be used: %v", err), Next: "correct AWS_PROFILE or the files that it names", Err: err}
 	}
 	if cfg.Credentials == nil {
 		return nil, s.noCredentials(nil)
@@ -189,7 +189,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 		return store.Object{}, s.fault(ctx, "read", key, err)
 	}
 	defer out.Body.Close()
-	data, err := store.Content(out.Body)
+	data, err := store.ReadContent(out.Body)
 	if err != nil {
 		return store.Object{}, s.fault(ctx, "read", key, err)
 	}
@@ -218,7 +218,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 		return store.Version(aws.ToString(out.ETag)), nil
 	}
 	err = s.fault(ctx, "write", key, err)
-	var fault *store.Fault // a missing bucket
+	var fault *store.Error // a missing bucket
 	if old != store.Absent && old != store.Any && errors.Is(err, store.ErrNotFound) && !errors.As(err, &fault) {
 		return "", fmt.Errorf("write %s: %w", store.Where(s, key), store.ErrConflict)
 	}

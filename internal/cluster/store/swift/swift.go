@@ -58,7 +58,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	}
 	if _, err := s.page(ctx, url.Values{"limit": {"1"}}); err != nil {
 		if errors.Is(err, cloud.ErrNotFound) {
-			return nil, &store.Fault{Where: s.url, What: fmt.Sprintf("there is no container %q", s.container), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
+			return nil, &store.Error{Where: s.url, What: fmt.Sprintf("there is no container %q", s.container), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
 		}
 		return nil, s.fault(ctx, "list", "", err)
 	}
@@ -102,7 +102,7 @@ func (s *Store) readOnly(verb, key string) error {
 	if err := store.CheckKey(key); err != nil {
 		return err
 	}
-	return &store.Fault{
+	return &store.Error{
 		Where: store.Where(s, key), What: "muster does not " + verb + " in Swift, because it cannot prevent concurrent writes there",
 		Next: "change the cluster with kops", Err: store.ErrUnsupported,
 	}
@@ -185,7 +185,7 @@ func (s *Store) read(ctx context.Context, path string, q url.Values) ([]byte, ht
 		return nil, nil, err
 	}
 	defer resp.Body.Close()
-	data, err := store.Content(resp.Body)
+	data, err := store.ReadContent(resp.Body)
 	return data, resp.Header, err
 }
 
@@ -203,9 +203,9 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	case errors.Is(err, store.ErrTooLarge):
 		return fmt.Errorf("%s %s: %w", verb, where, err)
 	case errors.Is(err, cloud.ErrDenied):
-		return &store.Fault{Where: where, What: err.Error(), Next: "load the project's openrc file, then repeat the command", Err: store.ErrDenied}
+		return &store.Error{Where: where, What: err.Error(), Next: "load the project's openrc file, then repeat the command", Err: store.ErrDenied}
 	case errors.Is(err, cloud.ErrUsage):
-		return &store.Fault{Where: where, What: err.Error(), Next: "load the project's openrc file, or correct it"}
+		return &store.Error{Where: where, What: err.Error(), Next: "load the project's openrc file, or correct it"}
 	}
 	return fmt.Errorf("%s %s: %w: %w", verb, where, store.ErrTransient, err)
 }

@@ -170,7 +170,7 @@ func TestItWritesNothingAndSaysSo(t *testing.T) {
 
 func TestAContainerThatIsNotThereIsNamed(t *testing.T) {
 	_, err := newFake(t).open(t, "other")
-	var fault *store.Fault
+	var fault *store.Error
 	if !errors.As(err, &fault) || !strings.Contains(err.Error(), `no container "other"`) {
 		t.Errorf("got %v", err)
 	}

@@ -159,7 +159,7 @@ func makesBalancer(s *scene, p kopstest.FakeAWS) func(reconcile.Result) bool {
 		if !strings.Contains(r.Why, "waiting for you: create an NLB for the API: the API has no Network Load Balancer; set spec.api.loadBalancer.class to Network") {
 			return false
 		}
-		_, err := store.Update(s.t.Context(), s.store, store.Layout(s.name).Config(), func(old []byte) ([]byte, error) {
+		_, err := store.Update(s.t.Context(), s.store, store.Paths(s.name).Config(), func(old []byte) ([]byte, error) {
 			head, _, _ := strings.Cut(string(old), "  api:\n")
 			_, rest, _ := strings.Cut(string(old), "  cloudProvider:")
 			return []byte(head + "  api:\n" + networkSpec + "  cloudProvider:" + rest), nil
@@ -244,7 +244,7 @@ func goesBack(t *testing.T, after int, begin func(*testing.T) (*scene, kopstest.
 	}
 	if f.Steps[0].ID == "make-balancer" {
 		// A load balancer that was made stays, and the spec that asks for it.
-		delete(before.Store, store.Layout(s.name).Config())
+		delete(before.Store, store.Paths(s.name).Config())
 	}
 	s.checkRestored(before, p, what, told)
 	for node, n := range told.replaced {

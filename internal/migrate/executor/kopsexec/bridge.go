@@ -27,7 +27,7 @@ type bridgeRecord struct {
 func (r bridgeRecord) left() bool { return len(r.Names) > 0 || r.Leaving }
 
 func (e *Executor) bridgeKey() string {
-	return store.Layout(e.Problem.Cluster).Muster("kops", "bridge.json")
+	return store.Paths(e.Problem.Cluster).Muster("kops", "bridge.json")
 }
 
 func (e *Executor) readBridge(ctx context.Context) (h bridgeRecord, err error) {

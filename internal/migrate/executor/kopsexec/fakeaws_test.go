@@ -38,7 +38,7 @@ func fakeScene(t *testing.T, change func(*kopstest.FakeState), balancer string) 
 func paperIn(t *testing.T, st store.Store, kube *kubetest.Server, change func(*kopstest.FakeState), balancer string) (*scene, kopstest.FakeAWS) {
 	t.Helper()
 	const name = "lyra.k8s.local"
-	layout := store.Layout(name)
+	layout := store.Paths(name)
 	for key, text := range map[string]string{
 		layout.Config(): strings.Replace(lyra, networkSpec, cmp.Or(balancer, networkSpec), 1), layout.Group("control-plane-a"): instanceGroup("control-plane-a", "Master"), layout.Group("nodes-a"): instanceGroup("nodes-a", "Node"),
 	} {

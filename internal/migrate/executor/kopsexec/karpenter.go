@@ -134,7 +134,7 @@ func (e *Executor) updateNodeClassesAction(groups []karpenterGroup) reconcile.Ac
 			changes = append(changes, fmt.Sprintf(`nodepool/%s: spec.disruption.budgets gets {nodes: "0"} until no node of %s is outdated`, p.Name, g.Name))
 		}
 		for _, c := range g.Classes {
-			changes = append(changes, fmt.Sprintf("ec2nodeclass/%s: the nodeup script in spec.userData becomes %s", c.Name, store.Layout(e.Problem.Cluster).NodeupScript(g.Name)))
+			changes = append(changes, fmt.Sprintf("ec2nodeclass/%s: the nodeup script in spec.userData becomes %s", c.Name, store.Paths(e.Problem.Cluster).NodeupScript(g.Name)))
 		}
 	}
 	return reconcile.Action{

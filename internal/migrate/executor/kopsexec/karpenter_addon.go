@@ -112,7 +112,7 @@ func (e *Executor) awaitKarpenterAddon(ctx context.Context) error {
 
 // karpenterAddonHash returns the hash of the add-on's manifest in the state store; empty if the cluster does not have it.
 func (e *Executor) karpenterAddonHash(ctx context.Context) (string, error) {
-	object, err := e.Store.Get(ctx, store.Layout(e.Problem.Cluster).BootstrapChannel())
+	object, err := e.Store.Get(ctx, store.Paths(e.Problem.Cluster).BootstrapChannel())
 	if err != nil {
 		return "", err
 	}

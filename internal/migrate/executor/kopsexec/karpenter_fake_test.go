@@ -51,7 +51,7 @@ func karpenterScene(t *testing.T, nodes int) *fakeKarpenter {
 	t.Helper()
 	st := &mem.Store{Name: "kops-state"}
 	manifest := strings.Replace(instanceGroup(burst, "Node"), "  maxSize: 3\n  minSize: 2\n", "  manager: Karpenter\n", 1)
-	if _, err := st.Put(t.Context(), store.Layout("lyra.k8s.local").Group(burst), []byte(manifest), store.Absent); err != nil {
+	if _, err := st.Put(t.Context(), store.Paths("lyra.k8s.local").Group(burst), []byte(manifest), store.Absent); err != nil {
 		t.Fatal(err)
 	}
 	s, p := paperIn(t, st, kubetest.New(), nil, "")
@@ -112,7 +112,7 @@ func (k *fakeKarpenter) script() string {
 func (k *fakeKarpenter) afterKops(version string, args []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	_, err := k.store.Put(context.Background(), store.Layout(k.name).NodeupScript(burst), []byte(k.script()), store.Any)
+	_, err := k.store.Put(context.Background(), store.Paths(k.name).NodeupScript(burst), []byte(k.script()), store.Any)
 	k.must(err)
 	const managedBy = "app.kubernetes.io/managed-by"
 	switch pool := k.objects[karpenter.NodePoolsPath+"/"+burst]; {

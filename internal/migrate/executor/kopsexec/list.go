@@ -67,7 +67,7 @@ func (r reservations) addrs() (all []netip.Addr) {
 }
 
 func (e *Executor) reservationsKey() string {
-	return store.Layout(e.Problem.Cluster).Muster("kops", "addresses.json")
+	return store.Paths(e.Problem.Cluster).Muster("kops", "addresses.json")
 }
 
 // readReservations returns the stored reservations, or none for a plan without floating IPs.

@@ -41,7 +41,7 @@ func (e *Executor) withAgent(manifest []byte, role cluster.Role, list []netip.Ad
 
 // refuseClusterConflicts fails if the cluster's spec has user entries that those of withAgent would override.
 func (e *Executor) refuseClusterConflicts(ctx context.Context) error {
-	config, err := e.Store.Get(ctx, store.Layout(e.Problem.Cluster).Config())
+	config, err := e.Store.Get(ctx, store.Paths(e.Problem.Cluster).Config())
 	if err != nil {
 		return err
 	}

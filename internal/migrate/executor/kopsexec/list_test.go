@@ -70,7 +70,7 @@ func listScene(t *testing.T) (*scene, *holding) {
 	s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), func(s *kopstest.FakeState) { s.Balancers = nil }, "")
 	s.editObject("config", "    loadBalancer:\n      class: Network\n      type: Public\n", "    dns: {}\n")
 	s.editObject("instancegroup/control-plane-a", "  maxSize: 3\n  minSize: 2\n", "")
-	config, err := s.store.Get(t.Context(), store.Layout(s.name).NodeConfig("control-plane", "control-plane-a"))
+	config, err := s.store.Get(t.Context(), store.Paths(s.name).NodeConfig("control-plane", "control-plane-a"))
 	if err != nil {
 		t.Fatal(err)
 	}

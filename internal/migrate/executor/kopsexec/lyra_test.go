@@ -75,7 +75,7 @@ func fromScratch(t *testing.T) (*scene, *awstest.World) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	layout := store.Layout(name)
+	layout := store.Paths(name)
 	for key, text := range map[string]string{
 		layout.Config(): lyra, layout.Group("control-plane-a"): instanceGroup("control-plane-a", "Master"), layout.Group("nodes-a"): instanceGroup("nodes-a", "Node"),
 	} {

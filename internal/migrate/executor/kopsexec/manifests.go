@@ -20,7 +20,7 @@ type manifestEdit func(manifest []byte, g cluster.Group) ([]byte, error)
 // control plane's come first, so that workers never list floating IPs that no node claims.
 func (e *Executor) unedited(ctx context.Context, w world, edit manifestEdit) (left []store.Object, err error) {
 	for _, g := range append(w.Spec.GroupsOf(cluster.RoleControlPlane), w.Spec.GroupsOf(cluster.RoleNode)...) {
-		key := store.Layout(e.Problem.Cluster).Group(g.Name)
+		key := store.Paths(e.Problem.Cluster).Group(g.Name)
 		o, err := e.Store.Get(ctx, key)
 		var data []byte
 		if err == nil {

@@ -14,7 +14,7 @@ import (
 
 // preserveHosts returns the edit that adds the boothook to the instance groups that the plan names.
 func (e *Executor) preserveHosts(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	config, err := e.Store.Get(ctx, store.Layout(e.Problem.Cluster).Config())
+	config, err := e.Store.Get(ctx, store.Paths(e.Problem.Cluster).Config())
 	if err != nil {
 		return nil, err
 	}

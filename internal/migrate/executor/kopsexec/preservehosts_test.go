@@ -16,7 +16,7 @@ import (
 func (s *scene) useDebian11() {
 	s.t.Helper()
 	for _, g := range s.see().Spec.Groups {
-		_, err := store.Update(s.t.Context(), s.store, store.Layout(s.name).Group(g.Name), func(old []byte) ([]byte, error) {
+		_, err := store.Update(s.t.Context(), s.store, store.Paths(s.name).Group(g.Name), func(old []byte) ([]byte, error) {
 			return spec.Edit(old, spec.Set(spec.Path{{Key: "spec"}, {Key: "image"}}, "debian/debian-11-amd64-20250703-2162"))
 		})
 		if err != nil {

@@ -28,7 +28,7 @@ type proof struct {
 }
 
 func (e *Executor) proofKey() string {
-	return store.Layout(e.Problem.Cluster).Muster("kops", "proof.json")
+	return store.Paths(e.Problem.Cluster).Muster("kops", "proof.json")
 }
 
 // proven reports whether the current endpoints were reached from

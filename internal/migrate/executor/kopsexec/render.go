@@ -60,7 +60,7 @@ func (e *Executor) keepOutput(ctx context.Context, err error) error {
 	}
 	keeping, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
-	key := store.Layout(e.Problem.Cluster).Muster("kops", "failed-"+command+".log")
+	key := store.Paths(e.Problem.Cluster).Muster("kops", "failed-"+command+".log")
 	if _, storeErr := e.Store.Put(keeping, key, []byte(output), store.Any); storeErr != nil {
 		return err // its cause is in the error, and the rest was shown
 	}

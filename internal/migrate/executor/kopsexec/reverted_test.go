@@ -21,7 +21,7 @@ import (
 // replaceDNSType writes the cluster's spec as kops replace does: with a new generation.
 func (s *scene) replaceDNSType(value string) {
 	s.t.Helper()
-	_, err := store.Update(s.t.Context(), s.store, store.Layout(s.name).Config(), func(old []byte) ([]byte, error) {
+	_, err := store.Update(s.t.Context(), s.store, store.Paths(s.name).Config(), func(old []byte) ([]byte, error) {
 		return spec.Edit(old,
 			spec.Set(spec.Path{{Key: "spec"}, {Key: "topology"}, {Key: "dns"}, {Key: "type"}}, value),
 			spec.Set(spec.Path{{Key: "metadata"}, {Key: "generation"}}, len(old)))

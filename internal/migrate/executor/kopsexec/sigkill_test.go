@@ -74,7 +74,7 @@ func inFiles(t *testing.T) (s *scene, p kopstest.FakeAWS, f plan.File, dir strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := st.Put(t.Context(), store.Layout(s.name).Muster("runs", reconcile.RunID(f), "plan.json"), data, store.Absent); err != nil {
+	if _, err := st.Put(t.Context(), store.Paths(s.name).Muster("runs", reconcile.RunID(f), "plan.json"), data, store.Absent); err != nil {
 		t.Fatal(err)
 	}
 	s.release(f)

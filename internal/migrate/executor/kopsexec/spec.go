@@ -29,7 +29,7 @@ func (e *Executor) setTopology(none bool) layout {
 			ID:   "spec",
 			What: "set spec.topology.dns.type to " + value,
 			Do: func(ctx context.Context, say func(string)) error {
-				key := store.Layout(e.Problem.Cluster).Config()
+				key := store.Paths(e.Problem.Cluster).Config()
 				_, err := store.Update(ctx, e.Store, key, func(old []byte) ([]byte, error) {
 					return spec.Edit(old, spec.Set(path, value))
 				})

@@ -171,7 +171,7 @@ func (e *earlierRelease) Actions(ctx context.Context, s plan.Planned) ([]reconci
 		return e.Executor.Actions(ctx, s)
 	}
 	record := `{"names":["api.internal.lyra.k8s.local","kops-controller.internal.lyra.k8s.local"],"addresses":["10.9.0.250"]}`
-	_, err := e.Store.Put(ctx, store.Layout(e.Problem.Cluster).Muster("kops", "bridge.json"), []byte(record), store.Any)
+	_, err := e.Store.Put(ctx, store.Paths(e.Problem.Cluster).Muster("kops", "bridge.json"), []byte(record), store.Any)
 	return nil, err
 }
 

@@ -111,7 +111,7 @@ func (s *terraformScene) generate(version string) {
 		s.write(file, content)
 		resource("aws_s3_object."+strings.ReplaceAll(name, ".", "-"), fmt.Sprintf("content = file(\"${path.module}/%s\")\n  key = %q", file, s.name+"/"+key))
 	}
-	spec, err := s.store.Get(s.t.Context(), store.Layout(s.name).Config())
+	spec, err := s.store.Get(s.t.Context(), store.Paths(s.name).Config())
 	if err != nil {
 		s.t.Fatal(err)
 	}
