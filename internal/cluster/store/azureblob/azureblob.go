@@ -77,7 +77,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	} else {
 		var credential azcore.TokenCredential
 		if credential, err = azidentity.NewDefaultAzureCredential(nil); err != nil {
-			return nil, s.noCredentials()
+			return nil, s.errNoCredentials()
 		}
 		s.client, err = container.NewClient("https://"+c.Account+".blob.core.windows.net/"+c.Container, credential, o)
 	}
@@ -88,7 +88,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	defer cancel()
 	one := int32(1)
 	if _, err := s.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{Prefix: &s.prefix, MaxResults: &one}).NextPage(ctx); err != nil {
-		return nil, s.fault(ctx, "list", "", err)
+		return nil, s.classifyError(ctx, "list", "", err)
 	}
 	return s, nil
 }
@@ -131,14 +131,14 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	}
 	res, err := s.blob(key).DownloadStream(ctx, nil)
 	if err != nil {
-		return store.Object{}, s.fault(ctx, "read", key, err)
+		return store.Object{}, s.classifyError(ctx, "read", key, err)
 	}
 	body := res.NewRetryReader(ctx, nil) // resumes after a broken connection
 	defer func() { _ = body.Close() }()
 	data, err := store.ReadContent(body)
 	switch {
 	case err != nil:
-		return store.Object{}, s.fault(ctx, "read", key, err)
+		return store.Object{}, s.classifyError(ctx, "read", key, err)
 	case res.ETag == nil:
 		return store.Object{}, fmt.Errorf("read %s: the response has no ETag; a proxy may be removing headers", store.Where(s, key))
 	}
@@ -156,7 +156,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	}
 	id := rand.Text()
 	res, err := s.blob(key).Upload(ctx, streaming.NopCloser(bytes.NewReader(data)), &blockblob.UploadOptions{
-		Metadata: map[string]*string{writeID: &id}, AccessConditions: condition(old),
+		Metadata: map[string]*string{writeID: &id}, AccessConditions: accessConditions(old),
 	})
 	if err == nil && res.ETag != nil {
 		return store.Version(*res.ETag), nil
@@ -164,12 +164,12 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	if err == nil {
 		return "", fmt.Errorf("write %s: %w: the response has no ETag", store.Where(s, key), store.ErrTransient)
 	}
-	err = s.fault(ctx, "write", key, err)
+	err = s.classifyError(ctx, "write", key, err)
 	if old != store.Absent && old != store.Any && isMissing(err) {
 		return "", fmt.Errorf("write %s: %w", store.Where(s, key), store.ErrConflict)
 	}
 	if errors.Is(err, store.ErrConflict) {
-		if v, ok := s.ownWrite(ctx, key, id); ok {
+		if v, ok := s.findOwnWrite(ctx, key, id); ok {
 			return v, nil
 		}
 	}
@@ -178,13 +178,13 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 
 // isMissing tells a missing object from a missing container.
 func isMissing(err error) bool {
-	var fault *store.Error
-	return errors.Is(err, store.ErrNotFound) && !errors.As(err, &fault)
+	var storeErr *store.Error
+	return errors.Is(err, store.ErrNotFound) && !errors.As(err, &storeErr)
 }
 
-// ownWrite reports whether the current object is the result of this very write: the response to an earlier attempt was
+// findOwnWrite reports whether the current object is the result of this very write: the response to an earlier attempt was
 // lost, and the precondition of the retry failed on our own object.
-func (s *Store) ownWrite(ctx context.Context, key, id string) (store.Version, bool) {
+func (s *Store) findOwnWrite(ctx context.Context, key, id string) (store.Version, bool) {
 	res, err := s.blob(key).GetProperties(ctx, nil)
 	if err != nil || res.ETag == nil {
 		return "", false
@@ -208,13 +208,13 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 		}
 		return fmt.Errorf("delete %s: %w", store.Where(s, key), store.ErrConflict)
 	}
-	if _, err := s.blob(key).Delete(ctx, &blob.DeleteOptions{AccessConditions: condition(old)}); err != nil {
-		return s.fault(ctx, "delete", key, err)
+	if _, err := s.blob(key).Delete(ctx, &blob.DeleteOptions{AccessConditions: accessConditions(old)}); err != nil {
+		return s.classifyError(ctx, "delete", key, err)
 	}
 	return nil
 }
 
-func condition(old store.Version) *blob.AccessConditions {
+func accessConditions(old store.Version) *blob.AccessConditions {
 	etag, anything := azcore.ETag(old), azcore.ETagAny
 	switch old {
 	case store.Any:
@@ -236,7 +236,7 @@ func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	for pages := s.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{Prefix: &fullPrefix}); pages.More(); {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
-			return nil, s.fault(ctx, "list", prefix, err)
+			return nil, s.classifyError(ctx, "list", prefix, err)
 		}
 		for _, b := range page.Segment.BlobItems {
 			keys = append(keys, strings.TrimPrefix(*b.Name, s.prefix))
@@ -256,7 +256,7 @@ func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	for pages := s.client.NewListBlobsHierarchyPager("/", &container.ListBlobsHierarchyOptions{Prefix: &fullPrefix}); pages.More(); {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
-			return nil, s.fault(ctx, "list", prefix, err)
+			return nil, s.classifyError(ctx, "list", prefix, err)
 		}
 		for _, b := range page.Segment.BlobItems {
 			names = append(names, strings.TrimPrefix(*b.Name, fullPrefix))
@@ -280,7 +280,7 @@ func (s *Store) blob(key string) *blockblob.Client {
 	return s.client.NewBlockBlobClient(s.prefix + key)
 }
 
-func (s *Store) noCredentials() error {
+func (s *Store) errNoCredentials() error {
 	return &store.Error{
 		Where: s.url, What: "no credentials (tried environment, managed identity, az)",
 		Next: "run az login, or run with --state file://...", Err: store.ErrDenied,
@@ -288,7 +288,7 @@ func (s *Store) noCredentials() error {
 }
 
 // classifyError adds a kind to an error and, where the user can correct it, the remedy.
-func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
+func (s *Store) classifyError(ctx context.Context, verb, key string, err error) error {
 	where := s.url
 	if key != "" {
 		where = store.Where(s, key)
@@ -300,7 +300,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()): // an attempt's own timeout is transient
 		return fmt.Errorf("%s %s: %w", verb, where, err)
 	case errors.As(err, &unauthenticated), strings.Contains(err.Error(), "DefaultAzureCredential:"):
-		return s.noCredentials()
+		return s.errNoCredentials()
 	case errors.As(err, &lookup) && lookup.IsNotFound:
 		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no storage account %q", s.account), Next: "write the state store as azureblob://account/container", Err: store.ErrNotFound}
 	case errors.Is(err, store.ErrTooLarge):
