@@ -35,7 +35,7 @@ func asNobody(t *testing.T, do func()) {
 	}
 }
 
-func TestAMissingPermissionSaysWhereAndWhatToDo(t *testing.T) {
+func TestPermissionErrorNamesThePathAndTheFix(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil {
 		t.Fatal(err)
@@ -75,12 +75,12 @@ func TestAMissingPermissionSaysWhereAndWhatToDo(t *testing.T) {
 			},
 		} {
 			err := ask()
-			var fault *store.Error
-			if !errors.As(err, &fault) || !errors.Is(err, store.ErrDenied) {
+			var storeErr *store.Error
+			if !errors.As(err, &storeErr) || !errors.Is(err, store.ErrDenied) {
 				t.Errorf("%s: %v; want a fault, of what is denied", name, err)
 				continue
 			}
-			if !strings.Contains(err.Error(), name) || !strings.HasPrefix(fault.Where, s.URL()+"/atlas.k8s.local/instancegroup") || fault.Next == "" {
+			if !strings.Contains(err.Error(), name) || !strings.HasPrefix(storeErr.Where, s.URL()+"/atlas.k8s.local/instancegroup") || storeErr.Next == "" {
 				t.Errorf("%q; want it to say where, %q and what to do", err, name)
 			}
 		}

@@ -51,7 +51,7 @@ func Open(dir string) (*Store, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, &store.Error{Where: url, What: "no such directory", Next: "correct the path, or make it with mkdir -p " + dir, Err: store.ErrNotFound}
 	case errors.Is(err, fs.ErrPermission):
-		return nil, notPermitted(url, "open")
+		return nil, errNotPermitted(url, "open")
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", url, err)
 	case !info.IsDir():
@@ -68,7 +68,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	var o store.Object
 	err := s.withKey(ctx, "read", key, func(root *os.Root) error {
 		data, err := read(root, key)
-		o = store.Object{Key: key, Data: data, Version: version(data)}
+		o = store.Object{Key: key, Data: data, Version: contentVersion(data)}
 		return err
 	})
 	if err != nil {
@@ -80,7 +80,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 // Put implements store.Store.
 func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
 	err := s.withLock(ctx, "write", key, func(root *os.Root) error {
-		err := compare(root, key, old)
+		err := checkVersion(root, key, old)
 		if errors.Is(err, store.ErrNotFound) {
 			err = nil
 			if old != store.Absent && old != store.Any {
@@ -95,13 +95,13 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	if err != nil {
 		return "", err
 	}
-	return version(data), nil
+	return contentVersion(data), nil
 }
 
 // Delete implements store.Store.
 func (s *Store) Delete(ctx context.Context, key string, old store.Version) error {
 	return s.withLock(ctx, "delete", key, func(root *os.Root) error {
-		if err := compare(root, key, old); err != nil {
+		if err := checkVersion(root, key, old); err != nil {
 			return err
 		}
 		if err := root.Remove(key); err != nil {
@@ -111,15 +111,15 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 	})
 }
 
-// compare returns nil if the object exists and has version old, or old is Any.
-func compare(root *os.Root, key string, old store.Version) error {
+// checkVersion returns nil if the object exists and has version old, or old is Any.
+func checkVersion(root *os.Root, key string, old store.Version) error {
 	data, err := read(root, key)
 	switch {
 	case isNotFound(err):
 		return store.ErrNotFound
 	case err != nil:
 		return err
-	case old != store.Any && version(data) != old:
+	case old != store.Any && contentVersion(data) != old:
 		return store.ErrConflict
 	}
 	return nil
@@ -185,13 +185,13 @@ func (s *Store) withPrefix(ctx context.Context, prefix string, do func(root *os.
 		if at := new(fs.PathError); errors.As(err, &at) && start != at.Path && filepath.IsLocal(at.Path) {
 			prefix = filepath.ToSlash(at.Path) // one below it
 		}
-		return notPermitted(strings.TrimSuffix(store.Where(s, prefix), "/"), "list")
+		return errNotPermitted(strings.TrimSuffix(store.Where(s, prefix), "/"), "list")
 	}
 	return fmt.Errorf("list %s: %w", store.Where(s, prefix), err)
 }
 
-// notPermitted is the error of an access that the operating system refuses.
-func notPermitted(where, verb string) error {
+// errNotPermitted is the error of an access that the operating system refuses.
+func errNotPermitted(where, verb string) error {
 	return &store.Error{
 		Where: where, What: verb + " is not permitted",
 		Next: "run as a user with access, or change the owner of the directory", Err: store.ErrDenied,
@@ -210,7 +210,7 @@ func (s *Store) withKey(ctx context.Context, verb, key string, do func(*os.Root)
 	case isNotFound(err):
 		err = store.ErrNotFound
 	case errors.Is(err, fs.ErrPermission):
-		return notPermitted(store.Where(s, key), verb)
+		return errNotPermitted(store.Where(s, key), verb)
 	}
 	return fmt.Errorf("%s %s: %w", verb, store.Where(s, key), err)
 }
@@ -339,7 +339,7 @@ func isNotFound(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, errNotDir)
 }
 
-func version(data []byte) store.Version {
+func contentVersion(data []byte) store.Version {
 	sum := sha256.Sum256(data)
 	return store.Version(hex.EncodeToString(sum[:]))
 }

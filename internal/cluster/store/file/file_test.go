@@ -62,8 +62,8 @@ func TestAStoreIsADirectory(t *testing.T) {
 		plain:                      "is a file; give the directory",
 	} {
 		_, err := file.Open(path)
-		var fault *store.Error
-		if !errors.As(err, &fault) || !strings.Contains(err.Error(), want) {
+		var storeErr *store.Error
+		if !errors.As(err, &storeErr) || !strings.Contains(err.Error(), want) {
 			t.Errorf("Open(%s) = %v, want a fault with %q", path, err, want)
 		}
 	}
