@@ -47,8 +47,8 @@ func (e *statusError) Error() string {
 	return fmt.Sprintf("the server returned %d %s: %s", e.status, http.StatusText(e.status), e.message)
 }
 
-// transient reports the statuses that Google documents as retryable.
-func (e *statusError) transient() bool {
+// isTransient reports the statuses that Google documents as retryable.
+func (e *statusError) isTransient() bool {
 	return e.status == http.StatusRequestTimeout || e.status == http.StatusTooManyRequests || e.status >= http.StatusInternalServerError
 }
 
@@ -57,7 +57,7 @@ func (c *client) do(ctx context.Context, r request) ([]byte, http.Header, error)
 	backoff := cmp.Or(c.backoff, minBackoff)
 	for attempt := 1; ; attempt++ {
 		body, header, err := c.attempt(ctx, r)
-		if err == nil || attempt == maxAttempts || ctx.Err() != nil || !retryable(err) {
+		if err == nil || attempt == maxAttempts || ctx.Err() != nil || !isRetryable(err) {
 			return body, header, err
 		}
 		select {
@@ -69,9 +69,9 @@ func (c *client) do(ctx context.Context, r request) ([]byte, http.Header, error)
 	}
 }
 
-func retryable(err error) bool {
+func isRetryable(err error) bool {
 	if a, ok := errors.AsType[*statusError](err); ok {
-		return a.transient()
+		return a.isTransient()
 	}
 	var token *oauth2.RetrieveError
 	return !errors.As(err, &token)
@@ -97,13 +97,13 @@ func (c *client) attempt(ctx context.Context, r request) ([]byte, http.Header, e
 	case err != nil:
 		return nil, nil, err
 	case res.StatusCode/100 != 2:
-		return nil, nil, &statusError{status: res.StatusCode, message: message(body)}
+		return nil, nil, &statusError{status: res.StatusCode, message: errorMessage(body)}
 	}
 	return body, res.Header, nil
 }
 
-// message returns Google's error message, or the beginning of the body.
-func message(body []byte) string {
+// errorMessage returns Google's error message, or the beginning of the body.
+func errorMessage(body []byte) string {
 	var e struct {
 		Error struct {
 			Message string `json:"message"`

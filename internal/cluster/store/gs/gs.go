@@ -73,7 +73,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	_, err := s.page(ctx, url.Values{"maxResults": {"1"}, "prefix": {s.prefix}})
+	_, err := s.listPage(ctx, url.Values{"maxResults": {"1"}, "prefix": {s.prefix}})
 	if errors.Is(err, store.ErrNotFound) {
 		return nil, &store.Error{Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
 	}
@@ -91,9 +91,9 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	if err := store.CheckKey(key); err != nil {
 		return store.Object{}, err
 	}
-	data, header, err := s.client.do(ctx, request{method: http.MethodGet, url: s.object(key) + "?alt=media"})
+	data, header, err := s.client.do(ctx, request{method: http.MethodGet, url: s.objectURL(key) + "?alt=media"})
 	if err != nil {
-		return store.Object{}, s.fault(ctx, "read", key, err)
+		return store.Object{}, s.classifyError(ctx, "read", key, err)
 	}
 	generation := header.Get("X-Goog-Generation")
 	if generation == "" {
@@ -127,7 +127,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 		[]byte("\r\n--"+id+"--\r\n"),
 	)
 	query := url.Values{"uploadType": {"multipart"}, "fields": {"generation"}}
-	condition(query, old)
+	addPrecondition(query, old)
 	response, _, err := s.client.do(ctx, request{
 		method: http.MethodPost, url: s.endpoint + "/upload/storage/v1/b/" + url.PathEscape(s.bucket) + "/o?" + query.Encode(),
 		contentType: "multipart/related; boundary=" + id, body: body,
@@ -139,19 +139,19 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 		}
 		return store.Version(written.Generation), nil
 	}
-	err = s.fault(ctx, "write", key, err)
+	err = s.classifyError(ctx, "write", key, err)
 	if errors.Is(err, store.ErrConflict) {
-		if v, ok := s.ownWrite(ctx, key, id); ok {
+		if v, ok := s.findOwnWrite(ctx, key, id); ok {
 			return v, nil
 		}
 	}
 	return "", err
 }
 
-// ownWrite reports whether the current object is the result of this very write: the response to an earlier attempt was
+// findOwnWrite reports whether the current object is the result of this very write: the response to an earlier attempt was
 // lost, and the precondition of the retry failed on our own object.
-func (s *Store) ownWrite(ctx context.Context, key, id string) (store.Version, bool) {
-	response, _, err := s.client.do(ctx, request{method: http.MethodGet, url: s.object(key) + "?fields=generation,metadata"})
+func (s *Store) findOwnWrite(ctx context.Context, key, id string) (store.Version, bool) {
+	response, _, err := s.client.do(ctx, request{method: http.MethodGet, url: s.objectURL(key) + "?fields=generation,metadata"})
 	var o object
 	if err != nil || json.Unmarshal(response, &o) != nil || o.Metadata[writeID] != id {
 		return "", false
@@ -165,16 +165,16 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 		return err
 	}
 	query := url.Values{}
-	condition(query, old)
-	_, _, err := s.client.do(ctx, request{method: http.MethodDelete, url: s.object(key) + "?" + query.Encode()})
+	addPrecondition(query, old)
+	_, _, err := s.client.do(ctx, request{method: http.MethodDelete, url: s.objectURL(key) + "?" + query.Encode()})
 	if err != nil {
-		return s.fault(ctx, "delete", key, err)
+		return s.classifyError(ctx, "delete", key, err)
 	}
 	return nil
 }
 
-// condition adds the precondition. Generation 0 means that the object does not exist.
-func condition(query url.Values, old store.Version) {
+// addPrecondition adds the precondition. Generation 0 means that the object does not exist.
+func addPrecondition(query url.Values, old store.Version) {
 	switch old {
 	case store.Any:
 	case store.Absent:
@@ -216,7 +216,7 @@ func (s *Store) list(ctx context.Context, prefix, delimiter string) ([]string, e
 	}
 	var keys []string
 	for {
-		p, err := s.page(ctx, query)
+		p, err := s.listPage(ctx, query)
 		if err != nil {
 			return nil, err
 		}
@@ -237,13 +237,13 @@ func (s *Store) list(ctx context.Context, prefix, delimiter string) ([]string, e
 	}
 }
 
-func (s *Store) page(ctx context.Context, query url.Values) (page, error) {
+func (s *Store) listPage(ctx context.Context, query url.Values) (page, error) {
 	var p page
 	response, _, err := s.client.do(ctx, request{
 		method: http.MethodGet, url: s.endpoint + "/storage/v1/b/" + url.PathEscape(s.bucket) + "/o?" + query.Encode(),
 	})
 	if err != nil {
-		return p, s.fault(ctx, "list", "", err)
+		return p, s.classifyError(ctx, "list", "", err)
 	}
 	if err := json.Unmarshal(response, &p); err != nil {
 		return p, fmt.Errorf("list %s: the response is not JSON: %w", s.url, err)
@@ -251,18 +251,18 @@ func (s *Store) page(ctx context.Context, query url.Values) (page, error) {
 	return p, nil
 }
 
-func (s *Store) object(key string) string {
+func (s *Store) objectURL(key string) string {
 	return s.endpoint + "/storage/v1/b/" + url.PathEscape(s.bucket) + "/o/" + url.PathEscape(s.prefix+key)
 }
 
 // classifyError adds a kind to an error and, where the user can correct it, the remedy.
-func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
+func (s *Store) classifyError(ctx context.Context, verb, key string, err error) error {
 	where := s.url
 	if key != "" {
 		where = store.Where(s, key)
 	}
 	if expired, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		return &store.Error{Where: s.url, What: "Google issues no token for these credentials" + quoted(expired.ErrorCode), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
+		return &store.Error{Where: s.url, What: "Google issues no token for these credentials" + quotedSuffix(expired.ErrorCode), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
 	}
 	var a *statusError
 	if !errors.As(err, &a) {
@@ -273,7 +273,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	}
 	switch {
 	case a.status == http.StatusUnauthorized:
-		return &store.Error{Where: s.url, What: "the credentials are not accepted" + quoted(a.message), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
+		return &store.Error{Where: s.url, What: "the credentials are not accepted" + quotedSuffix(a.message), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
 	case a.status == http.StatusForbidden:
 		return &store.Error{Where: where, What: verb + " is denied", Next: "give these credentials roles/storage.objectAdmin on the bucket (objectViewer to read)", Err: store.ErrDenied}
 	case a.status == http.StatusNotFound && strings.Contains(a.message, "bucket does not exist"):
@@ -282,14 +282,14 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 		return fmt.Errorf("%s %s: %w", verb, where, store.ErrNotFound)
 	case a.status == http.StatusPreconditionFailed:
 		return fmt.Errorf("%s %s: %w", verb, where, store.ErrConflict)
-	case a.transient():
+	case a.isTransient():
 		return fmt.Errorf("%s %s: %w: %w", verb, where, store.ErrTransient, a)
 	default:
 		return fmt.Errorf("%s %s: %w", verb, where, a)
 	}
 }
 
-func quoted(text string) string {
+func quotedSuffix(text string) string {
 	if text == "" {
 		return ""
 	}

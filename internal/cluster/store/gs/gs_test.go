@@ -261,7 +261,7 @@ func TestEachErrorIsOneLineWithItsRemedy(t *testing.T) {
 	}
 }
 
-func TestWithoutCredentialsItSaysWhatWasTried(t *testing.T) {
+func TestMissingCredentialsErrorListsWhatWasTried(t *testing.T) {
 	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", "/nonexistent")
 	_, err := gs.Open(t.Context(), gs.Config{Bucket: bucket})
 	if err == nil || !strings.HasPrefix(err.Error(), "gs://kops-state: no credentials (tried GOOGLE_APPLICATION_CREDENTIALS, gcloud, instance); run gcloud") {
