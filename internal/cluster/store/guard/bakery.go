@@ -40,9 +40,9 @@ type observation struct {
 	since   time.Time
 }
 
-// locked runs do with other writers of the cluster excluded. do's deadline is half the expiry after the last renewal, by
+// withLock runs do with other writers of the cluster excluded. do's deadline is half the expiry after the last renewal, by
 // when the ticket is certain to be valid still.
-func (s *Store) locked(ctx context.Context, cluster store.Paths, do func(context.Context) error) error {
+func (s *Store) withLock(ctx context.Context, cluster store.Paths, do func(context.Context) error) error {
 	select {
 	case s.writing <- struct{}{}:
 		defer func() { <-s.writing }()
@@ -51,8 +51,8 @@ func (s *Store) locked(ctx context.Context, cluster store.Paths, do func(context
 	}
 	w := &waiter{Store: s, prefix: cluster.Muster("writers"), id: rand.Text(), seen: map[string]observation{}}
 	w.ticket.Owner = s.owner
-	defer w.leave(ctx)
-	if err := w.wait(ctx); err != nil {
+	defer w.deleteTicket(ctx)
+	if err := w.waitForTurn(ctx); err != nil {
 		return fmt.Errorf("wait for other writers of %s: %w", store.Where(s, string(cluster)), err)
 	}
 	ctx, cancel := context.WithDeadline(ctx, w.written.Add(s.config.Expiry/2))
@@ -60,12 +60,12 @@ func (s *Store) locked(ctx context.Context, cluster store.Paths, do func(context
 	return do(ctx)
 }
 
-// wait takes a number and returns when it is the smallest.
-func (w *waiter) wait(ctx context.Context) error {
-	if err := w.write(ctx); err != nil {
+// waitForTurn takes a number and returns when it is the smallest.
+func (w *waiter) waitForTurn(ctx context.Context) error {
+	if err := w.writeTicket(ctx); err != nil {
 		return err
 	}
-	others, err := w.others(ctx)
+	others, err := w.otherTickets(ctx)
 	if err != nil {
 		return err
 	}
@@ -73,11 +73,11 @@ func (w *waiter) wait(ctx context.Context) error {
 		w.ticket.Number = max(w.ticket.Number, t.Number)
 	}
 	w.ticket.Number++
-	if err := w.write(ctx); err != nil {
+	if err := w.writeTicket(ctx); err != nil {
 		return err
 	}
 	for {
-		others, err := w.others(ctx)
+		others, err := w.otherTickets(ctx)
 		if err != nil {
 			return err
 		}
@@ -89,7 +89,7 @@ func (w *waiter) wait(ctx context.Context) error {
 			}
 		}
 		if time.Since(w.written) > w.config.Expiry/4 {
-			if err := w.write(ctx); err != nil {
+			if err := w.writeTicket(ctx); err != nil {
 				return err
 			}
 		} else if first {
@@ -106,8 +106,8 @@ func (w *waiter) wait(ctx context.Context) error {
 	}
 }
 
-// write writes or renews our own ticket.
-func (w *waiter) write(ctx context.Context) error {
+// writeTicket writes or renews our own ticket.
+func (w *waiter) writeTicket(ctx context.Context) error {
 	at := time.Now()
 	w.ticket.Renewed++
 	w.ticket.Expires = at.Add(w.config.Expiry).UTC().Truncate(time.Second)
@@ -120,8 +120,8 @@ func (w *waiter) write(ctx context.Context) error {
 	return err
 }
 
-// others returns the valid tickets of other writers, and removes expired ones.
-func (w *waiter) others(ctx context.Context) (map[string]ticket, error) {
+// otherTickets returns the valid tickets of other writers, and removes expired ones.
+func (w *waiter) otherTickets(ctx context.Context) (map[string]ticket, error) {
 	keys, err := w.List(ctx, w.prefix)
 	if err != nil {
 		return nil, err
@@ -156,8 +156,8 @@ func (w *waiter) others(ctx context.Context) (map[string]ticket, error) {
 	return others, nil
 }
 
-// leave deletes the ticket, also when the caller's context has ended.
-func (w *waiter) leave(ctx context.Context) {
+// deleteTicket deletes the ticket, also when the caller's context has ended.
+func (w *waiter) deleteTicket(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.config.Expiry)
 	defer cancel()
 	_ = w.Store.Store.Delete(ctx, w.prefix+"/"+w.id, store.Any) // on failure it expires

@@ -63,7 +63,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	if err := store.CheckKey(key); err != nil {
 		return "", err
 	}
-	trusted, err := s.trusts(ctx, clusterOf(key))
+	trusted, err := s.honorsPreconditions(ctx, clusterOf(key))
 	if err != nil {
 		return "", err
 	}
@@ -71,8 +71,8 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 		return s.Store.Put(ctx, key, data, old)
 	}
 	var version store.Version
-	err = s.locked(ctx, clusterOf(key), func(ctx context.Context) error {
-		if err := s.compare(ctx, "write", key, old); err != nil {
+	err = s.withLock(ctx, clusterOf(key), func(ctx context.Context) error {
+		if err := s.checkVersion(ctx, "write", key, old); err != nil {
 			return err
 		}
 		version, err = s.Store.Put(ctx, key, data, store.Any)
@@ -86,26 +86,26 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 	if err := store.CheckKey(key); err != nil {
 		return err
 	}
-	trusted, err := s.trusts(ctx, clusterOf(key))
+	trusted, err := s.honorsPreconditions(ctx, clusterOf(key))
 	if err != nil {
 		return err
 	}
 	if trusted || old == store.Any {
 		return s.Store.Delete(ctx, key, old)
 	}
-	return s.locked(ctx, clusterOf(key), func(ctx context.Context) error {
+	return s.withLock(ctx, clusterOf(key), func(ctx context.Context) error {
 		if _, err := s.Store.Get(ctx, key); err != nil {
 			return err
 		}
-		if err := s.compare(ctx, "delete", key, old); err != nil {
+		if err := s.checkVersion(ctx, "delete", key, old); err != nil {
 			return err
 		}
 		return s.Store.Delete(ctx, key, store.Any)
 	})
 }
 
-// compare checks the precondition. The lock is held.
-func (s *Store) compare(ctx context.Context, verb, key string, old store.Version) error {
+// checkVersion checks the precondition. The lock is held.
+func (s *Store) checkVersion(ctx context.Context, verb, key string, old store.Version) error {
 	o, err := s.Store.Get(ctx, key)
 	if err != nil && !errors.Is(err, store.ErrNotFound) {
 		return err
@@ -126,8 +126,8 @@ func clusterOf(key string) store.Paths {
 	return store.Paths(cluster)
 }
 
-// trusts reports whether the server honours preconditions. The first call probes.
-func (s *Store) trusts(ctx context.Context, cluster store.Paths) (bool, error) {
+// honorsPreconditions reports whether the server honours preconditions. The first call probes.
+func (s *Store) honorsPreconditions(ctx context.Context, cluster store.Paths) (bool, error) {
 	select {
 	case s.probing <- struct{}{}:
 		defer func() { <-s.probing }()
@@ -159,35 +159,35 @@ func (s *Store) probe(ctx context.Context, key string) (trusted bool, err error)
 	}()
 	first, err := s.Store.Put(ctx, key, []byte("1"), store.Absent)
 	if err != nil {
-		return false, s.inconclusivePut(ctx, key, "1", err)
+		return false, s.errIfInconclusivePut(ctx, key, "1", err)
 	}
 	if _, err = s.Store.Put(ctx, key, []byte("2"), store.Absent); !errors.Is(err, store.ErrConflict) {
-		return false, inconclusive(err)
+		return false, errIfInconclusive(err)
 	}
 	second, err := s.Store.Put(ctx, key, []byte("2"), first)
 	if err != nil {
-		return false, s.inconclusivePut(ctx, key, "2", err)
+		return false, s.errIfInconclusivePut(ctx, key, "2", err)
 	}
 	if _, err = s.Store.Put(ctx, key, []byte("3"), first); !errors.Is(err, store.ErrConflict) {
-		return false, inconclusive(err)
+		return false, errIfInconclusive(err)
 	}
 	if err = s.Store.Delete(ctx, key, first); !errors.Is(err, store.ErrConflict) {
-		return false, inconclusive(err)
+		return false, errIfInconclusive(err)
 	}
 	err = s.Store.Delete(ctx, key, second)
 	if errors.Is(err, store.ErrNotFound) {
 		err = nil // the answer to an earlier attempt was lost
 	}
-	return err == nil, inconclusive(err)
+	return err == nil, errIfInconclusive(err)
 }
 
 // errIfInconclusivePut is [errIfInconclusive] for a write that no other writer can conflict with. If the object has the
 // written content, the driver retried a write whose response was lost, and a server that honors preconditions reports
 // exactly that conflict. Treating the server as one that does not would let this writer overwrite others, which do not
 // wait for tickets.
-func (s *Store) inconclusivePut(ctx context.Context, key, wrote string, err error) error {
+func (s *Store) errIfInconclusivePut(ctx context.Context, key, wrote string, err error) error {
 	if !errors.Is(err, store.ErrConflict) {
-		return inconclusive(err)
+		return errIfInconclusive(err)
 	}
 	o, readErr := s.Store.Get(ctx, key)
 	switch {
@@ -201,7 +201,7 @@ func (s *Store) inconclusivePut(ctx context.Context, key, wrote string, err erro
 
 // errIfInconclusive returns err unless it shows that preconditions do not work: a conflict where there can be none, or
 // a rejection of conditional requests.
-func inconclusive(err error) error {
+func errIfInconclusive(err error) error {
 	if errors.Is(err, store.ErrUnsupported) || errors.Is(err, store.ErrConflict) {
 		return nil
 	}

@@ -94,8 +94,8 @@ func TestStoreOverServersOfEveryKind(t *testing.T) {
 
 func TestAServerThatHonoursAllIsProbedOnceAndThenLeftAlone(t *testing.T) {
 	inner := &lenient{Store: &mem.Store{}}
-	said := 0
-	s := guard.New(inner, guard.Config{Notice: func(string) { said++ }})
+	notices := 0
+	s := guard.New(inner, guard.Config{Notice: func(string) { notices++ }})
 	if _, err := s.Put(t.Context(), "a/config", nil, store.Absent); err != nil {
 		t.Fatal(err)
 	}
@@ -105,8 +105,8 @@ func TestAServerThatHonoursAllIsProbedOnceAndThenLeftAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if inner.puts != probing+5 || said != 0 {
-		t.Errorf("%d writes for 5, %d notices", inner.puts-probing, said)
+	if inner.puts != probing+5 || notices != 0 {
+		t.Errorf("%d writes for 5, %d notices", inner.puts-probing, notices)
 	}
 	if keys, err := inner.List(t.Context(), ""); err != nil || !slices.Equal(keys, []string{"a/config"}) {
 		t.Errorf("it leaves %q (%v)", keys, err)
@@ -114,16 +114,16 @@ func TestAServerThatHonoursAllIsProbedOnceAndThenLeftAlone(t *testing.T) {
 }
 
 func TestAServerThatHonoursNothingIsReportedOnce(t *testing.T) {
-	var said []string
+	var notices []string
 	inner := &lenient{Store: &mem.Store{Name: "x"}, faults: faults{ignoresWrites: true}}
-	s := guard.New(inner, guard.Config{Notice: func(text string) { said = append(said, text) }})
+	s := guard.New(inner, guard.Config{Notice: func(text string) { notices = append(notices, text) }})
 	for i := range 3 {
 		if _, err := s.Put(t.Context(), fmt.Sprintf("a/%d", i), nil, store.Absent); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(said) != 1 || !strings.Contains(said[0], "memory://x does not support conditional writes") {
-		t.Errorf("said %q", said)
+	if len(notices) != 1 || !strings.Contains(notices[0], "memory://x does not support conditional writes") {
+		t.Errorf("said %q", notices)
 	}
 	if keys, err := inner.List(t.Context(), ""); err != nil || len(keys) != 3 {
 		t.Errorf("it leaves %q (%v)", keys, err)
@@ -154,17 +154,17 @@ func (f *flaky) Put(ctx context.Context, key string, data []byte, old store.Vers
 	return f.Store.Put(ctx, key, data, old)
 }
 
-// stuck is a server that never responds to a write.
-type stuck struct{ store.Store }
+// hangingStore is a server that never responds to a write.
+type hangingStore struct{ store.Store }
 
-func (stuck) Put(ctx context.Context, _ string, _ []byte, _ store.Version) (store.Version, error) {
+func (hangingStore) Put(ctx context.Context, _ string, _ []byte, _ store.Version) (store.Version, error) {
 	<-ctx.Done()
 	return "", ctx.Err()
 }
 
 func TestAWriterDoesNotWaitForAnothersProbeBeyondItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := guard.New(stuck{&mem.Store{}}, guard.Config{})
+		s := guard.New(hangingStore{&mem.Store{}}, guard.Config{})
 		put := func(timeout time.Duration) error {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
