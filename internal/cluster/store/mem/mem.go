@@ -35,7 +35,7 @@ func (s *Store) URL() string { return "memory://" + s.Name }
 
 // Get implements store.Store.
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
-	if err := check(ctx, key); err != nil {
+	if err := checkKeyAndContext(ctx, key); err != nil {
 		return store.Object{}, err
 	}
 	s.mu.Lock()
@@ -49,7 +49,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 
 // Put implements store.Store.
 func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
-	if err := check(ctx, key); err != nil {
+	if err := checkKeyAndContext(ctx, key); err != nil {
 		return "", err
 	}
 	s.mu.Lock()
@@ -68,7 +68,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 
 // Delete implements store.Store.
 func (s *Store) Delete(ctx context.Context, key string, old store.Version) error {
-	if err := check(ctx, key); err != nil {
+	if err := checkKeyAndContext(ctx, key); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -86,19 +86,19 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 
 // List implements store.Store.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
-	return s.below(ctx, prefix, func(_, key string) string { return key })
+	return s.listBelow(ctx, prefix, func(_, key string) string { return key })
 }
 
 // Names implements store.Store.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
-	return s.below(ctx, prefix, func(rest, _ string) string {
+	return s.listBelow(ctx, prefix, func(rest, _ string) string {
 		name, _, _ := strings.Cut(rest, "/")
 		return name
 	})
 }
 
-// below returns name of each key below prefix, sorted, without duplicates.
-func (s *Store) below(ctx context.Context, prefix string, name func(rest, key string) string) ([]string, error) {
+// listBelow returns name of each key below prefix, sorted, without duplicates.
+func (s *Store) listBelow(ctx context.Context, prefix string, name func(rest, key string) string) ([]string, error) {
 	if err := store.CheckPrefix(prefix); err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (s *Store) below(ctx context.Context, prefix string, name func(rest, key st
 	return slices.Compact(names), nil
 }
 
-func check(ctx context.Context, key string) error {
+func checkKeyAndContext(ctx context.Context, key string) error {
 	if err := store.CheckKey(key); err != nil {
 		return err
 	}
