@@ -23,9 +23,9 @@ import (
 type Store struct {
 	store.Store
 
-	mu     sync.Mutex                 // guards what follows; held while objects are moved
-	clear  map[string]bool            // clusters without objects at the old place
-	copies map[original]store.Version // versions of copies
+	mu       sync.Mutex                 // guards what follows; held while objects are moved
+	migrated map[string]bool            // clusters without objects at the old place
+	copies   map[original]store.Version // versions of copies
 }
 
 // original is a version of an object at the old place, by its key at the new one.
@@ -36,12 +36,12 @@ type original struct {
 
 // New returns a store that finds what an earlier muster left in st.
 func New(st store.Store) *Store {
-	return &Store{Store: st, clear: make(map[string]bool), copies: make(map[original]store.Version)}
+	return &Store{Store: st, migrated: make(map[string]bool), copies: make(map[original]store.Version)}
 }
 
 // legacyKey returns the key or prefix that earlier releases used for one of Muster's own; ok is false for any other
 // key.
-func old(key string) (place, cluster string, ok bool) {
+func legacyKey(key string) (place, cluster string, ok bool) {
 	cluster, rest, _ := strings.Cut(key, "/")
 	const now, then = "backups/muster", "muster"
 	if rest != now && !strings.HasPrefix(rest, now+"/") {
@@ -53,8 +53,8 @@ func old(key string) (place, cluster string, ok bool) {
 // Get implements [store.Store].
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	o, err := s.Store.Get(ctx, key)
-	place, cluster, own := old(key)
-	if !own || !errors.Is(err, store.ErrNotFound) || s.isClear(cluster) {
+	place, cluster, own := legacyKey(key)
+	if !own || !errors.Is(err, store.ErrNotFound) || s.isMigrated(cluster) {
 		return o, err
 	}
 	if o, err = s.Store.Get(ctx, place); err == nil {
@@ -66,36 +66,36 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 // List implements [store.Store].
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	keys, err := s.Store.List(ctx, prefix)
-	place, cluster, own := old(prefix)
-	if err != nil || !own || s.isClear(cluster) {
+	place, cluster, own := legacyKey(prefix)
+	if err != nil || !own || s.isMigrated(cluster) {
 		return keys, err
 	}
 	there, err := s.Store.List(ctx, place)
 	for _, key := range there {
 		keys = append(keys, prefix+strings.TrimPrefix(key, place))
 	}
-	return sorted(keys), err
+	return sortedUnique(keys), err
 }
 
 // Names implements [store.Store].
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	names, err := s.Store.Names(ctx, prefix)
-	place, cluster, own := old(prefix)
-	if err != nil || !own || s.isClear(cluster) {
+	place, cluster, own := legacyKey(prefix)
+	if err != nil || !own || s.isMigrated(cluster) {
 		return names, err
 	}
 	there, err := s.Store.Names(ctx, place)
-	return sorted(append(names, there...)), err
+	return sortedUnique(append(names, there...)), err
 }
 
-func sorted(keys []string) []string {
+func sortedUnique(keys []string) []string {
 	slices.Sort(keys)
 	return slices.Compact(keys)
 }
 
 // Put implements [store.Store].
 func (s *Store) Put(ctx context.Context, key string, data []byte, was store.Version) (store.Version, error) {
-	key, was, err := s.place(ctx, key, was)
+	key, was, err := s.prepareWrite(ctx, key, was)
 	if err != nil {
 		return "", err
 	}
@@ -104,40 +104,40 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, was store.Vers
 
 // Delete implements [store.Store].
 func (s *Store) Delete(ctx context.Context, key string, was store.Version) error {
-	key, was, err := s.place(ctx, key, was)
+	key, was, err := s.prepareWrite(ctx, key, was)
 	if err != nil {
 		return err
 	}
 	return s.Store.Delete(ctx, key, was)
 }
 
-func (s *Store) isClear(cluster string) bool {
+func (s *Store) isMigrated(cluster string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.clear[cluster]
+	return s.migrated[cluster]
 }
 
 // prepareWrite moves the cluster's legacy objects if it can, and returns the key to write and the version to expect
 // there.
-func (s *Store) place(ctx context.Context, key string, was store.Version) (string, store.Version, error) {
-	before, cluster, own := old(key)
+func (s *Store) prepareWrite(ctx context.Context, key string, was store.Version) (string, store.Version, error) {
+	before, cluster, own := legacyKey(key)
 	if !own {
 		return key, was, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.clear[cluster] {
-		busy, err := s.busy(ctx, cluster)
+	if !s.migrated[cluster] {
+		busy, err := s.isLegacyLockHeld(ctx, cluster)
 		if err != nil {
 			return "", "", err
 		}
 		if busy {
 			return before, was, nil
 		}
-		if err := s.move(ctx, cluster); err != nil {
+		if err := s.moveLegacyObjects(ctx, cluster); err != nil {
 			return "", "", fmt.Errorf("move Muster's objects of %s to backups/muster/: %w", cluster, err)
 		}
-		s.clear[cluster] = true
+		s.migrated[cluster] = true
 	}
 	if copied, ok := s.copies[original{key, was}]; ok {
 		was = copied
@@ -145,8 +145,8 @@ func (s *Store) place(ctx context.Context, key string, was store.Version) (strin
 	return key, was, nil
 }
 
-// busy reports whether an earlier muster holds the cluster's lock.
-func (s *Store) busy(ctx context.Context, cluster string) (bool, error) {
+// isLegacyLockHeld reports whether an earlier muster holds the cluster's lock.
+func (s *Store) isLegacyLockHeld(ctx context.Context, cluster string) (bool, error) {
 	o, err := s.Store.Get(ctx, cluster+"/muster/lock")
 	if errors.Is(err, store.ErrNotFound) {
 		return false, nil
@@ -166,7 +166,7 @@ func (s *Store) busy(ctx context.Context, cluster string) (bool, error) {
 
 // moveLegacyObjects copies all objects and then removes the originals, so it can be killed at any point. An existing
 // copy is from an earlier attempt.
-func (s *Store) move(ctx context.Context, cluster string) error {
+func (s *Store) moveLegacyObjects(ctx context.Context, cluster string) error {
 	keys, err := s.Store.List(ctx, cluster+"/muster")
 	if err != nil {
 		return err
