@@ -26,14 +26,14 @@ const knownSchemes = "file://, s3://, gs://, azureblob://, swift://, do://, lino
 
 // Store opens the store with a URL as kOps spells it. Errors that the user can correct are a [*store.Fault].
 func Store(ctx context.Context, where string, c Config) (store.Store, error) {
-	st, err := driver(ctx, where, c)
+	st, err := openDriver(ctx, where, c)
 	if err != nil {
 		return nil, err
 	}
 	return moved.New(st), nil
 }
 
-func driver(ctx context.Context, where string, c Config) (store.Store, error) {
+func openDriver(ctx context.Context, where string, c Config) (store.Store, error) {
 	if c.Getenv == nil {
 		c.Getenv = func(string) string { return "" }
 	}

@@ -90,17 +90,17 @@ func TestAnInvalidURLSaysWhatToWrite(t *testing.T) {
 		"s3://key:secret@bucket", "s3://bucket?x=y", "azureblob://account", "do://bucket", "swift://bucket", "vfs://x",
 	} {
 		_, err := open.Store(t.Context(), where, open.Config{})
-		var fault *store.Error
-		if !errors.As(err, &fault) || fault.Next == "" || strings.Contains(err.Error(), "\n") || strings.Contains(err.Error(), "secret") {
+		var storeErr *store.Error
+		if !errors.As(err, &storeErr) || storeErr.Next == "" || strings.Contains(err.Error(), "\n") || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v, want a fault of one line", where, err)
 		}
 	}
 }
 
-func TestAzuresSpellingOfBeforeKops136IsNotTakenForAnAccount(t *testing.T) {
+func TestAPre136AzureURLIsNotParsedAsAnAccount(t *testing.T) {
 	_, err := open.Store(t.Context(), "azureblob://configs/prod", open.Config{Getenv: getenv(map[string]string{"AZURE_STORAGE_ACCOUNT": "acme"})})
-	var fault *store.Error
-	if !errors.As(err, &fault) || !strings.HasSuffix(fault.Next, " azureblob://acme/configs/prod") {
+	var storeErr *store.Error
+	if !errors.As(err, &storeErr) || !strings.HasSuffix(storeErr.Next, " azureblob://acme/configs/prod") {
 		t.Errorf("got %v", err)
 	}
 }
