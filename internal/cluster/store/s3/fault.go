@@ -15,7 +15,7 @@ import (
 
 // classifyError adds a kind to an error and, where the user can correct it, the remedy. The key is empty for the store
 // as a whole.
-func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
+func (s *Store) classifyError(ctx context.Context, verb, key string, err error) error {
 	where := s.url
 	if key != "" {
 		where = store.Where(s, key)
@@ -28,7 +28,7 @@ func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
 	status := statusOf(err)
 	switch code {
 	case "NoSuchBucket":
-		return s.noBucket(err)
+		return s.errNoBucket(err)
 	case "ExpiredToken", "ExpiredTokenException", "RequestExpired", "TokenRefreshRequired":
 		return &store.Error{Where: s.url, What: "the credentials have expired", Next: "log in again (aws sso login, or a new session), then repeat the command", Err: store.ErrDenied}
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "UnrecognizedClientException":
@@ -90,14 +90,14 @@ func (s *Store) partitionHint() string {
 	return "; for a bucket in China, GovCloud or another AWS partition, set AWS_REGION"
 }
 
-func (s *Store) noBucket(err error) error {
+func (s *Store) errNoBucket(err error) error {
 	return &store.Error{
 		Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket),
 		Next: "correct --state or KOPS_STATE_STORE" + s.partitionHint(), Err: errors.Join(store.ErrNotFound, err),
 	}
 }
 
-func (s *Store) noCredentials(err error) error {
+func (s *Store) errNoCredentials(err error) error {
 	f := &store.Error{
 		Where: s.url, What: "no credentials (tried environment, profile, instance)",
 		Next: "set AWS_PROFILE, or run with --state file://...", Err: store.ErrDenied,

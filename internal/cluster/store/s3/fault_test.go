@@ -136,7 +136,7 @@ func TestALostResponseIsNotAConflict(t *testing.T) {
 	}
 }
 
-func TestWithoutCredentialsItSaysWhatWasTried(t *testing.T) {
+func TestMissingCredentialsErrorListsWhatWasTried(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
 	_, err := s3.Open(t.Context(), s3.Config{Bucket: "kops-state", Endpoint: "http://127.0.0.1:1"})

@@ -108,15 +108,15 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 		return nil, &store.Error{Where: s.url, What: fmt.Sprintf("the AWS configuration cannot be used: %v", err), Next: "correct AWS_PROFILE or the files that it names", Err: err}
 	}
 	if cfg.Credentials == nil {
-		return nil, s.noCredentials(nil)
+		return nil, s.errNoCredentials(nil)
 	}
 	if _, err := cfg.Credentials.Retrieve(ctx); err != nil {
-		return nil, s.noCredentials(err)
+		return nil, s.errNoCredentials(err)
 	}
 	if cfg.Region == "" {
 		cfg.Region, s.regionAssumed = fallbackRegion, true
 	}
-	s.connect(cfg)
+	s.initClient(cfg)
 	if s.endpoint == "" {
 		if err := s.findRegion(ctx, cfg); err != nil {
 			return nil, err
@@ -132,7 +132,7 @@ func retryer() aws.Retryer {
 	}), "ConditionalRequestConflict", "OperationAborted")
 }
 
-func (s *Store) connect(cfg aws.Config) {
+func (s *Store) initClient(cfg aws.Config) {
 	s.region = cfg.Region
 	s.client = s3.NewFromConfig(cfg, func(o *s3.Options) {
 		if s.endpoint != "" {
@@ -158,17 +158,17 @@ func (s *Store) findRegion(ctx context.Context, cfg aws.Config) error {
 	case err == nil:
 		region = aws.ToString(head.BucketRegion)
 	case statusOf(err) == http.StatusNotFound:
-		return s.noBucket(err)
+		return s.errNoBucket(err)
 	default:
 		var response *awshttp.ResponseError
 		if !errors.As(err, &response) {
-			return s.fault(ctx, "open", "", err)
+			return s.classifyError(ctx, "open", "", err)
 		}
 		region = response.HTTPResponse().Header.Get("X-Amz-Bucket-Region")
 	}
 	if region != "" && region != s.region {
 		cfg.Region = region
-		s.connect(cfg)
+		s.initClient(cfg)
 	}
 	return nil
 }
@@ -184,14 +184,14 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	if err := store.CheckKey(key); err != nil {
 		return store.Object{}, err
 	}
-	out, err := s.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: s.name(key)})
+	out, err := s.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: s.objectKey(key)})
 	if err != nil {
-		return store.Object{}, s.fault(ctx, "read", key, err)
+		return store.Object{}, s.classifyError(ctx, "read", key, err)
 	}
 	defer out.Body.Close()
 	data, err := store.ReadContent(out.Body)
 	if err != nil {
-		return store.Object{}, s.fault(ctx, "read", key, err)
+		return store.Object{}, s.classifyError(ctx, "read", key, err)
 	}
 	return store.Object{Key: key, Data: data, Version: store.Version(aws.ToString(out.ETag)), Modified: aws.ToTime(out.LastModified)}, nil
 }
@@ -203,7 +203,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	}
 	id := rand.Text()
 	in := &s3.PutObjectInput{
-		Bucket: &s.bucket, Key: s.name(key), Body: bytes.NewReader(data),
+		Bucket: &s.bucket, Key: s.objectKey(key), Body: bytes.NewReader(data),
 		Metadata: map[string]string{writeID: id}, ACL: s.acl,
 	}
 	switch old {
@@ -217,23 +217,23 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	if err == nil {
 		return store.Version(aws.ToString(out.ETag)), nil
 	}
-	err = s.fault(ctx, "write", key, err)
-	var fault *store.Error // a missing bucket
-	if old != store.Absent && old != store.Any && errors.Is(err, store.ErrNotFound) && !errors.As(err, &fault) {
+	err = s.classifyError(ctx, "write", key, err)
+	var storeErr *store.Error // a missing bucket
+	if old != store.Absent && old != store.Any && errors.Is(err, store.ErrNotFound) && !errors.As(err, &storeErr) {
 		return "", fmt.Errorf("write %s: %w", store.Where(s, key), store.ErrConflict)
 	}
 	if errors.Is(err, store.ErrConflict) {
-		if v, ok := s.ownWrite(ctx, key, id); ok {
+		if v, ok := s.findOwnWrite(ctx, key, id); ok {
 			return v, nil
 		}
 	}
 	return "", err
 }
 
-// ownWrite reports whether the current object is the result of this very write: the response to an earlier attempt was
+// findOwnWrite reports whether the current object is the result of this very write: the response to an earlier attempt was
 // lost, and the precondition of the retry failed on our own object.
-func (s *Store) ownWrite(ctx context.Context, key, id string) (store.Version, bool) {
-	head, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: s.name(key)})
+func (s *Store) findOwnWrite(ctx context.Context, key, id string) (store.Version, bool) {
+	head, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: s.objectKey(key)})
 	if err != nil || head.Metadata[writeID] != id {
 		return "", false
 	}
@@ -245,10 +245,10 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 	if err := store.CheckKey(key); err != nil {
 		return err
 	}
-	if _, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: s.name(key)}); err != nil {
-		return s.fault(ctx, "delete", key, err)
+	if _, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: s.objectKey(key)}); err != nil {
+		return s.classifyError(ctx, "delete", key, err)
 	}
-	in := &s3.DeleteObjectInput{Bucket: &s.bucket, Key: s.name(key)}
+	in := &s3.DeleteObjectInput{Bucket: &s.bucket, Key: s.objectKey(key)}
 	switch old {
 	case store.Any:
 	case store.Absent: // it exists
@@ -257,7 +257,7 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 		in.IfMatch = aws.String(string(old))
 	}
 	if _, err := s.client.DeleteObject(ctx, in); err != nil {
-		return s.fault(ctx, "delete", key, err)
+		return s.classifyError(ctx, "delete", key, err)
 	}
 	return nil
 }
@@ -290,7 +290,7 @@ func (s *Store) list(ctx context.Context, prefix, delimiter string) ([]string, e
 	for pages := s3.NewListObjectsV2Paginator(s.client, in); pages.HasMorePages(); {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
-			return nil, s.fault(ctx, "list", prefix, err)
+			return nil, s.classifyError(ctx, "list", prefix, err)
 		}
 		for _, o := range page.Contents {
 			// Some tools create empty objects as folders; they are not kOps's.
@@ -306,4 +306,4 @@ func (s *Store) list(ctx context.Context, prefix, delimiter string) ([]string, e
 	return keys, nil
 }
 
-func (s *Store) name(key string) *string { return aws.String(s.prefix + key) }
+func (s *Store) objectKey(key string) *string { return aws.String(s.prefix + key) }

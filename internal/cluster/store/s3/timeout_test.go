@@ -9,5 +9,5 @@ import (
 
 func TestATimeoutOfARequestIsTransient(t *testing.T) {
 	s := &Store{url: "s3://kops-state"}
-	storetest.Timeouts(t, func(ctx context.Context, err error) error { return s.fault(ctx, "write", "a/config", err) })
+	storetest.Timeouts(t, func(ctx context.Context, err error) error { return s.classifyError(ctx, "write", "a/config", err) })
 }
