@@ -54,13 +54,13 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	defer cancel()
 	var err error
 	if s.client, err = openstack.Objects(ctx, c.Login); err != nil {
-		return nil, s.fault(ctx, "open", "", err)
+		return nil, s.classifyError(ctx, "open", "", err)
 	}
-	if _, err := s.page(ctx, url.Values{"limit": {"1"}}); err != nil {
+	if _, err := s.listPage(ctx, url.Values{"limit": {"1"}}); err != nil {
 		if errors.Is(err, cloud.ErrNotFound) {
 			return nil, &store.Error{Where: s.url, What: fmt.Sprintf("there is no container %q", s.container), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
 		}
-		return nil, s.fault(ctx, "list", "", err)
+		return nil, s.classifyError(ctx, "list", "", err)
 	}
 	return s, nil
 }
@@ -80,7 +80,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	data, header, err := s.read(ctx, strings.Join(parts, "/"), nil)
 	switch {
 	case err != nil:
-		return store.Object{}, s.fault(ctx, "read", key, err)
+		return store.Object{}, s.classifyError(ctx, "read", key, err)
 	case header.Get("Etag") == "":
 		return store.Object{}, fmt.Errorf("read %s: the response has no ETag; a proxy may be removing headers", store.Where(s, key))
 	}
@@ -90,15 +90,15 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 
 // Put implements store.Store: it is refused.
 func (s *Store) Put(_ context.Context, key string, _ []byte, _ store.Version) (store.Version, error) {
-	return "", s.readOnly("write", key)
+	return "", s.errReadOnly("write", key)
 }
 
 // Delete implements store.Store: it is refused.
 func (s *Store) Delete(_ context.Context, key string, _ store.Version) error {
-	return s.readOnly("delete", key)
+	return s.errReadOnly("delete", key)
 }
 
-func (s *Store) readOnly(verb, key string) error {
+func (s *Store) errReadOnly(verb, key string) error {
 	if err := store.CheckKey(key); err != nil {
 		return err
 	}
@@ -139,9 +139,9 @@ func (s *Store) list(ctx context.Context, prefix, cut, delimiter string) ([]stri
 	}
 	var names []string
 	for {
-		page, err := s.page(ctx, q)
+		page, err := s.listPage(ctx, q)
 		if err != nil {
-			return nil, s.fault(ctx, "list", prefix, err)
+			return nil, s.classifyError(ctx, "list", prefix, err)
 		}
 		if len(page) == 0 {
 			slices.Sort(names)
@@ -155,7 +155,7 @@ func (s *Store) list(ctx context.Context, prefix, cut, delimiter string) ([]stri
 	}
 }
 
-func (s *Store) page(ctx context.Context, q url.Values) (page []entry, err error) {
+func (s *Store) listPage(ctx context.Context, q url.Values) (page []entry, err error) {
 	q.Set("format", "json")
 	data, _, err := s.read(ctx, "", q)
 	if err != nil || len(data) == 0 { // an empty list may have no content
@@ -190,7 +190,7 @@ func (s *Store) read(ctx context.Context, path string, q url.Values) ([]byte, ht
 }
 
 // classifyError adds a kind to an error and, where the user can correct it, the remedy.
-func (s *Store) fault(ctx context.Context, verb, key string, err error) error {
+func (s *Store) classifyError(ctx context.Context, verb, key string, err error) error {
 	where := s.url
 	if key != "" {
 		where = store.Where(s, key)

@@ -151,7 +151,7 @@ func TestWhatOthersWroteIsRead(t *testing.T) {
 	})
 }
 
-func TestItWritesNothingAndSaysSo(t *testing.T) {
+func TestWritesFailAsUnsupported(t *testing.T) {
 	f := newFake(t)
 	s, err := f.open(t, "kops")
 	if err != nil {
@@ -170,8 +170,8 @@ func TestItWritesNothingAndSaysSo(t *testing.T) {
 
 func TestAContainerThatIsNotThereIsNamed(t *testing.T) {
 	_, err := newFake(t).open(t, "other")
-	var fault *store.Error
-	if !errors.As(err, &fault) || !strings.Contains(err.Error(), `no container "other"`) {
+	var storeErr *store.Error
+	if !errors.As(err, &storeErr) || !strings.Contains(err.Error(), `no container "other"`) {
 		t.Errorf("got %v", err)
 	}
 }
