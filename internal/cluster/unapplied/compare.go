@@ -88,7 +88,7 @@ func (c *comparison) findRemoved(field string, applied upgrade.Field) {
 
 // compareLists matches items by name if all have one, and otherwise by position.
 func (c *comparison) compareLists(field string, want, applied []upgrade.Field) {
-	want, applied = slices.DeleteFunc(want, isMusters), slices.DeleteFunc(applied, isMusters)
+	want, applied = slices.DeleteFunc(want, isAddedByMuster), slices.DeleteFunc(applied, isAddedByMuster)
 	if hasUniqueNames(want) && hasUniqueNames(applied) {
 		c.compareNamed(field, want, applied)
 		return
@@ -138,8 +138,8 @@ func hasUniqueNames(items []upgrade.Field) bool {
 	return true
 }
 
-// isMusters reports whether a hook or file asset is one that Muster adds.
-func isMusters(item upgrade.Field) bool { return strings.HasPrefix(nameOf(item), "muster-") }
+// isAddedByMuster reports whether a hook or file asset is one that Muster adds.
+func isAddedByMuster(item upgrade.Field) bool { return strings.HasPrefix(nameOf(item), "muster-") }
 
 // isSameValue compares scalars. kOps rewrites versions, durations and quantities in their canonical form.
 func isSameValue(field, a, b string) bool {

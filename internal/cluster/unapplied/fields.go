@@ -9,15 +9,15 @@ import (
 // ignored are the fields that differ without an edit, or whose edit is part of a migration.
 var ignored = setOf(
 	// A migration edits these itself.
-	under("spec.", "topology.dns api.loadBalancer.class"),
+	withPrefix("spec.", "topology.dns api.loadBalancer.class"),
 	// kOps extends or replaces these (v1.36.2:upup/pkg/fi/cloudup/defaults.go, PerformAssignments).
-	under("spec.", "egressProxy.excludes"),
+	withPrefix("spec.", "egressProxy.excludes"),
 	// kOps accepts and drops these, so they stay in a spec that an earlier release wrote (v1.35.1:pkg/apis/kops/v1alpha2, fields
 	// with conversion-gen=false).
-	under("spec.", `masterInternalName configStore topology.masters topology.nodes topology.bastion.idleTimeoutSeconds kubeDNS.image
+	withPrefix("spec.", `masterInternalName configStore topology.masters topology.nodes topology.bastion.idleTimeoutSeconds kubeDNS.image
 		kubeDNS.replicas externalDns.disable etcdClusters[].enableEtcdTLS etcdClusters[].enableTLSAuth networking.calico.majorVersion
 		networking.flannel.disableTxChecksumOffloading networking.canal.disableTxChecksumOffloading`),
-	under("spec.networking.cilium.", `accessLog agentLabels allowLocalhost autoIpv6NodeRoutes bpfRoot containerRuntime
+	withPrefix("spec.networking.cilium.", `accessLog agentLabels allowLocalhost autoIpv6NodeRoutes bpfRoot containerRuntime
 		containerRuntimeEndpoint debugVerbose device disableConntrack disableIpv4 disableK8sServices enableTracing envoyLog
 		ipv4ClusterCidrMaskSize ipv4Node ipv4Range ipv4ServiceRange ipv6ClusterAllocCidr ipv6Node ipv6Range ipv6ServiceRange k8sApiServer
 		k8sKubeconfigPath keepBpfTemplates keepConfig labelPrefixFile labels lb libDir logDriver logOpt logstash logstashAgent
@@ -25,14 +25,14 @@ var ignored = setOf(
 		tracePayloadlen enableipv6 enableipv4 containerRuntimeLabels removeCbrBridge restartPods reconfigureKubelet
 		nodeInitBootstrapFile cniBinPath`),
 	// kOps drops these when it copies the spec (v1.36.2:pkg/apis/kops, fields with json:"-").
-	under("spec.", `containerRuntime docker kubelet.dockerDisableSharedPID masterKubelet.dockerDisableSharedPID
+	withPrefix("spec.", `containerRuntime docker kubelet.dockerDisableSharedPID masterKubelet.dockerDisableSharedPID
 		cloudConfig.awsEBSCSIDriver.enabled`),
 	// kOps sorts this list.
-	under("spec.", "kubeAPIServer.oidcRequiredClaim"),
+	withPrefix("spec.", "kubeAPIServer.oidcRequiredClaim"),
 )
 
 // withoutDefault are fields that kOps never fills in: if the completed spec has one, the spec had it.
-var withoutDefault = setOf(under("spec.", `additionalNetworkCIDRs additionalPolicies additionalSans addons assets awsLoadBalancerController
+var withoutDefault = setOf(withPrefix("spec.", `additionalNetworkCIDRs additionalPolicies additionalSans addons assets awsLoadBalancerController
 	certManager cloudLabels clusterAutoscaler egressProxy encryptionConfig externalPolicies fileAssets gossipConfig dnsControllerGossipConfig
 	hooks karpenter kubernetesApiAccess metricsServer nodePortAccess nodeProblemDetector podIdentityWebhook rollingUpdate
 	serviceAccountIssuerDiscovery snapshotController sshAccess sshKeyName sysctlParameters warmPool api.loadBalancer.sslCertificate
@@ -65,16 +65,16 @@ var (
 	publicField = regexp.MustCompile(`(?i)(version|image|type|class|provider|cidr|request|limit|mode|size|level|pods)$`)
 	// userDefinedKeys matches the fields below which the operator chooses the keys, so a key does not show whether its
 	// value is a secret.
-	operatorsKeys = regexp.MustCompile(`(?i)\.(env|\w*labels|\w*annotations|configAdditions|environment)\b`)
-	plainValue    = regexp.MustCompile(`^[\w./:+*,-]{0,120}$`)
+	userDefinedKeys = regexp.MustCompile(`(?i)\.(env|\w*labels|\w*annotations|configAdditions|environment)\b`)
+	plainValue      = regexp.MustCompile(`^[\w./:+*,-]{0,120}$`)
 )
 
 func isPrintable(field, value string) bool {
 	return value == "" || value == "true" || value == "false" ||
-		publicField.MatchString(field) && !operatorsKeys.MatchString(field) && plainValue.MatchString(value)
+		publicField.MatchString(field) && !userDefinedKeys.MatchString(field) && plainValue.MatchString(value)
 }
 
-func under(prefix, names string) (fields []string) {
+func withPrefix(prefix, names string) (fields []string) {
 	for name := range strings.FieldsSeq(names) {
 		fields = append(fields, prefix+name)
 	}
