@@ -155,7 +155,7 @@ var since136 = []difference{
 		source: "v1.36.2:nodeup/pkg/model/containerd.go:499",
 	},
 	{
-		id: "asset-mirror", since: kops.Release136, kind: Unknown, find: either(isSet("assets", "fileRepository"), isSet("assets", "containerRegistry")),
+		id: "asset-mirror", since: kops.Release136, kind: Unknown, find: findAny(isSet("assets", "fileRepository"), isSet("assets", "containerRegistry")),
 		why:    "needs its own files and images in your mirror",
 		fix:    "copy them with its kops get assets --copy",
 		source: "v1.36.2:docs/operations/asset-repository.md",

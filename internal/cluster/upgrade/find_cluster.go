@@ -11,31 +11,31 @@ import (
 
 func groupWithoutZones(s subject) (all []match) {
 	for _, g := range s.Groups {
-		zones := g.in("zones")
-		all = append(all, zones.when(s.on(cluster.GCE) && len(zones.Items()) == 0)...)
+		zones := g.field("zones")
+		all = append(all, zones.when(s.isOnCloud(cluster.GCE) && len(zones.Items()) == 0)...)
 	}
 	return all
 }
 
 func calicoWithoutVXLANOnAzure(s subject) []match {
-	mode := s.in("networking", "calico", "encapsulationMode")
-	return mode.unset().when(s.on(cluster.Azure) && mode.Text() != "" && mode.Text() != "vxlan")
+	mode := s.field("networking", "calico", "encapsulationMode")
+	return mode.withUnset().when(s.isOnCloud(cluster.Azure) && mode.Text() != "" && mode.Text() != "vxlan")
 }
 
 // azureURLWithoutAccount finds azureblob://CONTAINER/CLUSTER. With a folder between the two, the old form looks like the new one.
 func azureURLWithoutAccount(s subject) []match {
-	base := s.in("configBase")
+	base := s.field("configBase")
 	rest, azure := strings.CutPrefix(base.Text(), "azureblob://")
 	return base.when(azure && strings.Count(strings.Trim(rest, "/"), "/") < 2)
 }
 
 // everyClusterOn is the condition of a difference that depends on nothing but the cloud.
 func everyClusterOn(c cluster.Cloud) func(subject) []match {
-	return func(s subject) []match { return match{}.when(s.on(c)) }
+	return func(s subject) []match { return match{}.when(s.isOnCloud(c)) }
 }
 
 func kubernetesNewerThanKops(s subject) []match {
-	version := s.in("kubernetesVersion")
+	version := s.field("kubernetesVersion")
 	return version.when(parseSemver(version.Text()).atLeast(1, int(s.release)+1))
 }
 
@@ -43,8 +43,8 @@ func fileAddon(s subject, addon match) []match {
 	isFile := func(addon Field) bool { return strings.HasPrefix(addon.At("manifest").Text(), "file://") }
 	m := addon.at("manifest")
 	// kops edit cannot remove one element of a list.
-	if addons := s.in("addons"); !slices.ContainsFunc(addons.Items(), func(a Field) bool { return !isFile(a) }) {
-		m = m.with(addons.unset().edit...)
+	if addons := s.field("addons"); !slices.ContainsFunc(addons.Items(), func(a Field) bool { return !isFile(a) }) {
+		m = m.withFlags(addons.withUnset().edit...)
 	}
 	return m.when(isFile(addon.Field))
 }
@@ -52,40 +52,40 @@ func fileAddon(s subject, addon match) []match {
 // unsupportedFileRepository finds a URL that is not HTTP. kOps 1.37 also takes the object store of the cluster's own cloud
 // (v1.37.0:pkg/apis/kops/validation/validation.go:797).
 func unsupportedFileRepository(s subject) []match {
-	m := s.in("assets", "fileRepository")
+	m := s.field("assets", "fileRepository")
 	u, err := url.Parse(m.Text())
 	if err != nil || u.Host == "" {
 		return m.when(m.IsSet())
 	}
 	cloud, objectStore := map[string]cluster.Cloud{"s3": cluster.AWS, "gs": cluster.GCE, "azureblob": cluster.Azure}[u.Scheme]
-	supported := u.Scheme == "http" || u.Scheme == "https" || objectStore && s.on(cloud) && s.release.Has(kops.ObjectStoreRepository)
+	supported := u.Scheme == "http" || u.Scheme == "https" || objectStore && s.isOnCloud(cloud) && s.release.Has(kops.ObjectStoreRepository)
 	return m.when(!supported)
 }
 
 func calicoBPFWithKubeProxy(s subject) []match {
-	proxy := s.in("kubeProxy", "enabled")
-	return proxy.set("false").when(s.in("networking", "calico", "bpfEnabled").IsTrue() && !proxy.IsFalse())
+	proxy := s.field("kubeProxy", "enabled")
+	return proxy.withSet("false").when(s.field("networking", "calico", "bpfEnabled").IsTrue() && !proxy.IsFalse())
 }
 
 func authorizationOmitted(s subject) []match {
-	m := s.in("authorization")
+	m := s.field("authorization")
 	return m.when(!m.At("rbac").IsSet() && !m.At("alwaysAllow").IsSet())
 }
 
 // pinnedAddons finds the pins of those add-ons whose manifests changed with their default version.
-var pinnedAddons = either(
+var pinnedAddons = findAny(
 	isSet("awsLoadBalancerController", "version"),
 	isSet("cloudConfig", "awsEBSCSIDriver", "version"),
 	isSet("karpenter", "image"),
 )
 
 // pinnedNetworking is [pinnedAddons] for kOps 1.37.
-var pinnedNetworking = either(isSet("networking", "calico", "version"), isSet("networking", "amazonvpc", "imageName"))
+var pinnedNetworking = findAny(isSet("networking", "calico", "version"), isSet("networking", "amazonvpc", "imageName"))
 
 const channelsBinary = "/opt/kops/bin/channels"
 
 func hooksThatRunChannels(s subject) (all []match) {
-	for _, hooks := range s.everywhere("hooks") {
+	for _, hooks := range s.clusterAndGroupFields("hooks") {
 		for _, hook := range hooks.Items() {
 			unit := match{Field: hook.At("manifest"), group: hooks.group}
 			all = append(all, unit.when(strings.Contains(unit.Text(), channelsBinary))...)

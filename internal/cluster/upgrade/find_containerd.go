@@ -20,35 +20,35 @@ func (s subject) usesContainerd2(version match) bool {
 	case version.Text() != "":
 		return parseSemver(version.Text()).atLeast(2, 0)
 	default:
-		return !parseSemver(s.in("kubernetesVersion").Text()).before(1, 32)
+		return !parseSemver(s.field("kubernetesVersion").Text()).before(1, 32)
 	}
 }
 
 // generatesConfig reports whether nodeup writes containerd's configuration for a group, and whether for containerd 2.
 func (s subject) generatesConfig(g Group) (generates, forContainerd2 bool) {
-	return !s.effective(g, "containerd", "configOverride").IsSet(), s.usesContainerd2(s.effective(g, "containerd", "version"))
+	return !s.effectiveField(g, "containerd", "configOverride").IsSet(), s.usesContainerd2(s.effectiveField(g, "containerd", "version"))
 }
 
-// unpin adds the flags that remove containerd's version and what goes with it.
-func unpin(containerd match) match {
-	m := containerd.at("version").unset()
+// withVersionUnset adds the flags that remove containerd's version and what goes with it.
+func withVersionUnset(containerd match) match {
+	m := containerd.at("version").withUnset()
 	for _, key := range []string{"runc", "packages"} {
 		if other := containerd.at(key); other.IsSet() {
-			m = m.with(other.unset().edit...)
+			m = m.withFlags(other.withUnset().edit...)
 		}
 	}
 	return m
 }
 
 func containerdWithoutRunc(s subject) []match {
-	c := s.in("containerd")
+	c := s.field("containerd")
 	hasRunc := parseSemver(c.At("runc", "version").Text()).atLeast(1, 1) || c.At("runc", "packages").IsSet()
-	return unpin(c).when(parseSemver(c.At("version").Text()).before(1, 6) && !hasRunc && !c.At("skipInstall").IsTrue())
+	return withVersionUnset(c).when(parseSemver(c.At("version").Text()).before(1, 6) && !hasRunc && !c.At("skipInstall").IsTrue())
 }
 
 func containerdBefore21(s subject) (all []match) {
-	for _, c := range s.everywhere("containerd") {
-		all = append(all, unpin(c).when(parseSemver(c.At("version").Text()).before(2, 1))...)
+	for _, c := range s.clusterAndGroupFields("containerd") {
+		all = append(all, withVersionUnset(c).when(parseSemver(c.At("version").Text()).before(2, 1))...)
 	}
 	return all
 }
@@ -57,27 +57,27 @@ func containerdBefore21(s subject) (all []match) {
 // (v1.36.2:pkg/nodemodel/wellknownassets/containerd.go:38).
 func groupAheadOfContainerd(s subject, g Group) []match {
 	generates, forContainerd2 := s.generatesConfig(g)
-	installs1 := !s.bringsContainerd(g) && !s.usesContainerd2(s.in("containerd", "version")) && !s.in("containerd", "packages").IsSet()
-	return g.in("containerd", "version").unset().when(generates && forContainerd2 && installs1)
+	installs1 := !s.usesImageContainerd(g) && !s.usesContainerd2(s.field("containerd", "version")) && !s.field("containerd", "packages").IsSet()
+	return g.field("containerd", "version").withUnset().when(generates && forContainerd2 && installs1)
 }
 
-// bringsContainerd reports whether a group's nodes run the containerd of their image.
-func (s subject) bringsContainerd(g Group) bool {
+// usesImageContainerd reports whether a group's nodes run the containerd of their image.
+func (s subject) usesImageContainerd(g Group) bool {
 	os, _ := OSOf(g.Spec.At("image").Text())
-	return os.Distribution == Flatcar || os.Distribution == ContainerOS || s.effective(g, "containerd", "skipInstall").IsTrue()
+	return os.Distribution == Flatcar || os.Distribution == ContainerOS || s.effectiveField(g, "containerd", "skipInstall").IsTrue()
 }
 
 func containerdOfImage(s subject, g Group) []match {
 	generates, forContainerd2 := s.generatesConfig(g)
 	needsImageVolumes := s.release.Has(kops.ImageVolumes) && g.isControlPlane()
-	return g.in("image").when(s.bringsContainerd(g) && (generates && forContainerd2 || needsImageVolumes))
+	return g.field("image").when(s.usesImageContainerd(g) && (generates && forContainerd2 || needsImageVolumes))
 }
 
 func nriTimeoutNotPositive(s subject) (all []match) {
-	for _, nri := range s.everywhere("containerd", "nri") {
+	for _, nri := range s.clusterAndGroupFields("containerd", "nri") {
 		for _, key := range []string{"pluginRequestTimeout", "pluginRegistrationTimeout"} {
 			timeout, err := time.ParseDuration(nri.At(key).Text())
-			all = append(all, nri.at(key).unset().when(nri.At("enabled").IsTrue() && err == nil && timeout <= 0)...)
+			all = append(all, nri.at(key).withUnset().when(nri.At("enabled").IsTrue() && err == nil && timeout <= 0)...)
 		}
 	}
 	return all
@@ -89,7 +89,7 @@ func mirrorsWithPath(s subject) (all []match) {
 		u, err := url.Parse(endpoint.Text())
 		return err == nil && u.Host != "" && strings.Trim(u.Path, "/") != "" && !strings.HasSuffix(strings.TrimRight(u.Path, "/"), "/v2")
 	}
-	for _, c := range s.everywhere("containerd") {
+	for _, c := range s.clusterAndGroupFields("containerd") {
 		mirrors := c.at("registryMirrors")
 		for _, endpoints := range mirrors.Entries() {
 			all = append(all, mirrors.when(!c.At("configOverride").IsSet() && slices.ContainsFunc(endpoints.Items(), hasPath))...)
@@ -130,8 +130,8 @@ func (k tomlKey) String() string {
 	return strings.Join(parts, ".")
 }
 
-// ofCRI returns the rest of a key below the old CRI plugin; nil for any other key.
-func (k tomlKey) ofCRI() tomlKey {
+// belowCRIPlugin returns the rest of a key below the old CRI plugin; nil for any other key.
+func (k tomlKey) belowCRIPlugin() tomlKey {
 	if len(k) < 3 || k[0] != "plugins" || k[1] != criPlugin {
 		return nil
 	}
@@ -141,7 +141,7 @@ func (k tomlKey) ofCRI() tomlKey {
 // inVersion3 returns the key that a setting of configuration version 2 has in version 3. containerd moves them itself only in a
 // file of version 2 (migrateConfig in containerd's plugins/cri/images/plugin.go and plugins/cri/runtime/plugin.go).
 func (k tomlKey) inVersion3() tomlKey {
-	rest := k.ofCRI()
+	rest := k.belowCRIPlugin()
 	if rest == nil {
 		return k
 	}
@@ -160,9 +160,9 @@ func (k tomlKey) inVersion3() tomlKey {
 	return append(tomlKey{"plugins", runtimePlugin}, rest...)
 }
 
-// additions returns the two places from which a group's nodes get configAdditions.
-func (s subject) additions(g Group) []match {
-	return []match{s.in("containerd", "configAdditions"), g.in("containerd", "configAdditions")}
+// configAdditions returns the two places from which a group's nodes get configAdditions.
+func (s subject) configAdditions(g Group) []match {
+	return []match{s.field("containerd", "configAdditions"), g.field("containerd", "configAdditions")}
 }
 
 // additionsOfVersion2 finds the keys that have moved, unless the spec has the new key too.
@@ -170,7 +170,7 @@ func additionsOfVersion2(s subject, g Group) (all []match) {
 	if generates, forContainerd2 := s.generatesConfig(g); !generates || !forContainerd2 {
 		return nil
 	}
-	places := s.additions(g)
+	places := s.configAdditions(g)
 	present := append(additionKeys(places[0].Field), additionKeys(places[1].Field)...)
 	for _, m := range places {
 		var missing []string
@@ -187,14 +187,14 @@ func additionsOfVersion2(s subject, g Group) (all []match) {
 
 func registryTLSWithMirrors(s subject, g Group) (all []match) {
 	generates, forContainerd2 := s.generatesConfig(g)
-	if !generates || forContainerd2 || !s.effective(g, "containerd", "registryMirrors").IsSet() {
+	if !generates || forContainerd2 || !s.effectiveField(g, "containerd", "registryMirrors").IsSet() {
 		return nil
 	}
 	isTLS := func(key tomlKey) bool {
-		rest := key.ofCRI()
+		rest := key.belowCRIPlugin()
 		return len(rest) > 4 && rest[0] == "registry" && rest[1] == "configs" && rest[3] == "tls"
 	}
-	for _, m := range s.additions(g) {
+	for _, m := range s.configAdditions(g) {
 		all = append(all, m.when(slices.ContainsFunc(additionKeys(m.Field), isTLS))...)
 	}
 	return all

@@ -12,20 +12,20 @@ import (
 const commonEtcd35 = "3.5.21"
 
 // usesCustomEtcdImage reports whether an etcd cluster runs from the user's own image, and so may have any version.
-func (s subject) bringsEtcd(etcd match) bool {
+func (s subject) usesCustomEtcdImage(etcd match) bool {
 	return s.release.Has(kops.CustomEtcdImage) && etcd.At("image").Text() != ""
 }
 
 func etcdBefore35(s subject, etcd match) []match {
 	m := etcd.at("version")
-	return m.set(commonEtcd35).when(parseSemver(m.Text()).before(3, 5) && !s.bringsEtcd(etcd))
+	return m.withSet(commonEtcd35).when(parseSemver(m.Text()).before(3, 5) && !s.usesCustomEtcdImage(etcd))
 }
 
 func etcdNotBundled(s subject, etcd match) []match {
 	m := etcd.at("version")
 	v, bundled := parseSemver(m.Text()), kops.BundledEtcd(s.release)
 	has := func(newest [3]int) bool { return v[0] == newest[0] && v[1] == newest[1] && v[2] <= newest[2] }
-	if !v.atLeast(3, 5) || s.bringsEtcd(etcd) || slices.ContainsFunc(bundled, has) {
+	if !v.atLeast(3, 5) || s.usesCustomEtcdImage(etcd) || slices.ContainsFunc(bundled, has) {
 		return nil
 	}
 	var ranges []string
@@ -38,7 +38,7 @@ func etcdNotBundled(s subject, etcd match) []match {
 
 func etcdImageWithoutVersion(_ subject, etcd match) []match {
 	image := etcd.at("image")
-	return image.unset().when(image.Text() != "" && etcd.At("version").Text() == "")
+	return image.withUnset().when(image.Text() != "" && etcd.At("version").Text() == "")
 }
 
 func etcdImageWithVersion(_ subject, etcd match) []match {
@@ -49,8 +49,8 @@ func etcdImageWithVersion(_ subject, etcd match) []match {
 // firstGoRunnerImage is the date in the first version of etcd-manager whose image has /go-runner (etcd-manager#73).
 const firstGoRunnerImage = "20260608"
 
-// managerDate returns the date in a tag such as v3.0.20250917; empty if the image has no such tag.
-func managerDate(image string) string {
+// etcdManagerImageDate returns the date in a tag such as v3.0.20250917; empty if the image has no such tag.
+func etcdManagerImageDate(image string) string {
 	image, _, _ = strings.Cut(image, "@")
 	tag := image[strings.LastIndex(image, ":")+1:]
 	date, ok := strings.CutPrefix(strings.TrimPrefix(tag, "v"), "3.0.")
@@ -62,11 +62,11 @@ func managerDate(image string) string {
 
 func managerWithoutGoRunner(_ subject, etcd match) []match {
 	image := etcd.at("manager", "image")
-	date := managerDate(image.Text())
-	return image.unset().when(date != "" && date < firstGoRunnerImage)
+	date := etcdManagerImageDate(image.Text())
+	return image.withUnset().when(date != "" && date < firstGoRunnerImage)
 }
 
 func managerOfUnknownAge(_ subject, etcd match) []match {
 	image := etcd.at("manager", "image")
-	return image.when(image.Text() != "" && managerDate(image.Text()) == "")
+	return image.when(image.Text() != "" && etcdManagerImageDate(image.Text()) == "")
 }

@@ -22,49 +22,49 @@ func inEachKarpenterGroup(find func(subject, Group) []match) func(subject) []mat
 }
 
 func sizeNotPositive(_ subject, g Group) (all []match) {
-	for _, size := range []match{g.in("minSize"), g.in("maxSize")} {
+	for _, size := range []match{g.field("minSize"), g.field("maxSize")} {
 		n, err := strconv.Atoi(size.Text())
-		all = append(all, size.unset().when(err == nil && n <= 0)...)
+		all = append(all, size.withUnset().when(err == nil && n <= 0)...)
 	}
 	return all
 }
 
 func staticWithoutGate(s subject, g Group) []match {
-	gates := s.in("karpenter", "featureGates").Text()
+	gates := s.field("karpenter", "featureGates").Text()
 	enabled := gates == ""
 	for gate := range strings.SplitSeq(gates, ",") {
 		if name, value, ok := strings.Cut(gate, "="); ok && strings.TrimSpace(name) == "StaticCapacity" {
 			enabled = strings.EqualFold(strings.TrimSpace(value), "true")
 		}
 	}
-	size, err := strconv.Atoi(g.in("minSize").Text())
-	return g.in("minSize").unset().when(err == nil && size > 0 && !enabled)
+	size, err := strconv.Atoi(g.field("minSize").Text())
+	return g.field("minSize").withUnset().when(err == nil && size > 0 && !enabled)
 }
 
 func notAWSWorkers(s subject, g Group) []match {
-	return g.in("manager").unset().when(!s.on(cluster.AWS) || g.role() != "Node")
+	return g.field("manager").withUnset().when(!s.isOnCloud(cluster.AWS) || g.role() != "Node")
 }
 
 func karpenterDisabled(s subject, g Group) []match {
-	return g.in("manager").when(!s.in("karpenter", "enabled").IsTrue())
+	return g.field("manager").when(!s.field("karpenter", "enabled").IsTrue())
 }
 
 // invalidRanges judges instanceRequirements in the units of a NodePool: CPUs, and MiB rounded towards the inside of the range.
 func invalidRanges(_ subject, g Group) (all []match) {
 	const mebibyte = 1 << 20
-	cpu, memory := g.in("mixedInstancesPolicy", "instanceRequirements", "cpu"), g.in("mixedInstancesPolicy", "instanceRequirements", "memory")
-	least, most := bounds(cpu.Field)
-	all = cpu.when(least != math.Trunc(least) || most != math.Trunc(most) || !validRange(least, most))
-	least, most = bounds(memory.Field)
-	return append(all, memory.when(least < 0 || !validRange(math.Ceil(least/mebibyte), math.Floor(most/mebibyte)))...)
+	cpu, memory := g.field("mixedInstancesPolicy", "instanceRequirements", "cpu"), g.field("mixedInstancesPolicy", "instanceRequirements", "memory")
+	least, most := rangeBounds(cpu.Field)
+	all = cpu.when(least != math.Trunc(least) || most != math.Trunc(most) || !isValidRange(least, most))
+	least, most = rangeBounds(memory.Field)
+	return append(all, memory.when(least < 0 || !isValidRange(math.Ceil(least/mebibyte), math.Floor(most/mebibyte)))...)
 }
 
-func validRange(least, most float64) bool {
+func isValidRange(least, most float64) bool {
 	return 0 <= least && least <= min(most, math.MaxInt32) && most > 0 && (most <= math.MaxInt32 || math.IsInf(most, 1))
 }
 
-// bounds returns min and max of a range, which default to zero and infinity.
-func bounds(f Field) (least, most float64) {
+// rangeBounds returns min and max of a range, which default to zero and infinity.
+func rangeBounds(f Field) (least, most float64) {
 	least, _ = parseQuantity(f.At("min").Text())
 	most, ok := parseQuantity(f.At("max").Text())
 	if !ok {
@@ -84,10 +84,10 @@ func parseQuantity(text string) (float64, bool) {
 	return value * unit, known && err == nil
 }
 
-// exclusion matches a family of instance types, or a label value.
-var exclusion = expression(`^(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.\*|[A-Za-z\d](?:[\w.-]{0,61}[A-Za-z\d])?)$`)
+// exclusionPattern matches a family of instance types, or a label value.
+var exclusionPattern = lazyRegexp(`^(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.\*|[A-Za-z\d](?:[\w.-]{0,61}[A-Za-z\d])?)$`)
 
 func invalidExclusions(_ subject, g Group) []match {
-	m := g.in("mixedInstancesPolicy", "instanceRequirements", "excludedInstanceTypes")
-	return m.when(slices.ContainsFunc(m.Items(), func(f Field) bool { return !exclusion().MatchString(strings.TrimSpace(f.Text())) }))
+	m := g.field("mixedInstancesPolicy", "instanceRequirements", "excludedInstanceTypes")
+	return m.when(slices.ContainsFunc(m.Items(), func(f Field) bool { return !exclusionPattern().MatchString(strings.TrimSpace(f.Text())) }))
 }

@@ -8,14 +8,14 @@ import (
 
 func podInfraImage(s subject) (all []match) {
 	for _, kubelet := range []string{"kubelet", "masterKubelet"} {
-		m := s.in(kubelet, "podInfraContainerImage")
-		all = append(all, m.unset().when(m.Text() != "")...)
+		m := s.field(kubelet, "podInfraContainerImage")
+		all = append(all, m.withUnset().when(m.Text() != "")...)
 	}
 	return all
 }
 
 func groupPodInfraImage(_ subject, g Group) []match {
-	m := g.in("kubelet", "podInfraContainerImage")
+	m := g.field("kubelet", "podInfraContainerImage")
 	return m.when(m.Text() != "")
 }
 
@@ -26,7 +26,7 @@ var evictionLists = []struct{ field, separator string }{
 }
 
 func malformedEvictionLists(s subject) (all []match) {
-	for _, kubelet := range append(s.everywhere("kubelet"), s.in("masterKubelet")) {
+	for _, kubelet := range append(s.clusterAndGroupFields("kubelet"), s.field("masterKubelet")) {
 		for _, list := range evictionLists {
 			m := kubelet.at(list.field)
 			malformed := func(entry string) bool { return !strings.Contains(entry, list.separator) }
@@ -38,9 +38,9 @@ func malformedEvictionLists(s subject) (all []match) {
 
 // imageVolumesDisabled looks at the control plane's kubelet alone, since kOps's own entry there overrides spec.kubelet.
 func imageVolumesDisabled(s subject) (all []match) {
-	kubelets := []match{s.in("masterKubelet")}
+	kubelets := []match{s.field("masterKubelet")}
 	for _, g := range s.Groups {
-		kubelets = append(kubelets, g.in("kubelet").when(g.isControlPlane())...)
+		kubelets = append(kubelets, g.field("kubelet").when(g.isControlPlane())...)
 	}
 	for _, kubelet := range kubelets {
 		gate := kubelet.at("featureGates", "ImageVolume")

@@ -23,22 +23,24 @@ type match struct {
 	detail string   // continues the row's fix
 }
 
-// in returns a field of the Cluster object.
-func (s subject) in(keys ...string) match { return match{Field: s.Cluster.At(keys...)} }
+// field returns a field of the Cluster object.
+func (s subject) field(keys ...string) match { return match{Field: s.Cluster.At(keys...)} }
 
-// in returns a field of the instance group.
-func (g Group) in(keys ...string) match { return match{Field: g.Spec.At(keys...), group: g.Name} }
+// field returns a field of the instance group.
+func (g Group) field(keys ...string) match { return match{Field: g.Spec.At(keys...), group: g.Name} }
 
 // at returns a field below m.
 func (m match) at(keys ...string) match { return match{Field: m.At(keys...), group: m.group} }
 
-// set adds the flag that gives the field a value.
-func (m match) set(value string) match { return m.with("--set=" + editPath(m.Path) + "=" + value) }
+// withSet adds the flag that gives the field a value.
+func (m match) withSet(value string) match {
+	return m.withFlags("--set=" + editPath(m.Path) + "=" + value)
+}
 
-// unset adds the flag that removes the field.
-func (m match) unset() match { return m.with("--unset=" + editPath(m.Path)) }
+// withUnset adds the flag that removes the field.
+func (m match) withUnset() match { return m.withFlags("--unset=" + editPath(m.Path)) }
 
-func (m match) with(flags ...string) match {
+func (m match) withFlags(flags ...string) match {
 	m.edit = slices.Concat(m.edit, flags)
 	return m
 }
@@ -61,16 +63,16 @@ func everyCluster(subject) []match { return []match{{}} }
 
 // isSet is the condition that the Cluster object has a field.
 func isSet(keys ...string) func(subject) []match {
-	return func(s subject) []match { return s.in(keys...).when(s.in(keys...).IsSet()) }
+	return func(s subject) []match { return s.field(keys...).when(s.field(keys...).IsSet()) }
 }
 
 // isTrue is the condition that a field of the Cluster object is true.
 func isTrue(keys ...string) func(subject) []match {
-	return func(s subject) []match { return s.in(keys...).when(s.in(keys...).IsTrue()) }
+	return func(s subject) []match { return s.field(keys...).when(s.field(keys...).IsTrue()) }
 }
 
 // findAny returns a condition that combines the matches of all the given ones.
-func either(conditions ...func(subject) []match) func(subject) []match {
+func findAny(conditions ...func(subject) []match) func(subject) []match {
 	return func(s subject) (all []match) {
 		for _, find := range conditions {
 			all = append(all, find(s)...)
@@ -105,24 +107,24 @@ func inEachItem(list string, find func(subject, match) []match) func(subject) []
 	}
 }
 
-// everywhere returns a field of the Cluster object and the field of the same path of each instance group.
-func (s subject) everywhere(keys ...string) []match {
-	all := []match{s.in(keys...)}
+// clusterAndGroupFields returns a field of the Cluster object and the field of the same path of each instance group.
+func (s subject) clusterAndGroupFields(keys ...string) []match {
+	all := []match{s.field(keys...)}
 	for _, g := range s.Groups {
-		all = append(all, g.in(keys...))
+		all = append(all, g.field(keys...))
 	}
 	return all
 }
 
-// effective returns an instance group's field, or the cluster's if the group does not override it.
-func (s subject) effective(g Group, keys ...string) match {
-	if own := g.in(keys...); own.IsSet() {
+// effectiveField returns an instance group's field, or the cluster's if the group does not override it.
+func (s subject) effectiveField(g Group, keys ...string) match {
+	if own := g.field(keys...); own.IsSet() {
 		return own
 	}
-	return s.in(keys...)
+	return s.field(keys...)
 }
 
-func (s subject) on(c cluster.Cloud) bool { return s.in("cloudProvider").Text() == string(c) }
+func (s subject) isOnCloud(c cluster.Cloud) bool { return s.field("cloudProvider").Text() == string(c) }
 
 func (g Group) role() string { return g.Spec.At("role").Text() }
 

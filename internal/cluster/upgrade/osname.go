@@ -39,22 +39,22 @@ type osPattern struct {
 const separator = `[-_ /:,.]*`
 
 var osPatterns = []osPattern{
-	{Ubuntu, "ubuntu", named(`ubuntu`, `server|minimal|pro|fips|linux|lts`, `([12]\d)[-_.]?(04|10)`), ubuntuCodenames},
+	{Ubuntu, "ubuntu", nameAndVersionPattern(`ubuntu`, `server|minimal|pro|fips|linux|lts`, `([12]\d)[-_.]?(04|10)`), ubuntuCodenames},
 	// Anywhere in the name, but not within another version, such as that of Kubernetes.
-	{Ubuntu, "ubuntu", expression(`[^\d.]([12][02468])[._](04)(?:\D|$)`), nil},
-	{Debian, "debian", named(`debian`, `gnu|linux|release`, `([89]|1\d)`), debianCodenames},
-	{AmazonLinux, "amzn", named(`amzn`, ``, `(2|2023|2027)`), nil},
-	{AmazonLinux, "al2", expression(`(?:^|[^a-z\d])al(2|2023|2027)(?:[^a-z\d]|$)`), nil},
-	{AmazonLinux, "amazon", named(`amazon`+separator+`linux`, ``, `(2|2023|2027)`), nil},
-	{RHEL, "rhel", named(`rhel`, `ha`, `([6-9]|10)`), nil},
-	{RHEL, "red hat", named(`red hat enterprise linux`, `server`, `([6-9]|10)`), nil},
-	{Rocky, "rocky", named(`rocky`, `linux`, `([89]|10)`), nil},
-	{CentOS, "centos", named(`centos`, `linux|stream`, `([6-9]|10)`), nil},
-	{Fedora, "fedora", named(`fedora`, `linux|cloud|base`, `([34]\d)`), nil},
-	{Flatcar, "flatcar", expression(`flatcar`), nil},
-	{Bottlerocket, "bottlerocket", expression(`bottlerocket`), nil},
-	{ContainerOS, "cos-", expression(`^cos-cloud/|^cos-(?:stable|beta|dev)-`), nil},
-	{ContainerOS, "container-optimized", expression(`container-optimized os`), nil},
+	{Ubuntu, "ubuntu", lazyRegexp(`[^\d.]([12][02468])[._](04)(?:\D|$)`), nil},
+	{Debian, "debian", nameAndVersionPattern(`debian`, `gnu|linux|release`, `([89]|1\d)`), debianCodenames},
+	{AmazonLinux, "amzn", nameAndVersionPattern(`amzn`, ``, `(2|2023|2027)`), nil},
+	{AmazonLinux, "al2", lazyRegexp(`(?:^|[^a-z\d])al(2|2023|2027)(?:[^a-z\d]|$)`), nil},
+	{AmazonLinux, "amazon", nameAndVersionPattern(`amazon`+separator+`linux`, ``, `(2|2023|2027)`), nil},
+	{RHEL, "rhel", nameAndVersionPattern(`rhel`, `ha`, `([6-9]|10)`), nil},
+	{RHEL, "red hat", nameAndVersionPattern(`red hat enterprise linux`, `server`, `([6-9]|10)`), nil},
+	{Rocky, "rocky", nameAndVersionPattern(`rocky`, `linux`, `([89]|10)`), nil},
+	{CentOS, "centos", nameAndVersionPattern(`centos`, `linux|stream`, `([6-9]|10)`), nil},
+	{Fedora, "fedora", nameAndVersionPattern(`fedora`, `linux|cloud|base`, `([34]\d)`), nil},
+	{Flatcar, "flatcar", lazyRegexp(`flatcar`), nil},
+	{Bottlerocket, "bottlerocket", lazyRegexp(`bottlerocket`), nil},
+	{ContainerOS, "cos-", lazyRegexp(`^cos-cloud/|^cos-(?:stable|beta|dev)-`), nil},
+	{ContainerOS, "container-optimized", lazyRegexp(`container-optimized os`), nil},
 }
 
 var ubuntuCodenames = map[string]string{
@@ -65,13 +65,13 @@ var ubuntuCodenames = map[string]string{
 
 var debianCodenames = map[string]string{"jessie": "8", "stretch": "9", "buster": "10", "bullseye": "11", "bookworm": "12", "trixie": "13"}
 
-func expression(text string) func() *regexp.Regexp {
+func lazyRegexp(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
 }
 
-// named matches a distribution's name and its version, with nothing between them but some filler words.
-func named(name, fillers, version string) func() *regexp.Regexp {
-	return expression(`(?:^|[^a-z])` + name + `(?:` + separator + `(?:` + fillers + `))*` + separator + version + `(?:\D|$)`)
+// nameAndVersionPattern matches a distribution's name and its version, with nothing between them but some filler words.
+func nameAndVersionPattern(name, fillers, version string) func() *regexp.Regexp {
+	return lazyRegexp(`(?:^|[^a-z])` + name + `(?:` + separator + `(?:` + fillers + `))*` + separator + version + `(?:\D|$)`)
 }
 
 // find returns every system that the pattern sees in a text of lower case.

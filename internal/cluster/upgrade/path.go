@@ -82,9 +82,9 @@ func FindPath(start Start, goal Versions) *Path {
 	from, assumed := startingVersions(release, minor)
 	path, pending := &Path{Assumed: assumed}, newChecklist(start)
 	for last := false; !last; {
-		to := start.next(from, goal)
+		to := start.nextVersions(from, goal)
 		last = to.Kubernetes >= goal.Kubernetes
-		path.Stages = append(path.Stages, start.stage(from, to, pending.takeDue(from, to, last)))
+		path.Stages = append(path.Stages, start.buildStage(from, to, pending.takeDue(from, to, last)))
 		from = to
 	}
 	return path
@@ -107,11 +107,11 @@ func startingVersions(release kops.Release, minor int) (_ Versions, assumed []st
 	return Versions{Kops: release, Kubernetes: minor}, assumed
 }
 
-// next returns the versions of the stage after from.
+// nextVersions returns the versions of the stage after from.
 //
 // Up to 1.29 a stage has the kOps that was released for its Kubernetes, so that none is skipped. From there kOps has to gain
 // five releases or more in two stages, and takes them in equal steps.
-func (s Start) next(from, goal Versions) Versions {
+func (s Start) nextVersions(from, goal Versions) Versions {
 	minor := from.Kubernetes
 	if minor < goal.Kubernetes {
 		minor++
@@ -128,7 +128,7 @@ func (s Start) next(from, goal Versions) Versions {
 	return Versions{Kops: max(release, from.Kops), Kubernetes: minor}
 }
 
-func (s Start) stage(from, to Versions, first []Prerequisite) Stage {
+func (s Start) buildStage(from, to Versions, first []Prerequisite) Stage {
 	stage := Stage{
 		KopsVersion: s.kopsPatch(to.Kops), KubernetesVersion: humanize.Short(s.Cluster.KubernetesVersion), First: first,
 		// A kubelet of 1.31 crashes if its API server is older (v1.36.2:docs/tutorial/upgrading-kubernetes.md:7).

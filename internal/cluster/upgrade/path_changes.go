@@ -107,8 +107,8 @@ var requiredChanges = []pathChange{
 		text: "Export KOPS_RUN_OBSOLETE_VERSION=1 for this stage only: kOps's stable channel requires Kubernetes 1.11."},
 }
 
-// changedBehaviour is what kOps accepts, and what can still break workloads or clients.
-var changedBehaviour = markOnce([]pathChange{
+// changedBehavior is what kOps accepts, and what can still break workloads or clients.
+var changedBehavior = markOnce([]pathChange{
 	{kubernetes: 12, when: etcdFields(isAbsent, "provider"), source: "v1.36.2:docs/etcd3-migration.md:31",
 		text: "Back up etcd and plan API downtime: this stage moves to etcd-manager, etcd 3 and TLS. See https://kops.sigs.k8s.io/etcd3-migration/."},
 	{kops: 19, when: onClouds(), source: notesOf + "1.19-NOTES.md:11",

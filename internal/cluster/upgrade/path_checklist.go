@@ -24,7 +24,7 @@ type checklist struct {
 }
 
 func newChecklist(start Start) *checklist {
-	return &checklist{start: start, changes: slices.Concat(requiredChanges, changedBehaviour), systems: start.Systems()}
+	return &checklist{start: start, changes: slices.Concat(requiredChanges, changedBehavior), systems: start.Systems()}
 }
 
 // takeDue returns the prerequisites of the stage between two versions.
@@ -87,7 +87,7 @@ func (c *checklist) replaceImages(from kops.Release, stage Versions, last bool) 
 			source = "v1.34.0:pkg/model/components/containerd.go"
 		}
 		due = append(due, Prerequisite{
-			Text:   fmt.Sprintf("Change spec.image of %s to %s: %s.", nameGroups(groups[os], len(c.start.Cluster.Groups)), successor, why),
+			Text:   fmt.Sprintf("Change spec.image of %s to %s: %s.", describeGroups(groups[os], len(c.start.Cluster.Groups)), successor, why),
 			Source: source,
 		})
 	}
@@ -114,7 +114,7 @@ func (c *checklist) successor(old OS, r kops.Release) OS {
 	return OS{Ubuntu, "20.04"}
 }
 
-func nameGroups(names []string, all int) string {
+func describeGroups(names []string, all int) string {
 	switch len(names) {
 	case 1:
 		return "instance group " + names[0]

@@ -242,7 +242,7 @@ func TestAnImageIsReplacedByOneThatBothReleasesBoot(t *testing.T) {
 	}
 }
 
-func TestAPathSaysWhatItAssumes(t *testing.T) {
+func TestAPathListsItsAssumptions(t *testing.T) {
 	for _, tt := range []struct{ kops, kubernetes, summary, assumed string }{
 		{"", "v1.21.3", "in 10 stages, first to kOps 1.22.6 with Kubernetes 1.22.17", "kOps 1.21 last updated"},
 		{"", "https://dl.k8s.io/release/v1.30.2", "first to kOps 1.35.2 with Kubernetes 1.31.14", "kOps 1.30 last updated"},
@@ -261,7 +261,7 @@ func TestAPathSaysWhatItAssumes(t *testing.T) {
 	}
 }
 
-func TestTerraformIsNeverToldToReconcile(t *testing.T) {
+func TestTerraformPathsNeverUseKopsReconcile(t *testing.T) {
 	for _, s := range stagesOf(startAt(t, "1.29.0", "1.29.3", "target: {terraform: {}}")) {
 		if all := strings.Join(s.Commands, "\n"); strings.Contains(all, "reconcile") || strings.Contains(all, "-target=") != s.ControlPlaneFirst {
 			t.Errorf("%s: got\n%s", s, all)

@@ -73,12 +73,12 @@ func (f Field) Text() string {
 }
 
 // IsTrue reports whether the field is true in any spelling of YAML 1.1, which kOps reads.
-func (f Field) IsTrue() bool { return f.is(true) }
+func (f Field) IsTrue() bool { return f.equalsBool(true) }
 
 // IsFalse reports whether the field is false. An absent field is neither true nor false.
-func (f Field) IsFalse() bool { return f.is(false) }
+func (f Field) IsFalse() bool { return f.equalsBool(false) }
 
-func (f Field) is(want bool) bool {
+func (f Field) equalsBool(want bool) bool {
 	var got bool
 	return f.Text() != "" && f.node.Decode(&got) == nil && got == want
 }
@@ -98,7 +98,7 @@ func (f Field) Items() (items []Field) {
 func (f Field) Entries() iter.Seq2[string, Field] {
 	return func(yield func(string, Field) bool) {
 		seen := map[string]bool{}
-		walk(f.node, func(key string, value *yaml.Node) bool {
+		walkEntries(f.node, func(key string, value *yaml.Node) bool {
 			repeated := seen[key]
 			seen[key] = true
 			return repeated || yield(key, f.child(key, value))
@@ -114,7 +114,7 @@ func (f Field) child(key string, value *yaml.Node) Field {
 }
 
 func lookup(object *yaml.Node, key string) (found *yaml.Node) {
-	walk(object, func(k string, value *yaml.Node) bool {
+	walkEntries(object, func(k string, value *yaml.Node) bool {
 		if k == key {
 			found = value
 		}
@@ -123,8 +123,8 @@ func lookup(object *yaml.Node, key string) (found *yaml.Node) {
 	return found
 }
 
-// walk visits the entries of an object until visit returns false: its own, then those that it merges with <<.
-func walk(object *yaml.Node, visit func(key string, value *yaml.Node) bool) (completed bool) {
+// walkEntries visits the entries of an object until visit returns false: its own, then those that it merges with <<.
+func walkEntries(object *yaml.Node, visit func(key string, value *yaml.Node) bool) (completed bool) {
 	if object == nil || object.Kind != yaml.MappingNode {
 		return true
 	}
@@ -140,7 +140,7 @@ func walk(object *yaml.Node, visit func(key string, value *yaml.Node) bool) (com
 		}
 	}
 	for _, m := range merged {
-		if !walk(unalias(m), visit) {
+		if !walkEntries(unalias(m), visit) {
 			return false
 		}
 	}
