@@ -74,12 +74,12 @@ func Read(path string) (Context, error) {
 	if len(data) > maxSize || yaml.Unmarshal(data, &d) != nil || len(d.Users) == 0 {
 		return Context{}, fmt.Errorf("%s: not a kubeconfig", path)
 	}
-	c := d.present()
+	c := d.currentContext()
 	c.dir = filepath.Dir(path)
 	return c, nil
 }
 
-func (d document) present() (c Context) {
+func (d document) currentContext() (c Context) {
 	var named struct{ User, Cluster string }
 	for _, x := range d.Contexts {
 		if x.Name == d.Current {
@@ -101,11 +101,11 @@ func (d document) present() (c Context) {
 
 // Certificate returns the user's certificate.
 func (c Context) Certificate() (tls.Certificate, error) {
-	certificate, err := c.content("its user", "client certificate", c.user.CertificateData, c.user.Certificate)
+	certificate, err := c.inlineOrFile("its user", "client certificate", c.user.CertificateData, c.user.Certificate)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := c.content("its user", "client key", c.user.KeyData, c.user.Key)
+	key, err := c.inlineOrFile("its user", "client key", c.user.KeyData, c.user.Key)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -118,7 +118,7 @@ func (c Context) Server() (*url.URL, *tls.Config, error) {
 	if err != nil || server.Scheme != "https" || server.Host == "" || server.User != nil {
 		return nil, nil, errors.New("its cluster has no server of the form https://HOST")
 	}
-	authority, err := c.content("its cluster", "certificate authority", c.cluster.CAData, c.cluster.CA)
+	authority, err := c.inlineOrFile("its cluster", "certificate authority", c.cluster.CAData, c.cluster.CA)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -134,7 +134,7 @@ func (c Context) Server() (*url.URL, *tls.Config, error) {
 }
 
 // inlineOrFile returns the decoded inline data, or else the content of the named file.
-func (c Context) content(whose, what, inline, file string) ([]byte, error) {
+func (c Context) inlineOrFile(whose, what, inline, file string) ([]byte, error) {
 	switch {
 	case inline != "":
 		data, err := base64.StdEncoding.DecodeString(inline)
