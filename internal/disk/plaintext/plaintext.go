@@ -33,7 +33,7 @@ func Decode(data []byte) ([]byte, error) {
 	}
 	text := bytes.TrimPrefix(data, []byte(Mark))
 	if utf8.Valid(text) {
-		return lines(text), nil
+		return normalizeLines(text), nil
 	}
 	line := 1
 	for rest := text; ; {
@@ -56,12 +56,12 @@ func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
 	for i := range units {
 		units[i] = order.Uint16(data[2*i:])
 	}
-	return lines([]byte(string(utf16.Decode(units)))), nil
+	return normalizeLines([]byte(string(utf16.Decode(units)))), nil
 }
 
 // normalizeLines turns carriage returns into line feeds if the text has no line feed. Otherwise it removes the
 // byte-order marks left by concatenating files.
-func lines(text []byte) []byte {
+func normalizeLines(text []byte) []byte {
 	if bytes.IndexByte(text, '\n') >= 0 {
 		return bytes.ReplaceAll(text, []byte("\n"+Mark), []byte("\n"))
 	}

@@ -37,7 +37,7 @@ func TestTextIsTheSameInEachEncoding(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoTextIsAnErrorThatSaysWhere(t *testing.T) {
+func TestInvalidTextErrorNamesTheLine(t *testing.T) {
 	for data, want := range map[string]string{
 		"a: b\nname: Gr\xfc\xdfe\n":     "line 2 has characters that are not in UTF-8; save the file as UTF-8",
 		utf16Of(Mark+"ab", false) + "c": "is truncated in the middle of a UTF-16 character; copy it again, or save it as UTF-8",
@@ -62,7 +62,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestLinesEndAsProgramsSeeThem(t *testing.T) {
+func TestLineEndingsAreNormalized(t *testing.T) {
 	for data, want := range map[string]string{"a\rb\r": "a\nb\n", "a\r\nb\r\n": "a\r\nb\r\n", "a\rb\n": "a\rb\n"} {
 		if got, err := Decode([]byte(data)); err != nil || string(got) != want {
 			t.Errorf("%q: got %q, %v; want %q", data, got, err, want)
