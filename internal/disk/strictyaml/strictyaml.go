@@ -34,9 +34,9 @@ func Decode[T any](data []byte, what string) (T, error) {
 	case errors.Is(err, io.EOF):
 		return none, ErrEmpty
 	case errors.As(err, &types):
-		return none, explained(data, reflect.TypeFor[T](), what, types)
+		return none, explainTypeError(data, reflect.TypeFor[T](), what, types)
 	case err != nil:
-		return none, notYAML(err)
+		return none, syntaxError(err)
 	}
 	for {
 		var next yaml.Node
@@ -45,7 +45,7 @@ func Decode[T any](data []byte, what string) (T, error) {
 		case errors.Is(err, io.EOF):
 			return v, nil
 		case err != nil:
-			return none, notYAML(err)
+			return none, syntaxError(err)
 		case next.Content[0].ShortTag() != nullTag:
 			return none, fmt.Errorf("line %d: a second document; %s must be a single document, so remove the --- and what follows it", next.Content[0].Line, what)
 		}
@@ -55,7 +55,7 @@ func Decode[T any](data []byte, what string) (T, error) {
 const nullTag = "!!null"
 
 // syntaxError rewords the parser's error for users.
-func notYAML(err error) error {
+func syntaxError(err error) error {
 	text := strings.TrimPrefix(humanize.JoinedErrors(err), "yaml: ")
 	where := ""
 	if line, rest, ok := strings.Cut(text, ": "); ok && strings.HasPrefix(line, "line ") {
@@ -66,18 +66,18 @@ func notYAML(err error) error {
 
 // explainTypeError describes why a document does not decode into t. The decoder's own error has lines but no field
 // names, and mentions Go types.
-func explained(data []byte, t reflect.Type, what string, types *yaml.TypeError) error {
+func explainTypeError(data []byte, t reflect.Type, what string, types *yaml.TypeError) error {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(data, &doc); err != nil {
-		return notYAML(err)
+		return syntaxError(err)
 	}
 	root := doc.Content[0]
 	if root.Kind != yaml.MappingNode {
-		return fmt.Errorf("line %d: %s is not %s; write lines of FIELD: VALUE, with %s", root.Line, shown(root), what, strings.Join(fieldsOf(t).names, ", "))
+		return fmt.Errorf("line %d: %s is not %s; write lines of FIELD: VALUE, with %s", root.Line, describeNode(root), what, strings.Join(fieldsOf(t).names, ", "))
 	}
 	var errs []error
-	for _, fault := range faultsOf(root, t, "") {
-		errs = append(errs, errors.New(fault))
+	for _, problem := range checkNode(root, t, "") {
+		errs = append(errs, errors.New(problem))
 	}
 	if len(errs) == 0 {
 		return errors.New(strings.ReplaceAll(strings.Join(types.Errors, "; "), "\n", " "))
@@ -87,35 +87,35 @@ func explained(data []byte, t reflect.Type, what string, types *yaml.TypeError) 
 
 // checkNode returns the problems of decoding n into t. It terminates even with cyclic aliases, because t is not
 // recursive. at is the node's path, such as services[0].name.
-func faultsOf(n *yaml.Node, t reflect.Type, at string) (faults []string) {
+func checkNode(n *yaml.Node, t reflect.Type, at string) (problems []string) {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	want := wanted(t)
+	want := describeScalarType(t)
 	switch {
 	case n.ShortTag() == nullTag: // not set
 	case want != "":
 		if n.Kind != yaml.ScalarNode || n.Decode(reflect.New(t).Interface()) != nil {
-			faults = append(faults, fmt.Sprintf("line %d: %s: %s is not %s", n.Line, at, shown(n), want))
+			problems = append(problems, fmt.Sprintf("line %d: %s: %s is not %s", n.Line, at, describeNode(n), want))
 		}
 	case t.Kind() == reflect.Slice && n.Kind == yaml.SequenceNode:
 		for i, item := range n.Content {
-			faults = append(faults, faultsOf(item, t.Elem(), fmt.Sprintf("%s[%d]", at, i))...)
+			problems = append(problems, checkNode(item, t.Elem(), fmt.Sprintf("%s[%d]", at, i))...)
 		}
 	case t.Kind() == reflect.Slice:
-		faults = append(faults, fmt.Sprintf("line %d: %s: %s is not a list; write [...], or lines that begin with -", n.Line, at, shown(n)))
+		problems = append(problems, fmt.Sprintf("line %d: %s: %s is not a list; write [...], or lines that begin with -", n.Line, at, describeNode(n)))
 	case n.Kind == yaml.MappingNode:
-		faults = faultsOfFields(n, t, at)
+		problems = checkFields(n, t, at)
 	default:
-		faults = append(faults, fmt.Sprintf("line %d: %s: %s is not a mapping; write FIELD: VALUE below it, with %s", n.Line, at, shown(n), strings.Join(fieldsOf(t).names, ", ")))
+		problems = append(problems, fmt.Sprintf("line %d: %s: %s is not a mapping; write FIELD: VALUE below it, with %s", n.Line, at, describeNode(n), strings.Join(fieldsOf(t).names, ", ")))
 	}
-	return faults
+	return problems
 }
 
-func faultsOfFields(n *yaml.Node, t reflect.Type, at string) (faults []string) {
+func checkFields(n *yaml.Node, t reflect.Type, at string) (problems []string) {
 	fields := fieldsOf(t)
 	first := make(map[string]int)
 	in, below := "", ""
@@ -128,12 +128,12 @@ func faultsOfFields(n *yaml.Node, t reflect.Type, at string) (faults []string) {
 			continue
 		}
 		if line, twice := first[key.Value]; twice {
-			faults = append(faults, fmt.Sprintf("line %d: %sfield %q appears twice, first on line %d; remove one", key.Line, in, key.Value, line))
+			problems = append(problems, fmt.Sprintf("line %d: %sfield %q appears twice, first on line %d; remove one", key.Line, in, key.Value, line))
 			continue
 		}
 		first[key.Value] = key.Line
 		if field, ok := fields.types[key.Value]; ok {
-			faults = append(faults, faultsOf(value, field, below+key.Value)...)
+			problems = append(problems, checkNode(value, field, below+key.Value)...)
 			continue
 		}
 		advice := "want one of " + strings.Join(fields.names, ", ")
@@ -142,9 +142,9 @@ func faultsOfFields(n *yaml.Node, t reflect.Type, at string) (faults []string) {
 				advice = "write " + name
 			}
 		}
-		faults = append(faults, fmt.Sprintf("line %d: %sunknown field %q; %s", key.Line, in, key.Value, advice))
+		problems = append(problems, fmt.Sprintf("line %d: %sunknown field %q; %s", key.Line, in, key.Value, advice))
 	}
-	return faults
+	return problems
 }
 
 // fields are those of a struct as they are called in YAML.
@@ -168,7 +168,7 @@ func fieldsOf(t reflect.Type) fields {
 }
 
 // describeScalarType describes a valid value of t; it returns "" for lists and mappings.
-func wanted(t reflect.Type) string {
+func describeScalarType(t reflect.Type) string {
 	if t.Kind() == reflect.Struct && t.NumField() == 1 && t.Field(0).Anonymous {
 		t = t.Field(0).Type // a wrapper
 	}
@@ -193,7 +193,7 @@ func wanted(t reflect.Type) string {
 }
 
 // describeNode returns how an error refers to n.
-func shown(n *yaml.Node) string {
+func describeNode(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
 		return "a mapping"
