@@ -49,7 +49,7 @@ type Control struct {
 const storeTimeout = 2 * time.Minute
 
 // controlLocation returns the store and key of the fleet's [Control].
-func (f Fleet) home() (s store.Store, key string) {
+func (f Fleet) controlLocation() (s store.Store, key string) {
 	return f.Stores[f.Members()[0].State], store.Fleets + "/" + f.Short() + ".json"
 }
 
@@ -69,8 +69,8 @@ func Controls(ctx context.Context, s store.Store) ([]Control, error) {
 	return all, nil
 }
 
-func (f Fleet) control(ctx context.Context) (Control, error) {
-	s, key := f.home()
+func (f Fleet) loadControl(ctx context.Context) (Control, error) {
+	s, key := f.controlLocation()
 	return readControl(ctx, s, key)
 }
 
@@ -92,11 +92,11 @@ func parseControl(where string, data []byte) (Control, error) {
 	return c, nil
 }
 
-// update changes the control with compare-and-swap. change may be called more than once.
-func (f Fleet) update(ctx context.Context, change func(*Control)) error {
+// updateControl changes the control with compare-and-swap. change may be called more than once.
+func (f Fleet) updateControl(ctx context.Context, change func(*Control)) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	s, key := f.home()
+	s, key := f.controlLocation()
 	_, err := store.Update(ctx, s, key, func(old []byte) ([]byte, error) {
 		c, err := parseControl(store.Where(s, key), old)
 		if err != nil {

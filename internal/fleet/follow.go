@@ -10,7 +10,7 @@ import (
 // Progress receives a fleet's progress reports, never concurrently.
 type Progress interface {
 	// Changed is called when a cluster reaches another step or phase.
-	Changed(Standing)
+	Changed(ClusterStatus)
 	// Note is called with any other line worth showing.
 	Note(string)
 }
@@ -29,23 +29,23 @@ func (f Fleet) Follow(p Progress) *Follower {
 }
 
 // Observe reads the current wave and reports what has changed.
-func (f *Follower) Look(ctx context.Context) error {
-	c, err := f.fleet.control(ctx)
+func (f *Follower) Observe(ctx context.Context) error {
+	c, err := f.fleet.loadControl(ctx)
 	if err != nil {
 		return err
 	}
 	if f.current != nil && f.current.index < c.Passed {
-		f.look(ctx, c, f.current.index) // report how the previous wave ended
+		f.observeWave(ctx, c, f.current.index) // report how the previous wave ended
 	}
 	if c.Passed < len(f.fleet.Waves) {
-		f.look(ctx, c, c.Passed)
+		f.observeWave(ctx, c, c.Passed)
 	}
 	return nil
 }
 
-func (f *Follower) look(ctx context.Context, c Control, index int) ([]Standing, wave.Turn) {
+func (f *Follower) observeWave(ctx context.Context, c Control, index int) ([]ClusterStatus, wave.Turn) {
 	if f.current == nil || f.current.index != index {
-		f.current = f.fleet.watch(index)
+		f.current = f.fleet.newWaveWatcher(index)
 		f.progress.Note(fmt.Sprintf("wave %d of %d", index+1, len(f.fleet.Waves)))
 	}
 	all, turn := f.current.read(ctx, c)

@@ -18,7 +18,7 @@ import (
 type Config struct {
 	// Migrate executes or resumes one cluster's plan, until it ends or ctx does. Any error but the three below fails
 	// the cluster. Required.
-	Cross func(context.Context, wave.Member) error
+	Migrate func(context.Context, wave.Member) error
 	// Only names the one cluster that this process migrates, once it is due. Default: all.
 	Only string
 	// Wait makes the run wait for the operator, the maintenance window and other processes. Without it the run ends
@@ -43,7 +43,7 @@ var ErrHalted = errors.New("more clusters have failed than their wave tolerates"
 const (
 	// storeOutageTimeout is how long state stores may fail before migrations in progress are interrupted, since no
 	// pause could reach them.
-	patience = 5 * time.Minute
+	storeOutageTimeout = 5 * time.Minute
 	// maxKills is how often a cluster's process may be killed under one run before the cluster has failed.
 	maxKills = 3
 )
@@ -52,12 +52,12 @@ const (
 // started. [Fleet.Status] reports the result.
 func (f Fleet) Run(ctx context.Context, cfg Config) error {
 	// A fleet that could not record a failure does not begin.
-	if err := f.update(ctx, func(*Control) {}); err != nil {
+	if err := f.updateControl(ctx, func(*Control) {}); err != nil {
 		return err
 	}
-	r := runner{Fleet: f, Config: cfg, follower: f.Follow(cfg.Progress), tries: map[string]*try{}, ends: make(chan end)}
+	r := runner{Fleet: f, Config: cfg, follower: f.Follow(cfg.Progress), attempts: map[string]*attemptState{}, results: make(chan migrationResult)}
 	for _, m := range f.Members() {
-		r.tries[m.Name] = &try{}
+		r.attempts[m.Name] = &attemptState{}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
@@ -66,11 +66,11 @@ func (f Fleet) Run(ctx context.Context, cfg Config) error {
 			r.Progress.Note("waiting for the clusters in progress to clean up; run the same command to resume them")
 		}
 		for range r.running {
-			<-r.ends
+			<-r.results
 		}
 	}()
 	for worked := time.Now(); ; {
-		over, err := r.round(ctx)
+		over, err := r.runRound(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -78,14 +78,14 @@ func (f Fleet) Run(ctx context.Context, cfg Config) error {
 			return err
 		case err == nil || over:
 			worked = time.Now()
-		case time.Since(worked) > patience:
+		case time.Since(worked) > storeOutageTimeout:
 			return err
 		default:
 			r.Progress.Note(fmt.Sprintf("retrying: %v", err))
 		}
 		select {
-		case e := <-r.ends:
-			r.ended(e)
+		case e := <-r.results:
+			r.handleResult(e)
 		case <-time.After(r.Poll):
 		case <-ctx.Done():
 			return ctx.Err()
@@ -97,36 +97,36 @@ func (f Fleet) Run(ctx context.Context, cfg Config) error {
 type runner struct {
 	Fleet
 	Config
-	follower *Follower
-	tries    map[string]*try // by cluster
-	running  int
-	ends     chan end
-	resting  string // why, as last noted
+	follower        *Follower
+	attempts        map[string]*attemptState // by cluster
+	running         int
+	results         chan migrationResult
+	lastPauseReason string // why, as last noted
 }
 
 // attemptState is a run's in-memory state for one cluster. If a crash loses it, the cluster's process is just started
 // again.
-type try struct {
-	running bool
-	parked  bool // a new process would only report that again
-	kills   int
-	failure string // not yet in the control
+type attemptState struct {
+	running          bool
+	waitsForOperator bool // a new process would only report that again
+	kills            int
+	failure          string // not yet in the control
 }
 
 // migrationResult is what [Config.Migrate] returned.
-type end struct {
+type migrationResult struct {
 	cluster string
 	err     error
 }
 
-func (r *runner) ended(e end) {
-	t := r.tries[e.cluster]
+func (r *runner) handleResult(e migrationResult) {
+	t := r.attempts[e.cluster]
 	r.running--
 	t.running = false
 	switch {
 	case e.err == nil, errors.Is(e.err, ErrLocked):
 	case errors.Is(e.err, ErrWaits):
-		t.parked = true
+		t.waitsForOperator = true
 	case errors.Is(e.err, ErrKilled) && t.kills < maxKills:
 		t.kills++
 	default:
@@ -136,27 +136,27 @@ func (r *runner) ended(e end) {
 
 // runRound observes the fleet once and starts the clusters that are due. over means that nothing more will become due
 // for this process.
-func (r *runner) round(ctx context.Context) (over bool, err error) {
+func (r *runner) runRound(ctx context.Context) (over bool, err error) {
 	if err := r.recordFailures(ctx); err != nil {
 		return false, err
 	}
 	for {
-		c, err := r.control(ctx)
+		c, err := r.loadControl(ctx)
 		if err != nil {
 			return false, err
 		}
 		if c.Passed >= len(r.Waves) || r.Only != "" && c.Passed > r.WaveOf(r.Only) {
 			return true, nil
 		}
-		all, turn := r.follower.look(ctx, c, c.Passed)
+		all, turn := r.follower.observeWave(ctx, c, c.Passed)
 		if turn.Halted && len(turn.Due) == 0 {
 			return true, ErrHalted
 		}
 		if !turn.Passed() {
-			over = slices.ContainsFunc(all, func(s Standing) bool { return s.Name == r.Only && s.Phase.Ended() })
-			return over, r.move(ctx, c, all, turn)
+			over = slices.ContainsFunc(all, func(s ClusterStatus) bool { return s.Name == r.Only && s.Phase.Ended() })
+			return over, r.startOrPauseClusters(ctx, c, all, turn)
 		}
-		err = r.update(ctx, func(now *Control) {
+		err = r.updateControl(ctx, func(now *Control) {
 			if now.Passed == c.Passed && maps.Equal(now.Failed, c.Failed) && maps.Equal(now.Retried, c.Retried) {
 				now.Passed++
 			}
@@ -168,11 +168,11 @@ func (r *runner) round(ctx context.Context) (over bool, err error) {
 }
 
 func (r *runner) recordFailures(ctx context.Context) error {
-	for name, t := range r.tries {
+	for name, t := range r.attempts {
 		if t.failure == "" {
 			continue
 		}
-		if err := r.update(ctx, func(c *Control) { c.Failed[name] = t.failure }); err != nil {
+		if err := r.updateControl(ctx, func(c *Control) { c.Failed[name] = t.failure }); err != nil {
 			return err
 		}
 		t.failure = ""
@@ -181,15 +181,15 @@ func (r *runner) recordFailures(ctx context.Context) error {
 }
 
 // pauseReason returns why no action may begin now, or "" if one may. It reports a change of the reason as progress.
-func (r *runner) rest(c Control) (why string) {
+func (r *runner) pauseReason(c Control) (why string) {
 	switch {
 	case c.Paused != nil:
 		why = "the fleet was paused " + c.Paused.String()
 	case !r.Budget.Hours.Open(time.Now()):
 		why = "outside the maintenance window " + string(r.Budget.Hours)
 	}
-	if why != r.resting {
-		r.resting = why
+	if why != r.lastPauseReason {
+		r.lastPauseReason = why
 		r.Progress.Note(cmp.Or(why, "the fleet continues"))
 	}
 	return why
@@ -197,26 +197,26 @@ func (r *runner) rest(c Control) (why string) {
 
 // startOrPauseClusters starts the clusters that are due, and pauses or resumes those in progress together with the
 // fleet.
-func (r *runner) move(ctx context.Context, c Control, all []Standing, turn wave.Turn) error {
-	rest := r.rest(c)
+func (r *runner) startOrPauseClusters(ctx context.Context, c Control, all []ClusterStatus, turn wave.Turn) error {
+	pauseReason := r.pauseReason(c)
 	var errs []error
 	for i, s := range all {
-		t := r.tries[s.Name]
+		t := r.attempts[s.Name]
 		due := slices.Contains(turn.Due, i) && (r.Only == "" || r.Only == s.Name)
-		free := s.Phase == wave.Waiting && rest == ""
-		t.parked = t.parked && free && s.run.Begun && s.run.Ended == reconcile.EndedHolding
+		free := s.Phase == wave.Waiting && pauseReason == ""
+		t.waitsForOperator = t.waitsForOperator && free && s.run.Begun && s.run.Ended == reconcile.EndedHolding
 		switch {
 		case t.running, due && s.InUse:
-			errs = append(errs, r.passPause(ctx, s, rest))
-		case due && free && !t.parked:
-			errs = append(errs, r.start(ctx, s))
+			errs = append(errs, r.propagatePause(ctx, s, pauseReason))
+		case due && free && !t.waitsForOperator:
+			errs = append(errs, r.startCluster(ctx, s))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (r *runner) start(ctx context.Context, s Standing) error {
-	if err := r.passPause(ctx, s, ""); err != nil {
+func (r *runner) startCluster(ctx context.Context, s ClusterStatus) error {
+	if err := r.propagatePause(ctx, s, ""); err != nil {
 		return err
 	}
 	if err := r.recordShare(ctx, s); err != nil {
@@ -224,11 +224,11 @@ func (r *runner) start(ctx context.Context, s Standing) error {
 	}
 	unlocking, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	if err := lock.BreakOrphaned(unlocking, r.Stores[s.member.State], reconcile.LockKey(s.Name)); err != nil {
+	if err := lock.BreakOrphaned(unlocking, r.Stores[s.cluster.State], reconcile.LockKey(s.Name)); err != nil {
 		return err
 	}
-	r.tries[s.Name].running = true
+	r.attempts[s.Name].running = true
 	r.running++
-	go func() { r.ends <- end{s.Name, r.Cross(ctx, s.member)} }()
+	go func() { r.results <- migrationResult{s.Name, r.Migrate(ctx, s.cluster)} }()
 	return nil
 }

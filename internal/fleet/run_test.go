@@ -16,7 +16,7 @@ import (
 func TestAClusterAtAHoldKeepsItsPlace(t *testing.T) {
 	play(t, wave.Options{}, func(s *scene) {
 		for _, phases := range []string{"hwwwwwww", "dhhwwwww", "dddhwwww", "ddddhhww", "ddddddhh"} {
-			s.ends(Holding, phases)
+			s.ends(AwaitingApproval, phases)
 			s.release(false)
 		}
 		s.ends(Done, "dddddddd")
@@ -89,7 +89,7 @@ func TestProcessesThatKnowNothingOfOneAnotherKeepTheBudget(t *testing.T) {
 			all.Go(func() { s.ok(s.run(s.t.Context(), Config{Only: only, Wait: true})) })
 		}
 		time.Sleep(stepTime)
-		s.want(Moving, "mwwwwwww")
+		s.want(Migrating, "mwwwwwww")
 		if held := new(lock.HeldError); !errors.As(s.Amend(s.t.Context(), s.status(), nil, true), &held) {
 			t.Error("turns were shifted while a cluster moved")
 		}
@@ -106,7 +106,7 @@ func TestAPauseReachesClustersAndLeavesTheirOwnAlone(t *testing.T) {
 		ctx, ann := s.t.Context(), reconcile.Request{By: "ann"}
 		s.release(true)
 		time.AfterFunc(3*stepTime+time.Second, func() {
-			s.ok(s.steer(ctx, s.status().Clusters[2], func(c *reconcile.Control) { c.Paused = &ann }))
+			s.ok(s.updateRunControl(ctx, s.status().Clusters[2], func(c *reconcile.Control) { c.Paused = &ann }))
 			s.ok(s.Pause(ctx, ann))
 		})
 		s.ends(Paused, "dwpwwwww")
@@ -134,13 +134,13 @@ func TestNoWavePassesWithAJournalThatCannotBeRead(t *testing.T) {
 		s.release(true)
 		b := s.Members()[1]
 		must(s.Stores[b.State].Put(s.t.Context(), journalOf(b)+"/0000001.json", []byte("{"), store.Any))
-		s.ends(Blind, "duddwwww")
+		s.ends(Unknown, "duddwwww")
 	})
 }
 
-func TestAClusterIsToldItsShareOfTheNodesAway(t *testing.T) {
+func TestAClusterRecordsItsShareOfTheNodeBudget(t *testing.T) {
 	play(t, wave.Options{Budget: wave.Budget{NodesAway: 2}}, func(s *scene) {
-		s.ends(Holding, "hwwwwwww")
+		s.ends(AwaitingApproval, "hwwwwwww")
 		want := reconcile.FleetShare{ID: s.Short(), Workers: 1}
 		if got := s.status().Clusters[0].run.Control.Fleet; got == nil || *got != want {
 			t.Errorf("share %v; want %v", got, want)

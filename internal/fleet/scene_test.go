@@ -34,7 +34,7 @@ type scene struct {
 
 const stepTime = 20 * time.Second
 
-func play(t *testing.T, o wave.Options, story func(*scene)) {
+func play(t *testing.T, o wave.Options, scenario func(*scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{t: t, started: map[string]int{}}
 		s.Stores = map[string]store.Store{"east": &mem.Store{}, "west": &mem.Store{}}
@@ -46,7 +46,7 @@ func play(t *testing.T, o wave.Options, story func(*scene)) {
 		}
 		o.Budget.Clusters = 2
 		s.File = must(wave.Arrange(members, o))
-		story(s)
+		scenario(s)
 	})
 }
 
@@ -64,11 +64,11 @@ func (s *scene) ok(err error) {
 	}
 }
 
-func (*scene) Changed(Standing) {}
-func (*scene) Note(string)      {}
+func (*scene) Changed(ClusterStatus) {}
+func (*scene) Note(string)           {}
 
 func (s *scene) run(ctx context.Context, cfg Config) error {
-	cfg.Cross, cfg.Poll, cfg.Progress = s.cross, 7*time.Second, s
+	cfg.Migrate, cfg.Poll, cfg.Progress = s.migrate, 7*time.Second, s
 	return s.Run(ctx, cfg)
 }
 
@@ -76,7 +76,7 @@ func (s *scene) status() Status { return must(s.Status(s.t.Context())) }
 
 func (s *scene) release(ahead bool) {
 	for _, c := range s.status().Clusters {
-		must(s.Release(s.t.Context(), c, ahead, reconcile.Request{By: "ann"}))
+		must(s.Approve(s.t.Context(), c, ahead, reconcile.Request{By: "ann"}))
 	}
 }
 
@@ -113,7 +113,7 @@ func journalOf(m wave.Member) string {
 }
 
 // migrate takes the lock and writes the journal as a run without --wait does.
-func (s *scene) cross(alive context.Context, m wave.Member) error {
+func (s *scene) migrate(alive context.Context, m wave.Member) error {
 	s.count(func() { s.started[m.Name]++ })
 	if err := s.refused[m.Name]; err != nil {
 		return err

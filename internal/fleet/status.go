@@ -17,7 +17,7 @@ import (
 )
 
 // ClusterStatus is the status of one cluster in a fleet.
-type Standing struct {
+type ClusterStatus struct {
 	Name string `json:"name"`
 	Wave int    `json:"wave"` // from 1
 	wave.Position
@@ -30,13 +30,13 @@ type Standing struct {
 	// Approved are the numbers of approved steps that have not started.
 	Approved []int `json:"approved,omitempty"`
 
-	member  wave.Member
+	cluster wave.Member
 	run     reconcile.Status
 	entries int // in its journal
 }
 
 // String returns the state of the cluster's run and its reason, and whether the fleet has given up on the cluster.
-func (s Standing) String() string {
+func (s ClusterStatus) String() string {
 	label := s.State.String()
 	switch {
 	case s.Phase == wave.Unknown:
@@ -55,7 +55,7 @@ func (s Standing) String() string {
 }
 
 // LockedError returns a [*lock.HeldError] that names the process that is migrating the cluster.
-func (s Standing) Locked() error {
+func (s ClusterStatus) LockedError() error {
 	return fmt.Errorf("%s is %w", s.Name, &lock.HeldError{State: s.run.Lock})
 }
 
@@ -64,27 +64,27 @@ type State string
 
 // The states. Where several apply, the first is the fleet's.
 const (
-	Blind      State = "blind" // a cluster's journal cannot be read
-	Done       State = "done"
-	Incomplete State = "incomplete" // all waves have passed, but some clusters were not migrated
-	Paused     State = "paused"
-	Holding    State = "holding"
-	Halted     State = "halted" // more clusters have failed than their wave tolerates
-	OutOfHours State = "out-of-hours"
-	Moving     State = "moving"
-	Idle       State = "idle"
+	Unknown          State = "blind" // a cluster's journal cannot be read
+	Done             State = "done"
+	Incomplete       State = "incomplete" // all waves have passed, but some clusters were not migrated
+	Paused           State = "paused"
+	AwaitingApproval State = "holding"
+	Halted           State = "halted" // more clusters have failed than their wave tolerates
+	OutOfHours       State = "out-of-hours"
+	Migrating        State = "moving"
+	Idle             State = "idle"
 )
 
 // Label returns the state in words.
 func (s State) Label() string {
 	switch s {
-	case Blind:
+	case Unknown:
 		return "unknown"
-	case Holding:
+	case AwaitingApproval:
 		return journal.StateAwaitingApproval.String()
 	case OutOfHours:
 		return "outside the maintenance window"
-	case Moving:
+	case Migrating:
 		return journal.StateRunning.String()
 	case Idle:
 		return journal.StateNotRunning.String()
@@ -100,24 +100,24 @@ type Status struct {
 	// Passed counts the waves that have passed.
 	Passed   int                `json:"passed"`
 	Paused   *reconcile.Request `json:"paused,omitempty"`
-	Clusters []Standing         `json:"clusters"`
+	Clusters []ClusterStatus    `json:"clusters"`
 }
 
 // In returns the clusters that are in a phase.
-func (s Status) In(p wave.Phase) []Standing {
-	return slices.DeleteFunc(slices.Clone(s.Clusters), func(c Standing) bool { return c.Phase != p })
+func (s Status) In(p wave.Phase) []ClusterStatus {
+	return slices.DeleteFunc(slices.Clone(s.Clusters), func(c ClusterStatus) bool { return c.Phase != p })
 }
 
 // Status reads every cluster's journal. One that cannot be read is [wave.Unknown].
 func (f Fleet) Status(ctx context.Context) (Status, error) {
-	c, err := f.control(ctx)
+	c, err := f.loadControl(ctx)
 	if err != nil {
 		return Status{}, err
 	}
 	s := Status{Fleet: f.Short(), Waves: len(f.Waves), Passed: c.Passed, Paused: c.Paused}
 	halted := false
 	for n := range f.Waves {
-		all, turn := f.watch(n).read(ctx, c)
+		all, turn := f.newWaveWatcher(n).read(ctx, c)
 		s.Clusters = append(s.Clusters, all...)
 		if n == s.Passed {
 			if halted = turn.Halted; turn.Passed() {
@@ -131,7 +131,7 @@ func (f Fleet) Status(ctx context.Context) (Status, error) {
 
 // InProgress reports whether the fleet has been started or paused, and has waves left.
 func (f Fleet) InProgress(ctx context.Context) (bool, error) {
-	c, err := f.control(ctx)
+	c, err := f.loadControl(ctx)
 	if err != nil || c.Fleet == "" {
 		return false, err
 	}
@@ -142,7 +142,7 @@ func (f Fleet) InProgress(ctx context.Context) (bool, error) {
 func (s Status) state(halted, open bool) State {
 	switch {
 	case len(s.In(wave.Unknown)) > 0:
-		return Blind
+		return Unknown
 	case len(s.In(wave.Done))+len(s.In(wave.Skipped)) == len(s.Clusters):
 		return Done
 	case s.Passed >= s.Waves:
@@ -150,13 +150,13 @@ func (s Status) state(halted, open bool) State {
 	case s.Paused != nil:
 		return Paused
 	case len(s.In(wave.Holding)) > 0:
-		return Holding
+		return AwaitingApproval
 	case halted:
 		return Halted
 	case !open:
 		return OutOfHours
 	case len(s.In(wave.Moving)) > 0:
-		return Moving
+		return Migrating
 	}
 	return Idle
 }
@@ -168,7 +168,7 @@ type waveWatcher struct {
 	runs  []reconcile.Watcher
 }
 
-func (f Fleet) watch(index int) *waveWatcher {
+func (f Fleet) newWaveWatcher(index int) *waveWatcher {
 	w := &waveWatcher{fleet: f, index: index}
 	for _, m := range f.Waves[index].Members {
 		w.runs = append(w.runs, reconcile.Watcher{Store: f.Stores[m.State], Plan: m.Plan})
@@ -179,17 +179,17 @@ func (f Fleet) watch(index int) *waveWatcher {
 // parallel bounds the clusters that are read at once.
 const parallel = 8
 
-func (w *waveWatcher) read(ctx context.Context, c Control) ([]Standing, wave.Turn) {
+func (w *waveWatcher) read(ctx context.Context, c Control) ([]ClusterStatus, wave.Turn) {
 	current := w.fleet.Waves[w.index]
-	all, at := make([]Standing, len(w.runs)), make([]wave.Position, len(w.runs))
+	all, at := make([]ClusterStatus, len(w.runs)), make([]wave.Position, len(w.runs))
 	var reading errgroup.Group
 	reading.SetLimit(parallel)
 	for i, m := range current.Members {
 		reading.Go(func() error {
-			s := Standing{Name: m.Name, Wave: w.index + 1, Steps: len(m.Plan.Steps), member: m}
+			s := ClusterStatus{Name: m.Name, Wave: w.index + 1, Steps: len(m.Plan.Steps), cluster: m}
 			_, s.Retried = c.Retried[m.Name]
-			unread := s.read(ctx, &w.runs[i])
-			s.Phase, s.Why = s.judge(c, unread)
+			readErr := s.read(ctx, &w.runs[i])
+			s.Phase, s.Why = s.phaseAndReason(c, readErr)
 			s.Why = oneLine(s.Why)
 			for _, step := range s.approvedSteps() {
 				s.Approved = append(s.Approved, step.Number)
@@ -202,7 +202,7 @@ func (w *waveWatcher) read(ctx context.Context, c Control) ([]Standing, wave.Tur
 	return all, current.Turn(w.fleet.Budget, at)
 }
 
-func (s *Standing) read(ctx context.Context, w *reconcile.Watcher) error {
+func (s *ClusterStatus) read(ctx context.Context, w *reconcile.Watcher) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	// Read the lock first: once it is free, the journal shows how its holder ended.
@@ -229,26 +229,26 @@ func (s *Standing) read(ctx context.Context, w *reconcile.Watcher) error {
 // phaseAndReason returns the cluster's phase and the reason. readErr is set if its run could not be read. Unlike the
 // state of a run, the phase depends on the fleet: a failure lasts until a retry, and a pause of the whole fleet does
 // not count.
-func (s *Standing) judge(c Control, unread error) (wave.Phase, string) {
-	news := s.entries > c.Retried[s.Name]
+func (s *ClusterStatus) phaseAndReason(c Control, readErr error) (wave.Phase, string) {
+	hasNewEntries := s.entries > c.Retried[s.Name]
 	switch pause := s.run.Control.Paused; {
 	case s.State == journal.StateDone:
 		return wave.Done, ""
 	case slices.Contains(c.Skipped, s.Name):
 		return wave.Skipped, ""
-	case news && s.run.Leg.Direction == journal.Back:
+	case hasNewEntries && s.run.Leg.Direction == journal.Back:
 		return wave.Failed, "muster reconcile rollback was run"
-	case news && s.run.Leg.Direction == journal.Abort:
+	case hasNewEntries && s.run.Leg.Direction == journal.Abort:
 		return wave.Failed, "muster reconcile abort was run"
-	case news && s.run.Ended == reconcile.EndedStopped:
+	case hasNewEntries && s.run.Ended == reconcile.EndedStopped:
 		return wave.Failed, s.Step + ": " + s.run.Why
 	case c.Failed[s.Name] != "":
 		return wave.Failed, c.Failed[s.Name]
-	case unread != nil:
-		return wave.Unknown, unread.Error()
+	case readErr != nil:
+		return wave.Unknown, readErr.Error()
 	case s.Wave <= c.Passed && !s.Begun:
 		return wave.Skipped, "its wave has ended and its journal no longer exists, as after kops delete cluster"
-	case pause != nil && pause.By != pauser:
+	case pause != nil && pause.By != fleetPauseAuthor:
 		return wave.Paused, s.Detail()
 	case s.run.Holding():
 		next, _ := s.run.Next()

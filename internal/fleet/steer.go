@@ -14,74 +14,74 @@ import (
 
 // Pause prevents clusters from starting. [Fleet.Run] propagates the pause to those in progress.
 func (f Fleet) Pause(ctx context.Context, w reconcile.Request) error {
-	return f.update(ctx, func(c *Control) { c.Paused = &w })
+	return f.updateControl(ctx, func(c *Control) { c.Paused = &w })
 }
 
 // Resume ends a pause of the fleet. Clusters that were paused individually stay paused.
 func (f Fleet) Resume(ctx context.Context) error {
-	return f.update(ctx, func(c *Control) { c.Paused = nil })
+	return f.updateControl(ctx, func(c *Control) { c.Paused = nil })
 }
 
 // fleetPauseAuthor is the author of the pauses that a fleet sets on its clusters and later removes.
-const pauser = "muster fleet"
+const fleetPauseAuthor = "muster fleet"
 
 // propagatePause pauses a cluster for the fleet's reason why, or resumes it if why is empty. It leaves a pause by the
 // operator alone.
-func (f Fleet) passPause(ctx context.Context, s Standing, why string) error {
+func (f Fleet) propagatePause(ctx context.Context, s ClusterStatus, why string) error {
 	if s.Phase == wave.Paused || (s.run.Control.Paused != nil) == (why != "") {
 		return nil
 	}
-	return f.steer(ctx, s, func(c *reconcile.Control) {
+	return f.updateRunControl(ctx, s, func(c *reconcile.Control) {
 		switch {
-		case c.Paused != nil && c.Paused.By != pauser:
+		case c.Paused != nil && c.Paused.By != fleetPauseAuthor:
 		case why == "":
 			c.Paused = nil
 		default:
-			c.Paused = &reconcile.Request{By: pauser, At: time.Now().UTC().Truncate(time.Second), Why: why}
+			c.Paused = &reconcile.Request{By: fleetPauseAuthor, At: time.Now().UTC().Truncate(time.Second), Why: why}
 		}
 	})
 }
 
 // recordShare records in a cluster's run how many workers the fleet's budget counts for it, so that the cluster's limit
 // is not raised by accident.
-func (f Fleet) recordShare(ctx context.Context, s Standing) error {
-	share := reconcile.FleetShare{ID: f.Short(), Workers: s.member.Plan.Problem.MostAway()}
+func (f Fleet) recordShare(ctx context.Context, s ClusterStatus) error {
+	share := reconcile.FleetShare{ID: f.Short(), Workers: s.cluster.Plan.Problem.MostAway()}
 	if was := s.run.Control.Fleet; f.Budget.NodesAway == 0 || was != nil && *was == share {
 		return nil
 	}
-	return f.steer(ctx, s, func(c *reconcile.Control) { c.Fleet = &share })
+	return f.updateRunControl(ctx, s, func(c *reconcile.Control) { c.Fleet = &share })
 }
 
-func (f Fleet) steer(ctx context.Context, s Standing, change func(*reconcile.Control)) error {
+func (f Fleet) updateRunControl(ctx context.Context, s ClusterStatus, change func(*reconcile.Control)) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	return reconcile.UpdateControl(ctx, f.Stores[s.member.State], s.Name, reconcile.RunID(s.member.Plan), change)
+	return reconcile.UpdateControl(ctx, f.Stores[s.cluster.State], s.Name, reconcile.RunID(s.cluster.Plan), change)
 }
 
-// Release approves the step that a cluster waits at or, with ahead, all of its remaining steps that need approval. It returns
+// Approve approves the step that a cluster waits at or, with ahead, all of its remaining steps that need approval. It returns
 // those steps.
-func (f Fleet) Release(ctx context.Context, s Standing, ahead bool, w reconcile.Request) ([]plan.Planned, error) {
+func (f Fleet) Approve(ctx context.Context, s ClusterStatus, ahead bool, w reconcile.Request) ([]plan.Planned, error) {
 	steps := s.stepsToApprove()
 	if !ahead {
 		steps = slices.DeleteFunc(steps, func(step plan.Planned) bool { return s.Phase != wave.Holding || step.Number != s.Done+1 })
 	}
-	return steps, f.changeApprovals(ctx, s, steps, func(c *reconcile.Control, step plan.Planned) { c.Approve(s.leg(), step, w) })
+	return steps, f.changeApprovals(ctx, s, steps, func(c *reconcile.Control, step plan.Planned) { c.Approve(s.passNumber(), step, w) })
 }
 
 // Withdraw withdraws the approvals of a cluster's steps that have not started, and returns those steps.
-func (f Fleet) Withdraw(ctx context.Context, s Standing) ([]plan.Planned, error) {
+func (f Fleet) Withdraw(ctx context.Context, s ClusterStatus) ([]plan.Planned, error) {
 	steps := s.approvedSteps()
-	return steps, f.changeApprovals(ctx, s, steps, func(c *reconcile.Control, step plan.Planned) { c.Withdraw(s.leg(), step) })
+	return steps, f.changeApprovals(ctx, s, steps, func(c *reconcile.Control, step plan.Planned) { c.Withdraw(s.passNumber(), step) })
 }
 
-func (f Fleet) changeApprovals(ctx context.Context, s Standing, steps []plan.Planned, change func(*reconcile.Control, plan.Planned)) error {
+func (f Fleet) changeApprovals(ctx context.Context, s ClusterStatus, steps []plan.Planned, change func(*reconcile.Control, plan.Planned)) error {
 	if s.Phase == wave.Unknown {
 		return fmt.Errorf("change the approvals of %s: %s", s.Name, s.Why)
 	}
 	if len(steps) == 0 {
 		return nil
 	}
-	return f.steer(ctx, s, func(c *reconcile.Control) {
+	return f.updateRunControl(ctx, s, func(c *reconcile.Control) {
 		for _, step := range steps {
 			change(c, step)
 		}
@@ -89,30 +89,30 @@ func (f Fleet) changeApprovals(ctx context.Context, s Standing, steps []plan.Pla
 }
 
 // passNumber returns the number of the cluster's current pass, or 1 if it has not started.
-func (s Standing) leg() int { return max(1, s.run.Leg.Number) }
+func (s ClusterStatus) passNumber() int { return max(1, s.run.Leg.Number) }
 
 // stepsToApprove returns the steps that have not started and need approval, whether they have it or not.
-func (s Standing) stepsToApprove() []plan.Planned {
+func (s ClusterStatus) stepsToApprove() []plan.Planned {
 	if s.Phase == wave.Skipped || s.Begun && s.run.Leg.Direction != journal.Forward {
 		return nil
 	}
-	steps := s.member.Plan.StepsToRun()
+	steps := s.cluster.Plan.StepsToRun()
 	if s.Begun {
 		steps = s.run.NotStarted()
 	}
 	return slices.DeleteFunc(slices.Clone(steps), func(step plan.Planned) bool { return !step.Hold })
 }
 
-func (s Standing) approvedSteps() []plan.Planned {
+func (s ClusterStatus) approvedSteps() []plan.Planned {
 	return slices.DeleteFunc(s.stepsToApprove(), func(step plan.Planned) bool {
-		_, ok := s.run.Control.Approval(s.leg(), step)
+		_, ok := s.run.Control.Approval(s.passNumber(), step)
 		return !ok
 	})
 }
 
 // DowntimeNotice is [reconcile.DowntimeNotice] for a step of the cluster's plan.
-func (s Standing) DowntimeNotice(step plan.Planned) string {
-	return reconcile.DowntimeNotice(s.member.Plan.Problem, step.ID)
+func (s ClusterStatus) DowntimeNotice(step plan.Planned) string {
+	return reconcile.DowntimeNotice(s.cluster.Plan.Problem, step.ID)
 }
 
 // Amend skips the named clusters from now on and, with retry, retries the other failed ones. Both change which clusters
@@ -123,10 +123,10 @@ func (f Fleet) Amend(ctx context.Context, now Status, skip []string, retry bool)
 	}
 	for _, s := range now.Clusters {
 		if s.InUse && !s.Phase.Ended() && (retry || slices.Contains(skip, s.Name)) {
-			return fmt.Errorf("wait until the clusters in progress have finished: %w", s.Locked())
+			return fmt.Errorf("wait until the clusters in progress have finished: %w", s.LockedError())
 		}
 	}
-	return f.update(ctx, func(c *Control) {
+	return f.updateControl(ctx, func(c *Control) {
 		c.Skipped = slices.Compact(slices.Sorted(slices.Values(append(c.Skipped, skip...))))
 		for _, s := range now.In(wave.Failed) {
 			if retry && !slices.Contains(skip, s.Name) {

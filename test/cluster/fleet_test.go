@@ -117,7 +117,7 @@ func (f *labFleet) reconcile(ctx context.Context, flags ...string) int {
 			return code
 		}
 		f.Logf("exit code %d\n%s", code, out)
-		if f.retries == 5 || !slices.ContainsFunc(f.status().In(wave.Failed), func(c fleet.Standing) bool {
+		if f.retries == 5 || !slices.ContainsFunc(f.status().In(wave.Failed), func(c fleet.ClusterStatus) bool {
 			return strings.Contains(c.Why, `check "`) && !strings.Contains(c.Why, `check "seeded" failed`)
 		}) {
 			return code

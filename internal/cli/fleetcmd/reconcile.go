@@ -164,7 +164,7 @@ func (o *reconcileOptions) config(s console.Streams) fleet.Config {
 	progress := newProgressLogger(s)
 	return fleet.Config{
 		Wait: o.each.wait, Poll: o.poll, Progress: progress,
-		Cross: func(ctx context.Context, m wave.Member) error { return o.each.migrateCluster(ctx, m, progress) },
+		Migrate: func(ctx context.Context, m wave.Member) error { return o.each.migrateCluster(ctx, m, progress) },
 	}
 }
 
@@ -198,10 +198,10 @@ func (o *reconcileOptions) reportEnd(ctx context.Context, s console.Streams, f f
 	switch at.State {
 	case fleet.Done:
 		return nil
-	case fleet.Halted, fleet.Incomplete, fleet.Blind:
+	case fleet.Halted, fleet.Incomplete, fleet.Unknown:
 		return advice
-	case fleet.Moving:
-		return cmp.Or(cutShort, at.In(wave.Moving)[0].Locked())
+	case fleet.Migrating:
+		return cmp.Or(cutShort, at.In(wave.Moving)[0].LockedError())
 	}
 	return cmp.Or[error](cutShort, console.Findings{Err: advice})
 }
@@ -215,7 +215,7 @@ func newProgressLogger(s console.Streams) progressLogger {
 
 func (t progressLogger) Note(text string) { t.log.Print(console.Cell(text)) }
 
-func (t progressLogger) Changed(c fleet.Standing) {
+func (t progressLogger) Changed(c fleet.ClusterStatus) {
 	line := c.Name + " " + c.String()
 	if c.Phase == wave.Holding {
 		line += "; approve with: muster fleet approve"

@@ -170,7 +170,7 @@ const jobIdleTimeout = 15 * time.Minute
 func (o *reconcileOptions) followJob(ctx context.Context, client *job.Client, journals *fleet.Follower, progress progressLogger) (job.State, error) {
 	for ran := time.Now(); time.Since(ran) < jobIdleTimeout; {
 		is, err := client.State(ctx)
-		switch err = cmp.Or(err, journals.Look(ctx)); {
+		switch err = cmp.Or(err, journals.Observe(ctx)); {
 		case err != nil && ctx.Err() == nil:
 			progress.Note("retrying: " + err.Error())
 		case !is.Active:

@@ -72,13 +72,13 @@ func (w waveFile) advice(at fleet.Status) string {
 	switch at.State {
 	case fleet.Halted, fleet.Incomplete:
 		return fmt.Sprintf("%s failed; fix the cause, or leave a cluster out with --skip NAME; then: %s --retry", console.Count(len(at.In(wave.Failed)), "cluster has", "clusters have"), resume)
-	case fleet.Blind:
+	case fleet.Unknown:
 		return "the next wave cannot start while a cluster's journal is unreadable; fix that, or leave the cluster out: " + resume + " --skip NAME"
 	case fleet.Paused:
 		return "the fleet was paused " + console.Cell(at.Paused.String()) + "; to end the pause: " + w.command("resume")
 	case fleet.OutOfHours:
 		return "the maintenance window is closed; to wait until it opens: " + resume + " --wait"
-	case fleet.Holding:
+	case fleet.AwaitingApproval:
 		return console.Count(len(at.In(wave.Holding)), "cluster waits", "clusters wait") + " for approval; approve with: " + w.command("approve")
 	case fleet.Idle:
 		if len(at.In(wave.Paused)) > 0 {

@@ -113,7 +113,7 @@ func (o *approveOptions) run(ctx context.Context, s console.Streams, f fleet.Fle
 }
 
 // apply changes the approvals of one cluster, and returns how many.
-func (o *approveOptions) apply(ctx context.Context, s console.Streams, f fleet.Fleet, c fleet.Standing) (int, error) {
+func (o *approveOptions) apply(ctx context.Context, s console.Streams, f fleet.Fleet, c fleet.ClusterStatus) (int, error) {
 	if o.withdraw {
 		steps, err := f.Withdraw(ctx, c)
 		if err != nil {
@@ -124,7 +124,7 @@ func (o *approveOptions) apply(ctx context.Context, s console.Streams, f fleet.F
 		}
 		return len(steps), nil
 	}
-	steps, err := f.Release(ctx, c, len(o.waves) > 0, requestNow(o.why))
+	steps, err := f.Approve(ctx, c, len(o.waves) > 0, requestNow(o.why))
 	if err != nil {
 		return 0, err
 	}
