@@ -208,7 +208,7 @@ func (s *runScene) webPage() (page string) {
 		Inventory: inventory.Config{Stores: []store.Store{s.store}},
 		Args:      func(_, name string) string { return name },
 		Take: func(context.Context, inventory.Config) ([]inventory.Row, error) {
-			return []inventory.Row{{Name: s.name(), Store: s.store.URL(), Standing: inventory.Unknown}}, nil
+			return []inventory.Row{{Name: s.name(), Store: s.store.URL(), Status: inventory.Unknown}}, nil
 		},
 	})
 	ctx, stop := context.WithCancel(s.t.Context())

@@ -45,7 +45,7 @@ func newEstate(t testing.TB, clusters int) *estate {
 		team := []string{"ci", "search", "payments-eu", "dev"}[i%4]
 		r := inventory.Row{
 			Name: fmt.Sprintf("%s-%03d.k8s.local", team, i), Store: e.store.URL(), Labels: map[string]string{"team": team},
-			Cloud: cluster.AWS, Topology: cluster.Gossip, KopsVersion: "1.35.2", Standing: inventory.CanGo,
+			Cloud: cluster.AWS, DNSMode: cluster.Gossip, KopsVersion: "1.35.2", Status: inventory.ReadyToMigrate,
 			Cost:      &inventory.Cost{Replaced: 4 + i%23, Minutes: 60 + i%23*6},
 			Readiness: &audit.Readiness{Release: kops.Release137, Blockers: []string{"the DNS mode is gossip, which kOps 1.37 refuses"}},
 			Findings:  []audit.Finding{finding("MU201", "ec2:DescribeInstances on *", audit.Nothing), finding("MU101", "the name ends in .k8s.local", audit.ToKops137)},
@@ -54,11 +54,11 @@ func newEstate(t testing.TB, clusters int) *estate {
 		switch at := i % 10; {
 		case at == 5 || at == 6:
 			f := finding([]string{"MU501", "MU602", "MU326", "MU602"}[i%4], "its launch template has no address of the API", audit.ToNone)
-			r.Standing, r.InTheWay, r.Cost, r.Findings[0] = inventory.Stuck, f.ID+" "+f.Title, nil, f
+			r.Status, r.Blocker, r.Cost, r.Findings[0] = inventory.Blocked, f.ID+" "+f.Title, nil, f
 		case i%20 == 7:
-			r.Standing, r.InTheWay, r.Cost.FromSpec = inventory.Unknown, "cannot read the cloud: no credentials", true
+			r.Status, r.Blocker, r.Cost.FromSpec = inventory.Unknown, "cannot read the cloud: no credentials", true
 		case at >= 7:
-			r.Standing, r.Topology, r.KopsVersion, r.Cost, r.Findings = inventory.Ready, cluster.None, "1.36.2", nil, nil
+			r.Status, r.DNSMode, r.KopsVersion, r.Cost, r.Findings = inventory.Ready, cluster.None, "1.36.2", nil, nil
 			r.Readiness = &audit.Readiness{Release: kops.Release137, Ready: true}
 		}
 		e.rows = append(e.rows, r)
@@ -86,7 +86,7 @@ func (e *estate) waves(paused *reconcile.Request, sizes ...int) {
 	for _, size := range sizes {
 		var names []string
 		for ; len(names) < size; rest = rest[1:] {
-			if rest[0].Standing != inventory.Stuck {
+			if rest[0].Status != inventory.Blocked {
 				names = append(names, rest[0].Name)
 			}
 		}

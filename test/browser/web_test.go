@@ -103,7 +103,7 @@ func (s sheet) looksGood(name string) {
 
 func TestWebFitsAndIsReadable(t *testing.T) {
 	e := newEstate(t, 36)
-	e.rows[0].Standing = inventory.Unknown
+	e.rows[0].Status = inventory.Unknown
 	e.begin(0).steps(7)
 	e.begin(1).steps(3).replace("i-0b77")
 	e.begin(2).steps(5)
@@ -124,7 +124,7 @@ func TestWebShowsHostileNamesAsTextAndFetchesNothingElse(t *testing.T) {
 	closing := `</title></script></td>` + hostile
 	e := newEstate(t, 10)
 	e.rows[0].Name, e.rows[0].KopsVersion, e.rows[0].Labels = hostile, closing, map[string]string{closing: closing}
-	e.rows[0].Findings[0].Observed, e.rows[5].InTheWay = closing, closing
+	e.rows[0].Findings[0].Observed, e.rows[5].Blocker = closing, closing
 	run := e.begin(0).steps(2)
 	e.waves(&reconcile.Request{By: closing}, 1)
 	b := start(t)
@@ -155,7 +155,7 @@ func TestWebShowsHostileNamesAsTextAndFetchesNothingElse(t *testing.T) {
 // Scrolling is smooth if the page leaves the browser alone; BenchmarkWebScroll has the frames.
 func TestWebOf500ClustersTouchesOnlyWhatChanged(t *testing.T) {
 	e := newEstate(t, 500)
-	e.rows[0].Standing = inventory.Ready
+	e.rows[0].Status = inventory.Ready
 	run := e.begin(0).steps(1)
 	e.begin(1).steps(2)
 	s, _ := e.serve(start(t))

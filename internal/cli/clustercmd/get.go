@@ -120,11 +120,11 @@ func readinessByCluster(ctx context.Context, st store.Store, name string) (map[s
 }
 
 func readinessCells(r inventory.Row) []string {
-	if r.Standing == inventory.Unknown {
-		r.InTheWay = "none in the spec"
+	if r.Status == inventory.Unknown {
+		r.Blocker = "none in the spec"
 	}
 	replaced, minutes := r.Cost.Figures()
-	return []string{r.ReadyWord(), replaced, minutes, console.Cell(r.InTheWay)}
+	return []string{r.ReadyWord(), replaced, minutes, console.Cell(r.Blocker)}
 }
 
 // readClusters reads the named cluster, or all of them.

@@ -80,7 +80,7 @@ func auditFleet(ctx context.Context, s console.Streams, cfg inventory.Config, ou
 	if failed := slices.DeleteFunc(slices.Clone(rows), func(r inventory.Row) bool { return r.Error == "" }); len(failed) > 0 {
 		return fmt.Errorf("%d of %s could not be read completely", len(failed), console.Count(len(rows), "cluster", "clusters"))
 	}
-	if slices.ContainsFunc(rows, func(r inventory.Row) bool { return r.Standing != inventory.Ready }) {
+	if slices.ContainsFunc(rows, func(r inventory.Row) bool { return r.Status != inventory.Ready }) {
 		return console.ErrFound
 	}
 	return nil

@@ -19,13 +19,13 @@ import (
 // printAuditTable prints the clusters of each store by status, then the totals and the next commands, which stay on the
 // screen.
 func printAuditTable(s console.Streams, rows []inventory.Row) {
-	byStanding := map[inventory.Standing][]inventory.Row{}
+	byStanding := map[inventory.Status][]inventory.Row{}
 	for _, r := range rows {
-		byStanding[r.Standing] = append(byStanding[r.Standing], r)
+		byStanding[r.Status] = append(byStanding[r.Status], r)
 	}
 	byStore := map[string][][]string{}
 	var counts []string
-	for _, standing := range inventory.Standings() {
+	for _, standing := range inventory.Statuses() {
 		for _, r := range byStanding[standing] {
 			byStore[r.Store] = append(byStore[r.Store], auditCells(r))
 		}
@@ -41,10 +41,10 @@ func printAuditTable(s console.Streams, rows []inventory.Row) {
 	}
 	fmt.Fprintln(s.Out, strings.Join(counts, ", "))
 	var next []string
-	if blocked := slices.Concat(byStanding[inventory.Stuck], byStanding[inventory.Unknown]); len(blocked) > 0 {
+	if blocked := slices.Concat(byStanding[inventory.Blocked], byStanding[inventory.Unknown]); len(blocked) > 0 {
 		next = append(next, "muster audit cluster "+argsOf(blocked[0]))
 	}
-	if going := byStanding[inventory.CanGo]; len(going) > 0 {
+	if going := byStanding[inventory.ReadyToMigrate]; len(going) > 0 {
 		quickest := slices.MinFunc(going, func(a, b inventory.Row) int { return cmp.Compare(a.Cost.Minutes, b.Cost.Minutes) })
 		next = append(next, "muster plan cluster "+argsOf(quickest)+" --to none")
 	}
@@ -62,7 +62,7 @@ func auditCells(r inventory.Row) []string {
 		why += "; " + r.Error
 	}
 	replaced, duration := r.Cost.Figures()
-	cells := []string{r.Name, plan.DNSMode(r.Topology), r.KopsVersion, r.Standing.String(), replaced, duration, why}
+	cells := []string{r.Name, plan.DNSMode(r.DNSMode), r.KopsVersion, r.Status.String(), replaced, duration, why}
 	for i, cell := range cells {
 		cells[i] = console.Cell(cmp.Or(cell, "-"))
 	}
@@ -76,7 +76,7 @@ func auditCSV(w io.Writer, rows []inventory.Row) error {
 		if c := r.Cost; c != nil {
 			replaced, minutes, fromSpec = strconv.Itoa(c.Replaced), strconv.Itoa(c.Minutes), strconv.FormatBool(c.FromSpec)
 		}
-		record := []string{r.Name, r.Store, string(r.Cloud), string(r.Topology), r.KopsVersion, r.ReadyWord(), string(r.Standing), replaced, minutes, fromSpec, r.InTheWay, r.Error}
+		record := []string{r.Name, r.Store, string(r.Cloud), string(r.DNSMode), r.KopsVersion, r.ReadyWord(), string(r.Status), replaced, minutes, fromSpec, r.Blocker, r.Error}
 		for i, cell := range record {
 			record[i] = console.Cell(cell)
 			if strings.IndexAny(strings.TrimSpace(record[i]), "=+-@") == 0 { // a spreadsheet would run it as a formula

@@ -78,16 +78,16 @@ func (o *planOptions) planStored(ctx context.Context, s console.Streams, pattern
 	}
 	for _, r := range rows {
 		st := cfg.Stores[slices.IndexFunc(cfg.Stores, func(st store.Store) bool { return st.URL() == r.Store })]
-		switch r.Standing {
+		switch r.Status {
 		case inventory.Ready:
-		case inventory.CanGo:
+		case inventory.ReadyToMigrate:
 			if err := checkIdle(ctx, st, r.Name); err != nil {
 				found.leaveOut(r.Name, err.Error())
 			} else {
 				found.add(wave.Member{Name: r.Name, State: r.Store, Plan: plans[place{r.Store, r.Name}]})
 			}
 		default:
-			found.leaveOut(cmp.Or(r.Name, r.Store), r.InTheWay)
+			found.leaveOut(cmp.Or(r.Name, r.Store), r.Blocker)
 		}
 	}
 	return found, ctx.Err()

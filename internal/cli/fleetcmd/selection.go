@@ -66,7 +66,7 @@ func (o *selection) open(ctx context.Context, s console.Streams, patterns []stri
 		}
 	}
 	if !o.noCloud {
-		cfg.Look = observeQuietly
+		cfg.Observe = observeQuietly
 	}
 	urls := o.states
 	if len(urls) == 0 {

@@ -12,41 +12,41 @@ import (
 )
 
 // migration is the planner's result for a cluster. It is zero for a cluster with hosted DNS, which needs no migration.
-type crossing struct {
-	plan    plan.Plan
-	facts   []plan.Fact // nil unless the plan is based on the observed machines
-	doubt   string      // why it is not
-	outline audit.PlanOutline
+type migration struct {
+	plan        plan.Plan
+	facts       []plan.Fact // nil unless the plan is based on the observed machines
+	uncertainty string      // why it is not
+	outline     audit.PlanOutline
 }
 
 // planMigration plans as muster plan cluster does or, where that fails, from the spec alone as muster plan -f does.
-func (t *taker) cross(ctx context.Context, seen *observe.Cluster, in audit.Input) (way crossing) {
+func (t *collector) planMigration(ctx context.Context, seen *observe.Cluster, in audit.Input) (m migration) {
 	if is := in.DNSMode(); is == cluster.Public || is == cluster.Private {
-		return way
+		return m
 	}
 	problem, facts, err := seen.Problem(t.Ask)
 	if err != nil {
-		problem, way.doubt = observe.ProblemOfSpec(in, t.Ask), firstLine(err)
+		problem, m.uncertainty = observe.ProblemOfSpec(in, t.Ask), firstLine(err)
 	}
 	if problem.To == cluster.None {
-		way.outline = observe.Outline(problem)
+		m.outline = observe.Outline(problem)
 	}
 	observe.CheckUpgrade(in, &problem)
 	if seen.Cloud == nil {
-		way.doubt = "the cloud was not read"
+		m.uncertainty = "the cloud was not read"
 	}
-	find := t.shapes.find
+	find := t.plans.find
 	if t.Planned != nil && facts != nil {
 		find = plan.Find
 	}
-	if way.plan, err = find(ctx, problem); err != nil {
-		return crossing{doubt: firstLine(err)}
+	if m.plan, err = find(ctx, problem); err != nil {
+		return migration{uncertainty: firstLine(err)}
 	}
-	way.facts = facts
-	return way
+	m.facts = facts
+	return m
 }
 
-func (w crossing) cost() *Cost {
+func (w migration) cost() *Cost {
 	if len(w.plan.Steps) == 0 {
 		return nil
 	}
@@ -57,24 +57,24 @@ func (w crossing) cost() *Cost {
 	return c
 }
 
-// maxShapes bounds the plans that are remembered, some tens of KiB each.
-const maxShapes = 128
+// maxCachedPlans bounds the plans that are remembered, some tens of KiB each.
+const maxCachedPlans = 128
 
 // planCache runs one search for all problems that differ only in the cluster's name. The search is most of the work for
 // a cluster, and most fleets are made from a few templates. The cached plans name no cluster, and are used only for
 // their cost.
-type shapes struct {
+type planCache struct {
 	mu    sync.Mutex // guards plans
 	plans map[string]func() (plan.Plan, error)
 }
 
-func (s *shapes) find(ctx context.Context, p plan.Problem) (plan.Plan, error) {
+func (s *planCache) find(ctx context.Context, p plan.Problem) (plan.Plan, error) {
 	p.Cluster = "the cluster"
 	shape := fmt.Sprintf("%#v", p)
 	s.mu.Lock()
 	find, known := s.plans[shape]
 	if !known {
-		if s.plans == nil || len(s.plans) == maxShapes {
+		if s.plans == nil || len(s.plans) == maxCachedPlans {
 			s.plans = map[string]func() (plan.Plan, error){}
 		}
 		find = sync.OnceValues(func() (plan.Plan, error) { return plan.Find(ctx, p) })

@@ -46,7 +46,7 @@ type Config struct {
 	Parallel int
 	// Observe sets a cluster's Cloud, within a deadline of its own. If it is nil, clouds are not read: no cluster is
 	// then [Ready] or [ReadyToMigrate], and costs are estimated from the specs.
-	Look func(context.Context, *observe.Cluster) error
+	Observe func(context.Context, *observe.Cluster) error
 	// Probes resolves names and reads certificates of the clusters whose clouds were seen.
 	Probes bool
 	// Accepted findings are not blockers, unless they put a node at risk.
@@ -68,7 +68,7 @@ func Take(ctx context.Context, c Config) ([]Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &taker{Config: c}
+	t := &collector{Config: c}
 	results := make(chan *result)
 	var reading sync.WaitGroup
 	defer reading.Wait()
@@ -76,7 +76,7 @@ func Take(ctx context.Context, c Config) ([]Row, error) {
 		var g errgroup.Group
 		g.SetLimit(cmp.Or(c.Parallel, DefaultParallel))
 		for _, f := range folders {
-			g.Go(func() error { results <- t.read(ctx, f); return nil })
+			g.Go(func() error { results <- t.readCluster(ctx, f); return nil })
 		}
 		_ = g.Wait() // failures are rows
 	})
@@ -89,8 +89,8 @@ func Take(ctx context.Context, c Config) ([]Row, error) {
 			continue
 		}
 		rows = append(rows, r.row)
-		if c.Planned != nil && r.crossing.facts != nil {
-			c.Planned(r.row, r.crossing.plan, r.crossing.facts)
+		if c.Planned != nil && r.migration.facts != nil {
+			c.Planned(r.row, r.migration.plan, r.migration.facts)
 		}
 	}
 	if ctx.Err() != nil {
@@ -108,7 +108,7 @@ type folder struct {
 
 // list returns the folders with selected names, and a row for each store that cannot be listed. Unlike [store.Clusters]
 // it does not read the folders, so one denied folder does not fail its store.
-func (c Config) list(ctx context.Context) (folders []folder, unread []Row, err error) {
+func (c Config) list(ctx context.Context) (folders []folder, unreadable []Row, err error) {
 	var first error
 	for _, st := range c.Stores {
 		listing, cancel := context.WithTimeout(ctx, storeTimeout)
@@ -116,7 +116,7 @@ func (c Config) list(ctx context.Context) (folders []folder, unread []Row, err e
 		cancel()
 		if err != nil {
 			err = fmt.Errorf("list clusters in %s: %w", st.URL(), err)
-			first, unread = cmp.Or(first, err), append(unread, folder{store: st}.unread(err))
+			first, unreadable = cmp.Or(first, err), append(unreadable, folder{store: st}.unreadableRow(err))
 		}
 		for _, name := range names {
 			if store.CheckKey(name) == nil && c.Select.hasName(name) {
@@ -124,30 +124,30 @@ func (c Config) list(ctx context.Context) (folders []folder, unread []Row, err e
 			}
 		}
 	}
-	if len(unread) == len(c.Stores) {
+	if len(unreadable) == len(c.Stores) {
 		return nil, nil, first
 	}
-	return folders, unread, nil
+	return folders, unreadable, nil
 }
 
-func (f folder) unread(err error) Row {
-	return Row{Name: f.name, Store: f.store.URL(), Standing: Unread, InTheWay: firstLine(err), Error: firstLine(err)}
+func (f folder) unreadableRow(err error) Row {
+	return Row{Name: f.name, Store: f.store.URL(), Status: Unreadable, Blocker: firstLine(err), Error: firstLine(err)}
 }
 
 // result is what is left of a cluster's observation.
 type result struct {
-	row      Row
-	crossing crossing
+	row       Row
+	migration migration
 }
 
 // collector is the state that the clusters of one [Take] share.
-type taker struct {
+type collector struct {
 	Config
-	shapes shapes
+	plans planCache
 }
 
 // readCluster observes and audits one cluster. It returns nil if the folder has no selected cluster.
-func (t *taker) read(ctx context.Context, f folder) *result {
+func (t *collector) readCluster(ctx context.Context, f folder) *result {
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -158,18 +158,18 @@ func (t *taker) read(ctx context.Context, f folder) *result {
 	case errors.Is(err, store.ErrNotFound):
 		return nil
 	case err != nil:
-		return &result{row: f.unread(err)}
+		return &result{row: f.unreadableRow(err)}
 	}
 	labels, err := labelsOf(seen.Manifest)
 	if err != nil {
-		return &result{row: f.unread(err)}
+		return &result{row: f.unreadableRow(err)}
 	}
-	if !among(t.Select.clouds, seen.Spec.Cloud) || !t.Select.hasLabels(labels) {
+	if !isSelected(t.Select.clouds, seen.Spec.Cloud) || !t.Select.hasLabels(labels) {
 		return nil
 	}
 	row := Row{Name: f.name, Store: f.store.URL(), Labels: labels}
-	if t.Look != nil {
-		if err := t.Look(ctx, seen); err != nil {
+	if t.Observe != nil {
+		if err := t.Observe(ctx, seen); err != nil {
 			row.Error = "cannot read the cloud: " + firstLine(err)
 		}
 	}
@@ -177,19 +177,19 @@ func (t *taker) read(ctx context.Context, f folder) *result {
 		return nil
 	}
 	in := seen.Audit()
-	if !among(t.Select.topologies, in.DNSMode()) { // not earlier: the launch templates affect the DNS mode
+	if !isSelected(t.Select.dnsModes, in.DNSMode()) { // not earlier: the launch templates affect the DNS mode
 		return nil
 	}
-	way := t.cross(ctx, seen, in)
-	in.Plan = way.outline
-	t.audit(ctx, in, &row)
-	row.Cost = way.cost()
-	row.Standing, row.InTheWay = row.judge(way)
-	return &result{row, way}
+	m := t.planMigration(ctx, seen, in)
+	in.Plan = m.outline
+	t.auditCluster(ctx, in, &row)
+	row.Cost = m.cost()
+	row.Status, row.Blocker = row.statusAndBlocker(m)
+	return &result{row, m}
 }
 
 // auditCluster runs the audit and copies its results into row.
-func (t *taker) audit(ctx context.Context, in audit.Input, row *Row) {
+func (t *collector) auditCluster(ctx context.Context, in audit.Input, row *Row) {
 	if t.Probes && in.Cloud != nil {
 		ctx, cancel := context.WithTimeout(ctx, probesTimeout)
 		defer cancel()
@@ -197,7 +197,7 @@ func (t *taker) audit(ctx context.Context, in audit.Input, row *Row) {
 	}
 	in.Now = time.Now()
 	r := audit.Run(in, t.Accepted)
-	row.Cloud, row.Topology, row.KopsVersion = r.Cloud, r.DNSMode, r.KopsVersion
+	row.Cloud, row.DNSMode, row.KopsVersion = r.Cloud, r.DNSMode, r.KopsVersion
 	row.Findings, row.NotSeen = r.Findings, r.Unknown
 	if r.UpgradePath != nil {
 		row.UpgradeStages = len(r.UpgradePath.Stages)

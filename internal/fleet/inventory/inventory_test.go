@@ -60,7 +60,7 @@ func TestSelection(t *testing.T) {
 	put(t, st, "ci-1", "team: search", 2)
 	put(t, st, "ci-2", "", 2)
 	put(t, st, "shop", "team: pay, env: prod", 2)
-	for _, tt := range []struct{ names, labels, clouds, topologies, want string }{
+	for _, tt := range []struct{ names, labels, clouds, dnsModes, want string }{
 		{want: "ci-1 ci-2 shop"},
 		{names: "ci-[2-9]* shop.k8s.local", want: "ci-2 shop"},
 		{labels: "env=dev", want: "ci-1 ci-2"},
@@ -68,11 +68,11 @@ func TestSelection(t *testing.T) {
 		{labels: "team!=pay", want: "ci-1 ci-2"},
 		{labels: "!team", want: "ci-2"},
 		{labels: "team="},
-		{names: "s*", clouds: "gce AWS", topologies: "gossip", want: "shop"},
+		{names: "s*", clouds: "gce AWS", dnsModes: "gossip", want: "shop"},
 		{clouds: "gce"},
-		{topologies: "hybrid None"},
+		{dnsModes: "hybrid None"},
 	} {
-		sel, err := ParseSelector(strings.Fields(tt.names), strings.Fields(tt.labels), strings.Fields(tt.clouds), strings.Fields(tt.topologies))
+		sel, err := ParseSelector(strings.Fields(tt.names), strings.Fields(tt.labels), strings.Fields(tt.clouds), strings.Fields(tt.dnsModes))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -121,7 +121,7 @@ func TestWhatCannotBeReadHidesNothingElse(t *testing.T) {
 		put(t, st, "fine", "", 2)
 		put(t, st, "silent", "", 2)
 		dead := hanging{&mem.Store{Name: "dead"}, ""}
-		got := taken(t, Config{Stores: []store.Store{dead, hanging{st, "silent"}}}, func(r Row) any { return r.Name + ":" + string(r.Standing) })
+		got := taken(t, Config{Stores: []store.Store{dead, hanging{st, "silent"}}}, func(r Row) any { return r.Name + ":" + string(r.Status) })
 		if want := ":unread broken:unread fine:unknown silent:unread"; got != want {
 			t.Errorf("got %q; want %q", got, want)
 		}
@@ -142,44 +142,44 @@ func TestReadsAreBoundedAndCanBeInterrupted(t *testing.T) {
 			synctest.Wait()
 			interrupt()
 		}()
-		var looks atomic.Int32
-		_, err := Take(ctx, Config{Stores: []store.Store{st}, Parallel: 3, Look: func(ctx context.Context, _ *observe.Cluster) error {
-			looks.Add(1)
+		var observations atomic.Int32
+		_, err := Take(ctx, Config{Stores: []store.Store{st}, Parallel: 3, Observe: func(ctx context.Context, _ *observe.Cluster) error {
+			observations.Add(1)
 			<-ctx.Done()
 			return ctx.Err()
 		}})
-		if !errors.Is(err, context.Canceled) || looks.Load() != 3 {
-			t.Errorf("%v after %d looks; want an interrupt after 3", err, looks.Load())
+		if !errors.Is(err, context.Canceled) || observations.Load() != 3 {
+			t.Errorf("%v after %d looks; want an interrupt after 3", err, observations.Load())
 		}
 	})
 }
 
 func TestStandings(t *testing.T) {
-	planned := crossing{plan: plan.Plan{Steps: make([]plan.Planned, 1)}}
-	refused := func(settle ...string) crossing {
-		return crossing{plan: plan.Plan{Refused: &plan.Refusal{Why: "refused", Settle: settle}}}
+	planned := migration{plan: plan.Plan{Steps: make([]plan.Planned, 1)}}
+	refused := func(settle ...string) migration {
+		return migration{plan: plan.Plan{Refused: &plan.Refusal{Why: "refused", Settle: settle}}}
 	}
 	gossips := audit.Finding{ID: "MU101", Blocks: audit.ToKops137}
 	for name, tt := range map[string]struct {
 		finding audit.Finding
 		unknown []string
-		way     crossing
-		want    Standing
+		m       migration
+		want    Status
 	}{
-		"gossip is what the plan is for":  {gossips, nil, planned, CanGo},
-		"a plan adds the load balancer":   {audit.Finding{ID: audit.NoLoadBalancer, Blocks: audit.ToHybrid}, nil, planned, CanGo},
-		"it mends no scripts":             {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid}, []string{"x"}, planned, Stuck},
-		"unless they are accepted":        {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid, Accepted: &audit.Acceptance{}}, nil, planned, CanGo},
-		"a lost node cannot be accepted":  {audit.Finding{ID: "MU501", Accepted: &audit.Acceptance{}}, nil, planned, Stuck},
-		"what is critical goes first":     {audit.Finding{Severity: audit.Critical, Blocks: audit.Nothing}, nil, planned, Stuck},
+		"gossip is what the plan is for":  {gossips, nil, planned, ReadyToMigrate},
+		"a plan adds the load balancer":   {audit.Finding{ID: audit.NoLoadBalancer, Blocks: audit.ToHybrid}, nil, planned, ReadyToMigrate},
+		"it mends no scripts":             {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid}, []string{"x"}, planned, Blocked},
+		"unless they are accepted":        {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid, Accepted: &audit.Acceptance{}}, nil, planned, ReadyToMigrate},
+		"a lost node cannot be accepted":  {audit.Finding{ID: "MU501", Accepted: &audit.Acceptance{}}, nil, planned, Blocked},
+		"what is critical goes first":     {audit.Finding{Severity: audit.Critical, Blocks: audit.Nothing}, nil, planned, Blocked},
 		"unknown is not pass":             {audit.Finding{ID: "MU502", Blocks: audit.NewNodes}, []string{"x"}, planned, Unknown},
-		"nor is a plan from the spec":     {gossips, nil, crossing{plan: planned.plan, doubt: "x"}, Unknown},
-		"no plan":                         {gossips, nil, refused(), Stuck},
+		"nor is a plan from the spec":     {gossips, nil, migration{plan: planned.plan, uncertainty: "x"}, Unknown},
+		"no plan":                         {gossips, nil, refused(), Blocked},
 		"no plan for want of seeing more": {gossips, nil, refused("x"), Unknown},
-		"nothing to cross, and not ready": {gossips, nil, crossing{}, Stuck},
+		"nothing to cross, and not ready": {gossips, nil, migration{}, Blocked},
 	} {
 		row := Row{Findings: []audit.Finding{tt.finding}, Readiness: &audit.Readiness{Blockers: []string{"gossip"}, Unknown: tt.unknown}}
-		if got, why := row.judge(tt.way); got != tt.want || (why == "") != (got == CanGo) {
+		if got, why := row.statusAndBlocker(tt.m); got != tt.want || (why == "") != (got == ReadyToMigrate) {
 			t.Errorf("%s: %s (%q); want %s", name, got, why, tt.want)
 		}
 	}

@@ -12,30 +12,30 @@ import (
 )
 
 // Status is a cluster's readiness for the kOps release that refuses gossip.
-type Standing string
+type Status string
 
 // The statuses.
 const (
-	Stuck   Standing = "stuck"   // the operator has to fix or decide something first
-	CanGo   Standing = "can-go"  // there is a plan, and no blocker
-	Ready   Standing = "ready"   // that kOps may update it now
-	Unknown Standing = "unknown" // something decisive was not observed
-	Unread  Standing = "unread"  // not even its spec could be read
+	Blocked        Status = "stuck"   // the operator has to fix or decide something first
+	ReadyToMigrate Status = "can-go"  // there is a plan, and no blocker
+	Ready          Status = "ready"   // that kOps may update it now
+	Unknown        Status = "unknown" // something decisive was not observed
+	Unreadable     Status = "unread"  // not even its spec could be read
 )
 
 // Statuses returns all statuses, in display order.
-func Standings() []Standing { return []Standing{Stuck, CanGo, Ready, Unknown, Unread} }
+func Statuses() []Status { return []Status{Blocked, ReadyToMigrate, Ready, Unknown, Unreadable} }
 
 // String returns the status as messages word it.
-func (s Standing) String() string {
+func (s Status) String() string {
 	switch s {
-	case Stuck:
+	case Blocked:
 		return "blocked"
-	case CanGo:
+	case ReadyToMigrate:
 		return "ready to migrate"
 	case Ready:
 		return "ready for kOps " + kops.Deadline().Refused.String()
-	case Unread:
+	case Unreadable:
 		return "unreadable"
 	}
 	return string(s)
@@ -48,12 +48,12 @@ type Row struct {
 	// Labels are metadata.labels and spec.cloudLabels; the former win.
 	Labels      map[string]string `json:"labels,omitempty"`
 	Cloud       cluster.Cloud     `json:"cloud,omitempty"`
-	Topology    cluster.DNSMode   `json:"topology,omitempty"`
+	DNSMode     cluster.DNSMode   `json:"topology,omitempty"`
 	KopsVersion string            `json:"kopsVersion,omitempty"`
 
-	Standing Standing `json:"standing"`
+	Status Status `json:"standing"`
 	// Blocker is the first thing to fix; empty if the cluster is [Ready] or [ReadyToMigrate].
-	InTheWay string `json:"inTheWay,omitempty"`
+	Blocker string `json:"inTheWay,omitempty"`
 	// Error is why its store or its cloud could not be read.
 	Error string `json:"error,omitempty"`
 	// UpgradeStages is the number of upgrades that the cluster needs before a migration can start.
@@ -92,10 +92,10 @@ func (c *Cost) Figures() (replaced, duration string) {
 
 // Remark returns the first blocker, or else the API downtime of the migration; empty if there is neither.
 func (r Row) Remark() string {
-	if r.InTheWay == "" && r.Cost != nil && r.Cost.DowntimeMinutes > 0 {
+	if r.Blocker == "" && r.Cost != nil && r.Cost.DowntimeMinutes > 0 {
 		return "API downtime of about " + humanize.Minutes(r.Cost.DowntimeMinutes)
 	}
-	return r.InTheWay
+	return r.Blocker
 }
 
 // ReadyWord answers whether the cluster is ready: yes, no or unknown.
@@ -111,31 +111,31 @@ func (r Row) ReadyWord() string {
 
 // statusAndBlocker returns the status of an audited cluster and its first blocker. A known problem takes precedence
 // over what was not observed.
-func (r Row) judge(way crossing) (Standing, string) {
+func (r Row) statusAndBlocker(m migration) (Status, string) {
 	if r.Readiness.Ready {
 		return Ready, ""
 	}
-	planned := len(way.plan.Steps) > 0
+	planned := len(m.plan.Steps) > 0
 	blocks := func(f audit.Finding) bool { return f.IsBlocker() && (f.ID != audit.NoLoadBalancer || !planned) }
 	if i := slices.IndexFunc(r.Findings, blocks); i >= 0 {
-		return Stuck, r.nameBlocker(r.Findings[i])
+		return Blocked, r.describeBlocker(r.Findings[i])
 	}
-	doubt := cmp.Or(append([]string{r.Error, way.doubt}, r.Readiness.Unknown...)...)
-	switch refused := way.plan.Refused; {
+	uncertainty := cmp.Or(append([]string{r.Error, m.uncertainty}, r.Readiness.Unknown...)...)
+	switch refused := m.plan.Refused; {
 	case refused != nil && len(refused.Settle) > 0:
 		return Unknown, refused.Why
 	case refused != nil:
-		return Stuck, refused.Why
-	case doubt != "":
-		return Unknown, doubt
+		return Blocked, refused.Why
+	case uncertainty != "":
+		return Unknown, uncertainty
 	case planned:
-		return CanGo, ""
+		return ReadyToMigrate, ""
 	}
-	return Stuck, cmp.Or(r.Readiness.Blockers...)
+	return Blocked, cmp.Or(r.Readiness.Blockers...)
 }
 
-// nameBlocker names a cluster's first blocker, and the length of its upgrade path if it has one.
-func (r Row) nameBlocker(f audit.Finding) string {
+// describeBlocker names a cluster's first blocker, and the length of its upgrade path if it has one.
+func (r Row) describeBlocker(f audit.Finding) string {
 	name, stages := f.ID+" "+f.Title, humanize.Count(r.UpgradeStages, "upgrade stage")
 	switch {
 	case r.UpgradeStages == 0:

@@ -15,10 +15,10 @@ import (
 // Selector selects the clusters that have one of its names, one of its clouds, one of its DNS modes, and all of its
 // labels. An empty criterion matches everything, so the zero value selects all.
 type Selector struct {
-	patterns   []string
-	labels     []requirement
-	clouds     []cluster.Cloud
-	topologies []cluster.DNSMode
+	patterns []string
+	labels   []requirement
+	clouds   []cluster.Cloud
+	dnsModes []cluster.DNSMode
 }
 
 // requirement is one of KEY=VALUE, KEY!=VALUE, KEY and !KEY.
@@ -28,7 +28,7 @@ type requirement struct {
 }
 
 // ParseSelector parses shell-style name patterns, kubectl-style label selectors, and the names of clouds and DNS modes.
-func ParseSelector(patterns, labels, clouds, topologies []string) (s Selector, err error) {
+func ParseSelector(patterns, labels, clouds, dnsModes []string) (s Selector, err error) {
 	for _, p := range patterns {
 		if _, err := path.Match(p, ""); err != nil || p == "" || strings.Contains(p, "/") {
 			return s, fmt.Errorf("%q is not a valid name pattern; an example is 'ci-*.k8s.local'", p)
@@ -46,7 +46,7 @@ func ParseSelector(patterns, labels, clouds, topologies []string) (s Selector, e
 	if err != nil {
 		return s, err
 	}
-	s.topologies, err = parseNames("--topology", topologies, []cluster.DNSMode{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private})
+	s.dnsModes, err = parseNames("--topology", dnsModes, []cluster.DNSMode{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private})
 	return s, err
 }
 
@@ -93,7 +93,9 @@ func (s Selector) hasLabels(labels map[string]string) bool {
 	return true
 }
 
-func among[T comparable](wanted []T, v T) bool { return len(wanted) == 0 || slices.Contains(wanted, v) }
+func isSelected[T comparable](wanted []T, v T) bool {
+	return len(wanted) == 0 || slices.Contains(wanted, v)
+}
 
 // labelsOf reads the labels of a stored manifest, whose first document is the cluster's.
 func labelsOf(manifest []byte) (map[string]string, error) {

@@ -161,7 +161,7 @@ func (b *Board) auditOutdated(ctx context.Context) {
 			one, began := b.cfg.Inventory, time.Now()
 			one.Stores, one.Select = []store.Store{st}, inventory.Named(m.Name)
 			rows, _ := b.cfg.Take(ctx, one) // the store's reader reports a failure
-			row := inventory.Row{Name: m.Name, Store: m.Store, Standing: inventory.Unread, InTheWay: "the cluster could not be read after its run"}
+			row := inventory.Row{Name: m.Name, Store: m.Store, Status: inventory.Unreadable, Blocker: "the cluster could not be read after its run"}
 			if i := slices.IndexFunc(rows, func(r inventory.Row) bool { return r.Name == m.Name }); i >= 0 {
 				row = rows[i]
 			}

@@ -62,12 +62,12 @@ func play(t *testing.T, clusters int, story func(*scene)) {
 			cfg.Inventory.Stores, cfg.Labs = cfg.Labs, nil
 		}
 		cfg.Take = func(context.Context, inventory.Config) (rows []inventory.Row, _ error) {
-			standing := inventory.CanGo
+			standing := inventory.ReadyToMigrate
 			if s.ready.Load() {
 				standing = inventory.Ready
 			}
 			for i := range clusters {
-				rows = append(rows, inventory.Row{Name: fmt.Sprint("c", i), Store: s.URL(), Standing: standing})
+				rows = append(rows, inventory.Row{Name: fmt.Sprint("c", i), Store: s.URL(), Status: standing})
 			}
 			return rows, nil
 		}

@@ -52,7 +52,7 @@ func (it item) route() string {
 	if it.underWay() {
 		return it.run.story.Route("→")
 	}
-	return prefixed("DNS mode ", plan.DNSMode(it.Topology))
+	return prefixed("DNS mode ", plan.DNSMode(it.DNSMode))
 }
 
 func prefixed(prefix, text string) string {

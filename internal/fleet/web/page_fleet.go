@@ -171,7 +171,7 @@ func (v view) putTable(p *page.Page, severalStores bool) {
 			p.Put(` <small>%s</small>`, it.Store)
 		}
 		p.Put(`</th> <td role="cell">%s</td> <td role="cell">%s <span class="soft">%s</span></td> <td role="cell">%s</td> <td role="cell">`,
-			it.badge(), plan.DNSMode(it.Topology), it.KopsVersion, it.detail)
+			it.badge(), plan.DNSMode(it.DNSMode), it.KopsVersion, it.detail)
 		if it.underWay() {
 			it.run.putSteps(p)
 		} else if it.kind < crossed {

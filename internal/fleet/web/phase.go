@@ -25,7 +25,7 @@ const (
 
 // String returns the status of a cluster, as docs/web.md names it.
 func (k kind) String() string {
-	return [kinds]string{"needs attention", "migrating", inventory.Stuck.String(), inventory.CanGo.String(), "unknown", "migrated", inventory.Ready.String()}[k]
+	return [kinds]string{"needs attention", "migrating", inventory.Blocked.String(), inventory.ReadyToMigrate.String(), "unknown", "migrated", inventory.Ready.String()}[k]
 }
 
 // class is the kind's name in the style sheet.
@@ -46,23 +46,23 @@ func (m member) phase(failed string) phase {
 	done := m.run != nil && m.run.story.State == journal.StateDone
 	switch {
 	case m.unread != "":
-		return phase{unknown, inventory.Unread.String(), m.unread, "reconcile status"}
+		return phase{unknown, inventory.Unreadable.String(), m.unread, "reconcile status"}
 	case m.underWay():
 		return m.run.phase()
-	case done && (m.outdated() || m.Standing == inventory.Unknown):
+	case done && (m.outdated() || m.Status == inventory.Unknown):
 		return phase{crossed, crossed.String(), m.run.story.Route("→") + ", " + m.run.story.Progress, "reconcile status"}
-	case m.Standing == inventory.Ready:
+	case m.Status == inventory.Ready:
 		return phase{kind: ready, word: ready.String()}
 	case failed != "" && !done:
 		return phase{kind: needsYou, word: "failed", detail: failed}
-	case m.Standing == inventory.CanGo:
+	case m.Status == inventory.ReadyToMigrate:
 		return phase{canGo, canGo.String(), m.Remark(), "plan cluster"}
-	case m.Standing == inventory.Stuck:
-		return phase{stuck, stuck.String(), m.InTheWay, "audit cluster"}
+	case m.Status == inventory.Blocked:
+		return phase{stuck, stuck.String(), m.Blocker, "audit cluster"}
 	case m.lab || m.Name == "":
-		return phase{kind: unknown, word: m.Standing.String(), detail: m.InTheWay}
+		return phase{kind: unknown, word: m.Status.String(), detail: m.Blocker}
 	}
-	return phase{unknown, m.Standing.String(), m.InTheWay, "audit cluster"}
+	return phase{unknown, m.Status.String(), m.Blocker, "audit cluster"}
 }
 
 // underWay reports whether the cluster has a run with something left to do.

@@ -84,7 +84,7 @@ func (r *reader) readTop(ctx context.Context) error {
 		b.waves[url] = controls[0]
 	}
 	for _, name := range labs {
-		lab := &member{Row: inventory.Row{Name: name, Store: url, Standing: inventory.Unknown, InTheWay: "labs are not audited"}, lab: true}
+		lab := &member{Row: inventory.Row{Name: name, Store: url, Status: inventory.Unknown, Blocker: "labs are not audited"}, lab: true}
 		b.members[lab.id()] = cmp.Or(b.members[lab.id()], lab)
 	}
 	return nil
