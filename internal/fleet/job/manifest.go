@@ -49,14 +49,14 @@ const (
 	kubeconfigDir = "/etc/muster/kube"
 	user          = int64(65532)
 	// terminationGraceSeconds is how long a pod may clean up after an interrupted action.
-	grace = int64(600)
+	terminationGraceSeconds = int64(600)
 	// Pods that end with these exit codes of muster would do so again: bad input, and a fleet that is halted.
 	exitUsage, exitRefused = 2, 4
 )
 
 // New returns the manifest of a fleet.
 func New(f wave.File, cfg Config) (Manifest, error) {
-	packed, err := pack(f)
+	packed, err := compressWaveFile(f)
 	if err != nil {
 		return Manifest{}, err
 	}
@@ -78,7 +78,7 @@ func New(f wave.File, cfg Config) (Manifest, error) {
 			Action:      batchv1.PodFailurePolicyActionFailJob,
 			OnExitCodes: &batchv1.PodFailurePolicyOnExitCodesRequirement{Operator: batchv1.PodFailurePolicyOnExitCodesOpIn, Values: []int32{exitUsage, exitRefused}},
 		}}},
-		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: meta.Labels}, Spec: cfg.pod(f, meta.Name)},
+		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: meta.Labels}, Spec: cfg.podSpec(f, meta.Name)},
 	}
 	return Manifest{
 		Waves: &corev1.ConfigMap{
@@ -89,7 +89,7 @@ func New(f wave.File, cfg Config) (Manifest, error) {
 	}, nil
 }
 
-func pack(f wave.File) ([]byte, error) {
+func compressWaveFile(f wave.File) ([]byte, error) {
 	data, err := f.YAML()
 	if err != nil {
 		return nil, err
@@ -109,9 +109,9 @@ func pack(f wave.File) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-func (cfg Config) pod(f wave.File, configMap string) corev1.PodSpec {
+func (cfg Config) podSpec(f wave.File, configMap string) corev1.PodSpec {
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, TerminationGracePeriodSeconds: new(grace),
+		RestartPolicy: corev1.RestartPolicyNever, TerminationGracePeriodSeconds: new(terminationGraceSeconds),
 		ServiceAccountName: cfg.ServiceAccount, AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
 		SecurityContext: &corev1.PodSecurityContext{
 			RunAsNonRoot: new(true), RunAsUser: new(user), RunAsGroup: new(user), FSGroup: new(user),

@@ -38,11 +38,11 @@ func (c *Client) String() string {
 	return "job " + c.manifest.Job.Namespace + "/" + c.manifest.Job.Name
 }
 
-func (c *Client) jobs(verb string) *rest.Request {
+func (c *Client) jobsRequest(verb string) *rest.Request {
 	return c.api.Verb(verb).AbsPath("/apis/batch/v1").Namespace(c.manifest.Job.Namespace).Resource("jobs")
 }
 
-func (c *Client) core(verb, resource string) *rest.Request {
+func (c *Client) coreRequest(verb, resource string) *rest.Request {
 	return c.api.Verb(verb).AbsPath("/api/v1").Namespace(c.manifest.Job.Namespace).Resource(resource)
 }
 
@@ -56,7 +56,7 @@ type State struct {
 // State reads the Job's status.
 func (c *Client) State(ctx context.Context) (State, error) {
 	var j batchv1.Job
-	err := c.jobs(http.MethodGet).Name(c.manifest.Job.Name).Do(ctx).Into(&j)
+	err := c.jobsRequest(http.MethodGet).Name(c.manifest.Job.Name).Do(ctx).Into(&j)
 	if apierrors.IsNotFound(err) {
 		return State{}, nil
 	}
@@ -83,18 +83,18 @@ func (c *Client) State(ctx context.Context) (State, error) {
 func (c *Client) Submit(ctx context.Context) error {
 	// Kubernetes accepts a Job whose account is missing, and never starts it.
 	account := c.manifest.Job.Spec.Template.Spec.ServiceAccountName
-	if err := c.core(http.MethodGet, "serviceaccounts").Name(account).Do(ctx).Error(); apierrors.IsNotFound(err) {
+	if err := c.coreRequest(http.MethodGet, "serviceaccounts").Name(account).Do(ctx).Error(); apierrors.IsNotFound(err) {
 		return fmt.Errorf("create %s: %w; create the service account, and bind it to your cloud role", c, err)
 	}
 	// The name contains the digest of the content, so an existing ConfigMap is identical.
-	if err := create(ctx, c.core(http.MethodPost, "configmaps"), c.manifest.Waves); err != nil && !apierrors.IsAlreadyExists(err) {
+	if err := create(ctx, c.coreRequest(http.MethodPost, "configmaps"), c.manifest.Waves); err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("create the ConfigMap of %s: %w", c, err)
 	}
-	err := c.jobs(http.MethodDelete).Name(c.manifest.Job.Name).Param("propagationPolicy", string(metav1.DeletePropagationBackground)).Do(ctx).Error()
+	err := c.jobsRequest(http.MethodDelete).Name(c.manifest.Job.Name).Param("propagationPolicy", string(metav1.DeletePropagationBackground)).Do(ctx).Error()
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete the earlier %s: %w", c, err)
 	}
-	if err := create(ctx, c.jobs(http.MethodPost), c.manifest.Job); err != nil {
+	if err := create(ctx, c.jobsRequest(http.MethodPost), c.manifest.Job); err != nil {
 		return fmt.Errorf("create %s: %w", c, err)
 	}
 	return nil
