@@ -15,11 +15,11 @@ func waves(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: waves STATE PLAN...")
 	}
-	var members []wave.Member
+	var members []wave.Cluster
 	for _, file := range args[1:] {
 		p, err := plan.Read(context.Background(), file, []byte(ts.ReadFile(file)), "")
 		ts.Check(err)
-		members = append(members, wave.Member{Name: p.Problem.Cluster, State: args[0], Plan: p})
+		members = append(members, wave.Cluster{Name: p.Problem.Cluster, State: args[0], Plan: p})
 	}
 	f, err := wave.Arrange(members, wave.Options{Budget: wave.Budget{Clusters: 3}})
 	ts.Check(err)

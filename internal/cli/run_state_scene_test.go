@@ -39,7 +39,7 @@ func newRunScene(t *testing.T, file plan.File) *runScene {
 	s.must(err)
 	_, err = s.store.Put(t.Context(), s.key("plan.json"), data, store.Absent)
 	s.must(err)
-	fleet, err := wave.Arrange([]wave.Member{{Name: s.name(), State: s.store.URL(), Plan: file}}, wave.Options{Budget: wave.Budget{Clusters: 1}})
+	fleet, err := wave.Arrange([]wave.Cluster{{Name: s.name(), State: s.store.URL(), Plan: file}}, wave.Options{Budget: wave.Budget{Clusters: 1}})
 	s.must(err)
 	data, err = fleet.YAML()
 	s.must(err)

@@ -50,7 +50,7 @@ const storeTimeout = 2 * time.Minute
 
 // controlLocation returns the store and key of the fleet's [Control].
 func (f Fleet) controlLocation() (s store.Store, key string) {
-	return f.Stores[f.Members()[0].State], store.Fleets + "/" + f.Short() + ".json"
+	return f.Stores[f.Clusters()[0].State], store.Fleets + "/" + f.Short() + ".json"
 }
 
 // Controls returns the controls of all fleets in a state store, newest first.
@@ -105,7 +105,7 @@ func (f Fleet) updateControl(ctx context.Context, change func(*Control)) error {
 		if c.Fleet == "" {
 			c.Fleet, c.Since, c.Waves = f.Short(), time.Now().UTC().Truncate(time.Second), make([][]string, len(f.Waves))
 			for i, w := range f.Waves {
-				for _, m := range w.Members {
+				for _, m := range w.Clusters {
 					c.Waves[i] = append(c.Waves[i], m.Name)
 				}
 			}

@@ -18,7 +18,7 @@ import (
 type Config struct {
 	// Migrate executes or resumes one cluster's plan, until it ends or ctx does. Any error but the three below fails
 	// the cluster. Required.
-	Migrate func(context.Context, wave.Member) error
+	Migrate func(context.Context, wave.Cluster) error
 	// Only names the one cluster that this process migrates, once it is due. Default: all.
 	Only string
 	// Wait makes the run wait for the operator, the maintenance window and other processes. Without it the run ends
@@ -56,7 +56,7 @@ func (f Fleet) Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	r := runner{Fleet: f, Config: cfg, follower: f.Follow(cfg.Progress), attempts: map[string]*attemptState{}, results: make(chan migrationResult)}
-	for _, m := range f.Members() {
+	for _, m := range f.Clusters() {
 		r.attempts[m.Name] = &attemptState{}
 	}
 	ctx, cancel := context.WithCancel(ctx)

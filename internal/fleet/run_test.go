@@ -132,7 +132,7 @@ func TestWorkKeepsToTheHours(t *testing.T) {
 func TestNoWavePassesWithAJournalThatCannotBeRead(t *testing.T) {
 	play(t, wave.Options{Tolerate: 2}, func(s *scene) {
 		s.release(true)
-		b := s.Members()[1]
+		b := s.Clusters()[1]
 		must(s.Stores[b.State].Put(s.t.Context(), journalOf(b)+"/0000001.json", []byte("{"), store.Any))
 		s.ends(Unknown, "duddwwww")
 	})

@@ -39,10 +39,10 @@ func play(t *testing.T, o wave.Options, scenario func(*scene)) {
 		s := &scene{t: t, started: map[string]int{}}
 		s.Stores = map[string]store.Store{"east": &mem.Store{}, "west": &mem.Store{}}
 		steps := []plan.Planned{{Number: 1, ID: "one"}, {Number: 2, ID: "two"}, {Number: 3, ID: "three", Hold: true}}
-		var members []wave.Member
+		var members []wave.Cluster
 		for i, name := range strings.Split("abcdefgh", "") {
 			p := plan.Seal(plan.Plan{Problem: plan.Problem{Cluster: name}, Steps: steps}, nil)
-			members = append(members, wave.Member{Name: name, State: []string{"east", "west"}[i%2], Plan: p})
+			members = append(members, wave.Cluster{Name: name, State: []string{"east", "west"}[i%2], Plan: p})
 		}
 		o.Budget.Clusters = 2
 		s.File = must(wave.Arrange(members, o))
@@ -108,12 +108,12 @@ func (s *scene) count(change func()) {
 	s.most = max(s.most, s.moving)
 }
 
-func journalOf(m wave.Member) string {
+func journalOf(m wave.Cluster) string {
 	return store.Paths(m.Name).Muster("runs", reconcile.RunID(m.Plan), "journal")
 }
 
 // migrate takes the lock and writes the journal as a run without --wait does.
-func (s *scene) migrate(alive context.Context, m wave.Member) error {
+func (s *scene) migrate(alive context.Context, m wave.Cluster) error {
 	s.count(func() { s.started[m.Name]++ })
 	if err := s.refused[m.Name]; err != nil {
 		return err

@@ -30,7 +30,7 @@ type ClusterStatus struct {
 	// Approved are the numbers of approved steps that have not started.
 	Approved []int `json:"approved,omitempty"`
 
-	cluster wave.Member
+	cluster wave.Cluster
 	run     reconcile.Status
 	entries int // in its journal
 }
@@ -149,13 +149,13 @@ func (s Status) state(halted, open bool) State {
 		return Incomplete
 	case s.Paused != nil:
 		return Paused
-	case len(s.In(wave.Holding)) > 0:
+	case len(s.In(wave.AwaitingApproval)) > 0:
 		return AwaitingApproval
 	case halted:
 		return Halted
 	case !open:
 		return OutOfHours
-	case len(s.In(wave.Moving)) > 0:
+	case len(s.In(wave.Migrating)) > 0:
 		return Migrating
 	}
 	return Idle
@@ -170,7 +170,7 @@ type waveWatcher struct {
 
 func (f Fleet) newWaveWatcher(index int) *waveWatcher {
 	w := &waveWatcher{fleet: f, index: index}
-	for _, m := range f.Waves[index].Members {
+	for _, m := range f.Waves[index].Clusters {
 		w.runs = append(w.runs, reconcile.Watcher{Store: f.Stores[m.State], Plan: m.Plan})
 	}
 	return w
@@ -184,7 +184,7 @@ func (w *waveWatcher) read(ctx context.Context, c Control) ([]ClusterStatus, wav
 	all, at := make([]ClusterStatus, len(w.runs)), make([]wave.Position, len(w.runs))
 	var reading errgroup.Group
 	reading.SetLimit(parallel)
-	for i, m := range current.Members {
+	for i, m := range current.Clusters {
 		reading.Go(func() error {
 			s := ClusterStatus{Name: m.Name, Wave: w.index + 1, Steps: len(m.Plan.Steps), cluster: m}
 			_, s.Retried = c.Retried[m.Name]
@@ -252,9 +252,9 @@ func (s *ClusterStatus) phaseAndReason(c Control, readErr error) (wave.Phase, st
 		return wave.Paused, s.Detail()
 	case s.run.Holding():
 		next, _ := s.run.Next()
-		return wave.Holding, s.Detail() + s.DowntimeNotice(next)
+		return wave.AwaitingApproval, s.Detail() + s.DowntimeNotice(next)
 	case s.InUse:
-		return wave.Moving, cmp.Or(s.Detail(), "locked by "+s.run.Lock.Owner)
+		return wave.Migrating, cmp.Or(s.Detail(), "locked by "+s.run.Lock.Owner)
 	}
 	return wave.Waiting, s.Detail()
 }

@@ -63,7 +63,7 @@ func (f Fleet) updateRunControl(ctx context.Context, s ClusterStatus, change fun
 func (f Fleet) Approve(ctx context.Context, s ClusterStatus, ahead bool, w reconcile.Request) ([]plan.Planned, error) {
 	steps := s.stepsToApprove()
 	if !ahead {
-		steps = slices.DeleteFunc(steps, func(step plan.Planned) bool { return s.Phase != wave.Holding || step.Number != s.Done+1 })
+		steps = slices.DeleteFunc(steps, func(step plan.Planned) bool { return s.Phase != wave.AwaitingApproval || step.Number != s.Done+1 })
 	}
 	return steps, f.changeApprovals(ctx, s, steps, func(c *reconcile.Control, step plan.Planned) { c.Approve(s.passNumber(), step, w) })
 }

@@ -80,7 +80,7 @@ func checkWaveFile(w *workdir) {
 	f, err := wave.Read(w.Context(), "waves.yaml", []byte(w.read("fleet/waves.yaml")))
 	w.must(err)
 	var steps []int
-	for _, m := range f.Members() {
+	for _, m := range f.Clusters() {
 		steps = append(steps, len(m.Plan.Steps))
 	}
 	if want := []int{15, 17}; !slices.Equal(steps, want) {

@@ -140,7 +140,7 @@ func printWaves(s console.Streams, f wave.File) {
 	rows, minutes := [][]string{{"WAVE", "CLUSTER", "STEPS", "NODES", "TIME"}}, 0
 	for i, w := range f.Waves {
 		minutes += w.Minutes(f.Budget)
-		for _, m := range w.Members {
+		for _, m := range w.Clusters {
 			takes := humanize.Minutes(m.Plan.Cost.Minutes)
 			if m.Hard != "" {
 				takes += "; " + m.Hard

@@ -24,14 +24,14 @@ import (
 
 // candidates are the selected clusters that have to leave gossip.
 type candidates struct {
-	members []wave.Member
+	members []wave.Cluster
 	leftOut []string // the clusters that cannot be migrated and why, one line each
 }
 
 func (c *candidates) leaveOut(name, why string) { c.leftOut = append(c.leftOut, name+": "+why) }
 
 // add includes a cluster if a fleet can run its plan, and otherwise records why not.
-func (c *candidates) add(m wave.Member) {
+func (c *candidates) add(m wave.Cluster) {
 	switch {
 	case m.Plan.Refused != nil:
 		c.leaveOut(m.Name, m.Plan.Refused.Why)
@@ -84,7 +84,7 @@ func (o *planOptions) planStored(ctx context.Context, s console.Streams, pattern
 			if err := checkIdle(ctx, st, r.Name); err != nil {
 				found.leaveOut(r.Name, err.Error())
 			} else {
-				found.add(wave.Member{Name: r.Name, State: r.Store, Plan: plans[place{r.Store, r.Name}]})
+				found.add(wave.Cluster{Name: r.Name, State: r.Store, Plan: plans[place{r.Store, r.Name}]})
 			}
 		default:
 			found.leaveOut(cmp.Or(r.Name, r.Store), r.Blocker)
@@ -111,7 +111,7 @@ func checkIdle(ctx context.Context, st store.Store, name string) error {
 }
 
 // planLab plans for a lab that is up, by its manifest.
-func planLab(ctx context.Context, s console.Streams, dir string, ask plan.Options) (m wave.Member, err error) {
+func planLab(ctx context.Context, s console.Streams, dir string, ask plan.Options) (m wave.Cluster, err error) {
 	if m.Lab, err = filepath.Abs(dir); err != nil {
 		return m, err
 	}

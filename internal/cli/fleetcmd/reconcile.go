@@ -106,8 +106,8 @@ func (o *reconcileOptions) validate(cmd *cobra.Command) error {
 }
 
 // remainingClusters returns the clusters that a run may still migrate.
-func (o *reconcileOptions) remainingClusters(f fleet.Fleet, at fleet.Status) (left []wave.Member) {
-	for i, m := range f.Members() {
+func (o *reconcileOptions) remainingClusters(f fleet.Fleet, at fleet.Status) (left []wave.Cluster) {
+	for i, m := range f.Clusters() {
 		if p := at.Clusters[i].Phase; (!p.Ended() || p == wave.Failed && o.retry) && !slices.Contains(o.skip, m.Name) {
 			left = append(left, m)
 		}
@@ -138,7 +138,7 @@ func (o *reconcileOptions) runLocally(ctx context.Context, s console.Streams, f 
 
 // runIndex runs as one pod of the Job. It succeeds once the fleet can continue without its cluster.
 func (o *reconcileOptions) runIndex(ctx context.Context, s console.Streams, f fleet.Fleet) error {
-	members := f.Members()
+	members := f.Clusters()
 	if o.index < 0 || o.index >= len(members) {
 		return console.Usagef("--index %d; want 0 to %d", o.index, len(members)-1)
 	}
@@ -164,7 +164,7 @@ func (o *reconcileOptions) config(s console.Streams) fleet.Config {
 	progress := newProgressLogger(s)
 	return fleet.Config{
 		Wait: o.each.wait, Poll: o.poll, Progress: progress,
-		Migrate: func(ctx context.Context, m wave.Member) error { return o.each.migrateCluster(ctx, m, progress) },
+		Migrate: func(ctx context.Context, m wave.Cluster) error { return o.each.migrateCluster(ctx, m, progress) },
 	}
 }
 
@@ -201,7 +201,7 @@ func (o *reconcileOptions) reportEnd(ctx context.Context, s console.Streams, f f
 	case fleet.Halted, fleet.Incomplete, fleet.Unknown:
 		return advice
 	case fleet.Migrating:
-		return cmp.Or(cutShort, at.In(wave.Moving)[0].LockedError())
+		return cmp.Or(cutShort, at.In(wave.Migrating)[0].LockedError())
 	}
 	return cmp.Or[error](cutShort, console.Findings{Err: advice})
 }
@@ -217,7 +217,7 @@ func (t progressLogger) Note(text string) { t.log.Print(console.Cell(text)) }
 
 func (t progressLogger) Changed(c fleet.ClusterStatus) {
 	line := c.Name + " " + c.String()
-	if c.Phase == wave.Holding {
+	if c.Phase == wave.AwaitingApproval {
 		line += "; approve with: muster fleet approve"
 	}
 	t.Note(line)

@@ -90,7 +90,7 @@ func (o *clusterFlags) kubeContext(cluster string) string {
 }
 
 // missingPrerequisites returns the setup errors that would otherwise fail the clusters one after another.
-func (o *clusterFlags) missingPrerequisites(ctx context.Context, stores map[string]store.Store, members []wave.Member) (all []error) {
+func (o *clusterFlags) missingPrerequisites(ctx context.Context, stores map[string]store.Store, members []wave.Cluster) (all []error) {
 	if len(members) == 0 {
 		return nil
 	}
@@ -120,12 +120,12 @@ func (o *clusterFlags) missingPrerequisites(ctx context.Context, stores map[stri
 		}
 		reached[server] = m.Name
 	}
-	found := slices.DeleteFunc(slices.Clone(members), func(m wave.Member) bool { return contexts.Servers[o.kubeContext(m.Name)] == "" })
+	found := slices.DeleteFunc(slices.Clone(members), func(m wave.Cluster) bool { return contexts.Servers[o.kubeContext(m.Name)] == "" })
 	return append(all, o.checkContexts(ctx, stores, found)...)
 }
 
 // reconcileArgs returns the command line that migrates a cluster with the plan on standard input.
-func (o *clusterFlags) reconcileArgs(m wave.Member) []string {
+func (o *clusterFlags) reconcileArgs(m wave.Cluster) []string {
 	args := []string{"reconcile", "lab", "--dir=" + m.Lab}
 	if m.Lab == "" {
 		args = []string{"reconcile", "cluster", "--name=" + m.Name, "--state=" + m.State, "--kubeconfig=" + o.kubeconfig, "--context=" + o.kubeContext(m.Name)}
@@ -142,7 +142,7 @@ const cleanupTimeout = 8 * time.Minute
 var nonFailureExitCodes = map[int]error{3: fleet.ErrWaits, 5: fleet.ErrLocked, 130: fleet.ErrKilled, -1: fleet.ErrKilled}
 
 // migrateCluster runs muster reconcile for one cluster in a child process.
-func (o *clusterFlags) migrateCluster(ctx context.Context, m wave.Member, progress progressLogger) error {
+func (o *clusterFlags) migrateCluster(ctx context.Context, m wave.Cluster, progress progressLogger) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err

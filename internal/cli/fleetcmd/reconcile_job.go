@@ -67,7 +67,7 @@ func (o *reconcileOptions) manifest(s console.Streams, f wave.File) (job.Manifes
 	if name, ok := o.each.gates.WithSecret(); ok {
 		return job.Manifest{}, console.Usagef("check %q contains a secret, which anybody who can read the Job would see; put it into --env-secret, and have a --gate-exec command read it from the environment", name)
 	}
-	if slices.ContainsFunc(f.Members(), func(m wave.Member) bool { return strings.HasPrefix(m.State, "file://") }) {
+	if slices.ContainsFunc(f.Clusters(), func(m wave.Cluster) bool { return strings.HasPrefix(m.State, "file://") }) {
 		fmt.Fprintln(s.Err, "muster: the fleet has file:// state stores, which the pods can read only if you mount them at the same paths")
 	}
 	m, err := job.New(f, cfg)
@@ -110,7 +110,7 @@ func (o *reconcileOptions) jobClient(s console.Streams, f wave.File) (*job.Clien
 	if err != nil {
 		return nil, err
 	}
-	for _, member := range f.Members() {
+	for _, member := range f.Clusters() {
 		if contexts.Servers[o.each.kubeContext(member.Name)] == contexts.Servers[o.job.context] {
 			return nil, console.Refusef("the Job would run on %s and drain its own nodes; choose a --job-context outside the fleet", member.Name)
 		}

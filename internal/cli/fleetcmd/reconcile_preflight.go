@@ -25,7 +25,7 @@ const concurrentChecks = 8
 
 // checkContexts returns the contexts that lead to another cluster or have expired, so that they do not fail a late wave. What
 // it cannot find out is left to each cluster's own run, which verifies everything when its turn comes.
-func (o *clusterFlags) checkContexts(ctx context.Context, stores map[string]store.Store, members []wave.Member) []error {
+func (o *clusterFlags) checkContexts(ctx context.Context, stores map[string]store.Store, members []wave.Cluster) []error {
 	errs := make([]error, len(members))
 	var checks errgroup.Group
 	checks.SetLimit(concurrentChecks)
@@ -40,7 +40,7 @@ func (o *clusterFlags) checkContexts(ctx context.Context, stores map[string]stor
 }
 
 // checkContext asks the cloud and the API server only if the context does not have the CA in the state store.
-func (o *clusterFlags) checkContext(ctx context.Context, st store.Store, m wave.Member) error {
+func (o *clusterFlags) checkContext(ctx context.Context, st store.Store, m wave.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout+statestore.CloudTimeout)
 	defer cancel()
 	config := kube.Config{Kubeconfig: o.kubeconfig, Context: o.kubeContext(m.Name)}

@@ -79,7 +79,7 @@ func (w waveFile) advice(at fleet.Status) string {
 	case fleet.OutOfHours:
 		return "the maintenance window is closed; to wait until it opens: " + resume + " --wait"
 	case fleet.AwaitingApproval:
-		return console.Count(len(at.In(wave.Holding)), "cluster waits", "clusters wait") + " for approval; approve with: " + w.command("approve")
+		return console.Count(len(at.In(wave.AwaitingApproval)), "cluster waits", "clusters wait") + " for approval; approve with: " + w.command("approve")
 	case fleet.Idle:
 		if len(at.In(wave.Paused)) > 0 {
 			return "no cluster is being migrated; run muster reconcile resume for each paused cluster; then: " + resume

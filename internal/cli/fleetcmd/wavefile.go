@@ -62,7 +62,7 @@ func (w waveFile) open(ctx context.Context, s console.Streams, named ...string) 
 		}
 	}
 	f.Stores = make(map[string]store.Store)
-	for _, m := range f.Members() {
+	for _, m := range f.Clusters() {
 		if f.Stores[m.State] != nil {
 			continue
 		}

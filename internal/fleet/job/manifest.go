@@ -64,7 +64,7 @@ func New(f wave.File, cfg Config) (Manifest, error) {
 		Name: "muster-fleet-" + f.Short(), Namespace: cfg.Namespace,
 		Labels: map[string]string{"app.kubernetes.io/name": "muster", "app.kubernetes.io/instance": "fleet-" + f.Short()},
 	}
-	clusters := len(f.Members())
+	clusters := len(f.Clusters())
 	spec := batchv1.JobSpec{
 		CompletionMode:       new(batchv1.IndexedCompletion),
 		Completions:          new(int32(clusters)),
@@ -101,7 +101,7 @@ func compressWaveFile(f wave.File) ([]byte, error) {
 		return nil, err
 	}
 	if b.Len() > corev1.MaxSecretSize { // the limit of ConfigMaps, too
-		clusters := len(f.Members())
+		clusters := len(f.Clusters())
 		return nil, fmt.Errorf("the wave file of %d clusters has %d KiB when compressed, but the Job's ConfigMap is limited to %d KiB; "+
 			"plan fleets of fewer than %d such clusters, or leave out --via kubernetes",
 			clusters, b.Len()>>10, corev1.MaxSecretSize>>10, clusters*corev1.MaxSecretSize/b.Len())
@@ -126,7 +126,7 @@ func (cfg Config) podSpec(f wave.File, configMap string) corev1.PodSpec {
 	}
 	mount("waves", wavesDir, corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: configMap}}})
 	mount("tmp", "/tmp", corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
-	if slices.ContainsFunc(f.Members(), func(m wave.Member) bool { return m.Lab == "" }) {
+	if slices.ContainsFunc(f.Clusters(), func(m wave.Cluster) bool { return m.Lab == "" }) {
 		mount("kubeconfig", kubeconfigDir, corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: cfg.KubeconfigSecret, DefaultMode: new(int32(0o440))}})
 		c.Env = append(c.Env, corev1.EnvVar{Name: "KUBECONFIG", Value: kubeconfigDir + "/config"})
 	}

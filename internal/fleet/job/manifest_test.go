@@ -13,15 +13,15 @@ import (
 
 // fleetOf returns a fleet whose plans, like real ones, have digests that do not compress.
 func fleetOf(clusters int) wave.File {
-	var members []wave.Member
+	var members []wave.Cluster
 	for i := range clusters {
-		m := wave.Member{Name: fmt.Sprintf("c%d.k8s.local", i)}
+		m := wave.Cluster{Name: fmt.Sprintf("c%d.k8s.local", i)}
 		for range 1000 {
 			m.Plan.Observed = append(m.Plan.Observed, plan.Fact{Digest: rand.Text() + rand.Text() + rand.Text()})
 		}
 		members = append(members, m)
 	}
-	return wave.File{Waves: []wave.Wave{{Members: members}}}
+	return wave.File{Waves: []wave.Wave{{Clusters: members}}}
 }
 
 func TestAFleetThatDoesNotFitAJobIsRefusedWithASizeThatDoes(t *testing.T) {

@@ -7,14 +7,14 @@ type Phase string
 
 // The phases. In the last three a cluster has ended, and does not count against the budget.
 const (
-	Waiting Phase = "waiting" // for its turn, or for a process to resume it
-	Moving  Phase = "moving"
-	Holding Phase = "holding" // waits for approval
-	Paused  Phase = "paused"  // individually, not with the fleet
-	Unknown Phase = "unknown" // its journal cannot be read
-	Done    Phase = "done"
-	Failed  Phase = "failed"
-	Skipped Phase = "skipped"
+	Waiting          Phase = "waiting" // for its turn, or for a process to resume it
+	Migrating        Phase = "moving"
+	AwaitingApproval Phase = "holding" // waits for approval
+	Paused           Phase = "paused"  // individually, not with the fleet
+	Unknown          Phase = "unknown" // its journal cannot be read
+	Done             Phase = "done"
+	Failed           Phase = "failed"
+	Skipped          Phase = "skipped"
 )
 
 // Ended reports whether the fleet has nothing more to do with a cluster in this phase.
@@ -55,7 +55,7 @@ func (w Wave) Turn(b Budget, at []Position) Turn {
 		if p.Phase.Ended() {
 			continue
 		}
-		away += w.Members[i].away()
+		away += w.Clusters[i].maxNodesAway()
 		if len(t.Due) < b.Clusters && (b.NodesAway == 0 || away <= b.NodesAway) {
 			t.Due = append(t.Due, i)
 			if p.Retried {
@@ -77,11 +77,11 @@ func (w Wave) deferForLocked(b Budget, at []Position, t *Turn) {
 	clusters, away := 0, 0
 	for i, p := range at {
 		if p.InUse && (p.Phase == Failed || p.Phase == Skipped) {
-			clusters, away = clusters+1, away+w.Members[i].away()
+			clusters, away = clusters+1, away+w.Clusters[i].maxNodesAway()
 		}
 	}
 	t.Due = slices.DeleteFunc(t.Due, func(i int) bool {
-		clusters, away = clusters+1, away+w.Members[i].away()
+		clusters, away = clusters+1, away+w.Clusters[i].maxNodesAway()
 		deferred := !at[i].Begun && (clusters > b.Clusters || b.NodesAway > 0 && away > b.NodesAway)
 		t.Deferred = t.Deferred || deferred
 		return deferred
@@ -90,11 +90,11 @@ func (w Wave) deferForLocked(b Budget, at []Position, t *Turn) {
 
 // Minutes estimates the wave's duration from its plans, without waits for approval or the maintenance window.
 func (w Wave) Minutes(b Budget) (minutes int) {
-	at, spent := make([]Position, len(w.Members)), make([]int, len(w.Members))
+	at, spent := make([]Position, len(w.Clusters)), make([]int, len(w.Clusters))
 	for t := w.Turn(b, at); !t.Passed(); t = w.Turn(b, at) {
 		minutes++
 		for _, i := range t.Due {
-			if spent[i]++; spent[i] >= w.Members[i].Plan.Cost.Minutes {
+			if spent[i]++; spent[i] >= w.Clusters[i].Plan.Cost.Minutes {
 				at[i].Phase = Done
 			}
 		}

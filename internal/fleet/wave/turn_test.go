@@ -3,7 +3,7 @@ package wave
 import "testing"
 
 func TestAFailedClusterKeepsItsPlaceWhileSomebodyWorksOnIt(t *testing.T) {
-	w := Wave{Tolerate: 1, Members: make([]Member, 2)}
+	w := Wave{Tolerate: 1, Clusters: make([]Cluster, 2)}
 	for _, b := range []Budget{{Clusters: 1}, {Clusters: 2, NodesAway: 1}} {
 		for inUse, due := range map[bool]int{true: 0, false: 1} {
 			turn := w.Turn(b, []Position{{Phase: Failed, Begun: true, InUse: inUse}, {Phase: Waiting}})

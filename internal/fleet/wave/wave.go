@@ -18,7 +18,7 @@ import (
 )
 
 // Cluster is one cluster of a fleet.
-type Member struct {
+type Cluster struct {
 	Name  string `yaml:"name"`
 	State string `yaml:"state"`         // URL of its state store
 	Lab   string `yaml:"lab,omitempty"` // its directory, if it is a lab
@@ -29,13 +29,13 @@ type Member struct {
 }
 
 // maxNodesAway returns how many of the cluster's nodes its plan replaces at once.
-func (m Member) away() int { return m.Plan.Problem.MostAway() }
+func (m Cluster) maxNodesAway() int { return m.Plan.Problem.MostAway() }
 
 // Wave is a set of clusters that may be migrated concurrently, in the order in which they begin.
 type Wave struct {
 	// Tolerate is how many of them may fail without halting the fleet.
-	Tolerate int      `yaml:"tolerate"`
-	Members  []Member `yaml:"clusters"`
+	Tolerate int       `yaml:"tolerate"`
+	Clusters []Cluster `yaml:"clusters"`
 }
 
 // Budget limits what is in progress at a time.
@@ -54,8 +54,8 @@ type Options struct {
 }
 
 const (
-	// MaxMembers is the size of the largest fleet.
-	MaxMembers = 1000
+	// MaxClusters is the size of the largest fleet.
+	MaxClusters = 1000
 	// Each wave is growth times the size of the one before, up to maxWave, or to the budget if that is more.
 	growth  = 3
 	maxWave = 30
@@ -63,18 +63,18 @@ const (
 
 // Arrange sorts clusters into waves and computes the file's checksum: canaries first, then growing waves from cheap to
 // costly, then the hard cases, which again begin with a single cluster.
-func Arrange(members []Member, o Options) (File, error) {
+func Arrange(members []Cluster, o Options) (File, error) {
 	for _, name := range slices.Concat(o.Canaries, o.Last) {
-		if !slices.ContainsFunc(members, func(m Member) bool { return m.Name == name }) {
+		if !slices.ContainsFunc(members, func(m Cluster) bool { return m.Name == name }) {
 			return File{}, fmt.Errorf("--canary or --last names %q, which is not among the planned clusters", name)
 		}
 		if slices.Contains(o.Canaries, name) && slices.Contains(o.Last, name) {
 			return File{}, fmt.Errorf("both --canary and --last name %q; choose one", name)
 		}
 	}
-	var canaries, plain, hard []Member
+	var canaries, plain, hard []Cluster
 	for _, m := range slices.SortedFunc(slices.Values(members), byCost) {
-		m.PlanID, m.Hard = m.Plan.ID, hardship(m.Plan)
+		m.PlanID, m.Hard = m.Plan.ID, hardCaseReason(m.Plan)
 		if slices.Contains(o.Last, m.Name) {
 			m.Hard = cmp.Or(m.Hard, "named by --last")
 		}
@@ -88,7 +88,7 @@ func Arrange(members []Member, o Options) (File, error) {
 		}
 	}
 	f := File{Format: Format, Budget: o.Budget}
-	f.Waves = append(o.grow(append(canaries, plain...), max(1, len(canaries))), o.grow(hard, 1)...)
+	f.Waves = append(o.splitIntoWaves(append(canaries, plain...), max(1, len(canaries))), o.splitIntoWaves(hard, 1)...)
 	if err := f.validate(); err != nil {
 		return File{}, err
 	}
@@ -98,23 +98,23 @@ func Arrange(members []Member, o Options) (File, error) {
 }
 
 // splitIntoWaves splits clusters into growing waves, the first of the given size.
-func (o Options) grow(members []Member, size int) (waves []Wave) {
+func (o Options) splitIntoWaves(members []Cluster, size int) (waves []Wave) {
 	for len(members) > 0 {
 		n := min(size, len(members))
 		// A wave in which all have failed never passes.
-		waves = append(waves, Wave{Tolerate: min(o.Tolerate, n-1), Members: members[:n:n]})
+		waves = append(waves, Wave{Tolerate: min(o.Tolerate, n-1), Clusters: members[:n:n]})
 		members, size = members[n:], min(size*growth, max(maxWave, o.Budget.Clusters))
 	}
 	return waves
 }
 
-func byCost(a, b Member) int {
+func byCost(a, b Cluster) int {
 	x, y := a.Plan.Cost, b.Plan.Cost
 	return cmp.Or(cmp.Compare(x.Replaced, y.Replaced), cmp.Compare(x.Risk, y.Risk), cmp.Compare(a.Name, b.Name))
 }
 
 // hardCaseReason returns what makes a plan a hard case; empty if nothing does.
-func hardship(p plan.File) string {
+func hardCaseReason(p plan.File) string {
 	switch c := p.Certificate; {
 	case c != nil && len(c.Excused) > 0:
 		return "it has a problem before the migration"

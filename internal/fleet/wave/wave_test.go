@@ -17,11 +17,11 @@ import (
 )
 
 // members returns clusters a, b, c and so on, each costlier than the one before.
-func members(n int) (all []Member) {
+func members(n int) (all []Cluster) {
 	for i := range n {
 		name := string(rune('a' + i))
 		p := plan.Plan{Problem: plan.Problem{Cluster: name, Endpoints: plan.Balancer}, Cost: plan.Cost{Replaced: i, Minutes: 10}}
-		all = append(all, Member{Name: name, State: "s3://state", Plan: plan.Seal(p, nil)})
+		all = append(all, Cluster{Name: name, State: "s3://state", Plan: plan.Seal(p, nil)})
 	}
 	return all
 }
@@ -43,7 +43,7 @@ func TestArrange(t *testing.T) {
 		f, err := Arrange(all, o)
 		got := ""
 		for _, w := range f.Waves {
-			for _, m := range w.Members {
+			for _, m := range w.Clusters {
 				got += m.Name
 			}
 			got += fmt.Sprint(w.Tolerate, " ")
@@ -61,11 +61,11 @@ func TestArrange(t *testing.T) {
 func TestTurnsKeepTheBudgetOnStaleKnowledge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(from, to int) int { return rapid.IntRange(from, to).Draw(t, "") }
-		w, b := Wave{Tolerate: draw(0, 2), Members: make([]Member, draw(1, 9))}, Budget{Clusters: draw(1, 4), NodesAway: draw(3, 8)}
-		for i := range w.Members {
-			w.Members[i].Plan.Problem.MaxAway = draw(1, 3)
+		w, b := Wave{Tolerate: draw(0, 2), Clusters: make([]Cluster, draw(1, 9))}, Budget{Clusters: draw(1, 4), NodesAway: draw(3, 8)}
+		for i := range w.Clusters {
+			w.Clusters[i].Plan.Problem.MaxAway = draw(1, 3)
 		}
-		at, failed := make([]Position, len(w.Members)), 0
+		at, failed := make([]Position, len(w.Clusters)), 0
 		var past []Turn
 		for now := w.Turn(b, at); len(now.Due) > 0; now = w.Turn(b, at) {
 			past = append(past, now)
@@ -75,7 +75,7 @@ func TestTurnsKeepTheBudgetOnStaleKnowledge(t *testing.T) {
 			clusters, away := 0, 0
 			for i, p := range at {
 				if p.Begun && !p.Phase.Ended() {
-					clusters, away = clusters+1, away+w.Members[i].away()
+					clusters, away = clusters+1, away+w.Clusters[i].maxNodesAway()
 				}
 			}
 			if clusters > b.Clusters || away > b.NodesAway {
@@ -93,7 +93,7 @@ func TestTurnsKeepTheBudgetOnStaleKnowledge(t *testing.T) {
 }
 
 func TestMinutesCountWhatRunsSideBySideOnce(t *testing.T) {
-	if got := (Wave{Members: members(5)}).Minutes(Budget{Clusters: 4, NodesAway: 2}); got != 30 {
+	if got := (Wave{Clusters: members(5)}).Minutes(Budget{Clusters: 4, NodesAway: 2}); got != 30 {
 		t.Errorf("%d minutes, want 30", got)
 	}
 }
@@ -126,7 +126,7 @@ func TestHours(t *testing.T) {
 	}
 }
 
-func TestAFileIsReadAsItWasSealedOrNotAtAll(t *testing.T) {
+func TestAFileIsReadOnlyIfItsChecksumMatches(t *testing.T) {
 	f, err := Arrange(members(3), Options{Budget: Budget{Clusters: 2, Hours: "09:00-17:00"}})
 	if err != nil {
 		t.Fatal(err)
@@ -140,7 +140,7 @@ func TestAFileIsReadAsItWasSealedOrNotAtAll(t *testing.T) {
 		}
 	}
 	cut := text[:strings.LastIndex(text, "---")]
-	other, _ := plan.Seal(plan.Plan{Problem: f.Members()[2].Plan.Problem}, nil).YAML()
+	other, _ := plan.Seal(plan.Plan{Problem: f.Clusters()[2].Plan.Problem}, nil).YAML()
 	for want, text := range map[string]string{
 		"not a wave file":             "",
 		"the plan of one cluster":     string(other),
@@ -177,7 +177,7 @@ func TestAMistakeInAWaveFileIsNamedWithItsLine(t *testing.T) {
 }
 
 func TestClusterWithOneControlPlaneNodeIsNotTheCanary(t *testing.T) {
-	var all []Member
+	var all []Cluster
 	for name, controlPlaneNodes := range map[string]int{"single.k8s.local": 1, "three.k8s.local": 3} {
 		c := &cluster.Cluster{Name: name, Cloud: cluster.AWS, Groups: []cluster.Group{
 			{Name: "control-plane", Role: cluster.RoleControlPlane, MinSize: controlPlaneNodes, MaxSize: controlPlaneNodes},
@@ -188,13 +188,13 @@ func TestClusterWithOneControlPlaneNodeIsNotTheCanary(t *testing.T) {
 		if err != nil || p.Refused != nil {
 			t.Fatal(err, p.Refused)
 		}
-		all = append(all, Member{Name: name, State: "s3://state", Plan: plan.Seal(p, nil)})
+		all = append(all, Cluster{Name: name, State: "s3://state", Plan: plan.Seal(p, nil)})
 	}
 	f, err := Arrange(all, Options{Budget: Budget{Clusters: 1}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if last := f.Waves[len(f.Waves)-1].Members[0]; last.Name != "single.k8s.local" || !strings.Contains(last.Hard, "API downtime") {
+	if last := f.Waves[len(f.Waves)-1].Clusters[0]; last.Name != "single.k8s.local" || !strings.Contains(last.Hard, "API downtime") {
 		t.Errorf("the last wave has %s: %q", last.Name, last.Hard)
 	}
 }
@@ -205,8 +205,8 @@ func TestAClusterCountsWithTheLimitOfItsRun(t *testing.T) {
 		{Name: "b", Role: cluster.RoleNode, MinSize: 20},
 	}}
 	for want, o := range map[int]plan.Options{10: {}, 6: {MaxAway: limit.Amount{N: 10, Percent: true}}, 1: {Via: plan.Lab}} {
-		m := Member{Plan: plan.Seal(plan.Plan{Problem: plan.FromSpec(c, kops.Release135, o)}, nil)}
-		if got := m.away(); got != want {
+		m := Cluster{Plan: plan.Seal(plan.Plan{Problem: plan.FromSpec(c, kops.Release135, o)}, nil)}
+		if got := m.maxNodesAway(); got != want {
 			t.Errorf("%+v: counts with %d, want %d", o, got, want)
 		}
 	}
