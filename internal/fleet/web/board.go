@@ -28,12 +28,12 @@ import (
 
 const (
 	// pollInterval is how often the journals of migrating clusters are read.
-	poll = 2 * time.Second
+	pollInterval = 2 * time.Second
 	// auditEvery is how often all clusters are audited.
 	auditEvery = 10 * time.Minute
 	// viewerTimeout is how long after a request the board keeps reading. Reads cost money, so none are made without a
 	// viewer.
-	attention = time.Minute
+	viewerTimeout = time.Minute
 )
 
 // Config says what a board shows.
@@ -52,38 +52,38 @@ type Config struct {
 type Board struct {
 	cfg Config
 
-	mu       sync.Mutex // guards what follows
-	members  map[id]*member
-	waves    map[string]fleet.Control // the newest of each store
-	troubles map[string]string        // by what was attempted
-	audited  time.Time                // when the last full audit began; zero until the first has ended
-	done, of int                      // progress of the current audit
-	asked    time.Time                // the last request
+	mu          sync.Mutex // guards what follows
+	clusters    map[id]*clusterState
+	waves       map[string]fleet.Control // the newest of each store
+	warnings    map[string]string        // by what was attempted
+	audited     time.Time                // when the last full audit began; zero until the first has ended
+	done, of    int                      // progress of the current audit
+	lastRequest time.Time                // the last request
 }
 
 // id identifies a cluster: two stores may have clusters of the same name.
 type id struct{ store, name string }
 
 // clusterState is what is known of one cluster. What it points to is never changed, so that a copy needs no lock.
-type member struct {
+type clusterState struct {
 	inventory.Row
-	lab     bool
-	audited time.Time
-	run     *run      // nil if none was begun
-	unread  string    // why its journal could not be read the last time
-	asked   time.Time // the last request for its page
+	lab         bool
+	audited     time.Time
+	run         *run      // nil if none was begun
+	readError   string    // why its journal could not be read the last time
+	lastRequest time.Time // the last request for its page
 }
 
-func (m member) id() id { return id{m.Store, m.Name} }
+func (m clusterState) id() id { return id{m.Store, m.Name} }
 
-// outdated reports whether a run has ended since the cluster was audited.
-func (m member) outdated() bool {
+// isAuditOutdated reports whether a run has ended since the cluster was audited.
+func (m clusterState) isAuditOutdated() bool {
 	return !m.lab && m.run != nil && m.run.Ended != "" && m.run.noticed.After(m.audited)
 }
 
 // New returns a board that has read nothing yet.
 func New(cfg Config) *Board {
-	b := &Board{cfg: cfg, members: map[id]*member{}, waves: map[string]fleet.Control{}, troubles: map[string]string{}, asked: time.Now()}
+	b := &Board{cfg: cfg, clusters: map[id]*clusterState{}, waves: map[string]fleet.Control{}, warnings: map[string]string{}, lastRequest: time.Now()}
 	b.cfg.Inventory.Progress = func(done, of int) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -106,7 +106,7 @@ func (b *Board) Run(ctx context.Context) error {
 	g.Go(func() error {
 		return b.whileWatched(ctx, func(ctx context.Context) {
 			if time.Now().After(due) {
-				b.note("The last audit failed", b.auditAll(ctx))
+				b.setWarning("The last audit failed", b.auditAll(ctx))
 				due = time.Now().Add(auditEvery)
 			}
 			b.auditOutdated(ctx)
@@ -119,7 +119,7 @@ func (b *Board) Run(ctx context.Context) error {
 func (b *Board) whileWatched(ctx context.Context, do func(context.Context)) error {
 	for {
 		b.mu.Lock()
-		watched := time.Since(b.asked) < attention
+		watched := time.Since(b.lastRequest) < viewerTimeout
 		b.mu.Unlock()
 		if watched {
 			do(ctx)
@@ -127,7 +127,7 @@ func (b *Board) whileWatched(ctx context.Context, do func(context.Context)) erro
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(poll):
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -141,12 +141,12 @@ func (b *Board) auditAll(ctx context.Context) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, r := range rows {
-		m := cmp.Or(b.members[id{r.Store, r.Name}], &member{})
+		m := cmp.Or(b.clusters[id{r.Store, r.Name}], &clusterState{})
 		m.Row, m.audited = r, began
-		b.members[m.id()] = m
+		b.clusters[m.id()] = m
 	}
 	// A cluster with a run stays, even if it no longer has the selected DNS mode.
-	maps.DeleteFunc(b.members, func(_ id, m *member) bool { return m.audited.Before(began) && !m.lab && m.run == nil })
+	maps.DeleteFunc(b.clusters, func(_ id, m *clusterState) bool { return m.audited.Before(began) && !m.lab && m.run == nil })
 	b.audited = began
 	return nil
 }
@@ -154,8 +154,8 @@ func (b *Board) auditAll(ctx context.Context) error {
 // auditOutdated audits the clusters whose runs have just ended.
 func (b *Board) auditOutdated(ctx context.Context) {
 	for _, st := range b.cfg.Inventory.Stores {
-		for _, m := range b.membersOf(st) {
-			if !m.outdated() {
+		for _, m := range b.clustersOf(st) {
+			if !m.isAuditOutdated() {
 				continue
 			}
 			one, began := b.cfg.Inventory, time.Now()
@@ -165,16 +165,16 @@ func (b *Board) auditOutdated(ctx context.Context) {
 			if i := slices.IndexFunc(rows, func(r inventory.Row) bool { return r.Name == m.Name }); i >= 0 {
 				row = rows[i]
 			}
-			b.update(m.id(), func(m *member) { m.Row, m.audited = row, began })
+			b.updateCluster(m.id(), func(m *clusterState) { m.Row, m.audited = row, began })
 		}
 	}
 }
 
-func (b *Board) membersOf(st store.Store) (all []member) {
+func (b *Board) clustersOf(st store.Store) (all []clusterState) {
 	url := st.URL()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, m := range b.members {
+	for _, m := range b.clusters {
 		if m.Store == url && m.Name != "" {
 			all = append(all, *m)
 		}
@@ -183,34 +183,34 @@ func (b *Board) membersOf(st store.Store) (all []member) {
 }
 
 // updateCluster changes a cluster's state, if the board still has the cluster.
-func (b *Board) update(id id, change func(*member)) {
+func (b *Board) updateCluster(id id, change func(*clusterState)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if m := b.members[id]; m != nil {
+	if m := b.clusters[id]; m != nil {
 		change(m)
 	}
 }
 
 // setWarning shows err on all pages, or removes the warning if err is nil.
-func (b *Board) note(what string, err error) {
+func (b *Board) setWarning(what string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.troubles, what)
+	delete(b.warnings, what)
 	if err != nil {
-		b.troubles[what] = what + ": " + err.Error()
+		b.warnings[what] = what + ": " + err.Error()
 	}
 }
 
 // currentView returns the data that pages are built from, and records that the board has a viewer.
-func (b *Board) look() view {
+func (b *Board) currentView() view {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.asked = time.Now()
-	v := view{live: true, audited: b.audited, done: b.done, of: b.of, troubles: slices.Sorted(maps.Values(b.troubles))}
+	b.lastRequest = time.Now()
+	v := view{live: true, audited: b.audited, done: b.done, of: b.of, warnings: slices.Sorted(maps.Values(b.warnings))}
 	for _, url := range slices.Sorted(maps.Keys(b.waves)) {
 		v.waves = append(v.waves, b.waves[url])
 	}
-	for _, m := range b.members {
+	for _, m := range b.clusters {
 		v.add(*m)
 	}
 	return v

@@ -54,7 +54,7 @@ func (s *scene) Names(ctx context.Context, prefix string) ([]string, error) {
 }
 
 // play runs a scenario in a synctest bubble. Without clusters the store is a lab's.
-func play(t *testing.T, clusters int, story func(*scene)) {
+func play(t *testing.T, clusters int, scenario func(*scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{t: t}
 		cfg := Config{Args: func(_, name string) string { return name }, Labs: []store.Store{s}}
@@ -73,8 +73,8 @@ func play(t *testing.T, clusters int, story func(*scene)) {
 		}
 		s.board = New(cfg)
 		go s.board.Run(t.Context())
-		time.Sleep(poll / 2) // the scenario continues between polls
-		story(s)
+		time.Sleep(pollInterval / 2) // the scenario continues between polls
+		scenario(s)
 	})
 }
 
@@ -97,7 +97,7 @@ func (s *scene) shows(texts ...string) {
 	s.t.Helper()
 	url := "http://localhost/" + id{s.URL(), "c0"}.href()
 	s.ask("GET", url, "")
-	time.Sleep(2 * poll)
+	time.Sleep(2 * pollInterval)
 	_, got, _ := strings.Cut(s.ask("GET", url, "").Body.String(), "<main>")
 	got = strings.ReplaceAll(got, "</span> <span>", " ")
 	for _, text := range texts {
@@ -128,7 +128,7 @@ func (s *scene) begin(steps ...plan.Planned) process {
 	s.must(err)
 	_, err = s.real.Put(ctx, path.Join(dir, "plan.json"), data, store.Any)
 	s.must(err)
-	time.Sleep(2 * poll) // the board sees the run before its first entry
+	time.Sleep(2 * pollInterval) // the board sees the run before its first entry
 	p.journal, err = journal.Open(ctx, &s.real, path.Join(dir, "journal"))
 	s.must(err)
 	p.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Leg: 1, Direction: journal.Forward})
@@ -148,14 +148,14 @@ func (p process) end(result, why string) {
 }
 
 var (
-	roll   = plan.Planned{Number: 1, ID: "roll", Title: "replace workers"}
-	narrow = plan.Planned{Number: 2, ID: "narrow", Title: "narrow the role", Hold: true}
+	roll              = plan.Planned{Number: 1, ID: "roll", Title: "replace workers"}
+	removePermissions = plan.Planned{Number: 2, ID: "narrow", Title: "narrow the role", Hold: true}
 )
 
 func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 	play(t, 1, func(s *scene) {
 		s.shows(">ready to migrate<", "muster plan cluster c0")
-		p := s.begin(roll, narrow)
+		p := s.begin(roll, removePermissions)
 		p.write(journal.Intent, "1 roll", "", "", nil)
 		p.write(journal.Intent, "1 roll", "a", "", journal.IntentDetail{What: "replace i-a", Group: "nodes", Replaces: 1})
 		s.shows(">running<", "replace i-a, since", "0 of 2 replaced", "<dd>step 2, narrow the role")
@@ -177,9 +177,9 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 	})
 }
 
-func TestAPageSaysHowOldItsProbesAre(t *testing.T) {
+func TestAPageShowsTheAgeOfItsProbes(t *testing.T) {
 	play(t, 1, func(s *scene) {
-		p := s.begin(roll, narrow)
+		p := s.begin(roll, removePermissions)
 		probes := probe.Availability{Path: "name", Vantage: "operator", Sent: 5400, Course: []probe.Cell{{At: time.Now().Unix(), Sent: 5400}}}
 		p.write(journal.Outcome, "1 roll", "", "done", journal.OutcomeDetail{Availability: []probe.Availability{probes}})
 		time.Sleep(13 * time.Minute)
@@ -209,11 +209,11 @@ func TestReadsGrowNeitherWithTheFleetNorWithAJournalAndStopWithoutReaders(t *tes
 		s.shows(">running<")
 		const polls = 20
 		s.reads.Store(0)
-		time.Sleep(polls * poll)
-		if got := s.reads.Load(); got < 500 || got > polls*(quietPerPoll+5) {
+		time.Sleep(polls * pollInterval)
+		if got := s.reads.Load(); got < 500 || got > polls*(idlePerPoll+5) {
 			s.t.Errorf("%d reads in %d polls; want one of each cluster, and a few a poll of the one that moves", got, polls)
 		}
-		time.Sleep(attention)
+		time.Sleep(viewerTimeout)
 		s.reads.Store(0)
 		time.Sleep(time.Hour)
 		if got := s.reads.Load(); got > 0 {
@@ -230,7 +230,7 @@ func TestReadsGrowNeitherWithTheFleetNorWithAJournalAndStopWithoutReaders(t *tes
 func TestAnswers(t *testing.T) {
 	play(t, 30, func(s *scene) {
 		version := s.ask("GET", "http://localhost/", "").Header().Get("ETag")
-		time.Sleep(3 * poll)
+		time.Sleep(3 * pollInterval)
 		for _, tt := range []struct {
 			method, url, version string
 			want                 int

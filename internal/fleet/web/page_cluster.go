@@ -25,21 +25,21 @@ const (
 
 // clusterPage shows one cluster. args name it in commands.
 func (v view) clusterPage(it item, args string) string {
-	return v.frame(it.title()+": "+it.word, it.word+" "+it.detail, func(p *page.Page) {
+	return v.renderPage(it.title()+": "+it.word, it.word+" "+it.detail, func(p *page.Page) {
 		p.Put(`%s<h1>%s</h1><ul class="facts">`, backLink, it.title())
-		for _, fact := range slices.Concat([]string{it.route(), string(it.Cloud), prefixed("kOps ", it.KopsVersion), it.Store}, it.labels()) {
+		for _, fact := range slices.Concat([]string{it.dnsModeText(), string(it.Cloud), prefixed("kOps ", it.KopsVersion), it.Store}, it.labels()) {
 			if fact != "" {
 				p.Put(`<li>%s</li>`, fact)
 			}
 		}
 		p.Put(`</ul>`)
-		it.putNow(p, args)
+		it.putCurrentStatus(p, args)
 		if r := it.run; r != nil {
 			p.Put(`<div id="panels" class="panels">`)
 			r.putGroups(p)
 			r.putGates(p)
 			p.Put(`</div><div id="course">`)
-			r.story.PutCourse(p)
+			r.migration.PutCourse(p)
 			p.Put(`</div>`)
 		}
 		if it.Readiness != nil {
@@ -48,9 +48,9 @@ func (v view) clusterPage(it item, args string) string {
 	})
 }
 
-func (it item) route() string {
-	if it.underWay() {
-		return it.run.story.Route("→")
+func (it item) dnsModeText() string {
+	if it.isInProgress() {
+		return it.run.migration.Route("→")
 	}
 	return prefixed("DNS mode ", plan.DNSMode(it.DNSMode))
 }
@@ -63,15 +63,15 @@ func prefixed(prefix, text string) string {
 }
 
 // putCurrentStatus shows the cluster's status, what comes next, and the command to run.
-func (it item) putNow(p *page.Page, args string) {
-	fine := map[kind]string{canGo: "There is a plan, and no blocker.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.Deadline().Refused)}[it.kind]
+func (it item) putCurrentStatus(p *page.Page, args string) {
+	fine := map[kind]string{readyToMigrate: "There is a plan, and no blocker.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.Deadline().Refused)}[it.kind]
 	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.badge(), cmp.Or(it.detail, fine))
 	lines := [][2]string{{"Migration", costText(it.Cost)}}
-	if r := it.run; it.underWay() {
+	if r := it.run; it.isInProgress() {
 		r.putSteps(p)
-		lines = r.outlook()
+		lines = r.statusRows()
 	} else if r != nil {
-		lines = [][2]string{{"Last run", r.story.Summary()}}
+		lines = [][2]string{{"Last run", r.migration.Summary()}}
 	}
 	p.Put(`<dl>`)
 	for _, l := range lines {
@@ -91,9 +91,9 @@ func (it item) putNow(p *page.Page, args string) {
 }
 
 // statusRows returns headings and texts about a run in progress; a text may be empty.
-func (r *run) outlook() [][2]string {
+func (r *run) statusRows() [][2]string {
 	var action, next, approval string
-	if a, ok := r.action(); ok {
+	if a, ok := r.currentAction(); ok {
 		action = fmt.Sprintf("%s, since %s%s", a.What, a.Began.UTC().Format(time.TimeOnly), prefixed(": ", report.DescribeResult(a.Result)))
 	}
 	if ahead := r.NotStarted(); r.Begun && len(ahead) > 0 { // otherwise the heading names it
@@ -107,18 +107,18 @@ func (r *run) outlook() [][2]string {
 		approved = append(approved, fmt.Sprintf("step %d %s", a.Step, a.Request))
 	}
 	return slices.Concat(
-		[][2]string{{"State", r.story.Summary()}, {"Action", action}, {"Next", next}},
+		[][2]string{{"State", r.migration.Summary()}, {"Action", action}, {"Next", next}},
 		r.approvalRows(),
 		[][2]string{
-			{"Replaced", humanize.Count(r.story.Replacements.Total, "node")}, {"API", r.story.DescribeProbes()},
+			{"Replaced", humanize.Count(r.migration.Replacements.Total, "node")}, {"API", r.migration.DescribeProbes()},
 			{"Next approval", approval}, {"Approved", strings.Join(approved, "; ")},
-			{"Last entry", moment(r.story.Ended) + prefixed(", by ", r.Lock.Owner)},
+			{"Last entry", formatTime(r.migration.Ended) + prefixed(", by ", r.Lock.Owner)},
 		})
 }
 
 // approvalRows returns what an operator needs to know to approve the next step; nothing unless the run waits for that.
 func (r *run) approvalRows() [][2]string {
-	if r.story.State != journal.StateAwaitingApproval {
+	if r.migration.State != journal.StateAwaitingApproval {
 		return nil
 	}
 	var verified []string
@@ -134,14 +134,14 @@ func (r *run) approvalRows() [][2]string {
 
 // putGroups draws each group's nodes as replaced, being replaced or not replaced.
 func (r *run) putGroups(p *page.Page) {
-	replaced := r.story.ReplacedOnTheWay(r.Leg.Direction)
+	replaced := r.migration.ReplacedOnTheWay(r.Leg.Direction)
 	if r.Leg.Number == 1 { // includes nodes replaced manually, which are not counted by pass
 		clear(replaced)
-		for _, n := range r.story.Replacements.Nodes {
+		for _, n := range r.migration.Replacements.Nodes {
 			replaced[n.Group]++
 		}
 	}
-	action, acting := r.action()
+	action, acting := r.currentAction()
 	p.Put(`<section class="card"><h2>Instance groups</h2><ul class="rows">`)
 	for _, g := range r.problem.Groups {
 		size, done, again := g.Size(), replaced[g.Name], ""
@@ -151,7 +151,7 @@ func (r *run) putGroups(p *page.Page) {
 		p.Put(`<li><b>%s</b><span class="soft">%s of %s replaced%s</span><span class="nodes" aria-hidden="true">`, g.Name, humanize.Thousands(done), humanize.Thousands(size), again)
 		squares := min(size, maxSquares)
 		for i := range squares {
-			class := stage(i, done*squares/size)
+			class := progressClass(i, done*squares/size)
 			if class == "now" && !(acting && action.Group == g.Name && action.Replaces > 0) {
 				class = "ahead"
 			}
@@ -165,7 +165,7 @@ func (r *run) putGroups(p *page.Page) {
 
 func (r *run) putGates(p *page.Page) {
 	p.Put(`<section class="card"><h2>Latest checks</h2><ul class="rows">`)
-	gates := r.gates(maxGates)
+	gates := r.latestGates(maxGates)
 	for _, g := range gates {
 		p.Put(`<li><span>%s</span>%s<small>%s%s</small></li>`, g.Name, page.Tag(string(g.Verdict), string(g.Verdict)), g.At.UTC().Format(time.TimeOnly), prefixed(" · ", g.Reason))
 	}
@@ -176,7 +176,7 @@ func (r *run) putGates(p *page.Page) {
 }
 
 func (it item) putAudit(p *page.Page) {
-	p.Put(`<section id="audit"><h2>Audit <span>%s</span></h2><p>Ready for kOps %s: <b>%s</b></p>`, moment(it.audited), it.Readiness.Release, it.ReadyWord())
+	p.Put(`<section id="audit"><h2>Audit <span>%s</span></h2><p>Ready for kOps %s: <b>%s</b></p>`, formatTime(it.audited), it.Readiness.Release, it.ReadyWord())
 	putList(p, slices.Concat(it.Readiness.Blockers, it.Readiness.Unknown, []string{it.Error}))
 	p.Put(`<ul class="rows card">`)
 	for _, f := range it.Findings {

@@ -15,7 +15,7 @@ import (
 )
 
 // maxBlockers is how many of the most common blockers are shown.
-const maxObstacles = 4
+const maxBlockers = 4
 
 func (v view) fleetPage() string {
 	slices.SortFunc(v.items, func(a, b item) int {
@@ -33,25 +33,25 @@ func (v view) fleetPage() string {
 	}
 	verdict := fmt.Sprintf("%d of %s ready for kOps %s", counts[ready], humanize.Count(len(v.items), "cluster"), kops.Deadline().Refused)
 	if !slices.ContainsFunc(v.items, func(it item) bool { return !it.lab }) {
-		verdict = fmt.Sprintf("%d of %s migrated", counts[crossed], humanize.Count(len(v.items), "lab"))
+		verdict = fmt.Sprintf("%d of %s migrated", counts[migrated], humanize.Count(len(v.items), "lab"))
 	}
 	title := verdict
-	if n := counts[needsYou]; n > 0 {
-		title = fmt.Sprintf("%d %s; %s", n, needsYou.counted(n), verdict)
+	if n := counts[needsAttention]; n > 0 {
+		title = fmt.Sprintf("%d %s; %s", n, needsAttention.labelForCount(n), verdict)
 	}
 	if len(v.items) == 0 {
-		return v.frame("No clusters", "No clusters", func(p *page.Page) {
+		return v.renderPage("No clusters", "No clusters", func(p *page.Page) {
 			p.Put(`<h1>No clusters</h1><p>No cluster in the state stores matches the selection. A lab appears when its run starts.</p>`)
 		})
 	}
-	return v.frame(title, title, func(p *page.Page) {
-		p.Put(`<h1>%s</h1><ul class="facts"><li>%s</li><li>audited %s</li></ul>`, verdict, where, moment(v.audited))
+	return v.renderPage(title, title, func(p *page.Page) {
+		p.Put(`<h1>%s</h1><ul class="facts"><li>%s</li><li>audited %s</li></ul>`, verdict, where, formatTime(v.audited))
 		v.putMap(p, counts)
 		p.Put(`<div id="panels" class="panels">`)
 		for _, c := range v.waves {
 			v.putWaves(p, c)
 		}
-		v.putObstacles(p)
+		v.putBlockers(p)
 		p.Put(`</div>`)
 		v.putFilters(p, counts)
 		v.putTable(p, len(stores) > 1)
@@ -66,7 +66,7 @@ func (v view) putMap(p *page.Page, counts [kinds]int) {
 		if n == 0 {
 			continue
 		}
-		p.Put(`<div class="%s" style="--count:%d"><p><b>%[2]d</b> %s</p><div class="map">`, kind(k).class(), n, kind(k).counted(n))
+		p.Put(`<div class="%s" style="--count:%d"><p><b>%[2]d</b> %s</p><div class="map">`, kind(k).class(), n, kind(k).labelForCount(n))
 		for _, it := range rest[:n] {
 			v.putSquare(p, it)
 		}
@@ -76,9 +76,9 @@ func (v view) putMap(p *page.Page, counts [kinds]int) {
 	p.Put(`</div>`)
 }
 
-// counted returns the status as it follows the number n.
-func (k kind) counted(n int) string {
-	if k == needsYou && n > 1 {
+// labelForCount returns the status as it follows the number n.
+func (k kind) labelForCount(n int) string {
+	if k == needsAttention && n > 1 {
 		return "need attention"
 	}
 	return k.String()
@@ -104,14 +104,14 @@ func (v view) putWaves(p *page.Page, c fleet.Control) {
 	}
 	p.Put(`<ol class="waves">`)
 	for i, names := range c.Waves {
-		p.Put(`<li class="%s"><span>Wave %d</span><span class="map" aria-hidden="true">`, stage(i, c.Passed), i+1)
+		p.Put(`<li class="%s"><span>Wave %d</span><span class="map" aria-hidden="true">`, progressClass(i, c.Passed), i+1)
 		over := 0
 		for _, name := range names {
 			it, shown := byName[name]
 			if !shown {
 				it.Name, it.phase = name, phase{kind: unknown, word: "not on this page"}
 			}
-			if it.kind >= crossed {
+			if it.kind >= migrated {
 				over++
 			}
 			v.putSquare(p, it)
@@ -122,10 +122,10 @@ func (v view) putWaves(p *page.Page, c fleet.Control) {
 }
 
 // putBlockers shows the blockers that affect the most clusters.
-func (v view) putObstacles(p *page.Page) {
+func (v view) putBlockers(p *page.Page) {
 	clusters := map[string]int{}
 	for _, it := range v.items {
-		if it.kind == stuck {
+		if it.kind == blocked {
 			clusters[it.detail]++
 		}
 	}
@@ -134,7 +134,7 @@ func (v view) putObstacles(p *page.Page) {
 	}
 	commonest := slices.SortedFunc(maps.Keys(clusters), func(a, b string) int { return cmp.Or(clusters[b]-clusters[a], cmp.Compare(a, b)) })
 	p.Put(`<section class="card"><h2>Most common blockers</h2><ol class="obstacles stuck">`)
-	for _, what := range commonest[:min(len(commonest), maxObstacles)] {
+	for _, what := range commonest[:min(len(commonest), maxBlockers)] {
 		p.Put(`<li style="--share:%d%%"><span>%s</span><span class="soft">%s</span></li>`, 100*clusters[what]/clusters[commonest[0]], what, humanize.Count(clusters[what], "cluster"))
 	}
 	p.Put(`</ol></section>`)
@@ -172,9 +172,9 @@ func (v view) putTable(p *page.Page, severalStores bool) {
 		}
 		p.Put(`</th> <td role="cell">%s</td> <td role="cell">%s <span class="soft">%s</span></td> <td role="cell">%s</td> <td role="cell">`,
 			it.badge(), plan.DNSMode(it.DNSMode), it.KopsVersion, it.detail)
-		if it.underWay() {
+		if it.isInProgress() {
 			it.run.putSteps(p)
-		} else if it.kind < crossed {
+		} else if it.kind < migrated {
 			p.Put(`%s`, costText(it.Cost))
 		}
 		p.Put("</td></tr>")

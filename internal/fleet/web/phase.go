@@ -13,12 +13,12 @@ import (
 type kind int
 
 const (
-	needsYou kind = iota
-	moving
-	stuck
-	canGo
+	needsAttention kind = iota
+	migrating
+	blocked
+	readyToMigrate
 	unknown
-	crossed // its run is done, and no later audit is conclusive
+	migrated // its run is done, and no later audit is conclusive
 	ready
 	kinds
 )
@@ -42,39 +42,39 @@ type phase struct {
 }
 
 // phase returns a cluster's status. failed is why its wave gave up on it, if it did.
-func (m member) phase(failed string) phase {
-	done := m.run != nil && m.run.story.State == journal.StateDone
+func (m clusterState) phase(failed string) phase {
+	done := m.run != nil && m.run.migration.State == journal.StateDone
 	switch {
-	case m.unread != "":
-		return phase{unknown, inventory.Unreadable.String(), m.unread, "reconcile status"}
-	case m.underWay():
+	case m.readError != "":
+		return phase{unknown, inventory.Unreadable.String(), m.readError, "reconcile status"}
+	case m.isInProgress():
 		return m.run.phase()
-	case done && (m.outdated() || m.Status == inventory.Unknown):
-		return phase{crossed, crossed.String(), m.run.story.Route("→") + ", " + m.run.story.Progress, "reconcile status"}
+	case done && (m.isAuditOutdated() || m.Status == inventory.Unknown):
+		return phase{migrated, migrated.String(), m.run.migration.Route("→") + ", " + m.run.migration.Progress, "reconcile status"}
 	case m.Status == inventory.Ready:
 		return phase{kind: ready, word: ready.String()}
 	case failed != "" && !done:
-		return phase{kind: needsYou, word: "failed", detail: failed}
+		return phase{kind: needsAttention, word: "failed", detail: failed}
 	case m.Status == inventory.ReadyToMigrate:
-		return phase{canGo, canGo.String(), m.Remark(), "plan cluster"}
+		return phase{readyToMigrate, readyToMigrate.String(), m.Remark(), "plan cluster"}
 	case m.Status == inventory.Blocked:
-		return phase{stuck, stuck.String(), m.Blocker, "audit cluster"}
+		return phase{blocked, blocked.String(), m.Blocker, "audit cluster"}
 	case m.lab || m.Name == "":
 		return phase{kind: unknown, word: m.Status.String(), detail: m.Blocker}
 	}
 	return phase{unknown, m.Status.String(), m.Blocker, "audit cluster"}
 }
 
-// underWay reports whether the cluster has a run with something left to do.
-func (m member) underWay() bool { return m.run != nil && !m.run.story.State.Final() }
+// isInProgress reports whether the cluster has a run with something left to do.
+func (m clusterState) isInProgress() bool { return m.run != nil && !m.run.migration.State.Final() }
 
 // phase shows the state of an unfinished run.
 func (r *run) phase() phase {
-	state := r.story.State
-	p := phase{needsYou, state.String(), r.story.Detail(), "reconcile status"}
+	state := r.migration.State
+	p := phase{needsAttention, state.String(), r.migration.Detail(), "reconcile status"}
 	switch next, _ := r.Next(); {
 	case state.Active():
-		p.kind, p.next = moving, ""
+		p.kind, p.next = migrating, ""
 	case state == journal.StatePaused:
 		p.next = "reconcile resume"
 	case state == journal.StateAwaitingApproval:
@@ -84,8 +84,8 @@ func (r *run) phase() phase {
 }
 
 // currentAction returns the run's latest action; ok is false if there is none or it is done.
-func (r *run) action() (last report.MigrationAction, ok bool) {
-	for _, s := range r.story.Steps {
+func (r *run) currentAction() (last report.MigrationAction, ok bool) {
+	for _, s := range r.migration.Steps {
 		for _, a := range s.Actions {
 			if !a.Ended.Before(last.Ended) {
 				last = a
@@ -96,8 +96,8 @@ func (r *run) action() (last report.MigrationAction, ok bool) {
 }
 
 // latestGates returns the last n gate results, newest first.
-func (r *run) gates(n int) (all []report.GateAnswer) {
-	for _, s := range r.story.Steps {
+func (r *run) latestGates(n int) (all []report.GateAnswer) {
+	for _, s := range r.migration.Steps {
 		all = append(all, s.Needs...)
 		for _, a := range s.Actions {
 			all = append(all, a.Gates...)

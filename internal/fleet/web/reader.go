@@ -21,7 +21,7 @@ import (
 const (
 	// idlePerPoll is how many idle clusters are read in a poll, on average, so that a large fleet costs no more
 	// requests than a small one.
-	quietPerPoll = 25
+	idlePerPoll = 25
 	// storeTimeout is how long a store may be unresponsive before pages show a warning.
 	storeTimeout = 15 * time.Second
 	// roundTimeout bounds reading a store's journals, of which one may have ten thousand entries.
@@ -39,24 +39,24 @@ type reader struct {
 func (r *reader) read(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	r.board.note("The data from "+r.store.URL()+" may be out of date", r.readTop(ctx))
-	members := r.board.membersOf(r.store)
-	rest := time.Duration(len(members)/quietPerPoll) * poll
+	r.board.setWarning("The data from "+r.store.URL()+" may be out of date", r.readFleetAndLabs(ctx))
+	members := r.board.clustersOf(r.store)
+	rest := time.Duration(len(members)/idlePerPoll) * pollInterval
 	followers := make(map[string]*follower, len(members))
 	var g errgroup.Group
 	g.SetLimit(inventory.DefaultParallel)
 	for _, m := range members {
 		f := cmp.Or(r.followers[m.Name], &follower{store: r.store, cluster: m.Name})
 		followers[m.Name] = f
-		if quiet := (m.run == nil || m.run.Over != "") && time.Since(m.asked) > attention; quiet && time.Since(f.tried) < rest {
+		if quiet := (m.run == nil || m.run.Over != "") && time.Since(m.lastRequest) > viewerTimeout; quiet && time.Since(f.tried) < rest {
 			continue
 		}
 		g.Go(func() error {
-			unread := ""
-			if err := f.follow(ctx); err != nil {
-				unread = err.Error()
+			readError := ""
+			if err := f.refresh(ctx); err != nil {
+				readError = err.Error()
 			}
-			r.board.update(m.id(), func(m *member) { m.run, m.unread = f.run, unread })
+			r.board.updateCluster(m.id(), func(m *clusterState) { m.run, m.readError = f.run, readError })
 			return nil
 		})
 	}
@@ -65,13 +65,13 @@ func (r *reader) read(ctx context.Context) {
 }
 
 // readFleetAndLabs reads the store's newest fleet control and, in a lab's store, which clusters have runs.
-func (r *reader) readTop(ctx context.Context) error {
+func (r *reader) readFleetAndLabs(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	controls, err := fleet.Controls(ctx, r.store)
 	var labs []string
 	if r.lab && err == nil {
-		labs, err = withRuns(ctx, r.store)
+		labs, err = clustersWithRuns(ctx, r.store)
 	}
 	if err != nil {
 		return err
@@ -84,13 +84,13 @@ func (r *reader) readTop(ctx context.Context) error {
 		b.waves[url] = controls[0]
 	}
 	for _, name := range labs {
-		lab := &member{Row: inventory.Row{Name: name, Store: url, Status: inventory.Unknown, Blocker: "labs are not audited"}, lab: true}
-		b.members[lab.id()] = cmp.Or(b.members[lab.id()], lab)
+		lab := &clusterState{Row: inventory.Row{Name: name, Store: url, Status: inventory.Unknown, Blocker: "labs are not audited"}, lab: true}
+		b.clusters[lab.id()] = cmp.Or(b.clusters[lab.id()], lab)
 	}
 	return nil
 }
 
-func withRuns(ctx context.Context, st store.Store) (clusters []string, err error) {
+func clustersWithRuns(ctx context.Context, st store.Store) (clusters []string, err error) {
 	names, err := st.Names(ctx, "")
 	for _, name := range names {
 		runs, err := reconcile.Runs(ctx, st, name)
@@ -107,12 +107,12 @@ func withRuns(ctx context.Context, st store.Store) (clusters []string, err error
 // run is a snapshot of a cluster's current run.
 type run struct {
 	reconcile.Status
-	alive   bool // a process held the lock
-	story   report.Migration
-	prompt  reconcile.ApprovalPrompt // zero unless the next step needs approval
-	problem plan.Problem
-	facts   []plan.Fact
-	noticed time.Time // when the journal was last seen to grow, by this machine's clock
+	alive     bool // a process held the lock
+	migration report.Migration
+	prompt    reconcile.ApprovalPrompt // zero unless the next step needs approval
+	problem   plan.Problem
+	facts     []plan.Fact
+	noticed   time.Time // when the journal was last seen to grow, by this machine's clock
 }
 
 // follower follows the runs of one cluster.
@@ -126,7 +126,7 @@ type follower struct {
 	run     *run // the last that could be read
 }
 
-func (f *follower) follow(ctx context.Context) error {
+func (f *follower) refresh(ctx context.Context) error {
 	defer func() { f.tried = time.Now() }()
 	ids, err := reconcile.Runs(ctx, f.store, f.cluster)
 	if err != nil {
@@ -161,10 +161,10 @@ func (f *follower) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return f.take(record, l, ids)
+	return f.setCurrentRun(record, l, ids)
 }
 
-func (f *follower) take(record reconcile.Record, l lock.State, ids []string) (err error) {
+func (f *follower) setCurrentRun(record reconcile.Record, l lock.State, ids []string) (err error) {
 	now := &run{alive: l.Alive(time.Now()), problem: record.Plan.Problem, noticed: time.Now()}
 	if now.Status, err = record.Status(l); err != nil {
 		return err
@@ -172,15 +172,15 @@ func (f *follower) take(record reconcile.Record, l lock.State, ids []string) (er
 	if now.facts, err = record.Facts(); err != nil {
 		return err
 	}
-	if now.story, err = report.FromRecord(record, l, time.Now()); err != nil {
+	if now.migration, err = report.FromRecord(record, l, time.Now()); err != nil {
 		return err
 	}
 	now.prompt, _ = record.ApprovalPrompt()
 	switch {
-	case f.run != nil && f.run.story.Journal == now.story.Journal:
+	case f.run != nil && f.run.migration.Journal == now.migration.Journal:
 		now.noticed = f.run.noticed
-	case f.tried.IsZero() && now.story.Ended.Before(now.noticed):
-		now.noticed = now.story.Ended // the run predates the board
+	case f.tried.IsZero() && now.migration.Ended.Before(now.noticed):
+		now.noticed = now.migration.Ended // the run predates the board
 	}
 	f.run, f.ids = now, ids
 	return nil

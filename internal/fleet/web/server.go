@@ -59,7 +59,7 @@ func (b *Board) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (i id) href() string { return "?" + url.Values{"cluster": {i.name}, "state": {i.store}}.Encode() }
 
 func (b *Board) render(query url.Values) string {
-	v, wanted := b.look(), id{query.Get("state"), query.Get("cluster")}
+	v, wanted := b.currentView(), id{query.Get("state"), query.Get("cluster")}
 	at := slices.IndexFunc(v.items, func(it item) bool { return it.id() == wanted })
 	switch {
 	case v.audited.IsZero():
@@ -69,6 +69,6 @@ func (b *Board) render(query url.Values) string {
 	case at < 0:
 		return v.missingPage(wanted)
 	}
-	b.update(wanted, func(m *member) { m.asked = time.Now() })
+	b.updateCluster(wanted, func(m *clusterState) { m.lastRequest = time.Now() })
 	return v.clusterPage(v.items[at], b.cfg.Args(wanted.store, wanted.name))
 }

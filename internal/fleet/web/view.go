@@ -26,18 +26,18 @@ type view struct {
 	live     bool // served, and not a file
 	items    []item
 	waves    []fleet.Control
-	troubles []string
+	warnings []string
 	audited  time.Time
 	done, of int
 }
 
 // item is a cluster and its phase.
 type item struct {
-	member
+	clusterState
 	phase
 }
 
-func (v *view) add(m member) {
+func (v *view) add(m clusterState) {
 	failed := ""
 	for _, c := range v.waves {
 		failed = cmp.Or(failed, c.Failed[m.Name])
@@ -56,13 +56,13 @@ func (it item) badge() page.Markup {
 func Snapshot(rows []inventory.Row, audited time.Time) string {
 	v := view{audited: audited}
 	for _, r := range rows {
-		v.add(member{Row: r})
+		v.add(clusterState{Row: r})
 	}
 	return v.fleetPage()
 }
 
 // renderPage returns a whole page around what content writes. A screen reader announces news when it changes.
-func (v view) frame(title, news string, content func(*page.Page)) string {
+func (v view) renderPage(title, news string, content func(*page.Page)) string {
 	policy := "default-src 'none'; base-uri 'none'; form-action 'none'; style-src 'unsafe-inline'; img-src data:"
 	if v.live {
 		sum := sha256.Sum256([]byte(script))
@@ -76,7 +76,7 @@ func (v view) frame(title, news string, content func(*page.Page)) string {
 		p.Put(`<span id="link" role="status"></span><button id="freeze" type="button" aria-pressed="false" hidden>Freeze page</button>`)
 	}
 	p.Put(`</header><main><p id="news" class="unseen" role="status">%s</p><div id="troubles" role="alert">`, news)
-	for _, t := range v.troubles {
+	for _, t := range v.warnings {
 		p.Put(`<p class="notice needs-you">%s</p>`, t)
 	}
 	p.Put(`</div>`)
@@ -91,7 +91,7 @@ func (v view) frame(title, news string, content func(*page.Page)) string {
 
 func (v view) readingPage() string {
 	const title = "Auditing the clusters"
-	return v.frame(title, title, func(p *page.Page) {
+	return v.renderPage(title, title, func(p *page.Page) {
 		p.Put(`<h1>%s</h1><p><progress aria-label="clusters read" value="%d" max="%d"></progress> %[2]d of %[4]d</p>`, title, v.done, max(v.of, 1), v.of)
 	})
 }
@@ -100,22 +100,24 @@ const backLink page.Markup = `<nav id="back"><a href="./">All clusters</a></nav>
 
 func (v view) missingPage(wanted id) string {
 	const title = "No such cluster"
-	return v.frame(title, title, func(p *page.Page) {
+	return v.renderPage(title, title, func(p *page.Page) {
 		p.Put(`%s<h1>%s</h1><p><bdi>%s</bdi> in <bdi>%s</bdi> is not among the selected clusters.</p>`, backLink, title, wanted.name, wanted.store)
 	})
 }
 
 // putSteps draws a run's steps as a bar, with a label for screen readers.
 func (r *run) putSteps(p *page.Page) {
-	p.Put(`<span class="bar" role="img" aria-label="%s">`, r.story.Progress)
+	p.Put(`<span class="bar" role="img" aria-label="%s">`, r.migration.Progress)
 	for i, s := range r.Leg.Steps {
-		p.Put(`<i class="%s" data-hold="%v" title="%d %s"></i>`, stage(i, r.Leg.Done), s.Hold, s.Number, s.Title)
+		p.Put(`<i class="%s" data-hold="%v" title="%d %s"></i>`, progressClass(i, r.Leg.Done), s.Hold, s.Number, s.Title)
 	}
 	p.Put(`</span>`)
 }
 
 // progressClass returns the CSS class of item i in a sequence whose first done items are finished.
-func stage(i, done int) string { return []string{"behind", "now", "ahead"}[cmp.Compare(i, done)+1] }
+func progressClass(i, done int) string {
+	return []string{"behind", "now", "ahead"}[cmp.Compare(i, done)+1]
+}
 
 func costText(c *inventory.Cost) string {
 	if c == nil {
@@ -128,4 +130,4 @@ func costText(c *inventory.Cost) string {
 	return fmt.Sprintf("%s%s, %s", about, humanize.Count(c.Replaced, "node"), humanize.Minutes(c.Minutes))
 }
 
-func moment(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04:05") }
+func formatTime(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04:05") }
