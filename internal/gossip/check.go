@@ -63,7 +63,7 @@ func checkAnswer(ctx context.Context, addr netip.AddrPort, name string) error {
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if err := s.PeerCertificates[0].VerifyHostname(name); err != nil {
-				return fmt.Errorf("its certificate is for %s", namesOf(s.PeerCertificates[0]))
+				return fmt.Errorf("its certificate is for %s", certificateNames(s.PeerCertificates[0]))
 			}
 			return nil
 		},
@@ -74,7 +74,7 @@ func checkAnswer(ctx context.Context, addr netip.AddrPort, name string) error {
 	return nil
 }
 
-func namesOf(c *x509.Certificate) string {
+func certificateNames(c *x509.Certificate) string {
 	names := c.DNSNames
 	for _, ip := range c.IPAddresses {
 		names = append(names, ip.String())
@@ -82,5 +82,5 @@ func namesOf(c *x509.Certificate) string {
 	if len(names) == 0 {
 		return "no name"
 	}
-	return clip(strings.Join(names, ", "), 200)
+	return sanitize(strings.Join(names, ", "), 200)
 }

@@ -12,13 +12,13 @@ import (
 )
 
 // MeshConfig is the configuration of one gossip mesh in a cluster spec.
-type Configuration struct {
-	Overlay Overlay
-	Config  cluster.GossipConfig
+type MeshConfig struct {
+	Mesh   Mesh
+	Config cluster.GossipConfig
 }
 
 // ConfiguredMeshes returns the meshes that a spec's nodes run, primary first, with kOps's defaults; nil for a nil spec.
-func Configured(spec *cluster.Cluster) []Configuration {
+func ConfiguredMeshes(spec *cluster.Cluster) []MeshConfig {
 	if spec == nil {
 		return nil
 	}
@@ -29,16 +29,16 @@ func Configured(spec *cluster.Cluster) []Configuration {
 			secondary = *primary.Secondary
 		}
 	}
-	configs := []Configuration{{Weave, primary}}
+	configs := []MeshConfig{{Weave, primary}}
 	if primary.Protocol == cluster.ProtocolMemberlist {
-		configs[0].Overlay = Memberlist
+		configs[0].Mesh = Memberlist
 	}
-	second := Configuration{Memberlist, secondary}
+	second := MeshConfig{Memberlist, secondary}
 	if secondary.Protocol == cluster.ProtocolMesh {
-		second.Overlay = Weave
+		second.Mesh = Weave
 	}
 	// A secondary of the same protocol could not be told from the primary.
-	if second.Overlay != configs[0].Overlay && !secondary.ProtocolEmpty {
+	if second.Mesh != configs[0].Mesh && !secondary.ProtocolEmpty {
 		configs = append(configs, second)
 	}
 	return configs
@@ -46,22 +46,22 @@ func Configured(spec *cluster.Cluster) []Configuration {
 
 // NewConnector returns a Connector for a mesh and its seed peers. Each reader and leaf uses a unique node name, because
 // weave refuses a second peer of the same name. A nil dial connects directly.
-func NewSide(overlay Overlay, at []netip.AddrPort, secret []byte, dial visit.Dialer) Side {
-	side := Side{Overlay: overlay, At: at}
-	if overlay == Memberlist {
+func NewConnector(mesh Mesh, at []netip.AddrPort, secret []byte, dial visit.Dialer) Connector {
+	side := Connector{Mesh: mesh, Seeds: at}
+	if mesh == Memberlist {
 		side.Reader = MemberlistReader{Dial: dial}
 		side.NewLeaf = func(at []netip.AddrPort) (Leaf, error) { return NewMemberlistLeaf(dial, at), nil }
 		return side
 	}
-	side.Reader = WeaveReader{Config: weave.Config{NodeName: visitorName(), Secret: secret, Dial: dial}}
+	side.Reader = WeaveReader{Config: weave.Config{NodeName: uniqueNodeName(), Secret: secret, Dial: dial}}
 	side.NewLeaf = func(at []netip.AddrPort) (Leaf, error) {
-		return NewWeaveLeaf(weave.Config{NodeName: visitorName(), Secret: secret, Dial: dial}, at)
+		return NewWeaveLeaf(weave.Config{NodeName: uniqueNodeName(), Secret: secret, Dial: dial}, at)
 	}
 	return side
 }
 
-// visitorName returns a unique node name that tells an operator who is connected.
-func visitorName() string {
+// uniqueNodeName returns a unique node name that tells an operator who is connected.
+func uniqueNodeName() string {
 	host, err := os.Hostname()
 	if err != nil || host == "" {
 		host = "unknown-host"

@@ -35,10 +35,10 @@ func (w *fakeWriter) reset() {
 	close(w.synced)
 }
 
-func (w *fakeWriter) side() gossip.Side {
-	return gossip.Side{
-		Overlay: gossip.Weave,
-		At:      []netip.AddrPort{netip.MustParseAddrPort("10.0.0.1:3999")},
+func (w *fakeWriter) side() gossip.Connector {
+	return gossip.Connector{
+		Mesh:    gossip.Weave,
+		Seeds:   []netip.AddrPort{netip.MustParseAddrPort("10.0.0.1:3999")},
 		NewLeaf: func([]netip.AddrPort) (gossip.Leaf, error) { return w, nil },
 	}
 }
@@ -100,7 +100,7 @@ func (w *fakeWriter) Peers() []gossip.Peer {
 	return w.peers
 }
 
-func (w *fakeWriter) Told(string) string { return "first reported by nobody" }
+func (w *fakeWriter) Source(string) string { return "first reported by nobody" }
 
 func (w *fakeWriter) Put(_ context.Context, key, value string) error {
 	if r, _ := w.get(key); r.Value != value || r.Tombstone {
@@ -123,28 +123,28 @@ func (w *fakeWriter) Delete(_ context.Context, key string) error {
 // stubborn is a peer that has heard another writer first: of two values of one version it keeps that one, as a real peer does, and takes
 // only a greater version.
 type stubborn struct {
-	w    *fakeWriter
-	mu   sync.Mutex // guards the records
-	held legacy.Record
+	w      *fakeWriter
+	mu     sync.Mutex // guards the records
+	record legacy.Record
 }
 
 func (p *stubborn) Read(_ context.Context, addr netip.AddrPort) (gossip.View, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r, _ := p.w.get(apiKey)
-	if p.held.Version == 0 {
-		p.held = legacy.Record{Value: "10.0.0.66", Version: r.Version}
+	if p.record.Version == 0 {
+		p.record = legacy.Record{Value: "10.0.0.66", Version: r.Version}
 	}
-	if r.Version > p.held.Version {
-		p.held = r
+	if r.Version > p.record.Version {
+		p.record = r
 	}
-	return gossip.View{Addr: addr, State: []legacy.Entry{{Key: apiKey, Record: p.held}}}, nil
+	return gossip.View{Addr: addr, State: []legacy.Entry{{Key: apiKey, Record: p.record}}}, nil
 }
 
 func (p *stubborn) value() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.held.Value
+	return p.record.Value
 }
 
 func synctestRun(t *testing.T, f func(*testing.T)) {

@@ -24,36 +24,36 @@ const (
 )
 
 // MaintainOptions specifies the records to maintain and when to yield to other writers.
-type Holding struct {
+type MaintainOptions struct {
 	Changes []Change
 	// Check reports whether the published addresses still answer; nil means no check. While it fails, another writer's
 	// value is left in place: any record is better than that of a dead server.
 	Check func(context.Context) error
-	// Within bounds the time until the first state is received, and each write.
-	Within time.Duration
+	// Timeout bounds the time until the first state is received, and each write.
+	Timeout time.Duration
 	// ListPeers returns the peers to connect through now, after a minute without any; nil means the same ones. It may be called
 	// concurrently.
-	ListPeers func(context.Context) ([]Side, error)
+	ListPeers func(context.Context) ([]Connector, error)
 }
 
 // Maintain keeps the changes in place until ctx ends, and then returns nil. Whenever another writer replaces a record,
 // Maintain reports that and republishes it, with increasing backoff so that two writers of different values do not
 // flood the cluster. emit is never called concurrently.
-func Hold(ctx context.Context, sides []Side, h Holding, emit func(Event)) error {
+func Maintain(ctx context.Context, connectors []Connector, h MaintainOptions, emit func(Event)) error {
 	events, alive := make(chan Event), newLiveness()
 	group, running := errgroup.WithContext(ctx)
-	for _, side := range sides {
+	for _, side := range connectors {
 		report := func(e Event) {
-			e.Time, e.Overlay = time.Now(), side.Overlay
+			e.Time, e.Mesh = time.Now(), side.Mesh
 			select {
 			case events <- e:
 			case <-running.Done():
 			}
 		}
 		group.Go(func() error {
-			return stayJoined(running, side, h, report, func(ctx context.Context, side Side, leaf Leaf) error {
-				k := &holder{side: side, leaf: leaf, within: h.Within, alive: alive, events: events, wrote: make(chan struct{}, 1)}
-				return k.hold(ctx, h.Changes)
+			return stayJoined(running, side, h, report, func(ctx context.Context, side Connector, leaf Leaf) error {
+				k := &maintainer{connector: side, leaf: leaf, timeout: h.Timeout, alive: alive, events: events, wrote: make(chan struct{}, 1)}
+				return k.maintain(ctx, h.Changes)
 			})
 		})
 	}
@@ -74,50 +74,50 @@ func Hold(ctx context.Context, sides []Side, h Holding, emit func(Event)) error 
 }
 
 // maintainer keeps the records of one mesh published.
-type holder struct {
-	side    Side
-	leaf    Leaf
-	within  time.Duration
-	alive   *liveness
-	records []*heldRecord
-	events  chan<- Event
-	wrote   chan struct{} // signals a write, which may have caused a tie
+type maintainer struct {
+	connector Connector
+	leaf      Leaf
+	timeout   time.Duration
+	alive     *liveness
+	records   []*maintainedRecord
+	events    chan<- Event
+	wrote     chan struct{} // signals a write, which may have caused a tie
 }
 
 // maintain keeps this mesh's changes in place until ctx ends or no peer is left.
-func (k *holder) hold(ctx context.Context, changes []Change) error {
+func (k *maintainer) maintain(ctx context.Context, changes []Change) error {
 	for _, c := range changes {
-		if c.Overlay == k.side.Overlay {
-			k.records = append(k.records, &heldRecord{change: c})
+		if c.Mesh == k.connector.Mesh {
+			k.records = append(k.records, &maintainedRecord{change: c})
 		}
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return k.run(ctx) })
-	group.Go(func() error { return k.settle(ctx) })
+	group.Go(func() error { return k.runTieChecks(ctx) })
 	group.Go(func() error { return watchLink(ctx, k.leaf) })
 	return group.Wait()
 }
 
-func (k *holder) run(ctx context.Context) error {
+func (k *maintainer) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		changed, paused := k.leaf.Changed(), k.alive.changed()
-		held := make(map[string]legacy.Record)
+		current := make(map[string]legacy.Record)
 		for _, e := range k.leaf.State() {
-			held[e.Key] = e.Record
+			current[e.Key] = e.Record
 		}
 		now, wake := time.Now(), time.Now().Add(resetAfter)
 		for _, g := range k.records {
-			r, known := held[g.change.Key]
-			before := g.inPlace()
-			actions := g.step(now, r, known, k.alive.ok())
-			if g.inPlace() && !before {
+			r, known := current[g.change.Key]
+			before := g.isInPlace()
+			actions := g.nextActions(now, r, known, k.alive.isUp())
+			if g.isInPlace() && !before {
 				k.noteWrite()
 			}
 			for _, e := range actions.events {
-				e.Told = k.leaf.Told(g.change.Key)
-				if err := k.send(ctx, g, e); err != nil {
+				e.Source = k.leaf.Source(g.change.Key)
+				if err := k.emitEvent(ctx, g, e); err != nil {
 					return err
 				}
 			}
@@ -141,9 +141,9 @@ func (k *holder) run(ctx context.Context) error {
 	}
 }
 
-func (k *holder) send(ctx context.Context, g *heldRecord, e Event) error {
-	e = e.about(g.change.Key)
-	e.Time, e.Overlay = time.Now(), k.side.Overlay
+func (k *maintainer) emitEvent(ctx context.Context, g *maintainedRecord, e Event) error {
+	e = e.withKey(g.change.Key)
+	e.Time, e.Mesh = time.Now(), k.connector.Mesh
 	select {
 	case k.events <- e:
 		return nil
@@ -152,16 +152,16 @@ func (k *holder) send(ctx context.Context, g *heldRecord, e Event) error {
 	}
 }
 
-func (k *holder) write(ctx context.Context, g *heldRecord) error {
-	if err := put(ctx, k.leaf, []Change{g.change}, k.within); err != nil {
+func (k *maintainer) write(ctx context.Context, g *maintainedRecord) error {
+	if err := writeChanges(ctx, k.leaf, []Change{g.change}, k.timeout); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if errors.Is(err, legacy.ErrOutbid) {
-			return fmt.Errorf("maintain %s in %s: %w", g.change.Key, k.side.Overlay, err)
+			return fmt.Errorf("maintain %s in %s: %w", g.change.Key, k.connector.Mesh, err)
 		}
 		// Most likely no peer is connected: the leaf has the value and passes it on when one answers again.
-		return k.send(ctx, g, Event{Kind: LinkLost, Note: fmt.Sprintf("written, but not sent to any peer yet: %v", err)})
+		return k.emitEvent(ctx, g, Event{Kind: LinkLost, Note: fmt.Sprintf("written, but not sent to any peer yet: %v", err)})
 	}
 	// Another writer may replace the record before the next read of the state.
 	g.wasInPlace, g.replaced = true, false
@@ -172,12 +172,12 @@ func (k *holder) write(ctx context.Context, g *heldRecord) error {
 			version = e.Version
 		}
 	}
-	return k.send(ctx, g, Event{Kind: Reasserted, To: g.change.To, Version: version})
+	return k.emitEvent(ctx, g, Event{Kind: Republished, To: g.change.To, Version: version})
 }
 
 // maintainedRecord is the state machine of one record: when to republish it, and what to report. It does no I/O; the
 // maintainer carries out the actions that it returns.
-type heldRecord struct {
+type maintainedRecord struct {
 	change       Change
 	wasInPlace   bool      // our value has been in the mesh
 	replacements int       // since the backoff was reset
@@ -192,7 +192,7 @@ type heldRecord struct {
 }
 
 // isInPlace reports whether our value was in the mesh when last observed.
-func (g *heldRecord) inPlace() bool { return g.wasInPlace && !g.replaced }
+func (g *maintainedRecord) isInPlace() bool { return g.wasInPlace && !g.replaced }
 
 type actions struct {
 	write  bool
@@ -201,8 +201,8 @@ type actions struct {
 }
 
 // nextActions returns what to do given r, the mesh's current record; known is false if there is none.
-func (g *heldRecord) step(now time.Time, r legacy.Record, known, alive bool) (a actions) {
-	if known && g.change.done(r) {
+func (g *maintainedRecord) nextActions(now time.Time, r legacy.Record, known, alive bool) (a actions) {
+	if known && g.change.isAppliedIn(r) {
 		g.wasInPlace, g.replaced, g.writeAt = true, false, time.Time{}
 		return a
 	}
@@ -221,7 +221,7 @@ func (g *heldRecord) step(now time.Time, r legacy.Record, known, alive bool) (a 
 	return a
 }
 
-func (g *heldRecord) noteReplaced(now time.Time, r legacy.Record, known bool, a *actions) {
+func (g *maintainedRecord) noteReplaced(now time.Time, r legacy.Record, known bool, a *actions) {
 	if now.Sub(g.last) > resetAfter {
 		g.replacements = 0
 	}
@@ -249,13 +249,13 @@ func (g *heldRecord) noteReplaced(now time.Time, r legacy.Record, known bool, a 
 		a.events = append(a.events, e)
 	}
 	if first && g.replacements == conflictAfter {
-		a.events = append(a.events, Event{Kind: Fight, To: e.To,
+		a.events = append(a.events, Event{Kind: WriteConflict, To: e.To,
 			Note: fmt.Sprintf("conflict: another writer has replaced this record %d times. Rewrites are slowing down to one every %s. Stop one of the two writers", g.replacements, humanize.Duration(maxBackoff))})
 	}
 }
 
 // backoff is how long to leave a value that has replaced ours: zero at first, then doubling up to maxBackoff.
-func (g *heldRecord) backoff() time.Duration {
+func (g *maintainedRecord) backoff() time.Duration {
 	if g.replacements == 0 {
 		return 0
 	}

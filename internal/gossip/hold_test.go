@@ -91,26 +91,26 @@ func TestAHoldRestoresWhatAnotherWriterReplaced(t *testing.T) {
 	changes := mustChanges(t, gossip.Publication{Name: api, Addrs: addrs("10.0.0.9")}, side)
 	var seen recorder
 	stop := running(t, func(ctx context.Context) error {
-		return gossip.Hold(ctx, []gossip.Side{side}, gossip.Holding{Changes: changes, Within: testTimeout}, seen.emit)
+		return gossip.Maintain(ctx, []gossip.Connector{side}, gossip.MaintainOptions{Changes: changes, Timeout: testTimeout}, seen.emit)
 	})
-	lab.until(func() bool { return lab.allHold(apiKey, "10.0.0.9") })
+	lab.until(func() bool { return lab.allHave(apiKey, "10.0.0.9") })
 	for _, value := range []string{"10.0.0.2", "10.0.0.3"} {
 		if err := lab.nodes[1].Publish(apiKey, value); err != nil {
 			t.Fatal(err)
 		}
 		lab.until(seen.saw(gossip.Replaced, api, "10.0.0.9 -> "+value, "node-"))
-		lab.until(func() bool { return lab.allHold(apiKey, "10.0.0.9") })
+		lab.until(func() bool { return lab.allHave(apiKey, "10.0.0.9") })
 	}
 	// A withdrawal by another is no reason to leave nothing.
 	if err := lab.nodes[1].Delete(apiKey); err != nil {
 		t.Fatal(err)
 	}
 	lab.until(seen.saw(gossip.Replaced, "10.0.0.9 -> withdrawn"))
-	lab.until(func() bool { return lab.allHold(apiKey, "10.0.0.9") })
+	lab.until(func() bool { return lab.allHave(apiKey, "10.0.0.9") })
 	if err := stop(); err != nil {
 		t.Errorf("interrupted: %v", err)
 	}
-	if !lab.allHold(apiKey, "10.0.0.9") {
+	if !lab.allHave(apiKey, "10.0.0.9") {
 		t.Error("the value went with its holder")
 	}
 }
@@ -133,7 +133,7 @@ func TestAHoldYieldsWhileItsAddressesDoNotAnswer(t *testing.T) {
 			return nil
 		}
 		stop := running(t, func(ctx context.Context) error {
-			return gossip.Hold(ctx, []gossip.Side{w.side()}, gossip.Holding{Changes: changes, Check: check, Within: time.Second}, seen.emit)
+			return gossip.Maintain(ctx, []gossip.Connector{w.side()}, gossip.MaintainOptions{Changes: changes, Check: check, Timeout: time.Second}, seen.emit)
 		})
 		settle(time.Second)
 		w.expect(t, "10.0.0.9")
@@ -145,7 +145,7 @@ func TestAHoldYieldsWhileItsAddressesDoNotAnswer(t *testing.T) {
 		dead.Delete("lb")
 		settle(time.Minute)
 		w.expect(t, "10.0.0.9")
-		if !seen.saw(gossip.HoldPaused, "will not be replaced until the address responds")() || !seen.saw(gossip.HoldResumed)() {
+		if !seen.saw(gossip.MaintainPaused, "will not be replaced until the address responds")() || !seen.saw(gossip.MaintainResumed)() {
 			t.Errorf("events %v", seen.events)
 		}
 		if err := stop(); err != nil {
@@ -166,7 +166,7 @@ func TestTwoHoldersBackOff(t *testing.T) {
 		}
 		var seen recorder
 		stop := running(t, func(ctx context.Context) error {
-			return gossip.Hold(ctx, []gossip.Side{w.side()}, gossip.Holding{Changes: changes, Within: time.Second}, seen.emit)
+			return gossip.Maintain(ctx, []gossip.Connector{w.side()}, gossip.MaintainOptions{Changes: changes, Timeout: time.Second}, seen.emit)
 		})
 		settle(time.Second)
 		// The other has no manners: it writes at once whenever it is replaced.
@@ -184,11 +184,11 @@ func TestTwoHoldersBackOff(t *testing.T) {
 			}
 		})
 		settle(time.Hour)
-		writes := seen.count(func(e gossip.Event) bool { return e.Kind == gossip.Reasserted })
+		writes := seen.count(func(e gossip.Event) bool { return e.Kind == gossip.Republished })
 		if writes < 60 || writes > 75 {
 			t.Errorf("%d writes in an hour, want about one a minute", writes)
 		}
-		if n := seen.count(func(e gossip.Event) bool { return e.Kind == gossip.Fight }); n != 1 {
+		if n := seen.count(func(e gossip.Event) bool { return e.Kind == gossip.WriteConflict }); n != 1 {
 			t.Errorf("told of the fight %d times, want once", n)
 		}
 		r, _ := w.get(apiKey)
@@ -214,17 +214,17 @@ func TestAHoldSettlesATie(t *testing.T) {
 		}
 		var seen recorder
 		stop := running(t, func(ctx context.Context) error {
-			return gossip.Hold(ctx, []gossip.Side{side}, gossip.Holding{Changes: changes, Within: time.Second}, seen.emit)
+			return gossip.Maintain(ctx, []gossip.Connector{side}, gossip.MaintainOptions{Changes: changes, Timeout: time.Second}, seen.emit)
 		})
 		settle(10 * time.Second)
 		if got := peer.value(); got != "10.0.0.9" {
 			t.Errorf("a peer keeps %q", got)
 		}
-		if !seen.saw(gossip.Reasserted, "kept a different value that was written in the same second")() {
+		if !seen.saw(gossip.Republished, "kept a different value that was written in the same second")() {
 			t.Errorf("events %v", seen.events)
 		}
 		settle(time.Minute)
-		if n := seen.count(func(e gossip.Event) bool { return e.Kind == gossip.Reasserted }); n != 2 {
+		if n := seen.count(func(e gossip.Event) bool { return e.Kind == gossip.Republished }); n != 2 {
 			t.Errorf("written %d times, want twice", n)
 		}
 		if err := stop(); err != nil {
@@ -238,8 +238,8 @@ func TestAHoldAmongRealPeersSettlesATie(t *testing.T) {
 	t.Parallel()
 	at := porttest.Loopback(t)
 	peer := realpeer.StartMesh(t, "i-real", at, "")
-	side := gossip.Side{
-		Overlay: gossip.Weave, At: []netip.AddrPort{at}, Reader: gossip.WeaveReader{Config: weave.Config{NodeName: "reader"}},
+	side := gossip.Connector{
+		Mesh: gossip.Weave, Seeds: []netip.AddrPort{at}, Reader: gossip.WeaveReader{Config: weave.Config{NodeName: "reader"}},
 		NewLeaf: func(at []netip.AddrPort) (gossip.Leaf, error) {
 			return gossip.NewWeaveLeaf(weave.Config{NodeName: "holder"}, at)
 		},
@@ -250,7 +250,7 @@ func TestAHoldAmongRealPeersSettlesATie(t *testing.T) {
 	}
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) // a whole second for both
 	stop := running(t, func(ctx context.Context) error {
-		return gossip.Hold(ctx, []gossip.Side{side}, gossip.Holding{Changes: changes, Within: testTimeout}, func(gossip.Event) {})
+		return gossip.Maintain(ctx, []gossip.Connector{side}, gossip.MaintainOptions{Changes: changes, Timeout: testTimeout}, func(gossip.Event) {})
 	})
 	until(t, func() bool { return peer.Value(apiKey) == "10.0.0.9" })
 	peer.Put(apiKey, "10.0.0.66")

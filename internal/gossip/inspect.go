@@ -17,7 +17,7 @@ import (
 )
 
 // Expectations describes what a cluster's meshes should contain.
-type Expect struct {
+type Expectations struct {
 	// Cluster is the cluster's name. Required.
 	Cluster string
 	// Networks contain its addresses. Default legacy.PrivateNetworks, and the report says that they were assumed.
@@ -26,47 +26,47 @@ type Expect struct {
 	Secret bool
 }
 
-func (e Expect) networks() []netip.Prefix {
+func (e Expectations) networks() []netip.Prefix {
 	if len(e.Networks) == 0 {
 		return legacy.PrivateNetworks()
 	}
 	return e.Networks
 }
 
-func (e Expect) names() []string { return (&cluster.Cluster{Name: e.Cluster}).Names() }
+func (e Expectations) names() []string { return (&cluster.Cluster{Name: e.Cluster}).Names() }
 
-func (e Expect) policy() legacy.Policy {
+func (e Expectations) policy() legacy.Policy {
 	return legacy.Policy{Names: e.names(), Below: e.Cluster, Networks: e.networks()}
 }
 
 // Inspect makes a report from views. It is pure. Without any view the report says that nothing is known.
-func Inspect(e Expect, views []View, failed []Failure, now time.Time) Report {
+func Inspect(e Expectations, views []View, failed []Failure, now time.Time) Report {
 	r := Report{
 		Cluster: e.Cluster, Networks: e.networks(), NetworksAssumed: len(e.Networks) == 0,
 		// Lists are never null in JSON.
-		Overlays: []Overlay{}, Asked: []Visited{}, Unread: []Unread{}, Records: []Record{},
+		Meshes: []Mesh{}, Asked: []VisitedPeer{}, Unreadable: []UnreadablePeer{}, Records: []Record{},
 		Peers: []SeenPeer{}, Ties: []Tie{}, Differences: []Difference{}, Findings: []Finding{},
 	}
 	for _, f := range failed {
-		r.Unread = append(r.Unread, Unread{f.Overlay, f.Addr, f.Err.Error()})
+		r.Unreadable = append(r.Unreadable, UnreadablePeer{f.Mesh, f.Addr, f.Err.Error()})
 	}
-	newest := make(map[Overlay][]legacy.Entry)
-	for _, o := range []Overlay{Weave, Memberlist} {
-		seen := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Overlay != o })
+	newest := make(map[Mesh][]legacy.Entry)
+	for _, o := range []Mesh{Weave, Memberlist} {
+		seen := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Mesh != o })
 		if len(seen) == 0 {
 			continue
 		}
-		r.Overlays = append(r.Overlays, o)
+		r.Meshes = append(r.Meshes, o)
 		for _, v := range seen {
-			r.Asked = append(r.Asked, Visited{o, v.Addr, v.Node, len(v.State), len(v.Peers)})
+			r.Asked = append(r.Asked, VisitedPeer{o, v.Addr, v.Node, len(v.State), len(v.Peers)})
 		}
-		newest[o] = newestOf(seen)
-		r.Records = append(r.Records, records(e, o, newest[o], seen, now)...)
+		newest[o] = mergeViews(seen)
+		r.Records = append(r.Records, reportRecords(e, o, newest[o], seen, now)...)
 		r.Peers = append(r.Peers, mergePeers(o, seen)...)
-		r.Ties = append(r.Ties, ties(o, seen)...)
+		r.Ties = append(r.Ties, findTies(o, seen)...)
 	}
-	if len(r.Overlays) == 2 {
-		r.Differences = differences(newest[Weave], newest[Memberlist])
+	if len(r.Meshes) == 2 {
+		r.Differences = compareMeshes(newest[Weave], newest[Memberlist])
 	}
 	r.Findings = findings(e, r, now)
 	r.Verdict = verdict(e, r)
@@ -74,49 +74,49 @@ func Inspect(e Expect, views []View, failed []Failure, now time.Time) Report {
 }
 
 // Newest merges the views of a mesh as a peer would: the greatest version of each key, ordered by key.
-func Newest(views []View, o Overlay) []legacy.Entry {
-	return newestOf(slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Overlay != o }))
+func Newest(views []View, o Mesh) []legacy.Entry {
+	return mergeViews(slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Mesh != o }))
 }
 
-// newestOf merges views as a peer would: the greatest version of each key.
-func newestOf(views []View) []legacy.Entry {
-	held := make(map[string]legacy.Entry)
+// mergeViews merges views as a peer would: the greatest version of each key.
+func mergeViews(views []View) []legacy.Entry {
+	current := make(map[string]legacy.Entry)
 	for _, v := range views {
 		for _, e := range v.State {
-			if old, ok := held[e.Key]; !ok || e.Version > old.Version {
-				held[e.Key] = e
+			if old, ok := current[e.Key]; !ok || e.Version > old.Version {
+				current[e.Key] = e
 			}
 		}
 	}
 	var entries []legacy.Entry
-	for _, k := range slices.Sorted(maps.Keys(held)) {
-		entries = append(entries, held[k])
+	for _, k := range slices.Sorted(maps.Keys(current)) {
+		entries = append(entries, current[k])
 	}
 	return entries
 }
 
-func records(e Expect, o Overlay, entries []legacy.Entry, views []View, now time.Time) []Record {
+func reportRecords(e Expectations, o Mesh, entries []legacy.Entry, views []View, now time.Time) []Record {
 	verdicts, _ := e.policy().Evaluate(nil, entries, now)
 	out := make([]Record, len(entries))
 	for i, v := range verdicts {
 		entry := entries[i]
 		rec := Record{
-			Overlay: o, Key: clip(entry.Key, maxName), Name: clip(v.Name, maxName), Type: clip(v.Type, maxName), Addresses: []string{}, HeldBy: []string{},
-			Version: entry.Version, Written: timeOf(entry.Version, now), Tombstone: entry.Tombstone,
-			Accepted: v.Accepted, Why: clip(v.Why, 4096),
+			Mesh: o, Key: sanitize(entry.Key, maxName), Name: sanitize(v.Name, maxName), Type: sanitize(v.Type, maxName), Addresses: []string{}, PresentOn: []string{},
+			Version: entry.Version, Written: versionTime(entry.Version, now), Tombstone: entry.Tombstone,
+			Accepted: v.Accepted, Why: sanitize(v.Why, 4096),
 		}
 		switch {
 		case entry.Value == "":
 		case v.Type == legacy.TypeA || v.Type == legacy.TypeAAAA:
-			rec.Addresses = strings.Split(clip(entry.Value, 4096), ",")
+			rec.Addresses = strings.Split(sanitize(entry.Value, 4096), ",")
 		default:
-			rec.Value = clip(entry.Value, maxName)
+			rec.Value = sanitize(entry.Value, maxName)
 		}
 		for _, view := range views {
 			if slices.Contains(view.State, entry) {
-				rec.HeldBy = append(rec.HeldBy, view.Node)
+				rec.PresentOn = append(rec.PresentOn, view.Node)
 			} else {
-				rec.MissedBy = append(rec.MissedBy, view.Node)
+				rec.MissingOn = append(rec.MissingOn, view.Node)
 			}
 		}
 		out[i] = rec
@@ -127,9 +127,9 @@ func records(e Expect, o Overlay, entries []legacy.Entry, views []View, now time
 // maxName bounds names read from a mesh, in bytes.
 const maxName = 256
 
-// clip makes foreign text safe to print: it truncates it to about limit bytes and replaces control characters, which
+// sanitize makes foreign text safe to print: it truncates it to about limit bytes and replaces control characters, which
 // could move a terminal's cursor or forge a line.
-func clip(s string, limit int) string {
+func sanitize(s string, limit int) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
@@ -138,13 +138,13 @@ func clip(s string, limit int) string {
 	}, humanize.Clip(s, limit))
 }
 
-// unbeatable reports whether a version cannot be a clock reading: it is more than a century ahead.
-func unbeatable(version uint64, now time.Time) bool {
+// isUnbeatableVersion reports whether a version cannot be a clock reading: it is more than a century ahead.
+func isUnbeatableVersion(version uint64, now time.Time) bool {
 	return version > uint64(max(now.Unix(), 0))+100*365*24*3600
 }
 
-func timeOf(version uint64, now time.Time) *time.Time {
-	if version == 0 || version > math.MaxInt64 || unbeatable(version, now) {
+func versionTime(version uint64, now time.Time) *time.Time {
+	if version == 0 || version > math.MaxInt64 || isUnbeatableVersion(version, now) {
 		return nil
 	}
 	t := time.Unix(int64(version), 0).UTC()
@@ -153,7 +153,7 @@ func timeOf(version uint64, now time.Time) *time.Time {
 
 // mergePeers returns every peer once. A peer's view of itself takes precedence; between two views of a third peer the
 // healthier state wins, because a connected peer knows best.
-func mergePeers(o Overlay, views []View) []SeenPeer {
+func mergePeers(o Mesh, views []View) []SeenPeer {
 	rank := func(v View, p Peer) int {
 		if p.ID == v.NodeID {
 			return -1
@@ -177,10 +177,10 @@ func mergePeers(o Overlay, views []View) []SeenPeer {
 	return seenPeers(o, best, label)
 }
 
-func seenPeers(o Overlay, peers map[string]Peer, label map[string]string) []SeenPeer {
+func seenPeers(o Mesh, peers map[string]Peer, label map[string]string) []SeenPeer {
 	var out []SeenPeer
 	for _, p := range peers {
-		s := SeenPeer{Overlay: o, ID: p.ID, NickName: p.NickName, State: p.State}
+		s := SeenPeer{Mesh: o, ID: p.ID, NickName: p.NickName, State: p.State}
 		if p.Addr.IsValid() {
 			s.Address = p.Addr.String()
 		}
@@ -196,8 +196,8 @@ func seenPeers(o Overlay, peers map[string]Peer, label map[string]string) []Seen
 	return out
 }
 
-// ties returns versions with several values, within one view or between views.
-func ties(o Overlay, views []View) []Tie {
+// findTies returns versions with several values, within one view or between views.
+func findTies(o Mesh, views []View) []Tie {
 	type at struct {
 		key     string
 		version uint64
@@ -222,7 +222,7 @@ func ties(o Overlay, views []View) []Tie {
 	for k, texts := range values {
 		if len(texts) > 1 {
 			slices.Sort(texts)
-			out = append(out, Tie{o, clip(k.key, maxName), k.version, texts})
+			out = append(out, Tie{o, sanitize(k.key, maxName), k.version, texts})
 		}
 	}
 	slices.SortFunc(out, func(a, b Tie) int {
@@ -239,32 +239,32 @@ func valueText(r legacy.Record) string {
 	case r.Value == "":
 		return "empty"
 	}
-	return clip(r.Value, maxName)
+	return sanitize(r.Value, maxName)
 }
 
-func differences(weave, memberlist []legacy.Entry) []Difference {
+func compareMeshes(weave, memberlist []legacy.Entry) []Difference {
 	live := func(r *legacy.Record) string {
 		if r == nil || r.Tombstone {
 			return ""
 		}
-		return clip(r.Value, maxName)
+		return sanitize(r.Value, maxName)
 	}
 	out := []Difference{}
 	for _, d := range legacy.Compare(weave, memberlist) {
-		out = append(out, Difference{clip(d.Key, maxName), live(d.Primary), live(d.Secondary)})
+		out = append(out, Difference{sanitize(d.Key, maxName), live(d.Primary), live(d.Secondary)})
 	}
 	return out
 }
 
 // apiName is the name that kubelets connect to.
-func (e Expect) apiName() string { return e.names()[1] }
+func (e Expectations) apiName() string { return e.names()[1] }
 
-func verdict(e Expect, r Report) string {
-	if len(r.Overlays) == 0 {
+func verdict(e Expectations, r Report) string {
+	if len(r.Meshes) == 0 {
 		return "unknown: no peer could be read"
 	}
-	byValue := make(map[string][]Overlay)
-	for _, o := range r.Overlays {
+	byValue := make(map[string][]Mesh)
+	for _, o := range r.Meshes {
 		byValue[apiValue(e, r, o)] = append(byValue[apiValue(e, r, o)], o)
 	}
 	var parts []string
@@ -283,12 +283,12 @@ func verdict(e Expect, r Report) string {
 }
 
 // apiValue returns the accepted addresses of the API's name, joined.
-func apiValue(e Expect, r Report, o Overlay) string {
+func apiValue(e Expectations, r Report, o Mesh) string {
 	var addrs []string
 	for _, rec := range r.Records {
-		if rec.Overlay == o && rec.Accepted && rec.Name == e.apiName() {
+		if rec.Mesh == o && rec.Accepted && rec.Name == e.apiName() {
 			for _, a := range rec.Addresses {
-				if accepted(e, a) {
+				if isAcceptedAddr(e, a) {
 					addrs = append(addrs, a)
 				}
 			}
@@ -297,7 +297,7 @@ func apiValue(e Expect, r Report, o Overlay) string {
 	return strings.Join(addrs, ",")
 }
 
-func accepted(e Expect, text string) bool {
+func isAcceptedAddr(e Expectations, text string) bool {
 	a, err := netip.ParseAddr(text)
-	return err == nil && inside(e.networks(), a)
+	return err == nil && networksContain(e.networks(), a)
 }

@@ -21,8 +21,8 @@ var now = time.Unix(1795394888, 0)
 
 func marker() legacy.Entry { return entry(legacy.MarkerKey, legacy.MarkerValue, 1795394000) }
 
-func view(o gossip.Overlay, node string, state ...legacy.Entry) gossip.View {
-	return gossip.View{Overlay: o, Node: node, Addr: netip.MustParseAddrPort("10.0.0.1:3999"), State: state}
+func view(o gossip.Mesh, node string, state ...legacy.Entry) gossip.View {
+	return gossip.View{Mesh: o, Node: node, Addr: netip.MustParseAddrPort("10.0.0.1:3999"), State: state}
 }
 
 func TestInspectionReportsFindings(t *testing.T) {
@@ -58,9 +58,9 @@ func TestInspectionReportsFindings(t *testing.T) {
 			nil, []string{gossip.CodePeersDiffer, gossip.CodeTie}},
 		{"a peer that lags", []gossip.View{view(gossip.Weave, "a", good, marker()), view(gossip.Weave, "b", marker())}, nil, []string{gossip.CodePeersDiffer}},
 		{"overlays that differ", []gossip.View{view(gossip.Weave, "a", good, marker()), view(gossip.Memberlist, "a", entry(apiKey, "10.0.0.3", 5), marker())},
-			nil, []string{gossip.CodeNotEncrypted, gossip.CodeOverlaysDiffer}},
+			nil, []string{gossip.CodeNotEncrypted, gossip.CodeMeshesDiffer}},
 		{"a dead peer, but not our own trace", []gossip.View{gone}, nil, []string{gossip.CodeDeadPeer}},
-		{"a peer that does not answer", w(good, marker()), []gossip.Failure{{Overlay: gossip.Weave, Addr: netip.MustParseAddrPort("10.0.0.9:3999"), Err: errors.New("refused")}}, []string{gossip.CodeUnread}},
+		{"a peer that does not answer", w(good, marker()), []gossip.Failure{{Mesh: gossip.Weave, Addr: netip.MustParseAddrPort("10.0.0.9:3999"), Err: errors.New("refused")}}, []string{gossip.CodeUnread}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			e := loopback
@@ -87,7 +87,7 @@ func TestAnEmptySecretIsReportedAsNone(t *testing.T) {
 
 func TestInspectionWithoutNetworksAssumesPrivateOnes(t *testing.T) {
 	state := []legacy.Entry{entry(apiKey, "192.168.1.1,8.8.8.8", 5)}
-	got := gossip.Inspect(gossip.Expect{Cluster: clusterName}, []gossip.View{view(gossip.Weave, "a", state...)}, nil, now)
+	got := gossip.Inspect(gossip.Expectations{Cluster: clusterName}, []gossip.View{view(gossip.Weave, "a", state...)}, nil, now)
 	if !got.NetworksAssumed || !slices.Equal(got.Networks, legacy.PrivateNetworks()) {
 		t.Errorf("networks %v, assumed %v", got.Networks, got.NetworksAssumed)
 	}
@@ -96,7 +96,7 @@ func TestInspectionWithoutNetworksAssumesPrivateOnes(t *testing.T) {
 	}
 }
 
-func TestTheVerdictSaysWhereOverlaysDisagree(t *testing.T) {
+func TestVerdictReportsWhereMeshesDisagree(t *testing.T) {
 	got := gossip.Inspect(loopback, []gossip.View{
 		view(gossip.Weave, "a", entry(apiKey, "10.0.0.1", 5)), view(gossip.Memberlist, "a", marker())}, nil, now)
 	if want := api + " has no acceptable address in kops-memberlist; " + api + " is 10.0.0.1 in weave"; got.Verdict != want {
@@ -154,17 +154,17 @@ func TestInspectingARealMesh(t *testing.T) {
 	lab.publish(2, apiKey, "10.0.0.1")
 	var targets []gossip.Target
 	for _, a := range append(slices.Clone(lab.at), porttest.Loopback(t)) {
-		targets = append(targets, gossip.Target{Overlay: gossip.Weave, Addr: a, Reader: lab.reader("")})
+		targets = append(targets, gossip.Target{Mesh: gossip.Weave, Addr: a, Reader: lab.reader("")})
 	}
 	views, failed := gossip.ReadAll(t.Context(), targets, testTimeout)
 	got := gossip.Inspect(loopback, views, failed, time.Now())
 	if diff := cmp.Diff([]string{gossip.CodeNoPassword, gossip.CodeUnread}, codes(got)); diff != "" {
 		t.Fatalf("findings (-want +got):\n%s\n%v", diff, got.Findings)
 	}
-	if !strings.Contains(got.Unread[0].Error, "check the port") {
-		t.Errorf("unread: %v", got.Unread)
+	if !strings.Contains(got.Unreadable[0].Error, "check the port") {
+		t.Errorf("unread: %v", got.Unreadable)
 	}
-	if rec := got.Records[0]; !rec.Accepted || !slices.Equal(rec.HeldBy, []string{"node-0", "node-1", "node-2"}) || rec.Written == nil {
+	if rec := got.Records[0]; !rec.Accepted || !slices.Equal(rec.PresentOn, []string{"node-0", "node-1", "node-2"}) || rec.Written == nil {
 		t.Errorf("record %+v", rec)
 	}
 	for i, p := range slices.DeleteFunc(got.Peers, func(p gossip.SeenPeer) bool { return strings.HasPrefix(p.NickName, gossip.NodePrefix) }) {

@@ -29,7 +29,7 @@ const (
 	apiKey      = "dns/local/A/" + api
 )
 
-var loopback = gossip.Expect{Cluster: clusterName, Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("10.0.0.0/8")}}
+var loopback = gossip.Expectations{Cluster: clusterName, Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("10.0.0.0/8")}}
 
 // testTimeout bounds what tests wait for; it is no expectation of speed.
 const testTimeout = 30 * time.Second
@@ -114,10 +114,10 @@ func (lab *weaveLab) publish(node int, key, value string) {
 	if err := lab.nodes[node].Publish(key, value); err != nil {
 		lab.t.Fatal(err)
 	}
-	lab.until(func() bool { return lab.allHold(key, value) })
+	lab.until(func() bool { return lab.allHave(key, value) })
 }
 
-func (lab *weaveLab) allHold(key, value string) bool {
+func (lab *weaveLab) allHave(key, value string) bool {
 	return !slices.ContainsFunc(lab.nodes, func(n *weave.Node) bool {
 		r, ok := n.Get(key)
 		return !ok || r.Value != value || r.Tombstone
@@ -129,15 +129,15 @@ func (lab *weaveLab) reader(secret string) gossip.WeaveReader {
 }
 
 // side is the lab as a Side that connects through some of its nodes.
-func (lab *weaveLab) side(secret string, through ...int) gossip.Side {
+func (lab *weaveLab) side(secret string, through ...int) gossip.Connector {
 	var at []netip.AddrPort
 	for _, i := range through {
 		at = append(at, lab.at[i])
 	}
-	return gossip.Side{
-		Overlay: gossip.Weave,
-		At:      at,
-		Reader:  lab.reader(secret),
+	return gossip.Connector{
+		Mesh:   gossip.Weave,
+		Seeds:  at,
+		Reader: lab.reader(secret),
 		NewLeaf: func(at []netip.AddrPort) (gossip.Leaf, error) {
 			return gossip.NewWeaveLeaf(weave.Config{NodeName: gossip.NodePrefix + "leaf-" + strconv.Itoa(int(at[0].Port())), Secret: []byte(secret)}, at)
 		},
@@ -184,22 +184,22 @@ func newMemberlistLab(t *testing.T, count int) *memberlistLab {
 	return lab
 }
 
-func (lab *memberlistLab) allHold(key, value string) bool {
+func (lab *memberlistLab) allHave(key, value string) bool {
 	return !slices.ContainsFunc(lab.nodes, func(n *kopsmemberlist.Node) bool {
 		r, ok := n.Get(key)
 		return !ok || r.Value != value || r.Tombstone
 	})
 }
 
-func (lab *memberlistLab) side(through ...int) gossip.Side {
+func (lab *memberlistLab) side(through ...int) gossip.Connector {
 	var at []netip.AddrPort
 	for _, i := range through {
 		at = append(at, lab.at[i])
 	}
-	return gossip.Side{
-		Overlay: gossip.Memberlist,
-		At:      at,
-		Reader:  gossip.MemberlistReader{},
+	return gossip.Connector{
+		Mesh:   gossip.Memberlist,
+		Seeds:  at,
+		Reader: gossip.MemberlistReader{},
 		NewLeaf: func(at []netip.AddrPort) (gossip.Leaf, error) {
 			return gossip.NewMemberlistLeaf(nil, at), nil
 		},

@@ -24,7 +24,7 @@ type Leaf interface {
 	State() []legacy.Entry
 	Peers() []Peer
 	// Source describes the peer that wrote the record at key or sent it to us first; empty if unknown.
-	Told(key string) string
+	Source(key string) string
 
 	// A write has a greater version than the current record, and has been sent to at least one peer when the call returns.
 	Put(ctx context.Context, key, value string) error
@@ -34,29 +34,29 @@ type Leaf interface {
 }
 
 // Connector describes how to connect to one mesh of a cluster.
-type Side struct {
-	Overlay Overlay
+type Connector struct {
+	Mesh Mesh
 	// Seeds are the peers to connect through. At least one is required.
-	At     []netip.AddrPort
+	Seeds  []netip.AddrPort
 	Reader Reader
 	// NewLeaf returns a leaf that has not run yet.
 	NewLeaf func(at []netip.AddrPort) (Leaf, error)
 }
 
-func (s Side) targets() []Target {
+func (s Connector) targets() []Target {
 	var out []Target
-	for _, a := range s.At {
-		out = append(out, Target{s.Overlay, a, s.Reader})
+	for _, a := range s.Seeds {
+		out = append(out, Target{s.Mesh, a, s.Reader})
 	}
 	return out
 }
 
 // Observe reads the seeds of all connectors, each for at most the given time, and returns their views and the peers
 // that failed. It returns an error unless at least one peer of each mesh answers.
-func Look(ctx context.Context, sides []Side, each time.Duration) ([]View, []Failure, error) {
+func Observe(ctx context.Context, connectors []Connector, each time.Duration) ([]View, []Failure, error) {
 	var all []View
 	var silent []Failure
-	for _, s := range sides {
+	for _, s := range connectors {
 		views, failed := ReadAll(ctx, s.targets(), each)
 		if err := ctx.Err(); err != nil {
 			return nil, nil, err
@@ -71,16 +71,16 @@ func Look(ctx context.Context, sides []Side, each time.Duration) ([]View, []Fail
 
 // withLeaves runs a leaf for each connector while f runs, and returns when all have ended. f is called once every leaf
 // has its mesh's state; a leaf that has not synced within the given time is an error.
-func withLeaves(ctx context.Context, sides []Side, within time.Duration, f func(context.Context, []Leaf) error) error {
+func withLeaves(ctx context.Context, connectors []Connector, within time.Duration, f func(context.Context, []Leaf) error) error {
 	group, running := errgroup.WithContext(ctx)
 	running, stop := context.WithCancel(running)
 	defer stop()
-	leaves := make([]Leaf, len(sides))
-	for i, s := range sides {
-		leaf, err := s.NewLeaf(s.At)
+	leaves := make([]Leaf, len(connectors))
+	for i, s := range connectors {
+		leaf, err := s.NewLeaf(s.Seeds)
 		if err != nil {
 			stop()
-			return fmt.Errorf("join %s: %w", s.Overlay, err)
+			return fmt.Errorf("join %s: %w", s.Mesh, err)
 		}
 		leaves[i] = leaf
 	}
@@ -89,7 +89,7 @@ func withLeaves(ctx context.Context, sides []Side, within time.Duration, f func(
 	}
 	group.Go(func() error {
 		defer stop()
-		if err := awaitSync(running, sides, leaves, within); err != nil {
+		if err := awaitSync(running, connectors, leaves, within); err != nil {
 			return err
 		}
 		return f(running, leaves)
@@ -100,7 +100,7 @@ func withLeaves(ctx context.Context, sides []Side, within time.Duration, f func(
 	return ctx.Err()
 }
 
-func awaitSync(ctx context.Context, sides []Side, leaves []Leaf, within time.Duration) error {
+func awaitSync(ctx context.Context, connectors []Connector, leaves []Leaf, within time.Duration) error {
 	timer := time.NewTimer(within)
 	defer timer.Stop()
 	for i, leaf := range leaves {
@@ -109,13 +109,13 @@ func awaitSync(ctx context.Context, sides []Side, leaves []Leaf, within time.Dur
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timer.C:
-			return fmt.Errorf("join %s at %s: no records received within %s; check the address with muster gossip inspect", sides[i].Overlay, join(sides[i].At), humanize.Duration(within))
+			return fmt.Errorf("join %s at %s: no records received within %s; check the address with muster gossip inspect", connectors[i].Mesh, joinAddrs(connectors[i].Seeds), humanize.Duration(within))
 		}
 	}
 	return nil
 }
 
-func join(addrs []netip.AddrPort) (text string) {
+func joinAddrs(addrs []netip.AddrPort) (text string) {
 	for i, a := range addrs {
 		if i > 0 {
 			text += ", "

@@ -15,7 +15,7 @@ type liveness struct {
 
 func newLiveness() *liveness { return &liveness{changes: make(chan struct{})} }
 
-func (g *liveness) ok() bool {
+func (g *liveness) isUp() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return !g.down
@@ -56,9 +56,9 @@ func (g *liveness) watch(ctx context.Context, check func(context.Context) error,
 		if !g.set(err != nil) {
 			continue
 		}
-		e := Event{Time: time.Now(), Kind: HoldResumed, Note: "the published addresses respond again"}
+		e := Event{Time: time.Now(), Kind: MaintainResumed, Note: "the published addresses respond again"}
 		if err != nil {
-			e.Kind, e.Note = HoldPaused, err.Error()+"; another writer's value will not be replaced until the address responds again"
+			e.Kind, e.Note = MaintainPaused, err.Error()+"; another writer's value will not be replaced until the address responds again"
 		}
 		select {
 		case events <- e:

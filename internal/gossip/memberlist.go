@@ -32,9 +32,9 @@ func (r MemberlistReader) Read(ctx context.Context, addr netip.AddrPort) (View, 
 }
 
 func memberlistView(addr netip.AddrPort, got visit.Reading) View {
-	v := View{Overlay: Memberlist, Addr: addr, Node: addr.String(), State: got.State, Ties: got.Ties}
+	v := View{Mesh: Memberlist, Addr: addr, Node: addr.String(), State: got.State, Ties: got.Ties}
 	for _, m := range got.Members {
-		p := Peer{ID: clip(m.Name, maxName), Addr: m.Addr, State: stateOf(m.Status)}
+		p := Peer{ID: sanitize(m.Name, maxName), Addr: m.Addr, State: stateOf(m.Status)}
 		if m.Addr == addr {
 			v.NodeID = p.ID
 		}
@@ -194,8 +194,8 @@ func (l *MemberlistLeaf) Peers() []Peer {
 	return slices.Clone(l.peers)
 }
 
-// Told implements Leaf.
-func (l *MemberlistLeaf) Told(key string) string {
+// Source implements Leaf.
+func (l *MemberlistLeaf) Source(key string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.source[key]
@@ -236,12 +236,12 @@ func (l *MemberlistLeaf) write(ctx context.Context, key string, put func(time.Ti
 		}
 	}
 	l.mu.Unlock()
-	return l.announce(ctx, slices.Collect(maps.Keys(members)), legacy.Entry{Key: key, Record: record})
+	return l.pushToMembers(ctx, slices.Collect(maps.Keys(members)), legacy.Entry{Key: key, Record: record})
 }
 
 // pushToMembers sends a record to every member, because members do not pass it on. An unreachable member gets it from
 // the others within minutes.
-func (l *MemberlistLeaf) announce(ctx context.Context, members []netip.AddrPort, e legacy.Entry) error {
+func (l *MemberlistLeaf) pushToMembers(ctx context.Context, members []netip.AddrPort, e legacy.Entry) error {
 	errs := make([]error, len(members))
 	var group sync.WaitGroup
 	slots := make(chan struct{}, maxReads)

@@ -24,11 +24,11 @@ func TestInspectingARealMemberlist(t *testing.T) {
 		}
 	}
 	until(t, func() bool {
-		return lab.allHold(apiKey, "10.0.0.1") && lab.allHold(legacy.MarkerKey, legacy.MarkerValue)
+		return lab.allHave(apiKey, "10.0.0.1") && lab.allHave(legacy.MarkerKey, legacy.MarkerValue)
 	})
 	var targets []gossip.Target
 	for _, a := range lab.at {
-		targets = append(targets, gossip.Target{Overlay: gossip.Memberlist, Addr: a, Reader: gossip.MemberlistReader{}})
+		targets = append(targets, gossip.Target{Mesh: gossip.Memberlist, Addr: a, Reader: gossip.MemberlistReader{}})
 	}
 	views, failed := gossip.ReadAll(t.Context(), targets, testTimeout)
 	got := gossip.Inspect(loopback, views, failed, time.Now())
@@ -50,29 +50,29 @@ func TestAWriteReachesAllMembersAndIsReadBack(t *testing.T) {
 	lab := newMemberlistLab(t, 4)
 	side := lab.side(0)
 	changes := mustChanges(t, gossip.Publication{Name: api, Addrs: addrs("10.0.0.9")}, side)
-	got, err := gossip.Write(t.Context(), []gossip.Side{side}, changes, testTimeout)
+	got, err := gossip.Write(t.Context(), []gossip.Connector{side}, changes, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(got) != 1 || len(got[0].Have) != 4 || len(got[0].Lack)+len(got[0].Silent) > 0 || got[0].Known != 4 {
 		t.Errorf("arrival %+v", got)
 	}
-	if !lab.allHold(apiKey, "10.0.0.9") {
+	if !lab.allHave(apiKey, "10.0.0.9") {
 		t.Error("not all members hold it")
 	}
 }
 
-func TestAHoldOverBothOverlays(t *testing.T) {
+func TestMaintainInBothMeshes(t *testing.T) {
 	t.Parallel()
 	mesh, members := newWeaveLab(t, 2, ""), newMemberlistLab(t, 2)
-	sides := []gossip.Side{mesh.side("", 0), members.side(0, 1)}
+	connectors := []gossip.Connector{mesh.side("", 0), members.side(0, 1)}
 	pub := gossip.Publication{Name: api, Addrs: addrs("10.0.0.9")}
-	changes := append(mustChanges(t, pub, sides[0]), mustChanges(t, pub, sides[1])...)
+	changes := append(mustChanges(t, pub, connectors[0]), mustChanges(t, pub, connectors[1])...)
 	var seen recorder
 	stop := running(t, func(ctx context.Context) error {
-		return gossip.Hold(ctx, sides, gossip.Holding{Changes: changes, Within: testTimeout}, seen.emit)
+		return gossip.Maintain(ctx, connectors, gossip.MaintainOptions{Changes: changes, Timeout: testTimeout}, seen.emit)
 	})
-	both := func() bool { return mesh.allHold(apiKey, "10.0.0.9") && members.allHold(apiKey, "10.0.0.9") }
+	both := func() bool { return mesh.allHave(apiKey, "10.0.0.9") && members.allHave(apiKey, "10.0.0.9") }
 	until(t, both)
 	if err := members.nodes[1].Publish(apiKey, "10.0.0.1"); err != nil {
 		t.Fatal(err)
@@ -92,7 +92,7 @@ func TestWatchOfARealMemberlist(t *testing.T) {
 	}
 	var seen recorder
 	stop := running(t, func(ctx context.Context) error {
-		return gossip.Watch(ctx, []gossip.Side{lab.side(0)}, testTimeout, seen.emit)
+		return gossip.Watch(ctx, []gossip.Connector{lab.side(0)}, testTimeout, seen.emit)
 	})
 	until(t, seen.saw(gossip.RecordFound, legacy.MarkerValue))
 	if err := lab.nodes[1].Publish(apiKey, "10.0.0.1"); err != nil {
@@ -114,8 +114,8 @@ func TestAMemberThatLacksAWriteGetsIt(t *testing.T) {
 	t.Parallel()
 	lab := newMemberlistLab(t, 1)
 	side := lab.side(0)
-	side.At = append([]netip.AddrPort{porttest.Loopback(t)}, side.At...)
-	leaf, err := side.NewLeaf(side.At)
+	side.Seeds = append([]netip.AddrPort{porttest.Loopback(t)}, side.Seeds...)
+	leaf, err := side.NewLeaf(side.Seeds)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,19 +125,19 @@ func TestAMemberThatLacksAWriteGetsIt(t *testing.T) {
 		t.Fatal("a write that reached nobody is no error")
 	}
 	stop := running(t, leaf.Run)
-	until(t, func() bool { return lab.allHold(apiKey, "10.0.0.9") })
+	until(t, func() bool { return lab.allHave(apiKey, "10.0.0.9") })
 	if err := stop(); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestAnEitherReaderDetectsTheOverlay(t *testing.T) {
+func TestEitherReaderDetectsTheMesh(t *testing.T) {
 	t.Parallel()
 	mesh, members := newWeaveLab(t, 1, ""), newMemberlistLab(t, 1)
 	either := gossip.EitherReader{Weave: mesh.reader(""), Memberlist: gossip.MemberlistReader{}}
-	for addr, want := range map[netip.AddrPort]gossip.Overlay{mesh.at[0]: gossip.Weave, members.at[0]: gossip.Memberlist} {
-		if got, err := either.Read(t.Context(), addr); err != nil || got.Overlay != want {
-			t.Errorf("%s: %v, %v; want %s", addr, got.Overlay, err, want)
+	for addr, want := range map[netip.AddrPort]gossip.Mesh{mesh.at[0]: gossip.Weave, members.at[0]: gossip.Memberlist} {
+		if got, err := either.Read(t.Context(), addr); err != nil || got.Mesh != want {
+			t.Errorf("%s: %v, %v; want %s", addr, got.Mesh, err, want)
 		}
 	}
 	// A reader of the wrong protocol reports that.

@@ -53,7 +53,7 @@ func TestTheReportHoldsForAnyViews(t *testing.T) {
 			t.Fatalf("%d records of %d keys", len(r.Records), len(newest))
 		}
 		for i, key := range slices.Sorted(maps.Keys(newest)) {
-			if rec := r.Records[i]; rec.Version != newest[key] || len(rec.HeldBy) == 0 {
+			if rec := r.Records[i]; rec.Version != newest[key] || len(rec.PresentOn) == 0 {
 				t.Fatalf("key %q is shown as %+v, want version %d", key, rec, newest[key])
 			}
 		}

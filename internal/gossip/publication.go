@@ -24,7 +24,7 @@ type Publication struct {
 
 // Check refuses a name that is not the cluster's, an empty list, and addresses that no server can have or that are
 // outside the cluster's networks. Errors are *UnsafeError.
-func (p Publication) Check(e Expect) error {
+func (p Publication) Check(e Expectations) error {
 	if err := e.CheckName(p.Name); err != nil {
 		return err
 	}
@@ -35,15 +35,15 @@ func (p Publication) Check(e Expect) error {
 		if a.IsUnspecified() || a.IsMulticast() || a.Zone() != "" {
 			return unsafef("publish %s: %s is not a valid server address", p.Name, a)
 		}
-		if !inside(e.networks(), a) {
-			return unsafef("publish %s: %s is outside the cluster's networks (%s); if the address is right, add its network with --network", p.Name, a, prefixes(e.networks()))
+		if !networksContain(e.networks(), a) {
+			return unsafef("publish %s: %s is outside the cluster's networks (%s); if the address is right, add its network with --network", p.Name, a, joinPrefixes(e.networks()))
 		}
 	}
 	return nil
 }
 
 // CheckName refuses names that are not the cluster's.
-func (e Expect) CheckName(name string) error {
+func (e Expectations) CheckName(name string) error {
 	if cluster.OwnsName(e.Cluster, name) {
 		return nil
 	}
@@ -54,14 +54,14 @@ func (e Expect) CheckName(name string) error {
 	return unsafef("%s is not a name of %s (%s)%s", name, e.Cluster, strings.Join(e.names(), ", "), hint)
 }
 
-func prefixes(networks []netip.Prefix) string {
+func joinPrefixes(networks []netip.Prefix) string {
 	return lists.Join(networks, netip.Prefix.String)
 }
 
 // Change is one record before and after.
 type Change struct {
-	Overlay Overlay `json:"overlay"`
-	Key     string  `json:"key"`
+	Mesh Mesh   `json:"overlay"`
+	Key  string `json:"key"`
 	// From and To are display values: addresses, "withdrawn", or "nothing" if there is no record.
 	From        string `json:"from"`
 	To          string `json:"to"`
@@ -75,16 +75,16 @@ type Change struct {
 	tombstone bool
 }
 
-func (c Change) done(r legacy.Record) bool {
+func (c Change) isAppliedIn(r legacy.Record) bool {
 	return r.Value == c.value && r.Tombstone == c.tombstone
 }
 
 // Changes returns what the publication would write to a mesh with the given state. An address family without addresses
 // in the publication keeps its record, which kept lists. A withdrawal covers the records of both families.
-func (p Publication) Changes(o Overlay, state []legacy.Entry, now time.Time) (changes []Change, kept []string, err error) {
-	held := make(map[string]legacy.Record)
+func (p Publication) Changes(o Mesh, state []legacy.Entry, now time.Time) (changes []Change, kept []string, err error) {
+	current := make(map[string]legacy.Record)
 	for _, e := range state {
-		held[e.Key] = e.Record
+		current[e.Key] = e.Record
 	}
 	for _, typ := range []string{legacy.TypeA, legacy.TypeAAAA} {
 		var addrs []netip.Addr
@@ -94,7 +94,7 @@ func (p Publication) Changes(o Overlay, state []legacy.Entry, now time.Time) (ch
 			}
 		}
 		key := legacy.Key{Zone: legacy.Zone, Type: typ, Name: strings.ToLower(strings.TrimSuffix(p.Name, "."))}.String()
-		r, known := held[key]
+		r, known := current[key]
 		live := known && !r.Tombstone
 		switch {
 		case len(addrs) == 0 && len(p.Addrs) > 0:
@@ -107,12 +107,12 @@ func (p Publication) Changes(o Overlay, state []legacy.Entry, now time.Time) (ch
 		case r.Version == math.MaxUint64:
 			return nil, nil, fmt.Errorf("write %s in %s: %w; to remove the record, stop all peers at the same time", key, o, legacy.ErrOutbid)
 		}
-		c := Change{Overlay: o, Key: key, From: "nothing", FromVersion: r.Version, Version: uint64(max(now.Unix(), 0)), value: legacy.FormatAddrs(addrs), tombstone: len(addrs) == 0}
+		c := Change{Mesh: o, Key: key, From: "nothing", FromVersion: r.Version, Version: uint64(max(now.Unix(), 0)), value: legacy.FormatAddrs(addrs), tombstone: len(addrs) == 0}
 		if known {
 			c.From, c.Version = valueText(r), max(c.Version, r.Version+1)
 		}
 		c.To = valueText(legacy.Record{Value: c.value, Tombstone: c.tombstone})
-		if known && c.done(r) {
+		if known && c.isAppliedIn(r) {
 			c.Same, c.Version = true, r.Version
 		}
 		changes = append(changes, c)
@@ -120,9 +120,9 @@ func (p Publication) Changes(o Overlay, state []legacy.Entry, now time.Time) (ch
 	return changes, kept, nil
 }
 
-// readers returns the peers that may read a name, and the dns-controllers. Peers that are gone, and Muster's own, are
+// classifyPeers returns the peers that may read a name, and the dns-controllers. Peers that are gone, and Muster's own, are
 // left out.
-func readers(peers []Peer) (nodes, controllers []string) {
+func classifyPeers(peers []Peer) (nodes, controllers []string) {
 	for _, p := range peers {
 		switch {
 		case p.State.Gone() || p.State == Left || strings.HasPrefix(p.NickName, NodePrefix):
@@ -145,7 +145,7 @@ func CheckWithdrawal(name string, changes []Change, views []View) error {
 	for _, v := range views {
 		peers = append(peers, v.Peers...)
 	}
-	nodes, controllers := readers(peers)
+	nodes, controllers := classifyPeers(peers)
 	slices.Sort(nodes)
 	nodes = slices.Compact(nodes)
 	controller := "no dns-controller is in the gossip mesh to publish it again"

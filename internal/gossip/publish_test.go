@@ -119,13 +119,13 @@ func TestAWithdrawalIsRefusedWhileNodesGossip(t *testing.T) {
 	}
 }
 
-func mustChanges(t *testing.T, p gossip.Publication, s gossip.Side) []gossip.Change {
+func mustChanges(t *testing.T, p gossip.Publication, s gossip.Connector) []gossip.Change {
 	t.Helper()
-	views, _, err := gossip.Look(t.Context(), []gossip.Side{s}, testTimeout)
+	views, _, err := gossip.Observe(t.Context(), []gossip.Connector{s}, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
-	changes, _, err := p.Changes(s.Overlay, views[0].State, time.Now())
+	changes, _, err := p.Changes(s.Mesh, views[0].State, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +138,7 @@ func TestAWriteReachesAllPeers(t *testing.T) {
 	lab.publish(4, apiKey, "10.0.0.1")
 	side := lab.side("s3cret", 0)
 	changes := mustChanges(t, gossip.Publication{Name: api, Addrs: addrs("10.0.0.9")}, side)
-	got, err := gossip.Write(t.Context(), []gossip.Side{side}, changes, testTimeout)
+	got, err := gossip.Write(t.Context(), []gossip.Connector{side}, changes, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,9 +147,9 @@ func TestAWriteReachesAllPeers(t *testing.T) {
 	if len(got) != 1 || !slices.Contains(got[0].Have, "node-0") || len(got[0].Have) < 2 || len(got[0].Lack) > 0 || got[0].Known != 5 {
 		t.Errorf("arrival %+v", got)
 	}
-	lab.until(func() bool { return lab.allHold(apiKey, "10.0.0.9") })
+	lab.until(func() bool { return lab.allHave(apiKey, "10.0.0.9") })
 	withdrawal := mustChanges(t, gossip.Publication{Name: api}, side)
-	if _, err := gossip.Write(t.Context(), []gossip.Side{side}, withdrawal, testTimeout); err != nil {
+	if _, err := gossip.Write(t.Context(), []gossip.Connector{side}, withdrawal, testTimeout); err != nil {
 		t.Fatal(err)
 	}
 	lab.until(func() bool {
@@ -167,11 +167,11 @@ type failingWriter struct{ *fakeWriter }
 
 func (failingWriter) Put(context.Context, string, string) error { return errors.New("nobody listens") }
 
-func TestAWriteThatFailsInOneOverlayStillReachesTheOther(t *testing.T) {
+func TestAWriteThatFailsInOneMeshStillReachesTheOther(t *testing.T) {
 	t.Parallel()
 	lab := newWeaveLab(t, 2, "")
 	deaf := newFakeWriter().side()
-	deaf.Overlay = gossip.Memberlist
+	deaf.Mesh = gossip.Memberlist
 	deaf.NewLeaf = func([]netip.AddrPort) (gossip.Leaf, error) { return failingWriter{newFakeWriter()}, nil }
 	p := gossip.Publication{Name: api, Addrs: addrs("10.0.0.9")}
 	changes := mustChanges(t, p, lab.side("", 0))
@@ -179,32 +179,32 @@ func TestAWriteThatFailsInOneOverlayStillReachesTheOther(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := gossip.Write(t.Context(), []gossip.Side{deaf, lab.side("", 0)}, append(changes, more...), testTimeout)
+	got, err := gossip.Write(t.Context(), []gossip.Connector{deaf, lab.side("", 0)}, append(changes, more...), testTimeout)
 	if err == nil || !strings.Contains(err.Error(), "write to kops-memberlist: nobody listens") {
 		t.Errorf("error %v", err)
 	}
-	if len(got) != 1 || got[0].Overlay != gossip.Weave || !slices.Contains(got[0].Have, "node-0") {
+	if len(got) != 1 || got[0].Mesh != gossip.Weave || !slices.Contains(got[0].Have, "node-0") {
 		t.Errorf("arrival %+v", got)
 	}
 	// Write asks no peer that nobody dialled; see TestAWriteReachesAllPeers.
-	lab.until(func() bool { return lab.allHold(apiKey, "10.0.0.9") })
+	lab.until(func() bool { return lab.allHave(apiKey, "10.0.0.9") })
 }
 
-func TestLookReportsPeersThatDoNotAnswer(t *testing.T) {
+func TestObserveReportsPeersThatDoNotAnswer(t *testing.T) {
 	t.Parallel()
 	lab := newWeaveLab(t, 1, "s3cret")
-	if _, _, err := gossip.Look(t.Context(), []gossip.Side{lab.side("wrong", 0)}, testTimeout); err == nil || !strings.Contains(err.Error(), "gossip secret is wrong") {
+	if _, _, err := gossip.Observe(t.Context(), []gossip.Connector{lab.side("wrong", 0)}, testTimeout); err == nil || !strings.Contains(err.Error(), "gossip secret is wrong") {
 		t.Errorf("with a wrong secret: %v", err)
 	}
 	half := lab.side("s3cret", 0)
-	half.At = append(half.At, porttest.Loopback(t))
-	views, silent, err := gossip.Look(t.Context(), []gossip.Side{half}, testTimeout)
-	if err != nil || len(views) != 1 || len(silent) != 1 || silent[0].Addr != half.At[1] {
+	half.Seeds = append(half.Seeds, porttest.Loopback(t))
+	views, silent, err := gossip.Observe(t.Context(), []gossip.Connector{half}, testTimeout)
+	if err != nil || len(views) != 1 || len(silent) != 1 || silent[0].Addr != half.Seeds[1] {
 		t.Errorf("with one of two peers: %d views, silent %v, %v", len(views), silent, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, _, err := gossip.Look(ctx, []gossip.Side{lab.side("s3cret", 0)}, testTimeout); !errors.Is(err, context.Canceled) {
+	if _, _, err := gossip.Observe(ctx, []gossip.Connector{lab.side("s3cret", 0)}, testTimeout); !errors.Is(err, context.Canceled) {
 		t.Errorf("interrupted: %v", err)
 	}
 }

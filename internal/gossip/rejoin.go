@@ -11,24 +11,24 @@ import (
 )
 
 const (
-	isolatedAfter = time.Minute      // without a connected peer, until Maintain searches for others
-	linkInterval  = 5 * time.Second  // between two checks of the connection
-	rejoinEvery   = 15 * time.Second // between two attempts to find a peer again
+	isolatedAfter  = time.Minute      // without a connected peer, until Maintain searches for others
+	linkInterval   = 5 * time.Second  // between two checks of the connection
+	rejoinInterval = 15 * time.Second // between two attempts to find a peer again
 )
 
 var errIsolated = errors.New("no peer is connected")
 
 // stayJoined runs maintain on a leaf of one mesh until ctx ends. The seed peers may all be replaced, so after
 // isolatedAfter without a peer it reports that and rejoins through the peers that h.ListPeers then returns.
-func stayJoined(ctx context.Context, side Side, h Holding, report func(Event), hold func(context.Context, Side, Leaf) error) error {
+func stayJoined(ctx context.Context, side Connector, h MaintainOptions, report func(Event), maintain func(context.Context, Connector, Leaf) error) error {
 	for first := true; ; first = false {
 		joined := false
-		err := withLeaves(ctx, []Side{side}, h.Within, func(ctx context.Context, leaves []Leaf) error {
+		err := withLeaves(ctx, []Connector{side}, h.Timeout, func(ctx context.Context, leaves []Leaf) error {
 			joined = true
 			if !first {
-				report(Event{Kind: LinkBack, Note: "through " + join(side.At)})
+				report(Event{Kind: LinkRestored, Note: "through " + joinAddrs(side.Seeds)})
 			}
-			return hold(ctx, side, leaves[0])
+			return maintain(ctx, side, leaves[0])
 		})
 		switch {
 		case errors.Is(err, errIsolated):
@@ -37,7 +37,7 @@ func stayJoined(ctx context.Context, side Side, h Holding, report func(Event), h
 			return err
 		default:
 			select {
-			case <-time.After(rejoinEvery):
+			case <-time.After(rejoinInterval):
 			case <-ctx.Done():
 				return ctx.Err()
 			}
@@ -45,9 +45,9 @@ func stayJoined(ctx context.Context, side Side, h Holding, report func(Event), h
 		if h.ListPeers == nil {
 			continue
 		}
-		sides, err := h.ListPeers(ctx)
-		if i := slices.IndexFunc(sides, func(s Side) bool { return s.Overlay == side.Overlay }); err == nil && i >= 0 {
-			side = sides[i]
+		connectors, err := h.ListPeers(ctx)
+		if i := slices.IndexFunc(connectors, func(s Connector) bool { return s.Mesh == side.Mesh }); err == nil && i >= 0 {
+			side = connectors[i]
 		} else if err != nil && ctx.Err() == nil {
 			report(Event{Kind: LinkLost, Note: "list the peers: " + err.Error()})
 		}
@@ -64,7 +64,7 @@ func watchLink(ctx context.Context, leaf Leaf) error {
 		case <-ctx.Done():
 			return nil
 		}
-		if linked(leaf.Peers()) {
+		if hasConnectedPeer(leaf.Peers()) {
 			heard = time.Now()
 		}
 	}

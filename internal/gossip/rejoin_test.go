@@ -20,20 +20,20 @@ type onePeer struct {
 	written atomic.Bool
 }
 
-func (p *onePeer) side() gossip.Side {
-	return gossip.Side{
-		Overlay: gossip.Weave, At: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:3999")}, Reader: p,
+func (p *onePeer) side() gossip.Connector {
+	return gossip.Connector{
+		Mesh: gossip.Weave, Seeds: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:3999")}, Reader: p,
 		NewLeaf: func([]netip.AddrPort) (gossip.Leaf, error) { return p, nil },
 	}
 }
 
 func (p *onePeer) Read(context.Context, netip.AddrPort) (gossip.View, error) {
-	return gossip.View{Overlay: gossip.Weave, State: p.State()}, nil
+	return gossip.View{Mesh: gossip.Weave, State: p.State()}, nil
 }
 
 func (p *onePeer) Run(ctx context.Context) error { <-ctx.Done(); return nil }
 func (p *onePeer) Changed() <-chan struct{}      { return nil }
-func (p *onePeer) Told(string) string            { return "" }
+func (p *onePeer) Source(string) string          { return "" }
 
 func (p *onePeer) Put(context.Context, string, string) error {
 	p.written.Store(true)
@@ -63,16 +63,18 @@ func (p *onePeer) State() []legacy.Entry {
 	return []legacy.Entry{{Key: apiKey, Record: legacy.Record{Value: value, Version: 1}}}
 }
 
-func TestAHoldWithoutPeersSaysSoAndListsThemAgain(t *testing.T) {
+func TestMaintainWithoutPeersReportsItAndListsThemAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old, replacement := &onePeer{}, &onePeer{}
 		replacement.down.Store(true) // it is still booting
-		h := gossip.Holding{
-			Changes: []gossip.Change{{Overlay: gossip.Weave, Key: apiKey, To: "10.0.0.9"}}, Within: 20 * time.Second,
-			ListPeers: func(context.Context) ([]gossip.Side, error) { return []gossip.Side{replacement.side()}, nil },
+		h := gossip.MaintainOptions{
+			Changes: []gossip.Change{{Mesh: gossip.Weave, Key: apiKey, To: "10.0.0.9"}}, Timeout: 20 * time.Second,
+			ListPeers: func(context.Context) ([]gossip.Connector, error) { return []gossip.Connector{replacement.side()}, nil },
 		}
 		var seen recorder
-		stop := running(t, func(ctx context.Context) error { return gossip.Hold(ctx, []gossip.Side{old.side()}, h, seen.emit) })
+		stop := running(t, func(ctx context.Context) error {
+			return gossip.Maintain(ctx, []gossip.Connector{old.side()}, h, seen.emit)
+		})
 		isolated := seen.saw(gossip.LinkLost, "no peer has responded for 1 min")
 
 		time.Sleep(10 * time.Minute)
@@ -85,7 +87,7 @@ func TestAHoldWithoutPeersSaysSoAndListsThemAgain(t *testing.T) {
 		}
 		time.Sleep(3 * time.Minute)
 		replacement.down.Store(false)
-		if time.Sleep(time.Minute); !replacement.written.Load() || !seen.saw(gossip.LinkBack)() {
+		if time.Sleep(time.Minute); !replacement.written.Load() || !seen.saw(gossip.LinkRestored)() {
 			t.Error("the value is not held through the new peer")
 		}
 		if err := stop(); err != nil {

@@ -10,12 +10,12 @@ import (
 type Report struct {
 	Cluster string `json:"cluster"`
 	// Verdict is one line: the API addresses that gossiping nodes get.
-	Verdict  string    `json:"verdict"`
-	Overlays []Overlay `json:"overlays"`
+	Verdict string `json:"verdict"`
+	Meshes  []Mesh `json:"overlays"`
 	// Asked are the peers that were read.
-	Asked []Visited `json:"asked"`
-	// Unread are the peers that could not be read.
-	Unread []Unread `json:"unread"`
+	Asked []VisitedPeer `json:"asked"`
+	// Unreadable are the peers that could not be read.
+	Unreadable []UnreadablePeer `json:"unread"`
 	// Networks must contain accepted addresses; NetworksAssumed says that none were given and legacy.PrivateNetworks are
 	// used.
 	Networks        []netip.Prefix `json:"networks"`
@@ -27,25 +27,25 @@ type Report struct {
 	Findings        []Finding      `json:"findings"`
 }
 
-// Visited is a peer that was read.
-type Visited struct {
-	Overlay Overlay        `json:"overlay"`
+// VisitedPeer is a peer that was read.
+type VisitedPeer struct {
+	Mesh    Mesh           `json:"overlay"`
 	Address netip.AddrPort `json:"address"`
 	Node    string         `json:"node"`
 	Records int            `json:"records"`
 	Peers   int            `json:"peers"`
 }
 
-// Unread is a peer that could not be read.
-type Unread struct {
-	Overlay Overlay        `json:"overlay"`
+// UnreadablePeer is a peer that could not be read.
+type UnreadablePeer struct {
+	Mesh    Mesh           `json:"overlay"`
 	Address netip.AddrPort `json:"address"`
 	Error   string         `json:"error"`
 }
 
 // Record is one record of a mesh, in the newest version among the peers read.
 type Record struct {
-	Overlay   Overlay  `json:"overlay"`
+	Mesh      Mesh     `json:"overlay"`
 	Key       string   `json:"key"`
 	Name      string   `json:"name"`
 	Type      string   `json:"type"`
@@ -59,13 +59,13 @@ type Record struct {
 	Accepted bool   `json:"accepted"`
 	Why      string `json:"why"`
 	// PresentOn are the peers with this version and value, MissingOn those with another or none.
-	HeldBy   []string `json:"heldBy"`
-	MissedBy []string `json:"missedBy,omitempty"`
+	PresentOn []string `json:"heldBy"`
+	MissingOn []string `json:"missedBy,omitempty"`
 }
 
 // SeenPeer is a peer of a mesh.
 type SeenPeer struct {
-	Overlay  Overlay   `json:"overlay"`
+	Mesh     Mesh      `json:"overlay"`
 	ID       string    `json:"id"`
 	NickName string    `json:"nickname,omitempty"`
 	Address  string    `json:"address,omitempty"`
@@ -88,7 +88,7 @@ func (p SeenPeer) Label() string {
 
 // Tie is several values of one version: none replaces the others until the key is written again.
 type Tie struct {
-	Overlay Overlay  `json:"overlay"`
+	Mesh    Mesh     `json:"overlay"`
 	Key     string   `json:"key"`
 	Version uint64   `json:"version"`
 	Values  []string `json:"values"`
@@ -115,7 +115,7 @@ const (
 type Finding struct {
 	Code     string   `json:"code"`
 	Severity Severity `json:"severity"`
-	Overlay  Overlay  `json:"overlay,omitempty"`
+	Mesh     Mesh     `json:"overlay,omitempty"`
 	Text     string   `json:"text"`
 }
 
@@ -134,7 +134,7 @@ const (
 	CodeWithdrawn      = "withdrawn"
 	CodeNoMarker       = "no-zone-marker"
 	CodePeersDiffer    = "peers-differ"
-	CodeOverlaysDiffer = "overlays-differ"
+	CodeMeshesDiffer   = "overlays-differ"
 	CodeDeadPeer       = "dead-peer"
 	CodeUnread         = "unread"
 )

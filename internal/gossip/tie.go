@@ -15,16 +15,16 @@ import (
 // tieCheckDelays are the waits between checks for ties after a write, which may at first still be spreading. Versions
 // count seconds, and of two values written in one second each peer keeps the first that it receives. That causes no
 // change notification, so the maintainer has to poll.
-var looks = []time.Duration{time.Second, 5 * time.Second, 30 * time.Second}
+var tieCheckDelays = []time.Duration{time.Second, 5 * time.Second, 30 * time.Second}
 
 // noteWrite schedules the tie checks.
-func (k *holder) noteWrite() {
+func (k *maintainer) noteWrite() {
 	notify.Send(k.wrote)
 }
 
 // runTieChecks calls resolveTies several times after each write, until ctx ends.
-func (k *holder) settle(ctx context.Context) error {
-	if k.side.Reader == nil {
+func (k *maintainer) runTieChecks(ctx context.Context) error {
+	if k.connector.Reader == nil {
 		return nil // peers cannot be read
 	}
 	for {
@@ -33,35 +33,35 @@ func (k *holder) settle(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		for _, wait := range looks {
+		for _, wait := range tieCheckDelays {
 			select {
 			case <-time.After(wait):
 			case <-ctx.Done():
 				return nil
 			}
-			if k.alive.ok() {
-				k.settleTies(ctx)
+			if k.alive.isUp() {
+				k.resolveTies(ctx)
 			}
 		}
 	}
 }
 
 // resolveTies rewrites the records for which a peer has a different value with the same version.
-func (k *holder) settleTies(ctx context.Context) {
-	held := k.leaf.State()
-	for key, label := range k.tied(ctx, held) {
-		if versionOf(k.leaf.State(), key) != versionOf(held, key) {
+func (k *maintainer) resolveTies(ctx context.Context) {
+	current := k.leaf.State()
+	for key, label := range k.findTies(ctx, current) {
+		if versionOf(k.leaf.State(), key) != versionOf(current, key) {
 			continue // rewritten in the meantime
 		}
-		i := slices.IndexFunc(k.records, func(g *heldRecord) bool { return g.change.Key == key })
-		write, cancel := context.WithTimeout(ctx, k.within)
+		i := slices.IndexFunc(k.records, func(g *maintainedRecord) bool { return g.change.Key == key })
+		write, cancel := context.WithTimeout(ctx, k.timeout)
 		err := k.leaf.Renew(write, key)
 		cancel()
 		note := fmt.Sprintf("%s kept a different value that was written in the same second", label)
 		if err != nil {
 			note += fmt.Sprintf("; rewritten, but not sent to any peer yet: %v", err)
 		}
-		if err := k.send(ctx, k.records[i], Event{Kind: Reasserted, To: k.records[i].change.To, Version: versionOf(k.leaf.State(), key), Note: note}); err != nil {
+		if err := k.emitEvent(ctx, k.records[i], Event{Kind: Republished, To: k.records[i].change.To, Version: versionOf(k.leaf.State(), key), Note: note}); err != nil {
 			return // ctx has ended
 		}
 	}
@@ -69,8 +69,8 @@ func (k *holder) settleTies(ctx context.Context) {
 
 // findTies returns the maintained keys for which a peer has a different value with our version, each mapped to such a
 // peer.
-func (k *holder) tied(ctx context.Context, held []legacy.Entry) map[string]string {
-	at := slices.Clone(k.side.At)
+func (k *maintainer) findTies(ctx context.Context, current []legacy.Entry) map[string]string {
+	at := slices.Clone(k.connector.Seeds)
 	for _, p := range k.leaf.Peers() {
 		if p.Addr.IsValid() && !p.State.Gone() && !slices.Contains(at, p.Addr) && len(at) < maxPolled {
 			at = append(at, p.Addr)
@@ -84,7 +84,7 @@ func (k *holder) tied(ctx context.Context, held []legacy.Entry) map[string]strin
 		slots <- struct{}{}
 		group.Go(func() {
 			defer func() { <-slots }()
-			for _, key := range k.tiedAt(ctx, addr, held) {
+			for _, key := range k.findTiesAt(ctx, addr, current) {
 				mu.Lock()
 				found[key] = addr.String()
 				mu.Unlock()
@@ -95,18 +95,18 @@ func (k *holder) tied(ctx context.Context, held []legacy.Entry) map[string]strin
 	return found
 }
 
-func (k *holder) tiedAt(ctx context.Context, addr netip.AddrPort, held []legacy.Entry) (keys []string) {
+func (k *maintainer) findTiesAt(ctx context.Context, addr netip.AddrPort, current []legacy.Entry) (keys []string) {
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
-	view, err := k.side.Reader.Read(ctx, addr)
+	view, err := k.connector.Reader.Read(ctx, addr)
 	if err != nil {
 		return nil // the peer gets the next write like the others
 	}
 	for _, g := range k.records {
 		key := g.change.Key
-		ours := slices.ContainsFunc(held, func(e legacy.Entry) bool { return e.Key == key && g.change.done(e.Record) })
+		ours := slices.ContainsFunc(current, func(e legacy.Entry) bool { return e.Key == key && g.change.isAppliedIn(e.Record) })
 		theirs := slices.ContainsFunc(view.State, func(e legacy.Entry) bool {
-			return e.Key == key && e.Version == versionOf(held, key) && !g.change.done(e.Record)
+			return e.Key == key && e.Version == versionOf(current, key) && !g.change.isAppliedIn(e.Record)
 		})
 		if ours && theirs {
 			keys = append(keys, key)

@@ -13,16 +13,16 @@ import (
 )
 
 // Mesh is one of kOps's two gossip meshes.
-type Overlay string
+type Mesh string
 
 // The meshes.
 const (
-	Weave      Overlay = "weave"
-	Memberlist Overlay = "kops-memberlist"
+	Weave      Mesh = "weave"
+	Memberlist Mesh = "kops-memberlist"
 )
 
 // Port returns protokube's port. dns-controller uses 3998 in weave and 3993 in kops-memberlist.
-func (o Overlay) Port() uint16 {
+func (o Mesh) Port() uint16 {
 	if o == Memberlist {
 		return kops.ProtokubeMemberlistPort
 	}
@@ -30,7 +30,7 @@ func (o Overlay) Port() uint16 {
 }
 
 // MeshOfPort returns the mesh that kOps runs on a port, or "".
-func OverlayOfPort(port uint16) Overlay {
+func MeshOfPort(port uint16) Mesh {
 	switch port {
 	case kops.DNSControllerWeavePort, kops.ProtokubeWeavePort:
 		return Weave
@@ -86,13 +86,13 @@ func (p Peer) Label() string {
 
 // View is the state of one peer, read in one visit.
 type View struct {
-	Overlay Overlay
-	Addr    netip.AddrPort // that was asked
-	Node    string         // the node name of the peer that answered, or its address
-	NodeID  string         // its ID among Peers, if that is known
-	State   []legacy.Entry
-	Peers   []Peer       // without ourselves
-	Ties    []legacy.Tie // within what it sent
+	Mesh   Mesh
+	Addr   netip.AddrPort // that was asked
+	Node   string         // the node name of the peer that answered, or its address
+	NodeID string         // its ID among Peers, if that is known
+	State  []legacy.Entry
+	Peers  []Peer       // without ourselves
+	Ties   []legacy.Tie // within what it sent
 }
 
 // Reader reads a peer's state. Its errors say what to do, and contain no secret.
@@ -118,16 +118,16 @@ func (r EitherReader) Read(ctx context.Context, addr netip.AddrPort) (View, erro
 
 // Target is a peer to visit.
 type Target struct {
-	Overlay Overlay
-	Addr    netip.AddrPort
-	Reader  Reader
+	Mesh   Mesh
+	Addr   netip.AddrPort
+	Reader Reader
 }
 
 // Failure is a peer that could not be read.
 type Failure struct {
-	Overlay Overlay
-	Addr    netip.AddrPort
-	Err     error
+	Mesh Mesh
+	Addr netip.AddrPort
+	Err  error
 }
 
 // maxReads bounds concurrent reads: each transfers a whole topology.
@@ -153,7 +153,7 @@ func ReadAll(ctx context.Context, targets []Target, each time.Duration) ([]View,
 	var failed []Failure
 	for i, t := range targets {
 		if errs[i] != nil {
-			failed = append(failed, Failure{t.Overlay, t.Addr, errs[i]})
+			failed = append(failed, Failure{t.Mesh, t.Addr, errs[i]})
 			continue
 		}
 		read = append(read, views[i])
@@ -171,6 +171,6 @@ func unsafef(format string, args ...any) error {
 	return &UnsafeError{fmt.Sprintf(format, args...)}
 }
 
-func inside(networks []netip.Prefix, a netip.Addr) bool {
+func networksContain(networks []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }

@@ -24,7 +24,7 @@ func TestWatchReportsChangedRecordsAndPeers(t *testing.T) {
 		w.setPeers(a)
 		var seen recorder
 		stop := running(t, func(ctx context.Context) error {
-			return gossip.Watch(ctx, []gossip.Side{w.side()}, time.Second, seen.emit)
+			return gossip.Watch(ctx, []gossip.Connector{w.side()}, time.Second, seen.emit)
 		})
 		for _, step := range []func(){
 			func() { w.write(apiKey, legacy.Record{Value: "10.0.0.2"}) },
@@ -75,7 +75,7 @@ func TestWatchOfARealMesh(t *testing.T) {
 	lab.publish(0, apiKey, "10.0.0.1")
 	var seen recorder
 	stop := running(t, func(ctx context.Context) error {
-		return gossip.Watch(ctx, []gossip.Side{lab.side("", 0, 1)}, testTimeout, seen.emit)
+		return gossip.Watch(ctx, []gossip.Connector{lab.side("", 0, 1)}, testTimeout, seen.emit)
 	})
 	lab.until(seen.saw(gossip.RecordFound, api, "10.0.0.1"))
 	lab.publish(2, apiKey, "10.0.0.2")
@@ -93,9 +93,9 @@ func TestWatchFailsWhenItReceivesNothing(t *testing.T) {
 	t.Parallel()
 	lab := newWeaveLab(t, 1, "")
 	side := lab.side("", 0)
-	side.At[0] = porttest.Loopback(t)
-	err := gossip.Watch(t.Context(), []gossip.Side{side}, 200*time.Millisecond, func(gossip.Event) {})
-	if err == nil || !strings.Contains(err.Error(), "no records received within") || !strings.Contains(err.Error(), side.At[0].String()) {
+	side.Seeds[0] = porttest.Loopback(t)
+	err := gossip.Watch(t.Context(), []gossip.Connector{side}, 200*time.Millisecond, func(gossip.Event) {})
+	if err == nil || !strings.Contains(err.Error(), "no records received within") || !strings.Contains(err.Error(), side.Seeds[0].String()) {
 		t.Errorf("error %v", err)
 	}
 }

@@ -21,7 +21,7 @@ import (
 
 // leafRefreshInterval bounds how long a weave leaf can miss a change. Only a new connection gets the full state;
 // afterwards a leaf gets what its neighbors happen to pass on.
-const refreshLeaf = time.Minute
+const leafRefreshInterval = time.Minute
 
 // WeaveReader reads peers of the weave mesh. It uses NodeName, Secret and Dial of Config. Each read appends a random
 // suffix to the node name, because weave refuses a second peer of the same name.
@@ -37,7 +37,7 @@ func (r WeaveReader) Read(ctx context.Context, addr netip.AddrPort) (View, error
 	if err != nil {
 		return View{}, explainWeave(addr, err, len(r.Config.Secret) > 0)
 	}
-	v := View{Overlay: Weave, Addr: addr, Node: clip(got.NickName, maxName), NodeID: got.Name.String(), State: got.State, Ties: got.Ties}
+	v := View{Mesh: Weave, Addr: addr, Node: sanitize(got.NickName, maxName), NodeID: got.Name.String(), State: got.State, Ties: got.Ties}
 	v.Peers = weavePeers(got.Peers, got.Name, addr)
 	return v, nil
 }
@@ -87,7 +87,7 @@ func weavePeers(all []weave.Peer, asked wire.Name, addr netip.AddrPort) []Peer {
 		if p.Self {
 			continue
 		}
-		peer := Peer{ID: p.Name.String(), NickName: clip(p.NickName, maxName), Addr: peerAddrs[p.Name], State: Reachable}
+		peer := Peer{ID: p.Name.String(), NickName: sanitize(p.NickName, maxName), Addr: peerAddrs[p.Name], State: Reachable}
 		switch {
 		case p.Name == asked:
 			peer.State = Connected // it answered
@@ -142,7 +142,7 @@ type WeaveLeaf struct {
 func NewWeaveLeaf(cfg weave.Config, peerAddrs []netip.AddrPort) (*WeaveLeaf, error) {
 	cfg.Leaf = true
 	cfg.Seeds = func(context.Context) ([]netip.AddrPort, error) { return peerAddrs, nil }
-	cfg.Refresh = refreshLeaf
+	cfg.Refresh = leafRefreshInterval
 	node, err := weave.New(cfg)
 	if err != nil {
 		return nil, err
@@ -178,8 +178,8 @@ func (l *WeaveLeaf) Peers() []Peer {
 	return peers
 }
 
-// Told implements Leaf.
-func (l *WeaveLeaf) Told(key string) string {
+// Source implements Leaf.
+func (l *WeaveLeaf) Source(key string) string {
 	heard, ok := l.node.Heard(key)
 	if !ok {
 		return ""
@@ -187,7 +187,7 @@ func (l *WeaveLeaf) Told(key string) string {
 	label := heard.From.String()
 	for _, p := range l.node.Peers() {
 		if p.Name == heard.From && p.NickName != "" {
-			label = clip(p.NickName, maxName)
+			label = sanitize(p.NickName, maxName)
 		}
 	}
 	switch {

@@ -20,7 +20,7 @@ const maxPolled = 16
 
 // Arrival lists the peers of one mesh that have received a write.
 type Arrival struct {
-	Overlay Overlay `json:"overlay"`
+	Mesh Mesh `json:"overlay"`
 	// Have are the peers that have what was written, read over separate connections. Lack answered without it; Silent
 	// did not answer.
 	Have   []string `json:"have"`
@@ -33,39 +33,39 @@ type Arrival struct {
 // Write writes changes to all meshes, as a leaf of each, and polls other peers until all that answer have them, or the
 // given time has passed. The error names the changes that were not written and the peers that lack the rest. Nothing is
 // rolled back.
-func Write(ctx context.Context, sides []Side, changes []Change, within time.Duration) ([]Arrival, error) {
+func Write(ctx context.Context, connectors []Connector, changes []Change, within time.Duration) ([]Arrival, error) {
 	var arrivals []Arrival
-	err := withLeaves(ctx, sides, within, func(ctx context.Context, leaves []Leaf) error {
-		mine := make([][]Change, len(sides))
-		var faults []error
-		for i, s := range sides {
-			mine[i] = slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return c.Overlay != s.Overlay })
-			if err := put(ctx, leaves[i], mine[i], within); err != nil {
-				faults = append(faults, fmt.Errorf("write to %s: %w", s.Overlay, err))
+	err := withLeaves(ctx, connectors, within, func(ctx context.Context, leaves []Leaf) error {
+		mine := make([][]Change, len(connectors))
+		var errs []error
+		for i, s := range connectors {
+			mine[i] = slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return c.Mesh != s.Mesh })
+			if err := writeChanges(ctx, leaves[i], mine[i], within); err != nil {
+				errs = append(errs, fmt.Errorf("write to %s: %w", s.Mesh, err))
 				mine[i] = nil
 			}
 		}
-		for i, s := range sides {
+		for i, s := range connectors {
 			if len(mine[i]) == 0 {
 				continue
 			}
 			a, err := awaitArrival(ctx, s, mine[i], within)
 			arrivals = append(arrivals, a)
 			if err != nil {
-				faults = append(faults, fmt.Errorf("%w%s", err, replacedBy(leaves[i], mine[i])))
+				errs = append(errs, fmt.Errorf("%w%s", err, describeOverwrites(leaves[i], mine[i])))
 			}
 		}
-		return joinErrors(faults)
+		return joinErrors(errs)
 	})
 	return arrivals, err
 }
 
 // describeOverwrites describes the changes that another writer has replaced, and names that writer.
-func replacedBy(leaf Leaf, changes []Change) (text string) {
+func describeOverwrites(leaf Leaf, changes []Change) (text string) {
 	for _, e := range leaf.State() {
 		for _, c := range changes {
-			if e.Key == c.Key && !c.done(e.Record) {
-				text += fmt.Sprintf("; %s is now %s, %s", clip(e.Key, maxName), valueText(e.Record), leaf.Told(e.Key))
+			if e.Key == c.Key && !c.isAppliedIn(e.Record) {
+				text += fmt.Sprintf("; %s is now %s, %s", sanitize(e.Key, maxName), valueText(e.Record), leaf.Source(e.Key))
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func joinErrors(errs []error) error {
 	return fmt.Errorf("%w; %w", errs[0], joinErrors(errs[1:]))
 }
 
-func put(ctx context.Context, leaf Leaf, changes []Change, within time.Duration) error {
+func writeChanges(ctx context.Context, leaf Leaf, changes []Change, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	for _, c := range changes {
@@ -102,14 +102,14 @@ func put(ctx context.Context, leaf Leaf, changes []Change, within time.Duration)
 const minPollDelay = 250 * time.Millisecond
 
 // awaitArrival polls peers, our own and others, each over a new connection, until all that answer have the changes.
-func awaitArrival(ctx context.Context, s Side, changes []Change, within time.Duration) (Arrival, error) {
+func awaitArrival(ctx context.Context, s Connector, changes []Change, within time.Duration) (Arrival, error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	a := Arrival{Overlay: s.Overlay, Have: []string{}, Lack: []string{}, Silent: []string{}}
+	a := Arrival{Mesh: s.Mesh, Have: []string{}, Lack: []string{}, Silent: []string{}}
 	seeds, failed := ReadAll(ctx, s.targets(), within)
-	var unread []string
+	var unreadable []string
 	for _, f := range failed {
-		unread = append(unread, f.Addr.String())
+		unreadable = append(unreadable, f.Addr.String())
 	}
 	polled := make(map[string]netip.AddrPort)
 	known := make(map[string]bool)
@@ -130,9 +130,9 @@ func awaitArrival(ctx context.Context, s Side, changes []Change, within time.Dur
 	a.Known = len(known)
 	for wait := minPollDelay; ; wait = min(2*wait, visitTimeout) {
 		var have []string
-		have, a.Lack, a.Silent = poll(ctx, s, polled, changes)
+		have, a.Lack, a.Silent = pollPeers(ctx, s, polled, changes)
 		a.Have = append(a.Have, have...)
-		a.Silent = append(a.Silent, unread...)
+		a.Silent = append(a.Silent, unreadable...)
 		for _, label := range have {
 			delete(polled, label) // each visit makes a real weave peer send a topology update
 		}
@@ -144,7 +144,7 @@ func awaitArrival(ctx context.Context, s Side, changes []Change, within time.Dur
 		case <-time.After(wait):
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return a, fmt.Errorf("written to %s, but after %s only %s had the record (missing on: %s); check with muster gossip inspect", s.Overlay, humanize.Duration(within), humanize.Count(len(a.Have), "peer"), textOrNothing(strings.Join(a.Lack, ", ")))
+				return a, fmt.Errorf("written to %s, but after %s only %s had the record (missing on: %s); check with muster gossip inspect", s.Mesh, humanize.Duration(within), humanize.Count(len(a.Have), "peer"), textOrNothing(strings.Join(a.Lack, ", ")))
 			}
 			return a, ctx.Err()
 		}
@@ -163,7 +163,7 @@ func hasAddr(polled map[string]netip.AddrPort, addr netip.AddrPort) bool {
 // visitTimeout bounds a visit to one peer. One that we cannot reach must not hold up the others.
 const visitTimeout = 5 * time.Second
 
-func poll(ctx context.Context, s Side, polled map[string]netip.AddrPort, changes []Change) (have, lack, silent []string) {
+func pollPeers(ctx context.Context, s Connector, polled map[string]netip.AddrPort, changes []Change) (have, lack, silent []string) {
 	var mu sync.Mutex // guards the results
 	have, lack, silent = []string{}, []string{}, []string{}
 	var group sync.WaitGroup
@@ -197,7 +197,7 @@ func poll(ctx context.Context, s Side, polled map[string]netip.AddrPort, changes
 // hasAll reports whether a state has all changes.
 func hasAll(state []legacy.Entry, changes []Change) bool {
 	for _, c := range changes {
-		if !slices.ContainsFunc(state, func(e legacy.Entry) bool { return e.Key == c.Key && c.done(e.Record) }) {
+		if !slices.ContainsFunc(state, func(e legacy.Entry) bool { return e.Key == c.Key && c.isAppliedIn(e.Record) }) {
 			return false
 		}
 	}

@@ -77,14 +77,14 @@ func (s *realScene) publishControlPlane() {
 	for _, i := range s.living(cluster.RoleControlPlane) {
 		addrs = append(addrs, i.Addr)
 	}
-	var sides []gossip.Side
+	var sides []gossip.Connector
 	var changes []gossip.Change
-	for overlay, port := range map[gossip.Overlay]string{gossip.Weave: meshPort, gossip.Memberlist: memberlistPort} {
+	for overlay, port := range map[gossip.Mesh]string{gossip.Weave: meshPort, gossip.Memberlist: memberlistPort} {
 		var at []netip.AddrPort
 		for _, ports := range s.overlay.at {
 			at = append(at, netip.MustParseAddrPort(ports[port]))
 		}
-		sides = append(sides, gossip.NewSide(overlay, at, nil, nil))
+		sides = append(sides, gossip.NewConnector(overlay, at, nil, nil))
 		for _, name := range []string{"api.internal.", "kops-controller.internal."} {
 			c, _, err := gossip.Publication{Name: name + s.name, Addrs: addrs}.Changes(overlay, nil, time.Now())
 			if err != nil {
@@ -96,7 +96,7 @@ func (s *realScene) publishControlPlane() {
 	ctx, cancel := context.WithCancel(s.Context())
 	written := make(chan error, 1)
 	go func() {
-		written <- gossip.Hold(ctx, sides, gossip.Holding{Changes: changes, Within: 30 * time.Second}, func(gossip.Event) {})
+		written <- gossip.Maintain(ctx, sides, gossip.MaintainOptions{Changes: changes, Timeout: 30 * time.Second}, func(gossip.Event) {})
 	}()
 	s.wantHostsEntry(s.overlay, addrs[0].String())
 	cancel()

@@ -73,13 +73,13 @@ func (o *gossipFlags) addTo(cmd *cobra.Command) {
 
 // session is what a gossip command works on.
 type session struct {
-	expect  gossip.Expect
-	sides   []gossip.Side
+	expect  gossip.Expectations
+	sides   []gossip.Connector
 	unknown []gossip.Target // addresses whose gossip protocol is known only once they answer
 	timeout time.Duration
 	json    bool
 	// listPeers resolves the names, or lists the nodes, once more. It is safe for concurrent use.
-	listPeers func(context.Context) ([]gossip.Side, error)
+	listPeers func(context.Context) ([]gossip.Connector, error)
 }
 
 // newSession reads the flags and the spec, and resolves names or, with --via kubernetes, finds pods. It contacts no
@@ -106,7 +106,7 @@ func (o *gossipFlags) newSession(ctx context.Context, s console.Streams, at []st
 	sc.expect.Secret = len(secret) > 0
 	at = append(slices.Clone(at), o.at...)
 	var mu sync.Mutex
-	sc.listPeers = func(ctx context.Context) ([]gossip.Side, error) {
+	sc.listPeers = func(ctx context.Context) ([]gossip.Connector, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		sides, _, err := o.findPeers(ctx, s, at, spec, secret)
@@ -117,7 +117,7 @@ func (o *gossipFlags) newSession(ctx context.Context, s console.Streams, at []st
 }
 
 // findPeers returns the peers to connect to, by mesh, and those whose mesh is unknown.
-func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []string, spec *cluster.Cluster, secret []byte) (sides []gossip.Side, unknown []gossip.Target, err error) {
+func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []string, spec *cluster.Cluster, secret []byte) (sides []gossip.Connector, unknown []gossip.Target, err error) {
 	var dial visit.Dialer
 	if dial, at, err = o.dialerAndPeers(ctx, s, at); err != nil {
 		return nil, nil, err
@@ -125,16 +125,16 @@ func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []str
 	if len(at) == 0 {
 		return nil, nil, console.Usagef("no peer to query; pass the HOST[:PORT] of a node that gossips")
 	}
-	found := make(map[gossip.Overlay][]netip.AddrPort)
+	found := make(map[gossip.Mesh][]netip.AddrPort)
 	for _, text := range at {
 		if err := o.resolvePeer(ctx, text, spec, found); err != nil {
 			return nil, nil, err
 		}
 	}
 	either := gossip.EitherReader{}
-	for _, mesh := range []gossip.Overlay{gossip.Weave, gossip.Memberlist} {
-		side := gossip.NewSide(mesh, found[mesh], secret, dial)
-		if len(side.At) > 0 {
+	for _, mesh := range []gossip.Mesh{gossip.Weave, gossip.Memberlist} {
+		side := gossip.NewConnector(mesh, found[mesh], secret, dial)
+		if len(side.Seeds) > 0 {
 			sides = append(sides, side)
 		}
 		if mesh == gossip.Weave {
@@ -150,7 +150,7 @@ func (o *gossipFlags) findPeers(ctx context.Context, s console.Streams, at []str
 }
 
 // anyMesh stands for whichever mesh answers.
-const anyMesh gossip.Overlay = ""
+const anyMesh gossip.Mesh = ""
 
 // newPersistentSession is newSession for commands that stay connected, and so must know each peer's mesh in advance.
 func (o *gossipFlags) newPersistentSession(ctx context.Context, s console.Streams, at []string) (session, error) {
@@ -169,8 +169,8 @@ func (o *gossipFlags) readSpec(ctx context.Context, s console.Streams) (*cluster
 	return m.Spec, err
 }
 
-func (o *gossipFlags) expectations(spec *cluster.Cluster) (gossip.Expect, error) {
-	var e gossip.Expect
+func (o *gossipFlags) expectations(spec *cluster.Cluster) (gossip.Expectations, error) {
+	var e gossip.Expectations
 	name := strings.TrimSuffix(o.cluster, ".")
 	switch {
 	case spec != nil && name != "" && name != spec.Name:
@@ -218,8 +218,8 @@ func (o *gossipFlags) readSecret(spec *cluster.Cluster) ([]byte, error) {
 		// Editors and echo end a file with a line feed; kOps's secret has none.
 		return bytes.TrimRight(data, "\r\n"), nil
 	}
-	for _, g := range gossip.Configured(spec) {
-		if g.Overlay == gossip.Weave {
+	for _, g := range gossip.ConfiguredMeshes(spec) {
+		if g.Mesh == gossip.Weave {
 			return []byte(g.Config.Secret.Reveal()), nil
 		}
 	}

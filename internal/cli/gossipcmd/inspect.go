@@ -58,8 +58,8 @@ func runInspect(ctx context.Context, s console.Streams, o inspectOptions, args [
 	}
 	targets := sc.unknown
 	for _, side := range sc.sides {
-		for _, a := range side.At {
-			targets = append(targets, gossip.Target{Overlay: side.Overlay, Addr: a, Reader: side.Reader})
+		for _, a := range side.Seeds {
+			targets = append(targets, gossip.Target{Mesh: side.Mesh, Addr: a, Reader: side.Reader})
 		}
 	}
 	views, failed := gossip.ReadAll(ctx, targets, sc.timeout)
@@ -106,7 +106,7 @@ func (o inspectOptions) failOnFindings(r gossip.Report) error {
 }
 
 func printInspection(s console.Streams, r gossip.Report) {
-	meshes := lists.Strings(r.Overlays)
+	meshes := lists.Strings(r.Meshes)
 	fmt.Fprintf(s.Out, "%s\n%s   %s   %s, %s   %s\n", r.Verdict, r.Cluster, strings.Join(meshes, " and "),
 		humanize.Count(len(r.Records), "record"), humanize.Count(len(r.Peers), "peer"), countFindings(r))
 	if r.NetworksAssumed {
@@ -122,8 +122,8 @@ func printInspection(s console.Streams, r gossip.Report) {
 	}
 	for _, f := range r.Findings {
 		text := f.Text
-		if f.Overlay != "" {
-			text = string(f.Overlay) + ": " + text
+		if f.Mesh != "" {
+			text = string(f.Mesh) + ": " + text
 		}
 		findings = append(findings, []string{string(f.Severity), f.Code, text})
 	}
@@ -145,8 +145,8 @@ func recordName(rec gossip.Record, r gossip.Report) string {
 	if name == "" {
 		name = fmt.Sprintf("%q", rec.Key)
 	}
-	if len(r.Overlays) > 1 {
-		name += " (" + string(rec.Overlay) + ")"
+	if len(r.Meshes) > 1 {
+		name += " (" + string(rec.Mesh) + ")"
 	}
 	return name
 }

@@ -20,7 +20,7 @@ func TestInspectionFitsTheTerminal(t *testing.T) {
 	)
 	written := time.Now().Add(-3 * time.Hour)
 	report := gossip.Report{
-		Cluster: "atlas.k8s.local", Overlays: []gossip.Overlay{gossip.Weave},
+		Cluster: "atlas.k8s.local", Meshes: []gossip.Mesh{gossip.Weave},
 		Records:  []gossip.Record{{Name: name, Type: "A", Addresses: strings.Split(value, ","), Written: &written, Version: 1795605140, Accepted: true}},
 		Peers:    []gossip.SeenPeer{{NickName: "i-08219749c3041970b", Address: "172.20.100.104:3999", ConnectedTo: strings.Fields(strings.Repeat("i-8371fdb531b4eef72 ", 6))}},
 		Findings: []gossip.Finding{{Severity: gossip.High, Code: gossip.CodeNoPassword, Text: finding}},

@@ -15,7 +15,7 @@ import (
 )
 
 // resolvePeer resolves a peer, and adds its address to found for each mesh that runs there.
-func (o *gossipFlags) resolvePeer(ctx context.Context, text string, spec *cluster.Cluster, found map[gossip.Overlay][]netip.AddrPort) error {
+func (o *gossipFlags) resolvePeer(ctx context.Context, text string, spec *cluster.Cluster, found map[gossip.Mesh][]netip.AddrPort) error {
 	which, peer, named := strings.Cut(text, "=")
 	if !named {
 		which, peer = o.protocol, text
@@ -36,8 +36,8 @@ func (o *gossipFlags) resolvePeer(ctx context.Context, text string, spec *cluste
 		at := port
 		if at == 0 {
 			at = mesh.Port()
-			for _, g := range gossip.Configured(spec) {
-				if g.Overlay == mesh && g.Config.Listen.Port() != 0 {
+			for _, g := range gossip.ConfiguredMeshes(spec) {
+				if g.Mesh == mesh && g.Config.Listen.Port() != 0 {
 					at = g.Config.Listen.Port()
 				}
 			}
@@ -50,12 +50,12 @@ func (o *gossipFlags) resolvePeer(ctx context.Context, text string, spec *cluste
 }
 
 // meshesAt returns the meshes that a peer's address stands for.
-func meshesAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossip.Overlay, error) {
-	byPort := gossip.OverlayOfPort(port)
-	both := []gossip.Overlay{gossip.Weave, gossip.Memberlist}
+func meshesAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossip.Mesh, error) {
+	byPort := gossip.MeshOfPort(port)
+	both := []gossip.Mesh{gossip.Weave, gossip.Memberlist}
 	switch which {
 	case string(gossip.Weave), string(gossip.Memberlist):
-		return []gossip.Overlay{gossip.Overlay(which)}, nil
+		return []gossip.Mesh{gossip.Mesh(which)}, nil
 	case "both":
 		switch {
 		case port == 0:
@@ -63,29 +63,29 @@ func meshesAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossip.
 		case byPort == "":
 			return nil, console.Usagef("%s: port %d is not one of kOps's gossip ports, so its protocol is unknown; omit the port, or choose the protocol, as in weave=%s", text, port, text)
 		}
-		return []gossip.Overlay{byPort}, nil
+		return []gossip.Mesh{byPort}, nil
 	case "":
 	default:
 		return nil, console.Usagef("gossip protocol %q; want weave, kops-memberlist or both", which)
 	}
 	switch {
 	case byPort != "":
-		return []gossip.Overlay{byPort}, nil
+		return []gossip.Mesh{byPort}, nil
 	case port != 0:
-		for _, g := range gossip.Configured(spec) {
+		for _, g := range gossip.ConfiguredMeshes(spec) {
 			if g.Config.Listen.Port() == port {
-				return []gossip.Overlay{g.Overlay}, nil
+				return []gossip.Mesh{g.Mesh}, nil
 			}
 		}
-		return []gossip.Overlay{anyMesh}, nil
+		return []gossip.Mesh{anyMesh}, nil
 	case spec != nil:
-		var all []gossip.Overlay
-		for _, g := range gossip.Configured(spec) {
-			all = append(all, g.Overlay)
+		var all []gossip.Mesh
+		for _, g := range gossip.ConfiguredMeshes(spec) {
+			all = append(all, g.Mesh)
 		}
 		return all, nil
 	}
-	return []gossip.Overlay{gossip.Weave}, nil
+	return []gossip.Mesh{gossip.Weave}, nil
 }
 
 // splitPeer reads HOST, HOST:PORT or an address, IPv6 with or without brackets.

@@ -159,7 +159,7 @@ func runPublish(ctx context.Context, s console.Streams, o publishOptions, args [
 	}
 	fmt.Fprintln(s.Err, "maintaining the record; Ctrl-C stops the command and leaves the record in place")
 	return streamEvents(ctx, s, o.duration, sc.json, func(ctx context.Context, emit func(gossip.Event)) error {
-		return gossip.Hold(ctx, sc.sides, gossip.Holding{Changes: result.Changes, Check: check, Within: sc.timeout, ListPeers: sc.listPeers}, emit)
+		return gossip.Maintain(ctx, sc.sides, gossip.MaintainOptions{Changes: result.Changes, Check: check, Timeout: sc.timeout, ListPeers: sc.listPeers}, emit)
 	})
 }
 
@@ -196,19 +196,19 @@ func runWithdraw(ctx context.Context, s console.Streams, o publishOptions, args 
 // computeChanges returns what a publication would write, given the current records in the meshes.
 func (sc session) computeChanges(ctx context.Context, s console.Streams, p gossip.Publication) (publishResult, []gossip.View, error) {
 	r := publishResult{Changes: []gossip.Change{}, Arrivals: []gossip.Arrival{}}
-	views, silent, err := gossip.Look(ctx, sc.sides, sc.timeout)
+	views, silent, err := gossip.Observe(ctx, sc.sides, sc.timeout)
 	if err != nil {
 		return r, nil, err
 	}
 	printUnreachablePeers(s, silent)
 	for _, side := range sc.sides {
-		changes, kept, err := p.Changes(side.Overlay, gossip.Newest(views, side.Overlay), time.Now())
+		changes, kept, err := p.Changes(side.Mesh, gossip.Newest(views, side.Mesh), time.Now())
 		if err != nil {
 			return r, nil, err
 		}
 		r.Changes = append(r.Changes, changes...)
 		for _, k := range kept {
-			r.Kept = append(r.Kept, fmt.Sprintf("%s: %s", side.Overlay, k))
+			r.Kept = append(r.Kept, fmt.Sprintf("%s: %s", side.Mesh, k))
 		}
 	}
 	return r, views, nil
@@ -259,7 +259,7 @@ func (sc session) write(ctx context.Context, s console.Streams, o publishOptions
 	} else {
 		printChanges(s.Out, "wrote", r)
 		for _, a := range r.Arrivals {
-			fmt.Fprintf(s.Out, "%s: confirmed by %s (%s), of %s known%s\n", a.Overlay, humanize.Count(len(a.Have), "peer"), strings.Join(a.Have, " "), humanize.Thousands(a.Known), describeUnreachable(a))
+			fmt.Fprintf(s.Out, "%s: confirmed by %s (%s), of %s known%s\n", a.Mesh, humanize.Count(len(a.Have), "peer"), strings.Join(a.Have, " "), humanize.Thousands(a.Known), describeUnreachable(a))
 		}
 	}
 	printDeprecation(s, o.gossipFlags)
@@ -279,10 +279,10 @@ func printChanges(w io.Writer, verb string, r publishResult) {
 	}
 	for _, c := range r.Changes {
 		if c.Same {
-			fmt.Fprintf(w, "%s: %s is %s already, version %d\n", c.Overlay, c.Key, c.To, c.Version)
+			fmt.Fprintf(w, "%s: %s is %s already, version %d\n", c.Mesh, c.Key, c.To, c.Version)
 			continue
 		}
-		fmt.Fprintf(w, "%s %s: %s   %s -> %s   version %d -> %d\n", verb, c.Overlay, c.Key, c.From, c.To, c.FromVersion, c.Version)
+		fmt.Fprintf(w, "%s %s: %s   %s -> %s   version %d -> %d\n", verb, c.Mesh, c.Key, c.From, c.To, c.FromVersion, c.Version)
 	}
 	for _, k := range r.Kept {
 		fmt.Fprintf(w, "unchanged, and also used by nodes: %s\n", k)

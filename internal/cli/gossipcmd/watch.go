@@ -52,7 +52,7 @@ func runWatch(ctx context.Context, s console.Streams, o watchOptions, args []str
 		return console.Usagef("--for %v; want more than 0", o.duration)
 	}
 	// A one-time read reports errors, whereas the watch would retry forever.
-	_, silent, err := gossip.Look(ctx, sc.sides, sc.timeout)
+	_, silent, err := gossip.Observe(ctx, sc.sides, sc.timeout)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ func (goneReader) Write([]byte) (int, error) { return 0, errors.New("broken pipe
 
 // untilDone tells one event and then lasts as long as it may.
 func untilDone(ctx context.Context, emit func(gossip.Event)) error {
-	emit(gossip.Event{Kind: gossip.LinkBack})
+	emit(gossip.Event{Kind: gossip.LinkRestored})
 	<-ctx.Done()
 	return nil
 }

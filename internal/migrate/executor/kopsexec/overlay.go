@@ -46,7 +46,7 @@ const peerTimeout = 30 * time.Second
 
 // meshConnections returns a connection to each configured gossip mesh. It lists the control-plane nodes on every call,
 // because a run replaces them.
-func (g Gossip) sides(ctx context.Context) ([]gossip.Side, error) {
+func (g Gossip) sides(ctx context.Context) ([]gossip.Connector, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	gateway, err := portforward.Open(ctx, g.Via)
@@ -62,9 +62,9 @@ func (g Gossip) sides(ctx context.Context) ([]gossip.Side, error) {
 	if len(nodes) == 0 {
 		return nil, errors.New("cannot connect to the gossip mesh: no control-plane node runs a hostNetwork pod to port-forward through")
 	}
-	var sides []gossip.Side
-	for _, c := range gossip.Configured(g.Spec) {
-		port := c.Overlay.Port()
+	var sides []gossip.Connector
+	for _, c := range gossip.ConfiguredMeshes(g.Spec) {
+		port := c.Mesh.Port()
 		if own := c.Config.Listen.Port(); own != 0 {
 			port = own
 		}
@@ -72,7 +72,7 @@ func (g Gossip) sides(ctx context.Context) ([]gossip.Side, error) {
 		for _, n := range nodes {
 			at = append(at, netip.AddrPortFrom(n, port))
 		}
-		sides = append(sides, gossip.NewSide(c.Overlay, at, []byte(c.Config.Secret.Reveal()), gateway.Dial))
+		sides = append(sides, gossip.NewConnector(c.Mesh, at, []byte(c.Config.Secret.Reveal()), gateway.Dial))
 	}
 	return sides, nil
 }
@@ -87,7 +87,7 @@ func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr
 	if err != nil {
 		return journal.Unknown, err.Error()
 	}
-	views, silent, err := gossip.Look(ctx, sides, peerTimeout)
+	views, silent, err := gossip.Observe(ctx, sides, peerTimeout)
 	if err != nil {
 		return journal.Unknown, err.Error()
 	}
