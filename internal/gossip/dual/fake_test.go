@@ -96,8 +96,8 @@ type fakes struct {
 	errs []error // of Make, one each time, if not nil
 }
 
-func (f *fakes) side(name string) Side {
-	return Side{Name: name, Make: func() (Overlay, error) {
+func (f *fakes) side(name string) MeshFactory {
+	return MeshFactory{Name: name, Make: func() (Mesh, error) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if len(f.errs) > 0 {

@@ -18,7 +18,7 @@ import (
 )
 
 // Mesh is this node's member of one gossip mesh. The nodes of packages weave and kopsmemberlist implement it.
-type Overlay interface {
+type Mesh interface {
 	// Run takes part until ctx ends. It is called once.
 	Run(ctx context.Context) error
 	State() []legacy.Entry
@@ -35,17 +35,17 @@ type Overlay interface {
 }
 
 // MeshFactory creates one of the two meshes, and recreates it after each failure.
-type Side struct {
+type MeshFactory struct {
 	Name string // in reports
-	Make func() (Overlay, error)
+	Make func() (Mesh, error)
 }
 
 // Config configures a pair.
 type Config struct {
 	// Primary is read and written. Required.
-	Primary Side
+	Primary MeshFactory
 	// Secondary is written, and compared with the primary. No secondary if Make is nil.
-	Secondary Side
+	Secondary MeshFactory
 	// Logger gets failures and restarts; nil discards.
 	Logger *slog.Logger
 }
@@ -60,7 +60,7 @@ const (
 // Pair runs one or two meshes. It is safe for concurrent use.
 type Pair struct {
 	log     *slog.Logger
-	sides   []*side // the primary first
+	runners []*meshRunner // the primary first
 	started atomic.Bool
 
 	mu      sync.Mutex        // guards the variable fields of runners, and the fields below
@@ -69,10 +69,10 @@ type Pair struct {
 }
 
 // meshRunner tracks one mesh across restarts. The fields from mesh on are guarded by the pair's mu.
-type side struct {
-	Side
+type meshRunner struct {
+	MeshFactory
 	secondary bool
-	overlay   Overlay      // the current instance, or the last
+	mesh      Mesh         // the current instance, or the last
 	previous  legacy.State // state of earlier instances
 	status    Status
 	hasRun    bool // or failed for another reason than its port
@@ -94,16 +94,16 @@ func New(cfg Config) (*Pair, error) {
 	p := &Pair{log: cfg.Logger, own: make(map[string]string), changed: make(chan struct{})}
 	p.log = cmp.Or(p.log, slog.New(slog.DiscardHandler))
 	var errs []error
-	for i, s := range []Side{cfg.Primary, cfg.Secondary} {
+	for i, s := range []MeshFactory{cfg.Primary, cfg.Secondary} {
 		if s.Make == nil {
 			continue
 		}
-		overlay, err := s.Make()
+		mesh, err := s.Make()
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s mesh: %w", s.Name, err))
 			continue
 		}
-		p.sides = append(p.sides, &side{Side: s, secondary: i > 0, overlay: overlay, status: Status{Name: s.Name, Since: time.Now()}})
+		p.runners = append(p.runners, &meshRunner{MeshFactory: s, secondary: i > 0, mesh: mesh, status: Status{Name: s.Name, Since: time.Now()}})
 	}
 	return p, errors.Join(errs...)
 }
@@ -116,18 +116,18 @@ func (p *Pair) Run(ctx context.Context) error {
 		return errors.New("run gossip: already started")
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	for _, s := range p.sides {
-		group.Go(func() error { return p.runSide(ctx, s) })
+	for _, s := range p.runners {
+		group.Go(func() error { return p.runWithRestarts(ctx, s) })
 	}
 	return group.Wait()
 }
 
 // portsInUseError returns an error if no mesh has ever run because its port is in use. The caller does not hold mu.
-func (p *Pair) portsTaken() error {
+func (p *Pair) portsInUseError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var errs []error
-	for _, s := range p.sides {
+	for _, s := range p.runners {
 		if s.hasRun || !errors.Is(s.status.Err, syscall.EADDRINUSE) {
 			return nil
 		}
@@ -137,14 +137,14 @@ func (p *Pair) portsTaken() error {
 }
 
 // runWithRestarts runs one mesh until ctx ends.
-func (p *Pair) runSide(ctx context.Context, s *side) error {
+func (p *Pair) runWithRestarts(ctx context.Context, s *meshRunner) error {
 	wait := minBackoff
-	overlay, recreated := p.current(s), false
+	mesh, recreated := p.currentMesh(s), false
 	var err error
 	for {
 		start := time.Now()
 		if err == nil {
-			err = p.runOnce(ctx, s, overlay, recreated)
+			err = p.runOnce(ctx, s, mesh, recreated)
 		}
 		if ctx.Err() != nil {
 			return nil
@@ -152,14 +152,14 @@ func (p *Pair) runSide(ctx context.Context, s *side) error {
 		if err == nil {
 			err = errors.New("stopped unexpectedly")
 		}
-		if len(p.sides) == 1 {
+		if len(p.runners) == 1 {
 			return err
 		}
 		if time.Since(start) > maxBackoff {
 			wait = minBackoff
 		}
-		p.fail(s, err, wait)
-		if err := p.portsTaken(); err != nil {
+		p.recordFailure(s, err, wait)
+		if err := p.portsInUseError(); err != nil {
 			return err
 		}
 		select {
@@ -168,35 +168,35 @@ func (p *Pair) runSide(ctx context.Context, s *side) error {
 		case <-time.After(wait):
 		}
 		wait = min(2*wait, maxBackoff)
-		overlay, err = p.recreate(s)
+		mesh, err = p.recreate(s)
 		recreated = true
 	}
 }
 
 // Primary returns the current instance of the primary mesh.
-func (p *Pair) Primary() Overlay { return p.current(p.sides[0]) }
+func (p *Pair) Primary() Mesh { return p.currentMesh(p.runners[0]) }
 
 // Reseed makes both meshes query their seeds now.
 func (p *Pair) Reseed() {
-	for _, s := range p.sides {
-		p.current(s).Reseed()
+	for _, s := range p.runners {
+		p.currentMesh(s).Reseed()
 	}
 }
 
-func (p *Pair) current(s *side) Overlay {
+func (p *Pair) currentMesh(s *meshRunner) Mesh {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return s.overlay
+	return s.mesh
 }
 
 // runOnce runs a mesh until it or ctx ends, and forwards its changes.
-func (p *Pair) runOnce(ctx context.Context, s *side, overlay Overlay, recreated bool) error {
+func (p *Pair) runOnce(ctx context.Context, s *meshRunner, mesh Mesh, recreated bool) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	changed := overlay.Changed()
+	changed := mesh.Changed()
 	var watch sync.WaitGroup
 	watch.Go(func() {
-		synced := overlay.Synced()
+		synced := mesh.Synced()
 		if !recreated {
 			synced = nil
 		}
@@ -205,15 +205,15 @@ func (p *Pair) runOnce(ctx context.Context, s *side, overlay Overlay, recreated 
 			case <-ctx.Done():
 				return
 			case <-changed:
-				changed = overlay.Changed() // before notifying, or a change just after a read is missed
+				changed = mesh.Changed() // before notifying, or a change just after a read is missed
 				p.notify()
 			case <-synced:
 				synced = nil
-				p.restore(s, overlay)
+				p.republishOwnRecords(s, mesh)
 			}
 		}
 	})
-	err := overlay.Run(ctx)
+	err := mesh.Run(ctx)
 	stop()
 	watch.Wait()
 	return err
@@ -227,7 +227,7 @@ func (p *Pair) notify() {
 }
 
 // recordFailure records and logs that a mesh is not running.
-func (p *Pair) fail(s *side, err error, wait time.Duration) {
+func (p *Pair) recordFailure(s *meshRunner, err error, wait time.Duration) {
 	p.mu.Lock()
 	level := slog.LevelWarn
 	if before := s.status.Err; before == nil {
@@ -243,29 +243,29 @@ func (p *Pair) fail(s *side, err error, wait time.Duration) {
 }
 
 // recreate creates a new instance of a mesh, and keeps the state of the old one.
-func (p *Pair) recreate(s *side) (Overlay, error) {
-	overlay, err := s.Make()
+func (p *Pair) recreate(s *meshRunner) (Mesh, error) {
+	mesh, err := s.Make()
 	if err != nil {
 		return nil, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, err := s.previous.Merge(legacy.Append(nil, s.overlay.State()...)); err != nil {
+	if _, err := s.previous.Merge(legacy.Append(nil, s.mesh.State()...)); err != nil {
 		return nil, fmt.Errorf("restore the received records: %w", err)
 	}
-	s.overlay = overlay
+	s.mesh = mesh
 	s.status.Err, s.status.Since = nil, time.Now()
 	p.log.Info("gossip mesh restarted", "overlay", s.Name, "secondary", s.secondary)
-	return overlay, nil
+	return mesh, nil
 }
 
-// restore writes our records to a new instance that has received a peer's state, except those that another writer has
+// republishOwnRecords writes our records to a new instance that has received a peer's state, except those that another writer has
 // replaced since.
-func (p *Pair) restore(s *side, overlay Overlay) {
+func (p *Pair) republishOwnRecords(s *meshRunner, mesh Mesh) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	versions := make(map[string]uint64)
-	for _, e := range overlay.State() {
+	for _, e := range mesh.State() {
 		versions[e.Key] = e.Version
 	}
 	for key, want := range p.own {
@@ -273,7 +273,7 @@ func (p *Pair) restore(s *side, overlay Overlay) {
 		if ours.Value != want || ours.Tombstone || versions[key] > ours.Version {
 			continue
 		}
-		if err := overlay.Publish(key, want); err != nil {
+		if err := mesh.Publish(key, want); err != nil {
 			p.log.Warn("cannot republish this node's record", "overlay", s.Name, "key", key, "error", err)
 		}
 	}

@@ -51,7 +51,7 @@ func TestAWriteIsNeverAheadOfTheClock(t *testing.T) {
 	}
 }
 
-func TestOneOverlayThatRefusesDoesNotKeepTheOtherFromTaking(t *testing.T) {
+func TestWriteRefusedByOneMeshReachesTheOther(t *testing.T) {
 	p, primary, secondary := newPair(t)
 	primary.last().refuse = legacy.ErrOutbid
 	err := p.Put(apiKey, "10.0.0.1")
@@ -66,7 +66,7 @@ func TestOneOverlayThatRefusesDoesNotKeepTheOtherFromTaking(t *testing.T) {
 func TestReadsComeFromThePrimaryAndDifferencesAreReported(t *testing.T) {
 	p, primary, secondary := newPair(t)
 	primary.last().hear(t, entry(apiKey, "10.0.0.1", 5), entry("dns/local/A/same.test.k8s.local", "10.0.0.3", 5))
-	if _, err := p.Differences(); !errors.Is(err, ErrUnheard) || !strings.Contains(err.Error(), "two") {
+	if _, err := p.Differences(); !errors.Is(err, ErrNotSynced) || !strings.Contains(err.Error(), "two") {
 		t.Errorf("compared with an overlay that has heard nobody: %v", err)
 	}
 	secondary.last().hear(t, entry(apiKey, "10.0.0.2", 9), entry("dns/local/A/same.test.k8s.local", "10.0.0.3", 7))
@@ -178,7 +178,7 @@ func TestRetriesGrowRarerUpToAMinuteAndAnewAfterARunOfOne(t *testing.T) {
 	})
 }
 
-func TestAnOverlayThatStartsAnewIsWrittenWhatWasOursAndOnlyThat(t *testing.T) {
+func TestRestartedMeshGetsOnlyOurOwnRecords(t *testing.T) {
 	const otherName = "kops-controller.internal.test.k8s.local"
 	const downName = "api.test.k8s.local"
 	running(t, func(t *testing.T, p *Pair, primary, secondary *fakes) {
@@ -219,7 +219,7 @@ func TestAnOverlayThatStartsAnewIsWrittenWhatWasOursAndOnlyThat(t *testing.T) {
 	})
 }
 
-func TestAChangeInEitherIsTold(t *testing.T) {
+func TestChangeInEitherMeshIsSignaled(t *testing.T) {
 	running(t, func(t *testing.T, p *Pair, primary, secondary *fakes) {
 		for _, f := range []*fake{primary.last(), secondary.last()} {
 			changed := p.Changed()
@@ -236,7 +236,7 @@ func TestAChangeInEitherIsTold(t *testing.T) {
 	})
 }
 
-func TestFaultsOfTheConfigurationAreToldTogether(t *testing.T) {
+func TestConfigErrorsAreReportedTogether(t *testing.T) {
 	one, two := fakes{errs: []error{errors.New("fault A")}}, fakes{errs: []error{errors.New("fault B")}}
 	_, err := New(Config{Primary: one.side("one"), Secondary: two.side("two")})
 	if err == nil || !strings.Contains(err.Error(), "one mesh: fault A") || !strings.Contains(err.Error(), "two mesh: fault B") {
@@ -250,8 +250,8 @@ func TestFaultsOfTheConfigurationAreToldTogether(t *testing.T) {
 func TestWithBothPortsTakenThereIsNothingToWaitFor(t *testing.T) {
 	first, second := newFake(), newFake()
 	p, err := New(Config{
-		Primary:   Side{Name: "mesh", Make: func() (Overlay, error) { return first, nil }},
-		Secondary: Side{Name: "memberlist", Make: func() (Overlay, error) { return second, nil }},
+		Primary:   MeshFactory{Name: "mesh", Make: func() (Mesh, error) { return first, nil }},
+		Secondary: MeshFactory{Name: "memberlist", Make: func() (Mesh, error) { return second, nil }},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -68,8 +68,8 @@ func startPair(t *testing.T, ctx context.Context, name string, meshSeed, listSee
 		t.Fatal(err)
 	}
 	cfg := Config{
-		Primary:   Side{Name: "mesh", Make: func() (Overlay, error) { return mesh, nil }},
-		Secondary: Side{Name: "memberlist", Make: func() (Overlay, error) { return list, nil }},
+		Primary:   MeshFactory{Name: "mesh", Make: func() (Mesh, error) { return mesh, nil }},
+		Secondary: MeshFactory{Name: "memberlist", Make: func() (Mesh, error) { return list, nil }},
 	}
 	if swapped {
 		cfg.Primary, cfg.Secondary = cfg.Secondary, cfg.Primary

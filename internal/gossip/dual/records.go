@@ -11,19 +11,19 @@ import (
 
 // ErrNotSynced is returned by Differences until both meshes have received a peer's state, because until then it is
 // unknown what other nodes read.
-var ErrUnheard = errors.New("has not received records from any peer yet")
+var ErrNotSynced = errors.New("has not received records from any peer yet")
 
 // Entries returns the primary's whole state, tombstones included, ordered by key. Apply a legacy.Policy before using
 // it.
 func (p *Pair) Entries() []legacy.Entry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.sides[0].entries()
+	return p.runners[0].entries()
 }
 
 // entries returns the merged state of all instances. The caller holds the pair's mu.
-func (s *side) entries() []legacy.Entry {
-	now := s.overlay.State()
+func (s *meshRunner) entries() []legacy.Entry {
+	now := s.mesh.State()
 	if s.previous.Len() == 0 {
 		return now
 	}
@@ -36,19 +36,19 @@ func (s *side) entries() []legacy.Entry {
 }
 
 // Differences returns the keys, in order, for which a reader of the secondary sees another value than one of the
-// primary. Without a secondary there are none. It fails with ErrUnheard until both have received a peer's state.
+// primary. Without a secondary there are none. It fails with ErrNotSynced until both have received a peer's state.
 func (p *Pair) Differences() ([]legacy.Difference, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.sides) < 2 {
+	if len(p.runners) < 2 {
 		return nil, nil
 	}
-	for _, s := range p.sides {
-		if !isClosed(s.overlay.Synced()) {
-			return nil, fmt.Errorf("compare the gossip meshes: %s %w", s.Name, ErrUnheard)
+	for _, s := range p.runners {
+		if !isClosed(s.mesh.Synced()) {
+			return nil, fmt.Errorf("compare the gossip meshes: %s %w", s.Name, ErrNotSynced)
 		}
 	}
-	return legacy.Compare(p.sides[0].entries(), p.sides[1].entries()), nil
+	return legacy.Compare(p.runners[0].entries(), p.runners[1].entries()), nil
 }
 
 func isClosed(ch <-chan struct{}) bool {
@@ -71,19 +71,19 @@ func (p *Pair) Put(key, value string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	var timely []*side
-	for _, s := range p.sides {
-		switch ahead := s.ahead(key, now); {
+	var timely []*meshRunner
+	for _, s := range p.runners {
+		switch ahead := s.versionLead(key, now); {
 		case ahead < 0:
 			timely = append(timely, s)
-		case !s.secondary || ahead <= lateWrite:
+		case !s.secondary || ahead <= maxWriteDelay:
 			return fmt.Errorf("%s mesh: write %q: %w", s.Name, key, legacy.ErrEarly)
 		}
 	}
 	p.own[key] = value
 	var errs []error
 	for _, s := range timely {
-		if err := s.overlay.Publish(key, value); err != nil {
+		if err := s.mesh.Publish(key, value); err != nil {
 			errs = append(errs, fmt.Errorf("%s mesh: %w", s.Name, err))
 		}
 	}
@@ -92,11 +92,11 @@ func (p *Pair) Put(key, value string) error {
 
 // maxWriteDelay is how far ahead of the clock a version may be for a write to wait: another writer may have written in
 // the same second.
-const lateWrite = 2 * time.Second
+const maxWriteDelay = 2 * time.Second
 
 // versionLead returns how far the version of the record at key is ahead of now; it is negative if a write at now would
 // win. The caller holds the pair's mu.
-func (s *side) ahead(key string, now time.Time) time.Duration {
+func (s *meshRunner) versionLead(key string, now time.Time) time.Duration {
 	for _, e := range s.entries() {
 		if e.Key == key {
 			return e.Ahead(now)
@@ -123,5 +123,5 @@ func (p *Pair) Synced() bool {
 func (p *Pair) Status() []Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return lists.Map(p.sides, func(s *side) Status { return s.status })
+	return lists.Map(p.runners, func(s *meshRunner) Status { return s.status })
 }

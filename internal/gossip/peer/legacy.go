@@ -40,8 +40,8 @@ func withoutPorts(seeds func(context.Context) ([]netip.AddrPort, error)) func(co
 	}
 }
 
-func side(cfg protokube.OverlayConfig, g protokube.Gossip) dual.Side {
-	return dual.Side{Name: string(g.Protocol), Make: func() (dual.Overlay, error) {
+func side(cfg protokube.OverlayConfig, g protokube.Gossip) dual.MeshFactory {
+	return dual.MeshFactory{Name: string(g.Protocol), Make: func() (dual.Mesh, error) {
 		if g.Protocol == cluster.ProtocolMemberlist {
 			return kopsmemberlist.New(kopsmemberlist.Config{Listen: g.Listen, Seeds: cfg.Seeds, Logger: cfg.Log})
 		}
