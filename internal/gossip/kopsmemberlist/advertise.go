@@ -12,13 +12,13 @@ import (
 
 // advertiseAddrFor returns the address to advertise, given the seeds. The default route need not lead to them: on
 // Hetzner it has a public address, and the cluster's network is on another interface.
-func (c Config) advertised(seeds []netip.AddrPort) netip.Addr {
+func (c Config) advertiseAddrFor(seeds []netip.AddrPort) netip.Addr {
 	if !c.Listen.Addr().IsUnspecified() {
 		return c.advertise
 	}
 	var sources []netip.Prefix
 	for _, seed := range seeds {
-		if a := sourceTo(seed.Addr()); a.Is4() && a.IsGlobalUnicast() {
+		if a := sourceAddrTo(seed.Addr()); a.Is4() && a.IsGlobalUnicast() {
 			sources = append(sources, netip.PrefixFrom(a, a.BitLen()))
 		}
 	}
@@ -28,8 +28,8 @@ func (c Config) advertised(seeds []netip.AddrPort) netip.Addr {
 	return pickAddr(sources)
 }
 
-// sourceTo returns the address from which this machine reaches another, or the zero value if it has no route there. It sends nothing.
-func sourceTo(to netip.Addr) netip.Addr {
+// sourceAddrTo returns the address from which this machine reaches another, or the zero value if it has no route there. It sends nothing.
+func sourceAddrTo(to netip.Addr) netip.Addr {
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, kops.ProtokubeMemberlistPort)))
 	if err != nil {
 		return netip.Addr{}
@@ -40,7 +40,7 @@ func sourceTo(to netip.Addr) netip.Addr {
 
 // defaultAdvertiseAddr returns this machine's address in its network. It avoids container bridges, which other members
 // cannot reach.
-func homeAddr() (netip.Addr, error) {
+func defaultAdvertiseAddr() (netip.Addr, error) {
 	home, err := netaddr.Uplink()
 	if a := pickAddr(home); err == nil && a.IsValid() {
 		return a, nil

@@ -20,8 +20,8 @@ const maxSends = 16
 // from a member that did not have the write yet and will not pass it on.
 const newMemberWindow = 10 * time.Second
 
-// keepSending sends our writes to every member, until ctx ends.
-func (n *Node) keepSending(ctx context.Context, ml *hashicorp.Memberlist) {
+// sendLoop sends our writes to every member, until ctx ends.
+func (n *Node) sendLoop(ctx context.Context, ml *hashicorp.Memberlist) {
 	var sends sync.WaitGroup
 	defer sends.Wait()
 	for {
@@ -37,13 +37,13 @@ func (n *Node) keepSending(ctx context.Context, ml *hashicorp.Memberlist) {
 		if len(message) > maxPacket {
 			for _, m := range to {
 				if n.startSend(m) {
-					sends.Go(func() { n.sendAll(ctx, ml, m) })
+					sends.Go(func() { n.sendUntilCurrent(ctx, ml, m) })
 				}
 			}
 		} else {
 			n.queue.QueueBroadcast(broadcast(message))
 			for _, m := range to {
-				n.count(m, ml.SendBestEffort(&m.node, message))
+				n.countSend(m, ml.SendBestEffort(&m.node, message))
 			}
 		}
 		n.mu.Lock()
@@ -60,9 +60,9 @@ func (n *Node) nextBroadcast(now time.Time) (message []byte, to []member) {
 	if !n.unsent && now.Sub(n.wroteAt) > newMemberWindow {
 		return nil, nil
 	}
-	for _, m := range n.othersLocked() {
-		if m.sentEdition < n.edition {
-			m.sentEdition = n.edition
+	for _, m := range n.otherMembersLocked() {
+		if m.sentRevision < n.revision {
+			m.sentRevision = n.revision
 			n.members[m.node.Name] = m
 			to = append(to, m)
 		}
@@ -86,8 +86,8 @@ func (n *Node) startSend(m member) bool {
 	return true
 }
 
-// sendAll sends the state over TCP until m has the latest, or a send fails.
-func (n *Node) sendAll(ctx context.Context, ml *hashicorp.Memberlist, m member) {
+// sendUntilCurrent sends the state over TCP until m has the latest, or a send fails.
+func (n *Node) sendUntilCurrent(ctx context.Context, ml *hashicorp.Memberlist, m member) {
 	for {
 		select {
 		case n.slots <- struct{}{}:
@@ -96,22 +96,22 @@ func (n *Node) sendAll(ctx context.Context, ml *hashicorp.Memberlist, m member) 
 			return
 		}
 		n.mu.Lock()
-		edition, message := n.edition, n.shared.encodeBroadcast()
+		revision, message := n.revision, n.shared.encodeBroadcast()
 		n.mu.Unlock()
 		err := ml.SendReliable(&m.node, message)
 		<-n.slots
-		n.count(m, err)
-		if n.finishSend(m, edition, ctx.Err() != nil) {
+		n.countSend(m, err)
+		if n.finishSend(m, revision, ctx.Err() != nil) {
 			return
 		}
 	}
 }
 
 // finishSend ends the send to m and returns true if m has been sent the latest revision, or if giveUp is set.
-func (n *Node) finishSend(m member, edition uint64, giveUp bool) bool {
+func (n *Node) finishSend(m member, revision uint64, giveUp bool) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !giveUp && edition != n.edition {
+	if !giveUp && revision != n.revision {
 		return false
 	}
 	delete(n.sending, m.node.Name)
@@ -119,7 +119,7 @@ func (n *Node) finishSend(m member, edition uint64, giveUp bool) bool {
 	return true
 }
 
-func (n *Node) count(m member, err error) {
+func (n *Node) countSend(m member, err error) {
 	n.mu.Lock()
 	if err == nil {
 		n.shared.stats.Sent++
@@ -141,7 +141,7 @@ func (n *Node) wakeFlushers() {
 }
 
 func (n *Node) isFlushed() bool {
-	return len(n.othersLocked()) > 0 && !n.unsent && !n.dispatching && len(n.sending) == 0
+	return len(n.otherMembersLocked()) > 0 && !n.unsent && !n.dispatching && len(n.sending) == 0
 }
 
 // broadcast is the state queued for gossip. A later one replaces it, because it contains all of it.

@@ -79,20 +79,20 @@ func (c Config) withDefaults() (Config, error) {
 	c.Logger = c.Logger.With("overlay", "kops-memberlist")
 	var err error
 	if c.advertise = c.Listen.Addr(); c.advertise.IsUnspecified() {
-		c.advertise, err = homeAddr()
+		c.advertise, err = defaultAdvertiseAddr()
 	}
 	return c, err
 }
 
-// upstream returns the memberlist configuration for n.
-func (n *Node) upstream(seeds []netip.AddrPort) *hashicorp.Config {
+// memberlistConfig returns the memberlist configuration for n.
+func (n *Node) memberlistConfig(seeds []netip.AddrPort) *hashicorp.Config {
 	u := hashicorp.DefaultLANConfig()
 	u.Name = n.cfg.NodeName
 	u.Transport = n.cfg.Transport
 	u.BindAddr, u.BindPort = n.cfg.Listen.Addr().String(), int(n.cfg.Listen.Port())
 	// If the kernel chooses the port, upstream advertises that.
 	if n.cfg.Listen.Port() != 0 {
-		u.AdvertiseAddr, u.AdvertisePort = n.cfg.advertised(seeds).String(), int(n.cfg.Listen.Port())
+		u.AdvertiseAddr, u.AdvertisePort = n.cfg.advertiseAddrFor(seeds).String(), int(n.cfg.Listen.Port())
 	}
 	u.ProtocolVersion = hashicorp.ProtocolVersion2Compatible
 	u.GossipInterval, u.GossipNodes = gossipInterval, gossipNodes
@@ -103,7 +103,7 @@ func (n *Node) upstream(seeds []netip.AddrPort) *hashicorp.Config {
 	u.UDPBufferSize = packetSize
 	// Every member reads both forms. Upstream would allocate and clear 64 KiB of tables for each ping, and then send it uncompressed.
 	u.EnableCompression = false
-	u.Delegate, u.Events, u.Alive, u.Ping = delegate{n}, events{n}, alive{}, acks{}
+	u.Delegate, u.Events, u.Alive, u.Ping = delegate{n}, eventDelegate{n}, aliveDelegate{}, pingDelegate{}
 	u.LogOutput, u.Logger = nil, log.New(&upstream.LogWriter{Log: n.cfg.Logger}, "", 0)
 	return u
 }

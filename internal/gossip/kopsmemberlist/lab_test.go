@@ -137,7 +137,7 @@ func (p *peer) publish(t testing.TB, key, value string) {
 	}
 }
 
-func (p *peer) holds(key, value string) bool {
+func (p *peer) has(key, value string) bool {
 	r, ok := p.Get(key)
 	return ok && r.Value == value && !r.Tombstone
 }

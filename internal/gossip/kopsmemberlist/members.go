@@ -16,22 +16,22 @@ const goneTimeout = 6 * time.Hour
 
 // member is a member as reported by upstream.
 type member struct {
-	node        hashicorp.Node // a copy
-	addr        netip.AddrPort
-	gone        bool
-	since       time.Time // of gone
-	sentEdition uint64    // the revision of our state last sent to it
+	node         hashicorp.Node // a copy
+	addr         netip.AddrPort
+	gone         bool
+	since        time.Time // of gone
+	sentRevision uint64    // the revision of our state last sent to it
 }
 
-// events receives membership changes from upstream. Upstream's own list of members is not used, because reading its
+// eventDelegate receives membership changes from upstream. Upstream's own list of members is not used, because reading its
 // nodes races with its updates.
-type events struct{ n *Node }
+type eventDelegate struct{ n *Node }
 
-var _ hashicorp.EventDelegate = events{}
+var _ hashicorp.EventDelegate = eventDelegate{}
 
-func (e events) NotifyJoin(m *hashicorp.Node)   { e.n.updateMember(m, false) }
-func (e events) NotifyLeave(m *hashicorp.Node)  { e.n.updateMember(m, true) }
-func (e events) NotifyUpdate(m *hashicorp.Node) { e.n.updateMember(m, false) }
+func (e eventDelegate) NotifyJoin(m *hashicorp.Node)   { e.n.updateMember(m, false) }
+func (e eventDelegate) NotifyLeave(m *hashicorp.Node)  { e.n.updateMember(m, true) }
+func (e eventDelegate) NotifyUpdate(m *hashicorp.Node) { e.n.updateMember(m, false) }
 
 // updateMember records a change of a member.
 func (n *Node) updateMember(node *hashicorp.Node, gone bool) {
@@ -41,11 +41,11 @@ func (n *Node) updateMember(node *hashicorp.Node, gone bool) {
 
 	n.mu.Lock()
 	if before, known := n.members[node.Name]; known && !before.gone {
-		m.sentEdition = before.sentEdition
+		m.sentRevision = before.sentRevision
 	}
 	n.members[node.Name] = m
 	n.dropRestarted(m.addr)
-	others := len(n.othersLocked())
+	others := len(n.otherMembersLocked())
 	n.alive.Store(int32(others) + 1)
 	n.wakeFlushers()
 	notify.Send(n.wake)
@@ -82,14 +82,14 @@ func (n *Node) dropRestarted(addr netip.AddrPort) {
 	}
 }
 
-// others returns the alive members other than this one, ordered by name.
-func (n *Node) others() []member {
+// otherMembers returns the alive members other than this one, ordered by name.
+func (n *Node) otherMembers() []member {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.othersLocked()
+	return n.otherMembersLocked()
 }
 
-func (n *Node) othersLocked() []member {
+func (n *Node) otherMembersLocked() []member {
 	all := make([]member, 0, len(n.members))
 	for name, m := range n.members {
 		if !m.gone && name != n.cfg.NodeName {
@@ -112,9 +112,9 @@ func (n *Node) isMember(addr netip.AddrPort) bool {
 	return false
 }
 
-// missing returns the addresses to join: members that are gone, and seeds that are not members. It drops members that
+// addrsToJoin returns the addresses to join: members that are gone, and seeds that are not members. It drops members that
 // have been gone for longer than goneTimeout.
-func (n *Node) missing(seeds []netip.AddrPort, now time.Time) []netip.AddrPort {
+func (n *Node) addrsToJoin(seeds []netip.AddrPort, now time.Time) []netip.AddrPort {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	present := make(map[netip.AddrPort]bool)

@@ -14,10 +14,10 @@ const relaySuffix = "MVSTER"
 func newName(now time.Time) string {
 	var random [10]byte
 	rand.Read(random[:]) // never fails
-	return nameOf(now, random)[:26-len(relaySuffix)] + relaySuffix
+	return encodeULID(now, random)[:26-len(relaySuffix)] + relaySuffix
 }
 
-func nameOf(at time.Time, random [10]byte) string {
+func encodeULID(at time.Time, random [10]byte) string {
 	const digits = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 	high := uint64(at.UnixMilli())<<16 | uint64(binary.BigEndian.Uint16(random[:2]))
 	low := binary.BigEndian.Uint64(random[2:])

@@ -20,7 +20,7 @@ func TestANameIsTheTimeAndRandomBitsInBase32(t *testing.T) {
 		{"with one bit set at each end", time.UnixMilli(1), [10]byte{0x80, 9: 1}, "0000000001G000000000000001"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			if got := nameOf(tc.at, tc.random); got != tc.want {
+			if got := encodeULID(tc.at, tc.random); got != tc.want {
 				t.Errorf("%q, want %q", got, tc.want)
 			}
 		})

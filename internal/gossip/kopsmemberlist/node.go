@@ -38,16 +38,16 @@ type Node struct {
 	bound   chan struct{}  // closed once addr is set
 	addr    netip.AddrPort // where it listens
 
-	wake   chan struct{} // something must be sent, or there is a new member
-	news   chan struct{} // a change was received that other members may lack
-	reseed chan struct{} // the seeds have changed
-	slots  chan struct{} // semaphore of the sends over TCP
+	wake           chan struct{} // something must be sent, or there is a new member
+	relayRequested chan struct{} // a change was received that other members may lack
+	reseed         chan struct{} // the seeds have changed
+	slots          chan struct{} // semaphore of the sends over TCP
 
 	mu          sync.Mutex // guards the fields below; upstream is never called under it
 	shared      sharedState
 	members     map[string]member
 	sending     map[string]bool // members with a send under way
-	edition     uint64          // counts our writes
+	revision    uint64          // counts our writes
 	wroteAt     time.Time       // time of the last write
 	unsent      bool            // no member has been sent that revision yet
 	dispatching bool            // nextBroadcast's message is being dispatched
@@ -67,17 +67,17 @@ func New(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("configure memberlist peer: %w", err)
 	}
 	n := &Node{
-		cfg:     cfg,
-		log:     cfg.Logger,
-		bound:   make(chan struct{}),
-		wake:    make(chan struct{}, 1),
-		news:    make(chan struct{}, 1),
-		reseed:  make(chan struct{}, 1),
-		slots:   make(chan struct{}, maxSends),
-		members: make(map[string]member),
-		sending: make(map[string]bool),
-		changed: make(chan struct{}),
-		synced:  make(chan struct{}),
+		cfg:            cfg,
+		log:            cfg.Logger,
+		bound:          make(chan struct{}),
+		wake:           make(chan struct{}, 1),
+		relayRequested: make(chan struct{}, 1),
+		reseed:         make(chan struct{}, 1),
+		slots:          make(chan struct{}, maxSends),
+		members:        make(map[string]member),
+		sending:        make(map[string]bool),
+		changed:        make(chan struct{}),
+		synced:         make(chan struct{}),
 	}
 	n.queue = &hashicorp.TransmitLimitedQueue{RetransmitMult: gossipNodes, NumNodes: func() int { return int(n.alive.Load()) }}
 	return n, nil
@@ -100,7 +100,7 @@ func (n *Node) Run(ctx context.Context) error {
 	joiner := joiner{node: n}
 	// The seeds decide which address is advertised.
 	joiner.querySeeds(ctx)
-	ml, err := hashicorp.Create(n.upstream(joiner.seeds))
+	ml, err := hashicorp.Create(n.memberlistConfig(joiner.seeds))
 	if err != nil {
 		return fmt.Errorf("run memberlist peer: %w", err)
 	}
@@ -109,11 +109,11 @@ func (n *Node) Run(ctx context.Context) error {
 
 	sendCtx, stopSending := context.WithCancel(context.WithoutCancel(ctx))
 	var loops sync.WaitGroup
-	loops.Go(func() { joiner.keepJoined(ctx, ml) })
-	loops.Go(func() { n.keepSending(sendCtx, ml) })
-	loops.Go(func() { n.keepRelaying(ctx, ml) })
+	loops.Go(func() { joiner.joinLoop(ctx, ml) })
+	loops.Go(func() { n.sendLoop(sendCtx, ml) })
+	loops.Go(func() { n.relayLoop(ctx, ml) })
 	<-ctx.Done()
-	n.farewell(sendCtx, ml)
+	n.flushAndLeave(sendCtx, ml)
 	stopSending()
 	loops.Wait()
 	if err := ml.Shutdown(); err != nil {
@@ -122,8 +122,8 @@ func (n *Node) Run(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) farewell(ctx context.Context, ml *hashicorp.Memberlist) {
-	if len(n.others()) > 0 {
+func (n *Node) flushAndLeave(ctx context.Context, ml *hashicorp.Memberlist) {
+	if len(n.otherMembers()) > 0 {
 		flushCtx, stop := context.WithTimeout(ctx, flushTimeout)
 		defer stop()
 		if err := n.Flush(flushCtx); err != nil {
@@ -143,8 +143,8 @@ func (n *Node) ownAddr() netip.AddrPort {
 	return n.members[n.cfg.NodeName].addr
 }
 
-// apply carries out an outcome. The caller holds mu.
-func (n *Node) apply(out outcome) {
+// applyOutcome carries out an outcome. The caller holds mu.
+func (n *Node) applyOutcome(out outcome) {
 	if out.changed {
 		close(n.changed)
 		n.changed = make(chan struct{})
@@ -152,22 +152,22 @@ func (n *Node) apply(out outcome) {
 	if out.synced {
 		close(n.synced)
 	}
-	if out.news {
-		n.noteNews()
+	if out.relay {
+		n.requestRelay()
 	}
 	if out.send {
-		n.edition++
+		n.revision++
 		n.wroteAt, n.unsent = time.Now(), true
 		notify.Send(n.wake)
 	}
 }
 
-// handle calls f for a message from upstream, and logs errors at most once per logInterval.
-func (n *Node) handle(f func(now time.Time) outcome) {
+// handleMessage calls f for a message from upstream, and logs errors at most once per logInterval.
+func (n *Node) handleMessage(f func(now time.Time) outcome) {
 	now := time.Now()
 	n.mu.Lock()
 	out := f(now)
-	n.apply(out)
+	n.applyOutcome(out)
 	shouldLog := len(out.errs) > 0 && now.Sub(n.lastLogged) >= logInterval
 	if shouldLog {
 		n.lastLogged = now
@@ -182,7 +182,7 @@ func (n *Node) write(key string, r legacy.Record) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	out, err := n.shared.write(time.Now(), key, r)
-	n.apply(out)
+	n.applyOutcome(out)
 	return err
 }
 
@@ -195,7 +195,7 @@ var _ hashicorp.Delegate = delegate{}
 func (delegate) NodeMeta(int) []byte { return []byte{} }
 
 func (s delegate) NotifyMsg(b []byte) {
-	s.n.handle(func(time.Time) outcome { return s.n.shared.receiveMessage(b) })
+	s.n.handleMessage(func(time.Time) outcome { return s.n.shared.receiveMessage(b) })
 }
 
 func (s delegate) GetBroadcasts(overhead, limit int) [][]byte {
@@ -209,25 +209,25 @@ func (s delegate) LocalState(bool) []byte {
 }
 
 func (s delegate) MergeRemoteState(b []byte, _ bool) {
-	s.n.handle(func(now time.Time) outcome {
-		return s.n.shared.receiveState(now, b, len(s.n.othersLocked()) == 0)
+	s.n.handleMessage(func(now time.Time) outcome {
+		return s.n.shared.receiveState(now, b, len(s.n.otherMembersLocked()) == 0)
 	})
 }
 
-// alive accepts every member. kOps has such a delegate too: with it, upstream ignores members that do not state the
+// aliveDelegate accepts every member. kOps has such a delegate too: with it, upstream ignores members that do not state the
 // protocol versions they speak.
-type alive struct{}
+type aliveDelegate struct{}
 
-var _ hashicorp.AliveDelegate = alive{}
+var _ hashicorp.AliveDelegate = aliveDelegate{}
 
-func (alive) NotifyAlive(*hashicorp.Node) error { return nil }
+func (aliveDelegate) NotifyAlive(*hashicorp.Node) error { return nil }
 
-// acks sends an empty payload with acknowledgements. kOps has such a delegate too: without it, upstream would send
+// pingDelegate sends an empty payload with acknowledgements. kOps has such a delegate too: without it, upstream would send
 // none.
-type acks struct{}
+type pingDelegate struct{}
 
-var _ hashicorp.PingDelegate = acks{}
+var _ hashicorp.PingDelegate = pingDelegate{}
 
-func (acks) AckPayload() []byte { return []byte{} }
+func (pingDelegate) AckPayload() []byte { return []byte{} }
 
-func (acks) NotifyPingComplete(*hashicorp.Node, time.Duration, []byte) {}
+func (pingDelegate) NotifyPingComplete(*hashicorp.Node, time.Duration, []byte) {}

@@ -38,7 +38,7 @@ func TestMembersMeetAndAChangeReachesAllAtOnce(t *testing.T) {
 						changed := peers[1].Changed()
 						p.publish(t, apiKey, value)
 						lab.until(time.Second, "all hold it", func() bool {
-							return all(peers, func(p *peer) bool { return p.holds(apiKey, value) })
+							return all(peers, func(p *peer) bool { return p.has(apiKey, value) })
 						})
 						<-changed
 					}
@@ -46,7 +46,7 @@ func TestMembersMeetAndAChangeReachesAllAtOnce(t *testing.T) {
 						t.Fatal(err)
 					}
 					lab.until(time.Second, "nobody holds it", func() bool {
-						return all(peers, func(p *peer) bool { return !p.holds(apiKey, "10.0.0.2") })
+						return all(peers, func(p *peer) bool { return !p.has(apiKey, "10.0.0.2") })
 					})
 				})
 			})
@@ -71,12 +71,12 @@ func TestOnlyAStateOverSevenHundredBytesGoesOverTCP(t *testing.T) {
 				value := valueFor(t, tc.size)
 				peers[0].publish(t, apiKey, value)
 				time.Sleep(time.Second)
-				if got := all(peers, func(p *peer) bool { return p.holds(apiKey, value) }); got != tc.arrives {
+				if got := all(peers, func(p *peer) bool { return p.has(apiKey, value) }); got != tc.arrives {
 					t.Errorf("arrived: %v, want %v", got, tc.arrives)
 				}
 				// What got lost is made up for by exchanges.
 				lab.until(4*pushPullInterval, "all hold it", func() bool {
-					return all(peers, func(p *peer) bool { return p.holds(apiKey, value) })
+					return all(peers, func(p *peer) bool { return p.has(apiKey, value) })
 				})
 			})
 		})
@@ -100,7 +100,7 @@ func valueFor(t *testing.T, size int) string {
 	return ""
 }
 
-func TestAMemberThatComesJustAfterAWriteIsToldOfIt(t *testing.T) {
+func TestMemberJoiningJustAfterAWriteReceivesIt(t *testing.T) {
 	inLab(t, func(t *testing.T, lab *lab) {
 		lab.start(lab.config(0))
 		first := lab.start(lab.config(1))
@@ -119,13 +119,13 @@ func TestAMemberThatComesJustAfterAWriteIsToldOfIt(t *testing.T) {
 			// One side's view of a join: upstream tells p of the newcomer, whom
 			// nobody has given the state.
 			self := hashicorp.Node{Name: q.cfg.NodeName, Addr: net.IP(addrOf(2 + i).Addr().AsSlice()), Port: kops.ProtokubeMemberlistPort, PMax: 5}
-			events{first.Node}.NotifyJoin(&self)
-			lab.until(time.Second, "the newcomer holds it", func() bool { return q.holds(apiKey, value) })
+			eventDelegate{first.Node}.NotifyJoin(&self)
+			lab.until(time.Second, "the newcomer holds it", func() bool { return q.has(apiKey, value) })
 		}
 	})
 }
 
-func TestAMemberThatDoesNotAnswerHoldsUpNobody(t *testing.T) {
+func TestUnresponsiveMemberDelaysNobody(t *testing.T) {
 	inLab(t, func(t *testing.T, lab *lab) {
 		peers := lab.startN(6)
 		peers[0].fill(t)
@@ -135,7 +135,7 @@ func TestAMemberThatDoesNotAnswerHoldsUpNobody(t *testing.T) {
 			value := fmt.Sprintf("10.0.0.%d", i)
 			peers[0].publish(t, apiKey, value)
 			lab.until(100*time.Millisecond, "all others hold it", func() bool {
-				return all(peers[:5], func(p *peer) bool { return p.holds(apiKey, value) })
+				return all(peers[:5], func(p *peer) bool { return p.has(apiKey, value) })
 			})
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 4*streamTimeout)
@@ -170,7 +170,7 @@ func TestAMemberWithoutAnybodyKeepsTrying(t *testing.T) {
 		late := lab.config(0)
 		late.Seeds = nil // it has no seeds
 		first := lab.start(late)
-		took := lab.until(rejoinInterval+streamTimeout, "they meet", func() bool { return first.holds(apiKey, "10.0.0.1") })
+		took := lab.until(rejoinInterval+streamTimeout, "they meet", func() bool { return first.has(apiKey, "10.0.0.1") })
 		<-early.Synced()
 		t.Logf("fake time: met after %v", took)
 	})
@@ -182,8 +182,8 @@ func TestASeedThatLeadsBackToUsIsNobody(t *testing.T) {
 		self := lab.start(cfg)
 		self.publish(t, apiKey, "10.0.0.1")
 		time.Sleep(time.Minute)
-		self.handle(func(now time.Time) outcome {
-			return self.shared.receiveState(now, self.shared.fullState(), len(self.othersLocked()) == 0)
+		self.handleMessage(func(now time.Time) outcome {
+			return self.shared.receiveState(now, self.shared.fullState(), len(self.otherMembersLocked()) == 0)
 		})
 		select {
 		case <-self.Synced():
@@ -250,7 +250,7 @@ func TestTwoWritesBeforeAnybodyIsHeardWin(t *testing.T) {
 		// Stored with a version ahead of every clock here.
 		ahead := legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.1", Version: uint64(time.Now().Add(time.Hour).Unix())}}
 		for _, p := range peers {
-			p.handle(func(now time.Time) outcome { out, _ := p.shared.merge(legacy.Append(nil, ahead)); return out })
+			p.handleMessage(func(now time.Time) outcome { out, _ := p.shared.merge(legacy.Append(nil, ahead)); return out })
 		}
 		n, err := New(lab.config(4))
 		if err != nil {
@@ -264,7 +264,7 @@ func TestTwoWritesBeforeAnybodyIsHeardWin(t *testing.T) {
 		late := run(t, n)
 		lab.peers = append(lab.peers, late)
 		lab.until(5*time.Second, "all hold the late one's", func() bool {
-			return all(lab.peers, func(p *peer) bool { return p.holds(apiKey, "10.0.0.3") })
+			return all(lab.peers, func(p *peer) bool { return p.has(apiKey, "10.0.0.3") })
 		})
 		if r, _ := late.Get(apiKey); r.Version != ahead.Version+1 {
 			t.Errorf("version %d, want %d", r.Version, ahead.Version+1)
@@ -304,7 +304,7 @@ func TestAPartitionHealsWithoutSeeds(t *testing.T) {
 				left[0].publish(t, "dns/local/A/left.test.k8s.local", "10.0.0.1")
 				right[0].publish(t, "dns/local/A/right.test.k8s.local", "10.0.0.2")
 				time.Sleep(lasting)
-				if right[0].holds("dns/local/A/left.test.k8s.local", "10.0.0.1") {
+				if right[0].has("dns/local/A/left.test.k8s.local", "10.0.0.1") {
 					t.Fatal("the partition leaks")
 				}
 				lab.fabric.SetCut(nil)
@@ -313,7 +313,7 @@ func TestAPartitionHealsWithoutSeeds(t *testing.T) {
 				})
 				took += lab.until(3*pushPullInterval, "all hold both", func() bool {
 					return all(lab.peers, func(p *peer) bool {
-						return p.holds("dns/local/A/left.test.k8s.local", "10.0.0.1") && p.holds("dns/local/A/right.test.k8s.local", "10.0.0.2")
+						return p.has("dns/local/A/left.test.k8s.local", "10.0.0.1") && p.has("dns/local/A/right.test.k8s.local", "10.0.0.2")
 					})
 				})
 				t.Logf("fake time: healed after %v", took)
@@ -352,7 +352,7 @@ func TestAMemberThatStartsAnewHearsAllUnderANewName(t *testing.T) {
 				lab.until(time.Minute, "all see four again", func() bool {
 					return all(now, func(p *peer) bool { return p.Stats().Members == 4 && p.sees(addrOf(3)) })
 				})
-				if !again.holds(apiKey, "10.0.0.1") {
+				if !again.has(apiKey, "10.0.0.1") {
 					t.Error("it has not heard what it said in its former life")
 				}
 				if again.cfg.NodeName == peers[3].cfg.NodeName {
@@ -389,7 +389,7 @@ func TestRunTellsWhatWasWrittenLastAndLeaves(t *testing.T) {
 					t.Errorf("Run returned %v after its context ended", took)
 				}
 				for i, p := range peers[:4] {
-					if p.holds(apiKey, "10.0.0.1") {
+					if p.has(apiKey, "10.0.0.1") {
 						t.Errorf("member %d has not heard of the last withdrawal", i)
 					}
 				}
@@ -426,7 +426,7 @@ func TestWhoIsGoneIsForgottenAfterSixHours(t *testing.T) {
 	n.members["gone"] = member{addr: addrOf(4), gone: true, since: now.Add(-goneTimeout)}
 	n.members["there"] = member{addr: addrOf(6)}
 	n.addr = addrOf(8)
-	got := fmt.Sprint(n.missing([]netip.AddrPort{addrOf(6), addrOf(8), addrOf(4), netip.AddrPortFrom(addrOf(10).Addr(), 0)}, now))
+	got := fmt.Sprint(n.addrsToJoin([]netip.AddrPort{addrOf(6), addrOf(8), addrOf(4), netip.AddrPortFrom(addrOf(10).Addr(), 0)}, now))
 	if want := fmt.Sprint([]netip.AddrPort{addrOf(4), addrOf(10)}); got != want {
 		t.Errorf("to join: %s, want %s", got, want)
 	}
@@ -435,7 +435,7 @@ func TestWhoIsGoneIsForgottenAfterSixHours(t *testing.T) {
 	}
 }
 
-func TestWhatOthersDoWrongIsToldOnceAMinuteAndCountedAlways(t *testing.T) {
+func TestInvalidMessagesAreLoggedOnceAMinuteAndAlwaysCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		n, err := New(Config{Listen: addrOf(0), Logger: slog.New(slog.NewTextHandler(&out, nil))})

@@ -40,13 +40,13 @@ func loopback(t *testing.T, seed ...netip.AddrPort) (*peer, netip.AddrPort) {
 }
 
 // awaitValue waits until all peers have value.
-func holdSoon(t *testing.T, peers []*peer, value string) {
+func awaitValue(t *testing.T, peers []*peer, value string) {
 	t.Helper()
 	limit := time.After(20 * time.Second)
 	for _, p := range peers {
 		for {
 			changed := p.Changed()
-			if p.holds(apiKey, value) {
+			if p.has(apiKey, value) {
 				break
 			}
 			select {
@@ -67,12 +67,12 @@ func TestThreeMembersOnRealSockets(t *testing.T) {
 		<-p.Synced()
 	}
 	first.publish(t, apiKey, "10.0.0.1")
-	holdSoon(t, peers, "10.0.0.1")
+	awaitValue(t, peers, "10.0.0.1")
 	second.fill(t)
 	second.publish(t, apiKey, "10.0.0.2")
-	holdSoon(t, peers, "10.0.0.2")
+	awaitValue(t, peers, "10.0.0.2")
 	third.publish(t, apiKey, "10.0.0.3")
-	holdSoon(t, peers, "10.0.0.3")
+	awaitValue(t, peers, "10.0.0.3")
 	if err := first.Flush(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -98,7 +98,7 @@ func TestThreeMembersOnRealSockets(t *testing.T) {
 	}
 }
 
-func TestReadSaysWhatItMet(t *testing.T) {
+func TestReadDescribesWhatAnswered(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		answer string

@@ -19,17 +19,17 @@ import (
 const relayDelay = 200 * time.Millisecond
 
 // requestRelay asks relayLoop to pass on the state.
-func (n *Node) noteNews() { notify.Send(n.news) }
+func (n *Node) requestRelay() { notify.Send(n.relayRequested) }
 
 // relayLoop passes on received changes until ctx ends.
-func (n *Node) keepRelaying(ctx context.Context, ml *hashicorp.Memberlist) {
+func (n *Node) relayLoop(ctx context.Context, ml *hashicorp.Memberlist) {
 	var sends sync.WaitGroup
 	defer sends.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.news:
+		case <-n.relayRequested:
 		}
 		select {
 		case <-ctx.Done():
@@ -37,20 +37,20 @@ func (n *Node) keepRelaying(ctx context.Context, ml *hashicorp.Memberlist) {
 		case <-time.After(rand.N(2 * relayDelay)):
 		}
 		n.mu.Lock()
-		message, others := n.shared.encodeBroadcast(), n.othersLocked()
+		message, others := n.shared.encodeBroadcast(), n.otherMembersLocked()
 		n.mu.Unlock()
 		if len(message) <= maxPacket {
 			n.queue.QueueBroadcast(broadcast(message))
 		}
-		for _, m := range relays(n.cfg.NodeName, others) {
+		for _, m := range relayTargets(n.cfg.NodeName, others) {
 			if len(message) <= maxPacket {
-				n.count(m, ml.SendBestEffort(&m.node, message))
+				n.countSend(m, ml.SendBestEffort(&m.node, message))
 				continue
 			}
 			sends.Go(func() {
 				select {
 				case n.slots <- struct{}{}:
-					n.count(m, ml.SendReliable(&m.node, message))
+					n.countSend(m, ml.SendReliable(&m.node, message))
 					<-n.slots
 				case <-ctx.Done():
 				}
@@ -62,7 +62,7 @@ func (n *Node) keepRelaying(ctx context.Context, ml *hashicorp.Memberlist) {
 // relayTargets returns the members to relay to. In the ring of all members ordered by name, those are the kOps members
 // between self and the next Muster member, and the Muster members at distances 1, 2, 4 ... If every Muster member does
 // the same, a change reaches all members, and each kOps member once.
-func relays(self string, others []member) (to []member) {
+func relayTargets(self string, others []member) (to []member) {
 	first, _ := slices.BinarySearchFunc(others, self, func(m member, name string) int { return strings.Compare(m.node.Name, name) })
 	var ours []member
 	for _, m := range slices.Concat(others[first:], others[:first]) {

@@ -28,7 +28,7 @@ func TestWhatOneMemberHearsAllHaveInASecond(t *testing.T) {
 				state := legacy.Append(nil, append(peers[0].State(), legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.9", Version: uint64(time.Now().Unix())}})...)
 				delegate{peers[7].Node}.NotifyMsg(wire.AppendPart(nil, wire.Part{Key: legacy.Channel, Data: state}))
 				took := lab.until(5*time.Second, "all hold it", func() bool {
-					return all(peers, func(p *peer) bool { return p.holds(apiKey, "10.0.0.9") })
+					return all(peers, func(p *peer) bool { return p.has(apiKey, "10.0.0.9") })
 				})
 				t.Logf("all had it after %v", took)
 
@@ -58,22 +58,22 @@ func TestRelaysReachAllAndEachOriginalOnce(t *testing.T) {
 		for i, kind := range kinds {
 			ring[i].node.Name = fmt.Sprintf("%02d%s", i, kind)
 		}
-		told := make(map[string]bool)
+		notified := make(map[string]bool)
 		var tell func(string)
 		tell = func(name string) {
-			again, ours := told[name], strings.HasSuffix(name, relaySuffix)
-			told[name] = true
+			again, ours := notified[name], strings.HasSuffix(name, relaySuffix)
+			notified[name] = true
 			switch {
 			case again && !ours:
 				t.Fatalf("%s is told twice", name)
 			case ours && !again:
-				for _, m := range relays(name, slices.DeleteFunc(slices.Clone(ring), func(m member) bool { return m.node.Name == name })) {
+				for _, m := range relayTargets(name, slices.DeleteFunc(slices.Clone(ring), func(m member) bool { return m.node.Name == name })) {
 					tell(m.node.Name)
 				}
 			}
 		}
-		if tell(ring[first].node.Name); len(told) != len(ring) {
-			t.Fatalf("%d of %d are told", len(told), len(ring))
+		if tell(ring[first].node.Name); len(notified) != len(ring) {
+			t.Fatalf("%d of %d are told", len(notified), len(ring))
 		}
 	})
 }
@@ -91,7 +91,7 @@ func TestAnOriginalWritersChangeReachesAllOfOurs(t *testing.T) {
 	}
 	start := time.Now()
 	writer.Put(apiKey, "10.0.0.7")
-	holdSoon(t, ours, "10.0.0.7")
+	awaitValue(t, ours, "10.0.0.7")
 	// Without passing on it takes until the next exchange of states, half a minute.
 	if took := time.Since(start); took > 10*time.Second {
 		t.Errorf("it took %v", took)

@@ -25,19 +25,19 @@ const (
 
 // joiner finds members and keeps this one joined to them.
 type joiner struct {
-	node  *Node
-	seeds []netip.AddrPort             // of the last successful query
-	next  time.Time                    // when to query them again
-	fault string                       // of the last query; logged once
-	tried map[netip.AddrPort]time.Time // when each missing address was last tried
+	node      *Node
+	seeds     []netip.AddrPort             // of the last successful query
+	next      time.Time                    // when to query them again
+	lastError string                       // of the last query; logged once
+	tried     map[netip.AddrPort]time.Time // when each missing address was last tried
 }
 
-// keepJoined joins all missing members and seeds, round after round until ctx ends.
-func (s *joiner) keepJoined(ctx context.Context, ml *hashicorp.Memberlist) {
+// joinLoop joins all missing members and seeds, round after round until ctx ends.
+func (s *joiner) joinLoop(ctx context.Context, ml *hashicorp.Memberlist) {
 	wait := minRejoinInterval
 	for {
 		s.joinMissing(ctx, ml)
-		if len(s.node.others()) > 0 {
+		if len(s.node.otherMembers()) > 0 {
 			wait = rejoinInterval
 		}
 		select {
@@ -48,7 +48,7 @@ func (s *joiner) keepJoined(ctx context.Context, ml *hashicorp.Memberlist) {
 		case <-time.After(wait):
 		}
 		wait = min(2*wait, rejoinInterval)
-		if len(s.node.others()) == 0 {
+		if len(s.node.otherMembers()) == 0 {
 			s.next = earlier(s.next, time.Now().Add(seedsRetryInterval-rejoinInterval))
 		}
 		if time.Now().After(s.next) {
@@ -62,7 +62,7 @@ func (s *joiner) keepJoined(ctx context.Context, ml *hashicorp.Memberlist) {
 func (s *joiner) joinMissing(ctx context.Context, ml *hashicorp.Memberlist) {
 	var joins errgroup.Group
 	joins.SetLimit(maxJoins)
-	for _, addr := range s.due(time.Now()) {
+	for _, addr := range s.dueAddrs(time.Now()) {
 		if ctx.Err() != nil || s.node.isMember(addr) {
 			continue
 		}
@@ -86,13 +86,13 @@ func (s *joiner) join(ml *hashicorp.Memberlist, addr netip.AddrPort) {
 		return
 	}
 	// A kOps member does not pass on the state that the join gave it.
-	s.node.noteNews()
+	s.node.requestRelay()
 }
 
-// due returns the missing addresses to try in this round: all that are new, and of the others those that have waited longest. A
+// dueAddrs returns the missing addresses to try in this round: all that are new, and of the others those that have waited longest. A
 // cluster may have a thousand instances that do not gossip.
-func (s *joiner) due(now time.Time) []netip.AddrPort {
-	missing := s.node.missing(s.seeds, now)
+func (s *joiner) dueAddrs(now time.Time) []netip.AddrPort {
+	missing := s.node.addrsToJoin(s.seeds, now)
 	// In random order, so that not all members of a starting cluster join the same one.
 	rand.Shuffle(len(missing), func(i, j int) { missing[i], missing[j] = missing[j], missing[i] })
 	slices.SortStableFunc(missing, func(a, b netip.AddrPort) int { return s.tried[a].Compare(s.tried[b]) })
@@ -130,14 +130,14 @@ func (s *joiner) querySeeds(ctx context.Context) {
 	}
 	if err != nil {
 		s.next = time.Now().Add(seedsRetryInterval)
-		if text := err.Error(); text != s.fault {
-			s.fault = text
+		if text := err.Error(); text != s.lastError {
+			s.lastError = text
 			s.node.log.Warn("cannot look up seeds; keeping the known ones", "error", err)
 		}
 		return
 	}
-	if s.fault != "" {
-		s.fault = ""
+	if s.lastError != "" {
+		s.lastError = ""
 		s.node.log.Info("seed lookup recovered")
 	}
 	s.seeds, s.next = seeds, time.Now().Add(seedsInterval)

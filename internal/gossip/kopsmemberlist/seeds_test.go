@@ -20,7 +20,7 @@ func TestANewMemberFindsTheOthersAmongManyDeadSeeds(t *testing.T) {
 		cfg.Seeds = seeds(all...)
 		lab.start(cfg).publish(t, apiKey, "10.0.0.50")
 		lab.until(7*time.Second, "the workers have the record", func() bool {
-			return workers[0].holds(apiKey, "10.0.0.50") && workers[1].holds(apiKey, "10.0.0.50") && workers[2].holds(apiKey, "10.0.0.50")
+			return workers[0].has(apiKey, "10.0.0.50") && workers[1].has(apiKey, "10.0.0.50") && workers[2].has(apiKey, "10.0.0.50")
 		})
 	})
 }
@@ -34,13 +34,13 @@ func TestSeedsThatDoNotGossipAreRetriedInTurns(t *testing.T) {
 	for i := range 30 * maxRejoins {
 		s.seeds = append(s.seeds, addrOf(i+1))
 	}
-	if due := s.due(now); len(due) != len(s.seeds) {
+	if due := s.dueAddrs(now); len(due) != len(s.seeds) {
 		t.Fatalf("%d of %d seeds are tried at first", len(due), len(s.seeds))
 	}
 	retried := make(map[netip.AddrPort]bool)
 	for range 30 {
 		now = now.Add(rejoinInterval)
-		due := s.due(now)
+		due := s.dueAddrs(now)
 		if len(due) != maxRejoins {
 			t.Fatalf("%d seeds are retried in a round, want %d", len(due), maxRejoins)
 		}

@@ -20,7 +20,7 @@ type sharedState struct {
 	synced bool // another member's full state was received
 
 	// writtenBeforeSync holds the records written without knowing the version to exceed.
-	early map[string]legacy.Record
+	writtenBeforeSync map[string]legacy.Record
 
 	stats Stats
 }
@@ -30,7 +30,7 @@ type outcome struct {
 	changed bool // the state has changed
 	synced  bool // the first full state was received
 	send    bool // a record of ours must be sent
-	news    bool // a change was received that other members may lack
+	relay   bool // a change was received that other members may lack
 	errs    []error
 }
 
@@ -48,10 +48,10 @@ func (b *sharedState) write(now time.Time, key string, r legacy.Record) (outcome
 		return outcome{}, err
 	}
 	if !b.synced {
-		if b.early == nil {
-			b.early = make(map[string]legacy.Record)
+		if b.writtenBeforeSync == nil {
+			b.writtenBeforeSync = make(map[string]legacy.Record)
 		}
-		b.early[key] = r
+		b.writtenBeforeSync[key] = r
 	}
 	if changed {
 		delete(b.ties, key)
@@ -64,16 +64,16 @@ func (b *sharedState) receiveMessage(message []byte) outcome {
 	b.stats.Messages++
 	p, err := wire.ParsePart(message)
 	if err != nil {
-		return b.malformed(err)
+		return b.countMalformed(err)
 	}
 	if p.Key != legacy.Channel {
 		return outcome{} // another user of the mesh
 	}
 	out, err := b.merge(p.Data)
 	if err != nil {
-		return b.malformed(err)
+		return b.countMalformed(err)
 	}
-	out.news = out.changed
+	out.relay = out.changed
 	return out
 }
 
@@ -93,20 +93,20 @@ func (b *sharedState) receiveState(now time.Time, message []byte, alone bool) ou
 		return err
 	})
 	if err != nil {
-		out.errs = append(out.errs, b.malformed(err).errs...)
+		out.errs = append(out.errs, b.countMalformed(err).errs...)
 	}
 	if !found || alone || b.synced {
-		out.news = out.changed && b.synced
+		out.relay = out.changed && b.synced
 		return out
 	}
 	b.synced, out.synced = true, true
-	rewritten := b.rewriteEarly(now)
+	rewritten := b.rewriteAfterSync(now)
 	out.changed, out.send = out.changed || rewritten.changed, rewritten.send
 	out.errs = append(out.errs, rewritten.errs...)
 	return out
 }
 
-func (b *sharedState) malformed(err error) outcome {
+func (b *sharedState) countMalformed(err error) outcome {
 	b.stats.Malformed++
 	return outcome{errs: []error{err}}
 }
@@ -132,12 +132,12 @@ func (b *sharedState) merge(data []byte) (outcome, error) {
 }
 
 // rewriteAfterSync rewrites our records that the first full state has overridden.
-func (b *sharedState) rewriteEarly(now time.Time) (out outcome) {
-	early := b.early
-	b.early = nil
+func (b *sharedState) rewriteAfterSync(now time.Time) (out outcome) {
+	early := b.writtenBeforeSync
+	b.writtenBeforeSync = nil
 	for _, key := range slices.Sorted(maps.Keys(early)) {
 		want := early[key]
-		if held, _ := b.state.Get(key); held.Value == want.Value && held.Tombstone == want.Tombstone {
+		if current, _ := b.state.Get(key); current.Value == want.Value && current.Tombstone == want.Tombstone {
 			continue
 		}
 		rewritten, err := b.write(now, key, want)

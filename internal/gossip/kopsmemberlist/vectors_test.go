@@ -106,7 +106,7 @@ func (r *rawMember) join(to netip.AddrPort) {
 }
 
 // exchange sends a request over TCP and returns the answer.
-func (r *rawMember) exchange(to netip.AddrPort, said []byte) wire.Exchange {
+func (r *rawMember) exchange(to netip.AddrPort, request []byte) wire.Exchange {
 	r.t.Helper()
 	conn, err := r.net.DialTimeout(to.String(), time.Second)
 	if err != nil {
@@ -115,7 +115,7 @@ func (r *rawMember) exchange(to netip.AddrPort, said []byte) wire.Exchange {
 	defer conn.Close()
 	written := make(chan error, 1)
 	go func() {
-		_, err := conn.Write(said)
+		_, err := conn.Write(request)
 		written <- err
 	}()
 	x, err := wire.ReadExchange(conn)
@@ -153,7 +153,7 @@ func TestGossipIsReadAndSentAsCaptured(t *testing.T) {
 		state := legacy.Append(nil, heard)
 		message := fmt.Sprintf("08 0a03 646e73 12%02x %x", len(state), state)
 		raw.packet(addrOf(0), fmt.Sprintf("0c %08x ", crc32.ChecksumIEEE(unhex(t, message))), message)
-		lab.until(time.Second, "what was gossiped is held", func() bool { return p.holds(apiKey, "10.0.0.1") })
+		lab.until(time.Second, "what was gossiped is held", func() bool { return p.has(apiKey, "10.0.0.1") })
 		raw.packet(addrOf(0), "0c 00000000 08 0a03 646e73 1205 0a030a0178") // its sum is wrong
 		time.Sleep(time.Second)
 		if n := len(p.State()); n != 1 {
@@ -194,7 +194,7 @@ func TestTheCapturedRequestIsAnsweredWithEverythingAndMakesNoMember(t *testing.T
 		if len(got.Members) != 1 || got.Members[0].Addr != addrOf(0) || got.Join {
 			t.Errorf("answered %+v", got)
 		}
-		lab.until(time.Second, "what was said is held", func() bool { return p.holds("dns/local/A/raw", "10.2.2.2") })
+		lab.until(time.Second, "what was said is held", func() bool { return p.has("dns/local/A/raw", "10.2.2.2") })
 		if n := p.Stats().Members; n != 1 {
 			t.Errorf("%d members, want 1", n)
 		}
@@ -240,7 +240,7 @@ func TestAMalformedMemberIsDroppedAndTheRestGoesOn(t *testing.T) {
 		}
 		peers[1].publish(t, apiKey, "10.0.0.1")
 		lab.until(time.Second, "all others go on", func() bool {
-			return all(peers, func(p *peer) bool { return p.holds(apiKey, "10.0.0.1") && p.sees(addrOf(0)) })
+			return all(peers, func(p *peer) bool { return p.has(apiKey, "10.0.0.1") && p.sees(addrOf(0)) })
 		})
 	})
 }
