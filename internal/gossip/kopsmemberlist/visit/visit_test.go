@@ -47,7 +47,7 @@ func member(t *testing.T, want, answer []byte) (Dialer, <-chan struct{}) {
 
 // The exchange of the interoperability specification, part D4, with an answer
 // of the same form.
-func TestTellSaysWhatTheSpecificationCaptured(t *testing.T) {
+func TestPushSendsWhatTheSpecificationCaptured(t *testing.T) {
 	request := unhex(t, `06 83 a44a6f696e c2 a54e6f646573 00 ac5573657253746174654c656e 2e
 		0a2c 0a03 646e73 1225 0a23 0a0f 646e732f6c6f63616c2f412f726177 1210 0a08 31302e322e322e32 18 a29e8ed806`)
 	answer := unhex(t, `06 83 a44a6f696e c2 a54e6f646573 00 ac5573657253746174654c656e 2f
@@ -64,7 +64,7 @@ func TestTellSaysWhatTheSpecificationCaptured(t *testing.T) {
 	}
 }
 
-func TestAVisitSaysWhereItFailed(t *testing.T) {
+func TestVisitErrorNamesThePeer(t *testing.T) {
 	refuse := func(context.Context, netip.AddrPort) (net.Conn, error) { return nil, errors.New("no way") }
 	if _, err := Read(t.Context(), refuse, at); err == nil || !strings.Contains(err.Error(), "read memberlist peer 10.0.0.1:4000: no way") {
 		t.Errorf("read: %v", err)
