@@ -104,9 +104,9 @@ func readExchange(r io.Reader, maxStream, maxPlain int) (Exchange, error) {
 	var x Exchange
 	switch tag {
 	case typePushPull:
-		x, err = d.exchange()
+		x, err = d.readPushPull()
 	case typeError:
-		err = d.refusal()
+		err = d.readPeerError()
 	case typeEncrypted, typeLabel:
 		err = ErrEncrypted
 	default:
@@ -121,12 +121,12 @@ func readExchange(r io.Reader, maxStream, maxPlain int) (Exchange, error) {
 // decompress returns a decoder of a compressed message, limited to maxPlain bytes.
 func (d decoder) decompress(maxPlain int) (decoder, error) {
 	var compressed []byte
-	err := d.fields(func(key string) (err error) {
+	err := d.readMap(func(key string) (err error) {
 		switch key {
 		case "Algo":
 			_, err = d.uint(0) // LZW, the only one
 		case "Buf":
-			compressed, err = d.raw(MaxStream)
+			compressed, err = d.readBytes(MaxStream)
 		default:
 			err = d.skip(0)
 		}
@@ -139,9 +139,9 @@ func (d decoder) decompress(maxPlain int) (decoder, error) {
 	return decoder{bufio.NewReader(&limitedReader{plain, maxPlain})}, nil
 }
 
-func (d decoder) exchange() (x Exchange, err error) {
+func (d decoder) readPushPull() (x Exchange, err error) {
 	var members, state uint64
-	err = d.fields(func(key string) (err error) {
+	err = d.readMap(func(key string) (err error) {
 		switch key {
 		case "Join":
 			x.Join, err = d.bool()
@@ -158,7 +158,7 @@ func (d decoder) exchange() (x Exchange, err error) {
 		return Exchange{}, err
 	}
 	for i := range members {
-		m, err := d.member()
+		m, err := d.readMember()
 		if err != nil {
 			return Exchange{}, fmt.Errorf("member %d of %d: %w", i+1, members, err)
 		}
@@ -170,18 +170,18 @@ func (d decoder) exchange() (x Exchange, err error) {
 	return x, nil
 }
 
-func (d decoder) member() (m Member, err error) {
+func (d decoder) readMember() (m Member, err error) {
 	var addr []byte
 	var port uint64
-	err = d.fields(func(key string) (err error) {
+	err = d.readMap(func(key string) (err error) {
 		var v uint64
 		switch key {
 		case "Name":
 			var name []byte
-			name, err = d.raw(maxName)
+			name, err = d.readBytes(maxName)
 			m.Name = string(name)
 		case "Addr":
-			addr, err = d.raw(maxAddr)
+			addr, err = d.readBytes(maxAddr)
 		case "Port":
 			port, err = d.uint(math.MaxUint16)
 		case "Incarnation":
@@ -201,12 +201,12 @@ func (d decoder) member() (m Member, err error) {
 	return m, err
 }
 
-// refusal returns the error sent by the peer.
-func (d decoder) refusal() error {
+// readPeerError returns the error sent by the peer.
+func (d decoder) readPeerError() error {
 	var text []byte
-	err := d.fields(func(key string) (err error) {
+	err := d.readMap(func(key string) (err error) {
 		if key == "Error" {
-			text, err = d.raw(maxName)
+			text, err = d.readBytes(maxName)
 			return err
 		}
 		return d.skip(0)

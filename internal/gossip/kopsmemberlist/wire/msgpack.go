@@ -22,28 +22,28 @@ type decoder struct{ in *bufio.Reader }
 
 func (d decoder) byte() (byte, error) {
 	b, err := d.in.ReadByte()
-	return b, truncated(err)
+	return b, unexpectedEOF(err)
 }
 
-// truncated turns io.EOF in the middle of a value into io.ErrUnexpectedEOF.
-func truncated(err error) error {
+// unexpectedEOF turns io.EOF in the middle of a value into io.ErrUnexpectedEOF.
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// number reads an integer of size bytes, at most 8.
-func (d decoder) number(size int) (uint64, error) {
+// readBigEndian reads an integer of size bytes, at most 8.
+func (d decoder) readBigEndian(size int) (uint64, error) {
 	var b [8]byte
 	if _, err := io.ReadFull(d.in, b[8-size:]); err != nil {
-		return 0, truncated(err)
+		return 0, unexpectedEOF(err)
 	}
 	return binary.BigEndian.Uint64(b[:]), nil
 }
 
-// fields reads a map and calls visit with each key; visit must read the value.
-func (d decoder) fields(visit func(key string) error) error {
+// readMap reads a map and calls visit with each key; visit must read the value.
+func (d decoder) readMap(visit func(key string) error) error {
 	tag, err := d.byte()
 	if err != nil {
 		return err
@@ -52,28 +52,28 @@ func (d decoder) fields(visit func(key string) error) error {
 	switch {
 	case tag&0xf0 == 0x80:
 	case tag == 0xde:
-		n, err = d.number(2)
+		n, err = d.readBigEndian(2)
 	case tag == 0xdf:
-		n, err = d.number(4)
+		n, err = d.readBigEndian(4)
 	default:
 		err = fmt.Errorf("want a map, got tag %#02x", tag)
 	}
 	for ; err == nil && n > 0; n-- {
 		var key []byte
-		if key, err = d.raw(maxKey); err == nil {
+		if key, err = d.readBytes(maxKey); err == nil {
 			err = visit(string(key))
 		}
 	}
 	return err
 }
 
-// raw reads text or bytes, at most limit bytes.
-func (d decoder) raw(limit int) ([]byte, error) {
+// readBytes reads text or bytes, at most limit bytes.
+func (d decoder) readBytes(limit int) ([]byte, error) {
 	tag, err := d.byte()
 	if err != nil {
 		return nil, err
 	}
-	size, ok, err := d.rawSize(tag)
+	size, ok, err := d.readBytesLength(tag)
 	switch {
 	case err != nil:
 		return nil, err
@@ -85,17 +85,17 @@ func (d decoder) raw(limit int) ([]byte, error) {
 	return readExactly(d.in, int(size))
 }
 
-// rawSize returns the length of the text or bytes that tag begins; ok is false if it begins something else.
-func (d decoder) rawSize(tag byte) (size uint64, ok bool, err error) {
+// readBytesLength returns the length of the text or bytes that tag begins; ok is false if it begins something else.
+func (d decoder) readBytesLength(tag byte) (size uint64, ok bool, err error) {
 	switch {
 	case tag&0xe0 == 0xa0:
 		return uint64(tag & 0x1f), true, nil
 	case tag == 0xc4, tag == 0xd9:
-		size, err = d.number(1)
+		size, err = d.readBigEndian(1)
 	case tag == 0xc5, tag == 0xda:
-		size, err = d.number(2)
+		size, err = d.readBigEndian(2)
 	case tag == 0xc6, tag == 0xdb:
-		size, err = d.number(4)
+		size, err = d.readBigEndian(4)
 	case tag == 0xc0: // nil: how kOps writes an absent byte string
 	default:
 		return 0, false, nil
@@ -107,7 +107,7 @@ func (d decoder) rawSize(tag byte) (size uint64, ok bool, err error) {
 func readExactly(in io.Reader, size int) ([]byte, error) {
 	var b bytes.Buffer
 	if _, err := io.CopyN(&b, in, int64(size)); err != nil {
-		return nil, truncated(err)
+		return nil, unexpectedEOF(err)
 	}
 	return b.Bytes(), nil
 }
@@ -122,11 +122,11 @@ func (d decoder) uint(most uint64) (uint64, error) {
 	switch {
 	case tag <= 0x7f:
 	case tag >= 0xcc && tag <= 0xcf:
-		v, err = d.number(1 << (tag - 0xcc))
+		v, err = d.readBigEndian(1 << (tag - 0xcc))
 	case tag >= 0xd0 && tag <= 0xd3:
 		// Signed: negative numbers exceed every bound here.
 		size := 1 << (tag - 0xd0)
-		if v, err = d.number(size); err == nil && v>>(8*size-1) == 1 {
+		if v, err = d.readBigEndian(size); err == nil && v>>(8*size-1) == 1 {
 			v = math.MaxUint64
 		}
 	default:
@@ -155,7 +155,7 @@ func (d decoder) skip(depth int) error {
 	if err != nil {
 		return err
 	}
-	if size, ok, err := d.rawSize(tag); ok || err != nil {
+	if size, ok, err := d.readBytesLength(tag); ok || err != nil {
 		return d.discard(size, err)
 	}
 	var values uint64
@@ -173,9 +173,9 @@ func (d decoder) skip(depth int) error {
 	case tag >= 0xcc && tag <= 0xd3:
 		return d.discard(1<<((tag-0xcc)%4), nil)
 	case tag == 0xdc, tag == 0xde:
-		values, err = d.number(2)
+		values, err = d.readBigEndian(2)
 	case tag == 0xdd, tag == 0xdf:
-		values, err = d.number(4)
+		values, err = d.readBigEndian(4)
 	default:
 		return fmt.Errorf("invalid tag %#02x", tag)
 	}
@@ -192,7 +192,7 @@ func (d decoder) discard(size uint64, err error) error {
 	if err == nil {
 		_, err = io.CopyN(io.Discard, d.in, int64(size))
 	}
-	return truncated(err)
+	return unexpectedEOF(err)
 }
 
 // appendMap appends the header of a map with n fields, at most 15.
