@@ -157,7 +157,7 @@ func (k *maintainer) write(ctx context.Context, g *maintainedRecord) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if errors.Is(err, legacy.ErrOutbid) {
+		if errors.Is(err, legacy.ErrMaxVersion) {
 			return fmt.Errorf("maintain %s in %s: %w", g.change.Key, k.connector.Mesh, err)
 		}
 		// Most likely no peer is connected: the leaf has the value and passes it on when one answers again.

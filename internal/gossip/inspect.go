@@ -36,7 +36,7 @@ func (e Expectations) networks() []netip.Prefix {
 func (e Expectations) names() []string { return (&cluster.Cluster{Name: e.Cluster}).Names() }
 
 func (e Expectations) policy() legacy.Policy {
-	return legacy.Policy{Names: e.names(), Below: e.Cluster, Networks: e.networks()}
+	return legacy.Policy{Names: e.names(), Domain: e.Cluster, Networks: e.networks()}
 }
 
 // Inspect makes a report from views. It is pure. Without any view the report says that nothing is known.
@@ -214,8 +214,8 @@ func findTies(o Mesh, views []View) []Tie {
 			add(e)
 		}
 		for _, t := range v.Ties {
-			add(t.Held)
-			add(t.Other)
+			add(t.Local)
+			add(t.Remote)
 		}
 	}
 	var out []Tie

@@ -32,7 +32,7 @@ func TestInspectionReportsFindings(t *testing.T) {
 	gone.Peers = []gossip.Peer{{ID: "1", NickName: "a", State: gossip.Connected}, {ID: "2", NickName: "b", State: gossip.Unreachable},
 		{ID: "3", NickName: gossip.NodePrefix + "x", State: gossip.Unreachable}, {ID: "4", State: gossip.Left}}
 	tied := view(gossip.Weave, "a", good, marker())
-	tied.Ties = []legacy.Tie{{Held: good, Other: entry(apiKey, "10.0.0.3", good.Version)}}
+	tied.Ties = []legacy.Tie{{Local: good, Remote: entry(apiKey, "10.0.0.3", good.Version)}}
 	for _, tc := range []struct {
 		name   string
 		views  []gossip.View

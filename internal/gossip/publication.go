@@ -105,7 +105,7 @@ func (p Publication) Changes(o Mesh, state []legacy.Entry, now time.Time) (chang
 		case len(p.Addrs) == 0 && !live:
 			continue // withdrawn already
 		case r.Version == math.MaxUint64:
-			return nil, nil, fmt.Errorf("write %s in %s: %w; to remove the record, stop all peers at the same time", key, o, legacy.ErrOutbid)
+			return nil, nil, fmt.Errorf("write %s in %s: %w; to remove the record, stop all peers at the same time", key, o, legacy.ErrMaxVersion)
 		}
 		c := Change{Mesh: o, Key: key, From: "nothing", FromVersion: r.Version, Version: uint64(max(now.Unix(), 0)), value: legacy.FormatAddrs(addrs), tombstone: len(addrs) == 0}
 		if known {

@@ -23,8 +23,8 @@ func TestAWriteIsNeverAheadOfTheClock(t *testing.T) {
 		err     error
 	}{
 		{"both are older", [2]int64{-1, -100}, [2]bool{true, true}, nil},
-		{"the primary was written in this second", [2]int64{0, -1}, [2]bool{}, legacy.ErrEarly},
-		{"the secondary was", [2]int64{-1, 0}, [2]bool{}, legacy.ErrEarly},
+		{"the primary was written in this second", [2]int64{0, -1}, [2]bool{}, legacy.ErrAheadOfClock},
+		{"the secondary was", [2]int64{-1, 0}, [2]bool{}, legacy.ErrAheadOfClock},
 		{"the secondary is too far ahead to wait for", [2]int64{-1, 100}, [2]bool{true, false}, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -53,9 +53,9 @@ func TestAWriteIsNeverAheadOfTheClock(t *testing.T) {
 
 func TestWriteRefusedByOneMeshReachesTheOther(t *testing.T) {
 	p, primary, secondary := newPair(t)
-	primary.last().refuse = legacy.ErrOutbid
+	primary.last().refuse = legacy.ErrMaxVersion
 	err := p.Put(apiKey, "10.0.0.1")
-	if !errors.Is(err, legacy.ErrOutbid) || !strings.Contains(err.Error(), "one mesh") {
+	if !errors.Is(err, legacy.ErrMaxVersion) || !strings.Contains(err.Error(), "one mesh") {
 		t.Errorf("error %v, want one that names the overlay", err)
 	}
 	if got, _ := get(secondary.last().State(), apiKey); got.Value != "10.0.0.1" {

@@ -77,7 +77,7 @@ func (p *Pair) Put(key, value string) error {
 		case ahead < 0:
 			timely = append(timely, s)
 		case !s.secondary || ahead <= maxWriteDelay:
-			return fmt.Errorf("%s mesh: write %q: %w", s.Name, key, legacy.ErrEarly)
+			return fmt.Errorf("%s mesh: write %q: %w", s.Name, key, legacy.ErrAheadOfClock)
 		}
 	}
 	p.own[key] = value

@@ -150,7 +150,7 @@ func TestReadReportsTiesWithinOneState(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if diff := cmp.Diff([]legacy.Tie{{Held: one, Other: other}}, b.tieList()); diff != "" {
+	if diff := cmp.Diff([]legacy.Tie{{Local: one, Remote: other}}, b.tieList()); diff != "" {
 		t.Errorf("ties (-want +got):\n%s", diff)
 	}
 	if _, err := b.merge(legacy.Append(nil, legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.2", Version: 6}})); err != nil {

@@ -122,7 +122,7 @@ func (b *sharedState) merge(data []byte) (outcome, error) {
 	}
 	for _, tie := range merged.Ties {
 		if len(b.ties) < maxTies {
-			b.ties[tie.Held.Key] = tie
+			b.ties[tie.Local.Key] = tie
 		}
 	}
 	for _, key := range merged.Changed {

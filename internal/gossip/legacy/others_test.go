@@ -9,7 +9,7 @@ import (
 
 // Names of Services come and go for as long as a node lives.
 func TestNamesBelowTheClustersAreBounded(t *testing.T) {
-	p := Policy{Names: []string{"api.c.k8s.local"}, Below: "c.k8s.local", Networks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}
+	p := Policy{Names: []string{"api.c.k8s.local"}, Domain: "c.k8s.local", Networks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}
 	now := time.Unix(1000, 0)
 	service := func(i int, gone bool) Entry {
 		e := Entry{Key: fmt.Sprintf("dns/local/A/s%04d.c.k8s.local", i), Record: Record{Value: "10.0.0.1", Version: 1}}
@@ -19,19 +19,19 @@ func TestNamesBelowTheClustersAreBounded(t *testing.T) {
 		return e
 	}
 	var all []Entry
-	for i := range maxOthers + 10 {
+	for i := range maxExtraNames + 10 {
 		all = append(all, service(i, false))
 	}
 	_, good := p.Evaluate(nil, all, now)
-	if len(good) != maxOthers {
-		t.Fatalf("%d names accepted; want %d", len(good), maxOthers)
+	if len(good) != maxExtraNames {
+		t.Fatalf("%d names accepted; want %d", len(good), maxExtraNames)
 	}
 	for i := range 5 {
 		all[i] = service(i, true)
 	}
 	verdicts, good := p.Evaluate(good, all, now)
-	if len(good) != maxOthers || verdicts[0].Accepted || !verdicts[maxOthers+4].Accepted || verdicts[maxOthers+5].Accepted {
-		t.Errorf("%d names after five were withdrawn: the last are %v", len(good), verdicts[maxOthers:])
+	if len(good) != maxExtraNames || verdicts[0].Accepted || !verdicts[maxExtraNames+4].Accepted || verdicts[maxExtraNames+5].Accepted {
+		t.Errorf("%d names after five were withdrawn: the last are %v", len(good), verdicts[maxExtraNames:])
 	}
 	// Without a need for their room, withdrawn names stay.
 	if _, kept := p.Evaluate(LastGood{{Zone, TypeA, "s0000.c.k8s.local"}: {Addrs: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}}, all[:2], now); len(kept) != 1 {

@@ -23,7 +23,7 @@ const maxAddrs = 64
 
 // maxExtraNames bounds the names that are accepted because of Policy.Domain: anybody can make up names, and they all
 // end up in the hosts file.
-const maxOthers = 256
+const maxExtraNames = 256
 
 // Policy decides which records of a legacy state are accepted. The meshes do not authenticate writers, so it checks
 // what can be checked from outside: the name, the addresses, the version. The zero value accepts no record.
@@ -34,7 +34,7 @@ type Policy struct {
 	Names []string
 	// Domain also accepts up to maxExtraNames other names below this domain: dns-controller publishes one for each
 	// annotated Service. Empty accepts none.
-	Below string
+	Domain string
 	// Networks must contain an address for it to be accepted.
 	Networks []netip.Prefix
 	// MaxAhead bounds how far a version may be in the future; zero means DefaultMaxAhead. A record beyond it is
@@ -53,15 +53,15 @@ func PrivateNetworks() []netip.Prefix {
 	}
 }
 
-// Good is the accepted addresses of one key.
-type Good struct {
+// AcceptedAddrs is the accepted addresses of one key.
+type AcceptedAddrs struct {
 	Addrs   []netip.Addr // at least one, sorted
 	Version uint64
 }
 
 // LastGood has the last accepted addresses of each key. They outlive the records: after a withdrawal or an invalid
 // value they stay until something acceptable arrives.
-type LastGood map[Key]Good
+type LastGood map[Key]AcceptedAddrs
 
 // Hosts returns the addresses by name, both families together, sorted.
 func (b LastGood) Hosts() map[string][]netip.Addr {
@@ -94,13 +94,13 @@ type Verdict struct {
 func (p Policy) Evaluate(previous LastGood, entries []Entry, now time.Time) ([]Verdict, LastGood) {
 	allowed := make(map[string]bool, len(p.Names))
 	for _, n := range p.Names {
-		allowed[normalName(n)] = true
+		allowed[normalizeName(n)] = true
 	}
 	current := maps.Clone(previous)
 	if current == nil {
 		current = make(LastGood)
 	}
-	maps.DeleteFunc(current, func(k Key, _ Good) bool { return !allowed[k.Name] && !p.isBelow(k.Name) })
+	maps.DeleteFunc(current, func(k Key, _ AcceptedAddrs) bool { return !allowed[k.Name] && !p.isInDomain(k.Name) })
 	others := make(map[string]bool)
 	for k := range current {
 		if !allowed[k.Name] {
@@ -112,15 +112,15 @@ func (p Policy) Evaluate(previous LastGood, entries []Entry, now time.Time) ([]V
 		v := p.evaluate(allowed, e, now)
 		k := Key{Zone: Zone, Type: v.Type, Name: v.Name}
 		if v.Accepted && len(v.Addrs) > 0 && !allowed[v.Name] {
-			if !others[v.Name] && len(others) >= maxOthers && !makeRoom(current, others, entries) {
-				v.Accepted, v.Addrs, v.Why = false, nil, fmt.Sprintf("more than %d names in addition to the cluster's own", maxOthers)
+			if !others[v.Name] && len(others) >= maxExtraNames && !evictWithdrawnNames(current, others, entries) {
+				v.Accepted, v.Addrs, v.Why = false, nil, fmt.Sprintf("more than %d names in addition to the cluster's own", maxExtraNames)
 			} else {
 				others[v.Name] = true
 			}
 		}
 		switch {
 		case v.Accepted && len(v.Addrs) > 0:
-			current[k] = Good{Addrs: v.Addrs, Version: e.Version}
+			current[k] = AcceptedAddrs{Addrs: v.Addrs, Version: e.Version}
 		case !v.Accepted:
 			_, v.Kept = current[k]
 		}
@@ -131,7 +131,7 @@ func (p Policy) Evaluate(previous LastGood, entries []Entry, now time.Time) ([]V
 
 // evictWithdrawnNames drops the names among others that no longer have a record, and reports whether there were any. It
 // is called only at the limit.
-func makeRoom(current LastGood, others map[string]bool, entries []Entry) bool {
+func evictWithdrawnNames(current LastGood, others map[string]bool, entries []Entry) bool {
 	live := make(map[string]bool, len(entries))
 	for _, e := range entries {
 		if k, err := ParseKey(e.Key); err == nil && !e.Tombstone {
@@ -141,7 +141,7 @@ func makeRoom(current LastGood, others map[string]bool, entries []Entry) bool {
 	dropped := maps.Clone(others)
 	maps.DeleteFunc(dropped, func(name string, _ bool) bool { return live[name] })
 	maps.DeleteFunc(others, func(name string, _ bool) bool { return dropped[name] })
-	maps.DeleteFunc(current, func(k Key, _ Good) bool { return dropped[k.Name] })
+	maps.DeleteFunc(current, func(k Key, _ AcceptedAddrs) bool { return dropped[k.Name] })
 	return len(dropped) > 0
 }
 
@@ -163,16 +163,16 @@ func (p Policy) evaluate(allowed map[string]bool, e Entry, now time.Time) Verdic
 		v.Why = fmt.Sprintf("zone %q: only %q is used", k.Zone, Zone)
 	case k.Type != TypeA && k.Type != TypeAAAA:
 		v.Why = fmt.Sprintf("type %q is not an address record", k.Type)
-	case !allowed[v.Name] && !p.isBelow(v.Name):
+	case !allowed[v.Name] && !p.isInDomain(v.Name):
 		v.Why = "name does not belong to the cluster"
 	case e.Version > uint64(max(now.Add(ahead).Unix(), 0)):
-		v.Why = futureText(e.Version, now, ahead)
+		v.Why = describeFutureVersion(e.Version, now, ahead)
 	case e.Tombstone:
 		v.Why = "withdrawn"
 	case e.Value == "":
 		v.Why = "empty"
 	default:
-		v.Addrs, rejected = p.addresses(k.Type, e.Value)
+		v.Addrs, rejected = p.filterAddrs(k.Type, e.Value)
 		v.Accepted = len(v.Addrs) > 0
 		v.Why = strings.Join(rejected, "; ")
 	}
@@ -181,9 +181,9 @@ func (p Policy) evaluate(allowed map[string]bool, e Entry, now time.Time) Verdic
 
 // isInDomain reports whether name is a valid lower-case host name below p.Domain. A single invalid name would make
 // writing the hosts file fail.
-func (p Policy) isBelow(name string) bool {
-	rest, below := strings.CutSuffix(name, "."+normalName(p.Below))
-	if p.Below == "" || !below || len(name) > 253 {
+func (p Policy) isInDomain(name string) bool {
+	rest, below := strings.CutSuffix(name, "."+normalizeName(p.Domain))
+	if p.Domain == "" || !below || len(name) > 253 {
 		return false
 	}
 	for label := range strings.SplitSeq(rest, ".") {
@@ -195,7 +195,7 @@ func (p Policy) isBelow(name string) bool {
 	return true
 }
 
-func futureText(version uint64, now time.Time, bound time.Duration) string {
+func describeFutureVersion(version uint64, now time.Time, bound time.Duration) string {
 	// Beyond a century it is no clock reading, but meant to win for ever.
 	if version > uint64(now.Unix())+100*365*24*3600 {
 		return fmt.Sprintf("version %d is not a plausible timestamp, so no writer could replace it", version)
@@ -204,9 +204,9 @@ func futureText(version uint64, now time.Time, bound time.Duration) string {
 	return fmt.Sprintf("version is %s in the future; the limit is %s", humanize.Duration(by), humanize.Duration(bound))
 }
 
-// addresses returns the accepted addresses in value and why the others are rejected. A record with one bad address
+// filterAddrs returns the accepted addresses in value and why the others are rejected. A record with one bad address
 // still serves with the others: otherwise one stray annotation could remove the API server from the hosts file.
-func (p Policy) addresses(recordType, value string) (good []netip.Addr, rejected []string) {
+func (p Policy) filterAddrs(recordType, value string) (good []netip.Addr, rejected []string) {
 	// A longer value is not a list of servers.
 	const maxText = maxAddrs * 46
 	if len(value) > maxText {
@@ -219,7 +219,7 @@ func (p Policy) addresses(recordType, value string) (good []netip.Addr, rejected
 			rejected = append(rejected, fmt.Sprintf("%q is not an address", text))
 		case a.Is4In6() || a.Is4() != (recordType == TypeA):
 			rejected = append(rejected, fmt.Sprintf("%s does not match type %s", a, recordType))
-		case a.IsUnspecified() || a.IsMulticast() || !p.inside(a):
+		case a.IsUnspecified() || a.IsMulticast() || !p.inNetworks(a):
 			rejected = append(rejected, fmt.Sprintf("%s is outside the cluster's networks", a))
 		case len(good) == maxAddrs:
 			return good, append(rejected, fmt.Sprintf("more than %d addresses", maxAddrs))
@@ -231,6 +231,6 @@ func (p Policy) addresses(recordType, value string) (good []netip.Addr, rejected
 	return slices.Compact(good), rejected
 }
 
-func (p Policy) inside(a netip.Addr) bool {
+func (p Policy) inNetworks(a netip.Addr) bool {
 	return slices.ContainsFunc(p.Networks, func(n netip.Prefix) bool { return n.Contains(a) })
 }

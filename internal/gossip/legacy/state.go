@@ -22,11 +22,11 @@ const (
 
 // ErrAheadOfClock is returned for a key that was written in this second or has a version from the future: a greater
 // version would be ahead of the clock, and until then no writer that uses the plain time could replace it.
-var ErrEarly = errors.New("a higher version would be ahead of the clock")
+var ErrAheadOfClock = errors.New("a higher version would be ahead of the clock")
 
 // ErrMaxVersion is returned for a key with the greatest possible version, which this protocol cannot overwrite. The
 // record goes away only when all peers are stopped at the same time.
-var ErrOutbid = errors.New("version cannot be exceeded")
+var ErrMaxVersion = errors.New("version cannot be exceeded")
 
 // Record is one record of the state (KVStateRecord).
 type Record struct {
@@ -52,8 +52,8 @@ type Entry struct {
 	Record
 }
 
-// Merged is the result of a merge.
-type Merged struct {
+// MergeResult is the result of a merge.
+type MergeResult struct {
 	Changed []string // keys with a new record, in the order of the message
 	Ties    []Tie    // at most maxTies; see Tie
 	Refused int      // records left out because of the bounds above
@@ -62,7 +62,7 @@ type Merged struct {
 // Tie is an incoming record with the same version as the local one but other content. By the wire rule each side keeps
 // its own, so the two never converge until the key is written again.
 type Tie struct {
-	Held, Other Entry
+	Local, Remote Entry
 }
 
 const maxTies = 64
@@ -75,16 +75,16 @@ type State struct {
 
 // Merge merges an encoded state by kOps's rule: a record is taken if its key is unknown or its version greater than the
 // current one. If message does not decode, nothing is taken. Nothing is allocated for records that are not taken.
-func (s *State) Merge(message []byte) (Merged, error) {
-	var m Merged
+func (s *State) Merge(message []byte) (MergeResult, error) {
+	var m MergeResult
 	if err := scan(message, func(rawEntry) {}); err != nil {
 		return m, fmt.Errorf("merge gossip state: %w", err)
 	}
 	err := scan(message, func(e rawEntry) {
-		held, known := s.records[string(e.key)]
-		if known && e.version <= held.Version {
-			if len(m.Ties) < maxTies && e.version == held.Version && (string(e.data) != held.Value || e.tombstone != held.Tombstone) {
-				m.Ties = append(m.Ties, Tie{Held: Entry{string(e.key), held}, Other: e.entry()})
+		current, known := s.records[string(e.key)]
+		if known && e.version <= current.Version {
+			if len(m.Ties) < maxTies && e.version == current.Version && (string(e.data) != current.Value || e.tombstone != current.Tombstone) {
+				m.Ties = append(m.Ties, Tie{Local: Entry{string(e.key), current}, Remote: e.entry()})
 			}
 			return
 		}
@@ -111,19 +111,19 @@ func (s *State) Delete(key string, now time.Time) (bool, error) {
 // Renew writes the record at key again with a greater version, which resolves a Tie in its favor. Without a record it
 // does nothing.
 func (s *State) Renew(key string, now time.Time) (bool, error) {
-	held, known := s.records[key]
+	current, known := s.records[key]
 	if !known {
 		return false, nil
 	}
-	return s.replace(key, held, now)
+	return s.replace(key, current, now)
 }
 
 func (s *State) write(key string, r Record, now time.Time) (bool, error) {
 	if !utf8.ValidString(key) {
 		return false, fmt.Errorf("write %q: %w", key, errKeyText)
 	}
-	held, known := s.records[key]
-	if known && held.Value == r.Value && held.Tombstone == r.Tombstone {
+	current, known := s.records[key]
+	if known && current.Value == r.Value && current.Tombstone == r.Tombstone {
 		return false, nil
 	}
 	return s.replace(key, r, now)
@@ -131,13 +131,13 @@ func (s *State) write(key string, r Record, now time.Time) (bool, error) {
 
 // replace writes r with the clock's version, or the next one.
 func (s *State) replace(key string, r Record, now time.Time) (bool, error) {
-	held, known := s.records[key]
+	current, known := s.records[key]
 	r.Version = uint64(max(now.Unix(), 0))
 	if known {
-		if held.Version == math.MaxUint64 {
-			return false, fmt.Errorf("write %q: %w", key, ErrOutbid)
+		if current.Version == math.MaxUint64 {
+			return false, fmt.Errorf("write %q: %w", key, ErrMaxVersion)
 		}
-		r.Version = max(r.Version, held.Version+1)
+		r.Version = max(r.Version, current.Version+1)
 	}
 	if !s.set(Entry{key, r}) {
 		return false, fmt.Errorf("write %q: exceeds the limit of %d bytes for a record or %d bytes for all records", key, MaxRecordBytes, MaxStateBytes)
@@ -148,8 +148,8 @@ func (s *State) replace(key string, r Record, now time.Time) (bool, error) {
 func (s *State) set(e Entry) bool {
 	n := e.encodedSize()
 	var old int
-	if held, ok := s.records[e.Key]; ok {
-		old = Entry{e.Key, held}.encodedSize()
+	if current, ok := s.records[e.Key]; ok {
+		old = Entry{e.Key, current}.encodedSize()
 	}
 	// A record that shrinks always fits, because deletions must never be refused.
 	if n > old && (n > MaxRecordBytes || s.size+n-old > MaxStateBytes) {

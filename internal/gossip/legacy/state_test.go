@@ -22,7 +22,7 @@ func entry(key, value string, version uint64) legacy.Entry {
 	return legacy.Entry{Key: key, Record: legacy.Record{Value: value, Version: version}}
 }
 
-func merge(t *testing.T, s *legacy.State, entries ...legacy.Entry) legacy.Merged {
+func merge(t *testing.T, s *legacy.State, entries ...legacy.Entry) legacy.MergeResult {
 	t.Helper()
 	m, err := s.Merge(legacy.Append(nil, entries...))
 	if err != nil {
@@ -35,15 +35,15 @@ func TestMergeTakesOnlyGreaterVersions(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		incoming legacy.Entry
-		want     legacy.Merged
+		want     legacy.MergeResult
 		value    string
 	}{
-		{"an unknown key is taken", entry("new", "1", 0), legacy.Merged{Changed: []string{"new"}}, "held"},
-		{"a greater version is taken", entry("k", "later", 6), legacy.Merged{Changed: []string{"k"}}, "later"},
-		{"a lesser version is not", entry("k", "earlier", 4), legacy.Merged{}, "held"},
-		{"the same record is no news", entry("k", "held", 5), legacy.Merged{}, "held"},
+		{"an unknown key is taken", entry("new", "1", 0), legacy.MergeResult{Changed: []string{"new"}}, "held"},
+		{"a greater version is taken", entry("k", "later", 6), legacy.MergeResult{Changed: []string{"k"}}, "later"},
+		{"a lesser version is not", entry("k", "earlier", 4), legacy.MergeResult{}, "held"},
+		{"the same record is no news", entry("k", "held", 5), legacy.MergeResult{}, "held"},
 		{"an equal version with another value keeps what is there and reports the tie", entry("k", "other", 5),
-			legacy.Merged{Ties: []legacy.Tie{{Held: entry("k", "held", 5), Other: entry("k", "other", 5)}}}, "held"},
+			legacy.MergeResult{Ties: []legacy.Tie{{Local: entry("k", "held", 5), Remote: entry("k", "other", 5)}}}, "held"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var s legacy.State
@@ -105,9 +105,9 @@ func TestTwoWritesInOneSecondConverge(t *testing.T) {
 
 func TestWritesExceedTheVersionTheyReplace(t *testing.T) {
 	for _, tc := range []struct {
-		name string
-		held uint64
-		want uint64
+		name    string
+		current uint64
+		want    uint64
 	}{
 		{"an older record gives way to the clock", 5, uint64(noon.Unix())},
 		{"a record of this second is counted on from", uint64(noon.Unix()), uint64(noon.Unix()) + 1},
@@ -115,7 +115,7 @@ func TestWritesExceedTheVersionTheyReplace(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var s legacy.State
-			merge(t, &s, entry("k", "held", tc.held))
+			merge(t, &s, entry("k", "held", tc.current))
 			if _, err := s.Delete("k", noon); err != nil {
 				t.Fatal(err)
 			}
@@ -127,10 +127,10 @@ func TestWritesExceedTheVersionTheyReplace(t *testing.T) {
 	}
 }
 
-func TestWritingSaysWhenAKeyIsPoisoned(t *testing.T) {
+func TestWriteFailsForAKeyWithTheMaximumVersion(t *testing.T) {
 	var s legacy.State
 	merge(t, &s, entry("k", "held", math.MaxUint64))
-	if _, err := s.Put("k", "mine", noon); !errors.Is(err, legacy.ErrOutbid) {
+	if _, err := s.Put("k", "mine", noon); !errors.Is(err, legacy.ErrMaxVersion) {
 		t.Errorf("Put over the greatest version: %v, want ErrOutbid", err)
 	}
 }
@@ -249,7 +249,7 @@ func FuzzMerge(f *testing.F) {
 	f.Fuzz(func(t *testing.T, message []byte) {
 		var entries []legacy.Entry
 		var s legacy.State
-		var m legacy.Merged
+		var m legacy.MergeResult
 		var err, mergeErr error
 		grown := alloctest.By(func() {
 			entries, err = legacy.Decode(message)

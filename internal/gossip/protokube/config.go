@@ -115,7 +115,7 @@ func (c Config) withDefaults() Config {
 func (c Config) policy() legacy.Policy {
 	p := legacy.Policy{Names: c.Names, Networks: c.Networks}
 	if c.Others {
-		p.Below = c.Cluster
+		p.Domain = c.Cluster
 	}
 	return p
 }

@@ -73,7 +73,7 @@ func (f *fabric) settle() {
 					delete(to.ties, k)
 				}
 				for _, t := range merged.Ties {
-					to.ties[t.Held.Key] = t
+					to.ties[t.Local.Key] = t
 				}
 				if len(merged.Changed) > 0 {
 					again = true
@@ -129,7 +129,7 @@ func (p *fake) Publish(key, value string) error {
 	}
 	now := p.fabric.clock()
 	if held, ok := p.state.Get(key); ok && held.Ahead(now) >= 0 {
-		return legacy.ErrEarly
+		return legacy.ErrAheadOfClock
 	}
 	changed, err := p.state.Put(key, value, now)
 	if _, tied := p.ties[key]; tied && !changed {

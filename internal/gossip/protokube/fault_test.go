@@ -102,7 +102,7 @@ func TestAFaultMayBeReadWhileItChanges(t *testing.T) {
 func TestStatusTellsWhatPeersDisagreeOn(t *testing.T) {
 	tie := func(name string) legacy.Tie {
 		key := "dns/local/A/" + name
-		return legacy.Tie{Held: legacy.Entry{Key: key, Record: legacy.Record{Value: "10.0.0.1"}}, Other: legacy.Entry{Key: key, Record: legacy.Record{Value: "10.0.0.2"}}}
+		return legacy.Tie{Local: legacy.Entry{Key: key, Record: legacy.Record{Value: "10.0.0.1"}}, Remote: legacy.Entry{Key: key, Record: legacy.Record{Value: "10.0.0.2"}}}
 	}
 	got := disagreements(State{Ties: []legacy.Tie{tie(testName), tie("shop.t.k8s.local")}, Differ: []string{testKey.String(), "nonsense"}}, []string{testName})
 	if len(got) != 2 || !strings.Contains(got[0], `this node has "10.0.0.1", and another has "10.0.0.2"`) || !strings.Contains(got[1], "different or missing in the secondary gossip mesh") {

@@ -256,7 +256,7 @@ func (d *daemon) watchOverlay(ctx context.Context) error {
 			retry = time.After(refreshInterval)
 		}
 		switch {
-		case errors.Is(err, legacy.ErrEarly): // until the retry
+		case errors.Is(err, legacy.ErrAheadOfClock): // until the retry
 		case !d.marker.set(err):
 		case err != nil:
 			d.log.Error("cannot publish the zone marker", "err", err)
@@ -290,9 +290,9 @@ func disagreements(state State, names []string) (problems []string) {
 		return err == nil && slices.Contains(names, key.Name)
 	}
 	for _, tie := range state.Ties {
-		if concerns(tie.Held.Key) {
+		if concerns(tie.Local.Key) {
 			problems = append(problems, fmt.Sprintf("peers disagree on %s, which was written twice in one second: this node has %q, and another has %q; the next write resolves the conflict",
-				tie.Held.Key, tie.Held.Value, tie.Other.Value))
+				tie.Local.Key, tie.Local.Value, tie.Remote.Value))
 		}
 	}
 	for _, key := range state.Differ {

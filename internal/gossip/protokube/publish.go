@@ -163,7 +163,7 @@ func (p *publisher) reconcile(now time.Time) {
 		return // until its next slot
 	}
 	err := p.overlay.Publish(p.key.String(), text)
-	if errors.Is(err, legacy.ErrEarly) {
+	if errors.Is(err, legacy.ErrAheadOfClock) {
 		return // somebody has written just now
 	}
 	changed := p.fault.set(err)
@@ -214,10 +214,10 @@ func (p *publisher) recorded(state State, now time.Time) (addrs []netip.Addr, va
 		}
 	}
 	for _, t := range state.Ties {
-		if t.Held.Key == key {
+		if t.Local.Key == key {
 			value = ""
-			add(t.Held)
-			add(t.Other)
+			add(t.Local)
+			add(t.Remote)
 		}
 	}
 	if len(addrs) == 0 {

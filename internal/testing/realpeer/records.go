@@ -59,7 +59,7 @@ func (r *records) merge(data []byte) (news []legacy.Entry) {
 		news, r.heard = append(news, e), append(r.heard, Heard{e, time.Now()})
 	}
 	for _, tie := range merged.Ties {
-		r.heard = append(r.heard, Heard{tie.Other, time.Now()})
+		r.heard = append(r.heard, Heard{tie.Remote, time.Now()})
 	}
 	return news
 }

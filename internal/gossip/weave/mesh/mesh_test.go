@@ -324,7 +324,7 @@ func TestWhereARecordComesFromIsRemembered(t *testing.T) {
 			t.Errorf("%s heard from %v, want %v", key, got, want)
 		}
 	}
-	want := []legacy.Tie{{Held: rec("b", "v", 1), Other: rec("b", "w", 1)}}
+	want := []legacy.Tie{{Local: rec("b", "v", 1), Remote: rec("b", "w", 1)}}
 	if diff := cmp.Diff(want, h.m.Ties()); diff != "" {
 		t.Errorf("ties (-want +got):\n%s", diff)
 	}

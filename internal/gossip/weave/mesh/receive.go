@@ -185,10 +185,10 @@ func (m *Mesh) echoLater(now time.Time, keys []string) {
 }
 
 // recordSources records where changed records came from, and which records cannot converge.
-func (m *Mesh) recordSources(now time.Time, l *link, msg wire.Message, merged legacy.Merged) {
+func (m *Mesh) recordSources(now time.Time, l *link, msg wire.Message, merged legacy.MergeResult) {
 	for _, tie := range merged.Ties {
 		if len(m.ties) < maxTies {
-			m.ties[tie.Held.Key] = tie
+			m.ties[tie.Local.Key] = tie
 		}
 	}
 	if len(merged.Changed) == 0 {
