@@ -19,7 +19,7 @@ func Uplink() ([]netip.Prefix, error) {
 		return nil, fmt.Errorf("find the default route: %w", err4)
 	}
 	var all []netip.Prefix
-	for _, name := range interfaces(string(v4), string(v6)) {
+	for _, name := range defaultRouteInterfaces(string(v4), string(v6)) {
 		i, err := net.InterfaceByName(name)
 		if err != nil {
 			return nil, fmt.Errorf("interface of the default route: %w", err)
@@ -28,12 +28,12 @@ func Uplink() ([]netip.Prefix, error) {
 		if err != nil {
 			return nil, fmt.Errorf("addresses of %s: %w", name, err)
 		}
-		all = append(all, usable(addrs)...)
+		all = append(all, globalUnicastPrefixes(addrs)...)
 	}
 	return all, nil
 }
 
-func usable(addrs []net.Addr) (all []netip.Prefix) {
+func globalUnicastPrefixes(addrs []net.Addr) (all []netip.Prefix) {
 	for _, a := range addrs {
 		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
 			all = append(all, p)
@@ -42,15 +42,15 @@ func usable(addrs []net.Addr) (all []netip.Prefix) {
 	return all
 }
 
-// interfaces returns the interfaces of the default routes in the kernel's tables, IPv4's before IPv6's, each once. The route of the least
+// defaultRouteInterfaces returns the interfaces of the default routes in the kernel's tables, IPv4's before IPv6's, each once. The route of the least
 // metric counts.
-func interfaces(v4, v6 string) (names []string) {
+func defaultRouteInterfaces(v4, v6 string) (names []string) {
 	// Iface Destination Gateway Flags RefCnt Use Metric Mask ...; see proc(5) and net/ipv4/fib_trie.c.
-	four := best(v4, 10, func(f []string) (name, metric string, ok bool) {
+	four := lowestMetricInterface(v4, 10, func(f []string) (name, metric string, ok bool) {
 		return f[0], f[6], len(f) > 7 && f[1] == "00000000" && f[7] == "00000000"
 	})
 	// destination, its length, source, its length, next hop, metric, reference count, use, flags, interface; see net/ipv6/route.c.
-	six := best(v6, 16, func(f []string) (name, metric string, ok bool) {
+	six := lowestMetricInterface(v6, 16, func(f []string) (name, metric string, ok bool) {
 		return f[len(f)-1], f[5], f[0] == strings.Repeat("0", 32) && f[1] == "00"
 	})
 	for _, name := range []string{four, six} {
@@ -63,7 +63,7 @@ func interfaces(v4, v6 string) (names []string) {
 
 // lowestMetricInterface returns the interface of the default route with the lowest metric. base is the number base of
 // the table's metrics.
-func best(table string, base int, read func(fields []string) (name, metric string, ok bool)) (found string) {
+func lowestMetricInterface(table string, base int, read func(fields []string) (name, metric string, ok bool)) (found string) {
 	least := uint64(0)
 	for line := range strings.Lines(table) {
 		fields := strings.Fields(line)

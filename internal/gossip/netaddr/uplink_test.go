@@ -31,7 +31,7 @@ func TestTheInterfaceOfTheDefaultRoute(t *testing.T) {
 		{"none", v4[:150], "", nil},
 		{"not a table", "x\n0 0 0 0 0 0 0 0 0\n", "\n\n", nil},
 	} {
-		if got := interfaces(tt.v4, tt.v6); !slices.Equal(got, tt.want) {
+		if got := defaultRouteInterfaces(tt.v4, tt.v6); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: %q; want %q", tt.name, got, tt.want)
 		}
 	}
@@ -47,7 +47,7 @@ func TestUsableAddresses(t *testing.T) {
 		all = append(all, &net.IPNet{IP: ip, Mask: network.Mask})
 	}
 	want := []netip.Prefix{netip.MustParsePrefix("172.20.1.2/20"), netip.MustParsePrefix("fd00::2/64")}
-	if got := usable(all); !slices.Equal(got, want) {
+	if got := globalUnicastPrefixes(all); !slices.Equal(got, want) {
 		t.Errorf("%v; want %v", got, want)
 	}
 }
