@@ -18,11 +18,11 @@ import (
 
 // NewLegacyMesh creates the legacy mesh, or the pair of them, that a node joins in protokube's place. It is a
 // protokube.OpenFunc.
-func NewLegacyOverlay(cfg protokube.OverlayConfig) (protokube.Overlay, error) {
-	sides := dual.Config{Primary: side(cfg, cfg.Primary), Logger: cfg.Log}
+func NewLegacyMesh(cfg protokube.OverlayConfig) (protokube.Overlay, error) {
+	sides := dual.Config{Primary: meshFactory(cfg, cfg.Primary), Logger: cfg.Log}
 	if cfg.Secondary.Protocol != "" {
 		cfg.Seeds = withoutPorts(cfg.Seeds)
-		sides.Secondary = side(cfg, cfg.Secondary)
+		sides.Secondary = meshFactory(cfg, cfg.Secondary)
 	}
 	p, err := dual.New(sides)
 	return pair{p}, err
@@ -40,7 +40,7 @@ func withoutPorts(seeds func(context.Context) ([]netip.AddrPort, error)) func(co
 	}
 }
 
-func side(cfg protokube.OverlayConfig, g protokube.Gossip) dual.MeshFactory {
+func meshFactory(cfg protokube.OverlayConfig, g protokube.Gossip) dual.MeshFactory {
 	return dual.MeshFactory{Name: string(g.Protocol), Make: func() (dual.Mesh, error) {
 		if g.Protocol == cluster.ProtocolMemberlist {
 			return kopsmemberlist.New(kopsmemberlist.Config{Listen: g.Listen, Seeds: cfg.Seeds, Logger: cfg.Log})
@@ -86,7 +86,7 @@ func (p pair) View() (v protokube.View) {
 
 // readLocalProtokube returns the records in the primary mesh of this node's protokube, over a separate connection. As
 // with dns-controller, which does the same, no other peer notices.
-func readOwn(ctx context.Context, cfg protokube.Config) ([]legacy.Entry, error) {
+func readLocalProtokube(ctx context.Context, cfg protokube.Config) ([]legacy.Entry, error) {
 	at := cfg.Primary.Listen
 	switch {
 	case at.Addr() == netip.IPv6Unspecified():

@@ -22,27 +22,27 @@ import (
 )
 
 // NewMesh creates the native gossip mesh of a node, for the node daemon.
-func NewOverlay(cfg config.Config, verifier record.Verifier, log *slog.Logger) (node.GossipOverlay, error) {
+func NewMesh(cfg config.Config, verifier record.Verifier, log *slog.Logger) (node.GossipOverlay, error) {
 	o, err := memberlist.New(memberlist.Config{
 		Cluster:  cfg.Cluster,
 		Node:     cfg.Node,
 		Bind:     cfg.Overlay.Listen.AddrPort,
 		Keyring:  cfg.Overlay.Keyring,
-		Seeds:    seedsOf(*cfg.Overlay),
+		Seeds:    seedsFunc(*cfg.Overlay),
 		Verifier: verifier,
 		Logger:   log,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("configure the gossip mesh: %w", err)
 	}
-	return overlay{o}, nil
+	return nativeMesh{o}, nil
 }
 
 // nativeMesh adds the view for status and metrics.
-type overlay struct{ *memberlist.Overlay }
+type nativeMesh struct{ *memberlist.Overlay }
 
 // View implements node.GossipOverlay.
-func (o overlay) View() *status.OverlayView {
+func (o nativeMesh) View() *status.OverlayView {
 	stats := o.Stats()
 	v := &status.OverlayView{Records: stats.Records, Dropped: stats.Dropped}
 	for _, m := range o.Members() {
@@ -54,9 +54,9 @@ func (o overlay) View() *status.OverlayView {
 	return v
 }
 
-// seedsOf returns the configured seeds and those of the seeds file, which is read each time because it may have been
+// seedsFunc returns the configured seeds and those of the seeds file, which is read each time because it may have been
 // updated.
-func seedsOf(cfg config.Overlay) func(context.Context) ([]netip.AddrPort, error) {
+func seedsFunc(cfg config.Overlay) func(context.Context) ([]netip.AddrPort, error) {
 	return func(context.Context) ([]netip.AddrPort, error) {
 		all := slices.Clone(cfg.Seeds)
 		if cfg.SeedsFile == "" {
@@ -80,10 +80,10 @@ func seedsOf(cfg config.Overlay) func(context.Context) ([]netip.AddrPort, error)
 // protokube's verb or any of its flags it runs in protokube's place; otherwise as a node daemon.
 func Main(args []string, stdout, stderr io.Writer) int {
 	if len(args) > 0 && (args[0] == takeover.Take || args[0] == takeover.Release) {
-		return takeover.Main(name, readOwn, clouds(), args, &humanize.Sanitizer{W: stdout}, &humanize.Sanitizer{W: stderr})
+		return takeover.Main(name, readLocalProtokube, clouds(), args, &humanize.Sanitizer{W: stdout}, &humanize.Sanitizer{W: stderr})
 	}
 	if protokube.Wanted(args) {
-		return protokube.Main(name, NewLegacyOverlay, clouds(), args, &humanize.Sanitizer{W: stdout}, &humanize.Sanitizer{W: stderr})
+		return protokube.Main(name, NewLegacyMesh, clouds(), args, &humanize.Sanitizer{W: stdout}, &humanize.Sanitizer{W: stderr})
 	}
 	if len(args) > 0 && args[0] == "status" {
 		if err := takeover.DiagnoseStatus(args[1:]); err != nil {
@@ -91,7 +91,7 @@ func Main(args []string, stdout, stderr io.Writer) int {
 			return 1 // as for any daemon that does not answer
 		}
 	}
-	return daemon.Main(name, NewOverlay, args, stdout, stderr)
+	return daemon.Main(name, NewMesh, args, stdout, stderr)
 }
 
 const name = "muster-peer"
