@@ -18,7 +18,7 @@ import (
 
 // NewLegacyMesh creates the legacy mesh, or the pair of them, that a node joins in protokube's place. It is a
 // protokube.OpenFunc.
-func NewLegacyMesh(cfg protokube.OverlayConfig) (protokube.Overlay, error) {
+func NewLegacyMesh(cfg protokube.MeshConfig) (protokube.Mesh, error) {
 	sides := dual.Config{Primary: meshFactory(cfg, cfg.Primary), Logger: cfg.Log}
 	if cfg.Secondary.Protocol != "" {
 		cfg.Seeds = withoutPorts(cfg.Seeds)
@@ -40,7 +40,7 @@ func withoutPorts(seeds func(context.Context) ([]netip.AddrPort, error)) func(co
 	}
 }
 
-func meshFactory(cfg protokube.OverlayConfig, g protokube.Gossip) dual.MeshFactory {
+func meshFactory(cfg protokube.MeshConfig, g protokube.Gossip) dual.MeshFactory {
 	return dual.MeshFactory{Name: string(g.Protocol), Make: func() (dual.Mesh, error) {
 		if g.Protocol == cluster.ProtocolMemberlist {
 			return kopsmemberlist.New(kopsmemberlist.Config{Listen: g.Listen, Seeds: cfg.Seeds, Logger: cfg.Log})

@@ -82,7 +82,7 @@ func Main(args []string, stdout, stderr io.Writer) int {
 	if len(args) > 0 && (args[0] == takeover.Take || args[0] == takeover.Release) {
 		return takeover.Main(name, readLocalProtokube, clouds(), args, &humanize.Sanitizer{W: stdout}, &humanize.Sanitizer{W: stderr})
 	}
-	if protokube.Wanted(args) {
+	if protokube.IsSelected(args) {
 		return protokube.Main(name, NewLegacyMesh, clouds(), args, &humanize.Sanitizer{W: stdout}, &humanize.Sanitizer{W: stderr})
 	}
 	if len(args) > 0 && args[0] == "status" {

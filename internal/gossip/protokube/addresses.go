@@ -29,39 +29,39 @@ type addressTable struct {
 	node         string
 	hostsFile    string
 	log          *slog.Logger
-	keepsLeavers bool // set before it is shared, where servers can be checked
+	keepsOmitted bool // set before it is shared, where servers can be checked
 
-	mu       sync.Mutex
-	accepted legacy.LastGood            // guarded by mu; from received records
-	tables   map[string]*endpoint.Table // guarded by mu; by name, for this node's own order
-	leavers  []leaver                   // guarded by mu; each has a check running
-	dropped  map[string]bool            // guarded by mu; names to remove from the hosts file
-	early    map[legacy.Key]string      // guarded by mu; accepted because no other address is known, with the reason to refuse them
-	refused  map[string]uint64          // guarded by mu; refusals since the start, by reason
-	records  int                        // guarded by mu
-	future   bool                       // guarded by mu; the last update refused a record as from the future
-	logged   map[string]string          // guarded by mu; refusals that were logged, by key
-	changed  chan struct{}              // guarded by mu; closed and replaced when accepted changes
+	mu                 sync.Mutex
+	accepted           legacy.LastGood            // guarded by mu; from received records
+	tables             map[string]*endpoint.Table // guarded by mu; by name, for this node's own order
+	omitted            []omittedServer            // guarded by mu; each has a check running
+	dropped            map[string]bool            // guarded by mu; names to remove from the hosts file
+	acceptedFromFuture map[legacy.Key]string      // guarded by mu; accepted because no other address is known, with the reason to refuse them
+	refused            map[string]uint64          // guarded by mu; refusals since the start, by reason
+	records            int                        // guarded by mu
+	future             bool                       // guarded by mu; the last update refused a record as from the future
+	logged             map[string]string          // guarded by mu; refusals that were logged, by key
+	changed            chan struct{}              // guarded by mu; closed and replaced when accepted changes
 }
 
 // newAddressTable loads the addresses in the hosts file, and for other names the saved addresses. A damaged file is
 // reported and otherwise ignored: the mesh will provide them.
 func newAddressTable(cfg Config, log *slog.Logger) *addressTable {
 	t := &addressTable{
-		policy:    cfg.policy(),
-		publish:   cfg.Publish,
-		node:      cfg.Node,
-		hostsFile: cfg.HostsFile,
-		log:       log,
-		accepted:  make(legacy.LastGood),
-		tables:    make(map[string]*endpoint.Table),
-		dropped:   make(map[string]bool),
-		early:     make(map[legacy.Key]string),
-		refused:   make(map[string]uint64),
-		logged:    make(map[string]string),
-		changed:   make(chan struct{}),
+		policy:             cfg.policy(),
+		publish:            cfg.Publish,
+		node:               cfg.Node,
+		hostsFile:          cfg.HostsFile,
+		log:                log,
+		accepted:           make(legacy.LastGood),
+		tables:             make(map[string]*endpoint.Table),
+		dropped:            make(map[string]bool),
+		acceptedFromFuture: make(map[legacy.Key]string),
+		refused:            make(map[string]uint64),
+		logged:             make(map[string]string),
+		changed:            make(chan struct{}),
 	}
-	t.readStanding()
+	t.loadHostsBlock()
 	saved, err := readSaved(cfg.savedPath())
 	if err != nil {
 		log.Error("starting without the saved addresses", "err", err)
@@ -71,7 +71,7 @@ func newAddressTable(cfg Config, log *slog.Logger) *addressTable {
 	_, remembered := t.policy.Evaluate(nil, saved.entries, time.Now())
 	for name, addrs := range remembered.Hosts() {
 		if len(t.table(name).All()) == 0 {
-			t.remember(name, addrs)
+			t.setFallbackAddrs(name, addrs)
 			log.Warn("the name is missing from the hosts file; starting with its saved addresses", "name", name, "addresses", formatAddrs(addrs), "at", saved.at)
 		}
 	}
@@ -80,29 +80,29 @@ func newAddressTable(cfg Config, log *slog.Logger) *addressTable {
 
 // loadHostsBlock adopts the addresses in the hosts block, for names without an accepted record. An unreadable file
 // changes nothing; the hosts.Keeper reports it. The caller holds mu, or has not shared t yet.
-func (t *addressTable) readStanding() {
+func (t *addressTable) loadHostsBlock() {
 	content, err := os.ReadFile(t.hostsFile)
 	if err != nil {
 		return
 	}
 	heard := t.accepted.Hosts()
-	standing := make(map[string][]netip.Addr)
+	inFile := make(map[string][]netip.Addr)
 	for _, e := range hosts.Parse(content).Entries {
 		for _, name := range e.Names {
 			name = strings.ToLower(name)
 			// One entry that cannot be written would keep all others from the file.
 			_, _, err := hosts.Render(nil, []hosts.Entry{{Addr: e.Addr, Names: []string{name}}})
 			if err == nil && len(heard[name]) == 0 && !t.dropped[name] {
-				standing[name] = append(standing[name], e.Addr)
+				inFile[name] = append(inFile[name], e.Addr)
 			}
 		}
 	}
-	for name, addrs := range standing {
+	for name, addrs := range inFile {
 		// Loopback is muster-agent's node-local balancer, which is gone when that process ends.
 		if lasting := slices.DeleteFunc(slices.Clone(addrs), netip.Addr.IsLoopback); len(lasting) > 0 {
-			t.remember(name, lasting)
+			t.setFallbackAddrs(name, lasting)
 		} else if len(t.table(name).All()) == 0 {
-			t.remember(name, addrs)
+			t.setFallbackAddrs(name, addrs)
 		}
 	}
 }
@@ -121,8 +121,8 @@ func (t *addressTable) table(name string) *endpoint.Table {
 	return t.tables[name]
 }
 
-// replace sets the addresses of a name, as learned from a source. The caller holds mu, or has not shared t yet.
-func (t *addressTable) replace(name string, src endpoint.Source, addrs []netip.Addr) {
+// setAddrs sets the addresses of a name, as learned from a source. The caller holds mu, or has not shared t yet.
+func (t *addressTable) setAddrs(name string, src endpoint.Source, addrs []netip.Addr) {
 	port, _ := defaultPort(name) // records carry none
 	for _, p := range t.publish {
 		if p.Name == name {
@@ -134,36 +134,36 @@ func (t *addressTable) replace(name string, src endpoint.Source, addrs []netip.A
 	_, _ = t.table(name).Replace(src, ports)
 }
 
-func (t *addressTable) remember(name string, addrs []netip.Addr) {
-	t.replace(name, endpoint.Disk, addrs)
+func (t *addressTable) setFallbackAddrs(name string, addrs []netip.Addr) {
+	t.setAddrs(name, endpoint.Disk, addrs)
 }
 
 // fallBackToOwnServer uses this node's own server for a name without any known address.
-func (t *addressTable) learnOwn(name string, addr netip.Addr) {
+func (t *addressTable) fallBackToOwnServer(name string, addr netip.Addr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.table(name).All()) > 0 {
 		return
 	}
-	t.remember(name, []netip.Addr{addr})
-	t.announce()
+	t.setFallbackAddrs(name, []netip.Addr{addr})
+	t.notifyChanged()
 }
 
 // notifyChanged wakes the waiters for a change. The caller holds mu.
-func (t *addressTable) announce() {
+func (t *addressTable) notifyChanged() {
 	close(t.changed)
 	t.changed = make(chan struct{})
 }
 
 // update evaluates the mesh's current records and adopts the accepted addresses. It returns the newly omitted servers,
 // which the caller must watch.
-func (t *addressTable) update(entries []legacy.Entry, now time.Time) (leavers []leaver) {
+func (t *addressTable) update(entries []legacy.Entry, now time.Time) (omitted []omittedServer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	verdicts, after := t.policy.Evaluate(t.accepted, entries, now)
-	after = t.takeEarly(entries, verdicts, after, now)
+	after = t.acceptFutureRecords(entries, verdicts, after, now)
 	t.records = len(entries)
-	t.future = slices.ContainsFunc(verdicts, func(v legacy.Verdict) bool { return reason(v) == refusedFuture })
+	t.future = slices.ContainsFunc(verdicts, func(v legacy.Verdict) bool { return refusalReason(v) == refusedFuture })
 	for _, v := range verdicts {
 		t.logRefusal(v)
 	}
@@ -191,15 +191,15 @@ func (t *addressTable) update(entries []legacy.Entry, now time.Time) (leavers []
 		if from, to := formatAddrs(from), formatAddrs(is[name]); from != to {
 			t.log.Info("addresses changed", "name", name, "from", from, "to", to)
 		}
-		leavers = append(leavers, t.noteLeavers(name, is[name])...)
-		t.replace(name, endpoint.Overlay, is[name])
+		omitted = append(omitted, t.retainOmitted(name, is[name])...)
+		t.setAddrs(name, endpoint.Overlay, is[name])
 		// Replaced, so that it is not the last source.
 		_ = t.table(name).Retract(endpoint.Disk)
 	}
 	if changed {
-		t.announce()
+		t.notifyChanged()
 	}
-	return leavers
+	return omitted
 }
 
 // hasFutureRecords reports whether a later update may accept more of the same records.
@@ -222,12 +222,12 @@ func (t *addressTable) acceptedRecords() (map[string]string, <-chan struct{}) {
 
 // acceptFutureRecords accepts records that were refused as from the future, for required names without any other
 // address: more likely this node's clock is behind. The caller holds mu.
-func (t *addressTable) takeEarly(entries []legacy.Entry, verdicts []legacy.Verdict, after legacy.LastGood, now time.Time) legacy.LastGood {
+func (t *addressTable) acceptFutureRecords(entries []legacy.Entry, verdicts []legacy.Verdict, after legacy.LastGood, now time.Time) legacy.LastGood {
 	for i, v := range verdicts {
 		key := legacy.Key{Zone: legacy.Zone, Type: v.Type, Name: v.Name}
-		_, before := t.early[key]
-		if v.Accepted || reason(v) != refusedFuture {
-			delete(t.early, key)
+		_, before := t.acceptedFromFuture[key]
+		if v.Accepted || refusalReason(v) != refusedFuture {
+			delete(t.acceptedFromFuture, key)
 			continue
 		}
 		if !slices.Contains(t.policy.Names, v.Name) || !before && len(t.table(v.Name).All()) > 0 {
@@ -244,7 +244,7 @@ func (t *addressTable) takeEarly(entries []legacy.Entry, verdicts []legacy.Verdi
 		if !before {
 			t.log.Warn("accepting a record from the future because no other address is known; this node's clock may be behind", "key", v.Key, "why", v.Why)
 		}
-		t.early[key] = v.Why
+		t.acceptedFromFuture[key] = v.Why
 	}
 	return after
 }
@@ -254,8 +254,8 @@ const (
 	refusedOutside = "outside the networks"
 )
 
-// reason classifies a refusal, for metrics.
-func reason(v legacy.Verdict) string {
+// refusalReason classifies a refusal, for metrics.
+func refusalReason(v legacy.Verdict) string {
 	switch {
 	case v.Why == "withdrawn" || v.Why == "empty":
 		return v.Why
@@ -274,7 +274,7 @@ func reason(v legacy.Verdict) string {
 func (t *addressTable) logRefusal(v legacy.Verdict) {
 	before, known := t.logged[v.Key]
 	// Not the whole text: how far ahead a record is changes every second.
-	what := fmt.Sprintf("%s, version %d", reason(v), v.Version)
+	what := fmt.Sprintf("%s, version %d", refusalReason(v), v.Version)
 	switch {
 	case v.Why == "" || v.Key == legacy.MarkerKey:
 		delete(t.logged, v.Key)
@@ -284,10 +284,10 @@ func (t *addressTable) logRefusal(v legacy.Verdict) {
 	}
 	t.logged[v.Key] = what
 	if !v.Accepted {
-		t.refused[reason(v)]++
+		t.refused[refusalReason(v)]++
 	}
 	level := slog.LevelWarn
-	if r := reason(v); !v.Accepted && (r == "withdrawn" || r == "not a name of the cluster") {
+	if r := refusalReason(v); !v.Accepted && (r == "withdrawn" || r == "not a name of the cluster") {
 		level = slog.LevelDebug
 	}
 	t.log.Log(context.Background(), level, "record rejected", "key", v.Key, "why", v.Why, "kept", v.Kept)
@@ -302,7 +302,7 @@ func (t *addressTable) hostEntries() ([]hosts.Entry, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	// Another process, or an administrator, may have written the file; its entries count until a record is accepted.
-	t.readStanding()
+	t.loadHostsBlock()
 	var entries []hosts.Entry
 	for _, name := range t.names() {
 		for _, e := range t.servers(name) {
@@ -338,8 +338,8 @@ func (t *addressTable) ready() (bool, <-chan struct{}) {
 	return len(t.table(t.policy.Names[0]).All()) > 0, t.changed
 }
 
-// describe adds the accepted addresses to a report.
-func (t *addressTable) describe(r *status.Report) {
+// addToReport adds the accepted addresses to a report.
+func (t *addressTable) addToReport(r *status.Report) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r.Overlay = &status.OverlayView{Records: t.records, Dropped: maps.Clone(t.refused)}
@@ -351,7 +351,7 @@ func (t *addressTable) describe(r *status.Report) {
 		}
 		r.Services = append(r.Services, status.ServiceView{Name: name, Serving: all, Known: status.Servers(t.servers(name))})
 	}
-	for key, why := range t.early {
+	for key, why := range t.acceptedFromFuture {
 		r.Problems = append(r.Problems, fmt.Sprintf("%s was accepted because no other address is known, although its %s; this node's clock may be behind", key, why))
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // bootReal runs a daemon in real time, as its flags have it.
-func bootReal(t *testing.T, m testNode, o Overlay, flags ...string) *daemon {
+func bootReal(t *testing.T, m testNode, o Mesh, flags ...string) *daemon {
 	t.Helper()
 	args := append([]string{"--cloud=metal", "--node-name=n1", "--cluster=t.k8s.local", "--seeds=10.9.9.9", "--networks=10.0.0.0/8",
 		"--hosts-file=" + m.hosts(), "--state-dir=" + m.dir}, flags...)
@@ -23,7 +23,7 @@ func bootReal(t *testing.T, m testNode, o Overlay, flags ...string) *daemon {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := newDaemon(cfg, func(OverlayConfig) (Overlay, error) { return o, nil }, func(string) {}, slog.New(slog.DiscardHandler))
+	d, err := newDaemon(cfg, func(MeshConfig) (Mesh, error) { return o, nil }, func(string) {}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,10 +64,10 @@ func (c Config) completeFromCloud(ctx context.Context, clouds Clouds) (Config, e
 	if err := clouds.check(cluster.Cloud(c.Cloud)); err != nil || len(missing) == 0 {
 		return c, err
 	}
-	give := "pass " + strings.Join(missing, " and ")
+	hint := "pass " + strings.Join(missing, " and ")
 	cl, ok := clouds[cluster.Cloud(c.Cloud)]
 	if !ok {
-		return c, fmt.Errorf("%s: there is no cloud API to look that up in (see --cloud)", give)
+		return c, fmt.Errorf("%s: there is no cloud API to look that up in (see --cloud)", hint)
 	}
 	if c.Node == "" || c.Cluster == "" {
 		self, err := c.lookUpSelf(ctx, cl)
@@ -75,7 +75,7 @@ func (c Config) completeFromCloud(ctx context.Context, clouds Clouds) (Config, e
 			// Only now, because a disk image may have carried the saved names to another instance.
 			self, c.selfErr = c.savedSelf, err
 		} else if err != nil {
-			return c, &cloudError{fmt.Errorf("look up this instance in %s: %w; or %s", c.Cloud, err, give)}
+			return c, &cloudError{fmt.Errorf("look up this instance in %s: %w; or %s", c.Cloud, err, hint)}
 		}
 		c.Node = cmp.Or(c.Node, self.Name)
 		c.Cluster = cmp.Or(c.Cluster, self.Cluster)

@@ -60,7 +60,7 @@ func TestACloudIsAskedForWhatFlagsLeaveOpen(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			seeds, err := cfg.seeds(t.Context())
+			seeds, err := cfg.meshSeeds(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -100,10 +100,10 @@ func TestACloudThatDoesNotAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := cfg.seeds(t.Context()); !errors.Is(err, cloud.ErrTransient) {
+	if _, err := cfg.meshSeeds(t.Context()); !errors.Is(err, cloud.ErrTransient) {
 		t.Errorf("seeds: %v", err)
 	}
-	if cfg.noOtherSeed(t.Context()) {
+	if cfg.isOnlySeed(t.Context()) {
 		t.Error("taken to be alone because the cloud does not answer")
 	}
 }
@@ -116,7 +116,7 @@ func TestTheHostsFileHasSeedsWhereTheCloudDoesNot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seeds, err := cfg.seeds(t.Context())
+	seeds, err := cfg.meshSeeds(t.Context())
 	if err != nil || fmt.Sprint(seeds) != "[10.0.0.8:0]" {
 		t.Errorf("seeds %v, %v", seeds, err)
 	}
@@ -124,7 +124,7 @@ func TestTheHostsFileHasSeedsWhereTheCloudDoesNot(t *testing.T) {
 		t.Errorf("problem %q", p)
 	}
 	s.seedsErr = nil
-	if seeds, err = cfg.seeds(t.Context()); err != nil || len(seeds) != 2 || cfg.instances.problems() != nil {
+	if seeds, err = cfg.meshSeeds(t.Context()); err != nil || len(seeds) != 2 || cfg.instances.problems() != nil {
 		t.Errorf("once the cloud answers: %v, %v, %q", seeds, err, cfg.instances.problems())
 	}
 }

@@ -28,9 +28,9 @@ type Config struct {
 	Cluster string
 
 	// Addons configures the add-ons and node labels of a control-plane node of kOps 1.35 and older; nil elsewhere.
-	Duties *duties.Config
+	Addons *duties.Config
 	// AddonsOnly is true if the node has Addons and does not gossip. No other field is required then.
-	DutiesOnly bool
+	AddonsOnly bool
 
 	// Primary is read from and written to. Required.
 	Primary Gossip
@@ -52,7 +52,7 @@ type Config struct {
 	// three, and sets ExtraNames.
 	Names []string
 	// ExtraNames also accepts every other name below the cluster's, such as those of annotated Services.
-	Others bool
+	ExtraNames bool
 
 	// Publish are servers of this node to publish in the meshes.
 	Publish []Publication
@@ -106,7 +106,7 @@ func (c Config) withDefaults() Config {
 	if len(c.Names) == 0 && c.Cluster != "" {
 		// The name that every node needs comes first.
 		c.Names = []string{kops.APIInternalPrefix + c.Cluster, kops.APIPrefix + c.Cluster, kops.ControllerPrefix + c.Cluster}
-		c.Others = true
+		c.ExtraNames = true
 	}
 	return c
 }
@@ -114,7 +114,7 @@ func (c Config) withDefaults() Config {
 // policy returns the policy that decides which records are accepted.
 func (c Config) policy() legacy.Policy {
 	p := legacy.Policy{Names: c.Names, Networks: c.Networks}
-	if c.Others {
+	if c.ExtraNames {
 		p.Domain = c.Cluster
 	}
 	return p
@@ -123,30 +123,30 @@ func (c Config) policy() legacy.Policy {
 // validate returns all errors of a Config that has its defaults, joined.
 func (c Config) validate() error {
 	var errs []error
-	fault := func(bad bool, format string, args ...any) {
+	check := func(bad bool, format string, args ...any) {
 		if bad {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
 	for flag, g := range map[string]Gossip{"--gossip-protocol": c.Primary, "--gossip-protocol-secondary": c.Secondary} {
 		optional := flag == "--gossip-protocol-secondary" && g.Protocol == ""
-		fault(!optional && g.Protocol != cluster.ProtocolMesh && g.Protocol != cluster.ProtocolMemberlist, "%s %q: want %s or %s", flag, g.Protocol, cluster.ProtocolMesh, cluster.ProtocolMemberlist)
+		check(!optional && g.Protocol != cluster.ProtocolMesh && g.Protocol != cluster.ProtocolMemberlist, "%s %q: want %s or %s", flag, g.Protocol, cluster.ProtocolMesh, cluster.ProtocolMemberlist)
 	}
-	fault(c.Secondary.Protocol != "" && c.Primary.Listen.Port() == c.Secondary.Listen.Port(),
+	check(c.Secondary.Protocol != "" && c.Primary.Listen.Port() == c.Secondary.Listen.Port(),
 		"--gossip-listen and --gossip-listen-secondary both use port %d; each gossip mesh needs its own port", c.Primary.Listen.Port())
 	for _, name := range c.Names {
-		fault(!cluster.OwnsName(c.Cluster, name), "--names %s: not one of api, api.internal and kops-controller.internal of cluster %s", name, c.Cluster)
+		check(!cluster.OwnsName(c.Cluster, name), "--names %s: not one of api, api.internal and kops-controller.internal of cluster %s", name, c.Cluster)
 	}
 	for _, p := range c.Publish {
-		fault(!slices.Contains(c.Names, p.Name), "--publish %s: not one of the names that this node accepts (%s)", p.Name, strings.Join(c.Names, ", "))
-		fault(!c.allows(p.Addr.Addr()), "--publish %s=%s: the address is outside the accepted networks, so nodes would reject it (see --networks)", p.Name, p.Addr.Addr())
+		check(!slices.Contains(c.Names, p.Name), "--publish %s: not one of the names that this node accepts (%s)", p.Name, strings.Join(c.Names, ", "))
+		check(!c.inNetworks(p.Addr.Addr()), "--publish %s=%s: the address is outside the accepted networks, so nodes would reject it (see --networks)", p.Name, p.Addr.Addr())
 	}
-	fault(len(c.Publish) > 0 && c.CA == "", "--publish needs --ca FILE: a server is published only while it presents a certificate from that CA")
+	check(len(c.Publish) > 0 && c.CA == "", "--publish needs --ca FILE: a server is published only while it presents a certificate from that CA")
 	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return errors.Join(errs...)
 }
 
-func (c Config) allows(a netip.Addr) bool {
+func (c Config) inNetworks(a netip.Addr) bool {
 	return slices.ContainsFunc(c.Networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 

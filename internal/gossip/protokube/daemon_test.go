@@ -68,14 +68,14 @@ func (m testNode) lookup(t *testing.T, name string) (addrs []string) {
 }
 
 // boot runs a daemon over a mesh until the returned function is called.
-func (m testNode) boot(t *testing.T, name string, o Overlay) (*daemon, func()) {
+func (m testNode) boot(t *testing.T, name string, o Mesh) (*daemon, func()) {
 	t.Helper()
 	return m.bootLogging(t, name, o, slog.DiscardHandler)
 }
 
-func (m testNode) bootLogging(t *testing.T, name string, o Overlay, log slog.Handler) (*daemon, func()) {
+func (m testNode) bootLogging(t *testing.T, name string, o Mesh, log slog.Handler) (*daemon, func()) {
 	t.Helper()
-	d, err := newDaemon(m.config(name), func(OverlayConfig) (Overlay, error) { return o, nil }, func(string) {}, slog.New(log))
+	d, err := newDaemon(m.config(name), func(MeshConfig) (Mesh, error) { return o, nil }, func(string) {}, slog.New(log))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func TestAVersionFromTheFuture(t *testing.T) {
 				if got := r.Overlay.Dropped["from the future"]; got != 1 {
 					t.Errorf("%d records reported as from the future, want 1", got)
 				}
-				if said := strings.Contains(strings.Join(r.Problems, "\n"), "clock may be behind"); said != (tt.block == "") {
+				if explicit := strings.Contains(strings.Join(r.Problems, "\n"), "clock may be behind"); explicit != (tt.block == "") {
 					t.Errorf("problems %q", r.Problems)
 				}
 				time.Sleep(10 * time.Minute)
@@ -234,13 +234,13 @@ func TestDamagedSavedAddressesAreIgnored(t *testing.T) {
 	}
 }
 
-func TestAnOverlayThatCannotRunStopsTheDaemon(t *testing.T) {
+func TestAMeshThatCannotRunStopsTheDaemon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f fabric
 		o := f.join("n1")
 		o.runErr = errors.New("address in use")
 		m := newTestNode(t)
-		d, err := newDaemon(m.config("n1"), func(OverlayConfig) (Overlay, error) { return o, nil }, func(string) {}, slog.New(slog.DiscardHandler))
+		d, err := newDaemon(m.config("n1"), func(MeshConfig) (Mesh, error) { return o, nil }, func(string) {}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -272,12 +272,12 @@ func TestANodeThatIsItsOwnOnlySeed(t *testing.T) {
 		{"with another", seed("10.0.0.1", "10.0.0.3"), false},
 	} {
 		cfg.Seeds = tt.seeds
-		if got := cfg.noOtherSeed(t.Context()); got != tt.want {
+		if got := cfg.isOnlySeed(t.Context()); got != tt.want {
 			t.Errorf("%s: alone is %v", tt.name, got)
 		}
 	}
 	cfg.Seeds, cfg.SeedsFile = nil, filepath.Join(t.TempDir(), "none")
-	if cfg.noOtherSeed(t.Context()) {
+	if cfg.isOnlySeed(t.Context()) {
 		t.Error("a seeds file that cannot be read says nothing about who is there")
 	}
 }

@@ -14,17 +14,19 @@ import (
 
 // runAddonsOnly maintains add-ons and node labels on a control-plane node that does not gossip, until ctx ends. It
 // opens no gossip port, calls no cloud API, and leaves the hosts file alone.
-func runDutiesOnly(ctx context.Context, cfg Config, notify func(string), log *slog.Logger) error {
-	log.Info("replacing protokube, without gossip", "cluster", cfg.Cluster, "duties", cfg.Duties.String())
-	keeper, started := duties.NewKeeper(*cfg.Duties, log), time.Now()
+func runAddonsOnly(ctx context.Context, cfg Config, notify func(string), log *slog.Logger) error {
+	log.Info("replacing protokube, without gossip", "cluster", cfg.Cluster, "duties", cfg.Addons.String())
+	keeper, started := duties.NewKeeper(*cfg.Addons, log), time.Now()
 	report := func() status.Report {
-		r := status.Report{Program: program, Cluster: cfg.Cluster, Node: cfg.Node, Role: "control-plane", Uptime: time.Since(started).Seconds(), Hosts: "disabled"}
-		noteDuties(&r, keeper)
+		r := status.Report{Program: binaryName, Cluster: cfg.Cluster, Node: cfg.Node, Role: "control-plane", Uptime: time.Since(started).Seconds(), Hosts: "disabled"}
+		reportAddons(&r, keeper)
 		return r
 	}
-	var status fault
+	var status lastError
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return node.ListenAndServeStatus(ctx, cfg.Status, statusNoter(&status, log), report) })
+	g.Go(func() error {
+		return node.ListenAndServeStatus(ctx, cfg.Status, statusErrorHandler(&status, log), report)
+	})
 	g.Go(func() error {
 		keeper.Run(ctx)
 		return nil

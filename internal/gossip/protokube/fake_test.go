@@ -128,7 +128,7 @@ func (p *fake) Publish(key, value string) error {
 		return p.refuses
 	}
 	now := p.fabric.clock()
-	if held, ok := p.state.Get(key); ok && held.Ahead(now) >= 0 {
+	if current, ok := p.state.Get(key); ok && current.Ahead(now) >= 0 {
 		return legacy.ErrAheadOfClock
 	}
 	changed, err := p.state.Put(key, value, now)

@@ -3,10 +3,10 @@ package protokube
 import "sync/atomic"
 
 // A lastError is the current error of a recurring operation; the zero value is none. Safe for concurrent use.
-type fault struct{ text atomic.Pointer[string] }
+type lastError struct{ text atomic.Pointer[string] }
 
 // set stores err, which may be nil, and reports whether that is a change.
-func (f *fault) set(err error) (changed bool) {
+func (f *lastError) set(err error) (changed bool) {
 	if err == nil {
 		return f.text.Swap(nil) != nil
 	}
@@ -16,7 +16,7 @@ func (f *fault) set(err error) (changed bool) {
 }
 
 // problem returns the error as a status line that begins with what, or "" if there is none.
-func (f *fault) problem(what string) string {
+func (f *lastError) problem(what string) string {
 	text := f.text.Load()
 	if text == nil {
 		return ""

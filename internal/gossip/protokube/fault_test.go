@@ -64,17 +64,17 @@ func TestAFaultOfAPublisherIsItsOwnAndEnds(t *testing.T) {
 	p := newTestPublisher(t, t.TempDir(), o, servers{address(1): endpoint.Up}, 1)
 	var logged bytes.Buffer
 	p.log = slog.New(slog.NewTextHandler(&logged, nil))
-	problems := []string{p.fault.problem("at first")}
+	problems := []string{p.lastErr.problem("at first")}
 	o.refuse(errors.New("the record is full"))
 	now := time.Now()
 	for range 3 {
 		now = now.Add(time.Second)
 		p.reconcile(now)
 	}
-	problems = append(problems, p.fault.problem("refused"))
+	problems = append(problems, p.lastErr.problem("refused"))
 	o.refuse(nil)
 	p.reconcile(now.Add(time.Second))
-	problems = append(problems, p.fault.problem("written"))
+	problems = append(problems, p.lastErr.problem("written"))
 	if diff := cmp.Diff([]string{"", "refused: the record is full", ""}, problems); diff != "" {
 		t.Errorf("problems (-want +got):\n%s", diff)
 	}
@@ -84,7 +84,7 @@ func TestAFaultOfAPublisherIsItsOwnAndEnds(t *testing.T) {
 }
 
 func TestAFaultMayBeReadWhileItChanges(t *testing.T) {
-	var f fault
+	var f lastError
 	var setting sync.WaitGroup
 	setting.Go(func() {
 		for i := range 100 {
@@ -104,7 +104,7 @@ func TestStatusTellsWhatPeersDisagreeOn(t *testing.T) {
 		key := "dns/local/A/" + name
 		return legacy.Tie{Local: legacy.Entry{Key: key, Record: legacy.Record{Value: "10.0.0.1"}}, Remote: legacy.Entry{Key: key, Record: legacy.Record{Value: "10.0.0.2"}}}
 	}
-	got := disagreements(State{Ties: []legacy.Tie{tie(testName), tie("shop.t.k8s.local")}, Differ: []string{testKey.String(), "nonsense"}}, []string{testName})
+	got := conflictProblems(State{Ties: []legacy.Tie{tie(testName), tie("shop.t.k8s.local")}, Differ: []string{testKey.String(), "nonsense"}}, []string{testName})
 	if len(got) != 2 || !strings.Contains(got[0], `this node has "10.0.0.1", and another has "10.0.0.2"`) || !strings.Contains(got[1], "different or missing in the secondary gossip mesh") {
 		t.Errorf("%q", got)
 	}

@@ -92,8 +92,8 @@ To rehearse the migration, run muster rehearse -f cluster.yaml --to none.
 exit codes: 0 done, 1 failed, 2 usage or bad input
 `
 
-// Wanted reports whether a command line selects this mode, by its verb or by any of its flags.
-func Wanted(args []string) bool {
+// IsSelected reports whether a command line selects this mode, by its verb or by any of its flags.
+func IsSelected(args []string) bool {
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		return args[0] == Verb // another verb may have a flag of the same name, such as hold --status
 	}
@@ -171,7 +171,7 @@ func (p *commandLine) flagSet() *flag.FlagSet {
 	f.StringVar(&p.status, "status", fmt.Sprintf("127.0.0.1:%d", config.StatusPort), "")
 
 	f.IntVar(&p.cfg.Verbosity, "v", 0, "")
-	p.kops.add(f)
+	p.kops.register(f)
 	return f
 }
 
@@ -194,8 +194,8 @@ func parseArgs(ctx context.Context, args []string, clouds Clouds) (Config, error
 }
 
 // parseArgsAt is parseArgs with a function that returns this machine's addresses and networks.
-func parseArgsAt(ctx context.Context, args []string, clouds Clouds, home func() ([]netip.Prefix, error)) (Config, error) {
-	p, err := parseFlags(args, home)
+func parseArgsAt(ctx context.Context, args []string, clouds Clouds, localPrefixes func() ([]netip.Prefix, error)) (Config, error) {
+	p, err := parseFlags(args, localPrefixes)
 	if err != nil {
 		return Config{}, err
 	}
@@ -203,7 +203,7 @@ func parseArgsAt(ctx context.Context, args []string, clouds Clouds, home func() 
 }
 
 // parseFlags parses a command line without querying the cloud.
-func parseFlags(args []string, home func() ([]netip.Prefix, error)) (*commandLine, error) {
+func parseFlags(args []string, localPrefixes func() ([]netip.Prefix, error)) (*commandLine, error) {
 	if len(args) > 0 && args[0] == Verb {
 		args = args[1:]
 	}
@@ -217,10 +217,10 @@ func parseFlags(args []string, home func() ([]netip.Prefix, error)) (*commandLin
 	}
 	p.cfg.Cluster = cmp.Or(p.cfg.Cluster, p.kops.clusterID)
 	p.cfg.allGossip = hasOldFlags(f)
-	p.gossip = p.gossips(f)
+	p.gossip = p.isGossipEnabled(f)
 	if p.defaultNetworks = len(p.cfg.Networks) == 0; p.gossip && p.defaultNetworks {
 		// If the machine's own networks are unknown, the private networks have to do.
-		p.ownNetworks, _ = home()
+		p.ownNetworks, _ = localPrefixes()
 		p.cfg.Networks = defaultNetworks(p.ownNetworks)
 	}
 	return p, nil
@@ -229,7 +229,7 @@ func parseFlags(args []string, home func() ([]netip.Prefix, error)) (*commandLin
 // resolve returns the configuration, for which it queries the cloud for what the flags leave open.
 func (p *commandLine) resolve(ctx context.Context, clouds Clouds) (Config, error) {
 	if !p.gossip {
-		return p.dutiesOnly()
+		return p.addonsOnlyConfig()
 	}
 	var err error
 	if p.cfg, err = p.cfg.completeFromCloud(ctx, clouds); err != nil {
@@ -248,21 +248,21 @@ func (p *commandLine) resolve(ctx context.Context, clouds Clouds) (Config, error
 // isGossipEnabled reports whether the node takes part in gossip. kOps 1.35 and older run protokube on the control plane
 // of every cluster, and pass --gossip only in gossip clusters: elsewhere a mesh without a secret would let anybody
 // write the hosts file.
-func (p *commandLine) gossips(parsed *flag.FlagSet) bool {
-	said := len(p.cfg.Seeds) > 0 || p.cfg.SeedsFile != ""
-	parsed.Visit(func(f *flag.Flag) { said = said || f.Name == "gossip" })
-	return p.gossip && (said || !p.kops.master)
+func (p *commandLine) isGossipEnabled(parsed *flag.FlagSet) bool {
+	explicit := len(p.cfg.Seeds) > 0 || p.cfg.SeedsFile != ""
+	parsed.Visit(func(f *flag.Flag) { explicit = explicit || f.Name == "gossip" })
+	return p.gossip && (explicit || !p.kops.master)
 }
 
-// dutiesOnly returns the configuration of a node that does not gossip.
-func (p *commandLine) dutiesOnly() (Config, error) {
+// addonsOnlyConfig returns the configuration of a node that does not gossip.
+func (p *commandLine) addonsOnlyConfig() (Config, error) {
 	switch {
 	case !p.kops.master:
 		return Config{}, errors.New("--gossip=false: muster-peer has nothing to do on a worker without gossip; run muster-agent instead")
 	case p.kops.labels && p.cfg.Node == "":
 		return Config{}, errors.New("--bootstrap-master-node-labels needs --node-name, the node's name in Kubernetes")
 	}
-	cfg := Config{Cluster: p.cfg.Cluster, Node: p.cfg.Node, StateDir: p.cfg.StateDir, Verbosity: p.cfg.Verbosity, Duties: p.kops.duties(p.cfg.Node), DutiesOnly: true}
+	cfg := Config{Cluster: p.cfg.Cluster, Node: p.cfg.Node, StateDir: p.cfg.StateDir, Verbosity: p.cfg.Verbosity, Addons: p.kops.addonsConfig(p.cfg.Node), AddonsOnly: true}
 	var err error
 	cfg.Status, err = parseStatus(p.status)
 	return cfg, err
@@ -270,7 +270,7 @@ func (p *commandLine) dutiesOnly() (Config, error) {
 
 func (p *commandLine) config() (Config, error) {
 	cfg := p.cfg
-	cfg.Duties = p.kops.duties(cfg.Node)
+	cfg.Addons = p.kops.addonsConfig(cfg.Node)
 	cfg.watch = true
 	cfg.CA = cmp.Or(cfg.CA, kopsCA())
 	cfg.Cluster = strings.ToLower(strings.TrimSuffix(cfg.Cluster, "."))
@@ -289,14 +289,14 @@ func (p *commandLine) config() (Config, error) {
 		*path = abs
 	}
 	var err error
-	cfg.Primary.Listen, err = listenAddr("--gossip-listen", p.listen)
+	cfg.Primary.Listen, err = parseListenAddr("--gossip-listen", p.listen)
 	note(err)
-	cfg.Primary.Secret, err = secretOf("--gossip-secret", p.secret, p.secretFile)
+	cfg.Primary.Secret, err = readSecret("--gossip-secret", p.secret, p.secretFile)
 	note(err)
 	if cfg.Secondary.Protocol != "" {
-		cfg.Secondary.Listen, err = listenAddr("--gossip-listen-secondary", p.listenSecondary)
+		cfg.Secondary.Listen, err = parseListenAddr("--gossip-listen-secondary", p.listenSecondary)
 		note(err)
-		cfg.Secondary.Secret, err = secretOf("--gossip-secret-secondary", p.secretSecondary, p.secondaryFile)
+		cfg.Secondary.Secret, err = readSecret("--gossip-secret-secondary", p.secretSecondary, p.secondaryFile)
 		note(err)
 	}
 	for flag, value := range map[string]string{"--gossip-secret": p.secret, "--gossip-secret-secondary": p.secretSecondary} {
@@ -308,19 +308,19 @@ func (p *commandLine) config() (Config, error) {
 		cfg.Names = append(cfg.Names, cfg.fullName(name))
 	}
 	for _, text := range p.publish {
-		publication, err := cfg.publication(text)
+		publication, err := cfg.parsePublication(text)
 		note(err)
 		cfg.Publish = append(cfg.Publish, publication)
 	}
 	cfg.Status, err = parseStatus(p.status)
 	note(err)
-	cfg.ConnLimit, err = connLimit(os.Getenv(connLimitVariable))
+	cfg.ConnLimit, err = parseConnLimit(os.Getenv(connLimitEnv))
 	note(err)
 	return cfg.withDefaults(), errors.Join(errs...)
 }
 
-// listenAddr parses a listen address. No host means any address, as for protokube.
-func listenAddr(flag, text string) (netip.AddrPort, error) {
+// parseListenAddr parses a listen address. No host means any address, as for protokube.
+func parseListenAddr(flag, text string) (netip.AddrPort, error) {
 	if strings.HasPrefix(text, ":") {
 		text = "[::]" + text
 	}
@@ -334,8 +334,8 @@ func listenAddr(flag, text string) (netip.AddrPort, error) {
 // maxSecret bounds a secret's file.
 const maxSecret = 4 << 10
 
-// secretOf returns a secret from its flag or its file.
-func secretOf(flag, value, file string) ([]byte, error) {
+// readSecret returns a secret from its flag or its file.
+func readSecret(flag, value, file string) ([]byte, error) {
 	switch {
 	case file == "":
 		return []byte(value), nil
@@ -358,8 +358,8 @@ func (c Config) fullName(name string) string {
 	return name + "." + c.Cluster
 }
 
-// publication parses NAME=ADDRESS[:PORT][/PATH].
-func (c Config) publication(text string) (p Publication, err error) {
+// parsePublication parses NAME=ADDRESS[:PORT][/PATH].
+func (c Config) parsePublication(text string) (p Publication, err error) {
 	name, rest, found := strings.Cut(text, "=")
 	where, path, _ := strings.Cut(rest, "/")
 	p = Publication{Name: c.fullName(name), Path: "/" + path}

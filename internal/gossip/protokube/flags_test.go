@@ -29,7 +29,7 @@ func at(addrs ...string) func() ([]netip.Prefix, error) {
 }
 
 // A network of a cloud may lie outside the private ranges.
-func TestTheMachinesOwnNetworkIsBelieved(t *testing.T) {
+func TestTheMachinesOwnNetworkIsTrusted(t *testing.T) {
 	for _, tt := range []struct {
 		name, address, inside string
 		flags                 []string
@@ -52,7 +52,7 @@ func TestTheMachinesOwnNetworkIsBelieved(t *testing.T) {
 			}
 			continue
 		}
-		if err != nil || !cfg.allows(netip.MustParseAddr(tt.inside)) || cfg.allows(netip.MustParseAddr("203.0.113.1")) {
+		if err != nil || !cfg.inNetworks(netip.MustParseAddr(tt.inside)) || cfg.inNetworks(netip.MustParseAddr("203.0.113.1")) {
 			t.Errorf("%s: %v, %v", tt.name, cfg.Networks, err)
 		}
 	}
@@ -60,10 +60,10 @@ func TestTheMachinesOwnNetworkIsBelieved(t *testing.T) {
 
 // kOps gives a server of Hetzner one public address and none of IPv6 (pkg/model/hetznermodel/servers.go), and a private network beside it.
 func TestAPublicUplinkBesideTheClustersNetwork(t *testing.T) {
-	for name, fault := range map[string]error{"the cloud names seeds": nil, "the cloud is silent": errors.New("no answer")} {
-		hetzner := &fakeCloud{self: cloud.Self{Cluster: "t.k8s.local", Name: "7"}, seedsErr: fault}
+	for name, check := range map[string]error{"the cloud names seeds": nil, "the cloud is silent": errors.New("no answer")} {
+		hetzner := &fakeCloud{self: cloud.Self{Cluster: "t.k8s.local", Name: "7"}, seedsErr: check}
 		cfg, err := parseArgsAt(t.Context(), []string{"--cloud=hetzner", "--containerized=false", "--gossip=true", "--v=4"}, hetzner.all(), at("198.18.1.7/32"))
-		if err != nil || !cfg.allows(netip.MustParseAddr("10.0.0.1")) || cfg.allows(netip.MustParseAddr("198.18.1.8")) {
+		if err != nil || !cfg.inNetworks(netip.MustParseAddr("10.0.0.1")) || cfg.inNetworks(netip.MustParseAddr("198.18.1.8")) {
 			t.Errorf("%s: %v, %v", name, cfg.Networks, err)
 		}
 	}
@@ -75,10 +75,10 @@ func TestFlagsAsKopsWritesThem(t *testing.T) {
 		Primary:   Gossip{Protocol: cluster.ProtocolMesh, Listen: netip.MustParseAddrPort("0.0.0.0:3999")},
 		Secondary: Gossip{Protocol: cluster.ProtocolMemberlist, Listen: netip.MustParseAddrPort("0.0.0.0:4000")},
 		HostsFile: "/etc/hosts", StateDir: "/var/lib/muster",
-		Networks: legacy.PrivateNetworks(),
-		Names:    []string{"api.internal.t.k8s.local", "api.t.k8s.local", "kops-controller.internal.t.k8s.local"},
-		Others:   true,
-		Status:   config.Status{Listen: config.AddrPort{AddrPort: netip.MustParseAddrPort("127.0.0.1:7948")}},
+		Networks:   legacy.PrivateNetworks(),
+		Names:      []string{"api.internal.t.k8s.local", "api.t.k8s.local", "kops-controller.internal.t.k8s.local"},
+		ExtraNames: true,
+		Status:     config.Status{Listen: config.AddrPort{AddrPort: netip.MustParseAddrPort("127.0.0.1:7948")}},
 	}
 	ours := []string{"--cloud=metal", "--node-name=i-1", "--cluster=t.k8s.local"}
 	for _, tt := range []struct {
@@ -110,7 +110,7 @@ func TestFlagsAsKopsWritesThem(t *testing.T) {
 				{"api.t.k8s.local", netip.MustParseAddrPort("[fd00::1]:6443"), "/livez/ping"},
 			}
 		}},
-		{"one name only", []string{"--names=api.internal"}, func(c *Config) { c.Names, c.Others = []string{"api.internal.t.k8s.local"}, false }},
+		{"one name only", []string{"--names=api.internal"}, func(c *Config) { c.Names, c.ExtraNames = []string{"api.internal.t.k8s.local"}, false }},
 		{"no status", []string{"--status=off"}, func(c *Config) { c.Status = config.Status{} }},
 		{"status at a socket", []string{"--status=/run/m.sock"}, func(c *Config) { c.Status = config.Status{Socket: "/run/m.sock"} }},
 	} {
@@ -118,7 +118,7 @@ func TestFlagsAsKopsWritesThem(t *testing.T) {
 			want := base
 			tt.change(&want)
 			args := append(append([]string{}, ours...), tt.args...)
-			if !Wanted(args) {
+			if !IsSelected(args) {
 				t.Error("the flags do not ask for this mode")
 			}
 			got, err := parseArgsAt(t.Context(), args, Clouds{cluster.AWS: nil}, at("172.20.1.7/20"))
@@ -198,12 +198,12 @@ func TestEveryFlagStandsInTheHelp(t *testing.T) {
 
 func TestANodeDaemonsCommandLineDoesNotAskForThisMode(t *testing.T) {
 	for _, args := range [][]string{{"hold", "--status", ":7949"}, nil, {"--config", "node.yaml"}, {"status", "-o", "json"}, {"-v"}, {"--help"}, {"check", "--config=gossip.yaml"}, {"cleanup", "--yes"}} {
-		if Wanted(args) {
+		if IsSelected(args) {
 			t.Errorf("%q asks for protokube's place", args)
 		}
 	}
 	for _, args := range [][]string{{"protokube"}, {"--gossip"}, {"-cloud=aws"}, {"--v=4", "--cloud", "aws"}} {
-		if !Wanted(args) {
+		if !IsSelected(args) {
 			t.Errorf("%q does not ask for protokube's place", args)
 		}
 	}

@@ -46,11 +46,11 @@ func (l *instanceList) problems() []string {
 
 // A cloudQuery asks the cloud for a list of addresses, and caches the answer. Safe for concurrent use.
 type cloudQuery struct {
-	ask     func(context.Context) ([]netip.Addr, error)
+	fetch   func(context.Context) ([]netip.Addr, error)
 	maxAge  time.Duration
 	busy    chan struct{} // a lock that honours deadlines
 	answer  atomic.Pointer[cloudAnswer]
-	failure fault // of the last attempt
+	failure lastError // of the last attempt
 }
 
 type cloudAnswer struct {
@@ -59,7 +59,7 @@ type cloudAnswer struct {
 }
 
 func newCloudQuery(maxAge time.Duration, ask func(context.Context) ([]netip.Addr, error)) *cloudQuery {
-	return &cloudQuery{ask: ask, maxAge: maxAge, busy: make(chan struct{}, 1)}
+	return &cloudQuery{fetch: ask, maxAge: maxAge, busy: make(chan struct{}, 1)}
 }
 
 // get returns the addresses, which the caller must not change.
@@ -73,7 +73,7 @@ func (q *cloudQuery) get(ctx context.Context) ([]netip.Addr, error) {
 	if a := q.answer.Load(); a != nil && time.Since(a.at) < q.maxAge {
 		return a.addrs, nil
 	}
-	addrs, err := q.ask(ctx)
+	addrs, err := q.fetch(ctx)
 	if q.failure.set(err); err != nil {
 		return nil, err
 	}

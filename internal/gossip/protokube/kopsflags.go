@@ -30,7 +30,7 @@ func hasOldFlags(parsed *flag.FlagSet) (found bool) {
 
 // addonsConfig returns the add-on and node label configuration, or nil for a worker: its unit has the same flags, and
 // protokube ignores them there.
-func (k kopsFlags) duties(node string) *duties.Config {
+func (k kopsFlags) addonsConfig(node string) *duties.Config {
 	if !k.master {
 		return nil
 	}
@@ -58,7 +58,7 @@ var klogFlags = []string{
 // klogSwitches are those of klogFlags that may stand without a value.
 var klogSwitches = []string{"logtostderr", "alsologtostderr", "legacy_stderr_threshold_behavior", "add_dir_header", "skip_headers", "one_output", "skip_log_headers"}
 
-func (k *kopsFlags) add(f *flag.FlagSet) {
+func (k *kopsFlags) register(f *flag.FlagSet) {
 	f.StringVar(&k.clusterID, "cluster-id", "", "")
 	f.BoolVar(&k.master, "master", false, "")
 	f.BoolVar(&k.labels, "bootstrap-master-node-labels", false, "")
@@ -91,16 +91,16 @@ func withoutRestOfSecrets(args []string) (kept []string) {
 	return kept
 }
 
-// connLimitVariable has kOps's limit of connections in a mesh (nodeup/pkg/model/protokube.go writes it to /etc/sysconfig/protokube).
-const connLimitVariable = "GOSSIP_DNS_CONN_LIMIT"
+// connLimitEnv has kOps's limit of connections in a mesh (nodeup/pkg/model/protokube.go writes it to /etc/sysconfig/protokube).
+const connLimitEnv = "GOSSIP_DNS_CONN_LIMIT"
 
-func connLimit(text string) (int, error) {
+func parseConnLimit(text string) (int, error) {
 	if text == "" {
 		return 0, nil
 	}
 	limit, err := strconv.Atoi(text)
 	if err != nil || limit < 0 {
-		return 0, fmt.Errorf("%s=%q: want a number of connections, 0 for no limit", connLimitVariable, text)
+		return 0, fmt.Errorf("%s=%q: want a number of connections, 0 for no limit", connLimitEnv, text)
 	}
 	return limit, nil
 }

@@ -26,7 +26,7 @@ func awsInstance() Clouds {
 func TestUnitsOfEveryRelease(t *testing.T) {
 	for name, line := range map[string]string{"1.36": golden136, "1.28 to 1.35": worker135} {
 		args := strings.Fields(line)[1:]
-		if !Wanted(args) {
+		if !IsSelected(args) {
 			t.Errorf("%s: the line does not ask for protokube's place", name)
 		}
 		cfg, err := parseArgs(t.Context(), args, awsInstance())
@@ -43,12 +43,12 @@ func TestUnitsOfEveryRelease(t *testing.T) {
 	}
 }
 
-func TestWhoHasDutiesAndWhoGossips(t *testing.T) {
+func TestWhichNodesApplyAddonsAndWhichGossip(t *testing.T) {
 	t.Setenv("KUBECONFIG", "")
 	const labels, addons = "the labels of node master.hostname.invalid", "the add-ons of s3://store/a.yaml, the add-ons of s3://store/b.yaml"
 	for _, tt := range []struct {
-		name, line, duties string
-		gossips            bool
+		name, line, wantAddons string
+		gossips                bool
 	}{
 		{"the control plane of a cluster with DNS", golden135, labels, false},
 		{"with add-ons", golden135 + " --channels=s3://store/a.yaml,s3://store/b.yaml", labels + ", " + addons, false},
@@ -64,12 +64,12 @@ func TestWhoHasDutiesAndWhoGossips(t *testing.T) {
 			clouds = awsInstance()
 		}
 		cfg, err := parseArgs(t.Context(), strings.Fields(tt.line)[1:], clouds)
-		duties := ""
-		if cfg.Duties != nil {
-			duties = cfg.Duties.String()
+		wantAddons := ""
+		if cfg.Addons != nil {
+			wantAddons = cfg.Addons.String()
 		}
-		if err != nil || duties != tt.duties || cfg.DutiesOnly == tt.gossips || duties != "" && cfg.Duties.Kubeconfig != "/var/lib/kops/kubeconfig" {
-			t.Errorf("%s: duties %q, gossip %v, error %v; want %q, %v", tt.name, duties, !cfg.DutiesOnly, err, tt.duties, tt.gossips)
+		if err != nil || wantAddons != tt.wantAddons || cfg.AddonsOnly == tt.gossips || wantAddons != "" && cfg.Addons.Kubeconfig != "/var/lib/kops/kubeconfig" {
+			t.Errorf("%s: duties %q, gossip %v, error %v; want %q, %v", tt.name, wantAddons, !cfg.AddonsOnly, err, tt.wantAddons, tt.gossips)
 		}
 	}
 	if _, err := parseArgs(t.Context(), []string{"--master", "--bootstrap-master-node-labels"}, nil); err == nil || !strings.Contains(err.Error(), "needs --node-name") {
@@ -101,23 +101,23 @@ func TestASecretWithBlanksIsItsFirstWordAsToProtokube(t *testing.T) {
 }
 
 func TestOwnFlagsComeFromTheUnitsEnvironment(t *testing.T) {
-	env := map[string]string{argsVariable: " --networks 10.0.0.0/16\t--status=off "}
+	env := map[string]string{extraArgsEnv: " --networks 10.0.0.0/16\t--status=off "}
 	getenv := func(name string) string { return env[name] }
 	if got := unitArgs([]string{"--gossip"}, getenv); !slices.Equal(got, []string{"--gossip"}) {
 		t.Errorf("outside of protokube's unit: %q", got)
 	}
-	env[RealVariable] = "/run/muster-kops/protokube"
+	env[RealProtokubeEnv] = "/run/muster-kops/protokube"
 	if got, want := unitArgs([]string{"--gossip"}, getenv), []string{"--gossip", "--networks", "10.0.0.0/16", "--status=off"}; !slices.Equal(got, want) {
 		t.Errorf("in it: %q; want %q", got, want)
 	}
 }
 
 func TestTheLimitOfConnectionsIsKopss(t *testing.T) {
-	t.Setenv(connLimitVariable, "12")
+	t.Setenv(connLimitEnv, "12")
 	if cfg, err := parseArgs(t.Context(), []string{"--cloud=aws"}, awsInstance()); err != nil || cfg.ConnLimit != 12 {
 		t.Errorf("limit %d, %v", cfg.ConnLimit, err)
 	}
-	t.Setenv(connLimitVariable, "many")
+	t.Setenv(connLimitEnv, "many")
 	if _, err := parseArgs(t.Context(), []string{"--cloud=aws"}, awsInstance()); err == nil || !strings.Contains(err.Error(), `GOSSIP_DNS_CONN_LIMIT="many"`) {
 		t.Errorf("error %v", err)
 	}

@@ -20,21 +20,21 @@ import (
 // gone: the record may come from the far side of a partition, from the other half of a secret rotation, or from a peer
 // that knows less than this node did before it restarted. So the server stays in the block, after the recorded ones,
 // while it answers with a certificate of the cluster.
-type leaver struct {
+type omittedServer struct {
 	name string
 	addr netip.AddrPort
 }
 
 const (
 	// maxRetention bounds how long a server that was removed on purpose stays.
-	maxStay = time.Hour
+	maxRetention = time.Hour
 	// Checks are lenient, because an omitted server that is found down is not checked again, and clients try it last. A
 	// server that refuses connections is still removed at once.
-	leaverTimeout = 10 * time.Second
-	leaverFall    = 3
-	leaverCheck   = 2 * leaverTimeout // all probes of one verdict
-	// maxLeavers bounds the checks: anybody can make up records.
-	maxLeavers = 32
+	omittedProbeTimeout     = 10 * time.Second
+	omittedFailureThreshold = 3
+	omittedCheckDuration    = 2 * omittedProbeTimeout // all probes of one verdict
+	// maxOmitted bounds the checks: anybody can make up records.
+	maxOmitted = 32
 )
 
 // kopsCA returns the file in which nodeup has put the cluster's CA, or "" (PathSrvKubernetes in nodeup/pkg/model/context.go of kOps).
@@ -60,8 +60,8 @@ func readRoots(path string) (*x509.CertPool, error) {
 }
 
 // enableOmittedChecks makes the daemon keep omitted servers that answer with a certificate issued by roots.
-func (d *daemon) checkLeaversBy(roots *x509.CertPool) {
-	d.table.keepsLeavers = true
+func (d *daemon) enableOmittedChecks(roots *x509.CertPool) {
+	d.table.keepsOmitted = true
 	d.newChecker = func(name string) (checker, error) {
 		_, path := defaultPort(name)
 		for _, p := range d.cfg.Publish {
@@ -69,15 +69,15 @@ func (d *daemon) checkLeaversBy(roots *x509.CertPool) {
 				path = p.Path
 			}
 		}
-		return health.New(health.Config{ServerName: name, Roots: roots, Path: path, Timeout: leaverTimeout, Fall: leaverFall})
+		return health.New(health.Config{ServerName: name, Roots: roots, Path: path, Timeout: omittedProbeTimeout, Fall: omittedFailureThreshold})
 	}
 }
 
 // watchOmitted checks an omitted server until it is removed from the block, a record has it again, or ctx ends.
-func (d *daemon) seeOff(ctx context.Context, l leaver) {
+func (d *daemon) watchOmitted(ctx context.Context, l omittedServer) {
 	c, err := d.newChecker(l.name)
 	if err != nil {
-		d.table.dismiss(l, err.Error())
+		d.table.removeOmitted(l, err.Error())
 		return
 	}
 	c.SetTargets([]netip.AddrPort{l.addr})
@@ -86,15 +86,15 @@ func (d *daemon) seeOff(ctx context.Context, l leaver) {
 	checking.Go(func() { _ = c.Run(ctx) }) // which ends with ctx only
 	defer func() { stop(); checking.Wait() }()
 
-	tick := time.NewTicker(beatInterval)
+	tick := time.NewTicker(tickInterval)
 	defer tick.Stop()
-	var own pulse
-	for since := time.Now(); !d.table.readmit(l); {
+	var own stallDetector
+	for since := time.Now(); !d.table.forgetIfRecorded(l); {
 		r := c.Results()[l.addr]
-		own.beat(time.Now())
-		r.Health = own.health(r, leaverCheck)
-		if why := mustLeave(r, time.Since(since)); why != "" {
-			d.table.dismiss(l, why)
+		own.tick(time.Now())
+		r.Health = own.effectiveHealth(r, omittedCheckDuration)
+		if why := removalReason(r, time.Since(since)); why != "" {
+			d.table.removeOmitted(l, why)
 			return
 		}
 		select {
@@ -107,10 +107,10 @@ func (d *daemon) seeOff(ctx context.Context, l leaver) {
 }
 
 // removalReason returns why an omitted server must be removed now, or "".
-func mustLeave(r health.Result, stayed time.Duration) string {
+func removalReason(r health.Result, stayed time.Duration) string {
 	switch {
-	case stayed >= maxStay:
-		return "missing from the gossip record for " + humanize.Duration(maxStay)
+	case stayed >= maxRetention:
+		return "missing from the gossip record for " + humanize.Duration(maxRetention)
 	case r.Health == endpoint.Up, r.Health == endpoint.Unknown: // an unknown result is caused by this node
 		return ""
 	}
@@ -119,14 +119,14 @@ func mustLeave(r health.Result, stayed time.Duration) string {
 
 // retainOmitted keeps the servers of a name that recorded lacks, and returns those that were not kept before. The
 // caller holds mu.
-func (t *addressTable) noteLeavers(name string, recorded []netip.Addr) (added []leaver) {
-	if !t.keepsLeavers || !slices.Contains(t.policy.Names, name) {
+func (t *addressTable) retainOmitted(name string, recorded []netip.Addr) (added []omittedServer) {
+	if !t.keepsOmitted || !slices.Contains(t.policy.Names, name) {
 		return nil
 	}
 	for _, e := range t.table(name).All() {
-		l := leaver{name, e.Addr}
-		if !slices.Contains(recorded, e.Addr.Addr()) && !slices.Contains(t.leavers, l) && len(t.leavers) < maxLeavers {
-			t.leavers = append(t.leavers, l)
+		l := omittedServer{name, e.Addr}
+		if !slices.Contains(recorded, e.Addr.Addr()) && !slices.Contains(t.omitted, l) && len(t.omitted) < maxOmitted {
+			t.omitted = append(t.omitted, l)
 			added = append(added, l)
 		}
 	}
@@ -136,7 +136,7 @@ func (t *addressTable) noteLeavers(name string, recorded []netip.Addr) (added []
 // servers returns the block's servers for a name: the recorded ones, then the omitted ones. The caller holds mu.
 func (t *addressTable) servers(name string) []endpoint.Endpoint {
 	all := t.table(name).All()
-	for _, l := range t.leavers {
+	for _, l := range t.omitted {
 		if l.name == name && !t.isRecorded(l) {
 			all = append(all, endpoint.Endpoint{Addr: l.addr, Sources: []endpoint.Source{endpoint.Disk}})
 		}
@@ -145,26 +145,26 @@ func (t *addressTable) servers(name string) []endpoint.Endpoint {
 }
 
 // isRecorded reports whether a record has the server again. The caller holds mu.
-func (t *addressTable) isRecorded(l leaver) bool {
+func (t *addressTable) isRecorded(l omittedServer) bool {
 	return slices.ContainsFunc(t.table(l.name).All(), func(e endpoint.Endpoint) bool { return e.Addr == l.addr })
 }
 
 // forgetIfRecorded stops tracking the server and returns true if a record has it again.
-func (t *addressTable) readmit(l leaver) bool {
+func (t *addressTable) forgetIfRecorded(l omittedServer) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.isRecorded(l) {
 		return false
 	}
-	t.leavers = slices.DeleteFunc(t.leavers, func(other leaver) bool { return other == l })
+	t.omitted = slices.DeleteFunc(t.omitted, func(other omittedServer) bool { return other == l })
 	return true
 }
 
 // removeOmitted removes an omitted server from the block.
-func (t *addressTable) dismiss(l leaver, why string) {
+func (t *addressTable) removeOmitted(l omittedServer, why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.leavers = slices.DeleteFunc(t.leavers, func(other leaver) bool { return other == l })
+	t.omitted = slices.DeleteFunc(t.omitted, func(other omittedServer) bool { return other == l })
 	t.log.Info("removing a server from the hosts block that is no longer in the gossip record", "name", l.name, "address", l.addr.Addr(), "why", why)
-	t.announce()
+	t.notifyChanged()
 }

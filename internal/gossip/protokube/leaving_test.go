@@ -18,11 +18,11 @@ func TestAServerThatTheRecordLacksStaysWhileItAnswers(t *testing.T) {
 		health := servers{address(1): endpoint.Up, address(2): endpoint.Unknown, address(3): endpoint.Down, address(4): endpoint.Draining, address(9): endpoint.Down}
 		var f fabric
 		writer := f.join("writer")
-		d, err := newDaemon(m.config("n1"), func(OverlayConfig) (Overlay, error) { return f.join("n1"), nil }, func(string) {}, slog.New(slog.DiscardHandler))
+		d, err := newDaemon(m.config("n1"), func(MeshConfig) (Mesh, error) { return f.join("n1"), nil }, func(string) {}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.table.keepsLeavers = true
+		d.table.keepsOmitted = true
 		d.newChecker = func(string) (checker, error) { return &fakeChecker{servers: health}, nil }
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
@@ -34,9 +34,9 @@ func TestAServerThatTheRecordLacksStaysWhileItAnswers(t *testing.T) {
 			want   []string
 		}{
 			{"10.0.0.9", 2 * time.Second, []string{"10.0.0.1", "10.0.0.2", "10.0.0.9"}},
-			{"10.0.0.9", maxStay / 2, []string{"10.0.0.1", "10.0.0.2", "10.0.0.9"}},
-			{"10.0.0.1", maxStay / 2, []string{"10.0.0.1"}},
-			{"10.0.0.9", maxStay - 2*time.Second, []string{"10.0.0.1", "10.0.0.9"}}, // its hour began anew
+			{"10.0.0.9", maxRetention / 2, []string{"10.0.0.1", "10.0.0.2", "10.0.0.9"}},
+			{"10.0.0.1", maxRetention / 2, []string{"10.0.0.1"}},
+			{"10.0.0.9", maxRetention - 2*time.Second, []string{"10.0.0.1", "10.0.0.9"}}, // its hour began anew
 			{"10.0.0.9", 4 * time.Second, []string{"10.0.0.9"}},
 		} {
 			if err := writer.Publish(testKey.String(), step.record); err != nil {

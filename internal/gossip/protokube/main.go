@@ -49,7 +49,7 @@ func Main(name string, open OpenFunc, clouds Clouds, args []string, stdout, stde
 	if err != nil {
 		code := exitCode(err)
 		if code != exitFailed { // the cloud may answer next time
-			giveWay(name, err, stderr)
+			execRealProtokube(name, err, stderr)
 		}
 		return fail(code, fmt.Errorf("%w; see %s %s --help", err, name, Verb))
 	}
@@ -65,7 +65,7 @@ func Main(name string, open OpenFunc, clouds Clouds, args []string, stdout, stde
 	}
 	run, err := prepare(cfg, open, notify, log)
 	if err != nil {
-		giveWay(name, err, stderr)
+		execRealProtokube(name, err, stderr)
 		return fail(exitUsage, err)
 	}
 	if err := startWatchdog(notify); err != nil {
@@ -91,10 +91,10 @@ func (c Config) newLogger(to io.Writer) *slog.Logger {
 // prepare returns a function that sandboxes this process and runs the daemon. The sandbox must wait until the daemon is
 // sure to run, because a real protokube started instead would inherit it.
 func prepare(cfg Config, open OpenFunc, notify func(string), log *slog.Logger) (run func(context.Context) error, err error) {
-	if cfg.DutiesOnly {
+	if cfg.AddonsOnly {
 		return func(ctx context.Context) error {
 			hostdaemon.Enclose("", cfg.writableDirs(), log)
-			return runDutiesOnly(ctx, cfg, notify, log)
+			return runAddonsOnly(ctx, cfg, notify, log)
 		}, nil
 	}
 	d, err := newDaemon(cfg, open, notify, log)

@@ -17,7 +17,7 @@ func defaultNetworks(own []netip.Prefix) []netip.Prefix {
 	all := slices.Clone(private.Networks)
 	for _, p := range own {
 		// Some clouds give a machine a network for itself alone, which says nothing of the others'.
-		if !private.allows(p.Addr()) && !p.IsSingleIP() {
+		if !private.inNetworks(p.Addr()) && !p.IsSingleIP() {
 			all = append(all, p.Masked())
 		}
 	}
@@ -38,14 +38,14 @@ func (c Config) checkNetworks(ctx context.Context, own []netip.Prefix) error {
 	if a := c.Primary.Listen.Addr(); a.IsGlobalUnicast() {
 		here = append(here, a)
 	}
-	if len(here) == 0 || slices.ContainsFunc(here, c.allows) {
+	if len(here) == 0 || slices.ContainsFunc(here, c.inNetworks) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, seedsTimeout)
 	defer cancel()
 	// An unavailable cloud API must not keep the last accepted addresses out of the hosts file. The status reports the
 	// failure.
-	if seeds, err := c.controlPlaneSeeds(ctx); err != nil || slices.ContainsFunc(seeds, func(s netip.AddrPort) bool { return c.allows(s.Addr()) }) {
+	if seeds, err := c.controlPlaneSeeds(ctx); err != nil || slices.ContainsFunc(seeds, func(s netip.AddrPort) bool { return c.inNetworks(s.Addr()) }) {
 		return nil
 	}
 	return fmt.Errorf("neither this node's address %s nor any seed's is private, so all of the cluster's records would be rejected; pass --networks, such as the networkCIDR of the cluster spec", here[0])

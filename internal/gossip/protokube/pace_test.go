@@ -11,16 +11,16 @@ import (
 func TestNodesThatHearNothingOfOneAnotherWriteOnceASecondInAll(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var seeds []netip.AddrPort
-		for _, n := range rapid.SliceOfNDistinct(rapid.IntRange(1, 250), 1, maxTurns, rapid.ID).Draw(t, "nodes") {
+		for _, n := range rapid.SliceOfNDistinct(rapid.IntRange(1, 250), 1, maxSlots, rapid.ID).Draw(t, "nodes") {
 			seeds = append(seeds, netip.AddrPortFrom(address(n), 0))
 		}
 		const seconds = 60
 		written := make(map[int64]bool)
 		for _, own := range seeds {
-			var p pace
-			p.share(own.Addr(), rapid.Permutation(seeds).Draw(t, "its seeds"))
-			for now := time.Unix(1000, rapid.Int64Range(0, int64(beatInterval)).Draw(t, "phase")); now.Unix() < 1000+seconds; now = now.Add(beatInterval) {
-				if !p.take(now) {
+			var p writePacer
+			p.assignSlot(own.Addr(), rapid.Permutation(seeds).Draw(t, "its seeds"))
+			for now := time.Unix(1000, rapid.Int64Range(0, int64(tickInterval)).Draw(t, "phase")); now.Unix() < 1000+seconds; now = now.Add(tickInterval) {
+				if !p.tryAcquire(now) {
 					continue
 				}
 				if written[now.Unix()] {

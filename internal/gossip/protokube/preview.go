@@ -29,11 +29,11 @@ func (p Preview) Seeds(ctx context.Context) ([]netip.AddrPort, error) {
 
 // CheckAcceptsAPIRecord returns an error if the daemon would reject the API's record as outside its networks. The hosts
 // block would then look right at first, but never be updated.
-func (p Preview) Deaf(records []legacy.Entry, now time.Time) error {
+func (p Preview) CheckAcceptsAPIRecord(records []legacy.Entry, now time.Time) error {
 	api := p.Config.Names[0]
 	verdicts, accepted := p.Config.policy().Evaluate(nil, records, now)
 	for _, v := range verdicts {
-		if v.Name == api && reason(v) == refusedOutside && len(accepted.Hosts()[api]) == 0 {
+		if v.Name == api && refusalReason(v) == refusedOutside && len(accepted.Hosts()[api]) == 0 {
 			return fmt.Errorf("muster-peer would reject all changes of %s: %s", api, v.Why)
 		}
 	}
@@ -41,7 +41,7 @@ func (p Preview) Deaf(records []legacy.Entry, now time.Time) error {
 }
 
 // HostsBlock returns the addresses of each name in the hosts block that the daemon would write for these records.
-func (p Preview) Block(records []legacy.Entry, now time.Time) map[string][]netip.Addr {
+func (p Preview) HostsBlock(records []legacy.Entry, now time.Time) map[string][]netip.Addr {
 	t := newAddressTable(p.Config, slog.New(slog.DiscardHandler))
 	t.update(records, now)
 	entries, _ := t.hostEntries()

@@ -39,7 +39,7 @@ import (
 
 // Mesh is the gossip network that a daemon takes part in: one legacy mesh, or a pair of them. Implementations are safe
 // for concurrent use.
-type Overlay interface {
+type Mesh interface {
 	// Run takes part until ctx ends. It returns an error only if it cannot.
 	Run(ctx context.Context) error
 	// Publish replaces the value of a key, even one that peers disagree on. It may be called before Run. It fails with
@@ -73,7 +73,7 @@ type View struct {
 }
 
 // MeshConfig configures a mesh.
-type OverlayConfig struct {
+type MeshConfig struct {
 	Node               string
 	Primary, Secondary Gossip
 	// ConnLimit is the greatest number of connections in a mesh; 0 means no limit.
@@ -85,7 +85,7 @@ type OverlayConfig struct {
 }
 
 // OpenFunc creates the mesh that a node takes part in.
-type OpenFunc func(OverlayConfig) (Overlay, error)
+type OpenFunc func(MeshConfig) (Mesh, error)
 
 // daemon is one node in protokube's place.
 type daemon struct {
@@ -98,16 +98,16 @@ type daemon struct {
 	newChecker      func(name string) (checker, error) // for omitted servers; nil without a CA
 	dial            dialFunc                           // for probes of the gossip port
 	writeFile       writeFileFunc                      // for the saved addresses
-	overlay         Overlay
+	mesh            Mesh
 	table           *addressTable
 	keeper          *hosts.Keeper
-	duties          *duties.Keeper // nil unless the node maintains add-ons or labels
+	addons          *duties.Keeper // nil unless the node maintains add-ons or labels
 	publishers      []*publisher
-	writes          pace
+	writes          writePacer
 	noWorkerGossips atomic.Bool // the workers refused connections to the gossip port when they were last probed
-	marker          fault       // of publishing the zone marker
-	status          fault       // of serving the status
-	saving          fault       // of saving the addresses
+	markerErr       lastError   // of publishing the zone marker
+	statusErr       lastError   // of serving the status
+	saveErr         lastError   // of saving the addresses
 }
 
 type writeFileFunc func(path string, data []byte, perm os.FileMode) error
@@ -116,19 +116,19 @@ func newDaemon(cfg Config, open OpenFunc, notify func(string), log *slog.Logger)
 	if err := cfg.checkFiles(); err != nil {
 		return nil, err
 	}
-	overlay, err := open(OverlayConfig{Node: cfg.Node, Primary: cfg.Primary, Secondary: cfg.Secondary, ConnLimit: cfg.ConnLimit, Seeds: cfg.seeds, Log: log})
+	mesh, err := open(MeshConfig{Node: cfg.Node, Primary: cfg.Primary, Secondary: cfg.Secondary, ConnLimit: cfg.ConnLimit, Seeds: cfg.meshSeeds, Log: log})
 	if err != nil {
 		return nil, err
 	}
 	d := &daemon{
 		cfg: cfg, log: log, notify: notify, dial: new(net.Dialer).DialContext, writeFile: maybe.WriteFile,
-		overlay: overlay, table: newAddressTable(cfg, log),
+		mesh: mesh, table: newAddressTable(cfg, log),
 	}
 	hostsConfig := cfg.hostsConfig(log)
 	hostsConfig.OpenFile = d.openHostsFile
 	d.keeper = hosts.NewKeeper(hostsConfig, d.table.hostEntries)
-	if cfg.Duties != nil {
-		d.duties = duties.NewKeeper(*cfg.Duties, log)
+	if cfg.Addons != nil {
+		d.addons = duties.NewKeeper(*cfg.Addons, log)
 	}
 	if cfg.CA == "" {
 		return d, nil
@@ -141,9 +141,9 @@ func newDaemon(cfg Config, open OpenFunc, notify func(string), log *slog.Logger)
 		log.Warn("cannot check servers, so they are removed from the hosts block as soon as a record omits them", "err", err)
 		return d, nil
 	}
-	d.checkLeaversBy(roots)
+	d.enableOmittedChecks(roots)
 	for _, p := range cfg.Publish {
-		publisher, err := newPublisher(p, roots, d.table, overlay, &d.writes, log)
+		publisher, err := newPublisher(p, roots, d.table, mesh, &d.writes, log)
 		if err != nil {
 			return nil, err
 		}
@@ -179,19 +179,19 @@ func (c Config) writableDirs() []string {
 func (d *daemon) run(ctx context.Context) error {
 	d.started = time.Now()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return d.overlay.Run(ctx) })
-	g.Go(func() error { return d.watchOverlay(ctx) })
+	g.Go(func() error { return d.mesh.Run(ctx) })
+	g.Go(func() error { return d.watchMesh(ctx) })
 	g.Go(func() error { return d.keeper.Run(ctx) })
 	g.Go(func() error {
-		return node.ListenAndServeStatus(ctx, d.cfg.Status, statusNoter(&d.status, d.log), d.report)
+		return node.ListenAndServeStatus(ctx, d.cfg.Status, statusErrorHandler(&d.statusErr, d.log), d.report)
 	})
 	g.Go(func() error {
-		d.keepSaved(ctx)
+		d.saveLoop(ctx)
 		return nil
 	})
-	if d.duties != nil {
+	if d.addons != nil {
 		g.Go(func() error {
-			d.duties.Run(ctx)
+			d.addons.Run(ctx)
 			return nil
 		})
 	}
@@ -222,12 +222,12 @@ func (d *daemon) run(ctx context.Context) error {
 // would overwrite other nodes' addresses with a greater version, and without a peer nobody would receive the write
 // anyway. It returns at once on a node that is its own only seed.
 func (d *daemon) awaitSync(ctx context.Context) {
-	if d.cfg.noOtherSeed(ctx) {
+	if d.cfg.isOnlySeed(ctx) {
 		return
 	}
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
-	for !d.overlay.Synced() {
+	for !d.mesh.Synced() {
 		select {
 		case <-ctx.Done():
 			return
@@ -241,14 +241,14 @@ func (d *daemon) awaitSync(ctx context.Context) {
 const refreshInterval = 5 * time.Second
 
 // watchMesh evaluates every state of the mesh, and keeps the zone marker published.
-func (d *daemon) watchOverlay(ctx context.Context) error {
+func (d *daemon) watchMesh(ctx context.Context) error {
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	for {
-		changed := d.overlay.Changed()
-		entries := d.overlay.State().Entries
+		changed := d.mesh.Changed()
+		entries := d.mesh.State().Entries
 		for _, l := range d.table.update(entries, time.Now()) {
-			checks.Go(func() { d.seeOff(ctx, l) })
+			checks.Go(func() { d.watchOmitted(ctx, l) })
 		}
 		err := d.publishMarker(entries)
 		var retry <-chan time.Time
@@ -257,7 +257,7 @@ func (d *daemon) watchOverlay(ctx context.Context) error {
 		}
 		switch {
 		case errors.Is(err, legacy.ErrAheadOfClock): // until the retry
-		case !d.marker.set(err):
+		case !d.markerErr.set(err):
 		case err != nil:
 			d.log.Error("cannot publish the zone marker", "err", err)
 		default:
@@ -280,11 +280,11 @@ func (d *daemon) publishMarker(entries []legacy.Entry) error {
 			return nil
 		}
 	}
-	return d.overlay.Publish(legacy.MarkerKey, legacy.MarkerValue)
+	return d.mesh.Publish(legacy.MarkerKey, legacy.MarkerValue)
 }
 
 // conflictProblems describes the names for which other nodes may read a different value.
-func disagreements(state State, names []string) (problems []string) {
+func conflictProblems(state State, names []string) (problems []string) {
 	concerns := func(text string) bool {
 		key, err := legacy.ParseKey(text)
 		return err == nil && slices.Contains(names, key.Name)
@@ -305,7 +305,7 @@ func disagreements(state State, names []string) (problems []string) {
 
 // statusErrorHandler returns a callback that records and logs errors of the status endpoint, which must not stop the
 // daemon. A nil error clears the record.
-func statusNoter(status *fault, log *slog.Logger) func(part string, err error) {
+func statusErrorHandler(status *lastError, log *slog.Logger) func(part string, err error) {
 	return func(part string, err error) {
 		if status.set(err) && err != nil {
 			log.Error("cannot serve the status endpoint", "part", part, "err", err)
@@ -314,53 +314,53 @@ func statusNoter(status *fault, log *slog.Logger) func(part string, err error) {
 }
 
 // reportAddons adds the state of add-ons and node labels to a report.
-func noteDuties(r *status.Report, k *duties.Keeper) {
+func reportAddons(r *status.Report, k *duties.Keeper) {
 	if r.Duties = k.State(); r.Duties != duties.Done {
 		r.Problems = append(r.Problems, r.Duties)
 	}
 }
 
 // binaryName is the daemon's name in reports.
-const program = "muster-peer protokube"
+const binaryName = "muster-peer protokube"
 
 // report returns the daemon's current state, in the form common to all node daemons.
 func (d *daemon) report() status.Report {
 	r := status.Report{
-		Program: program,
+		Program: binaryName,
 		Cluster: d.cfg.Cluster,
 		Node:    d.cfg.Node,
 		Role:    "gossip",
 		Uptime:  time.Since(d.started).Seconds(),
 	}
-	d.table.describe(&r)
-	if p := d.saving.problem("cannot save the addresses for the next start"); p != "" {
+	d.table.addToReport(&r)
+	if p := d.saveErr.problem("cannot save the addresses for the next start"); p != "" {
 		r.Problems = append(r.Problems, p)
 	}
-	view := d.overlay.View()
+	view := d.mesh.View()
 	r.Overlay.Members = view.Members
 	r.Problems = append(r.Problems, view.Problems...)
-	if p := d.marker.problem("cannot publish the zone marker, which dns-controller waits for"); p != "" {
+	if p := d.markerErr.problem("cannot publish the zone marker, which dns-controller waits for"); p != "" {
 		r.Problems = append(r.Problems, p)
 	}
-	if p := d.status.problem("cannot serve the status endpoint"); p != "" {
+	if p := d.statusErr.problem("cannot serve the status endpoint"); p != "" {
 		r.Problems = append(r.Problems, p)
 	}
 	if d.cfg.instances != nil {
 		r.Problems = append(r.Problems, d.cfg.instances.problems()...)
 	}
 	for _, p := range d.publishers {
-		if p := p.fault.problem("cannot publish this node's server for " + p.publication.Name); p != "" {
+		if p := p.lastErr.problem("cannot publish this node's server for " + p.publication.Name); p != "" {
 			r.Problems = append(r.Problems, p)
 		}
 	}
-	r.Problems = append(r.Problems, disagreements(d.overlay.State(), d.cfg.policy().Names)...)
-	if d.isCutOff() {
-		r.Problems = append(r.Problems, CutOff)
+	r.Problems = append(r.Problems, conflictProblems(d.mesh.State(), d.cfg.policy().Names)...)
+	if d.isIsolated() {
+		r.Problems = append(r.Problems, ProblemIsolated)
 	}
 	r.NoteHosts(d.keeper.Status())
 	r.NoteOverrides(d.keeper.Overrides())
-	if d.duties != nil {
-		noteDuties(&r, d.duties)
+	if d.addons != nil {
+		reportAddons(&r, d.addons)
 	}
 	return r
 }

@@ -38,14 +38,14 @@ type publisher struct {
 	key         legacy.Key
 	policy      legacy.Policy
 	table       *addressTable
-	overlay     Overlay
+	mesh        Mesh
 	checker     checker
-	writes      *pace
+	writes      *writePacer
 	log         *slog.Logger
-	fault       fault // of the last write
+	lastErr     lastError // of the last write
 
 	// Everything below belongs to run.
-	pulse    pulse
+	stalls   stallDetector
 	suspects map[netip.Addr]suspect
 	last     string // the value last written, for the log
 }
@@ -60,15 +60,15 @@ type suspect struct {
 // How long another node's server must be down before it is removed from the record. If its own node puts it back while
 // it still looks down from here, the network in between is at fault, and each time the wait doubles.
 const (
-	minRemoval = 3 * time.Second
-	maxRemoval = 10 * time.Minute
+	minRemovalDelay = 3 * time.Second
+	maxRemovalDelay = 10 * time.Minute
 	// ownerTimeout is how long each publisher leaves a removal to those before it.
 	ownerTimeout = 5 * time.Second
 	// suspectExpiry is how long a suspect is remembered after it was removed from the record.
-	suspectExpiry = 2 * maxRemoval
+	suspectExpiry = 2 * maxRemovalDelay
 )
 
-func newPublisher(p Publication, roots *x509.CertPool, t *addressTable, o Overlay, writes *pace, log *slog.Logger) (*publisher, error) {
+func newPublisher(p Publication, roots *x509.CertPool, t *addressTable, o Mesh, writes *writePacer, log *slog.Logger) (*publisher, error) {
 	log = log.With("name", p.Name)
 	checker, err := health.New(health.Config{ServerName: p.Name, Roots: roots, Path: p.Path, Interval: 500 * time.Millisecond, Logger: log})
 	if err != nil {
@@ -79,7 +79,7 @@ func newPublisher(p Publication, roots *x509.CertPool, t *addressTable, o Overla
 		key:         legacy.AddressKey(p.Name, p.Addr.Addr()),
 		policy:      t.policy,
 		table:       t,
-		overlay:     o,
+		mesh:        o,
 		checker:     checker,
 		writes:      writes,
 		log:         log,
@@ -95,7 +95,7 @@ func (p *publisher) run(ctx context.Context, stateSynced <-chan struct{}) error 
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.checker.Run(ctx) })
 	g.Go(func() error {
-		tick := time.NewTicker(beatInterval)
+		tick := time.NewTicker(tickInterval)
 		defer tick.Stop()
 		for waiting := true; waiting; {
 			select {
@@ -104,17 +104,17 @@ func (p *publisher) run(ctx context.Context, stateSynced <-chan struct{}) error 
 			case <-stateSynced:
 				waiting = false
 			case <-tick.C:
-				p.pulse.beat(time.Now())
+				p.stalls.tick(time.Now())
 				// The first node has no peers yet, and uses its own server meanwhile.
 				if p.checker.Results()[p.publication.Addr].Health == endpoint.Up {
-					p.table.learnOwn(p.publication.Name, p.publication.Addr.Addr())
+					p.table.fallBackToOwnServer(p.publication.Name, p.publication.Addr.Addr())
 				}
 			}
 		}
 		for {
-			changed := p.overlay.Changed()
+			changed := p.mesh.Changed()
 			now := time.Now()
-			p.pulse.beat(now)
+			p.stalls.tick(now)
 			p.reconcile(now)
 			select {
 			case <-ctx.Done():
@@ -130,11 +130,11 @@ func (p *publisher) run(ctx context.Context, stateSynced <-chan struct{}) error 
 
 // reconcile compares the record with the servers' health, and writes the record if it should be different.
 func (p *publisher) reconcile(now time.Time) {
-	state := p.overlay.State()
-	recorded, value := p.recorded(state, now)
+	state := p.mesh.State()
+	recorded, value := p.recordedAddrs(state, now)
 	results := p.checker.Results()
 	healthOf := func(a netip.Addr) endpoint.Health {
-		return p.pulse.health(results[netip.AddrPortFrom(a, p.publication.Addr.Port())], minRemoval)
+		return p.stalls.effectiveHealth(results[netip.AddrPortFrom(a, p.publication.Addr.Port())], minRemovalDelay)
 	}
 	targets := []netip.AddrPort{p.publication.Addr}
 	for _, a := range recorded {
@@ -143,30 +143,30 @@ func (p *publisher) reconcile(now time.Time) {
 	p.checker.SetTargets(targets)
 
 	own := p.publication.Addr.Addr()
-	overdue := p.overdue(recorded, healthOf, now)
-	want := desired(recorded, own, healthOf(own), overdue)
+	overdue := p.dueForRemoval(recorded, healthOf, now)
+	want := desiredAddrs(recorded, own, healthOf(own), overdue)
 	text := legacy.FormatAddrs(want)
 	if len(want) == 0 || text == value {
-		p.fault.set(nil)
+		p.lastErr.set(nil)
 		return
 	}
 	if value == "" && healthOf(own) != endpoint.Up {
-		p.fault.set(nil)
+		p.lastErr.set(nil)
 		return // it has nothing to publish, and must not publish for others
 	}
-	if ahead := p.ahead(state, now); ahead > maxAhead {
-		if err := fmt.Errorf("the record's version is %s ahead of this node's clock, so this node cannot replace it; check this node's clock and the writer's", humanize.Duration(ahead)); p.fault.set(err) {
+	if ahead := p.versionLead(state, now); ahead > maxAhead {
+		if err := fmt.Errorf("the record's version is %s ahead of this node's clock, so this node cannot replace it; check this node's clock and the writer's", humanize.Duration(ahead)); p.lastErr.set(err) {
 			p.log.Error("cannot publish", "value", text, "err", err)
 		}
 		return
-	} else if ahead >= 0 || !p.writes.take(now) {
+	} else if ahead >= 0 || !p.writes.tryAcquire(now) {
 		return // until its next slot
 	}
-	err := p.overlay.Publish(p.key.String(), text)
+	err := p.mesh.Publish(p.key.String(), text)
 	if errors.Is(err, legacy.ErrAheadOfClock) {
 		return // somebody has written just now
 	}
-	changed := p.fault.set(err)
+	changed := p.lastErr.set(err)
 	if err != nil {
 		if changed {
 			p.log.Error("cannot publish", "value", text, "err", err)
@@ -175,7 +175,7 @@ func (p *publisher) reconcile(now time.Time) {
 	}
 	for _, a := range overdue {
 		d := p.suspects[a]
-		d.since, d.wait = time.Time{}, min(2*d.wait, maxRemoval)
+		d.since, d.wait = time.Time{}, min(2*d.wait, maxRemovalDelay)
 		p.suspects[a] = d
 	}
 	if text != p.last || changed {
@@ -187,8 +187,8 @@ func (p *publisher) reconcile(now time.Time) {
 // maxAhead is how far ahead of the clock a record's version may be before that is an error. Clocks differ a little.
 const maxAhead = 5 * time.Second
 
-// ahead returns how far the record's version lies ahead of the clock; it is negative if a write would count.
-func (p *publisher) ahead(state State, now time.Time) time.Duration {
+// versionLead returns how far the record's version lies ahead of the clock; it is negative if a write would count.
+func (p *publisher) versionLead(state State, now time.Time) time.Duration {
 	for _, e := range state.Entries {
 		if e.Key == p.key.String() {
 			return e.Ahead(now)
@@ -197,9 +197,9 @@ func (p *publisher) ahead(state State, now time.Time) time.Duration {
 	return -time.Second
 }
 
-// recorded returns the addresses in the record, and its value. If peers have different values of one version, it
+// recordedAddrs returns the addresses in the record, and its value. If peers have different values of one version, it
 // returns the addresses of all and an empty value; if there is no acceptable record, the addresses accepted last.
-func (p *publisher) recorded(state State, now time.Time) (addrs []netip.Addr, value string) {
+func (p *publisher) recordedAddrs(state State, now time.Time) (addrs []netip.Addr, value string) {
 	key := p.key.String()
 	add := func(e legacy.Entry) {
 		if e.Key == key && !e.Tombstone {
@@ -227,8 +227,8 @@ func (p *publisher) recorded(state State, now time.Time) (addrs []netip.Addr, va
 	return slices.Compact(addrs), value
 }
 
-// overdue returns the other nodes' servers that have been down long enough to be removed, and updates suspects.
-func (p *publisher) overdue(recorded []netip.Addr, healthOf func(netip.Addr) endpoint.Health, now time.Time) (overdue []netip.Addr) {
+// dueForRemoval returns the other nodes' servers that have been down long enough to be removed, and updates suspects.
+func (p *publisher) dueForRemoval(recorded []netip.Addr, healthOf func(netip.Addr) endpoint.Health, now time.Time) (overdue []netip.Addr) {
 	// The owner is the first whose server answers.
 	rank := 0
 	for _, a := range recorded {
@@ -247,7 +247,7 @@ func (p *publisher) overdue(recorded []netip.Addr, healthOf func(netip.Addr) end
 		case h != endpoint.Down:
 			continue
 		case d.wait == 0:
-			d = suspect{since: now, wait: minRemoval}
+			d = suspect{since: now, wait: minRemovalDelay}
 		case d.since.IsZero():
 			d.since = now
 		}
@@ -263,11 +263,11 @@ func (p *publisher) overdue(recorded []netip.Addr, healthOf func(netip.Addr) end
 	return overdue
 }
 
-// desired returns the addresses that the record should have: the recorded ones, with the node's own server while that
+// desiredAddrs returns the addresses that the record should have: the recorded ones, with the node's own server while that
 // is up, without it when it is down, and without overdue ones. It is empty if the node should not write: before its
 // own server was checked, and if that is down and not recorded, or the last one. Only a node whose own server is up
 // removes others: a node that is cut off must not decide for all.
-func desired(recorded []netip.Addr, own netip.Addr, ownHealth endpoint.Health, overdue []netip.Addr) []netip.Addr {
+func desiredAddrs(recorded []netip.Addr, own netip.Addr, ownHealth endpoint.Health, overdue []netip.Addr) []netip.Addr {
 	want := slices.Clone(recorded)
 	switch ownHealth {
 	case endpoint.Up:

@@ -29,9 +29,9 @@ type servers map[netip.Addr]endpoint.Health
 
 // fakeChecker implements checker for one node.
 type fakeChecker struct {
-	servers servers
-	blind   map[netip.Addr]bool // look down from this node regardless
-	targets []netip.AddrPort
+	servers     servers
+	unreachable map[netip.Addr]bool // look down from this node regardless
+	targets     []netip.AddrPort
 }
 
 func (l *fakeChecker) Run(context.Context) error       { return nil }
@@ -41,7 +41,7 @@ func (l *fakeChecker) Results() map[netip.AddrPort]health.Result {
 	results := make(map[netip.AddrPort]health.Result)
 	for _, t := range l.targets {
 		h := l.servers[t.Addr()]
-		if l.blind[t.Addr()] {
+		if l.unreachable[t.Addr()] {
 			h = endpoint.Down
 		}
 		results[t] = health.Result{Health: h}
@@ -61,9 +61,9 @@ func newTestPublisher(t testing.TB, dir string, o *fake, s servers, n int) *publ
 		key:         testKey,
 		policy:      b.policy,
 		table:       b,
-		overlay:     o,
-		checker:     &fakeChecker{servers: s, blind: make(map[netip.Addr]bool)},
-		writes:      new(pace),
+		mesh:        o,
+		checker:     &fakeChecker{servers: s, unreachable: make(map[netip.Addr]bool)},
+		writes:      new(writePacer),
 		log:         slog.New(slog.DiscardHandler),
 		suspects:    make(map[netip.Addr]suspect),
 	}
@@ -82,7 +82,7 @@ func TestDesired(t *testing.T) {
 	one, two, three := address(1), address(2), address(3)
 	for _, tt := range []struct {
 		name          string
-		held          []netip.Addr
+		current       []netip.Addr
 		health        endpoint.Health
 		overdue, want []netip.Addr
 	}{
@@ -96,7 +96,7 @@ func TestDesired(t *testing.T) {
 		{"before its first check it writes nothing", []netip.Addr{one, two}, endpoint.Unknown, []netip.Addr{two}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := desired(tt.held, one, tt.health, tt.overdue); !slices.Equal(got, tt.want) {
+			if got := desiredAddrs(tt.current, one, tt.health, tt.overdue); !slices.Equal(got, tt.want) {
 				t.Errorf("got %v, want %v", got, tt.want)
 			}
 		})
@@ -149,14 +149,14 @@ func TestAServerThatOneNodeCannotReachIsRemovedLessAndLessOften(t *testing.T) {
 	s := servers{address(1): endpoint.Up, address(2): endpoint.Up}
 	one := newTestPublisher(t, t.TempDir(), f.join("n1"), s, 1)
 	two := newTestPublisher(t, t.TempDir(), f.join("n2"), s, 2)
-	one.checker.(*fakeChecker).blind[address(2)] = true
+	one.checker.(*fakeChecker).unreachable[address(2)] = true
 	var removals []int
 	for second := range 3600 {
 		f.now = f.now.Add(time.Second)
-		before := one.overlay.(*fake).writes
+		before := one.mesh.(*fake).writes
 		two.reconcile(f.now)
 		one.reconcile(f.now)
-		if one.overlay.(*fake).writes > before && !strings.Contains(valueOf(f.peers[0]), "10.0.0.2") {
+		if one.mesh.(*fake).writes > before && !strings.Contains(valueOf(f.peers[0]), "10.0.0.2") {
 			removals = append(removals, second)
 		}
 	}
@@ -212,7 +212,7 @@ func TestPublishersAgree(t *testing.T) {
 			all = append(all, newTestPublisher(t, filepath.Join(dir, fmt.Sprint(n)), f.join(fmt.Sprint("n", n)), s, n))
 		}
 		reconcile := func(p *publisher) {
-			o := p.overlay.(*fake)
+			o := p.mesh.(*fake)
 			was := valueOf(o)
 			p.reconcile(f.now)
 			if is := valueOf(o); was != "" && is == "" {
@@ -271,7 +271,7 @@ func TestSilenceIsNoAnswer(t *testing.T) {
 		m := newTestNode(t)
 		f.silent = true
 		o := f.join("n3")
-		d, err := newDaemon(m.config("n3"), func(OverlayConfig) (Overlay, error) { return o, nil }, func(string) {}, slog.New(slog.DiscardHandler))
+		d, err := newDaemon(m.config("n3"), func(MeshConfig) (Mesh, error) { return o, nil }, func(string) {}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -302,7 +302,7 @@ func TestANodeWritesOnceASecondAndNeverAheadOfTheClock(t *testing.T) {
 	f := fabric{now: time.Unix(1000, 0)}
 	o := f.join("n1")
 	s := servers{address(1): endpoint.Up}
-	writes := new(pace)
+	writes := new(writePacer)
 	var all []*publisher
 	for _, name := range []string{"api.internal.t.k8s.local", "api.t.k8s.local", "kops-controller.internal.t.k8s.local"} {
 		p := newTestPublisher(t, t.TempDir(), o, s, 1)
@@ -313,7 +313,7 @@ func TestANodeWritesOnceASecondAndNeverAheadOfTheClock(t *testing.T) {
 		f.now = f.now.Add(100 * time.Millisecond)
 		for _, p := range all {
 			// Somebody else writes nonsense all the time.
-			if held, _ := o.state.Get(p.key.String()); tick%7 == 0 && held.Ahead(f.now) < 0 {
+			if current, _ := o.state.Get(p.key.String()); tick%7 == 0 && current.Ahead(f.now) < 0 {
 				if _, err := o.state.Put(p.key.String(), fmt.Sprint("nonsense ", tick), f.now); err != nil {
 					t.Fatal(err)
 				}
@@ -345,7 +345,7 @@ func TestARecordFromTheFutureIsLeftAndReported(t *testing.T) {
 		f.now = f.now.Add(time.Second)
 		p.reconcile(f.now)
 	}
-	if got := p.fault.problem("x"); o.writes != 0 || !strings.Contains(got, "ahead of this node's clock") {
+	if got := p.lastErr.problem("x"); o.writes != 0 || !strings.Contains(got, "ahead of this node's clock") {
 		t.Errorf("%d writes, problem %q", o.writes, got)
 	}
 }

@@ -43,12 +43,12 @@ func (s *starved) Results() map[netip.AddrPort]health.Result {
 func TestAStarvedNodeKeepsLeaversThatItCannotJudge(t *testing.T) {
 	const hunger = 2 * time.Minute
 	s := servers{address(1): endpoint.Up, address(2): endpoint.Down}
-	for server, want := range map[netip.Addr]time.Duration{address(1): maxStay, address(2): 0, address(3): hunger + leaverCheck} {
+	for server, want := range map[netip.Addr]time.Duration{address(1): maxRetention, address(2): 0, address(3): hunger + omittedCheckDuration} {
 		synctest.Test(t, func(t *testing.T) {
 			d := daemon{table: newTestPublisher(t, t.TempDir(), new(fabric).join("n"), s, 9).table}
 			d.newChecker = func(string) (checker, error) { return starvedFor(hunger, s, address(3)), nil }
 			began := time.Now()
-			d.seeOff(t.Context(), leaver{testName, netip.AddrPortFrom(server, 443)})
+			d.watchOmitted(t.Context(), omittedServer{testName, netip.AddrPortFrom(server, 443)})
 			if stayed := time.Since(began); (stayed - want).Abs() > 3*time.Second {
 				t.Errorf("%s stayed for %v; want %v", server, stayed, want)
 			}

@@ -15,7 +15,7 @@ import (
 
 // ProblemIsolated is the problem in the status of a node that reaches no peer on another node, although the cluster may
 // have one. A peer on the node itself, such as dns-controller, does not count.
-const CutOff = "no peer on another node is reachable; keeping the last good addresses"
+const ProblemIsolated = "no peer on another node is reachable; keeping the last good addresses"
 
 const (
 	// The time between two checks that the control plane is within reach. A longer one while it is keeps an idle peer asleep.
@@ -36,16 +36,16 @@ const (
 )
 
 // isIsolated reports whether the status has ProblemIsolated.
-func (d *daemon) isCutOff() bool {
+func (d *daemon) isIsolated() bool {
 	own := d.cfg.ownAddrs()
-	return !d.overlay.Reaches(own.lacks) && d.expectsPeers(own)
+	return !d.mesh.Reaches(own.lacks) && d.expectsPeers(own)
 }
 
 // expectsPeers reports whether another node of the cluster may gossip. It does not query the cloud, and is true until the cloud has
 // answered.
 func (d *daemon) expectsPeers(own addrSet) bool {
 	if d.cfg.instances == nil {
-		return !d.cfg.noOtherSeed(context.Background())
+		return !d.cfg.isOnlySeed(context.Background())
 	}
 	controlPlane, ok := d.cfg.instances.controlPlane.last()
 	if !ok || slices.ContainsFunc(controlPlane, own.lacks) {
@@ -86,7 +86,7 @@ func (d *daemon) followControlPlane(ctx context.Context) {
 	}
 }
 
-func (d *daemon) countNodes() int { return len(d.overlay.View().Members) + 1 }
+func (d *daemon) countNodes() int { return len(d.mesh.View().Members) + 1 }
 
 // lookupDelay returns the average time between the lookups of one of this many nodes, which has not reached the control plane for
 // this long. The first worker that finds the control plane connects all, so together they make one lookup every two seconds, whatever their
@@ -99,9 +99,9 @@ func lookupDelay(nodes int, outage time.Duration) time.Duration {
 func (d *daemon) reachesControlPlane(own addrSet) bool {
 	controlPlane, _ := d.cfg.instances.controlPlane.last()
 	if slices.ContainsFunc(controlPlane, own.has) {
-		return d.overlay.Reaches(own.lacks) || !d.expectsPeers(own)
+		return d.mesh.Reaches(own.lacks) || !d.expectsPeers(own)
 	}
-	return d.overlay.Reaches(func(a netip.Addr) bool { return slices.Contains(controlPlane, a) })
+	return d.mesh.Reaches(func(a netip.Addr) bool { return slices.Contains(controlPlane, a) })
 }
 
 // lookUpSeeds returns the current seeds, and passes them to the meshes if they differ from before.
@@ -113,11 +113,11 @@ func (d *daemon) lookUpSeeds(ctx context.Context, before []netip.AddrPort) []net
 		return before // the status reports it
 	}
 	if !slices.Equal(seeds, before) {
-		d.overlay.Reseed()
+		d.mesh.Reseed()
 	}
 	// kOps 1.36 runs no protokube on workers that have the API's address in their configuration (v1.36.2:nodeup/pkg/model/protokube.go:48).
 	if workers, _ := d.cfg.instances.workers.last(); !d.cfg.allGossip && len(workers) > 0 {
-		d.noWorkerGossips.Store(!d.overlay.Reaches(d.cfg.ownAddrs().lacks) && allRefuse(ctx, workers, d.cfg.Primary.Listen.Port(), d.dial))
+		d.noWorkerGossips.Store(!d.mesh.Reaches(d.cfg.ownAddrs().lacks) && allRefuse(ctx, workers, d.cfg.Primary.Listen.Port(), d.dial))
 	}
 	return seeds
 }

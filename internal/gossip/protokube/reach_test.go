@@ -56,12 +56,12 @@ func parseAddrs(texts ...string) (addrs []netip.Addr) {
 }
 
 // runOnCloud runs a daemon with seeds from a cloud until the test ends. Its probes of other nodes end with dialErr.
-func runOnCloud(t *testing.T, c Cloud, overlay *fake, allGossip bool, dialErr error) *daemon {
+func runOnCloud(t *testing.T, c Cloud, mesh *fake, allGossip bool, dialErr error) *daemon {
 	t.Helper()
-	cfg := newTestNode(t).config(overlay.name)
+	cfg := newTestNode(t).config(mesh.name)
 	cfg.Seeds, cfg.instances, cfg.allGossip = nil, newInstanceList(c, cfg.Cluster), allGossip
-	cfg.Primary.Listen = netip.AddrPortFrom(overlay.addr, 3999)
-	d, err := newDaemon(cfg, func(OverlayConfig) (Overlay, error) { return overlay, nil }, func(string) {}, slog.New(slog.DiscardHandler))
+	cfg.Primary.Listen = netip.AddrPortFrom(mesh.addr, 3999)
+	d, err := newDaemon(cfg, func(MeshConfig) (Mesh, error) { return mesh, nil }, func(string) {}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,15 +127,15 @@ func TestAControlPlaneNodeListsTheWorkersAgainAfterAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f fabric
 		c := &listingCloud{controlPlane: parseAddrs("198.51.100.1"), workers: parseAddrs("198.51.100.10"), workersErr: cloud.ErrTransient}
-		overlay := f.joinAt("n", "198.51.100.1")
-		d := runOnCloud(t, c, overlay, false, syscall.ETIMEDOUT)
-		before := overlay.reseeds.Load()
+		mesh := f.joinAt("n", "198.51.100.1")
+		d := runOnCloud(t, c, mesh, false, syscall.ETIMEDOUT)
+		before := mesh.reseeds.Load()
 		if len(d.cfg.instances.problems()) == 0 {
 			t.Error("the status does not report the error")
 		}
 		c.change(func() { c.workersErr = nil })
 		time.Sleep(40 * time.Second)
-		if overlay.reseeds.Load() == before || d.cfg.instances.problems() != nil {
+		if mesh.reseeds.Load() == before || d.cfg.instances.problems() != nil {
 			t.Errorf("the overlay has not been given the workers; problems %q", d.cfg.instances.problems())
 		}
 	})
@@ -153,19 +153,19 @@ func (c *slowCloud) Seeds(ctx context.Context, cluster string) ([]netip.Addr, er
 	}
 }
 
-func TestAnOverlayStartsFromTheHostsFileWhileTheCloudIsSlow(t *testing.T) {
+func TestAMeshStartsFromTheHostsFileWhileTheCloudIsSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f fabric
-		overlay := f.joinAt("n", "198.51.100.10")
-		d := runOnCloud(t, &slowCloud{listingCloud{controlPlane: parseAddrs("198.51.100.2")}}, overlay, false, nil)
+		mesh := f.joinAt("n", "198.51.100.10")
+		d := runOnCloud(t, &slowCloud{listingCloud{controlPlane: parseAddrs("198.51.100.2")}}, mesh, false, nil)
 		testNode{filepath.Dir(d.cfg.HostsFile)}.write(t, "198.51.100.1\t"+testName)
 		began := time.Now()
-		if seeds, err := d.cfg.seeds(t.Context()); fmt.Sprint(seeds) != "[198.51.100.1:0]" || time.Since(began) != overlayCloudTimeout {
+		if seeds, err := d.cfg.meshSeeds(t.Context()); fmt.Sprint(seeds) != "[198.51.100.1:0]" || time.Since(began) != meshCloudTimeout {
 			t.Errorf("after %v the seeds are %v, %v; want the hosts file's", time.Since(began), seeds, err)
 		}
 		time.Sleep(time.Minute)
-		if seeds, err := d.cfg.seeds(t.Context()); overlay.reseeds.Load() == 0 || fmt.Sprint(seeds) != "[198.51.100.1:0 198.51.100.2:0]" {
-			t.Errorf("once the cloud has answered: %d reseeds, seeds %v, %v", overlay.reseeds.Load(), seeds, err)
+		if seeds, err := d.cfg.meshSeeds(t.Context()); mesh.reseeds.Load() == 0 || fmt.Sprint(seeds) != "[198.51.100.1:0 198.51.100.2:0]" {
+			t.Errorf("once the cloud has answered: %d reseeds, seeds %v, %v", mesh.reseeds.Load(), seeds, err)
 		}
 	})
 }
@@ -196,7 +196,7 @@ func TestOnlyAPeerOnAnotherNodeCounts(t *testing.T) {
 				}
 				c := &listingCloud{controlPlane: parseAddrs(tt.controlPlane...), workers: parseAddrs(tt.workers...)}
 				problems := runOnCloud(t, c, f.joinAt("n", self), tt.allGossip, tt.dialErr).report().Problems
-				if slices.Contains(problems, CutOff) != tt.cutOff {
+				if slices.Contains(problems, ProblemIsolated) != tt.cutOff {
 					t.Errorf("problems %q; want cut off: %v", problems, tt.cutOff)
 				}
 			})

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// saveEvery is how often the accepted addresses are saved without a change: the time of the file says how old they are.
-	saveEvery = time.Hour
+	// saveInterval is how often the accepted addresses are saved without a change: the time of the file says how old they are.
+	saveInterval = time.Hour
 	// maxSaved bounds the file of saved addresses, in bytes.
 	maxSaved = 1 << 20
 
@@ -35,13 +35,13 @@ type savedState struct {
 
 func (c Config) savedPath() string { return filepath.Join(c.StateDir, "legacy-belief.json") }
 
-// keepSaved saves the accepted addresses whenever they change, until ctx ends. It holds no lock while it syncs, so the hosts block does
+// saveLoop saves the accepted addresses whenever they change, until ctx ends. It holds no lock while it syncs, so the hosts block does
 // not wait for the disk.
-func (d *daemon) keepSaved(ctx context.Context) {
+func (d *daemon) saveLoop(ctx context.Context) {
 	var saved map[string]string
 	for {
 		records, changed := d.table.acceptedRecords()
-		wait := saveEvery
+		wait := saveInterval
 		if !maps.Equal(records, saved) {
 			if saved = records; !d.save(records) {
 				saved, wait = nil, refreshInterval
@@ -68,7 +68,7 @@ func (d *daemon) save(records map[string]string) bool {
 	if err == nil {
 		err = d.writeFile(d.cfg.savedPath(), append(data, '\n'), 0o644)
 	}
-	if d.saving.set(err) && err != nil {
+	if d.saveErr.set(err) && err != nil {
 		d.log.Error("cannot save the addresses for the next start", "err", err)
 	}
 	return err == nil

@@ -15,7 +15,7 @@ func TestTheHostsBlockDoesNotWaitForTheSavedAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f fabric
 		m, writer := newTestNode(t), f.join("writer")
-		d, err := newDaemon(m.config("n1"), func(OverlayConfig) (Overlay, error) { return f.join("n1"), nil }, func(string) {}, slog.New(slog.DiscardHandler))
+		d, err := newDaemon(m.config("n1"), func(MeshConfig) (Mesh, error) { return f.join("n1"), nil }, func(string) {}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,14 +16,14 @@ import (
 
 // meshCloudTimeout is how long a mesh waits for the cloud if the hosts file has seeds. followControlPlane waits longer,
 // and passes on the answer.
-const overlayCloudTimeout = 5 * time.Second
+const meshCloudTimeout = 5 * time.Second
 
 // meshSeeds is querySeeds with a short timeout, so that an unresponsive cloud API does not keep a mesh from its peers.
-func (c Config) seeds(ctx context.Context) ([]netip.AddrPort, error) {
-	if c.instances == nil || len(c.standingSeeds()) == 0 {
+func (c Config) meshSeeds(ctx context.Context) ([]netip.AddrPort, error) {
+	if c.instances == nil || len(c.hostsFileSeeds()) == 0 {
 		return c.querySeeds(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, overlayCloudTimeout)
+	ctx, cancel := context.WithTimeout(ctx, meshCloudTimeout)
 	defer cancel()
 	return c.querySeeds(ctx)
 }
@@ -62,9 +62,9 @@ func (c Config) controlPlaneSeeds(ctx context.Context) ([]netip.AddrPort, error)
 		if err == nil {
 			return withoutPort(found), nil
 		}
-		if standing := c.standingSeeds(); len(standing) > 0 {
+		if inFile := c.hostsFileSeeds(); len(inFile) > 0 {
 			last, _ := c.instances.controlPlane.last()
-			all := slices.Concat(standing, last)
+			all := slices.Concat(inFile, last)
 			slices.SortFunc(all, netip.Addr.Compare)
 			return withoutPort(slices.Compact(all)), nil
 		}
@@ -86,7 +86,7 @@ func withoutPort(addrs []netip.Addr) []netip.AddrPort {
 
 // hostsFileSeeds returns the control plane's addresses from the hosts file. Those nodes gossip too, so they serve as
 // seeds when the cloud API fails.
-func (c Config) standingSeeds() (all []netip.Addr) {
+func (c Config) hostsFileSeeds() (all []netip.Addr) {
 	content, err := os.ReadFile(c.HostsFile)
 	if err != nil || len(c.Names) == 0 {
 		return nil
@@ -94,13 +94,13 @@ func (c Config) standingSeeds() (all []netip.Addr) {
 	return slices.DeleteFunc(hosts.Lookup(content, c.Names[0]), netip.Addr.IsLoopback)
 }
 
-// noOtherSeed reports whether this node is its own only seed, so that there is no peer whose state to wait for. It
+// isOnlySeed reports whether this node is its own only seed, so that there is no peer whose state to wait for. It
 // returns false where it would have to query the cloud.
-func (c Config) noOtherSeed(ctx context.Context) bool {
+func (c Config) isOnlySeed(ctx context.Context) bool {
 	if c.instances != nil {
 		return false
 	}
-	all, err := c.seeds(ctx)
+	all, err := c.meshSeeds(ctx)
 	own := c.ownAddrs()
 	return err == nil && !slices.ContainsFunc(all, func(s netip.AddrPort) bool { return own.lacks(s.Addr()) })
 }

@@ -50,7 +50,7 @@ func (p Place) preview(ctx context.Context, unit Unit) (protokube.Preview, error
 	if err != nil {
 		return preview, previewError{err}
 	}
-	if preview.Config.DutiesOnly {
+	if preview.Config.AddonsOnly {
 		return preview, usageError{errors.New("protokube does not gossip on this node, so replacing it with muster-peer has no benefit")}
 	}
 	seeds, err := preview.Seeds(ctx)
@@ -94,7 +94,7 @@ func (p Place) awaitSameBlock(ctx context.Context, preview protokube.Preview) er
 		if err != nil {
 			return fmt.Errorf("read the records of this node's protokube: %w", err)
 		}
-		if err := preview.Deaf(records, time.Now()); err != nil {
+		if err := preview.CheckAcceptsAPIRecord(records, time.Now()); err != nil {
 			return fmt.Errorf("%w; add the cluster's networks as --networks to MUSTER_ARGS in %s", err, p.path(defaultsPath))
 		}
 		content, err := os.ReadFile(preview.Config.HostsFile)
@@ -107,7 +107,7 @@ func (p Place) awaitSameBlock(ctx context.Context, preview protokube.Preview) er
 				now[name] = append(now[name], e.Addr)
 			}
 		}
-		then := preview.Block(records, time.Now())
+		then := preview.HostsBlock(records, time.Now())
 		api := preview.Config.Names[0]
 		if len(then[api]) == 0 {
 			return fmt.Errorf("neither %s nor gossip has an address for %s", preview.Config.HostsFile, api)

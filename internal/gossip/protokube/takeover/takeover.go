@@ -124,7 +124,7 @@ func (p Place) Take(ctx context.Context, yes bool) error {
 	if err := p.awaitSameBlock(ctx, preview); err != nil {
 		return err
 	}
-	if err := p.awaitDuties(ctx, preview.Config.Duties); err != nil {
+	if err := p.awaitDuties(ctx, preview.Config.Addons); err != nil {
 		return err
 	}
 	if !yes {
@@ -212,9 +212,9 @@ func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
 			return err
 		case report.Hosts != "ok":
 			return fmt.Errorf("hosts block: %s", report.Hosts)
-		case report.Overlay == nil || slices.Contains(report.Problems, protokube.CutOff):
+		case report.Overlay == nil || slices.Contains(report.Problems, protokube.ProblemIsolated):
 			return fmt.Errorf("it is not connected to a peer on another node: %s", strings.Join(report.Problems, "; "))
-		case cfg.Duties != nil && report.Duties != duties.Done:
+		case cfg.Addons != nil && report.Duties != duties.Done:
 			return errors.New(report.Duties)
 		}
 		for _, problem := range report.Problems {
