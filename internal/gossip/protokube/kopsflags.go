@@ -37,7 +37,7 @@ func (k kopsFlags) addonsConfig(node string) *duties.Config {
 	d := &duties.Config{
 		Channels:   strings.FieldsFunc(k.channels, func(r rune) bool { return r == ',' }),
 		Kubeconfig: cmp.Or(os.Getenv("KUBECONFIG"), duties.KopsKubeconfig),
-		Program:    duties.KopsProgram,
+		Binary:     duties.KopsChannelsBinary,
 	}
 	if k.labels {
 		d.Node = node

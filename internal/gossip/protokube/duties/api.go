@@ -24,13 +24,13 @@ const (
 )
 
 // apiClient is a client of the node's API server.
-type api struct {
+type apiClient struct {
 	server *url.URL
 	client *http.Client
 }
 
 // connect returns a client for the API server of a kubeconfig, if that server can return the kube-system namespace.
-func connect(ctx context.Context, path string) (*api, error) {
+func connect(ctx context.Context, path string) (*apiClient, error) {
 	present, err := kubeconfig.Read(path)
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func connect(ctx context.Context, path string) (*api, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	a := &api{server, &http.Client{Transport: &http.Transport{TLSClientConfig: config}, Timeout: requestTimeout}}
+	a := &apiClient{server, &http.Client{Transport: &http.Transport{TLSClientConfig: config}, Timeout: requestTimeout}}
 	if err := a.request(ctx, http.MethodGet, "namespaces/kube-system", nil, new(struct{})); err != nil {
 		a.close()
 		return nil, fmt.Errorf("call the API server at %s: %w", server.Host, err)
@@ -47,20 +47,20 @@ func connect(ctx context.Context, path string) (*api, error) {
 	return a, nil
 }
 
-func (a *api) close() { a.client.CloseIdleConnections() }
+func (a *apiClient) close() { a.client.CloseIdleConnections() }
 
 // A statusError is a response other than 200: a Kubernetes Status.
-type refusal struct {
+type statusError struct {
 	code    int
 	Message string `json:"message"`
 }
 
-func (r refusal) Error() string {
+func (r statusError) Error() string {
 	return fmt.Sprintf("%d %s", r.code, cmp.Or(humanize.Line(r.Message), http.StatusText(r.code)))
 }
 
 // request reads an object of the core group, or changes it by a merge patch (RFC 7386), and decodes it into answer.
-func (a *api) request(ctx context.Context, method, object string, patch []byte, answer any) error {
+func (a *apiClient) request(ctx context.Context, method, object string, patch []byte, answer any) error {
 	req, err := http.NewRequestWithContext(ctx, method, a.server.JoinPath("api/v1", object).String(), bytes.NewReader(patch))
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func (a *api) request(ctx context.Context, method, object string, patch []byte, 
 	defer res.Body.Close()
 	body := json.NewDecoder(io.LimitReader(res.Body, maxAnswer))
 	if res.StatusCode != http.StatusOK {
-		r := refusal{code: res.StatusCode}
+		r := statusError{code: res.StatusCode}
 		_ = body.Decode(&r) // the code has to do
 		return r
 	}

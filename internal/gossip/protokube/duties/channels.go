@@ -17,12 +17,12 @@ import (
 const applyTimeout = 10 * time.Minute
 
 // applyChannels applies every channel, also after one that fails, and returns the add-ons that were updated.
-func (c Config) applyChannels(ctx context.Context, _ *api, write bool) (updated []string, err error) {
+func (c Config) applyChannels(ctx context.Context, _ *apiClient, write bool) (updated []string, err error) {
 	for _, channel := range c.Channels {
-		names, failed := c.apply(ctx, channel, write)
+		names, failed := c.applyChannel(ctx, channel, write)
 		updated = append(updated, names...)
 		if failed != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", withoutSecrets(channel, channel), failed))
+			err = errors.Join(err, fmt.Errorf("%s: %w", redactURLSecrets(channel, channel), failed))
 		}
 	}
 	return updated, err
@@ -30,15 +30,15 @@ func (c Config) applyChannels(ctx context.Context, _ *api, write bool) (updated 
 
 // applyChannel runs kOps's channels binary for one channel. Its output is defined in channels/pkg/cmd/apply_channel.go
 // and channels/cmd/channels/main.go.
-func (c Config) apply(ctx context.Context, channel string, write bool) (updated []string, err error) {
+func (c Config) applyChannel(ctx context.Context, channel string, write bool) (updated []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	args := []string{"apply", "channel", channel}
 	if write {
 		args = append(args, "--yes")
 	}
-	var stdout, stderr tail
-	cmd := exec.CommandContext(ctx, c.Program, args...)
+	var stdout, stderr tailBuffer
+	cmd := exec.CommandContext(ctx, c.Binary, args...)
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+c.Kubeconfig) // the inherited variables have the credentials for the state store
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, time.Second
 	err = cmd.Run()
@@ -50,17 +50,17 @@ func (c Config) apply(ctx context.Context, channel string, write bool) (updated 
 	switch reason := stderr.lastParagraph(); {
 	case err == nil:
 	case ctx.Err() != nil:
-		err = fmt.Errorf("%s timed out", c.Program)
+		err = fmt.Errorf("%s timed out", c.Binary)
 	case reason != "":
-		err = errors.New(humanize.Line(withoutSecrets(reason, channel)))
+		err = errors.New(humanize.Line(redactURLSecrets(reason, channel)))
 	case errors.As(err, new(*exec.ExitError)):
-		err = fmt.Errorf("%s: %w", c.Program, err)
+		err = fmt.Errorf("%s: %w", c.Binary, err)
 	}
 	return updated, err
 }
 
-// withoutSecrets returns a text without the password and the query of a channel's URL: spec.addons may name a signed one.
-func withoutSecrets(text, channel string) string {
+// redactURLSecrets returns a text without the password and the query of a channel's URL: spec.addons may name a signed one.
+func redactURLSecrets(text, channel string) string {
 	u, err := url.Parse(channel)
 	if err != nil {
 		return strings.ReplaceAll(text, channel, "(invalid URL)")
@@ -75,12 +75,12 @@ func withoutSecrets(text, channel string) string {
 	return text
 }
 
-// A tail keeps the end of what is written to it.
-type tail []byte
+// A tailBuffer keeps the end of what is written to it.
+type tailBuffer []byte
 
 const maxTail = 64 << 10
 
-func (t *tail) Write(p []byte) (int, error) {
+func (t *tailBuffer) Write(p []byte) (int, error) {
 	*t = append(*t, p...)
 	if over := len(*t) - maxTail; over > maxTail {
 		*t = append((*t)[:0], (*t)[over:]...)
@@ -89,7 +89,7 @@ func (t *tail) Write(p []byte) (int, error) {
 }
 
 // lastParagraph returns what follows the last empty line, which is where channels prints its error, after its log.
-func (t tail) lastParagraph() string {
+func (t tailBuffer) lastParagraph() string {
 	text := strings.TrimSpace(string(t))
 	return strings.TrimSpace(text[max(0, strings.LastIndex(text, "\n\n")):])
 }

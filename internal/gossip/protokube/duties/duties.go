@@ -20,8 +20,8 @@ import (
 
 // Where nodeup puts them (nodeup/pkg/model/protokube.go).
 const (
-	KopsKubeconfig = "/var/lib/kops/kubeconfig"
-	KopsProgram    = "/opt/kops/bin/channels"
+	KopsKubeconfig     = "/var/lib/kops/kubeconfig"
+	KopsChannelsBinary = "/opt/kops/bin/channels"
 )
 
 // Config specifies the add-ons and node labels to maintain.
@@ -33,7 +33,7 @@ type Config struct {
 	// Kubeconfig is the file with the API server's address and a certificate for it. It is read anew each time. Required.
 	Kubeconfig string
 	// Binary is the path of kOps's channels. Required with Channels.
-	Program string
+	Binary string
 }
 
 // String describes the configured tasks.
@@ -43,7 +43,7 @@ func (c Config) String() string {
 		all = append(all, "the labels of node "+c.Node)
 	}
 	for _, channel := range c.Channels {
-		all = append(all, "the add-ons of "+withoutSecrets(channel, channel))
+		all = append(all, "the add-ons of "+redactURLSecrets(channel, channel))
 	}
 	if len(all) == 0 {
 		return "nothing"
@@ -52,31 +52,31 @@ func (c Config) String() string {
 }
 
 // A task is a periodic job. Unless write is set, do is a dry run.
-type duty struct {
+type task struct {
 	name string
-	do   func(ctx context.Context, api *api, write bool) (changes []string, err error)
+	do   func(ctx context.Context, api *apiClient, write bool) (changes []string, err error)
 }
 
-func (c Config) duties() (all []duty) {
+func (c Config) tasks() (all []task) {
 	if c.Node != "" {
-		all = append(all, duty{"node labels", c.label})
+		all = append(all, task{"node labels", c.ensureNodeLabels})
 	}
 	if len(c.Channels) > 0 {
-		all = append(all, duty{"add-ons", c.applyChannels})
+		all = append(all, task{"add-ons", c.applyChannels})
 	}
 	return all
 }
 
 // A notReadyError is expected while a node boots.
-type earlyError struct{ error }
+type notReadyError struct{ error }
 
-func (e earlyError) Unwrap() error { return e.error }
+func (e notReadyError) Unwrap() error { return e.error }
 
 // runTask runs a task once, if the API server answers.
-func (c Config) once(ctx context.Context, d duty, write bool) (changes []string, err error) {
+func (c Config) runTask(ctx context.Context, d task, write bool) (changes []string, err error) {
 	api, err := connect(ctx, c.Kubeconfig)
 	if err != nil {
-		return nil, earlyError{err}
+		return nil, notReadyError{err}
 	}
 	defer api.close()
 	return d.do(ctx, api, write)
@@ -84,8 +84,8 @@ func (c Config) once(ctx context.Context, d duty, write bool) (changes []string,
 
 // Check does a dry run of all tasks and returns the first error.
 func (c Config) Check(ctx context.Context) error {
-	for _, d := range c.duties() {
-		if _, err := c.once(ctx, d, false); err != nil {
+	for _, d := range c.tasks() {
+		if _, err := c.runTask(ctx, d, false); err != nil {
 			return fmt.Errorf("%s: %w", d.name, err)
 		}
 	}
@@ -100,34 +100,34 @@ type Keeper struct {
 	cfg Config
 	log *slog.Logger
 
-	mu     sync.Mutex
-	faults map[string]string // by task; empty after a success, missing until the first run ends
+	mu         sync.Mutex
+	lastErrors map[string]string // by task; empty after a success, missing until the first run ends
 }
 
 // NewKeeper returns a Keeper that has done nothing yet.
 func NewKeeper(cfg Config, log *slog.Logger) *Keeper {
-	return &Keeper{cfg: cfg, log: log, faults: make(map[string]string)}
+	return &Keeper{cfg: cfg, log: log, lastErrors: make(map[string]string)}
 }
 
 // The intervals between runs of a task, as in protokube: normally, and while the API server or the Node does not exist
 // yet.
 const (
-	pause      = time.Minute
-	earlyPause = 5 * time.Second
+	syncInterval     = time.Minute
+	notReadyInterval = 5 * time.Second
 )
 
 // Run runs the tasks until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	var all sync.WaitGroup
-	for _, d := range k.cfg.duties() {
+	for _, d := range k.cfg.tasks() {
 		all.Go(func() {
-			k.repeat(ctx, d.name, func() ([]string, error) { return k.cfg.once(ctx, d, true) })
+			k.runPeriodically(ctx, d.name, func() ([]string, error) { return k.cfg.runTask(ctx, d, true) })
 		})
 	}
 	all.Wait()
 }
 
-func (k *Keeper) repeat(ctx context.Context, name string, do func() (changes []string, err error)) {
+func (k *Keeper) runPeriodically(ctx context.Context, name string, do func() (changes []string, err error)) {
 	for {
 		changes, err := do()
 		for _, change := range changes {
@@ -136,10 +136,10 @@ func (k *Keeper) repeat(ctx context.Context, name string, do func() (changes []s
 		if ctx.Err() != nil {
 			return
 		}
-		k.note(name, err)
-		wait := pause
-		if errors.As(err, new(earlyError)) {
-			wait = earlyPause
+		k.recordResult(name, err)
+		wait := syncInterval
+		if errors.As(err, new(notReadyError)) {
+			wait = notReadyInterval
 		}
 		select {
 		case <-ctx.Done():
@@ -150,19 +150,19 @@ func (k *Keeper) repeat(ctx context.Context, name string, do func() (changes []s
 }
 
 // recordResult stores a task's result, and logs it if it has changed.
-func (k *Keeper) note(name string, err error) {
-	fault := ""
+func (k *Keeper) recordResult(name string, err error) {
+	errText := ""
 	if err != nil {
-		fault = humanize.JoinedErrors(err)
+		errText = humanize.JoinedErrors(err)
 	}
 	k.mu.Lock()
-	was, ended := k.faults[name]
-	k.faults[name] = fault
+	was, ended := k.lastErrors[name]
+	k.lastErrors[name] = errText
 	k.mu.Unlock()
 	switch {
-	case ended && was == fault:
+	case ended && was == errText:
 	case err != nil:
-		k.log.Warn(name, "state", "failed; retrying", "reason", fault)
+		k.log.Warn(name, "state", "failed; retrying", "reason", errText)
 	default:
 		k.log.Info(name, "state", "up to date")
 	}
@@ -173,12 +173,12 @@ func (k *Keeper) State() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var open []string
-	for _, d := range k.cfg.duties() {
-		switch fault, ended := k.faults[d.name]; {
+	for _, d := range k.cfg.tasks() {
+		switch errText, ended := k.lastErrors[d.name]; {
 		case !ended:
 			open = append(open, d.name+": not done yet")
-		case fault != "":
-			open = append(open, d.name+": "+fault)
+		case errText != "":
+			open = append(open, d.name+": "+errText)
 		}
 	}
 	if len(open) == 0 {

@@ -49,7 +49,7 @@ esac
 
 func newPlane(t *testing.T, urls ...string) *plane {
 	p, ca := &plane{dir: t.TempDir(), labels: map[string]string{"zone": "a"}}, testca.New(t)
-	p.Config = Config{Channels: urls, Node: "i-0a1b", Kubeconfig: p.dir + "/kubeconfig", Program: p.dir + "/channels"}
+	p.Config = Config{Channels: urls, Node: "i-0a1b", Kubeconfig: p.dir + "/kubeconfig", Binary: p.dir + "/channels"}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /api/v1/namespaces/kube-system", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })
 	mux.HandleFunc("/api/v1/nodes/i-0a1b", p.serveNode)
@@ -58,7 +58,7 @@ func newPlane(t *testing.T, urls ...string) *plane {
 	p.server.TLS.ClientCAs.AddCert(ca.Cert)
 	p.server.StartTLS()
 	t.Cleanup(p.server.Close)
-	if err := errors.Join(os.WriteFile(p.Kubeconfig, []byte(ca.Kubeconfig(t, p.server.URL)), 0o600), os.WriteFile(p.Program, []byte(channels), 0o755)); err != nil {
+	if err := errors.Join(os.WriteFile(p.Kubeconfig, []byte(ca.Kubeconfig(t, p.server.URL)), 0o600), os.WriteFile(p.Binary, []byte(channels), 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -67,7 +67,7 @@ func newPlane(t *testing.T, urls ...string) *plane {
 func (p *plane) serveNode(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var node labelled
+	var node nodeLabels
 	if p.labels == nil {
 		http.NotFound(w, r)
 		return
@@ -141,20 +141,20 @@ func TestWhatACheckFinds(t *testing.T) {
 		{"no API server", func(p *plane) { p.server.Close() }, "call the API server at 127.0.0.1:", true},
 		{"a server of another cluster", func(p *plane) { os.WriteFile(p.Kubeconfig, []byte(testca.New(t).Kubeconfig(t, p.server.URL)), 0o600) }, "unknown authority", true},
 		{"no node", func(p *plane) { p.labels = nil }, "node labels: the kubelet has not registered node i-0a1b", true},
-		{"no program", func(p *plane) { os.Remove(p.Program) }, "channels: no such file", false},
-		{"a program that says nothing", func(p *plane) { os.WriteFile(p.Program, []byte("#!/bin/sh\nexit 3\n"), 0o755) }, "channels: exit status 3", false},
+		{"no program", func(p *plane) { os.Remove(p.Binary) }, "channels: no such file", false},
+		{"a program that says nothing", func(p *plane) { os.WriteFile(p.Binary, []byte("#!/bin/sh\nexit 3\n"), 0o755) }, "channels: exit status 3", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := newPlane(t, "s3://store/own.yaml")
 			tt.spoil(p)
-			if err := p.Check(t.Context()); err == nil || !strings.Contains(err.Error(), tt.want) || errors.As(err, new(earlyError)) != tt.early {
+			if err := p.Check(t.Context()); err == nil || !strings.Contains(err.Error(), tt.want) || errors.As(err, new(notReadyError)) != tt.early {
 				t.Errorf("error %v; want %q in it, and early to be %v", err, tt.want, tt.early)
 			}
 		})
 	}
 }
 
-func TestAChannelThatFailsHoldsUpNoOtherAndShowsNoSecret(t *testing.T) {
+func TestFailingChannelBlocksNoOtherAndShowsNoSecret(t *testing.T) {
 	p := newPlane(t, "https://me:hush@addons.test/broken.yaml?signature=hush", "s3://store/own.yaml")
 	log := p.keep(t, `add-ons: https://addons.test/broken.yaml: error loading channel "https://addons.test/broken.yaml": file does not exist`)
 	if !strings.Contains(p.calls(), "own.yaml --yes") || strings.Contains(log+p.String(), "hush") {
@@ -162,7 +162,7 @@ func TestAChannelThatFailsHoldsUpNoOtherAndShowsNoSecret(t *testing.T) {
 	}
 }
 
-func TestAChannelThatHangsHoldsUpNeitherLabelsNorTheEnd(t *testing.T) {
+func TestHangingChannelBlocksNeitherLabelsNorShutdown(t *testing.T) {
 	newPlane(t, "s3://store/hangs.yaml").keep(t, "add-ons: not done yet")
 }
 
@@ -170,11 +170,11 @@ func TestADutyIsDoneEachMinuteAndSoonerWhileTheNodeBoots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		k := NewKeeper(Config{Node: "n"}, slog.New(slog.NewTextHandler(&log, nil)))
-		early, broken := earlyError{errors.New("refused")}, errors.New("broken")
+		early, broken := notReadyError{errors.New("refused")}, errors.New("broken")
 		ends, began := []error{early, early, nil, nil, broken, broken, nil}, time.Now()
 		ctx, stop := context.WithCancel(t.Context())
 		var at []int
-		k.repeat(ctx, "node labels", func() ([]string, error) {
+		k.runPeriodically(ctx, "node labels", func() ([]string, error) {
 			if len(at) == len(ends) {
 				stop()
 				return nil, ctx.Err()
@@ -192,7 +192,7 @@ func TestADutyIsDoneEachMinuteAndSoonerWhileTheNodeBoots(t *testing.T) {
 }
 
 func TestOnlyTheEndOfMuchOutputIsKept(t *testing.T) {
-	var out tail
+	var out tailBuffer
 	for range 1000 {
 		fmt.Fprintln(&out, strings.Repeat("log ", 250))
 	}

@@ -18,19 +18,19 @@ var controlPlaneLabels = []string{
 }
 
 // nodeLabels is a Node reduced to its labels.
-type labelled struct {
+type nodeLabels struct {
 	Metadata struct {
 		Labels map[string]string `json:"labels"`
 	} `json:"metadata"`
 }
 
-// label gives the node those of the control plane's labels that it lacks, and returns them.
-func (c Config) label(ctx context.Context, api *api, write bool) (lacking []string, err error) {
+// ensureNodeLabels gives the node those of the control plane's labels that it lacks, and returns them.
+func (c Config) ensureNodeLabels(ctx context.Context, api *apiClient, write bool) (lacking []string, err error) {
 	object := "nodes/" + url.PathEscape(c.Node)
-	var node, patch labelled
+	var node, patch nodeLabels
 	err = api.request(ctx, http.MethodGet, object, nil, &node)
-	if r := (refusal{}); errors.As(err, &r) && r.code == http.StatusNotFound {
-		return nil, earlyError{fmt.Errorf("the kubelet has not registered node %s", c.Node)}
+	if r := (statusError{}); errors.As(err, &r) && r.code == http.StatusNotFound {
+		return nil, notReadyError{fmt.Errorf("the kubelet has not registered node %s", c.Node)}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read node %s: %w", c.Node, err)
