@@ -79,7 +79,7 @@ func seedsFunc(cfg config.Overlay) func(context.Context) ([]netip.AddrPort, erro
 // Main runs muster-peer and returns its exit code. The verbs takeover and release replace and restore protokube. With
 // protokube's verb or any of its flags it runs in protokube's place; otherwise as a node daemon.
 func Main(args []string, stdout, stderr io.Writer) int {
-	if len(args) > 0 && (args[0] == takeover.Take || args[0] == takeover.Release) {
+	if len(args) > 0 && (args[0] == takeover.VerbTakeover || args[0] == takeover.VerbRelease) {
 		return takeover.Main(name, readLocalProtokube, clouds(), args, &humanize.Sanitizer{W: stdout}, &humanize.Sanitizer{W: stderr})
 	}
 	if protokube.IsSelected(args) {

@@ -17,16 +17,16 @@ import (
 const goldenNode = "master.hostname.invalid"
 
 // The node has kube-apiserver, etcd and the channels of kOps 1.35.
-func TestDutiesOnARealControlPlane(t *testing.T) {
+func TestAddonsOnARealControlPlane(t *testing.T) {
 	unit, variables := goldenUnit(t)
 	m := newControlPlaneNode(t)
 	m.Write(t, "/etc/sysconfig/protokube", variables)
 	m.runAsProtokube(t, unit)
-	m.awaitDuties(t, "by the golden unit, before the API server", "connection refused")
+	m.awaitAddons(t, "by the golden unit, before the API server", "connection refused")
 	m.Must(t, "systemctl", "start", "etcd", "kube-apiserver")
-	m.awaitDuties(t, "before the kubelet", "has not registered node "+goldenNode)
+	m.awaitAddons(t, "before the kubelet", "has not registered node "+goldenNode)
 	m.kube(t, "POST", "nodes", `{"metadata": {"name": "`+goldenNode+`", "labels": {"zone": "a"}}}`)
-	m.awaitDuties(t, "with both", "ok")
+	m.awaitAddons(t, "with both", "ok")
 	m.expectLabels(t)
 	if out := m.Must(t, "ss", "-Hlntu", "( sport 3999 or sport 4000 ) and not src 127.0.0.2"); out != "" || m.resolves(apiName) != 0 {
 		t.Errorf("it gossips, in a cluster that does not: %s", out)
@@ -87,12 +87,12 @@ func goldenUnit(t *testing.T) (unit, variables string) {
 // newControlPlaneNode boots a node whose API server is not started yet.
 func newControlPlaneNode(t *testing.T) *machine {
 	t.Helper()
-	programs := map[string]string{"ETCD": "/opt/etcd", "KUBE_APISERVER": "/opt/kube-apiserver", "CHANNELS": "/opt/kops/bin/channels"}
-	for variable := range programs {
+	binaries := map[string]string{"ETCD": "/opt/etcd", "KUBE_APISERVER": "/opt/kube-apiserver", "CHANNELS": "/opt/kops/bin/channels"}
+	for variable := range binaries {
 		fixture.Env(t, variable)
 	}
 	m, ca := newKopsNode(t), testca.New(t)
-	for variable, path := range programs {
+	for variable, path := range binaries {
 		m.Install(t, os.Getenv(variable), path)
 	}
 	m.Must(t, "mkdir", "-p", "/srv/pki")
@@ -148,16 +148,16 @@ func (m *machine) expectLabels(t *testing.T) {
 }
 
 // awaitAddons waits until the status reports the wanted state of add-ons and node labels.
-func (m *machine) awaitDuties(t *testing.T, when, want string) {
+func (m *machine) awaitAddons(t *testing.T, when, want string) {
 	t.Helper()
-	var said string
+	var reported string
 	m.await(t, when+" the duties are "+want, func() bool {
 		status, _ := m.Run("muster-peer", "status") // fails with a problem
-		_, said, _ = strings.Cut(status, "\ntasks ")
-		said, _, _ = strings.Cut(strings.TrimSpace(said), "\n")
-		return strings.HasSuffix(said, want)
+		_, reported, _ = strings.Cut(status, "\ntasks ")
+		reported, _, _ = strings.Cut(strings.TrimSpace(reported), "\n")
+		return strings.HasSuffix(reported, want)
 	})
-	t.Logf("%s: duties %s", when, said)
+	t.Logf("%s: duties %s", when, reported)
 }
 
 // refuses checks that a take-over ends with a code and a reason, and that protokube stays.

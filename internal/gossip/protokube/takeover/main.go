@@ -18,8 +18,8 @@ import (
 
 // The commands.
 const (
-	Take    = "takeover"
-	Release = "release"
+	VerbTakeover = "takeover"
+	VerbRelease  = "release"
 )
 
 const usage = `%[1]s takeover [--yes] [--timeout DURATION] [--wait DURATION]
@@ -84,7 +84,7 @@ func run(ctx context.Context, read Reader, clouds protokube.Clouds, args []strin
 	yes := flags.Bool("yes", false, "")
 	timeout := flags.Duration("timeout", time.Minute, "")
 	wait := new(time.Duration)
-	if verb == Take {
+	if verb == VerbTakeover {
 		flags.DurationVar(wait, "wait", 0, "")
 	}
 	if err := flags.Parse(args[1:]); errors.Is(err, flag.ErrHelp) {
@@ -95,23 +95,23 @@ func run(ctx context.Context, read Reader, clouds protokube.Clouds, args []strin
 	if flags.NArg() > 0 {
 		return usageError{fmt.Errorf("%s: unexpected argument %q", verb, flags.Arg(0))}
 	}
-	program, err := os.Executable()
+	binary, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	p := Place{Systemd: Systemctl{}, Clouds: clouds, Read: read, Program: program, Root: "/", Timeout: *timeout, Out: stdout}
-	if verb == Release {
+	p := Installer{Systemd: Systemctl{}, Clouds: clouds, Read: read, Binary: binary, Root: "/", Timeout: *timeout, Out: stdout}
+	if verb == VerbRelease {
 		return p.Release(ctx, *yes)
 	}
 	if err := (Systemctl{}).check(ctx); err != nil {
 		return err
 	}
 	p.awaitUnit(ctx, *wait)
-	return p.Take(ctx, *yes)
+	return p.TakeOver(ctx, *yes)
 }
 
 // awaitUnit waits until protokube's unit runs, or the time is up. TakeOver then reports any problem.
-func (p Place) awaitUnit(ctx context.Context, wait time.Duration) {
+func (p Installer) awaitUnit(ctx context.Context, wait time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {

@@ -40,9 +40,9 @@ WantedBy=multi-user.target
 func newKopsNode(t *testing.T) *machine {
 	t.Helper()
 	m := &machine{systemdtest.New(t)}
-	program := filepath.Join(cmp.Or(os.Getenv("MUSTER_BIN"), t.TempDir()), "muster-peer")
+	binary := filepath.Join(cmp.Or(os.Getenv("MUSTER_BIN"), t.TempDir()), "muster-peer")
 	if os.Getenv("MUSTER_BIN") == "" {
-		if out, err := exec.Command("go", "build", "-o", program, "github.com/muster-dev/muster/cmd/muster-peer").CombinedOutput(); err != nil {
+		if out, err := exec.Command("go", "build", "-o", binary, "github.com/muster-dev/muster/cmd/muster-peer").CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
@@ -51,8 +51,8 @@ func newKopsNode(t *testing.T) *machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.Install(t, program, "/usr/bin/muster-peer")
-	m.Install(t, program, "/opt/kops/bin/protokube")
+	m.Install(t, binary, "/usr/bin/muster-peer")
+	m.Install(t, binary, "/opt/kops/bin/protokube")
 	m.Install(t, self, "/opt/control-plane")
 	m.Write(t, "/etc/hosts", "127.0.0.1 localhost\n")
 	m.Write(t, "/etc/sysconfig/protokube", "")
@@ -112,14 +112,14 @@ func (m *machine) resolves(name string) int {
 func (m *machine) watch(t *testing.T) func() {
 	done := make(chan struct{})
 	var watching sync.WaitGroup
-	looks, gaps := 0, 0
+	polls, gaps := 0, 0
 	watching.Go(func() {
 		for {
 			select {
 			case <-done:
 				return
 			case <-time.After(2 * time.Millisecond):
-				if looks++; m.resolves(apiName) == 0 {
+				if polls++; m.resolves(apiName) == 0 {
 					gaps++
 				}
 			}
@@ -129,7 +129,7 @@ func (m *machine) watch(t *testing.T) func() {
 		t.Helper()
 		close(done)
 		watching.Wait()
-		t.Logf("the API had no address in %d of %d looks at the hosts file", gaps, looks)
+		t.Logf("the API had no address in %d of %d looks at the hosts file", gaps, polls)
 		if gaps > 0 {
 			t.Fail()
 		}

@@ -25,12 +25,12 @@ type previewError struct{ error }
 func (e previewError) Unwrap() error { return e.error }
 
 // preview reads the command line and the environment of the running protokube, which muster-peer will be started with.
-func (p Place) preview(ctx context.Context, unit Unit) (protokube.Preview, error) {
-	args, err := readStrings(p.path(fmt.Sprintf("proc/%d/cmdline", unit.MainPID)))
+func (p Installer) preview(ctx context.Context, unit Unit) (protokube.Preview, error) {
+	args, err := readNULSeparated(p.path(fmt.Sprintf("proc/%d/cmdline", unit.MainPID)))
 	if err != nil {
 		return protokube.Preview{}, err
 	}
-	env, err := readStrings(p.path(fmt.Sprintf("proc/%d/environ", unit.MainPID)))
+	env, err := readNULSeparated(p.path(fmt.Sprintf("proc/%d/environ", unit.MainPID)))
 	if err != nil {
 		return protokube.Preview{}, err
 	}
@@ -42,7 +42,7 @@ func (p Place) preview(ctx context.Context, unit Unit) (protokube.Preview, error
 			}
 		}
 	}
-	own, err := p.ownFlags()
+	own, err := p.readExtraArgs()
 	if err != nil {
 		return protokube.Preview{}, err
 	}
@@ -63,8 +63,8 @@ func (p Place) preview(ctx context.Context, unit Unit) (protokube.Preview, error
 	return preview, nil
 }
 
-// readStrings reads a file of strings that each end with a zero byte.
-func readStrings(path string) ([]string, error) {
+// readNULSeparated reads a file of strings that each end with a zero byte.
+func readNULSeparated(path string) ([]string, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("inspect the process of protokube.service: %w", err)
@@ -72,8 +72,8 @@ func readStrings(path string) ([]string, error) {
 	return strings.Split(string(bytes.TrimSuffix(data, []byte{0})), "\x00"), nil
 }
 
-// ownFlags returns MUSTER_ARGS as systemd will read it.
-func (p Place) ownFlags() (flags []string, err error) {
+// readExtraArgs returns MUSTER_ARGS as systemd will read it.
+func (p Installer) readExtraArgs() (flags []string, err error) {
 	data, err := os.ReadFile(p.path(defaultsPath))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
@@ -88,8 +88,8 @@ func (p Place) ownFlags() (flags []string, err error) {
 
 // awaitSameBlock waits until muster-peer would write the same hosts block as the current one. Right after a change
 // protokube takes some seconds to write it.
-func (p Place) awaitSameBlock(ctx context.Context, preview protokube.Preview) error {
-	err := p.await(ctx, "cannot confirm that muster-peer would keep this node's hosts entries", func(ctx context.Context) error {
+func (p Installer) awaitSameBlock(ctx context.Context, preview protokube.Preview) error {
+	err := p.pollUntilSuccess(ctx, "cannot confirm that muster-peer would keep this node's hosts entries", func(ctx context.Context) error {
 		records, err := p.Read(ctx, preview.Config)
 		if err != nil {
 			return fmt.Errorf("read the records of this node's protokube: %w", err)
@@ -112,10 +112,10 @@ func (p Place) awaitSameBlock(ctx context.Context, preview protokube.Preview) er
 		if len(then[api]) == 0 {
 			return fmt.Errorf("neither %s nor gossip has an address for %s", preview.Config.HostsFile, api)
 		}
-		if err := differences(now, then); err != nil {
+		if err := compareHostsBlocks(now, then); err != nil {
 			return err
 		}
-		p.say("the hosts block would not change: %s, %s is %s", humanize.Count(len(then), "name"), api, legacy.FormatAddrs(then[api]))
+		p.logf("the hosts block would not change: %s, %s is %s", humanize.Count(len(then), "name"), api, legacy.FormatAddrs(then[api]))
 		return nil
 	})
 	if err != nil {
@@ -126,19 +126,19 @@ func (p Place) awaitSameBlock(ctx context.Context, preview protokube.Preview) er
 
 // awaitAddonsDryRun waits until a dry run of the add-ons and node labels succeeds. On a booting node, protokube has to
 // bring up the control plane first.
-func (p Place) awaitDuties(ctx context.Context, d *duties.Config) error {
+func (p Installer) awaitAddonsDryRun(ctx context.Context, d *duties.Config) error {
 	if d == nil {
 		return nil
 	}
-	if err := p.await(ctx, "the dry run of protokube's control-plane tasks failed", d.Check); err != nil {
+	if err := p.pollUntilSuccess(ctx, "the dry run of protokube's control-plane tasks failed", d.Check); err != nil {
 		return unsafeError{err}
 	}
-	p.say("muster-peer can take over protokube's control-plane tasks: %s", d)
+	p.logf("muster-peer can take over protokube's control-plane tasks: %s", d)
 	return nil
 }
 
-// differences returns an error that names what differs between two hosts blocks, but for the order.
-func differences(now, then map[string][]netip.Addr) error {
+// compareHostsBlocks returns an error that names what differs between two hosts blocks, but for the order.
+func compareHostsBlocks(now, then map[string][]netip.Addr) error {
 	names := maps.Clone(now)
 	maps.Copy(names, then)
 	var all []error

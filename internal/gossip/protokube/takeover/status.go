@@ -35,14 +35,14 @@ func DiagnoseStatus(args []string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), diagnoseTimeout)
 	defer cancel()
 	at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), config.StatusPort)
-	return Place{Systemd: Systemctl{}, Root: "/"}.diagnose(ctx, func() error {
+	return Installer{Systemd: Systemctl{}, Root: "/"}.diagnose(ctx, func() error {
 		_, err := status.Ask(ctx, config.Status{Listen: config.AddrPort{AddrPort: at}})
 		return err
 	})
 }
 
 // diagnose is DiagnoseStatus with a function that requests the status.
-func (p Place) diagnose(ctx context.Context, ask func() error) error {
+func (p Installer) diagnose(ctx context.Context, ask func() error) error {
 	if _, err := os.Stat(p.path(nodeConfigPath)); !errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (p Place) diagnose(ctx context.Context, ask func() error) error {
 		return nil
 	}
 	askErr := ask()
-	taken, err := p.isTaken()
+	taken, err := p.hasDropIn()
 	switch {
 	case askErr == nil || err != nil:
 		return nil
@@ -68,9 +68,9 @@ func (p Place) diagnose(ctx context.Context, ask func() error) error {
 }
 
 // runsProtokube reports whether the unit's process is known to be the real protokube. Only root can tell by its binary.
-func (p Place) runsProtokube(unit Unit) bool {
+func (p Installer) runsProtokube(unit Unit) bool {
 	cmdline, _ := os.ReadFile(p.path(fmt.Sprintf("proc/%d/cmdline", unit.MainPID)))
-	p.Program = p.path(realPath)
-	same, _ := p.runsHere(unit)
+	p.Binary = p.path(realPath)
+	same, _ := p.runsBinary(unit)
 	return same || strings.HasPrefix(string(cmdline), fallbackPath+"\x00")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/packaging"
 )
 
-func TestStatusSaysWhatRunsInProtokubesUnit(t *testing.T) {
+func TestStatusReportsWhatRunsInProtokubesUnit(t *testing.T) {
 	running := Unit{Loaded: true, Active: true, MainPID: 7}
 	for _, tt := range []struct {
 		name           string
@@ -38,7 +38,7 @@ func TestStatusSaysWhatRunsInProtokubesUnit(t *testing.T) {
 				err = p.writeDropIn()
 			}
 			for name, text := range tt.files {
-				err = errors.Join(err, p.write(name, text))
+				err = errors.Join(err, p.writeFile(name, text))
 			}
 			if err != nil {
 				t.Fatal(err)

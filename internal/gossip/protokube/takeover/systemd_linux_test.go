@@ -115,12 +115,12 @@ func TestThePackageOnSystemd(t *testing.T) {
 func TestWhatInstallWritesOnSystemd(t *testing.T) {
 	m := newKopsNode(t)
 	m.Must(t, "mv", "/usr/bin/muster-peer", download)
-	program, err := os.ReadFile(m.Path(download))
+	binary, err := os.ReadFile(m.Path(download))
 	if err != nil {
 		t.Fatal(err)
 	}
 	manifest, err := kopshook.InstallPeer([]byte("kind: InstanceGroup\nspec:\n  role: Node\n"),
-		kopshook.Config{URL: "http://" + downloads + "/muster-peer", SHA256: fmt.Sprintf("%x", sha256.Sum256(program))})
+		kopshook.Config{URL: "http://" + downloads + "/muster-peer", SHA256: fmt.Sprintf("%x", sha256.Sum256(binary))})
 	if err != nil {
 		t.Fatal(err)
 	}

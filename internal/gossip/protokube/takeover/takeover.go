@@ -30,15 +30,15 @@ import (
 )
 
 // Installer replaces and restores protokube on a node. All fields but Timeout are required.
-type Place struct {
+type Installer struct {
 	// Systemd runs protokube's unit.
 	Systemd Systemd
 	// Clouds are asked for what kOps's flags leave open.
 	Clouds protokube.Clouds
 	// Read returns the records of the node's own protokube.
 	Read func(context.Context, protokube.Config) ([]legacy.Entry, error)
-	// Program is the absolute path of muster-peer.
-	Program string
+	// Binary is the absolute path of muster-peer.
+	Binary string
 	// Root is the directory below which the node's files are: "/".
 	Root string
 	// Timeout bounds the wait for equal hosts blocks, and then for muster-peer to become healthy; zero means a minute.
@@ -80,19 +80,19 @@ type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
-func (p Place) path(name string) string { return filepath.Join(p.Root, name) }
+func (p Installer) path(name string) string { return filepath.Join(p.Root, name) }
 
-func (p Place) say(format string, args ...any) { fmt.Fprintf(p.Out, format+"\n", args...) }
+func (p Installer) logf(format string, args ...any) { fmt.Fprintf(p.Out, format+"\n", args...) }
 
-func (p Place) timeout() time.Duration {
+func (p Installer) timeout() time.Duration {
 	if p.Timeout == 0 {
 		return time.Minute
 	}
 	return p.Timeout
 }
 
-// isTaken reports whether the drop-in is there.
-func (p Place) isTaken() (bool, error) {
+// hasDropIn reports whether the drop-in is there.
+func (p Installer) hasDropIn() (bool, error) {
 	_, err := os.Stat(p.path(dropInPath))
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
@@ -101,7 +101,7 @@ func (p Place) isTaken() (bool, error) {
 }
 
 // TakeOver replaces protokube with muster-peer, or without yes only shows what would change.
-func (p Place) Take(ctx context.Context, yes bool) error {
+func (p Installer) TakeOver(ctx context.Context, yes bool) error {
 	unit, err := p.Systemd.Unit(ctx)
 	switch {
 	case err != nil:
@@ -111,9 +111,9 @@ func (p Place) Take(ctx context.Context, yes bool) error {
 	case !unit.Active || unit.MainPID == 0:
 		return usageError{errors.New("protokube.service is not running, so its records cannot be compared with the hosts file; run systemctl start protokube")}
 	}
-	if runs, err := p.runsHere(unit); err != nil || runs {
+	if runs, err := p.runsBinary(unit); err != nil || runs {
 		if err == nil {
-			p.say("muster-peer has already replaced protokube")
+			p.logf("muster-peer has already replaced protokube")
 		}
 		return err
 	}
@@ -124,38 +124,38 @@ func (p Place) Take(ctx context.Context, yes bool) error {
 	if err := p.awaitSameBlock(ctx, preview); err != nil {
 		return err
 	}
-	if err := p.awaitDuties(ctx, preview.Config.Addons); err != nil {
+	if err := p.awaitAddonsDryRun(ctx, preview.Config.Addons); err != nil {
 		return err
 	}
 	if !yes {
-		p.say("would write %s and restart protokube.service, which then runs %s", p.path(dropInPath), p.Program)
-		p.say("nothing was changed; add --yes")
+		p.logf("would write %s and restart protokube.service, which then runs %s", p.path(dropInPath), p.Binary)
+		p.logf("nothing was changed; add --yes")
 		return nil
 	}
 	if err := p.writeDropIn(); err != nil {
 		return err
 	}
-	p.say("wrote %s", p.path(dropInPath))
+	p.logf("wrote %s", p.path(dropInPath))
 	err = p.Systemd.Restart(ctx)
 	if err == nil {
-		err = p.awaitProof(ctx, preview.Config)
+		err = p.awaitHealthy(ctx, preview.Config)
 	}
 	if err == nil {
-		p.say("muster-peer has replaced protokube; to undo that, run muster-peer release --yes")
+		p.logf("muster-peer has replaced protokube; to undo that, run muster-peer release --yes")
 		return nil
 	}
 	// Roll back even after an interrupt.
 	back, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.timeout())
 	defer cancel()
-	if backErr := p.giveBack(back); backErr != nil {
+	if backErr := p.restoreProtokube(back); backErr != nil {
 		return fmt.Errorf("%w; restoring protokube also failed: %w", err, backErr)
 	}
 	return fmt.Errorf("%w; protokube was restored, and the hosts file kept its entries throughout", err)
 }
 
 // runsBinary reports whether the unit's process runs p.Binary.
-func (p Place) runsHere(unit Unit) (bool, error) {
-	ours, err := os.Stat(p.Program)
+func (p Installer) runsBinary(unit Unit) (bool, error) {
+	ours, err := os.Stat(p.Binary)
 	if err != nil {
 		return false, err
 	}
@@ -166,22 +166,22 @@ func (p Place) runsHere(unit Unit) (bool, error) {
 	return os.SameFile(ours, running), nil
 }
 
-func (p Place) writeDropIn() error {
-	if err := p.remove(releasedPath); err != nil {
+func (p Installer) writeDropIn() error {
+	if err := p.removeFile(releasedPath); err != nil {
 		return err
 	}
-	return p.write(dropInPath, strings.ReplaceAll(packaging.ProtokubeDropIn, packagedPath, p.Program))
+	return p.writeFile(dropInPath, strings.ReplaceAll(packaging.ProtokubeDropIn, packagedPath, p.Binary))
 }
 
-func (p Place) remove(name string) error {
+func (p Installer) removeFile(name string) error {
 	if err := os.Remove(p.path(name)); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-// write writes a file whole or not at all: with half a drop-in the unit might not start.
-func (p Place) write(name, text string) error {
+// writeFile writes a file whole or not at all: with half a drop-in the unit might not start.
+func (p Installer) writeFile(name, text string) error {
 	path := p.path(name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -191,8 +191,8 @@ func (p Place) write(name, text string) error {
 
 // awaitHealthy waits until muster-peer runs, maintains the hosts block, reaches another node if there is one, and has
 // applied add-ons and node labels once, if configured.
-func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
-	return p.await(ctx, "muster-peer did not become healthy", func(ctx context.Context) error {
+func (p Installer) awaitHealthy(ctx context.Context, cfg protokube.Config) error {
+	return p.pollUntilSuccess(ctx, "muster-peer did not become healthy", func(ctx context.Context) error {
 		unit, err := p.Systemd.Unit(ctx)
 		if err != nil {
 			return err
@@ -200,7 +200,7 @@ func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
 		if !unit.Active || unit.MainPID == 0 {
 			return errors.New("protokube.service is not running")
 		}
-		if runs, err := p.runsHere(unit); err != nil || !runs {
+		if runs, err := p.runsBinary(unit); err != nil || !runs {
 			return errors.Join(err, errors.New("protokube started instead; see journalctl -u protokube"))
 		}
 		if cfg.Status == (config.Status{}) {
@@ -218,7 +218,7 @@ func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
 			return errors.New(report.Duties)
 		}
 		for _, problem := range report.Problems {
-			p.say("note: %s", problem) // such as of another node's record
+			p.logf("note: %s", problem) // such as of another node's record
 		}
 		return nil
 	})
@@ -226,7 +226,7 @@ func (p Place) awaitProof(ctx context.Context, cfg protokube.Config) error {
 
 // pollUntilSuccess calls ask every second until it succeeds. At the timeout it returns the last error, prefixed with
 // what.
-func (p Place) await(ctx context.Context, what string, ask func(context.Context) error) error {
+func (p Installer) pollUntilSuccess(ctx context.Context, what string, ask func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout())
 	defer cancel()
 	tick := time.NewTicker(time.Second)
@@ -249,40 +249,40 @@ func (p Place) await(ctx context.Context, what string, ask func(context.Context)
 }
 
 // Release restores protokube, or without yes only shows what would change.
-func (p Place) Release(ctx context.Context, yes bool) error {
-	taken, err := p.isTaken()
+func (p Installer) Release(ctx context.Context, yes bool) error {
+	taken, err := p.hasDropIn()
 	switch {
 	case err != nil:
 		return err
 	case !taken:
-		p.say("nothing to do: protokube has not been replaced (%s does not exist)", p.path(dropInPath))
+		p.logf("nothing to do: protokube has not been replaced (%s does not exist)", p.path(dropInPath))
 		return nil
 	case !yes:
-		p.say("would remove %s and restart protokube.service, which then runs the original protokube; the hosts block would not change", p.path(dropInPath))
-		p.say("nothing was changed; add --yes")
+		p.logf("would remove %s and restart protokube.service, which then runs the original protokube; the hosts block would not change", p.path(dropInPath))
+		p.logf("nothing was changed; add --yes")
 		return nil
 	}
 	if _, err := os.Stat(p.path(realPath)); err != nil {
 		return unsafeError{fmt.Errorf("cannot restore protokube, because its binary is missing: %w", err)}
 	}
-	if err := p.giveBack(ctx); err != nil {
+	if err := p.restoreProtokube(ctx); err != nil {
 		return err
 	}
-	p.say("protokube was restored")
-	if err := p.write(releasedPath, ""); err != nil {
-		p.say("note: if muster-protokube.service is enabled, it replaces protokube again at the next boot: %v", err)
+	p.logf("protokube was restored")
+	if err := p.writeFile(releasedPath, ""); err != nil {
+		p.logf("note: if muster-protokube.service is enabled, it replaces protokube again at the next boot: %v", err)
 	}
 	return nil
 }
 
-func (p Place) giveBack(ctx context.Context) error {
-	if err := p.remove(dropInPath); err != nil {
+func (p Installer) restoreProtokube(ctx context.Context) error {
+	if err := p.removeFile(dropInPath); err != nil {
 		return err
 	}
 	if err := p.Systemd.Restart(ctx); err != nil {
 		return err
 	}
-	return p.await(ctx, "protokube did not start", func(ctx context.Context) error {
+	return p.pollUntilSuccess(ctx, "protokube did not start", func(ctx context.Context) error {
 		unit, err := p.Systemd.Unit(ctx)
 		if err != nil {
 			return err

@@ -24,7 +24,7 @@ func (f *fakeSystemd) Unit(context.Context) (Unit, error) { return f.unit, nil }
 func (f *fakeSystemd) Restart(context.Context) error      { f.restarts++; return nil }
 
 // newPlace returns a node on which protokube runs with args, resolves the API to 10.0.0.1, and has the matching record.
-func newPlace(t *testing.T, args ...string) (Place, *fakeSystemd, *strings.Builder) {
+func newPlace(t *testing.T, args ...string) (Installer, *fakeSystemd, *strings.Builder) {
 	t.Helper()
 	root := t.TempDir()
 	write := func(name, text string) {
@@ -44,8 +44,8 @@ func newPlace(t *testing.T, args ...string) (Place, *fakeSystemd, *strings.Build
 	write("hosts", "127.0.0.1 localhost\n"+hosts.GuardBegin+"\n10.0.0.1\t"+apiName+"\n"+hosts.GuardEnd+"\n")
 	f := &fakeSystemd{unit: Unit{Loaded: true, Active: true, MainPID: 7}}
 	out := new(strings.Builder)
-	return Place{
-		Systemd: f, Program: filepath.Join(root, "muster-peer"), Root: root, Timeout: 50 * time.Millisecond, Out: out,
+	return Installer{
+		Systemd: f, Binary: filepath.Join(root, "muster-peer"), Root: root, Timeout: 50 * time.Millisecond, Out: out,
 		Read: func(context.Context, protokube.Config) ([]legacy.Entry, error) {
 			return []legacy.Entry{{Key: "dns/local/A/" + apiName, Record: legacy.Record{Value: "10.0.0.1", Version: 1}}}, nil
 		},
@@ -56,37 +56,37 @@ func TestWhatIsNotTakenOver(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		args   []string
-		change func(*Place, *fakeSystemd)
+		change func(*Installer, *fakeSystemd)
 		code   int
 		want   string
 	}{
-		{"a control-plane node whose duties cannot be done", []string{"--master=true", "--bootstrap-master-node-labels"}, func(*Place, *fakeSystemd) {}, 4, "node labels: open /no/kubeconfig"},
-		{"a control-plane node that does not gossip", []string{"--master=true", "--gossip=false"}, func(*Place, *fakeSystemd) {}, 2, "has no benefit"},
-		{"a node that would resolve other addresses", nil, func(p *Place, _ *fakeSystemd) {
+		{"a control-plane node whose duties cannot be done", []string{"--master=true", "--bootstrap-master-node-labels"}, func(*Installer, *fakeSystemd) {}, 4, "node labels: open /no/kubeconfig"},
+		{"a control-plane node that does not gossip", []string{"--master=true", "--gossip=false"}, func(*Installer, *fakeSystemd) {}, 2, "has no benefit"},
+		{"a node that would resolve other addresses", nil, func(p *Installer, _ *fakeSystemd) {
 			p.Read = func(context.Context, protokube.Config) ([]legacy.Entry, error) {
 				return []legacy.Entry{{Key: "dns/local/A/" + apiName, Record: legacy.Record{Value: "10.0.0.2", Version: 1}}}, nil
 			}
 		}, 4, `"10.0.0.1" would become "10.0.0.2"`},
-		{"a node that would believe no record", nil, func(p *Place, _ *fakeSystemd) {
+		{"a node that would believe no record", nil, func(p *Installer, _ *fakeSystemd) {
 			p.Read = func(context.Context, protokube.Config) ([]legacy.Entry, error) {
 				return []legacy.Entry{{Key: "dns/local/A/" + apiName, Record: legacy.Record{Value: "192.0.2.1", Version: 1}}}, nil
 			}
 		}, 4, "as --networks to MUSTER_ARGS"},
-		{"a protokube that does not answer", nil, func(p *Place, _ *fakeSystemd) {
+		{"a protokube that does not answer", nil, func(p *Installer, _ *fakeSystemd) {
 			p.Read = func(context.Context, protokube.Config) ([]legacy.Entry, error) { return nil, errors.New("refused") }
 		}, 4, "read the records of this node's protokube: refused"},
-		{"a node without protokube", nil, func(_ *Place, f *fakeSystemd) { f.unit = Unit{} }, 2, "has no protokube.service"},
-		{"a protokube that is stopped", nil, func(_ *Place, f *fakeSystemd) { f.unit.Active = false }, 2, "systemctl start protokube"},
-		{"flags that are wrong", []string{"--gossip-protocol=serf"}, func(*Place, *fakeSystemd) {}, 2, "want mesh or memberlist"},
+		{"a node without protokube", nil, func(_ *Installer, f *fakeSystemd) { f.unit = Unit{} }, 2, "has no protokube.service"},
+		{"a protokube that is stopped", nil, func(_ *Installer, f *fakeSystemd) { f.unit.Active = false }, 2, "systemctl start protokube"},
+		{"flags that are wrong", []string{"--gossip-protocol=serf"}, func(*Installer, *fakeSystemd) {}, 2, "want mesh or memberlist"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p, f, _ := newPlace(t, tt.args...)
 			tt.change(&p, f)
-			err := p.Take(t.Context(), true)
+			err := p.TakeOver(t.Context(), true)
 			if err == nil || exitCode(err) != tt.code || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("error %v; want %q in it and exit %d", err, tt.want, tt.code)
 			}
-			if taken, _ := p.isTaken(); taken || f.restarts != 0 {
+			if taken, _ := p.hasDropIn(); taken || f.restarts != 0 {
 				t.Errorf("drop-in there: %v, %d restarts", taken, f.restarts)
 			}
 		})
@@ -95,10 +95,10 @@ func TestWhatIsNotTakenOver(t *testing.T) {
 
 func TestNothingChangesWithoutYes(t *testing.T) {
 	p, f, out := newPlace(t)
-	if err := p.Take(t.Context(), false); err != nil {
+	if err := p.TakeOver(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
-	if taken, _ := p.isTaken(); taken || f.restarts != 0 || !strings.Contains(out.String(), "add --yes") {
+	if taken, _ := p.hasDropIn(); taken || f.restarts != 0 || !strings.Contains(out.String(), "add --yes") {
 		t.Errorf("drop-in there: %v, %d restarts, said %s", taken, f.restarts, out)
 	}
 	if entries, err := os.ReadDir(filepath.Join(p.Root, "state")); !errors.Is(err, os.ErrNotExist) {
@@ -109,11 +109,11 @@ func TestNothingChangesWithoutYes(t *testing.T) {
 // The unit's process is still protokube: muster-peer fell back to it.
 func TestAProgramThatGivesWayIsTakenBack(t *testing.T) {
 	p, f, _ := newPlace(t)
-	err := p.Take(t.Context(), true)
+	err := p.TakeOver(t.Context(), true)
 	if err == nil || exitCode(err) != 1 || !strings.Contains(err.Error(), "protokube started instead") {
 		t.Errorf("error %v", err)
 	}
-	if taken, _ := p.isTaken(); taken || f.restarts != 2 {
+	if taken, _ := p.hasDropIn(); taken || f.restarts != 2 {
 		t.Errorf("drop-in there: %v, %d restarts", taken, f.restarts)
 	}
 }
