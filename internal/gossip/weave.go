@@ -180,7 +180,7 @@ func (l *WeaveLeaf) Peers() []Peer {
 
 // Source implements Leaf.
 func (l *WeaveLeaf) Source(key string) string {
-	heard, ok := l.node.Heard(key)
+	heard, ok := l.node.RecordSource(key)
 	if !ok {
 		return ""
 	}

@@ -16,7 +16,7 @@ import (
 type Peer = mesh.Peer
 
 // RecordSource describes how a record reached this peer.
-type Heard = mesh.Heard
+type RecordSource = mesh.Heard
 
 // Errors of Read that callers may want to tell apart.
 var (
@@ -97,8 +97,8 @@ func (n *Node) Get(key string) (legacy.Record, bool) {
 	return n.mesh.Get(key)
 }
 
-// Heard returns where the record at key came from.
-func (n *Node) Heard(key string) (Heard, bool) {
+// RecordSource returns where the record at key came from.
+func (n *Node) RecordSource(key string) (RecordSource, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.mesh.Heard(key)

@@ -40,7 +40,7 @@ func TestHostileConnectionsEndAlone(t *testing.T) {
 			shake(t, conn, true, "s3cret", f)
 		}
 	}
-	says := func(frame []byte) func(*testing.T, net.Conn) {
+	sends := func(frame []byte) func(*testing.T, net.Conn) {
 		return func(t *testing.T, conn net.Conn) { shake(t, conn, true, "s3cret", rawFeatures("evil")).send(frame) }
 	}
 	gossip := func(channel, data string) []byte {
@@ -77,11 +77,11 @@ func TestHostileConnectionsEndAlone(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		{"a message cut off", says([]byte{4, 6, 12})},
-		{"state that is no protobuf", says(gossip("dns", "\x0a\x7f"))},
-		{"a key that is not text", says(gossip("dns", "\x0a\x03\x0a\x01\xff"))},
-		{"topology that is no gob", says(gossip("topology", "\x7f\x7f"))},
-		{"a unicast on the topology channel", says(wire.Message{Tag: wire.Unicast, Channel: "topology", From: wire.NameOf("evil"), To: wire.NameOf("node-0")}.Append(nil))},
+		{"a message cut off", sends([]byte{4, 6, 12})},
+		{"state that is no protobuf", sends(gossip("dns", "\x0a\x7f"))},
+		{"a key that is not text", sends(gossip("dns", "\x0a\x03\x0a\x01\xff"))},
+		{"topology that is no gob", sends(gossip("topology", "\x7f\x7f"))},
+		{"a unicast on the topology channel", sends(wire.Message{Tag: wire.Unicast, Channel: "topology", From: wire.NameOf("evil"), To: wire.NameOf("node-0")}.Append(nil))},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			conn := lab.dialRaw(t, 0)
@@ -184,7 +184,7 @@ func TestOfTwoConnectionsToOnePeerTheLowerNumberSurvives(t *testing.T) { // A9
 
 func uid(p *rawPeer) uint64 { return p.connID ^ p.remote.ConnID }
 
-func TestTheConnectionLimitHolds(t *testing.T) {
+func TestTheConnectionLimitIsEnforced(t *testing.T) {
 	lab := newLab(t)
 	node, _ := lab.start(Config{NodeName: "node-0", Listen: lab.addr(0), ConnLimit: 1})
 	if _, err := node.Addr(t.Context()); err != nil {

@@ -131,7 +131,7 @@ func arrival(t testing.TB, nodes []*Node, key, value string, limit time.Duration
 	for _, n := range nodes {
 		for {
 			changed := n.Changed()
-			if n.holds(key, value) {
+			if n.has(key, value) {
 				break
 			}
 			select {
@@ -144,7 +144,7 @@ func arrival(t testing.TB, nodes []*Node, key, value string, limit time.Duration
 	return time.Since(start)
 }
 
-func (n *Node) holds(key, value string) bool {
+func (n *Node) has(key, value string) bool {
 	r, ok := n.Get(key)
 	return ok && r.Value == value && !r.Tombstone
 }

@@ -69,8 +69,8 @@ func (n *Node) runLink(ctx context.Context, l *link, target netip.AddrPort) erro
 	}
 	wrote := make(chan error, 1)
 	readEnded := make(chan struct{})
-	go func() { wrote <- n.write(ctx, l, readEnded) }()
-	readErr := n.read(l)
+	go func() { wrote <- n.writeLoop(ctx, l, readEnded) }()
+	readErr := n.readLoop(l)
 	close(readEnded)
 	l.conn.Close()
 	n.unregister(l)
@@ -94,7 +94,7 @@ func (n *Node) handshake(l *link, target netip.AddrPort) (mesh.Hello, error) {
 	if err := l.conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return mesh.Hello{}, err
 	}
-	hello := mesh.Hello{ConnID: random(), Outbound: target.IsValid(), Target: target, Addr: target.String()}
+	hello := mesh.Hello{ConnID: randomUint64(), Outbound: target.IsValid(), Target: target, Addr: target.String()}
 	if !hello.Outbound {
 		hello.Addr = addrPort(l.conn.RemoteAddr()).String()
 	}
@@ -163,7 +163,7 @@ func (n *Node) unregister(l *link) {
 	}
 }
 
-func (n *Node) read(l *link) error {
+func (n *Node) readLoop(l *link) error {
 	for {
 		if err := l.conn.SetReadDeadline(time.Now().Add(idleTimeout)); err != nil {
 			return err
@@ -188,12 +188,12 @@ func (n *Node) read(l *link) error {
 	}
 }
 
-func (n *Node) write(ctx context.Context, l *link, readEnded <-chan struct{}) error {
+func (n *Node) writeLoop(ctx context.Context, l *link, readEnded <-chan struct{}) error {
 	beat := time.NewTimer(n.untilHeartbeat())
 	defer beat.Stop()
 	for {
-		for frame := n.next(l); frame != nil; frame = n.next(l) {
-			if err := n.send(l, frame); err != nil {
+		for frame := n.nextFrame(l); frame != nil; frame = n.nextFrame(l) {
+			if err := n.sendFrame(l, frame); err != nil {
 				return err
 			}
 		}
@@ -201,7 +201,7 @@ func (n *Node) write(ctx context.Context, l *link, readEnded <-chan struct{}) er
 		case <-l.ready:
 		case <-beat.C:
 			beat.Reset(n.untilHeartbeat())
-			if err := n.send(l, heartbeat); err != nil {
+			if err := n.sendFrame(l, heartbeat); err != nil {
 				return err
 			}
 		case <-readEnded:
@@ -217,8 +217,8 @@ func (n *Node) untilHeartbeat() time.Duration {
 	return heartbeatInterval - time.Since(n.created)%heartbeatInterval
 }
 
-// next returns the next frame for l and notes whether one is on its way.
-func (n *Node) next(l *link) []byte {
+// nextFrame returns the next frame for l and notes whether one is on its way.
+func (n *Node) nextFrame(l *link) []byte {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	frame := n.mesh.Next(time.Now(), l.id)
@@ -227,8 +227,8 @@ func (n *Node) next(l *link) []byte {
 	return frame
 }
 
-// send writes one frame. A peer that does not take it in time is dropped.
-func (n *Node) send(l *link, frame []byte) error {
+// sendFrame writes one frame. A peer that does not take it in time is dropped.
+func (n *Node) sendFrame(l *link, frame []byte) error {
 	if err := l.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
 	}

@@ -24,8 +24,8 @@ func listenTCP(ctx context.Context, addr netip.AddrPort) (net.Listener, error) {
 	return new(net.ListenConfig).Listen(ctx, "tcp", addr.String())
 }
 
-// accept accepts connections until the listener is closed.
-func (n *Node) accept(ctx context.Context, listener net.Listener) error {
+// acceptLoop accepts connections until the listener is closed.
+func (n *Node) acceptLoop(ctx context.Context, listener net.Listener) error {
 	limit := rate.NewLimiter(acceptRate, acceptBurst)
 	for {
 		if limit.Wait(ctx) != nil {

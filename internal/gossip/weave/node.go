@@ -84,18 +84,18 @@ func meshConfig(cfg Config) mesh.Config {
 	return mesh.Config{
 		Node:      cfg.NodeName,
 		Name:      cfg.NodeName + cfg.Incarnation,
-		UID:       random() | 1,
+		UID:       randomUint64() | 1,
 		Leaf:      cfg.Leaf,
 		Links:     leafLinks,
 		Refresh:   cfg.Refresh,
 		ConnLimit: cfg.ConnLimit,
 		Discover:  true,
-		Rand:      rand.New(rand.NewPCG(random(), random())),
+		Rand:      rand.New(rand.NewPCG(randomUint64(), randomUint64())),
 	}
 }
 
-// random returns an unpredictable number: connection numbers decide which of two connections survives.
-func random() uint64 {
+// randomUint64 returns an unpredictable number: connection numbers decide which of two connections survives.
+func randomUint64() uint64 {
 	var b [8]byte
 	cryptorand.Read(b[:]) // never fails
 	return binary.NativeEndian.Uint64(b[:])
@@ -121,13 +121,13 @@ func (n *Node) Run(ctx context.Context) error {
 	n.addr = addr
 	close(n.bound)
 	if listener != nil {
-		n.group.Go(func() error { return n.accept(ctx, listener) })
+		n.group.Go(func() error { return n.acceptLoop(ctx, listener) })
 		n.group.Go(func() error {
 			<-ctx.Done()
 			return listener.Close()
 		})
 	}
-	n.group.Go(func() error { return n.tick(ctx) })
+	n.group.Go(func() error { return n.tickLoop(ctx) })
 	if n.cfg.Seeds != nil {
 		n.group.Go(func() error { return n.refreshSeeds(ctx) })
 	}
@@ -191,8 +191,8 @@ func (n *Node) isFlushed() bool {
 	return len(n.links) > 0 && n.mesh.Flushed()
 }
 
-// tick calls the mesh's Tick whenever it is due.
-func (n *Node) tick(ctx context.Context) error {
+// tickLoop calls the mesh's Tick whenever it is due.
+func (n *Node) tickLoop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -218,17 +218,17 @@ func (n *Node) tick(ctx context.Context) error {
 
 // refreshSeeds queries the seeds, every seedsInterval or seedsRetryInterval, until ctx ends.
 func (n *Node) refreshSeeds(ctx context.Context) error {
-	var fault string
+	var lastErr string
 	for {
 		wait := seedsInterval
 		if err := n.querySeeds(ctx); err != nil {
 			wait = seedsRetryInterval
-			if text := err.Error(); text != fault {
-				fault = text
+			if text := err.Error(); text != lastErr {
+				lastErr = text
 				n.log.Warn("cannot look up seeds; keeping the known ones", "error", err)
 			}
-		} else if fault != "" {
-			fault = ""
+		} else if lastErr != "" {
+			lastErr = ""
 			n.log.Info("seed lookup recovered")
 		}
 		if n.linkCount() == 0 {

@@ -27,9 +27,9 @@ func TestConfigurationsAreChecked(t *testing.T) {
 	seeds := func(context.Context) ([]netip.AddrPort, error) { return nil, nil }
 	listen := netip.MustParseAddrPort("127.0.0.1:0")
 	for _, tc := range []struct {
-		name   string
-		cfg    Config
-		faults []string
+		name     string
+		cfg      Config
+		wantErrs []string
 	}{
 		{"a full participant", Config{NodeName: "a", Listen: listen}, nil},
 		{"a leaf", Config{NodeName: "a", Leaf: true, Seeds: seeds}, nil},
@@ -39,10 +39,10 @@ func TestConfigurationsAreChecked(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			_, err := New(tc.cfg)
-			if (err == nil) != (tc.faults == nil) {
-				t.Fatalf("New: %v, want %v", err, tc.faults)
+			if (err == nil) != (tc.wantErrs == nil) {
+				t.Fatalf("New: %v, want %v", err, tc.wantErrs)
 			}
-			for _, f := range tc.faults {
+			for _, f := range tc.wantErrs {
 				if !strings.Contains(err.Error(), f) {
 					t.Errorf("New: %v, want it to mention %q", err, f)
 				}
@@ -65,7 +65,7 @@ func TestPeersExchangeRecords(t *testing.T) {
 	arrival(t, nodes, apiKey, "10.0.0.2", 5*time.Second)
 	// A broadcast carries its sender's state at the time it goes out, so a delayed broadcast of node-4 may bring the
 	// change as well.
-	heard, ok := nodes[0].Heard(apiKey)
+	heard, ok := nodes[0].RecordSource(apiKey)
 	writer := heard.From == wire.NameOf("node-2") || heard.From == wire.NameOf("node-4")
 	if !ok || heard.Origin && !writer {
 		t.Errorf("node-0 heard the record from %+v, want a writer as its origin", heard)
@@ -74,7 +74,7 @@ func TestPeersExchangeRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	lab.until(5*time.Second, func() bool {
-		return !slices.ContainsFunc(nodes, func(n *Node) bool { return n.holds(apiKey, "10.0.0.2") })
+		return !slices.ContainsFunc(nodes, func(n *Node) bool { return n.has(apiKey, "10.0.0.2") })
 	})
 	for _, n := range nodes {
 		if r, _ := n.Get(apiKey); !r.Tombstone {
@@ -212,7 +212,7 @@ func TestWhatALeafHasWrittenOutlivesIt(t *testing.T) {
 	arrival(t, nodes, apiKey, "10.0.0.9", 5*time.Second)
 }
 
-func TestFlushSaysWhenNobodyListens(t *testing.T) {
+func TestFlushFailsWithoutPeers(t *testing.T) {
 	n, err := New(Config{NodeName: "leaf", Leaf: true, Seeds: func(context.Context) ([]netip.AddrPort, error) { return nil, nil }})
 	if err != nil {
 		t.Fatal(err)
@@ -245,7 +245,7 @@ func TestReadTellsWhatAPeerKnows(t *testing.T) {
 	}
 }
 
-func TestReadTellsFaultsApart(t *testing.T) {
+func TestReadDistinguishesErrors(t *testing.T) {
 	lab := newLab(t)
 	node, _ := lab.start(Config{NodeName: "node-0", Listen: lab.addr(0), Secret: []byte("s3cret")})
 	if _, err := node.Addr(t.Context()); err != nil {
@@ -270,7 +270,7 @@ func TestReadTellsFaultsApart(t *testing.T) {
 	}
 }
 
-func TestRunSaysWhenItCannotListen(t *testing.T) {
+func TestRunFailsWhenItCannotListen(t *testing.T) {
 	lab := newLab(t)
 	first, _ := lab.start(Config{NodeName: "node-0", Listen: lab.addr(0)})
 	if _, err := first.Addr(t.Context()); err != nil {

@@ -23,7 +23,7 @@ type rawPeer struct {
 }
 
 func rawFeatures(name string) wire.Features {
-	return wire.Features{Name: wire.NameOf(name), NickName: name, UID: 99, ConnID: random()}
+	return wire.Features{Name: wire.NameOf(name), NickName: name, UID: 99, ConnID: randomUint64()}
 }
 
 // shake goes through the handshake over conn.

@@ -180,7 +180,7 @@ func TestAConnectionAtRestLasts(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if !a.holds("k", "v") {
+		if !a.has("k", "v") {
 			t.Error("a record did not arrive")
 		}
 	})
@@ -250,7 +250,7 @@ func TestSeedsAreAskedForAgain(t *testing.T) {
 	}
 }
 
-func TestAnUnansweredDialDoesNotHoldTheOthersUp(t *testing.T) {
+func TestAnUnansweredDialDoesNotDelayOthers(t *testing.T) {
 	inFakeTime(t, Config{NodeName: "a", Listen: pipeAddr(1)}, func(t *testing.T, a *Node, network *pipeNet) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
