@@ -16,7 +16,7 @@ import (
 type Peer = mesh.Peer
 
 // RecordSource describes how a record reached this peer.
-type RecordSource = mesh.Heard
+type RecordSource = mesh.RecordSource
 
 // Errors of Read that callers may want to tell apart.
 var (
@@ -101,7 +101,7 @@ func (n *Node) Get(key string) (legacy.Record, bool) {
 func (n *Node) RecordSource(key string) (RecordSource, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.mesh.Heard(key)
+	return n.mesh.RecordSource(key)
 }
 
 // Ties returns records for which peers have different values with one version.

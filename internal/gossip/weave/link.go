@@ -90,11 +90,11 @@ func (n *Node) runLink(ctx context.Context, l *link, target netip.AddrPort) erro
 	return nil
 }
 
-func (n *Node) handshake(l *link, target netip.AddrPort) (mesh.Hello, error) {
+func (n *Node) handshake(l *link, target netip.AddrPort) (mesh.HandshakeResult, error) {
 	if err := l.conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
-		return mesh.Hello{}, err
+		return mesh.HandshakeResult{}, err
 	}
-	hello := mesh.Hello{ConnID: randomUint64(), Outbound: target.IsValid(), Target: target, Addr: target.String()}
+	hello := mesh.HandshakeResult{ConnID: randomUint64(), Outbound: target.IsValid(), Target: target, Addr: target.String()}
 	if !hello.Outbound {
 		hello.Addr = addrPort(l.conn.RemoteAddr()).String()
 	}
@@ -129,7 +129,7 @@ func newSession(conn net.Conn, dialer bool, secret []byte, own wire.Features) (*
 }
 
 // register adds l to the mesh.
-func (n *Node) register(l *link, hello mesh.Hello) error {
+func (n *Node) register(l *link, hello mesh.HandshakeResult) error {
 	var err error
 	var first bool
 	n.withMesh(func(now time.Time) {
@@ -221,7 +221,7 @@ func (n *Node) untilHeartbeat() time.Duration {
 func (n *Node) nextFrame(l *link) []byte {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	frame := n.mesh.Next(time.Now(), l.id)
+	frame := n.mesh.NextFrame(time.Now(), l.id)
 	l.writing = frame != nil
 	n.wakeFlushers()
 	return frame

@@ -66,7 +66,7 @@ func (n *Node) dial(ctx context.Context, addr netip.AddrPort) {
 		err = n.serve(ctx, conn, addr)
 	}
 	if err != nil && ctx.Err() == nil {
-		n.withMesh(func(now time.Time) { n.mesh.Failed(now, addr, err) })
+		n.withMesh(func(now time.Time) { n.mesh.DialFailed(now, addr, err) })
 	}
 }
 

@@ -44,7 +44,7 @@ type target struct {
 	due       time.Time
 	interval  time.Duration
 	neverDial bool
-	fault     string // last failure, logged once
+	lastError string // last failure, logged once
 
 	notBefore time.Time // before that a seed is left to other peers; zero if it is connected
 }
@@ -63,13 +63,13 @@ func (m *Mesh) SetSeeds(now time.Time, seeds []netip.AddrPort) {
 		if addr == m.listen || addr.Port() == 0 || !addr.Addr().IsValid() {
 			continue
 		}
-		t := m.target(addr)
+		t := m.ensureTarget(addr)
 		if !t.seed { // listed again: retry soon
 			t.interval, t.due = minRetry, minTime(t.due, now)
 		}
 		t.seed, t.portless = true, s.Port() == 0
 	}
-	sooner(&m.planDue, now)
+	setIfEarlier(&m.planDue, now)
 }
 
 func minTime(a, b time.Time) time.Time {
@@ -86,7 +86,7 @@ func maxTime(a, b time.Time) time.Time {
 	return b
 }
 
-func (m *Mesh) target(addr netip.AddrPort) *target {
+func (m *Mesh) ensureTarget(addr netip.AddrPort) *target {
 	t := m.targets[addr]
 	if t == nil {
 		t = &target{addr: addr, interval: minRetry, order: m.cfg.Rand.Uint64()}
@@ -95,22 +95,22 @@ func (m *Mesh) target(addr netip.AddrPort) *target {
 	return t
 }
 
-// discovered reports whether addr is known from the mesh only.
-func (m *Mesh) discovered(addr netip.AddrPort) bool {
+// isDiscovered reports whether addr is known from the mesh only.
+func (m *Mesh) isDiscovered(addr netip.AddrPort) bool {
 	t := m.targets[addr]
 	return t == nil || !t.seed
 }
 
-// Failed reports that dialling an address from Effects.Dial has not led to a connection, including when Register
+// DialFailed reports that dialling an address from Effects.Dial has not led to a connection, including when Register
 // refused it.
-func (m *Mesh) Failed(now time.Time, addr netip.AddrPort, err error) {
+func (m *Mesh) DialFailed(now time.Time, addr netip.AddrPort, err error) {
 	t := m.targets[addr]
 	if t == nil {
 		return
 	}
 	t.dialing = false
-	m.backoff(now, t)
-	sooner(&m.planDue, now) // another target may wait for its turn
+	m.scheduleRetry(now, t)
+	setIfEarlier(&m.planDue, now) // another target may wait for its turn
 	switch {
 	case errors.Is(err, ErrSelf):
 		t.neverDial = true
@@ -120,28 +120,28 @@ func (m *Mesh) Failed(now time.Time, addr netip.AddrPort, err error) {
 		t.due = now.Add(maxRetry)
 	}
 	expected := errors.Is(err, ErrDuplicate) || errors.Is(err, ErrLimit)
-	if text := err.Error(); text != t.fault && !expected {
-		t.fault = text
-		m.notice("cannot connect to %s: %v", t.addr, err)
+	if text := err.Error(); text != t.lastError && !expected {
+		t.lastError = text
+		m.warnf("cannot connect to %s: %v", t.addr, err)
 	}
 }
 
-func (m *Mesh) backoff(now time.Time, t *target) {
+func (m *Mesh) scheduleRetry(now time.Time, t *target) {
 	delay := t.interval/2 + time.Duration(m.cfg.Rand.Int64N(int64(t.interval)))
 	if len(m.links) == 0 {
 		delay = min(delay, maxRetryAlone)
 	}
 	t.due = now.Add(delay)
 	t.interval = min(t.interval*3/2, maxRetry)
-	sooner(&m.planDue, t.due)
+	setIfEarlier(&m.planDue, t.due)
 }
 
 // dialSucceeded records the peer at h.Target and, unless l is nil, that we are connected to it.
-func (m *Mesh) dialSucceeded(h Hello, l *link) {
-	t := m.target(h.Target)
+func (m *Mesh) dialSucceeded(h HandshakeResult, l *link) {
+	t := m.ensureTarget(h.Target)
 	t.name, t.named = h.Remote.Name, true
 	if l != nil {
-		t.dialing, t.link, t.fault = false, l.id, ""
+		t.dialing, t.link, t.lastError = false, l.id, ""
 		l.dialed = t.dialStart
 	}
 }
@@ -166,11 +166,11 @@ func (m *Mesh) linkClosed(now time.Time, l *link) {
 		t.interval, t.due = minRetry, now
 		return
 	}
-	m.backoff(now, t)
+	m.scheduleRetry(now, t)
 }
 
-// plan decides what to dial now, and when to plan again.
-func (m *Mesh) plan(now time.Time) {
+// planDials decides what to dial now, and when to plan again.
+func (m *Mesh) planDials(now time.Time) {
 	if m.missingLinks = 0; m.cfg.ConnLimit > 0 && len(m.links) >= m.cfg.ConnLimit {
 		return // when a connection ends, we plan again
 	}
@@ -197,7 +197,7 @@ func (m *Mesh) plan(now time.Time) {
 			at = t.notBefore
 		}
 		if at.After(now) {
-			sooner(&m.planDue, at)
+			setIfEarlier(&m.planDue, at)
 			continue
 		}
 		if pending >= maxPending || m.cfg.Leaf && pending+len(m.links) >= max(m.cfg.Links, 1) {
@@ -205,7 +205,7 @@ func (m *Mesh) plan(now time.Time) {
 		}
 		// The first connection brings the topology, and with it which seeds still need one. No hurry until then.
 		if dialing >= maxDialing || len(m.links) == 0 && dialing > 0 && pending-dialing < maxDialing {
-			sooner(&m.planDue, last.Add(dialStagger))
+			setIfEarlier(&m.planDue, last.Add(dialStagger))
 			return
 		}
 		t.dialing, t.dialStart, last = true, now, now
@@ -219,12 +219,12 @@ func (m *Mesh) plan(now time.Time) {
 // without a reason to exist.
 func (m *Mesh) wantedTargets(now time.Time) []*target {
 	var wantedTargets []*target
-	held := m.coveredSeeds()
+	existing := m.coveredSeeds()
 	for _, t := range m.targets {
 		if !t.seed {
 			continue
 		}
-		if held[t] {
+		if existing[t] {
 			t.notBefore = time.Time{}
 			continue
 		}
@@ -248,45 +248,45 @@ func (m *Mesh) wantedTargets(now time.Time) []*target {
 // coveredSeeds returns the seeds that need no connection of ours: we have one to the peer there, or another peer of
 // the mesh claims one.
 func (m *Mesh) coveredSeeds() map[*target]bool {
-	held := make(map[*target]bool)
+	existing := make(map[*target]bool)
 	seeds := make(map[string]*target)
 	for _, t := range m.targets {
 		if !t.seed {
 			continue
 		}
 		seeds[t.addr.String()] = t
-		if t.named && (t.name == m.table.self.name || m.connected(t.name)) {
-			held[t] = true
+		if t.named && (t.name == m.table.self.name || m.isConnected(t.name)) {
+			existing[t] = true
 		}
 	}
 	for _, l := range m.links {
 		if t := seeds[l.addr]; t != nil && l.outbound {
-			held[t] = true
+			existing[t] = true
 		}
 		source, err := netip.ParseAddrPort(l.addr)
 		if err != nil || l.outbound {
 			continue
 		}
 		if t := m.targets[netip.AddrPortFrom(source.Addr().Unmap(), m.listen.Port())]; t != nil && t.portless {
-			held[t] = true
+			existing[t] = true
 		}
 	}
 	if m.cfg.Leaf || len(m.links) == 0 {
-		return held
+		return existing
 	}
 	for _, p := range m.table.peers {
 		for _, e := range p.edges {
 			if e.outbound && e.established {
 				if t := seeds[e.addr]; t != nil {
-					held[t] = true
+					existing[t] = true
 				}
 			}
 		}
 	}
-	return held
+	return existing
 }
 
-func (m *Mesh) connected(n wire.Name) bool {
+func (m *Mesh) isConnected(n wire.Name) bool {
 	p := m.table.peers[n]
 	return p != nil && p.link != nil
 }

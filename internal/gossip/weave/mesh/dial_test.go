@@ -47,7 +47,7 @@ func TestAPeerAloneDialsSeedsOneAfterTheOther(t *testing.T) {
 			t.Errorf("dial %d after %v, want %v", i, at[i], want)
 		}
 	}
-	h.m.Failed(h.now, addrs[0], errRefused)
+	h.m.DialFailed(h.now, addrs[0], errRefused)
 	if more, _ := h.dials(time.Millisecond); len(more) != 1 || slices.Contains(addrs, more[0]) {
 		t.Errorf("after a failure %v is dialed, want another seed", more)
 	}
@@ -76,7 +76,7 @@ func TestFailuresAreRetriedEverMoreRarely(t *testing.T) { // A11
 		if len(addrs) != 1 {
 			t.Fatalf("attempt %d: dialed %v", i, addrs)
 		}
-		h.m.Failed(h.now, addrs[0], errRefused)
+		h.m.DialFailed(h.now, addrs[0], errRefused)
 		if early, _ := h.dials(interval/2 - time.Millisecond); early != nil {
 			t.Fatalf("retried %d within half the interval of %v", i, interval)
 		}
@@ -96,7 +96,7 @@ func TestAPeerAloneDoesNotWaitForMinutes(t *testing.T) {
 		if len(addrs) != 1 {
 			t.Fatalf("attempt %d: dialed %v within %v", i, addrs, maxRetryAlone)
 		}
-		h.m.Failed(h.now, addrs[0], errRefused)
+		h.m.DialFailed(h.now, addrs[0], errRefused)
 	}
 }
 
@@ -106,7 +106,7 @@ func TestAFailureIsReportedOnce(t *testing.T) {
 	h.dials(time.Second)
 	notices := 0
 	for _, err := range []error{errRefused, errRefused, errors.New("timeout"), ErrDuplicate} {
-		h.m.Failed(h.now, simAddr(1), err)
+		h.m.DialFailed(h.now, simAddr(1), err)
 		notices += len(h.m.TakeEffects().Notices)
 	}
 	if notices != 2 {
@@ -118,8 +118,8 @@ func TestOurselvesAndOurNamesakesAreLeftAlone(t *testing.T) { // A3 step 5
 	h := newHarness(t, Config{})
 	h.m.SetSeeds(h.now, append(seedAddrs(2), simAddr(0))) // simAddr(0) is where we listen
 	h.dials(time.Second)
-	h.m.Failed(h.now, simAddr(1), ErrSelf)
-	h.m.Failed(h.now, simAddr(2), ErrCollision)
+	h.m.DialFailed(h.now, simAddr(1), ErrSelf)
+	h.m.DialFailed(h.now, simAddr(2), ErrCollision)
 	if addrs, _ := h.dials(maxRetry - time.Second); addrs != nil {
 		t.Errorf("dialed again: %v", addrs)
 	}
@@ -128,9 +128,9 @@ func TestOurselvesAndOurNamesakesAreLeftAlone(t *testing.T) { // A3 step 5
 	}
 }
 
-func TestSeedsThatTheMeshHoldsAreNotDialed(t *testing.T) {
-	holder := claims("b", 7, 2, "a", "x")
-	holder.Links[1].Addr = simAddr(2).String()
+func TestSeedsAlreadyInTheMeshAreNotDialed(t *testing.T) {
+	claimant := claims("b", 7, 2, "a", "x")
+	claimant.Links[1].Addr = simAddr(2).String()
 	for _, tc := range []struct {
 		name  string
 		setup func(*harness)
@@ -138,16 +138,16 @@ func TestSeedsThatTheMeshHoldsAreNotDialed(t *testing.T) {
 	}{
 		{"nobody holds it", func(*harness) {}, true},
 		{"another peer says it is connected with it", func(h *harness) {
-			h.mustReceive(1, topo("a", claims("a", 7, 2, "self", "b"), holder))
+			h.mustReceive(1, topo("a", claims("a", 7, 2, "self", "b"), claimant))
 		}, false},
 		{"another peer says it is trying to connect", func(h *harness) {
-			trying := holder
-			trying.Links = slices.Clone(holder.Links)
+			trying := claimant
+			trying.Links = slices.Clone(claimant.Links)
 			trying.Links[1].Established = false
 			h.mustReceive(1, topo("a", claims("a", 7, 2, "self", "b"), trying))
 		}, true},
 		{"we are connected with the peer there", func(h *harness) {
-			h.m.dialSucceeded(Hello{Target: simAddr(2), Remote: wire.Features{Name: wire.NameOf("a")}}, nil)
+			h.m.dialSucceeded(HandshakeResult{Target: simAddr(2), Remote: wire.Features{Name: wire.NameOf("a")}}, nil)
 		}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -260,7 +260,7 @@ func TestFormerChoicesOfTheRingAreGivenUp(t *testing.T) {
 	for i := range 20 {
 		remote := hello(fmt.Sprint(i), 7, 1)
 		remote.Outbound, remote.Target, remote.Addr = true, simAddr(i+1), simAddr(i+1).String()
-		h.m.table.peer(remote.Remote.Name) // known from the topology
+		h.m.table.ensurePeer(remote.Remote.Name) // known from the topology
 		if _, err := h.m.Register(h.now, remote); err != nil {
 			t.Fatal(err)
 		}

@@ -30,8 +30,8 @@ func newHarness(t *testing.T, cfg Config) *harness {
 	return h
 }
 
-func hello(node string, uid, connID uint64) Hello {
-	return Hello{Remote: wire.Features{Name: wire.NameOf(node), NickName: node, UID: uid, ConnID: connID}, Addr: "10.0.0.9:50000"}
+func hello(node string, uid, connID uint64) HandshakeResult {
+	return HandshakeResult{Remote: wire.Features{Name: wire.NameOf(node), NickName: node, UID: uid, ConnID: connID}, Addr: "10.0.0.9:50000"}
 }
 
 // connect makes a neighbour that sends nothing, and discards the first frames sent to it.
@@ -49,7 +49,7 @@ func (h *harness) connect(node string) LinkID {
 func (h *harness) sent(id LinkID) (out []wire.Message) {
 	h.t.Helper()
 	h.m.TakeEffects()
-	for frame := h.m.Next(h.now, id); frame != nil; frame = h.m.Next(h.now, id) {
+	for frame := h.m.NextFrame(h.now, id); frame != nil; frame = h.m.NextFrame(h.now, id) {
 		m, err := wire.ParseMessage(frame)
 		if err != nil {
 			h.t.Fatal(err)

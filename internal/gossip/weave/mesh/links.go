@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
 )
 
-func (m *Mesh) link(id LinkID) *link {
+func (m *Mesh) linkByID(id LinkID) *link {
 	i, ok := slices.BinarySearchFunc(m.links, id, func(l *link, id LinkID) int { return cmp.Compare(l.id, id) })
 	if !ok {
 		return nil
@@ -18,7 +18,7 @@ func (m *Mesh) link(id LinkID) *link {
 
 // Register adds a connection to the mesh. On an error the caller closes it and, if it dialed, calls DialFailed. Another
 // connection to the same peer may be closed in its favor.
-func (m *Mesh) Register(now time.Time, h Hello) (LinkID, error) {
+func (m *Mesh) Register(now time.Time, h HandshakeResult) (LinkID, error) {
 	l, err := m.register(now, h)
 	if h.Outbound {
 		m.dialSucceeded(h, l)
@@ -30,29 +30,29 @@ func (m *Mesh) Register(now time.Time, h Hello) (LinkID, error) {
 	return l.id, nil
 }
 
-func (m *Mesh) register(now time.Time, h Hello) (*link, error) {
+func (m *Mesh) register(now time.Time, h HandshakeResult) (*link, error) {
 	self := m.table.self
 	if h.Remote.Name == self.name {
 		if h.Remote.UID == self.uid {
 			return nil, ErrSelf
 		}
-		m.notice("another peer (%q at %s) uses this node's name; stop one of the two", h.Remote.NickName, h.Addr)
+		m.warnf("another peer (%q at %s) uses this node's name; stop one of the two", h.Remote.NickName, h.Addr)
 		return nil, ErrCollision
 	}
 	p := m.table.peers[h.Remote.Name]
-	if p == nil && h.Outbound && m.discovered(h.Target) {
-		return nil, ErrStranger
+	if p == nil && h.Outbound && m.isDiscovered(h.Target) {
+		return nil, ErrUnknownPeer
 	}
 	l := &link{uid: h.ConnID ^ h.Remote.ConnID, addr: h.Addr, outbound: h.Outbound, target: h.Target, since: now}
-	if err := m.replace(now, p, l); err != nil {
+	if err := m.resolveDuplicateLink(now, p, l); err != nil {
 		return nil, err
 	}
 	if m.cfg.ConnLimit > 0 && len(m.links) >= m.cfg.ConnLimit {
 		return nil, ErrLimit
 	}
 	// A placeholder has UID 0, so it counts as restarted.
-	l.sendTopology = l.sendTopology || p == nil || p.uid != h.Remote.UID || !m.route(now).isRouted(p)
-	if p = m.table.peer(h.Remote.Name); p == nil {
+	l.sendTopology = l.sendTopology || p == nil || p.uid != h.Remote.UID || !m.currentRoutes(now).isRouted(p)
+	if p = m.table.ensurePeer(h.Remote.Name); p == nil {
 		return nil, ErrLimit
 	}
 	if p.version == 0 {
@@ -64,12 +64,12 @@ func (m *Mesh) register(now time.Time, h Hello) (*link, error) {
 	m.links = append(m.links, l)
 	m.routesDue = now
 	m.updateEdges(now)
-	sooner(&m.planDue, now)
+	setIfEarlier(&m.planDue, now)
 	return l, nil
 }
 
-// replace decides which of two connections to one peer survives. Both ends see the same uid, so they agree.
-func (m *Mesh) replace(now time.Time, p *peer, l *link) error {
+// resolveDuplicateLink decides which of two connections to one peer survives. Both ends see the same uid, so they agree.
+func (m *Mesh) resolveDuplicateLink(now time.Time, p *peer, l *link) error {
 	if p == nil || p.link == nil {
 		return nil
 	}
@@ -77,12 +77,12 @@ func (m *Mesh) replace(now time.Time, p *peer, l *link) error {
 	case c > 0:
 		return ErrDuplicate
 	case c == 0:
-		m.drop(now, p.link, ErrDuplicate)
+		m.dropLink(now, p.link, ErrDuplicate)
 		return ErrDuplicate
 	}
 	// Frames sent over the old connection may be lost.
 	l.sendTopology = true
-	m.drop(now, p.link, ErrReplaced)
+	m.dropLink(now, p.link, ErrReplaced)
 	return nil
 }
 
@@ -104,18 +104,18 @@ func (m *Mesh) queueInitial(now time.Time, l *link) {
 
 // Close removes a connection that has ended by itself. It does nothing if the Mesh has removed it already.
 func (m *Mesh) Close(now time.Time, id LinkID) {
-	if l := m.link(id); l != nil {
-		m.remove(now, l)
+	if l := m.linkByID(id); l != nil {
+		m.removeLink(now, l)
 	}
 }
 
-// drop removes a connection and makes the caller close it.
-func (m *Mesh) drop(now time.Time, l *link, reason error) {
-	m.remove(now, l)
+// dropLink removes a connection and makes the caller close it.
+func (m *Mesh) dropLink(now time.Time, l *link, reason error) {
+	m.removeLink(now, l)
 	m.effects.Close = append(m.effects.Close, Closing{l.id, reason})
 }
 
-func (m *Mesh) remove(now time.Time, l *link) {
+func (m *Mesh) removeLink(now time.Time, l *link) {
 	i := slices.Index(m.links, l)
 	m.links = slices.Delete(m.links, i, i+1)
 	l.peer.link = nil
@@ -123,7 +123,7 @@ func (m *Mesh) remove(now time.Time, l *link) {
 	m.collectDue = now
 	m.updateEdges(now)
 	m.linkClosed(now, l)
-	sooner(&m.planDue, now)
+	setIfEarlier(&m.planDue, now)
 }
 
 // updateEdges updates the connections in our record: those to peers that claim any themselves. A leaf claims none.
@@ -154,14 +154,14 @@ func (m *Mesh) updateEdges(now time.Time) {
 
 // markReady makes the caller fetch frames of l.
 func (m *Mesh) markReady(l *link) {
-	if !l.out.notified && !l.out.empty() {
+	if !l.out.notified && !l.out.isEmpty() {
 		l.out.notified = true
 		m.effects.Ready = append(m.effects.Ready, l.id)
 	}
 }
 
-// route returns the routes, recomputed if a change of the topology is due.
-func (m *Mesh) route(now time.Time) *routes {
+// currentRoutes returns the routes, recomputed if a change of the topology is due.
+func (m *Mesh) currentRoutes(now time.Time) *routes {
 	if m.routes == nil || !m.routesDue.IsZero() && !now.Before(m.routesDue) {
 		m.routes, m.routesDue = newRoutes(m.table), time.Time{}
 		m.stats.Routes++
@@ -173,8 +173,8 @@ func (m *Mesh) route(now time.Time) *routes {
 // a sparse mesh that is nearly all, and the others would have to wait for the next periodic gossip.
 const manyLinks = 32
 
-// neighbours picks the connections to gossip over, except the given one.
-func (m *Mesh) neighbours(now time.Time, except *link) []*link {
+// gossipLinks picks the connections to gossip over, except the given one.
+func (m *Mesh) gossipLinks(now time.Time, except *link) []*link {
 	if m.cfg.Leaf || len(m.links) <= manyLinks {
 		return slices.DeleteFunc(slices.Clone(m.links), func(l *link) bool { return l == except })
 	}
@@ -182,16 +182,16 @@ func (m *Mesh) neighbours(now time.Time, except *link) []*link {
 	if except != nil {
 		skip = except.peer
 	}
-	return linksTo(m.route(now).pickNeighbours(m.cfg.Rand, skip))
+	return linksTo(m.currentRoutes(now).pickNeighbors(m.cfg.Rand, skip))
 }
 
-// relays returns the connections over which to relay a broadcast of origin. Our own is not relayed when it comes
+// relayLinks returns the connections over which to relay a broadcast of origin. Our own is not relayed when it comes
 // back.
-func (m *Mesh) relays(now time.Time, origin wire.Name) []*link {
+func (m *Mesh) relayLinks(now time.Time, origin wire.Name) []*link {
 	if m.cfg.Leaf || origin == m.table.self.name {
 		return nil
 	}
-	return linksTo(m.route(now).broadcast(origin))
+	return linksTo(m.currentRoutes(now).broadcastPeers(origin))
 }
 
 func linksTo(peers []*peer) []*link {

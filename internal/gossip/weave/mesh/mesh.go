@@ -45,8 +45,8 @@ var (
 	ErrReplaced = errors.New("replaced by another connection to the same peer")
 	// ErrLimit: the configured number of connections is reached.
 	ErrLimit = errors.New("connection limit reached")
-	// ErrStranger: an address learned from the mesh belongs to a peer that the mesh does not know.
-	ErrStranger = errors.New("address belongs to a peer that the mesh does not know")
+	// ErrUnknownPeer: an address learned from the mesh belongs to a peer that the mesh does not know.
+	ErrUnknownPeer = errors.New("address belongs to a peer that the mesh does not know")
 	// ErrRefresh: closed by us to be opened again, which brings the whole state.
 	ErrRefresh = errors.New("reconnecting to receive the full state")
 	// ErrSurplus: closed by us because enough others remain.
@@ -79,8 +79,8 @@ type Config struct {
 // LinkID identifies a connection during the life of the Mesh. It is never zero.
 type LinkID uint64
 
-// Hello is the result of a handshake.
-type Hello struct {
+// HandshakeResult is the result of a handshake.
+type HandshakeResult struct {
 	Remote   wire.Features
 	ConnID   uint64 // our own
 	Addr     string // the remote address; dialled if Outbound
@@ -107,14 +107,14 @@ type link struct {
 
 // Mesh makes the decisions of one peer. It is not safe for concurrent use.
 type Mesh struct {
-	cfg    Config
-	listen netip.AddrPort
-	table  *table
-	state  legacy.State
-	heard  map[string]Heard
-	ties   map[string]legacy.Tie
-	links  []*link // in the order of creation
-	nextID LinkID
+	cfg     Config
+	listen  netip.AddrPort
+	table   *peerTable
+	state   legacy.State
+	sources map[string]RecordSource
+	ties    map[string]legacy.Tie
+	links   []*link // in the order of creation
+	nextID  LinkID
 
 	routes *routes
 	// Due times. Zero means not due.
@@ -125,12 +125,12 @@ type Mesh struct {
 
 	// writtenBeforeSync holds the records written before any peer's state was received, without knowing the version to
 	// exceed. Those that the first state overrides are written again.
-	early  map[string]legacy.Record
-	synced bool
-	own    map[string]struct{} // keys that this peer has written
+	writtenBeforeSync map[string]legacy.Record
+	synced            bool
+	own               map[string]struct{} // keys that this peer has written
 
-	stateGen                uint64 // counts changes of state
-	topology, dns           frames // whole topology and state, encoded
+	stateGen                uint64     // counts changes of state
+	topology, dns           frameCache // whole topology and state, encoded
 	targets                 map[netip.AddrPort]*target
 	missingLinks            int       // connections wanted but missing at the last plan
 	firstChange, lastChange time.Time // of the topology since the ring was last computed; zero if none
@@ -141,7 +141,7 @@ type Mesh struct {
 }
 
 // RecordSource describes how a record reached us.
-type Heard struct {
+type RecordSource struct {
 	// From is the origin of the broadcast that brought it, with Origin set, or else the neighbour that sent it. A
 	// broadcast carries all that its sender has, so its origin need not have written the record.
 	From   wire.Name
@@ -183,16 +183,16 @@ func New(cfg Config, now time.Time) *Mesh {
 		self.version = 1 // others ignore a version of 0
 	}
 	m := &Mesh{
-		cfg:     cfg,
-		table:   newTable(self),
-		heard:   make(map[string]Heard),
-		ties:    make(map[string]legacy.Tie),
-		updated: make(map[wire.Name]struct{}),
-		echo:    make(map[string]struct{}),
-		early:   make(map[string]legacy.Record),
-		own:     make(map[string]struct{}),
-		targets: make(map[netip.AddrPort]*target),
-		stats:   Stats{Messages: make(map[string]uint64)},
+		cfg:               cfg,
+		table:             newTable(self),
+		sources:           make(map[string]RecordSource),
+		ties:              make(map[string]legacy.Tie),
+		updated:           make(map[wire.Name]struct{}),
+		echo:              make(map[string]struct{}),
+		writtenBeforeSync: make(map[string]legacy.Record),
+		own:               make(map[string]struct{}),
+		targets:           make(map[netip.AddrPort]*target),
+		stats:             Stats{Messages: make(map[string]uint64)},
 	}
 	m.gossipDue = now.Add(gossipInterval)
 	m.trimDue = now.Add(trimInterval)
@@ -204,7 +204,7 @@ func (m *Mesh) TakeEffects() Effects {
 	e := m.effects
 	m.effects = Effects{}
 	for _, id := range e.Ready {
-		if l := m.link(id); l != nil {
+		if l := m.linkByID(id); l != nil {
 			l.out.notified = false
 		}
 	}
@@ -220,12 +220,12 @@ func (m *Mesh) Features(connID uint64) wire.Features {
 	return wire.Features{Name: m.table.self.name, NickName: m.cfg.Node, UID: m.cfg.UID, ConnID: connID}
 }
 
-func (m *Mesh) notice(format string, args ...any) {
+func (m *Mesh) warnf(format string, args ...any) {
 	m.effects.Notices = append(m.effects.Notices, fmt.Sprintf(format, args...))
 }
 
-// sooner moves *due forward to at, or sets it if it is zero.
-func sooner(due *time.Time, at time.Time) {
+// setIfEarlier moves *due forward to at, or sets it if it is zero.
+func setIfEarlier(due *time.Time, at time.Time) {
 	if due.IsZero() || at.Before(*due) {
 		*due = at
 	}

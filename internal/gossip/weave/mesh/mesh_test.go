@@ -16,20 +16,20 @@ import (
 )
 
 func TestRegistrationIsCheckedInOrder(t *testing.T) { // A3 step 5, A9
-	dialed := func(r Hello) Hello {
+	dialed := func(r HandshakeResult) HandshakeResult {
 		r.Outbound, r.Target, r.Addr = true, simAddr(5), simAddr(5).String()
 		return r
 	}
 	for _, tc := range []struct {
 		name  string
 		cfg   Config
-		first *Hello // a connection that is there already
-		hello Hello
+		first *HandshakeResult // a connection that is there already
+		hello HandshakeResult
 		want  error
 		evict bool
 	}{
 		{"a stranger who dials us is welcome", Config{}, nil, hello("a", 7, 1), nil, false},
-		{"a stranger at an address that the mesh told us is not", Config{}, nil, dialed(hello("a", 7, 1)), ErrStranger, false},
+		{"a stranger at an address that the mesh told us is not", Config{}, nil, dialed(hello("a", 7, 1)), ErrUnknownPeer, false},
 		{"our own name with our own UID is ourselves", Config{}, nil, hello("self", 100, 1), ErrSelf, false},
 		{"our own name with another UID is a collision", Config{}, nil, hello("self", 101, 1), ErrCollision, false},
 		{"the connection with the lower number survives, the new one", Config{}, ptr(hello("a", 7, 9)), hello("a", 7, 1), nil, true},
@@ -62,7 +62,7 @@ func TestRegistrationIsCheckedInOrder(t *testing.T) { // A3 step 5, A9
 
 func ptr[T any](v T) *T { return &v }
 
-func TestANewNeighbourIsToldEverythingUnlessItTakesPart(t *testing.T) { // A3 step 6
+func TestNewNeighborIsSentEverythingUnlessItTakesPart(t *testing.T) { // A3 step 6
 	h := newHarness(t, Config{})
 	a := h.connect("a")
 	h.mustReceive(a, topo("a", claims("a", 7, 2, "self", "b"), claims("b", 7, 2, "a")))
@@ -71,7 +71,7 @@ func TestANewNeighbourIsToldEverythingUnlessItTakesPart(t *testing.T) { // A3 st
 	h.sent(a)
 	for _, tc := range []struct {
 		name  string
-		hello Hello
+		hello HandshakeResult
 		want  []string
 	}{
 		{"unknown", hello("x", 7, 2), []string{"4 topology from self: a/2 b/2 self/2 x/0", "4 dns from self: k=v"}},
@@ -107,7 +107,7 @@ func TestOnlyConnectionsToParticipantsAreClaimed(t *testing.T) {
 	}
 }
 
-func TestAChangeOfOurRecordIsToldAfterASecond(t *testing.T) { // A8
+func TestAChangeOfOurRecordIsSentAfterASecond(t *testing.T) { // A8
 	h := newHarness(t, Config{})
 	a, c := h.connect("a"), h.connect("c")
 	h.mustReceive(a, topo("a", claims("a", 7, 2, "self")))
@@ -316,11 +316,11 @@ func TestWhereARecordComesFromIsRemembered(t *testing.T) {
 	h.mustReceive(left, dns(wire.Gossip, "a", rec("g", "v", 1)))
 	h.mustReceive(left, dns(wire.Broadcast, "x", rec("b", "v", 1)))
 	h.mustReceive(left, dns(wire.Gossip, "a", rec("b", "w", 1)))
-	for key, want := range map[string]Heard{
+	for key, want := range map[string]RecordSource{
 		"g": {From: wire.NameOf("a"), At: h.now},
 		"b": {From: wire.NameOf("x"), Origin: true, At: h.now},
 	} {
-		if got, _ := h.m.Heard(key); got != want {
+		if got, _ := h.m.RecordSource(key); got != want {
 			t.Errorf("%s heard from %v, want %v", key, got, want)
 		}
 	}
@@ -379,7 +379,7 @@ func FuzzReceive(f *testing.F) {
 			now = maxTime(now, m.NextTick())
 			m.Tick(now)
 			for _, id := range ids {
-				for frame := m.Next(now, id); frame != nil; frame = m.Next(now, id) {
+				for frame := m.NextFrame(now, id); frame != nil; frame = m.NextFrame(now, id) {
 					if _, err := Parse(frame); err != nil {
 						t.Fatalf("sends what it could not read itself: %v", err)
 					}

@@ -26,12 +26,12 @@ type outbox struct {
 	flush       bool // topology is to be sent
 	stateAll    bool
 	state       map[string]struct{}
-	casts       []*cast
+	broadcasts  []*queuedBroadcast
 	forwarded   int // bytes of relayed unicasts in frames
 }
 
-// cast is a queued broadcast, merged with later ones of the same origin.
-type cast struct {
+// queuedBroadcast is a queued broadcast, merged with later ones of the same origin.
+type queuedBroadcast struct {
 	origin   wire.Name
 	topology map[wire.Name]struct{}
 	stateAll bool
@@ -52,31 +52,31 @@ func (o *outbox) addName(n wire.Name) {
 	o.topology[n] = struct{}{}
 }
 
-func (o *outbox) cast(origin wire.Name) *cast {
-	for _, c := range o.casts {
+func (o *outbox) broadcastFrom(origin wire.Name) *queuedBroadcast {
+	for _, c := range o.broadcasts {
 		if c.origin == origin {
 			return c
 		}
 	}
-	c := &cast{origin: origin, topology: make(map[wire.Name]struct{}), state: make(map[string]struct{})}
-	o.casts = append(o.casts, c)
+	c := &queuedBroadcast{origin: origin, topology: make(map[wire.Name]struct{}), state: make(map[string]struct{})}
+	o.broadcasts = append(o.broadcasts, c)
 	return c
 }
 
-func (o *outbox) empty() bool {
-	return len(o.frames) == 0 && !o.topologyAll && !(o.flush && len(o.topology) > 0) && !o.stateAll && len(o.state) == 0 && len(o.casts) == 0
+func (o *outbox) isEmpty() bool {
+	return len(o.frames) == 0 && !o.topologyAll && !(o.flush && len(o.topology) > 0) && !o.stateAll && len(o.state) == 0 && len(o.broadcasts) == 0
 }
 
-// frames are encoded messages, valid while gen is current.
-type frames struct {
+// frameCache are encoded messages, valid while gen is current.
+type frameCache struct {
 	gen    uint64
 	frames [][]byte
 }
 
-// Next returns the next frame to send over a connection, or nil if there is none; then the caller waits until
+// NextFrame returns the next frame to send over a connection, or nil if there is none; then the caller waits until
 // Effects.Ready has the connection. The frame must not be modified.
-func (m *Mesh) Next(now time.Time, id LinkID) []byte {
-	l := m.link(id)
+func (m *Mesh) NextFrame(now time.Time, id LinkID) []byte {
+	l := m.linkByID(id)
 	if l == nil {
 		return nil
 	}
@@ -102,23 +102,23 @@ func (m *Mesh) Next(now time.Time, id LinkID) []byte {
 	case len(o.state) > 0:
 		data := m.state.AppendKeys(nil, slices.Sorted(maps.Keys(o.state)))
 		o.state = nil
-		return m.gossip(wire.ChannelDNS, data)
+		return m.encodeGossip(wire.ChannelDNS, data)
 	case o.flush:
-		data := m.update(o.topology)
+		data := m.encodeUpdate(o.topology)
 		o.flush, o.topology = false, nil
-		return m.gossip(wire.ChannelTopology, data)
-	case len(o.casts) > 0:
-		return m.nextCast(o)
+		return m.encodeGossip(wire.ChannelTopology, data)
+	case len(o.broadcasts) > 0:
+		return m.nextBroadcast(o)
 	}
 	return nil
 }
 
-func (m *Mesh) nextCast(o *outbox) []byte {
-	c := o.casts[0]
+func (m *Mesh) nextBroadcast(o *outbox) []byte {
+	c := o.broadcasts[0]
 	message := wire.Message{Tag: wire.Broadcast, From: c.origin}
 	switch {
 	case len(c.topology) > 0:
-		message.Channel, message.Data = wire.ChannelTopology, m.update(c.topology)
+		message.Channel, message.Data = wire.ChannelTopology, m.encodeUpdate(c.topology)
 		clear(c.topology)
 	case c.stateAll:
 		message.Channel, message.Data = wire.ChannelDNS, m.state.Append(nil)
@@ -129,16 +129,16 @@ func (m *Mesh) nextCast(o *outbox) []byte {
 		clear(c.state)
 	}
 	if !c.stateAll && len(c.state) == 0 {
-		o.casts = slices.Delete(o.casts, 0, 1)
+		o.broadcasts = slices.Delete(o.broadcasts, 0, 1)
 	}
 	return message.Append(nil)
 }
 
-func (m *Mesh) gossip(channel string, data []byte) []byte {
+func (m *Mesh) encodeGossip(channel string, data []byte) []byte {
 	return wire.Message{Tag: wire.Gossip, Channel: channel, From: m.table.self.name, Data: data}.Append(nil)
 }
 
-func (m *Mesh) update(names map[wire.Name]struct{}) []byte {
+func (m *Mesh) encodeUpdate(names map[wire.Name]struct{}) []byte {
 	records := make([]wire.Encoded, 0, len(names))
 	for _, n := range slices.SortedFunc(maps.Keys(names), wire.Name.Compare) {
 		if p := m.table.peers[n]; p != nil {
@@ -153,14 +153,14 @@ func (m *Mesh) topologyFrames() [][]byte {
 	if m.topology.gen == m.table.gen && m.topology.frames != nil {
 		return m.topology.frames
 	}
-	m.topology = frames{gen: m.table.gen}
+	m.topology = frameCache{gen: m.table.gen}
 	var chunk []wire.Encoded
 	size := 0
 	send := func() {
-		m.topology.frames = append(m.topology.frames, m.gossip(wire.ChannelTopology, wire.AppendUpdate(nil, chunk)))
+		m.topology.frames = append(m.topology.frames, m.encodeGossip(wire.ChannelTopology, wire.AppendUpdate(nil, chunk)))
 		chunk, size = chunk[:0], 0
 	}
-	for _, p := range m.table.byDistance() {
+	for _, p := range m.table.peersByDistance() {
 		e := p.encode()
 		if size > 0 && size+e.Size() > topologyChunk {
 			send()
@@ -175,7 +175,7 @@ func (m *Mesh) topologyFrames() [][]byte {
 // stateFrame returns the whole state. It fits in one frame: see legacy.MaxStateBytes.
 func (m *Mesh) stateFrame() []byte {
 	if m.dns.gen != m.stateGen || m.dns.frames == nil {
-		m.dns = frames{gen: m.stateGen, frames: [][]byte{m.gossip(wire.ChannelDNS, m.state.Append(nil))}}
+		m.dns = frameCache{gen: m.stateGen, frames: [][]byte{m.encodeGossip(wire.ChannelDNS, m.state.Append(nil))}}
 	}
 	return m.dns.frames[0]
 }
@@ -183,7 +183,7 @@ func (m *Mesh) stateFrame() []byte {
 // Flushed reports whether no part of the state waits to be sent.
 func (m *Mesh) Flushed() bool {
 	for _, l := range m.links {
-		if l.out.stateAll || len(l.out.state) > 0 || len(l.out.casts) > 0 || len(l.out.frames) > 0 {
+		if l.out.stateAll || len(l.out.state) > 0 || len(l.out.broadcasts) > 0 || len(l.out.frames) > 0 {
 			return false
 		}
 	}

@@ -22,7 +22,7 @@ func (m *Mesh) Delete(now time.Time, key string) error {
 func (m *Mesh) Renew(now time.Time, key string) error {
 	changed, err := m.state.Renew(key, now)
 	if err == nil && changed {
-		m.recordChanged(key, Heard{From: m.table.self.name, Origin: true, At: now})
+		m.recordChanged(key, RecordSource{From: m.table.self.name, Origin: true, At: now})
 		m.sendOwn(now, key)
 	}
 	return err
@@ -42,12 +42,12 @@ func (m *Mesh) write(now time.Time, key string, r legacy.Record) error {
 	}
 	m.own[key] = struct{}{}
 	if !m.synced {
-		m.early[key] = r
+		m.writtenBeforeSync[key] = r
 	}
 	if !changed {
 		return nil
 	}
-	m.recordChanged(key, Heard{From: m.table.self.name, Origin: true, At: now})
+	m.recordChanged(key, RecordSource{From: m.table.self.name, Origin: true, At: now})
 	m.sendOwn(now, key)
 	return nil
 }
@@ -64,24 +64,24 @@ func (m *Mesh) sendOwn(now time.Time, key string) {
 	}
 	self := m.table.self.name
 	for _, l := range m.links {
-		l.out.cast(self).stateAll = true
+		l.out.broadcastFrom(self).stateAll = true
 		m.markReady(l)
 	}
 	m.echoLater(now, []string{key})
 }
 
 // rewriteAfterSync rewrites our records that the first received state has overridden.
-func (m *Mesh) rewriteEarly(now time.Time) {
-	early := m.early
-	m.early = nil
+func (m *Mesh) rewriteAfterSync(now time.Time) {
+	early := m.writtenBeforeSync
+	m.writtenBeforeSync = nil
 	for _, key := range slices.Sorted(maps.Keys(early)) {
 		want := early[key]
-		held, _ := m.state.Get(key)
-		if held.Value == want.Value && held.Tombstone == want.Tombstone {
+		existing, _ := m.state.Get(key)
+		if existing.Value == want.Value && existing.Tombstone == want.Tombstone {
 			continue
 		}
 		if err := m.write(now, key, want); err != nil {
-			m.notice("lost a record that was written before joining the mesh: %v", err)
+			m.warnf("lost a record that was written before joining the mesh: %v", err)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func Parse(frame []byte) (Packet, error) {
 // Receive handles a packet from a connection. After an error, which never has an effect on the mesh, the caller
 // closes the connection.
 func (m *Mesh) Receive(now time.Time, id LinkID, p Packet) error {
-	l := m.link(id)
+	l := m.linkByID(id)
 	if l == nil {
 		return nil // the connection was dropped
 	}
@@ -46,7 +46,7 @@ func (m *Mesh) Receive(now time.Time, id LinkID, p Packet) error {
 	case wire.ChannelTopology, wire.ChannelDNS:
 		m.stats.Messages[msg.Channel]++
 		if msg.Tag == wire.Unicast && msg.To != m.table.self.name {
-			m.forward(now, msg.To, p.frame)
+			m.forwardUnicast(now, msg.To, p.frame)
 			return nil
 		}
 		if msg.Channel == wire.ChannelDNS {
@@ -65,11 +65,11 @@ func (m *Mesh) Receive(now time.Time, id LinkID, p Packet) error {
 	}
 }
 
-func (m *Mesh) forward(now time.Time, to wire.Name, frame []byte) {
+func (m *Mesh) forwardUnicast(now time.Time, to wire.Name, frame []byte) {
 	if m.cfg.Leaf {
 		return
 	}
-	hop := m.route(now).unicast(to)
+	hop := m.currentRoutes(now).nextHop(to)
 	if hop == nil || hop.link == nil {
 		return
 	}
@@ -94,7 +94,7 @@ func (m *Mesh) receiveTopology(now time.Time, l *link, p Packet) error {
 		delete(l.out.topology, n) // it has them
 		delete(l.missed, n)
 	}
-	sooner(&m.collectDue, now.Add(collectDelay))
+	setIfEarlier(&m.collectDue, now.Add(collectDelay))
 	if a.stale {
 		setIfZero(&m.updateDue, now.Add(updateDelay))
 	}
@@ -114,7 +114,7 @@ func (m *Mesh) receiveTopology(now time.Time, l *link, p Packet) error {
 		m.relayTopology(now, l, p.message.From, a)
 		return nil
 	}
-	m.queueTopology(now, m.neighbours(now, l), l, names(a.fresh))
+	m.queueTopology(now, m.gossipLinks(now, l), l, peerNames(a.fresh))
 	// Neighbours that do this at different times find out what the others have, and leave it out.
 	jitter := time.Duration(m.cfg.Rand.Int64N(int64(2 * relayDelay)))
 	setIfZero(&m.relayDue, now.Add(relayDelay+jitter))
@@ -123,10 +123,10 @@ func (m *Mesh) receiveTopology(now time.Time, l *link, p Packet) error {
 
 // relayTopology relays a topology broadcast, which no known implementation sends. kOps relays it even without changes;
 // while peers see different topologies, such a broadcast could go in circles.
-func (m *Mesh) relayTopology(now time.Time, l *link, origin wire.Name, a applied) {
-	m.queueTopology(now, nil, l, names(a.fresh))
-	for _, r := range m.relays(now, origin) {
-		c := r.out.cast(origin)
+func (m *Mesh) relayTopology(now time.Time, l *link, origin wire.Name, a applyResult) {
+	m.queueTopology(now, nil, l, peerNames(a.fresh))
+	for _, r := range m.relayLinks(now, origin) {
+		c := r.out.broadcastFrom(origin)
 		for _, n := range a.named {
 			c.topology[n] = struct{}{}
 			delete(r.missed, n)
@@ -135,7 +135,7 @@ func (m *Mesh) relayTopology(now time.Time, l *link, origin wire.Name, a applied
 	}
 }
 
-func names(peers []*peer) []wire.Name {
+func peerNames(peers []*peer) []wire.Name {
 	return lists.Map(peers, func(p *peer) wire.Name { return p.name })
 }
 
@@ -148,22 +148,22 @@ func (m *Mesh) receiveState(now time.Time, l *link, msg wire.Message) error {
 	m.recordSources(now, l, msg, merged)
 	if msg.Tag == wire.Gossip && !m.synced {
 		m.synced, m.effects.Synced = true, true
-		m.rewriteEarly(now)
+		m.rewriteAfterSync(now)
 	}
 	if len(merged.Changed) == 0 || m.cfg.Leaf {
 		return nil
 	}
 	switch msg.Tag {
 	case wire.Gossip:
-		for _, r := range m.neighbours(now, l) {
+		for _, r := range m.gossipLinks(now, l) {
 			for _, key := range merged.Changed {
 				r.out.addKey(key)
 			}
 			m.markReady(r)
 		}
 	case wire.Broadcast:
-		for _, r := range m.relays(now, msg.From) {
-			c := r.out.cast(msg.From)
+		for _, r := range m.relayLinks(now, msg.From) {
+			c := r.out.broadcastFrom(msg.From)
 			for _, key := range merged.Changed {
 				c.state[key] = struct{}{}
 			}
@@ -194,19 +194,19 @@ func (m *Mesh) recordSources(now time.Time, l *link, msg wire.Message, merged le
 	if len(merged.Changed) == 0 {
 		return
 	}
-	heard := Heard{From: l.peer.name, At: now}
+	source := RecordSource{From: l.peer.name, At: now}
 	if msg.Tag != wire.Gossip {
-		heard.From, heard.Origin = msg.From, true
+		source.From, source.Origin = msg.From, true
 	}
 	for _, key := range merged.Changed {
-		m.recordChanged(key, heard)
+		m.recordChanged(key, source)
 	}
 }
 
 // recordChanged records that the record at key has changed.
-func (m *Mesh) recordChanged(key string, heard Heard) {
+func (m *Mesh) recordChanged(key string, source RecordSource) {
 	m.stateGen++
-	m.heard[key] = heard
+	m.sources[key] = source
 	delete(m.ties, key)
 	m.effects.Changed = true
 }

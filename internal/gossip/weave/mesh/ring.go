@@ -13,10 +13,10 @@ import (
 // fullMesh is the number of peers up to which each dials every other.
 const fullMesh = 12
 
-// ring returns the peers that self should be connected to, out of all names in order: its two successors, and the
+// ringPeers returns the peers that self should be connected to, out of all names in order: its two successors, and the
 // first peer past each point half, an eighth, a thirty-second of the ring away. Names are hashes, so they are evenly
 // distributed, and a peer that comes or goes changes the choice of few others.
-func ring(self wire.Name, names []wire.Name) []wire.Name {
+func ringPeers(self wire.Name, names []wire.Name) []wire.Name {
 	at, _ := slices.BinarySearchFunc(names, self, wire.Name.Compare)
 	if len(names) <= fullMesh {
 		return slices.DeleteFunc(slices.Clone(names), func(n wire.Name) bool { return n == self })
@@ -57,7 +57,7 @@ func pointAhead(n wire.Name, step int) wire.Name {
 func (m *Mesh) topologyChanged(now time.Time) {
 	m.lastChange = now
 	setIfZero(&m.firstChange, now)
-	sooner(&m.planDue, m.ringDue())
+	setIfEarlier(&m.planDue, m.ringDue())
 }
 
 func (m *Mesh) ringDue() time.Time {
@@ -70,12 +70,12 @@ func (m *Mesh) ringDue() time.Time {
 // wantedPeers returns targets for the peers of the ring without a connection: for each peer the address to try next.
 func (m *Mesh) wantedPeers(now time.Time) []*target {
 	if due := m.ringDue(); now.Before(due) {
-		sooner(&m.planDue, due)
+		setIfEarlier(&m.planDue, due)
 		return nil
 	}
 	m.firstChange = time.Time{}
 	missing := make(map[*peer][]*target)
-	order := ring(m.table.self.name, m.table.participants())
+	order := ringPeers(m.table.self.name, m.table.participants())
 	for _, n := range order {
 		if p := m.table.peers[n]; p.link == nil {
 			missing[p] = nil
@@ -87,7 +87,7 @@ func (m *Mesh) wantedPeers(now time.Time) []*target {
 	for _, n := range m.table.participants() {
 		for _, e := range m.table.peers[n].edges {
 			if known, ok := missing[e.to]; ok && len(known) < maxAddresses {
-				if t := m.addressOf(e); t != nil && !slices.Contains(known, t) {
+				if t := m.targetForEdge(e); t != nil && !slices.Contains(known, t) {
 					missing[e.to] = append(known, t)
 				}
 			}
@@ -104,9 +104,9 @@ func (m *Mesh) wantedPeers(now time.Time) []*target {
 	return wanted
 }
 
-// addressOf returns the target for dialling the far end of a claimed connection: the address that its owner dialled,
+// targetForEdge returns the target for dialling the far end of a claimed connection: the address that its owner dialled,
 // or its source address with our own port, because all peers of a cluster listen on the same.
-func (m *Mesh) addressOf(e edge) *target {
+func (m *Mesh) targetForEdge(e edge) *target {
 	addr, err := netip.ParseAddrPort(e.addr)
 	if err != nil {
 		return nil
@@ -118,20 +118,20 @@ func (m *Mesh) addressOf(e edge) *target {
 	if addr == m.listen || addr.Port() == 0 || addr.Addr().IsUnspecified() || addr.Addr().IsMulticast() {
 		return nil
 	}
-	t := m.target(addr)
+	t := m.ensureTarget(addr)
 	if t.neverDial || t.named && t.name != e.to.name {
 		return nil
 	}
 	return t
 }
 
-// trim closes one of our connections that neither the ring nor a seed needs, if there are many more than needed. The
+// dropSurplusLink closes one of our connections that neither the ring nor a seed needs, if there are many more than needed. The
 // ring shifts as peers come and go; without this its former choices would add up to a full mesh.
-func (m *Mesh) trim(now time.Time) {
+func (m *Mesh) dropSurplusLink(now time.Time) {
 	if m.cfg.Leaf {
 		return
 	}
-	needed := ring(m.table.self.name, m.table.participants())
+	needed := ringPeers(m.table.self.name, m.table.participants())
 	var surplus []*link
 	outbound := 0
 	for _, l := range m.links {
@@ -139,12 +139,12 @@ func (m *Mesh) trim(now time.Time) {
 			continue
 		}
 		outbound++
-		if m.discovered(l.target) && now.Sub(l.since) > minTrimAge && !slices.Contains(needed, l.peer.name) {
+		if m.isDiscovered(l.target) && now.Sub(l.since) > minTrimAge && !slices.Contains(needed, l.peer.name) {
 			surplus = append(surplus, l)
 		}
 	}
 	if outbound > len(needed)+spareOutbound && len(surplus) > 0 {
-		m.drop(now, surplus[0], ErrSurplus)
+		m.dropLink(now, surplus[0], ErrSurplus)
 	}
 }
 
@@ -156,11 +156,11 @@ func (m *Mesh) refreshDue() time.Time {
 	return m.links[0].since.Add(m.cfg.Refresh)
 }
 
-// refresh closes the oldest connection, which is dialled again at once. Opening the new one first would leave it to
+// reconnectOldestLink closes the oldest connection, which is dialled again at once. Opening the new one first would leave it to
 // the connections' random numbers which of the two survives.
-func (m *Mesh) refresh(now time.Time) {
+func (m *Mesh) reconnectOldestLink(now time.Time) {
 	l := m.links[0]
-	m.drop(now, l, ErrRefresh)
+	m.dropLink(now, l, ErrRefresh)
 	if t := m.targets[l.target]; t != nil {
 		t.due, t.interval = now, minRetry
 	}

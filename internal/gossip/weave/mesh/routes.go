@@ -12,7 +12,7 @@ import (
 // routes computes where frames go, for one state of the topology. Peers are numbered in the order of their names, in
 // which the protocol visits peers of equal distance.
 type routes struct {
-	table *table
+	table *peerTable
 	peers []*peer
 	index map[*peer]int32
 	first []int32 // index in to of the first neighbour of each peer
@@ -31,7 +31,7 @@ type routes struct {
 
 const none = int32(-1)
 
-func newRoutes(t *table) *routes {
+func newRoutes(t *peerTable) *routes {
 	r := &routes{table: t, index: make(map[*peer]int32, len(t.peers)), hops: make(map[wire.Name][]int32)}
 	for _, p := range t.peers {
 		r.peers = append(r.peers, p)
@@ -101,10 +101,10 @@ func (r *routes) walk(start, stop int32, step func(from, to int32)) bool {
 	return false
 }
 
-func (r *routes) reachedIn(p int32) bool { return r.mark[p] == r.walks }
+func (r *routes) wasReached(p int32) bool { return r.mark[p] == r.walks }
 
-// unicast returns our neighbour on the path to the named peer, or nil.
-func (r *routes) unicast(to wire.Name) *peer {
+// nextHop returns our neighbour on the path to the named peer, or nil.
+func (r *routes) nextHop(to wire.Name) *peer {
 	p := r.table.peers[to]
 	i, ok := r.index[p]
 	if !ok || r.hop[i] == none {
@@ -113,9 +113,9 @@ func (r *routes) unicast(to wire.Name) *peer {
 	return r.peers[r.hop[i]]
 }
 
-// broadcast returns our neighbours that depend on us for broadcasts of origin: those that are not reached from origin
+// broadcastPeers returns our neighbours that depend on us for broadcasts of origin: those that are not reached from origin
 // before us.
-func (r *routes) broadcast(origin wire.Name) []*peer {
+func (r *routes) broadcastPeers(origin wire.Name) []*peer {
 	hops, known := r.hops[origin]
 	if !known {
 		hops = r.broadcastHops(origin)
@@ -131,16 +131,16 @@ func (r *routes) broadcastHops(origin wire.Name) (hops []int32) {
 		return nil
 	}
 	for _, q := range r.to[r.first[self]:r.first[self+1]] {
-		if start == self || !r.reachedIn(q) {
+		if start == self || !r.wasReached(q) {
 			hops = append(hops, q)
 		}
 	}
 	return hops
 }
 
-// pickNeighbours picks the neighbours to gossip to, except the given one: about 2*log2 of the number of peers, each
+// pickNeighbors picks the neighbours to gossip to, except the given one: about 2*log2 of the number of peers, each
 // weighted by the number of peers that are reached over it.
-func (r *routes) pickNeighbours(rng *rand.Rand, except *peer) []*peer {
+func (r *routes) pickNeighbors(rng *rand.Rand, except *peer) []*peer {
 	weights := make(map[int32]int)
 	total := 0
 	for _, h := range r.hop {
@@ -173,12 +173,12 @@ func (r *routes) pickNeighbours(rng *rand.Rand, except *peer) []*peer {
 // its whole state only to new neighbours that are not.
 func (r *routes) isRouted(p *peer) bool {
 	if r.symmetric == nil {
-		r.symmetric = r.reachSymmetric()
+		r.symmetric = r.symmetricallyReachable()
 	}
 	return r.symmetric[p]
 }
 
-func (r *routes) reachSymmetric() map[*peer]bool {
+func (r *routes) symmetricallyReachable() map[*peer]bool {
 	type pair struct{ from, to *peer }
 	established := make(map[pair]bool, len(r.to))
 	for _, p := range r.peers {

@@ -16,12 +16,12 @@ import (
 
 // graph builds the topology as peer self sees it: every peer claims its edges,
 // and self has a connection for each of its own.
-func graph(self int, edges map[int][]int) (*table, []*peer) {
+func graph(self int, edges map[int][]int) (*peerTable, []*peer) {
 	name := func(i int) wire.Name { return wire.Name{byte(i + 1)} } // ordered as the numbers
 	t := newTable(&peer{name: name(self), nick: string(rune('a' + self)), uid: 1, version: 1})
 	peers := make([]*peer, len(edges))
 	for i := range edges {
-		peers[i] = t.peer(name(i))
+		peers[i] = t.ensurePeer(name(i))
 		peers[i].nick, peers[i].version = string(rune('a'+i)), 1
 	}
 	for i, to := range edges {
@@ -48,25 +48,25 @@ func TestRoutesOfTheWorkedExample(t *testing.T) { // A7: a<b<c<d, edges ab ac bc
 	want := map[int][]string{0: {"b", "c"}, 1: {"d"}, 2: nil, 3: nil}
 	for self, hops := range want {
 		table, peers := graph(self, edges)
-		if diff := cmp.Diff(hops, nicks(newRoutes(table).broadcast(peers[0].name))); diff != "" {
+		if diff := cmp.Diff(hops, nicks(newRoutes(table).broadcastPeers(peers[0].name))); diff != "" {
 			t.Errorf("%s relays a broadcast of a to (-want +got):\n%s", peers[self].nick, diff)
 		}
 	}
 	table, peers := graph(0, edges)
 	r := newRoutes(table)
 	for to, want := range map[int]string{1: "b", 2: "c", 3: "b"} {
-		if got := r.unicast(peers[to].name); got == nil || got.nick != want {
+		if got := r.nextHop(peers[to].name); got == nil || got.nick != want {
 			t.Errorf("first hop to %s is %v, want %s", peers[to].nick, got, want)
 		}
 	}
-	if got := r.unicast(peers[0].name); got != nil {
+	if got := r.nextHop(peers[0].name); got != nil {
 		t.Errorf("first hop to self is %s", got.nick)
 	}
 	rng := rand.New(rand.NewPCG(1, 1))
-	if diff := cmp.Diff([]string{"b", "c"}, nicks(r.pickNeighbours(rng, nil))); diff != "" {
+	if diff := cmp.Diff([]string{"b", "c"}, nicks(r.pickNeighbors(rng, nil))); diff != "" {
 		t.Errorf("random neighbours (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{"c"}, nicks(r.pickNeighbours(rng, peers[1]))); diff != "" {
+	if diff := cmp.Diff([]string{"c"}, nicks(r.pickNeighbors(rng, peers[1]))); diff != "" {
 		t.Errorf("random neighbours except b (-want +got):\n%s", diff)
 	}
 }
@@ -81,7 +81,7 @@ func TestRandomNeighboursAreAboutTwiceTheLogarithm(t *testing.T) {
 		}
 	}
 	table, _ := graph(0, edges)
-	got := newRoutes(table).pickNeighbours(rand.New(rand.NewPCG(1, 1)), nil)
+	got := newRoutes(table).pickNeighbors(rand.New(rand.NewPCG(1, 1)), nil)
 	if len(got) != 13 { // floor(2*log2(100))
 		t.Errorf("%d neighbours of 99, want 13", len(got))
 	}
@@ -118,7 +118,7 @@ func TestEveryPeerGetsABroadcastOnceIfAllSeeTheSameTopology(t *testing.T) {
 			at := queue[0]
 			queue = queue[1:]
 			table, peers := graph(at, edges)
-			for _, to := range newRoutes(table).broadcast(peers[origin].name) {
+			for _, to := range newRoutes(table).broadcastPeers(peers[origin].name) {
 				i := slices.Index(peers, to)
 				if got[i]++; got[i] > 1 {
 					t.Fatalf("%d got the broadcast of %d twice", i, origin)
@@ -141,7 +141,7 @@ func TestUnicastsArrive(t *testing.T) {
 		to := rapid.IntRange(0, len(edges)-1).Draw(t, "to")
 		for hops := 0; at != to; hops++ {
 			table, peers := graph(at, edges)
-			next := newRoutes(table).unicast(peers[to].name)
+			next := newRoutes(table).nextHop(peers[to].name)
 			if next == nil || hops > len(edges) {
 				t.Fatalf("a unicast for %d got stuck at %d after %d hops", to, at, hops)
 			}
@@ -178,7 +178,7 @@ func TestTheRingConnectsEverybodyWithFewConnections(t *testing.T) {
 		names := drawNames(t)
 		edges := make(map[wire.Name][]wire.Name)
 		for _, n := range names {
-			chosen := ring(n, names)
+			chosen := ringPeers(n, names)
 			if slices.Contains(chosen, n) || len(chosen) > max(fullMesh, 12) {
 				t.Fatalf("%s dials %d peers, itself among them: %v", n, len(chosen), slices.Contains(chosen, n))
 			}
@@ -213,7 +213,7 @@ func TestAPeerThatComesChangesFewChoices(t *testing.T) {
 	less := slices.DeleteFunc(slices.Clone(names), func(n wire.Name) bool { return n == gone })
 	changed := 0
 	for _, n := range less {
-		before, after := ring(n, names), ring(n, less)
+		before, after := ringPeers(n, names), ringPeers(n, less)
 		for _, x := range after {
 			if !slices.Contains(before, x) {
 				changed++
@@ -243,7 +243,7 @@ func TestPeersAreDialedWhereTheyCanBeReached(t *testing.T) { // A11
 			h := newHarness(t, Config{})
 			tc.edge.to = &peer{name: wire.NameOf("a")}
 			var got netip.AddrPort
-			if target := h.m.addressOf(tc.edge); target != nil {
+			if target := h.m.targetForEdge(tc.edge); target != nil {
 				got = target.addr
 			}
 			if got != tc.want {

@@ -14,7 +14,7 @@ import (
 
 // simulation runs any number of peers in virtual time over a network that delivers in order on each connection, with
 // random delays. It is deterministic.
-type world struct {
+type simulation struct {
 	t      testing.TB
 	now    time.Time
 	rng    *rand.Rand
@@ -30,7 +30,7 @@ type world struct {
 // node is a peer with its connections.
 type node struct {
 	*Mesh
-	w     *world
+	w     *simulation
 	id    int
 	addr  netip.AddrPort
 	dead  bool
@@ -70,8 +70,8 @@ func (h *eventHeap) Pop() any {
 
 var epoch = time.Unix(1795394888, 0)
 
-func newWorld(t testing.TB, seed uint64) *world {
-	return &world{t: t, now: epoch, rng: rand.New(rand.NewPCG(seed, 1)), listen: make(map[netip.AddrPort]*node)}
+func newSimulation(t testing.TB, seed uint64) *simulation {
+	return &simulation{t: t, now: epoch, rng: rand.New(rand.NewPCG(seed, 1)), listen: make(map[netip.AddrPort]*node)}
 }
 
 const simPort = 3999
@@ -81,7 +81,7 @@ func simAddr(i int) netip.AddrPort {
 }
 
 // add starts a peer. It listens at simAddr(id) unless it is a leaf.
-func (w *world) add(cfg Config, seeds ...int) *node {
+func (w *simulation) add(cfg Config, seeds ...int) *node {
 	id := len(w.nodes)
 	if cfg.Node == "" {
 		cfg.Node = fmt.Sprintf("node-%d", id)
@@ -104,15 +104,17 @@ func (w *world) add(cfg Config, seeds ...int) *node {
 	return n
 }
 
-func (w *world) after(d time.Duration, do func()) {
+func (w *simulation) after(d time.Duration, do func()) {
 	w.seq++
 	heap.Push(&w.events, event{w.now.Add(d), w.seq, do})
 }
 
-func (w *world) latency() time.Duration { return time.Millisecond + time.Duration(w.rng.Int64N(2e6)) }
+func (w *simulation) latency() time.Duration {
+	return time.Millisecond + time.Duration(w.rng.Int64N(2e6))
+}
 
 // run lets d pass.
-func (w *world) run(d time.Duration) {
+func (w *simulation) run(d time.Duration) {
 	end := w.now.Add(d)
 	for len(w.events) > 0 && !w.events[0].at.After(end) {
 		e := heap.Pop(&w.events).(event)
@@ -123,7 +125,7 @@ func (w *world) run(d time.Duration) {
 }
 
 // until runs until ok holds, and returns how long that took.
-func (w *world) until(limit time.Duration, ok func() bool) time.Duration {
+func (w *simulation) until(limit time.Duration, ok func() bool) time.Duration {
 	w.t.Helper()
 	start := w.now
 	for !ok() {
@@ -167,7 +169,7 @@ func (n *node) settle() {
 func (n *node) send(id LinkID) {
 	conn := n.conns[id]
 	for conn != nil && !conn.closed {
-		frame := n.Next(n.w.now, id)
+		frame := n.NextFrame(n.w.now, id)
 		if frame == nil {
 			return
 		}
@@ -227,7 +229,7 @@ func (n *node) dial(addr netip.AddrPort) {
 		return
 	}
 	if to == nil || to.dead {
-		n.Failed(n.w.now, addr, errors.New("connection refused"))
+		n.DialFailed(n.w.now, addr, errors.New("connection refused"))
 		n.settle()
 		return
 	}
@@ -235,20 +237,20 @@ func (n *node) dial(addr netip.AddrPort) {
 	near.other, far.other = far, near
 	a, b := n.Features(n.w.rng.Uint64()), to.Features(n.w.rng.Uint64())
 	source := netip.AddrPortFrom(n.addr.Addr(), uint16(10000+n.w.rng.IntN(50000)))
-	far.register(Hello{Remote: a, ConnID: b.ConnID, Addr: source.String()})
+	far.register(HandshakeResult{Remote: a, ConnID: b.ConnID, Addr: source.String()})
 	n.w.after(n.w.latency(), func() {
-		near.register(Hello{Remote: b, ConnID: a.ConnID, Addr: addr.String(), Outbound: true, Target: addr})
+		near.register(HandshakeResult{Remote: b, ConnID: a.ConnID, Addr: addr.String(), Outbound: true, Target: addr})
 	})
 }
 
-func (e *end) register(h Hello) {
+func (e *end) register(h HandshakeResult) {
 	if e.node.dead {
 		return
 	}
 	id, err := e.node.Register(e.node.w.now, h)
 	if err != nil || e.closed {
 		if err != nil && h.Outbound {
-			e.node.Failed(e.node.w.now, h.Target, err)
+			e.node.DialFailed(e.node.w.now, h.Target, err)
 		}
 		if err == nil {
 			e.node.Close(e.node.w.now, id)
@@ -292,7 +294,7 @@ func (n *node) put(key, value string) {
 }
 
 // all reports whether every live node satisfies ok.
-func (w *world) all(ok func(*node) bool) bool {
+func (w *simulation) all(ok func(*node) bool) bool {
 	for _, n := range w.nodes {
 		if !n.dead && !ok(n) {
 			return false
@@ -302,7 +304,7 @@ func (w *world) all(ok func(*node) bool) bool {
 }
 
 // joined reports whether the peers all know and reach each other.
-func (w *world) joined() bool {
+func (w *simulation) joined() bool {
 	live := 0
 	for _, n := range w.nodes {
 		if !n.dead && !n.cfg.Leaf {
@@ -310,13 +312,13 @@ func (w *world) joined() bool {
 		}
 	}
 	return w.all(func(n *node) bool {
-		return n.cfg.Leaf || len(n.table.participants()) == live && n.route(w.now).size >= live
+		return n.cfg.Leaf || len(n.table.participants()) == live && n.currentRoutes(w.now).size >= live
 	})
 }
 
 // mesh starts n full participants with the given seeds and waits until they
 // have joined and the topology is at rest.
-func (w *world) mesh(n int, seeds ...int) time.Duration {
+func (w *simulation) mesh(n int, seeds ...int) time.Duration {
 	w.t.Helper()
 	for range n {
 		w.add(Config{}, seeds...)

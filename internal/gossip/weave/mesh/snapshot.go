@@ -66,9 +66,9 @@ func (m *Mesh) Reaches(match func(netip.Addr) bool) bool {
 	return false
 }
 
-// Heard returns where the record at key came from.
-func (m *Mesh) Heard(key string) (Heard, bool) {
-	h, ok := m.heard[key]
+// RecordSource returns where the record at key came from.
+func (m *Mesh) RecordSource(key string) (RecordSource, bool) {
+	h, ok := m.sources[key]
 	return h, ok
 }
 

@@ -44,8 +44,8 @@ type edge struct {
 	established bool
 }
 
-// table is the topology as known to this peer.
-type table struct {
+// peerTable is the topology as known to this peer.
+type peerTable struct {
 	self    *peer
 	peers   map[wire.Name]*peer
 	edges   int    // of all peers except self
@@ -53,12 +53,12 @@ type table struct {
 	refused uint64 // peers and records refused because of the bounds
 }
 
-func newTable(self *peer) *table {
-	return &table{self: self, peers: map[wire.Name]*peer{self.name: self}}
+func newTable(self *peer) *peerTable {
+	return &peerTable{self: self, peers: map[wire.Name]*peer{self.name: self}}
 }
 
-// applied is the result of an update.
-type applied struct {
+// applyResult is the result of an update.
+type applyResult struct {
 	fresh []*peer     // added or replaced
 	named []wire.Name // known peers that the update has a record of
 	same  []wire.Name // peers whose record we have in the same version
@@ -66,7 +66,7 @@ type applied struct {
 }
 
 // apply applies an update. If a record that would be stored is malformed, nothing is changed.
-func (t *table) apply(u *wire.Update) (applied, error) {
+func (t *peerTable) apply(u *wire.Update) (applyResult, error) {
 	wanted := make(map[int]wire.Record)
 	for i, h := range u.Heads {
 		if h.Name == t.self.name || !t.isNewer(h) {
@@ -74,14 +74,14 @@ func (t *table) apply(u *wire.Update) (applied, error) {
 		}
 		r, err := u.Record(i)
 		if err != nil {
-			return applied{}, err
+			return applyResult{}, err
 		}
 		wanted[i] = r
 	}
-	var a applied
+	var a applyResult
 	for i, h := range u.Heads {
 		if h.Name == t.self.name {
-			a.stale = t.supersede(h) || a.stale
+			a.stale = t.supersedeOldInstance(h) || a.stale
 			a.named = append(a.named, h.Name)
 			continue
 		}
@@ -101,7 +101,7 @@ func (t *table) apply(u *wire.Update) (applied, error) {
 }
 
 // isNewer reports whether a record would replace the one we have.
-func (t *table) isNewer(h wire.Head) bool {
+func (t *peerTable) isNewer(h wire.Head) bool {
 	p := t.peers[h.Name]
 	if p == nil {
 		return true
@@ -114,7 +114,7 @@ func (t *table) isNewer(h wire.Head) bool {
 
 // supersedeOldInstance handles a record of our own name. One with another UID is from a former instance of this peer:
 // others keep it until our version is greater.
-func (t *table) supersede(h wire.Head) bool {
+func (t *peerTable) supersedeOldInstance(h wire.Head) bool {
 	if h.UID == t.self.uid || h.Version < t.self.version || h.Version == math.MaxUint64 {
 		return false
 	}
@@ -124,8 +124,8 @@ func (t *table) supersede(h wire.Head) bool {
 }
 
 // store stores a record. It returns nil if there is no room for it.
-func (t *table) store(r wire.Record) *peer {
-	p := t.peer(r.Name)
+func (t *peerTable) store(r wire.Record) *peer {
+	p := t.ensurePeer(r.Name)
 	if p == nil {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (t *table) store(r wire.Record) *peer {
 	p.nick, p.uid, p.version, p.shortID, p.hasShortID = r.NickName, r.UID, r.Version, r.ShortID, r.HasShortID
 	p.edges = make([]edge, 0, len(r.Links))
 	for _, l := range r.Links {
-		if to := t.peer(l.Name); to != nil {
+		if to := t.ensurePeer(l.Name); to != nil {
 			p.edges = append(p.edges, edge{to, l.Addr, l.Outbound, l.Established})
 		}
 	}
@@ -146,8 +146,8 @@ func (t *table) store(r wire.Record) *peer {
 	return p
 }
 
-// peer returns the named peer, adding a placeholder if it is unknown. It returns nil if there is no room.
-func (t *table) peer(n wire.Name) *peer {
+// ensurePeer returns the named peer, adding a placeholder if it is unknown. It returns nil if there is no room.
+func (t *peerTable) ensurePeer(n wire.Name) *peer {
 	p := t.peers[n]
 	if p == nil {
 		if len(t.peers) >= maxPeers {
@@ -162,26 +162,26 @@ func (t *table) peer(n wire.Name) *peer {
 }
 
 // markChanged records a change of p.
-func (t *table) markChanged(p *peer) {
+func (t *peerTable) markChanged(p *peer) {
 	t.gen++
 	p.encoded = wire.Encoded{}
 }
 
 // bumpVersion records a change of our own record.
-func (t *table) bumpVersion() {
+func (t *peerTable) bumpVersion() {
 	if t.self.version < math.MaxUint64 {
 		t.self.version++
 	}
 	t.markChanged(t.self)
 }
 
-// collect drops the peers that have been unreachable for unreachableTTL from us and our neighbours. It returns how
+// dropUnreachable drops the peers that have been unreachable for unreachableTTL from us and our neighbours. It returns how
 // many it dropped, whether the reachability of others has changed, and when to call it again.
 //
 // The delay is for records that arrive out of order. If a peer were dropped because the record that leads to it is a
 // moment late, it would return without its own record, which neighbours send only once.
-func (t *table) collect(now time.Time) (dropped int, changed bool, again time.Time) {
-	reached := t.reachable()
+func (t *peerTable) dropUnreachable(now time.Time) (dropped int, changed bool, again time.Time) {
+	reached := t.reachablePeers()
 	for n, p := range t.peers {
 		if reached[p] {
 			changed = changed || !p.lost.IsZero()
@@ -191,7 +191,7 @@ func (t *table) collect(now time.Time) (dropped int, changed bool, again time.Ti
 		changed = changed || p.lost.IsZero()
 		setIfZero(&p.lost, now)
 		if due := p.lost.Add(unreachableTTL); now.Before(due) {
-			sooner(&again, due)
+			setIfEarlier(&again, due)
 			continue
 		}
 		delete(t.peers, n)
@@ -207,8 +207,8 @@ func (t *table) collect(now time.Time) (dropped int, changed bool, again time.Ti
 	return dropped, changed, again
 }
 
-// reachable returns the peers that are reachable over claimed connections.
-func (t *table) reachable() map[*peer]bool {
+// reachablePeers returns the peers that are reachable over claimed connections.
+func (t *peerTable) reachablePeers() map[*peer]bool {
 	reached := map[*peer]bool{t.self: true}
 	queue := []*peer{t.self}
 	for _, p := range t.peers {
@@ -231,7 +231,7 @@ func (t *table) reachable() map[*peer]bool {
 }
 
 // dropStaleEdges removes the edges of unreachable peers to peers that have been dropped.
-func (t *table) dropStaleEdges(reached map[*peer]bool) {
+func (t *peerTable) dropStaleEdges(reached map[*peer]bool) {
 	for _, p := range t.peers {
 		if !reached[p] {
 			t.edges -= len(p.edges)
@@ -257,9 +257,9 @@ func (p *peer) record() wire.Record {
 	return r
 }
 
-// byDistance returns the reachable peers ordered by their distance from us, so that in any prefix of the list all
+// peersByDistance returns the reachable peers ordered by their distance from us, so that in any prefix of the list all
 // peers are reachable.
-func (t *table) byDistance() []*peer {
+func (t *peerTable) peersByDistance() []*peer {
 	seen := map[*peer]bool{t.self: true}
 	order := []*peer{t.self}
 	for i := 0; i < len(order); i++ {
@@ -280,7 +280,7 @@ func (t *table) byDistance() []*peer {
 }
 
 // participants returns the names of the reachable peers that claim connections, and our own, in order.
-func (t *table) participants() []wire.Name {
+func (t *peerTable) participants() []wire.Name {
 	names := make([]wire.Name, 0, len(t.peers))
 	for n, p := range t.peers {
 		if p == t.self || p.version > 0 && len(p.edges) > 0 && p.lost.IsZero() {

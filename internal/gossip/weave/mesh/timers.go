@@ -13,7 +13,7 @@ func (m *Mesh) NextTick() time.Time {
 	var at time.Time
 	for _, due := range []time.Time{m.collectDue, m.updateDue, m.relayDue, m.repairDue, m.echoDue, m.gossipDue, m.planDue, m.trimDue, m.refreshDue()} {
 		if !due.IsZero() {
-			sooner(&at, due)
+			setIfEarlier(&at, due)
 		}
 	}
 	return at
@@ -29,40 +29,40 @@ func (m *Mesh) Tick(now time.Time) {
 		return true
 	}
 	if fire(&m.collectDue) {
-		m.collect(now)
+		m.dropUnreachable(now)
 	}
 	if fire(&m.updateDue) {
 		m.sendUpdate(now)
 	}
 	if fire(&m.gossipDue) {
 		m.gossipDue = now.Add(gossipInterval)
-		m.sendEverything(now)
+		m.sendPeriodicGossip(now)
 	}
 	if fire(&m.relayDue) {
-		m.flush()
+		m.flushTopology()
 	}
 	if fire(&m.repairDue) {
-		m.repair(now)
+		m.sendMissedRecords(now)
 	}
 	if fire(&m.echoDue) {
 		m.sendEcho(now)
 	}
 	if fire(&m.trimDue) {
 		m.trimDue = now.Add(trimInterval)
-		m.trim(now)
+		m.dropSurplusLink(now)
 	}
 	if due := m.refreshDue(); !due.IsZero() && !now.Before(due) {
-		m.refresh(now)
+		m.reconnectOldestLink(now)
 	}
 	if fire(&m.planDue) {
-		m.plan(now)
+		m.planDials(now)
 	}
 }
 
-func (m *Mesh) collect(now time.Time) {
-	dropped, changed, again := m.table.collect(now)
+func (m *Mesh) dropUnreachable(now time.Time) {
+	dropped, changed, again := m.table.dropUnreachable(now)
 	if !again.IsZero() {
-		sooner(&m.collectDue, again)
+		setIfEarlier(&m.collectDue, again)
 	}
 	m.stats.Collected += uint64(dropped)
 	if dropped > 0 || changed {
@@ -77,7 +77,7 @@ func (m *Mesh) sendUpdate(now time.Time) {
 		return
 	}
 	m.updated[m.table.self.name] = struct{}{}
-	m.queueTopology(now, m.neighbours(now, nil), nil, slices.SortedFunc(maps.Keys(m.updated), wire.Name.Compare))
+	m.queueTopology(now, m.gossipLinks(now, nil), nil, slices.SortedFunc(maps.Keys(m.updated), wire.Name.Compare))
 	clear(m.updated)
 	setIfZero(&m.relayDue, now)
 }
@@ -91,7 +91,7 @@ func (m *Mesh) queueTopology(now time.Time, chosen []*link, except *link, names 
 		}
 		add := l.out.addName
 		if !slices.Contains(chosen, l) {
-			add = l.miss
+			add = l.markMissed
 			setIfZero(&m.repairDue, now.Add(repairDelay))
 		}
 		for _, n := range names {
@@ -102,9 +102,9 @@ func (m *Mesh) queueTopology(now time.Time, chosen []*link, except *link, names 
 	}
 }
 
-// repair sends neighbours the records that they have missed, within repairBudget: in a full mesh, a peer that joins
+// sendMissedRecords sends neighbours the records that they have missed, within repairBudget: in a full mesh, a peer that joins
 // changes every peer's record, and sending them all to all is the load that kills such meshes.
-func (m *Mesh) repair(now time.Time) {
+func (m *Mesh) sendMissedRecords(now time.Time) {
 	budget := repairBudget
 	for range m.links {
 		m.lastRepaired = (m.lastRepaired + 1) % len(m.links)
@@ -128,15 +128,15 @@ func (m *Mesh) repair(now time.Time) {
 	}
 }
 
-func (l *link) miss(n wire.Name) {
+func (l *link) markMissed(n wire.Name) {
 	if l.missed == nil {
 		l.missed = make(map[wire.Name]struct{})
 	}
 	l.missed[n] = struct{}{}
 }
 
-// flush sends the queued topology changes.
-func (m *Mesh) flush() {
+// flushTopology sends the queued topology changes.
+func (m *Mesh) flushTopology() {
 	for _, l := range m.links {
 		if len(l.out.topology) > 0 {
 			l.out.flush = true
@@ -145,14 +145,14 @@ func (m *Mesh) flush() {
 	}
 }
 
-// sendEverything is the protocol's periodic gossip. The whole state goes to random neighbours. The whole topology
+// sendPeriodicGossip is the protocol's periodic gossip. The whole state goes to random neighbours. The whole topology
 // goes to one neighbour only, and not in every round: what the others need of it they have been sent, see
 // queueTopology.
-func (m *Mesh) sendEverything(now time.Time) {
+func (m *Mesh) sendPeriodicGossip(now time.Time) {
 	if m.cfg.Leaf || len(m.links) == 0 {
 		return
 	}
-	for _, l := range m.neighbours(now, nil) {
+	for _, l := range m.gossipLinks(now, nil) {
 		l.out.stateAll = true
 		m.markReady(l)
 	}
@@ -165,7 +165,7 @@ func (m *Mesh) sendEverything(now time.Time) {
 }
 
 func (m *Mesh) sendEcho(now time.Time) {
-	for _, l := range m.neighbours(now, nil) {
+	for _, l := range m.gossipLinks(now, nil) {
 		for key := range m.echo {
 			l.out.addKey(key)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
 )
 
-func (w *world) versions() map[wire.Name]uint64 {
+func (w *simulation) versions() map[wire.Name]uint64 {
 	v := make(map[wire.Name]uint64)
 	for _, n := range w.nodes {
 		if !n.dead {
@@ -21,7 +21,7 @@ func (w *world) versions() map[wire.Name]uint64 {
 }
 
 func TestSixtyPeersJoinAndAChangeReachesAll(t *testing.T) {
-	w := newWorld(t, 1)
+	w := newSimulation(t, 1)
 	took := w.mesh(60, 0, 1, 2)
 	for _, n := range w.nodes {
 		if len(n.links) > 40 && n.id > 2 {
@@ -34,7 +34,7 @@ func TestSixtyPeersJoinAndAChangeReachesAll(t *testing.T) {
 }
 
 func TestAMeshAtRestIsQuiet(t *testing.T) {
-	w := newWorld(t, 2)
+	w := newSimulation(t, 2)
 	w.mesh(60, 0, 1, 2)
 	w.run(time.Minute)
 	before, frames, bytes := w.versions(), w.frames, w.bytes
@@ -52,7 +52,7 @@ func TestAMeshAtRestIsQuiet(t *testing.T) {
 
 // A leaf must not affect full participants: no route leads through it, and it changes no topology.
 func TestALeafDisturbsNobody(t *testing.T) { // A13 (ii-a)
-	w := newWorld(t, 3)
+	w := newSimulation(t, 3)
 	w.mesh(60, 0, 1, 2)
 	w.run(time.Minute)
 	before := w.versions()
@@ -67,7 +67,7 @@ func TestALeafDisturbsNobody(t *testing.T) { // A13 (ii-a)
 
 	w.run(2 * time.Minute)
 	for _, n := range w.nodes[:60] {
-		r := n.route(w.now)
+		r := n.currentRoutes(w.now)
 		for i, hop := range r.hop {
 			if hop != none && r.peers[hop].name == leaf.table.self.name && r.peers[i].name != leaf.table.self.name {
 				t.Errorf("node %d sends what is for %s through the leaf", n.id, r.peers[i].nick)
@@ -86,7 +86,7 @@ func TestALeafDisturbsNobody(t *testing.T) { // A13 (ii-a)
 }
 
 func TestALeafHearsEverything(t *testing.T) {
-	w := newWorld(t, 4)
+	w := newSimulation(t, 4)
 	w.mesh(30, 0, 1, 2)
 	w.nodes[5].put("old", "v")
 	w.run(2 * time.Second)
@@ -100,7 +100,7 @@ func TestALeafHearsEverything(t *testing.T) {
 }
 
 func TestSurvivorsStayConnected(t *testing.T) {
-	w := newWorld(t, 5)
+	w := newSimulation(t, 5)
 	w.mesh(40, 0, 1, 2)
 	for i := range 40 {
 		if i%2 == 0 { // all seeds but one among them
@@ -117,7 +117,7 @@ func TestSurvivorsStayConnected(t *testing.T) {
 }
 
 func TestSeedsJoinPartsThatDoNotKnowEachOther(t *testing.T) {
-	w := newWorld(t, 6)
+	w := newSimulation(t, 6)
 	for range 10 {
 		w.add(Config{}, 0)
 	}
@@ -125,7 +125,7 @@ func TestSeedsJoinPartsThatDoNotKnowEachOther(t *testing.T) {
 		w.add(Config{}, 10)
 	}
 	w.run(10 * time.Second)
-	if n := w.nodes[19].route(w.now).size; n != 10 {
+	if n := w.nodes[19].currentRoutes(w.now).size; n != 10 {
 		t.Fatalf("the second part has %d peers, want 10", n)
 	}
 	w.nodes[3].put("left", "v")
@@ -139,8 +139,8 @@ func TestSeedsJoinPartsThatDoNotKnowEachOther(t *testing.T) {
 	})
 }
 
-func TestARestartedPeerIsBelievedAgain(t *testing.T) {
-	w := newWorld(t, 7)
+func TestARestartedPeerIsAcceptedAgain(t *testing.T) {
+	w := newSimulation(t, 7)
 	w.mesh(12, 0, 1, 2)
 	old := w.nodes[8]
 	old.kill()
@@ -164,7 +164,7 @@ func TestARestartedPeerIsBelievedAgain(t *testing.T) {
 // Whatever happens, once it stops all live peers have the same state.
 func TestPeersConvergeAfterAnyHistory(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(t, rapid.Uint64().Draw(rt, "seed"))
+		w := newSimulation(t, rapid.Uint64().Draw(rt, "seed"))
 		for range rapid.IntRange(2, 8).Draw(rt, "peers") {
 			w.add(Config{}, 0, 1)
 		}
