@@ -120,7 +120,7 @@ func newSession(conn net.Conn, dialer bool, secret []byte, own wire.Features) (*
 	if err != nil {
 		return nil, wire.Features{}, err
 	}
-	remote, err := session.Exchange(own)
+	remote, err := session.ExchangeFeatures(own)
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		// It may have closed before we could see that its frame does not decrypt.
 		err = fmt.Errorf("%w; the peer closed the connection, as it does when secrets differ", err)

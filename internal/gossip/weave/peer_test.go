@@ -50,7 +50,7 @@ func tryShake(conn net.Conn, dialer bool, secret string, own wire.Features) (*ra
 		return nil, err
 	}
 	p := &rawPeer{conn: conn, session: session, connID: own.ConnID}
-	if p.remote, err = session.Exchange(own); err != nil {
+	if p.remote, err = session.ExchangeFeatures(own); err != nil {
 		return nil, err
 	}
 	return p, conn.SetDeadline(time.Time{})

@@ -159,7 +159,7 @@ func (m *Mesh) serve(plain net.Conn, dialled bool) {
 	if c.session, err = wire.Handshake(plain, dialled, m.secret, key); err != nil {
 		return
 	}
-	remote, err := c.session.Exchange(wire.Features{Name: m.self.Name, NickName: m.self.NickName, UID: m.self.UID, ConnID: random.Uint64()})
+	remote, err := c.session.ExchangeFeatures(wire.Features{Name: m.self.Name, NickName: m.self.NickName, UID: m.self.UID, ConnID: random.Uint64()})
 	if err != nil {
 		return
 	}
@@ -171,7 +171,7 @@ func (m *Mesh) serve(plain net.Conn, dialled bool) {
 	m.conns[c] = true
 	m.mu.Unlock()
 	speak := time.AfterFunc(wait, func() {
-		c.send(wire.Gossip, wire.ChannelTopology, m.self.Name, wire.AppendUpdate(nil, []wire.Encoded{m.self.Encode()}))
+		c.send(wire.Gossip, wire.ChannelTopology, m.self.Name, wire.AppendUpdate(nil, []wire.EncodedRecord{m.self.Encode()}))
 		c.send(wire.Gossip, wire.ChannelDNS, m.self.Name, m.encoded())
 	})
 	defer speak.Stop()

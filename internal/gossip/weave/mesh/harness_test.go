@@ -94,7 +94,7 @@ func rec(key, value string, version uint64) legacy.Entry {
 
 // topo returns a gossip message of topology records.
 func topo(from string, records ...wire.Record) wire.Message {
-	var encoded []wire.Encoded
+	var encoded []wire.EncodedRecord
 	for _, r := range records {
 		encoded = append(encoded, r.Encode())
 	}

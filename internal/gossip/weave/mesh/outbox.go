@@ -139,7 +139,7 @@ func (m *Mesh) encodeGossip(channel string, data []byte) []byte {
 }
 
 func (m *Mesh) encodeUpdate(names map[wire.Name]struct{}) []byte {
-	records := make([]wire.Encoded, 0, len(names))
+	records := make([]wire.EncodedRecord, 0, len(names))
 	for _, n := range slices.SortedFunc(maps.Keys(names), wire.Name.Compare) {
 		if p := m.table.peers[n]; p != nil {
 			records = append(records, p.encode())
@@ -154,7 +154,7 @@ func (m *Mesh) topologyFrames() [][]byte {
 		return m.topology.frames
 	}
 	m.topology = frameCache{gen: m.table.gen}
-	var chunk []wire.Encoded
+	var chunk []wire.EncodedRecord
 	size := 0
 	send := func() {
 		m.topology.frames = append(m.topology.frames, m.encodeGossip(wire.ChannelTopology, wire.AppendUpdate(nil, chunk)))

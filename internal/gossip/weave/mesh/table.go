@@ -31,9 +31,9 @@ type peer struct {
 	hasShortID bool
 	edges      []edge
 
-	link    *link        // our connection to it
-	lost    time.Time    // unreachable since; zero if it is reachable
-	encoded wire.Encoded // computed when needed
+	link    *link              // our connection to it
+	lost    time.Time          // unreachable since; zero if it is reachable
+	encoded wire.EncodedRecord // computed when needed
 }
 
 // edge is a connection that a peer claims to have.
@@ -164,7 +164,7 @@ func (t *peerTable) ensurePeer(n wire.Name) *peer {
 // markChanged records a change of p.
 func (t *peerTable) markChanged(p *peer) {
 	t.gen++
-	p.encoded = wire.Encoded{}
+	p.encoded = wire.EncodedRecord{}
 }
 
 // bumpVersion records a change of our own record.
@@ -242,7 +242,7 @@ func (t *peerTable) dropStaleEdges(reached map[*peer]bool) {
 }
 
 // encode returns the encoding of a peer's record.
-func (p *peer) encode() wire.Encoded {
+func (p *peer) encode() wire.EncodedRecord {
 	if p.encoded.Size() == 0 {
 		p.encoded = p.record().Encode()
 	}

@@ -25,7 +25,7 @@ const featureType = "\x0d\x7f\x04\x01\x02\xff\x80\x00\x01\x0c\x01\x0c\x00\x00"
 // Append appends the features as encoded in the first frame.
 func (f Features) Append(dst []byte) []byte {
 	pairs := make([]string, 0, 14)
-	pairs = append(pairs, "PeerNameFlavour", flavour)
+	pairs = append(pairs, "PeerNameFlavour", nameFlavor)
 	if f.HasShortID {
 		pairs = append(pairs, "ShortID", strconv.FormatUint(uint64(f.ShortID), 10))
 	}
@@ -65,8 +65,8 @@ func ParseFeatures(frame []byte) (Features, error) {
 		}
 		return n
 	}
-	if got := required("PeerNameFlavour"); err == nil && got != flavour {
-		return f, fmt.Errorf("features: peer names of flavour %.40q; kOps uses %q", got, flavour)
+	if got := required("PeerNameFlavour"); err == nil && got != nameFlavor {
+		return f, fmt.Errorf("features: peer names of flavour %.40q; kOps uses %q", got, nameFlavor)
 	}
 	name := required("Name")
 	f.NickName = required("NickName")

@@ -71,7 +71,7 @@ func FuzzParseUpdate(f *testing.F) {
 		if err != nil {
 			return
 		}
-		var encoded []Encoded
+		var encoded []EncodedRecord
 		for _, r := range want {
 			encoded = append(encoded, r.Encode())
 		}
@@ -102,7 +102,7 @@ func FuzzRead(f *testing.F) {
 			if err != nil {
 				return
 			}
-			if _, err := s.Exchange(nodeA); err != nil {
+			if _, err := s.ExchangeFeatures(nodeA); err != nil {
 				return
 			}
 			for range 100 {

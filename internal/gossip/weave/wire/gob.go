@@ -146,7 +146,7 @@ func (r *gobReader) next() (int64, gobCursor, error) {
 		case body.err != nil:
 			return 0, gobCursor{}, body.err
 		case id < 0:
-			if err := r.define(-id, body); err != nil {
+			if err := r.readTypeDef(-id, body); err != nil {
 				return 0, gobCursor{}, err
 			}
 		default:
@@ -161,19 +161,19 @@ func (r *gobReader) next() (int64, gobCursor, error) {
 	return 0, gobCursor{}, io.EOF
 }
 
-// define reads the definition of type id: a struct with one field for each kind of type, exactly one of which is set.
-func (r *gobReader) define(id int64, c gobCursor) error {
+// readTypeDef reads the definition of type id: a struct with one field for each kind of type, exactly one of which is set.
+func (r *gobReader) readTypeDef(id int64, c gobCursor) error {
 	if id < gobUser || r.types[id] != nil || len(r.types) >= maxGobTypes {
 		return fmt.Errorf("gob: unexpected definition of type %d", id)
 	}
 	t := &gobType{}
-	fields(&c, func(kind uint64) {
+	readStructFields(&c, func(kind uint64) {
 		if kind >= uint64(len(gobKinds)) || t.kind != 0 {
 			c.fail(errors.New("gob: type must have exactly one kind"))
 			return
 		}
 		t.kind = gobKinds[kind]
-		fields(&c, func(field uint64) {
+		readStructFields(&c, func(field uint64) {
 			defineField(t, kind, field, &c)
 		})
 	})
@@ -190,8 +190,8 @@ func (r *gobReader) define(id int64, c gobCursor) error {
 	return nil
 }
 
-// fields calls visit with the number of each field present in a struct; visit must read the field's value from c.
-func fields(c *gobCursor, visit func(number uint64)) {
+// readStructFields calls visit with the number of each field present in a struct; visit must read the field's value from c.
+func readStructFields(c *gobCursor, visit func(number uint64)) {
 	var number uint64
 	for {
 		delta := c.uint()
@@ -211,7 +211,7 @@ func fields(c *gobCursor, visit func(number uint64)) {
 func defineField(t *gobType, kind, field uint64, c *gobCursor) {
 	switch {
 	case field == 1:
-		fields(c, func(number uint64) {
+		readStructFields(c, func(number uint64) {
 			switch number {
 			case 1:
 				c.bytes()
@@ -241,7 +241,7 @@ func defineField(t *gobType, kind, field uint64, c *gobCursor) {
 }
 
 func readField(c *gobCursor) (f gobField) {
-	fields(c, func(number uint64) {
+	readStructFields(c, func(number uint64) {
 		switch number {
 		case 1:
 			f.name = string(c.bytes())
@@ -294,7 +294,7 @@ func (r *gobReader) skip(id int64, c *gobCursor, depth int) {
 }
 
 func (r *gobReader) skipStruct(t *gobType, c *gobCursor, depth int) {
-	fields(c, func(number uint64) {
+	readStructFields(c, func(number uint64) {
 		if number > uint64(len(t.fields)) {
 			c.fail(errors.New("gob: field that the type does not have"))
 			return
@@ -303,8 +303,8 @@ func (r *gobReader) skipStruct(t *gobType, c *gobCursor, depth int) {
 	})
 }
 
-// scalar reads the next value of the stream, which must be of type id: bytes or string.
-func (r *gobReader) scalar(id int64) ([]byte, error) {
+// readScalar reads the next value of the stream, which must be of type id: bytes or string.
+func (r *gobReader) readScalar(id int64) ([]byte, error) {
 	got, c, err := r.next()
 	if errors.Is(err, io.EOF) {
 		err = errGobShort

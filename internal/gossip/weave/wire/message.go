@@ -32,7 +32,7 @@ func (m Message) Append(dst []byte) []byte {
 	const overhead = 128 // tag, two names, lengths
 	dst = slices.Grow(dst, overhead+len(m.Channel)+len(m.Data))
 	dst = append(dst, byte(m.Tag))
-	if !m.Tag.gossips() {
+	if !m.Tag.hasPayload() {
 		return dst
 	}
 	dst = appendGobScalar(dst, gobString, m.Channel)
@@ -43,7 +43,7 @@ func (m Message) Append(dst []byte) []byte {
 	return appendGobScalar(dst, gobBytes, m.Data)
 }
 
-func (t Tag) gossips() bool { return t == Gossip || t == Unicast || t == Broadcast }
+func (t Tag) hasPayload() bool { return t == Gossip || t == Unicast || t == Broadcast }
 
 // The known channels; other names cost an allocation.
 const (
@@ -57,11 +57,11 @@ func ParseMessage(frame []byte) (Message, error) {
 		return Message{}, errors.New("empty frame")
 	}
 	m := Message{Tag: Tag(frame[0])}
-	if !m.Tag.gossips() {
+	if !m.Tag.hasPayload() {
 		return m, nil
 	}
 	r := gobReader{rest: frame[1:]}
-	channel, err := r.scalar(gobString)
+	channel, err := r.readScalar(gobString)
 	if err != nil {
 		return m, fmt.Errorf("message channel: %w", err)
 	}
@@ -73,22 +73,22 @@ func ParseMessage(frame []byte) (Message, error) {
 	default:
 		m.Channel = string(channel)
 	}
-	if m.From, err = nameValue(&r); err != nil {
+	if m.From, err = readNameValue(&r); err != nil {
 		return m, fmt.Errorf("message source: %w", err)
 	}
 	if m.Tag == Unicast {
-		if m.To, err = nameValue(&r); err != nil {
+		if m.To, err = readNameValue(&r); err != nil {
 			return m, fmt.Errorf("message destination: %w", err)
 		}
 	}
-	if m.Data, err = r.scalar(gobBytes); err != nil {
+	if m.Data, err = r.readScalar(gobBytes); err != nil {
 		return m, fmt.Errorf("message data: %w", err)
 	}
 	return m, nil
 }
 
-func nameValue(r *gobReader) (Name, error) {
-	text, err := r.scalar(gobString)
+func readNameValue(r *gobReader) (Name, error) {
+	text, err := r.readScalar(gobString)
 	if err != nil {
 		return Name{}, err
 	}

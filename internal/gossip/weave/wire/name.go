@@ -12,8 +12,8 @@ import (
 // bytewise, and the order matters for routing.
 type Name [16]byte
 
-// flavour is the kind of names, which both ends of a connection must share.
-const flavour = "hash"
+// nameFlavor is the kind of names, which both ends of a connection must share.
+const nameFlavor = "hash"
 
 // NameOf returns the peer name of the given node name.
 func NameOf(node string) Name {
@@ -28,7 +28,7 @@ func ParseName[T string | []byte](text T) (Name, error) {
 		return Name{}, fmt.Errorf("peer name %.40q: want 32 hexadecimal characters", text)
 	}
 	for i := range n {
-		hi, lo := digit(text[2*i]), digit(text[2*i+1])
+		hi, lo := hexDigit(text[2*i]), hexDigit(text[2*i+1])
 		if hi > 15 || lo > 15 {
 			return Name{}, fmt.Errorf("peer name %.40q: want lower-case hexadecimal characters", text)
 		}
@@ -37,7 +37,7 @@ func ParseName[T string | []byte](text T) (Name, error) {
 	return n, nil
 }
 
-func digit(c byte) byte {
+func hexDigit(c byte) byte {
 	switch {
 	case '0' <= c && c <= '9':
 		return c - '0'

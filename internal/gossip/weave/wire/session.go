@@ -19,9 +19,9 @@ const (
 	MaxFrame = 10 << 20
 	// MaxPlain is the maximum length of a frame's content in bytes.
 	MaxPlain = MaxFrame - secretbox.Overhead
-	// maxFirst bounds the first frame, which holds the features: until it has been decrypted, the other end has not
+	// maxFirstFrame bounds the first frame, which holds the features: until it has been decrypted, the other end has not
 	// shown that it knows the secret.
-	maxFirst = 64 << 10
+	maxFirstFrame = 64 << 10
 	// maxKeptBuffer is the largest buffer that a session keeps.
 	maxKeptBuffer = 4 << 10
 )
@@ -61,14 +61,14 @@ func Handshake(conn io.ReadWriter, dialer bool, secret []byte, own *ecdh.Private
 		s.sendNonce[0], s.recvNonce[0] = 0xc0, 0x40
 	}
 	hello := make([]byte, len(preamble))
-	if err := s.exchange([]byte(preamble), func() error { return s.readFull(hello) }); err != nil {
+	if err := s.writeWhileReading([]byte(preamble), func() error { return s.readFull(hello) }); err != nil {
 		return nil, fmt.Errorf("exchange versions: %w", err)
 	}
 	if err := checkPreamble(hello); err != nil {
 		return nil, err
 	}
 	var public []byte
-	err := s.exchange(append([]byte{1}, own.PublicKey().Bytes()...), func() (err error) {
+	err := s.writeWhileReading(append([]byte{1}, own.PublicKey().Bytes()...), func() (err error) {
 		public, err = s.readKey()
 		return err
 	})
@@ -89,9 +89,9 @@ func checkPreamble(b []byte) error {
 	return nil
 }
 
-// exchange writes b while it reads. Over TCP a write of a few bytes does not block, but neither end may rely on the
+// writeWhileReading writes b while it reads. Over TCP a write of a few bytes does not block, but neither end may rely on the
 // other reading first.
-func (s *Session) exchange(b []byte, read func() error) error {
+func (s *Session) writeWhileReading(b []byte, read func() error) error {
 	wrote := make(chan error, 1)
 	go func() {
 		_, err := s.conn.Write(b)
@@ -144,13 +144,13 @@ func sharedKey(own *ecdh.PrivateKey, public []byte) (shared [32]byte, err error)
 	return shared, nil
 }
 
-// Exchange sends our features and returns the other end's: the first frame in each direction. If the other end's does
+// ExchangeFeatures sends our features and returns the other end's: the first frame in each direction. If the other end's does
 // not decrypt, the error is ErrSecret.
-func (s *Session) Exchange(own Features) (Features, error) {
+func (s *Session) ExchangeFeatures(own Features) (Features, error) {
 	frame := s.seal(own.Append(nil))
 	var remote Features
-	err := s.exchange(frame, func() error {
-		plain, err := s.read(maxFirst)
+	err := s.writeWhileReading(frame, func() error {
+		plain, err := s.read(maxFirstFrame)
 		if err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func (s *Session) Exchange(own Features) (Features, error) {
 func (s *Session) Read() ([]byte, error) { return s.read(MaxFrame) }
 
 func (s *Session) read(limit int) ([]byte, error) {
-	s.plain = shrink(s.plain) // the read may block for long
+	s.plain = resetBuffer(s.plain) // the read may block for long
 	var head [4]byte
 	if err := s.readFull(head[:]); err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ func (s *Session) read(limit int) ([]byte, error) {
 		}
 		return nil, errors.New("cannot decrypt frame: damaged or forged")
 	}
-	s.plain, s.sealed = plain, shrink(s.sealed)
+	s.plain, s.sealed = plain, resetBuffer(s.sealed)
 	s.received++
 	return plain, nil
 }
@@ -214,8 +214,8 @@ func readGrowing(r io.Reader, buf []byte, n int) ([]byte, error) {
 	return buf, nil
 }
 
-// shrink empties a buffer, or drops it if it is large: most frames are small, and a mesh peer has many sessions.
-func shrink(b []byte) []byte {
+// resetBuffer empties a buffer, or drops it if it is large: most frames are small, and a mesh peer has many sessions.
+func resetBuffer(b []byte) []byte {
 	if cap(b) > maxKeptBuffer {
 		return nil
 	}
@@ -228,7 +228,7 @@ func (s *Session) Write(plain []byte) (int, error) {
 		return 0, fmt.Errorf("frame of %d bytes; at most %d fit", len(plain), MaxPlain)
 	}
 	n, err := s.conn.Write(s.seal(plain))
-	s.out = shrink(s.out)
+	s.out = resetBuffer(s.out)
 	return n, err
 }
 

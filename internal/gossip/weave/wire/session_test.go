@@ -22,7 +22,7 @@ func newKey(t testing.TB) *ecdh.PrivateKey {
 	return key
 }
 
-func TestHandshakeFaultsAreToldApart(t *testing.T) { // A3, and the list of what kOps peers tolerate
+func TestHandshakeErrorsAreDistinguished(t *testing.T) { // A3, and the list of what kOps peers tolerate
 	public := newKey(t).PublicKey().Bytes()
 	with := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	for _, tc := range []struct {
@@ -83,10 +83,10 @@ func TestAWrongSecretShowsInTheFirstFrame(t *testing.T) {
 	a, b := pair(t, "right", "wrong")
 	done := make(chan error, 1)
 	go func() {
-		_, err := b.Exchange(nodeA)
+		_, err := b.ExchangeFeatures(nodeA)
 		done <- err
 	}()
-	_, err := a.Exchange(observer)
+	_, err := a.ExchangeFeatures(observer)
 	if !errors.Is(err, ErrSecret) || !errors.Is(<-done, ErrSecret) {
 		t.Errorf("Exchange: %v, want ErrSecret on both sides", err)
 	}
@@ -146,7 +146,7 @@ func TestFramesOverTheLimitAreErrors(t *testing.T) {
 		limit  int
 	}{
 		{"any frame", MaxFrame + 1, MaxFrame},
-		{"the first frame, before the secret has been shown", maxFirst + 1, maxFirst},
+		{"the first frame, before the secret has been shown", maxFirstFrame + 1, maxFirstFrame},
 		{"a length that would be negative", 1 << 31, MaxFrame},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -26,14 +26,14 @@ type Link struct {
 	Established bool
 }
 
-// Encoded is an encoded record, to be put into any number of updates.
-type Encoded struct {
+// EncodedRecord is an encoded record, to be put into any number of updates.
+type EncodedRecord struct {
 	head  []byte // the gob message of the peer
 	links []byte // the gob message of its connections
 }
 
 // Size returns the number of bytes the record takes in an update.
-func (e Encoded) Size() int { return len(e.head) + len(e.links) }
+func (e EncodedRecord) Size() int { return len(e.head) + len(e.links) }
 
 // Definitions of the types of a record: 65 a peer, 67 a slice of 66 connections.
 const (
@@ -84,7 +84,7 @@ func (w *fieldWriter) end() {
 }
 
 // Encode returns the record's encoding.
-func (r Record) Encode() Encoded {
+func (r Record) Encode() EncodedRecord {
 	w := fieldWriter{b: make([]byte, 0, 64+len(r.NickName)+48*len(r.Links))}
 	w.b = append(w.b, 0xff, 0x82) // a value of type 65
 	w.text(string(r.Name[:]))
@@ -94,7 +94,7 @@ func (r Record) Encode() Encoded {
 	w.uint(uint64(r.ShortID))
 	w.bool(r.HasShortID)
 	w.end()
-	e := Encoded{head: appendGobText(nil, w.b)}
+	e := EncodedRecord{head: appendGobText(nil, w.b)}
 
 	w.b = append(w.b[:0], 0xff, 0x86, 0) // a value of type 67
 	w.b = appendGobUint(w.b, uint64(len(r.Links)))
@@ -111,7 +111,7 @@ func (r Record) Encode() Encoded {
 
 // AppendUpdate appends a topology update with the given records. Without records it appends nothing, which is a valid
 // update.
-func AppendUpdate(dst []byte, records []Encoded) []byte {
+func AppendUpdate(dst []byte, records []EncodedRecord) []byte {
 	size := len(peerType) + len(linksType)
 	for _, r := range records {
 		size += r.Size()
@@ -154,8 +154,8 @@ type Head struct {
 type Update struct {
 	Heads []Head
 
-	types gobReader
-	plans map[int64][]recordField
+	types         gobReader
+	fieldMappings map[int64][]recordField
 }
 
 // recordField identifies a struct field in the stream.
@@ -191,9 +191,9 @@ var (
 	}
 )
 
-// plan maps the fields of struct type id to known ones by name.
-func (u *Update) plan(id int64, known map[string]fieldSpec) ([]recordField, error) {
-	if p, ok := u.plans[id]; ok {
+// fieldMapping maps the fields of struct type id to known ones by name.
+func (u *Update) fieldMapping(id int64, known map[string]fieldSpec) ([]recordField, error) {
+	if p, ok := u.fieldMappings[id]; ok {
 		return p, nil
 	}
 	t := u.types.types[id]
@@ -211,10 +211,10 @@ func (u *Update) plan(id int64, known map[string]fieldSpec) ([]recordField, erro
 		}
 		p[i] = spec.field
 	}
-	if u.plans == nil {
-		u.plans = make(map[int64][]recordField)
+	if u.fieldMappings == nil {
+		u.fieldMappings = make(map[int64][]recordField)
 	}
-	u.plans[id] = p
+	u.fieldMappings[id] = p
 	return p, nil
 }
 
@@ -229,7 +229,7 @@ func ParseUpdate(data []byte) (*Update, error) {
 		if err != nil {
 			return nil, fmt.Errorf("peer update: %w", err)
 		}
-		h, err := u.head(id, c)
+		h, err := u.readHead(id, c)
 		if err != nil {
 			return nil, err
 		}
@@ -245,13 +245,13 @@ func ParseUpdate(data []byte) (*Update, error) {
 	}
 }
 
-func (u *Update) head(id int64, c gobCursor) (h Head, err error) {
-	plan, err := u.plan(id, peerFields)
+func (u *Update) readHead(id int64, c gobCursor) (h Head, err error) {
+	plan, err := u.fieldMapping(id, peerFields)
 	if err != nil {
 		return h, err
 	}
 	t, named := u.types.types[id], false
-	fields(&c, func(number uint64) {
+	readStructFields(&c, func(number uint64) {
 		if number > uint64(len(plan)) {
 			c.fail(errors.New("gob: field that the type does not have"))
 			return
@@ -311,7 +311,7 @@ func (u *Update) Record(i int) (Record, error) {
 	if t == nil || t.kind != gobSlice {
 		return r, fmt.Errorf("peer update: connections of %s are not a slice", h.Name)
 	}
-	plan, err := u.plan(t.elem, linkFields)
+	plan, err := u.fieldMapping(t.elem, linkFields)
 	if err != nil {
 		return r, err
 	}
@@ -319,7 +319,7 @@ func (u *Update) Record(i int) (Record, error) {
 	var addrs []byte
 	var ends []int
 	for i, n := 0, c.count(); i < n && c.err == nil; i++ {
-		link, addr := u.link(&c, plan, u.types.types[t.elem])
+		link, addr := u.readLink(&c, plan, u.types.types[t.elem])
 		r.Links = append(r.Links, link)
 		addrs = append(addrs, addr...)
 		ends = append(ends, len(addrs))
@@ -338,9 +338,9 @@ func (u *Update) Record(i int) (Record, error) {
 	return r, nil
 }
 
-func (u *Update) link(c *gobCursor, plan []recordField, t *gobType) (l Link, addr []byte) {
+func (u *Update) readLink(c *gobCursor, plan []recordField, t *gobType) (l Link, addr []byte) {
 	named := false
-	fields(c, func(number uint64) {
+	readStructFields(c, func(number uint64) {
 		if number > uint64(len(plan)) {
 			c.fail(errors.New("gob: field that the type does not have"))
 			return

@@ -166,7 +166,7 @@ func TestCapturedSession(t *testing.T) { // D2
 		t.Fatalf("session key %s, want %s", got, want)
 	}
 	conn.sent.Reset()
-	remote, err := s.Exchange(observer)
+	remote, err := s.ExchangeFeatures(observer)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -382,7 +382,7 @@ func TestTopologyVector(t *testing.T) { // D3
 	if diff := cmp.Diff(topologyVector, records(t, u)); diff != "" {
 		t.Errorf("records (-want +got):\n%s", diff)
 	}
-	var encoded []Encoded
+	var encoded []EncodedRecord
 	for _, r := range topologyVector {
 		encoded = append(encoded, r.Encode())
 	}

@@ -84,7 +84,7 @@ func TestGobReadsOurUpdates(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(drawRecord(), 1, 4).Draw(t, "records")
-		var encoded []Encoded
+		var encoded []EncodedRecord
 		for _, r := range want {
 			encoded = append(encoded, r.Encode())
 		}
@@ -174,9 +174,9 @@ func TestFeaturesAreChecked(t *testing.T) { // A3 step 4
 		return func(m map[string]string) { m[key] = value }
 	}
 	for _, tc := range []struct {
-		name   string
-		change func(map[string]string)
-		fault  string // empty if they are good
+		name    string
+		change  func(map[string]string)
+		wantErr string // empty if they are good
 	}{
 		{"short id and trusted may be left out", func(map[string]string) {}, ""},
 		{"unknown keys are ignored", set("Future", "x"), ""},
@@ -196,8 +196,8 @@ func TestFeaturesAreChecked(t *testing.T) { // A3 step 4
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			_, err := ParseFeatures(gobOf(t, features(tc.change)))
-			if (err == nil) != (tc.fault == "") || err != nil && !strings.Contains(err.Error(), tc.fault) {
-				t.Errorf("ParseFeatures: %v, want %q", err, tc.fault)
+			if (err == nil) != (tc.wantErr == "") || err != nil && !strings.Contains(err.Error(), tc.wantErr) {
+				t.Errorf("ParseFeatures: %v, want %q", err, tc.wantErr)
 			}
 		})
 	}
@@ -259,7 +259,7 @@ func TestMalformedUpdatesAreErrors(t *testing.T) {
 		{"a value nested without end", gobOf(t, deepPeer{a[:], deep}, []refLink{})},
 		{"a value of a type never defined", []byte{0x04, 0xff, 0x86, 0x00, 0x00}},
 		{"a type defined twice", append([]byte(peerType), peerType...)},
-		{"a short id of more than 16 bits", AppendUpdate(nil, []Encoded{withShortID(t, a, 0x10000)})},
+		{"a short id of more than 16 bits", AppendUpdate(nil, []EncodedRecord{withShortID(t, a, 0x10000)})},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			u, err := ParseUpdate(tc.data)
@@ -274,7 +274,7 @@ func TestMalformedUpdatesAreErrors(t *testing.T) {
 }
 
 // withShortID encodes a record whose short id does not fit its Go type.
-func withShortID(t *testing.T, name Name, id uint64) Encoded {
+func withShortID(t *testing.T, name Name, id uint64) EncodedRecord {
 	t.Helper()
 	w := fieldWriter{b: []byte{0xff, 0x82}}
 	w.text(string(name[:]))
@@ -283,7 +283,7 @@ func withShortID(t *testing.T, name Name, id uint64) Encoded {
 	w.uint(0)
 	w.uint(id)
 	w.end()
-	return Encoded{head: appendGobText(nil, w.b), links: Record{}.Encode().links}
+	return EncodedRecord{head: appendGobText(nil, w.b), links: Record{}.Encode().links}
 }
 
 func TestStringMapsMatchTheReference(t *testing.T) {
