@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestWhatPeopleRead(t *testing.T) {
+func TestFormatting(t *testing.T) {
 	for _, tt := range []struct{ got, want string }{
 		{Clip("short", 5), "short"},
 		{Clip("longer", 5), "longe..."},
