@@ -12,31 +12,31 @@ import (
 type Facts struct {
 	// HasTemplates: the cloud creates a group's machines from a template, and running machines are left unchanged.
 	// Elsewhere kOps creates each machine itself, and there is no template to inspect.
-	Groups bool
+	HasTemplates bool
 	// KeepsOldTemplates: earlier templates remain until they are deleted explicitly.
-	Versions bool
+	KeepsOldTemplates bool
 	// UpdatesAllRoles: an update cannot be limited to the groups of one role.
-	Whole bool
+	UpdatesAllRoles bool
 	// UpdatesAfterDelete: after deleting a machine, kOps runs a full update to create its replacement.
-	UpdatesAll bool
+	UpdatesAfterDelete bool
 	// ReusesNames: the next machine may get the name of the one that was deleted, and with it a cordoned node.
 	ReusesNames bool
-	// Addressed: workers of gossip clusters had the load balancer's addresses before kOps 1.36, too.
-	Addressed bool
-	// Public: workers get the load balancer's public addresses, too.
-	Public bool
+	// WorkersHadAddresses: workers of gossip clusters had the load balancer's addresses before kOps 1.36, too.
+	WorkersHadAddresses bool
+	// WorkersGetPublicIPs: workers get the load balancer's public addresses, too.
+	WorkersGetPublicIPs bool
 	// HealthCheckDelay is how long the load balancer takes to send traffic to a new target, on clouds whose API does
 	// not report target health; otherwise 0.
-	Admits time.Duration
-	// Direct: kOps's configuration service is not behind the API's load balancer; workers get the control plane's own addresses,
+	HealthCheckDelay time.Duration
+	// DirectConfigServer: kOps's configuration service is not behind the API's load balancer; workers get the control plane's own addresses,
 	// which outlive its machines.
-	Direct bool
+	DirectConfigServer bool
 	// NoHairpin: a target of the API's load balancer is known to be unable to reach itself through it.
 	NoHairpin bool
-	// Always: kOps makes the API's load balancer whether or not the spec asks for one.
-	Always bool
+	// AlwaysLoadBalancer: kOps makes the API's load balancer whether or not the spec asks for one.
+	AlwaysLoadBalancer bool
 	// TerraformResource is the resource type of one machine or a group of them; empty if kOps generates no Terraform.
-	Machines string
+	TerraformResource string
 	// Applied is what `terraform apply` does to running machines when their user-data changes, or when it replaces one.
 	Applied Applied
 	// Poll is the default interval between two observations of a cluster, where the cloud's rate limit needs a long one;
@@ -49,10 +49,10 @@ type Applied string
 
 // What happens to live machines.
 const (
-	Kept     Applied = "kept"     // until somebody replaces them
-	Replaced Applied = "replaced" // all destroyed and recreated
-	Reimaged Applied = "reimaged" // one after the other, without being drained
-	Loses    Applied = "loses"    // their user-data changes in place; replacing one may delete etcd's volumes
+	Kept           Applied = "kept"     // until somebody replaces them
+	Replaced       Applied = "replaced" // all destroyed and recreated
+	Reimaged       Applied = "reimaged" // one after the other, without being drained
+	MayLoseVolumes Applied = "loses"    // their user-data changes in place; replacing one may delete etcd's volumes
 )
 
 // factsByCloud has the facts of each cloud; see [On] for absent ones. Line numbers are those of kOps v1.36.2.
@@ -76,20 +76,20 @@ const (
 //   - Poll: Hetzner allows a project 3,600 requests an hour (Hetzner Cloud API reference, "Rate Limiting"), and new
 //     nodes need its cloud controller, which shares them. An observation takes 3 requests or more, and a fleet migrates
 //     3 clusters.
-var table = map[string]Facts{
-	"aws":          {Groups: true, Versions: true, NoHairpin: true, Machines: "aws_autoscaling_group", Applied: Kept},
-	"gce":          {Groups: true, Versions: true, Whole: true, ReusesNames: true, Machines: "google_compute_instance_group_manager", Applied: Kept},
-	"azure":        {Groups: true, Whole: true, UpdatesAll: true, Public: true, Admits: time.Minute, Machines: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
-	"digitalocean": {Whole: true, UpdatesAll: true, Addressed: true, Public: true, Admits: 6 * time.Minute, Machines: "digitalocean_droplet", Applied: Replaced},
-	"hetzner":      {Whole: true, UpdatesAll: true, Addressed: true, Always: true, Machines: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
-	"openstack":    {Whole: true, UpdatesAll: true, Direct: true},
-	"scaleway":     {Whole: true, UpdatesAll: true, ReusesNames: true, Addressed: true, Public: true, Machines: "scaleway_instance_server", Applied: Loses},
+var factsByCloud = map[string]Facts{
+	"aws":          {HasTemplates: true, KeepsOldTemplates: true, NoHairpin: true, TerraformResource: "aws_autoscaling_group", Applied: Kept},
+	"gce":          {HasTemplates: true, KeepsOldTemplates: true, UpdatesAllRoles: true, ReusesNames: true, TerraformResource: "google_compute_instance_group_manager", Applied: Kept},
+	"azure":        {HasTemplates: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersGetPublicIPs: true, HealthCheckDelay: time.Minute, TerraformResource: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
+	"digitalocean": {UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, HealthCheckDelay: 6 * time.Minute, TerraformResource: "digitalocean_droplet", Applied: Replaced},
+	"hetzner":      {UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, AlwaysLoadBalancer: true, TerraformResource: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
+	"openstack":    {UpdatesAllRoles: true, UpdatesAfterDelete: true, DirectConfigServer: true},
+	"scaleway":     {UpdatesAllRoles: true, UpdatesAfterDelete: true, ReusesNames: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, TerraformResource: "scaleway_instance_server", Applied: MayLoseVolumes},
 }
 
 // On returns the facts of a cloud. A cluster without a cloud, as in a lab, is treated as one on AWS.
 func On[Cloud ~string](c Cloud) Facts {
-	if f, ok := table[string(c)]; ok || c != "" {
+	if f, ok := factsByCloud[string(c)]; ok || c != "" {
 		return f
 	}
-	return table["aws"]
+	return factsByCloud["aws"]
 }

@@ -20,7 +20,7 @@ func (p Problem) ByHand() string {
 		why = "Muster cannot set up floating IPs on this cloud, or read which addresses a worker has"
 	case p.Cloud == cluster.AWS && p.Via == Kops && p.Endpoints == Addresses && !p.HoldsAddresses():
 		why = "Muster sets up floating IPs only for a cluster without a load balancer (leave out --endpoints list to use the load balancer)"
-	case p.Via == Terraform && !on.Groups:
+	case p.Via == Terraform && !on.HasTemplates:
 		why = "this cloud has no launch templates that Muster could check"
 	}
 	if why == "" {
@@ -34,13 +34,13 @@ func (p *Problem) cloudBlocker(c *cluster.Cluster) string {
 	on := kops.On(p.Cloud)
 	switch {
 	case p.Via == Lab || p.To == cluster.Gossip:
-	case p.Via == Terraform && on.Machines == "":
+	case p.Via == Terraform && on.TerraformResource == "":
 		return fmt.Sprintf("kOps writes no Terraform for %s; leave out --via terraform", p.Cloud)
 	case p.Via == Terraform && p.Cloud == cluster.Azure && p.From == cluster.Gossip && c.API.LoadBalancer != nil: // 1.36 would have made it hybrid
 		return "kOps writes Terraform for azure only since 1.36, and an older one configured this cluster; leave out --via terraform (plan -f: or name the release with --kops-version)"
-	case p.Via == Terraform && on.Applied == kops.Loses:
+	case p.Via == Terraform && on.Applied == kops.MayLoseVolumes:
 		return fmt.Sprintf("on %s Terraform may delete etcd's volumes when it replaces a machine, whereas kOps detaches them first; leave out --via terraform", p.Cloud)
-	case p.Endpoints == Balancer && on.Direct && !p.CreateBalancer && !c.UsesNoneDNS():
+	case p.Endpoints == Balancer && on.DirectConfigServer && !p.CreateBalancer && !c.UsesNoneDNS():
 		return fmt.Sprintf("on %s the update to None closes the gossip ports at once, so workers have to be migrated first, which kOps does only if the spec has a load balancer; set %s, or plan with --create-balancer", p.Cloud, p.balancerField())
 	}
 	return ""
@@ -69,12 +69,12 @@ func (p *Problem) balancerField() string {
 }
 
 // wholeUpdates reports whether each update renders the groups of every role.
-func (p *Problem) wholeUpdates() bool { return p.Via == Kops && kops.On(p.Cloud).Whole }
+func (p *Problem) wholeUpdates() bool { return p.Via == Kops && kops.On(p.Cloud).UpdatesAllRoles }
 
 // keepsVersions reports whether an update keeps the previous launch template versions.
 func (p *Problem) keepsVersions() bool {
 	on := kops.On(p.Cloud)
-	return p.Via == Lab || !on.Whole || on.Versions
+	return p.Via == Lab || !on.UpdatesAllRoles || on.KeepsOldTemplates
 }
 
 // specApplied is a precondition on clouds where kOps updates the cluster whenever it creates a machine.
@@ -118,7 +118,7 @@ func (p *Problem) withWholeUpdates(steps []Step) []Step {
 			if t.ID.IsCanary() {
 				t.how = []string{p.oneOfEach(), deleteInstance}
 			}
-			if kops.On(p.Cloud).UpdatesAll {
+			if kops.On(p.Cloud).UpdatesAfterDelete {
 				t.needs = append(t.needs, applied)
 			}
 		}

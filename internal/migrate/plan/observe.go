@@ -57,7 +57,7 @@ func (a Options) problem(c *cluster.Cluster, r kops.Release) Problem {
 	p := Problem{
 		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.DNSMode(r),
 		To: a.To, Via: a.Via, Endpoints: a.Endpoints, NoBridge: a.NoBridge,
-		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).Always,
+		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).AlwaysLoadBalancer,
 		OwnRoles:       c.WorkersUseOwnProfiles(),
 		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
 	}

@@ -23,11 +23,11 @@ func (w *observer) balancers(c *cluster.Cluster) {
 			continue
 		}
 		for _, a := range lb.Addresses {
-			if a.IsPrivate() || inside(c, a) || kops.On(c.Cloud).Public {
+			if a.IsPrivate() || inside(c, a) || kops.On(c.Cloud).WorkersGetPublicIPs {
 				w.p.BalancerAddresses++
 			}
 		}
-		if c.API.LoadBalancer == nil && !w.state.None && kops.On(c.Cloud).Always {
+		if c.API.LoadBalancer == nil && !w.state.None && kops.On(c.Cloud).AlwaysLoadBalancer {
 			continue // kOps sends no worker there before the spec names it
 		}
 		w.state.Network = true
@@ -85,7 +85,7 @@ func (w *observer) answer(lb cloud.LoadBalancer, port int) cloud.Answer {
 		return cloud.No
 	case l.Serving() > 0:
 		return cloud.Yes
-	case len(l.Targets) > 0 && kops.On(w.p.Cloud).Admits > 0:
+	case len(l.Targets) > 0 && kops.On(w.p.Cloud).HealthCheckDelay > 0:
 		return cloud.Yes // health is never reported here; the prove step checks from a worker before any depends on it
 	case l.Targets != nil && !w.o.AnyHealthCheckInconclusive(l) && !slices.ContainsFunc(l.Targets, func(t cloud.Target) bool {
 		return t.Health == cloud.TargetUnknown || t.Health == cloud.TargetInitial

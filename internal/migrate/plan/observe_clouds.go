@@ -15,7 +15,7 @@ import (
 func (w *observer) storedClass(group string) (c Class, known bool) {
 	served, known := w.stored.Served[group]
 	switch {
-	case !known || kops.On(w.p.Cloud).Groups:
+	case !known || kops.On(w.p.Cloud).HasTemplates:
 		return 0, false
 	case w.stored.Rendered[group] && w.spec.AddressesForWorkers():
 		return None, true
@@ -30,13 +30,13 @@ func (w *observer) storedClass(group string) (c Class, known bool) {
 // alwaysLaunchedWithAddresses reports whether every worker has the load balancer's addresses, whichever kOps version
 // created it.
 func bornWithAddresses(c *cluster.Cluster) bool {
-	return kops.On(c.Cloud).Addressed && c.API.LoadBalancer != nil
+	return kops.On(c.Cloud).WorkersHadAddresses && c.API.LoadBalancer != nil
 }
 
 // withControlPlaneAddresses models the control plane's addresses as a load balancer, on clouds where kOps gives workers
 // those. It does so once the spec has a load balancer or DNS mode None.
 func (p *Problem) withOwnAddresses(c *cluster.Cluster, s State) State {
-	if p.wholeUpdates() && kops.On(p.Cloud).Direct && p.Endpoints == Balancer {
+	if p.wholeUpdates() && kops.On(p.Cloud).DirectConfigServer && p.Endpoints == Balancer {
 		given := c.API.LoadBalancer != nil || s.None
 		s.Held, s.Network, s.API, s.Config = true, given, given, given
 	}
@@ -73,7 +73,7 @@ func (w *observer) machineBlockers() (all []string) {
 // stoppedBlockers names the stopped, outdated machines that no roll would replace, because their group's running
 // machines are up to date. On AWS the group replaces them.
 func (w *observer) stoppedBlockers() (all []string) {
-	if !kops.On(w.p.Cloud).Whole || w.p.To == cluster.Gossip || !cluster.IsGossipName(w.p.Cluster) {
+	if !kops.On(w.p.Cloud).UpdatesAllRoles || w.p.To == cluster.Gossip || !cluster.IsGossipName(w.p.Cluster) {
 		return nil
 	}
 	for _, g := range w.o.Groups {
@@ -95,7 +95,7 @@ func (w *observer) stoppedBlockers() (all []string) {
 // and Azure (azuretasks/vmscaleset.go:361), fails on DigitalOcean (dotasks/droplet.go:149), and elsewhere does not
 // replace them (hetznertasks/servergroup.go:133).
 func Surplus(c *cluster.Cluster, o *cloud.Observation) string {
-	if !kops.On(c.Cloud).UpdatesAll {
+	if !kops.On(c.Cloud).UpdatesAfterDelete {
 		return ""
 	}
 	for _, g := range o.Groups {

@@ -99,7 +99,7 @@ func (p *Problem) observeHosts(c *cluster.Cluster, o *cloud.Observation, a Optio
 // templatePreservesHosts reports whether a group's next instance has the boothook. Without a launch template to read, the
 // spec decides.
 func (p *Problem) templatePreservesHosts(o *cloud.Observation, g cluster.Group) bool {
-	if o != nil && kops.On(p.Cloud).Groups {
+	if o != nil && kops.On(p.Cloud).HasTemplates {
 		for _, seen := range o.Groups {
 			if seen.Name == g.Name && seen.Template.Boot != nil {
 				return seen.Template.Boot.PreservesHosts

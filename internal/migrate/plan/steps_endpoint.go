@@ -110,7 +110,7 @@ func (p *Problem) prove() Step {
 		t.Title, t.Why = "test the control plane's addresses from workers", "confirms that workers can reach the API at each of these addresses"
 		t.needs = []need{{"the control plane answers at its floating IPs", func(_ *Problem, s State) bool { return s.Serves && s.Held }}}
 	}
-	if p.wholeUpdates() && kops.On(p.Cloud).Direct {
+	if p.wholeUpdates() && kops.On(p.Cloud).DirectConfigServer {
 		t.Title = "test the control plane's addresses from workers"
 		t.Why = "on this cloud, workers use these addresses, which stay the same when control-plane nodes are replaced"
 	}

@@ -30,7 +30,7 @@ func (p *Problem) machineWarning() string {
 		return "# Terraform would reimage each machine without a drain. Until the migration ends, keep this in muster_override.tf beside kubernetes.tf: " +
 			`provider "azurerm" { features { virtual_machine_scale_set { roll_instances_when_required = false } } }`
 	}
-	return "# Never apply " + kops.On(p.Cloud).Machines + " as a whole: it would destroy all machines at once. Later steps replace them one by one."
+	return "# Never apply " + kops.On(p.Cloud).TerraformResource + " as a whole: it would destroy all machines at once. Later steps replace them one by one."
 }
 
 // machineReplace returns how to replace one machine of a role.
@@ -65,7 +65,7 @@ func (p *Problem) machineAddress(g Group) string {
 		}
 		name += "." + p.Cluster
 	}
-	return kops.TerraformAddress(kops.On(p.Cloud).Machines, name)
+	return kops.TerraformAddress(kops.On(p.Cloud).TerraformResource, name)
 }
 
 // canaryHint tells the operator which nodes to choose as canaries.

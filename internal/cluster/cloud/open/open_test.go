@@ -74,8 +74,8 @@ func TestTheDocumentationListsWhatWorksOnEachCloud(t *testing.T) {
 		}
 		for column, works := range map[int]bool{
 			1: open.OnNode(c) != nil,
-			5: on.Groups || on.UpdatesAll,
-			6: on.Machines != "" && on.Applied != kops.Loses,
+			5: on.HasTemplates || on.UpdatesAfterDelete,
+			6: on.TerraformResource != "" && on.Applied != kops.MayLoseVolumes,
 		} {
 			if documented := !strings.HasPrefix(row[column], "no"); documented != works {
 				t.Errorf("%s: the table says %q, and it works: %v", c, row[column], works)
@@ -84,7 +84,7 @@ func TestTheDocumentationListsWhatWorksOnEachCloud(t *testing.T) {
 		if byHand := on.Applied == kops.Replaced; byHand != strings.HasPrefix(row[6], "by hand") {
 			t.Errorf("%s with Terraform: the table says %q", c, row[6])
 		}
-		if direct := strings.Contains(row[4], "spec.api.loadBalancer"); direct != on.Direct {
+		if direct := strings.Contains(row[4], "spec.api.loadBalancer"); direct != on.DirectConfigServer {
 			t.Errorf("%s: the table says of plans %q", c, row[4])
 		}
 	}

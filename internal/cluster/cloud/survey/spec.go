@@ -22,10 +22,10 @@ type NodeConfig struct {
 // outdated as the others. On those clouds, Azure and GCE, machines of a group that the spec lacks are a gap.
 func ApplySpec(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observation) {
 	on := kops.On(o.Cloud)
-	if on.Whole {
+	if on.UpdatesAllRoles {
 		addOrphanedGroupGaps(spec, o)
 	}
-	if on.Groups || !on.UpdatesAll {
+	if on.HasTemplates || !on.UpdatesAfterDelete {
 		return
 	}
 	unlisted := slices.ContainsFunc(o.Gaps, func(g cloud.Gap) bool { return g.What == cloud.GapInstances })

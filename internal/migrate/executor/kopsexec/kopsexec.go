@@ -189,7 +189,7 @@ func (w world) groups(role cluster.Role) (all []cloud.Group) {
 
 // balancer returns the network load balancer in front of the API.
 func (w world) balancer() (cloud.LoadBalancer, bool) {
-	if kops.On(w.Cloud.Cloud).Direct {
+	if kops.On(w.Cloud.Cloud).DirectConfigServer {
 		return w.controlPlaneAddresses()
 	}
 	return w.Cloud.APIBalancer()

@@ -189,7 +189,7 @@ func (e *Executor) canList(ctx context.Context, w world) error {
 // ones, those in the cluster's networks, and public ones where kOps sends nodes there.
 func reachableAddresses(w world, lb cloud.LoadBalancer) (all []netip.Addr) {
 	for _, a := range lb.Addresses {
-		if a.IsPrivate() || a.Is4() && kops.On(w.Spec.Cloud).Public || slices.ContainsFunc(w.Spec.NetworkCIDRs, func(n netip.Prefix) bool { return n.Contains(a) }) {
+		if a.IsPrivate() || a.Is4() && kops.On(w.Spec.Cloud).WorkersGetPublicIPs || slices.ContainsFunc(w.Spec.NetworkCIDRs, func(n netip.Prefix) bool { return n.Contains(a) }) {
 			all = append(all, a)
 		}
 	}

@@ -124,7 +124,7 @@ func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal
 		c.JoinTimeout = max(c.JoinTimeout, controlPlaneTimeout)
 		c.Cloud = pinningCloud{c.Cloud, observer}
 	}
-	c.JoinTimeout += kops.On(e.Problem.Cloud).Admits
+	c.JoinTimeout += kops.On(e.Problem.Cloud).HealthCheckDelay
 	return &roller{Roll: roll.New(c), e: e, step: s}
 }
 

@@ -108,7 +108,7 @@ func targetProblem(w world, i cloud.Instance) string {
 			switch {
 			case at < 0:
 				return fmt.Sprintf("is not a target of port %d of load balancer %s", l.Port, lb.Name)
-			case !l.Targets[at].Works() && kops.On(w.Spec.Cloud).Admits == 0:
+			case !l.Targets[at].Works() && kops.On(w.Spec.Cloud).HealthCheckDelay == 0:
 				return fmt.Sprintf("is %s as a target of port %d of load balancer %s", l.Targets[at].Health, l.Port, lb.Name)
 			}
 		}
@@ -127,7 +127,7 @@ func isAPITarget(w world, id string) bool {
 // healthCheckDelayProblem is for load balancers that do not report target health. It returns a reason until the node
 // has been Ready for as long as their health checks take, and "" afterwards.
 func unadmitted(on cluster.Cloud, n *corev1.Node) string {
-	wait := kops.On(on).Admits
+	wait := kops.On(on).HealthCheckDelay
 	for _, c := range n.Status.Conditions {
 		if wait > 0 && c.Type == corev1.NodeReady && time.Since(c.LastTransitionTime.Time) < wait {
 			return fmt.Sprintf("has been Ready for less than the %s that the load balancer's health checks take", humanize.Duration(wait))

@@ -72,7 +72,7 @@ func (e *Executor) deleteInstanceArgs(i cloud.Instance) []string {
 // needsRefill reports whether a group lacks instances that only kOps creates, as when kOps was interrupted after
 // deleting one.
 func (e *Executor) needsRefill(w world, g cloud.Group) bool {
-	return kops.On(e.Problem.Cloud).UpdatesAll && len(g.Existing()) < w.desired(g)
+	return kops.On(e.Problem.Cloud).UpdatesAfterDelete && len(g.Existing()) < w.desired(g)
 }
 
 func (e *Executor) refill(w world, g cloud.Group) reconcile.Action {

@@ -205,7 +205,7 @@ func (w world) desired(g cloud.Group) int {
 	switch {
 	case at < 0:
 		return g.Desired
-	case kops.On(w.Spec.Cloud).UpdatesAll:
+	case kops.On(w.Spec.Cloud).UpdatesAfterDelete:
 		return w.Spec.Groups[at].MinSize
 	case g.Role == cluster.RoleControlPlane:
 		return max(g.Desired, w.Spec.Groups[at].MinSize)
