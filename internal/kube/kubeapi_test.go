@@ -72,7 +72,7 @@ func TestClientsAreOpenedConcurrently(t *testing.T) {
 	all.Wait()
 }
 
-func TestAKubeconfigThatIsNotThereSaysWhatToGive(t *testing.T) {
+func TestMissingKubeconfigErrorNamesTheFlags(t *testing.T) {
 	var config *kube.ConfigError
 	if _, err := kube.Open(kube.Config{Kubeconfig: filepath.Join(t.TempDir(), "none")}); !errors.As(err, &config) || !strings.Contains(err.Error(), "--kubeconfig") {
 		t.Errorf("Open = %v; want a *ConfigError that names --kubeconfig", err)

@@ -22,7 +22,7 @@ func NewProber(config *rest.Config, timeout time.Duration) (Prober, error) {
 	if config.Proxy == nil { // client-go's default; with one that is set, it shares the transport with no other client
 		config.Proxy = utilnet.NewProxierWithNoProxyCIDR(http.ProxyFromEnvironment)
 	}
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return singleUse{next, timeout} })
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return singleUseTransport{next, timeout} })
 	client, err := newClient(config)
 	return Prober{client}, err
 }
@@ -36,14 +36,14 @@ func (p Prober) Probe(ctx context.Context) error {
 	return err
 }
 
-// singleUse gives each request a connection and a deadline of its own. It discards the body of the response.
-type singleUse struct {
+// singleUseTransport gives each request a connection and a deadline of its own. It discards the body of the response.
+type singleUseTransport struct {
 	next    http.RoundTripper
 	timeout time.Duration
 }
 
 // RoundTrip implements [http.RoundTripper].
-func (s singleUse) RoundTrip(req *http.Request) (*http.Response, error) {
+func (s singleUseTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithTimeout(req.Context(), s.timeout)
 	defer cancel()
 	req = req.Clone(ctx)
