@@ -37,7 +37,7 @@ func (g *Gateway) Dial(ctx context.Context, addr netip.AddrPort) (net.Conn, erro
 }
 
 func (g *Gateway) forward(ctx context.Context, p Pod, addr netip.AddrPort) (net.Conn, error) {
-	tunnel, err := g.tunnel(ctx, p)
+	tunnel, err := g.openTunnel(ctx, p)
 	if err != nil {
 		return nil, err
 	}
@@ -61,9 +61,9 @@ func (g *Gateway) forward(ctx context.Context, p Pod, addr netip.AddrPort) (net.
 	return newConn(tunnel, data, errs, addr), nil
 }
 
-// tunnel opens a connection to a pod's ports. It falls back to plain SPDY if WebSockets are refused, as by API servers
+// openTunnel opens a connection to a pod's ports. It falls back to plain SPDY if WebSockets are refused, as by API servers
 // before 1.30 and some proxies.
-func (g *Gateway) tunnel(ctx context.Context, p Pod) (httpstream.Connection, error) {
+func (g *Gateway) openTunnel(ctx context.Context, p Pod) (httpstream.Connection, error) {
 	at := g.base.JoinPath("api/v1/namespaces", namespace, "pods", p.Name, "portforward")
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
 	if err != nil {

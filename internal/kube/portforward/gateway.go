@@ -42,7 +42,7 @@ func Open(ctx context.Context, cfg kube.Config) (*Gateway, error) {
 	}
 	defer client.Close()
 	g := &Gateway{config: client.Rest, base: client.Base}
-	if g.pods, err = list(ctx, client); err != nil {
+	if g.pods, err = listHostNetworkPods(ctx, client); err != nil {
 		return nil, fmt.Errorf("list pods in %s at %s: %w", namespace, g.base.Host, err)
 	}
 	if len(g.pods) == 0 {
@@ -75,7 +75,7 @@ type podList struct {
 	} `json:"items"`
 }
 
-func list(ctx context.Context, client *kube.Client) ([]Pod, error) {
+func listHostNetworkPods(ctx context.Context, client *kube.Client) ([]Pod, error) {
 	var all podList
 	err := client.Get(ctx, "api/v1/namespaces/"+namespace+"/pods", url.Values{"fieldSelector": {"status.phase=Running"}}, maxList, &all)
 	var refused *kube.StatusError

@@ -55,7 +55,7 @@ func open(t *testing.T, s *portforwardtest.Server) (*Gateway, error) {
 	return Open(ctx, kube.Config{Kubeconfig: kubeconfig(t, s)})
 }
 
-func TestAnOverlayIsReadAndWrittenThroughTheAPIServer(t *testing.T) {
+func TestAMeshIsReadAndWrittenThroughTheAPIServer(t *testing.T) {
 	for _, tc := range []struct {
 		name       string
 		websockets bool
@@ -202,7 +202,7 @@ func TestForwardedConnectionsHaveDeadlines(t *testing.T) {
 	}
 }
 
-func TestFaultsSayWhere(t *testing.T) {
+func TestErrorsNameWhereTheyOccurred(t *testing.T) {
 	port := porttest.Reserve(t)
 	t.Run("a port on which nobody listens", func(t *testing.T) {
 		g, err := open(t, newAPIServer(t))
