@@ -28,7 +28,7 @@ import (
 // newManualExecutor returns the executor that prints each step's commands and waits for the operator. Without the cluster's API it
 // cannot see whether a new node is Ready; then only kOps validates that.
 func (r liveCluster) newManualExecutor(steps []plan.Planned, hasAPI bool) *manualexec.Executor {
-	w := &manualObserver{liveCluster: r, controllers: &kopsexec.Asked{Controllers: kopsexec.Forwarded{Cluster: r.spec.Name, Via: r.kubeConfig()}}}
+	w := &manualObserver{liveCluster: r, controllers: &kopsexec.ControllerProber{Controllers: kopsexec.PortForwardControllers{Cluster: r.spec.Name, Via: r.kubeConfig()}}}
 	cfg := manualexec.Config{
 		Problem: r.problem, Steps: plan.IDs(steps), Look: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
 		Within: r.flags.apply, Every: r.flags.interval,
@@ -47,7 +47,7 @@ func (r liveCluster) newManualExecutor(steps []plan.Planned, hasAPI bool) *manua
 type manualObserver struct {
 	liveCluster
 	// controllers queries kops-controller directly where the load balancer's health checks are not enough.
-	controllers *kopsexec.Asked
+	controllers *kopsexec.ControllerProber
 	last        *observe.Cluster // nil before the first observation
 }
 
@@ -60,7 +60,7 @@ func (w *manualObserver) observe(ctx context.Context) (reconcile.World, error) {
 	if err := seen.Look(ctx, w.provider); err != nil {
 		return reconcile.World{}, err
 	}
-	if err := w.controllers.Mark(ctx, seen.Cloud); err != nil {
+	if err := w.controllers.MarkAnswering(ctx, seen.Cloud); err != nil {
 		return reconcile.World{}, fmt.Errorf("the load balancer cannot tell whether a kops-controller older than kOps 1.36 is healthy, and kops-controller cannot be reached through the API server (check --kubeconfig): %w", err)
 	}
 	now, facts, err := seen.Problem(w.problem.Options())

@@ -202,12 +202,12 @@ func (r liveCluster) kubeConfig() kube.Config {
 // newKopsExecutor returns the executor that runs the operator's kops. A dry run does not need the cluster's API.
 func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) (_ *kopsexec.Executor, err error) {
 	cfg := kopsexec.Config{
-		Problem: r.problem, Steps: plan.IDs(steps), Called: r.clusterArgs, Store: r.store, Provider: r.provider, Overlay: kopsexec.Gossip{Spec: r.spec, Via: r.kubeConfig()},
-		Controllers: kopsexec.Forwarded{Cluster: r.spec.Name, Via: r.kubeConfig()},
+		Problem: r.problem, Steps: plan.IDs(steps), ClusterArgs: r.clusterArgs, Store: r.store, Provider: r.provider, Mesh: kopsexec.Gossip{Spec: r.spec, Via: r.kubeConfig()},
+		Controllers: kopsexec.PortForwardControllers{Cluster: r.spec.Name, Via: r.kubeConfig()},
 		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval,
 		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods, Terraform: r.terraform,
 	}
-	if cfg.List, err = r.flags.list.resolve(release.Current()); err != nil {
+	if cfg.FloatingIPs, err = r.flags.list.resolve(release.Current()); err != nil {
 		return nil, err
 	}
 	cfg.Kops, cfg.NoKops = kopsbin.Find(ctx, r.flags.kops, r.state)
@@ -215,12 +215,12 @@ func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) 
 		return nil, console.UsageError{Err: cfg.NoKops}
 	}
 	if r.flags.kopsBefore != "" {
-		cfg.Before, err = kopsbin.FindBefore(ctx, r.flags.kopsBefore, r.state, r.problem, r.spec, r.previousKopsVersion)
+		cfg.OldKops, err = kopsbin.FindBefore(ctx, r.flags.kopsBefore, r.state, r.problem, r.spec, r.previousKopsVersion)
 		if err != nil {
 			return nil, console.Usagef("--kops-before: %w", err)
 		}
 	}
-	for _, k := range []*kopsbin.Kops{cfg.Kops, cfg.Before} {
+	for _, k := range []*kopsbin.Kops{cfg.Kops, cfg.OldKops} {
 		if k != nil {
 			k.Kubeconfig = r.kopsKubeconfig
 		}
@@ -235,7 +235,7 @@ func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) 
 		if err != nil {
 			return nil, console.UsageError{Err: err}
 		}
-		cfg.Machines, cfg.Infrastructure, cfg.List.Subnets = operator, operator, operator
+		cfg.Machines, cfg.Infrastructure, cfg.FloatingIPs.Subnets = operator, operator, operator
 		if cfg.Terraform != nil {
 			cfg.Terraform.TargetGroups = operator
 		}

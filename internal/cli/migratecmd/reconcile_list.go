@@ -13,7 +13,7 @@ import (
 
 // listFlags are the flags for a plan that was made with --endpoints list.
 type listFlags struct {
-	kopsexec.List
+	kopsexec.FloatingIPConfig
 	mirror string
 }
 
@@ -28,8 +28,8 @@ func (l *listFlags) addTo(cmd *cobra.Command) {
 
 // resolve takes from the release what the flags leave open, and refuses a binary that no node could download. Most plans need no
 // agent, so it is the executor that reports a missing one. The flags stay as they are, since the run remembers them.
-func (l *listFlags) resolve(r release.Release) (list kopsexec.List, err error) {
-	list = l.List
+func (l *listFlags) resolve(r release.Release) (list kopsexec.FloatingIPConfig, err error) {
+	list = l.FloatingIPConfig
 	list.Image = cmp.Or(l.Image, r.AgentImage())
 	ownBinary := l.Agent.URL != "" || l.Agent.SHA256 != ""
 	switch {
@@ -49,7 +49,7 @@ func (l *listFlags) resolve(r release.Release) (list kopsexec.List, err error) {
 	return list, validateAgent(list, "--agent-mirror")
 }
 
-func validateAgent(list kopsexec.List, flags string) error {
+func validateAgent(list kopsexec.FloatingIPConfig, flags string) error {
 	if err := list.Agent.Validate(); err != nil {
 		return console.Usagef("%s: %w", flags, console.FirstError(err))
 	}

@@ -73,7 +73,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 	}
 	observeOnce := func(w *exposed) (done cloud.Answer, err error) {
 		problem := plan.FromSpec(spec, kops.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
-		r := manualObserver{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &kopsexec.Asked{Controllers: w}}
+		r := manualObserver{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &kopsexec.ControllerProber{Controllers: w}}
 		seen, err := r.observe(t.Context())
 		if err != nil {
 			return "", err

@@ -42,14 +42,14 @@ func (s *scene) until(f plan.File, steps int) []reconcile.Gate {
 
 // checkingTrace is a trace that checks at every observation that no node is lost: it counts the nodes, and checks that
 // a new node of each group would join.
-type watched struct {
-	*story
+type checkingTrace struct {
+	*trace
 	s      *scene
 	lost   string
 	lowest int // nodes
 }
 
-func (w *watched) Looked(reconcile.World) {
+func (w *checkingTrace) Looked(reconcile.World) {
 	w.lowest = min(w.lowest, len(w.s.kube.Nodes()))
 	seen := w.s.see()
 	in := seen.Audit()
@@ -64,13 +64,13 @@ func (w *watched) Looked(reconcile.World) {
 
 // runPass runs a plan in one direction. by plays the operator: it is called when the run stops, and reports whether to
 // resume.
-func (s *scene) leg(f plan.File, c reconcile.Config, by func(reconcile.Result) bool) (reconcile.Result, *story) {
+func (s *scene) runPass(f plan.File, c reconcile.Config, by func(reconcile.Result) bool) (reconcile.Result, *trace) {
 	s.t.Helper()
-	told := &story{t: s.t}
-	watching := &watched{story: told, s: s, lowest: 5}
+	progress := &trace{t: s.t}
+	watching := &checkingTrace{trace: progress, s: s, lowest: 5}
 	defer func() {
 		if watching.lost != "" || watching.lowest < 4 {
-			s.t.Errorf("%s: lost: %q; at one time only %d nodes\n%s", c.Direction, watching.lost, watching.lowest, told)
+			s.t.Errorf("%s: lost: %q; at one time only %d nodes\n%s", c.Direction, watching.lost, watching.lowest, progress)
 		}
 	}()
 	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", watching
@@ -78,31 +78,31 @@ func (s *scene) leg(f plan.File, c reconcile.Config, by func(reconcile.Result) b
 	for {
 		result, err := reconcile.Run(s.t.Context(), c)
 		if err != nil {
-			s.t.Fatalf("%s: %v\n%s", c.Direction, err, told)
+			s.t.Fatalf("%s: %v\n%s", c.Direction, err, progress)
 		}
 		if result.Ended != reconcile.EndedHolding || by == nil || !by(result) {
-			return result, told
+			return result, progress
 		}
 	}
 }
 
 // asBefore checks that a cluster is what it was before a plan was begun, nodes and
 // all, but for which instances they are.
-func (s *scene) checkRestored(before remains, p kopstest.FakeAWS, what string, told *story) {
+func (s *scene) checkRestored(before remains, p kopstest.FakeAWS, what string, progress *trace) {
 	s.t.Helper()
 	now := s.remains(p)
-	fault := func(format string, args ...any) {
+	errorf := func(format string, args ...any) {
 		s.t.Helper()
-		s.t.Errorf("%s: %s\n%s", what, fmt.Sprintf(format, args...), told)
+		s.t.Errorf("%s: %s\n%s", what, fmt.Sprintf(format, args...), progress)
 	}
 	seen := s.see()
 	for _, g := range seen.Cloud.Groups {
 		if len(g.Instances) != g.Desired {
-			fault("%s has %d instances of %d", g.Name, len(g.Instances), g.Desired)
+			errorf("%s has %d instances of %d", g.Name, len(g.Instances), g.Desired)
 		}
 		for _, i := range g.Instances {
 			if n := s.kube.Node(i.ID); n == nil || n.Spec.Unschedulable || i.Generation != cloud.GenerationNew && now.Outdated != before.Outdated || i.Generation == cloud.GenerationUnknown || i.Detached {
-				fault("%s of %s: node %v, %+v", i.ID, g.Name, n != nil, i)
+				errorf("%s of %s: node %v, %+v", i.ID, g.Name, n != nil, i)
 			}
 		}
 	}
@@ -111,21 +111,21 @@ func (s *scene) checkRestored(before remains, p kopstest.FakeAWS, what string, t
 		_, was, _ := strings.Cut(g.Versions[len(g.Versions)-1], "/nodeup\n")
 		_, is, _ := strings.Cut(now.Groups[n].Versions[len(now.Groups[n].Versions)-1], "/nodeup\n")
 		if was != is {
-			fault("%s boots with\n%s\nand booted with\n%s", g.Name, is, was)
+			errorf("%s boots with\n%s\nand booted with\n%s", g.Name, is, was)
 		}
 	}
 	for n, r := range before.Roles {
 		if fmt.Sprint(r.Policies) != fmt.Sprint(now.Roles[n].Policies) {
-			fault("%s holds %v, and held %v", r.Name, now.Roles[n].Policies, r.Policies)
+			errorf("%s holds %v, and held %v", r.Name, now.Roles[n].Policies, r.Policies)
 		}
 	}
 	for key, was := range before.Store {
 		if now.Store[key] != was {
-			fault("%s is %q, and was %q", key, now.Store[key], was)
+			errorf("%s is %q, and was %q", key, now.Store[key], was)
 		}
 	}
 	if now.Kept || now.Left > 0 {
-		fault("dns-controller is kept: %v, and %d pods of ours are left", now.Kept, now.Left)
+		errorf("dns-controller is kept: %v, and %d pods of ours are left", now.Kept, now.Left)
 	}
 }
 
@@ -192,8 +192,8 @@ func migrateAndRollBack(t *testing.T, stride int) {
 					if shape.hybrid {
 						f := s.plan(cluster.Hybrid)
 						s.release(f)
-						if r, told := s.leg(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone {
-							t.Fatalf("to hybrid: %+v\n%s", r, told)
+						if r, progress := s.runPass(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone {
+							t.Fatalf("to hybrid: %+v\n%s", r, progress)
 						}
 					}
 					f := s.plan(to)
@@ -206,12 +206,12 @@ func migrateAndRollBack(t *testing.T, stride int) {
 				steps := 0
 				synctest.Test(t, func(t *testing.T) {
 					s, _, f, by := begin(t)
-					r, told := s.leg(f, reconcile.Config{}, by)
+					r, progress := s.runPass(f, reconcile.Config{}, by)
 					if r.Ended != reconcile.EndedDone {
-						t.Fatalf("%s: ended %+v\n%s", ids(f.Steps), r, told)
+						t.Fatalf("%s: ended %+v\n%s", ids(f.Steps), r, progress)
 					}
 					if to == cluster.None {
-						s.checkEnd(f, told)
+						s.checkEnd(f, progress)
 					}
 					t.Log(ids(f.Steps))
 					for _, step := range f.Steps {
@@ -233,21 +233,21 @@ func goesBack(t *testing.T, after int, begin func(*testing.T) (*scene, kopstest.
 	s, p, f, by := begin(t)
 	before := s.remains(p)
 	gates := s.until(f, after)
-	if r, told := s.leg(f, reconcile.Config{Gates: gates}, by); r.Ended != reconcile.EndedDone && !strings.Contains(r.Why, "the test stops here") {
+	if r, told := s.runPass(f, reconcile.Config{Gates: gates}, by); r.Ended != reconcile.EndedDone && !strings.Contains(r.Why, "the test stops here") {
 		t.Fatalf("forward %d: ended %+v\n%s", after, r, told)
 	}
 	what := fmt.Sprintf("back from after step %d, %s", after, f.Steps[after-1].ID)
-	r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
+	r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
 	if r.Ended != reconcile.EndedReturned {
-		t.Errorf("%s: ended %+v\n%s", what, r, told)
+		t.Errorf("%s: ended %+v\n%s", what, r, progress)
 		return
 	}
 	if f.Steps[0].ID == "make-balancer" {
 		// A load balancer that was made stays, and the spec that asks for it.
 		delete(before.Store, store.Paths(s.name).Config())
 	}
-	s.checkRestored(before, p, what, told)
-	for node, n := range told.replaced {
+	s.checkRestored(before, p, what, progress)
+	for node, n := range progress.replaced {
 		if n > 1 {
 			t.Errorf("%s: %s was replaced %d times", what, node, n)
 		}

@@ -18,27 +18,27 @@ const noBalancer = "the API has no Network Load Balancer"
 
 // makeBalancer returns a manual action: a load balancer costs money and changes the network, so the operator creates it
 // with kOps.
-func (e *Executor) makeBalancer(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	made := func(w world) (bool, string) {
+func (e *Executor) makeBalancer(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	made := func(w snapshot) (bool, string) {
 		lb, ok := w.balancer()
 		if !ok {
 			return false, noBalancer + "; " + e.howToMakeBalancer()
 		}
 		l, _ := lb.Listener(443)
-		want := w.size(cluster.RoleControlPlane)
+		want := w.runningCount(cluster.RoleControlPlane)
 		return l.Healthy() >= want, fmt.Sprintf("%d of %d control-plane nodes are healthy on port 443 of %s", l.Healthy(), want, lb.Name)
 	}
-	if ok, _ := made(w); ok && !w.begun {
+	if ok, _ := made(w); ok && !w.includeDone {
 		return nil, nil
 	}
-	a := e.personAction("balancer", s.Title, "every control-plane node is a healthy target of the NLB on port 443", made)
-	a.Do = func(ctx context.Context, say func(string)) error { return e.awaitServing(ctx, made, say) }
+	a := e.manualAction("balancer", s.Title, "every control-plane node is a healthy target of the NLB on port 443", made)
+	a.Do = func(ctx context.Context, logf func(string)) error { return e.awaitBalancerHealthy(ctx, made, logf) }
 	return []reconcile.Action{a}, nil
 }
 
 func (e *Executor) howToMakeBalancer() string {
 	if e.Terraform != nil {
-		return "create it with the commands of this step, which a dry run lists: muster reconcile cluster " + e.Called
+		return "create it with the commands of this step, which a dry run lists: muster reconcile cluster " + e.ClusterArgs
 	}
 	return "set spec.api.loadBalancer.class to Network, then run with the kOps version that last updated the cluster: kops update cluster --name " + e.Problem.Cluster + " --create-kube-config=false --yes"
 }
@@ -49,22 +49,22 @@ const balancerTimeout = 10 * time.Minute
 
 // awaitBalancerHealthy waits until an existing load balancer has healthy targets. A missing load balancer and a timeout
 // are left for the action's gate to report.
-func (e *Executor) awaitServing(ctx context.Context, made func(world) (bool, string), say func(string)) error {
+func (e *Executor) awaitBalancerHealthy(ctx context.Context, made func(snapshot) (bool, string), logf func(string)) error {
 	waiting, cancel := context.WithTimeout(ctx, balancerTimeout)
 	defer cancel()
 	reported := ""
-	err := e.wait(waiting, "wait for the load balancer", func(ctx context.Context) (string, error) {
+	err := e.pollUntilDone(waiting, "wait for the load balancer", func(ctx context.Context) (string, error) {
 		seen, _, err := e.observe(ctx)
 		if err != nil {
 			return "", err
 		}
-		w := world{Cluster: seen}
+		w := snapshot{Cluster: seen}
 		ok, pending := made(w)
 		if _, there := w.balancer(); ok || !there {
 			return "", nil
 		}
 		if pending != reported {
-			say(pending)
+			logf(pending)
 			reported = pending
 		}
 		return pending, nil
@@ -75,15 +75,15 @@ func (e *Executor) awaitServing(ctx context.Context, made func(world) (bool, str
 	return nil
 }
 
-func (e *Executor) expose(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) exposePorts(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	lb, ok := w.balancer()
 	want, err := exposureOf(w.Manifest, lb.ID)
 	if err != nil {
 		return nil, err
 	}
 	ports := exposedPorts(want)
-	answers := func(w world) (bool, string) { return w.behindBalancer(ports) }
-	if ok, _ := answers(w); ok && !w.begun {
+	answers := func(w snapshot) (bool, string) { return w.checkBalancerTargets(ports) }
+	if ok, _ := answers(w); ok && !w.includeDone {
 		return nil, nil
 	}
 	if !ok {
@@ -91,13 +91,13 @@ func (e *Executor) expose(_ context.Context, w world, s plan.Planned) ([]reconci
 	}
 	check := "every control-plane node is a working target of the load balancer on " + portList(ports)
 	if e.Infrastructure == nil {
-		return []reconcile.Action{e.personAction("listener", s.Title, check, answers)}, nil
+		return []reconcile.Action{e.manualAction("listener", s.Title, check, answers)}, nil
 	}
 	return []reconcile.Action{{
 		ID: "listener", What: s.Title,
-		Do: func(ctx context.Context, say func(string)) error {
+		Do: func(ctx context.Context, logf func(string)) error {
 			for _, port := range ports {
-				say(fmt.Sprintf("adding port %d to %s: a target group, a listener and security group rules, with the names that kOps 1.36 uses", port, lb.Name))
+				logf(fmt.Sprintf("adding port %d to %s: a target group, a listener and security group rules, with the names that kOps 1.36 uses", port, lb.Name))
 			}
 			return e.Infrastructure.Expose(ctx, want)
 		},
@@ -108,7 +108,7 @@ func (e *Executor) expose(_ context.Context, w world, s plan.Planned) ([]reconci
 // restoreCrossZone enables cross-zone load balancing again, which every update by a kOps before 1.36 disables. Without
 // it, an address of the load balancer is unreachable while its zone's control-plane node is down, and migrated workers
 // still use it.
-func (e *Executor) exposeAgain(ctx context.Context, w world, say func(string)) error {
+func (e *Executor) restoreCrossZone(ctx context.Context, w snapshot, logf func(string)) error {
 	lb, _ := w.balancer()
 	if _, exposed := lb.Listener(kops.ControllerPort); !exposed || e.Infrastructure == nil {
 		return nil
@@ -117,7 +117,7 @@ func (e *Executor) exposeAgain(ctx context.Context, w world, say func(string)) e
 	if err != nil {
 		return err
 	}
-	say("re-enabling cross-zone load balancing on " + lb.Name + ", for the workers that still use it")
+	logf("re-enabling cross-zone load balancing on " + lb.Name + ", for the workers that still use it")
 	return e.Infrastructure.Expose(ctx, want)
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 )
 
-func TestTheSpecSaysWhatALoadBalancerServesAndThroughWhichSecurityGroups(t *testing.T) {
+func TestExposureOfReadsPortsAndSecurityGroupsFromSpec(t *testing.T) {
 	const manifest = `apiVersion: kops.k8s.io/v1alpha2
 kind: Cluster
 metadata: {name: lyra.k8s.local}
@@ -45,7 +45,7 @@ spec: {role: Node}
 }
 
 // Before 1.36 kops-controller has no /healthz, so that its targets are unhealthy while it works.
-func TestAKopsControllerOfBeforeAnswersThroughTheLoadBalancer(t *testing.T) {
+func TestOldKopsControllerAnswersThroughLoadBalancer(t *testing.T) {
 	target := func(h cloud.TargetHealth, reason string) cloud.Target { return cloud.Target{Health: h, Reason: reason} }
 	no := cloud.Target{Health: cloud.TargetUnhealthy, Answers: true}
 	for name, tt := range map[string]struct {
@@ -58,11 +58,11 @@ func TestAKopsControllerOfBeforeAnswersThroughTheLoadBalancer(t *testing.T) {
 		"one is not yet asked": {[]cloud.Target{no, target(cloud.TargetInitial, "")}, false},
 		"one is missing":       {[]cloud.Target{no}, false},
 	} {
-		w := world{Cluster: &observe.Cluster{Cloud: &cloud.Observation{
+		w := snapshot{Cluster: &observe.Cluster{Cloud: &cloud.Observation{
 			Groups:        []cloud.Group{{Role: cluster.RoleControlPlane, Instances: []cloud.Instance{{State: "running"}, {State: "running"}}}},
 			LoadBalancers: []cloud.LoadBalancer{{Name: "api", Class: "network", Listeners: []cloud.Listener{{Port: 3988, Targets: tt.targets}}}},
 		}}}
-		if got, why := w.behindBalancer([]int{kops.ControllerPort}); got != tt.want {
+		if got, why := w.checkBalancerTargets([]int{kops.ControllerPort}); got != tt.want {
 			t.Errorf("%s: got %v (%s), want %v", name, got, why, tt.want)
 		}
 	}

@@ -32,8 +32,8 @@ func (s *scene) runUpTo(f plan.File, stepID plan.StepID) {
 		}
 		return []reconcile.Gate{{Name: "the test goes on", Check: func(context.Context) (journal.Verdict, string) { return journal.Fail, "" }}}
 	}
-	if r, told := s.reconcileOnce(f, reconcile.Config{StepGates: stopBefore}, nil); r.StepID != stepID {
-		s.t.Fatalf("%+v; want a stop before %s\n%s", r, stepID, told)
+	if r, progress := s.reconcileOnce(f, reconcile.Config{StepGates: stopBefore}, nil); r.StepID != stepID {
+		s.t.Fatalf("%+v; want a stop before %s\n%s", r, stepID, progress)
 	}
 }
 

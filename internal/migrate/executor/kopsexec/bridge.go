@@ -16,37 +16,37 @@ import (
 // earlier release left behind.
 
 // temporaryRecord is what an earlier release stored about its temporary gossip record.
-type bridgeRecord struct {
+type temporaryRecord struct {
 	Names []string     `json:"names,omitempty"`
 	Addrs []netip.Addr `json:"addresses,omitempty"`
 	// Leaving means that the record was being withdrawn, and dns-controller may not have been restarted yet.
 	Leaving bool `json:"leaving,omitempty"`
 }
 
-// left reports whether the record may still be in the gossip mesh.
-func (r bridgeRecord) left() bool { return len(r.Names) > 0 || r.Leaving }
+// mayExist reports whether the record may still be in the gossip mesh.
+func (r temporaryRecord) mayExist() bool { return len(r.Names) > 0 || r.Leaving }
 
-func (e *Executor) bridgeKey() string {
+func (e *Executor) temporaryRecordKey() string {
 	return store.Paths(e.Problem.Cluster).Muster("kops", "bridge.json")
 }
 
-func (e *Executor) readBridge(ctx context.Context) (h bridgeRecord, err error) {
-	err = e.readState(ctx, e.bridgeKey(), &h)
+func (e *Executor) readTemporaryRecord(ctx context.Context) (h temporaryRecord, err error) {
+	err = e.readState(ctx, e.temporaryRecordKey(), &h)
 	return h, err
 }
 
-func (e *Executor) withdraw(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	now, err := e.readBridge(ctx)
-	if err != nil || !now.left() && !w.begun {
+func (e *Executor) removeTemporaryRecord(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	now, err := e.readTemporaryRecord(ctx)
+	if err != nil || !now.mayExist() && !w.includeDone {
 		return nil, err
 	}
 	return []reconcile.Action{{
-		ID: "withdraw", What: s.Title, Do: e.withdrawRecord,
+		ID: "withdraw", What: s.Title, Do: e.overwriteTemporaryRecord,
 		Gates: []reconcile.Gate{{Name: "the state store lists no temporary gossip record", Check: func(ctx context.Context) (journal.Verdict, string) {
-			switch now, err := e.readBridge(ctx); {
+			switch now, err := e.readTemporaryRecord(ctx); {
 			case err != nil:
 				return journal.Unknown, err.Error()
-			case now.left():
+			case now.mayExist():
 				return journal.Fail, "dns-controller has not been restarted to overwrite the record"
 			}
 			return journal.Pass, "no record is left to remove"
@@ -56,7 +56,7 @@ func (e *Executor) withdraw(ctx context.Context, w world, s plan.Planned) ([]rec
 
 // overwriteTemporaryRecord restarts dns-controller, which overwrites the record without a gap. A tombstone would leave
 // a node that boots meanwhile without an address.
-func (e *Executor) withdrawRecord(ctx context.Context, say func(string)) error {
+func (e *Executor) overwriteTemporaryRecord(ctx context.Context, logf func(string)) error {
 	if e.Kube == nil {
 		return errNoKube
 	}
@@ -64,9 +64,9 @@ func (e *Executor) withdrawRecord(ctx context.Context, say func(string)) error {
 	case err != nil:
 		return fmt.Errorf("restart dns-controller, so that its own records replace the temporary one: %w", err)
 	case found:
-		say("restarted dns-controller, which overwrites the temporary gossip record")
+		logf("restarted dns-controller, which overwrites the temporary gossip record")
 	default:
-		say("dns-controller is not deployed, so the record remains until the last node that uses gossip is replaced")
+		logf("dns-controller is not deployed, so the record remains until the last node that uses gossip is replaced")
 	}
-	return e.writeState(ctx, e.bridgeKey(), bridgeRecord{})
+	return e.writeState(ctx, e.temporaryRecordKey(), temporaryRecord{})
 }

@@ -33,7 +33,7 @@ func TestElsewhereEveryGoldenIsDescribedAuditedAndPlanned(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			// Findings depend on the patch version (MU324), and the transcripts must not change with the pin.
 			c := seeGolden(t, cloudtest.ReadGolden(t, name), path.Dir(name)+".2")
-			got, file := sayAll(t, c), "testdata/goldens/"+strings.ReplaceAll(name, "/", "-")+".txt"
+			got, file := renderAll(t, c), "testdata/goldens/"+strings.ReplaceAll(name, "/", "-")+".txt"
 			if *updateGoldens {
 				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 					t.Fatal(err)
@@ -49,7 +49,7 @@ func TestElsewhereEveryGoldenIsDescribedAuditedAndPlanned(t *testing.T) {
 
 // In the table of docs/clouds.md describe is "yes" where it has no gap, audit where it knows whether each group joins, and plan
 // where a cluster of kOps 1.35 gets one as it is. Package open checks the other columns.
-func TestElsewhereTheDocumentationSaysWhatIsSeenAndPlanned(t *testing.T) {
+func TestOtherCloudsDocumentationMatchesObservationAndPlan(t *testing.T) {
 	page, err := os.ReadFile("../../../../docs/clouds.md")
 	if err != nil {
 		t.Fatal(err)
@@ -72,8 +72,8 @@ func TestElsewhereTheDocumentationSaysWhatIsSeenAndPlanned(t *testing.T) {
 				2: !slices.ContainsFunc(c.Audit().Verdicts(), func(g audit.Group) bool { return g.Joinable == audit.Unknown }),
 				3: len(p.Blocked) == 0,
 			} {
-				if says := cells[column]; whole && says != "yes" || !whole && !strings.HasPrefix(says, "partly: ") {
-					t.Errorf("column %d says %q; all of it works: %v", column+2, says, whole)
+				if descriptions := cells[column]; whole && descriptions != "yes" || !whole && !strings.HasPrefix(descriptions, "partly: ") {
+					t.Errorf("column %d says %q; all of it works: %v", column+2, descriptions, whole)
 				}
 			}
 		})
@@ -100,7 +100,7 @@ func seeGolden(t *testing.T, g cloudtest.Golden, version string) *observe.Cluste
 	return s.see()
 }
 
-func sayAll(t *testing.T, c *observe.Cluster) string {
+func renderAll(t *testing.T, c *observe.Cluster) string {
 	t.Helper()
 	var b strings.Builder
 	d := describe.Describe(c.Facts())
@@ -130,12 +130,12 @@ func sayAll(t *testing.T, c *observe.Cluster) string {
 		fmt.Fprintln(&b, " ", f.ID, f.Subject)
 	}
 	for _, via := range []plan.Executor{plan.Kops, plan.Terraform} {
-		fmt.Fprintf(&b, "plan via %s: %s\n", via, sayPlan(t, c, via))
+		fmt.Fprintf(&b, "plan via %s: %s\n", via, renderPlan(t, c, via))
 	}
 	return b.String()
 }
 
-func sayPlan(t *testing.T, c *observe.Cluster, via plan.Executor) string {
+func renderPlan(t *testing.T, c *observe.Cluster, via plan.Executor) string {
 	t.Helper()
 	p, _, err := c.Problem(plan.Options{Via: via, CreateBalancer: true})
 	if err != nil {

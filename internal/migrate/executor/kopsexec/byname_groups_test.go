@@ -32,7 +32,7 @@ func TestElsewhereAStoppedWorkerIsReplacedWithTheOthers(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		s := hybridOn(t, c)
 		s.kube.RemoveNode(s.stopWorker())
-		s.carry(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+		s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
 		s.checkArrived(3)
 	})
 }
@@ -45,7 +45,7 @@ func TestElsewhereAStoppedWorkerThatARollLeftOutIsNotForgotten(t *testing.T) {
 		s.byHand(cluster.RoleNode, 1)
 		s.byHand(cluster.RoleControlPlane, 1)
 		s.checkRefused("is stopped, and would start with its old configuration")
-		if len(s.inTheWayOf137()) == 0 {
+		if len(s.blockersFor137()) == 0 {
 			t.Error("the audit calls it ready for kOps 1.37")
 		}
 	})
@@ -58,13 +58,13 @@ func TestElsewhereMachinesOfAGroupThatTheSpecLacksAreAGap(t *testing.T) {
 		if err := s.store.Delete(t.Context(), s.name+"/instancegroup/batch", store.Any); err != nil {
 			t.Fatal(err)
 		}
-		const says = "the spec has no such instance group"
-		if _, _, err := s.see().Problem(plan.Options{}); err == nil || !strings.Contains(err.Error(), "of batch: "+says) {
+		const descriptions = "the spec has no such instance group"
+		if _, _, err := s.see().Problem(plan.Options{}); err == nil || !strings.Contains(err.Error(), "of batch: "+descriptions) {
 			t.Errorf("plan: %v", err)
 		}
 		in := s.see().Audit()
 		in.Now = time.Now()
-		if r := audit.ReadyFor(in, audit.Run(in, nil), kops.Release137); !strings.Contains(strings.Join(r.Unknown, "\n"), says) {
+		if r := audit.ReadyFor(in, audit.Run(in, nil), kops.Release137); !strings.Contains(strings.Join(r.Unknown, "\n"), descriptions) {
 			t.Errorf("audit: %+v", r)
 		}
 	})

@@ -42,12 +42,12 @@ func TestElsewhereAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
 						t.Errorf("%s is described as %+v; %d are outdated", g.Name, g.Generations, old)
 					}
 				}
-				if len(s.inTheWayOf137()) == 0 {
+				if len(s.blockersFor137()) == 0 {
 					t.Error("the audit calls it ready for kOps 1.37")
 				}
 				s.stranded, _ = s.site.Census()
-				if says := refusedHalfWay[string(c)+": "+history]; says != "" {
-					s.checkRefused(says)
+				if descriptions := refusedHalfWay[string(c)+": "+history]; descriptions != "" {
+					s.checkRefused(descriptions)
 					return
 				}
 				f := s.plan(cluster.None)
@@ -55,7 +55,7 @@ func TestElsewhereAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
 					(first < 1 || f.Steps[first-1].ID != plan.StepCanary) {
 					t.Errorf("no worker has booted with the update, and there is no canary:\n%s", f.Text())
 				}
-				s.carry(f, reconcile.Config{}, reconcile.EndedDone)
+				s.runPlan(f, reconcile.Config{}, reconcile.EndedDone)
 				s.checkArrived(f.Replaced.Workers + f.Replaced.ControlPlane)
 			})
 		})

@@ -58,7 +58,7 @@ func sceneOn(t *testing.T, g cloudtest.Golden, version string) *elsewhere {
 		t.Fatal(err)
 	}
 	s := &elsewhere{site: site, scene: &scene{
-		t: t, name: g.Spec.Name, store: site.Store, provider: provider, kube: kubetest.New(), overlay: &fakeOverlay{}, poll: 2 * time.Minute, create: true,
+		t: t, name: g.Spec.Name, store: site.Store, provider: provider, kube: kubetest.New(), mesh: &fakeMesh{}, poll: 2 * time.Minute, create: true,
 	}}
 	s.find = func(version string) *kopsbin.Kops {
 		return &kopsbin.Kops{Path: "kops", Version: version, Start: func(ctx context.Context, args []string, _ io.Writer) error { return s.runKops(ctx, version, args) }}
@@ -110,10 +110,10 @@ func (s *elsewhere) checkSpare(id string) {
 }
 
 // runPlan runs a plan in a new process, and plays the operator for its manual actions.
-func (s *elsewhere) carry(f plan.File, c reconcile.Config, want string) reconcile.Result {
+func (s *elsewhere) runPlan(f plan.File, c reconcile.Config, want string) reconcile.Result {
 	s.t.Helper()
-	told := &story{t: s.t, afterStep: s.checkLaunches}
-	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", told
+	progress := &trace{t: s.t, afterStep: s.checkLaunches}
+	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", progress
 	c.Executor = s.executor(f, func(c *kopsexec.Config) { c.JoinWithin, c.DrainWithin = 0, 0 })
 	s.release(f)
 	for turn := 0; ; turn++ {
@@ -129,7 +129,7 @@ func (s *elsewhere) carry(f plan.File, c reconcile.Config, want string) reconcil
 				s.t.Fatal(err)
 			}
 		default:
-			s.t.Fatalf("%+v, %v; want %s\n%s\n%s", r, err, want, f.Text(), told)
+			s.t.Fatalf("%+v, %v; want %s\n%s\n%s", r, err, want, f.Text(), progress)
 		}
 	}
 }
@@ -247,30 +247,30 @@ func (s *elsewhere) checkArrived(deleted int) {
 	if f := s.plan(cluster.None); len(f.Steps) > 0 {
 		s.t.Errorf("there is more to do:\n%s", f.Text())
 	}
-	if in := s.inTheWayOf137(); len(in) > 0 {
+	if in := s.blockersFor137(); len(in) > 0 {
 		s.t.Errorf("in the way of kOps 1.37: %q", in)
 	}
 }
 
-func (s *elsewhere) inTheWayOf137() []string {
+func (s *elsewhere) blockersFor137() []string {
 	in := s.see().Audit()
 	in.Now = time.Now()
 	return audit.ReadyFor(in, audit.Run(in, nil), kops.Release137).Blockers
 }
 
-func (s *elsewhere) checkRefused(says string) {
+func (s *elsewhere) checkRefused(descriptions string) {
 	s.t.Helper()
-	s.checkRefusedFor(plan.Options{}, says)
+	s.checkRefusedFor(plan.Options{}, descriptions)
 }
 
-func (s *elsewhere) checkRefusedFor(ask plan.Options, says string) {
+func (s *elsewhere) checkRefusedFor(ask plan.Options, descriptions string) {
 	s.t.Helper()
 	p, _, err := s.see().Problem(ask)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if found, err := plan.Find(s.t.Context(), p); err != nil || found.Refused == nil || !strings.Contains(found.Refused.Why, says) {
-		s.t.Errorf("%+v, %v; want a refusal that says %q", found.Refused, err, says)
+	if found, err := plan.Find(s.t.Context(), p); err != nil || found.Refused == nil || !strings.Contains(found.Refused.Why, descriptions) {
+		s.t.Errorf("%+v, %v; want a refusal that says %q", found.Refused, err, descriptions)
 	}
 }
 
@@ -295,6 +295,6 @@ func migrateManyGroups(t *testing.T, c cluster.Cloud) {
 	if c == cluster.Azure || c == cluster.OpenStack {
 		want += 3 // by way of hybrid
 	}
-	s.carry(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+	s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
 	s.checkArrived(want)
 }

@@ -29,7 +29,7 @@ func TestElsewhereAClusterOfKops135LeavesGossip(t *testing.T) {
 			s.checkRefused("--create-balancer")
 			want += 2
 		}
-		s.carry(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+		s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
 		s.checkArrived(want)
 	})
 }
@@ -50,7 +50,7 @@ func TestElsewhereEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
 				if g.Spec.Cloud == cluster.OpenStack {
 					want += g.Spec.Size(cluster.RoleNode) // by way of hybrid
 				}
-				s.carry(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+				s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
 				s.checkArrived(want)
 			})
 		})
@@ -65,7 +65,7 @@ func TestElsewhereOnOpenStackAnOutdatedWorkerIsNoCanary(t *testing.T) {
 		if err := s.site.Kops(t.Context(), "1.35.2", "update", "cluster", "--yes"); err != nil {
 			t.Fatal(err)
 		}
-		s.carry(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+		s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
 		s.checkArrived(5)
 	})
 }
@@ -91,10 +91,10 @@ func TestElsewhereARollThatAPersonBeganIsFinished(t *testing.T) {
 				s := hybridOn(t, c)
 				s.edit("config", "dns:\n      type: Private", "dns:\n      type: None")
 				s.byHand(tt.role, tt.n)
-				if !slices.ContainsFunc(s.inTheWayOf137(), func(why string) bool { return strings.Contains(why, "still has outdated nodes") }) {
+				if !slices.ContainsFunc(s.blockersFor137(), func(why string) bool { return strings.Contains(why, "still has outdated nodes") }) {
 					t.Error("the audit misses the workers of before")
 				}
-				s.carry(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+				s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
 				s.checkArrived(3 - tt.n)
 			})
 		})
@@ -107,7 +107,7 @@ func TestElsewhereARunGoesOnAfterKopsDiedBetweenDeletingAndMaking(t *testing.T) 
 		s.deleting = func() bool { return s.deleted > 2 }
 		f := s.plan(cluster.None)
 		for _, want := range []string{reconcile.EndedStopped, reconcile.EndedStopped, reconcile.EndedDone} {
-			s.carry(f, reconcile.Config{}, want)
+			s.runPlan(f, reconcile.Config{}, want)
 		}
 		s.checkArrived(3)
 	})
@@ -124,7 +124,7 @@ func TestElsewhereACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing
 		f := s.plan(cluster.None)
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true })
 		for range 2 {
-			if r := s.carry(f, reconcile.Config{}, reconcile.EndedStopped); s.deleted != 1 || !strings.Contains(r.Why, "has not registered as a Node") {
+			if r := s.runPlan(f, reconcile.Config{}, reconcile.EndedStopped); s.deleted != 1 || !strings.Contains(r.Why, "has not registered as a Node") {
 				t.Fatalf("%d machines deleted: %s", s.deleted, r.Why)
 			}
 		}
@@ -132,7 +132,7 @@ func TestElsewhereACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing
 			s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
 			return true
 		}
-		s.carry(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedReturned)
+		s.runPlan(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedReturned)
 		if _, gossiping := s.site.Census(); gossiping != 3 || len(s.kube.Nodes()) != 3 || s.see().Version != f.KopsVersion() {
 			t.Errorf("%d machines as before, nodes %s, kOps %s", gossiping, s.kube.Nodes(), s.see().Version)
 		}

@@ -19,22 +19,22 @@ import (
 )
 
 // addBalancerToSpec returns a manual action: the operator adds a load balancer to the spec and creates it with kOps.
-func (e *Executor) nameBalancer(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	serves := func(w world) (bool, string) {
+func (e *Executor) addBalancerToSpec(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	serves := func(w snapshot) (bool, string) {
 		_, made := w.Cloud.APIBalancer()
 		if v, _ := e.inAllStates(w, func(s plan.State) bool { return s.Network && s.API }); v != journal.Pass || !made {
 			return false, "no load balancer serves the API yet; " + strings.Join(s.How, "; ")
 		}
 		return true, "kOps can write its addresses into the workers' configuration"
 	}
-	if ok, _ := serves(w); ok && !w.begun {
+	if ok, _ := serves(w); ok && !w.includeDone {
 		return nil, nil
 	}
-	return []reconcile.Action{e.personAction("balancer", s.Title, "a load balancer serves the API", serves)}, nil
+	return []reconcile.Action{e.manualAction("balancer", s.Title, "a load balancer serves the API", serves)}, nil
 }
 
 // updateAll returns the kOps update of all instance groups.
-func (e *Executor) updateAll(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) updateAll(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	none, mode := e.rendersNone(w, s), "the spec's DNS mode"
 	if none {
 		mode = "DNS mode None"
@@ -43,19 +43,19 @@ func (e *Executor) updateAll(_ context.Context, w world, s plan.Planned) ([]reco
 		s.None = s.None || none
 		return s.Templates == plan.Set(e.Problem.Renders(s)) && s.Quiet == s.None
 	}
-	return e.wholeUpdate(w, s, mode, rendered, e.update(s)), nil
+	return e.gateFullUpdate(w, s, mode, rendered, e.updateAction(s)), nil
 }
 
 // restoreAll is updateAll for a rollback. It runs the kOps version that created the cluster.
-func (e *Executor) restoreAll(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) restoreAll(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	restored := func(s plan.State) bool {
 		return e.Problem.Restored(s, cluster.RoleNode) && e.Problem.Restored(s, cluster.RoleControlPlane)
 	}
 	args := e.Problem.KopsArgs(s.ID)
-	return e.wholeUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
-		ID: "update", What: s.Title, Limit: updateTimeout, Commands: []string{e.kopsBeforeCommand(args)},
-		Do: func(ctx context.Context, say func(string)) error {
-			if err := e.kopsBefore(ctx, args, say); err != nil {
+	return e.gateFullUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
+		ID: "update", What: s.Title, Limit: updateTimeout, Commands: []string{e.oldKopsCommand(args)},
+		Do: func(ctx context.Context, logf func(string)) error {
+			if err := e.runOldKops(ctx, args, logf); err != nil {
 				return err
 			}
 			e.markDone(s)
@@ -66,21 +66,21 @@ func (e *Executor) restoreAll(_ context.Context, w world, s plan.Planned) ([]rec
 
 // gateFullUpdate adds the checks to an update of all groups, after which rendered must be true. It returns no action if
 // the update is done. mode names the target DNS mode.
-func (e *Executor) wholeUpdate(w world, s plan.Planned, mode string, rendered func(plan.State) bool, update reconcile.Action) []reconcile.Action {
-	if v, _ := e.inAllStates(w, rendered); v == journal.Pass && e.done(s.ID) && !w.begun {
+func (e *Executor) gateFullUpdate(w snapshot, s plan.Planned, mode string, rendered func(plan.State) bool, update reconcile.Action) []reconcile.Action {
+	if v, _ := e.inAllStates(w, rendered); v == journal.Pass && e.isDone(s.ID) && !w.includeDone {
 		return nil
 	}
 	runKops := update.Do
-	update.Do = func(ctx context.Context, say func(string)) error {
+	update.Do = func(ctx context.Context, logf func(string)) error {
 		if why := plan.Surplus(w.Spec, w.Cloud); why != "" {
 			return errors.New(why)
 		}
-		return runKops(ctx, say)
+		return runKops(ctx, logf)
 	}
 	update.Gates = []reconcile.Gate{
 		e.verdictGate("every instance group is configured for "+mode, time.Minute,
 			e.stateCheck(rendered, "the boot configurations match", "an instance group is configured for another DNS mode")),
-		e.verdictGate("the audit finds nothing that keeps a new node from joining", 5*time.Minute, func(ctx context.Context, w world) (journal.Verdict, string) {
+		e.verdictGate("the audit finds nothing that keeps a new node from joining", 5*time.Minute, func(ctx context.Context, w snapshot) (journal.Verdict, string) {
 			return w.NoLinkBroken(ctx)
 		}),
 	}
@@ -89,20 +89,20 @@ func (e *Executor) wholeUpdate(w world, s plan.Planned, mode string, rendered fu
 
 // runLastKops runs the kOps version that last updated the cluster. Creating a machine renders every group again, so any
 // other version would undo that update.
-func (e *Executor) lastKops(ctx context.Context, w world, say func(string), args ...string) error {
+func (e *Executor) runLastKops(ctx context.Context, w snapshot, logf func(string), args ...string) error {
 	if why := plan.Surplus(w.Spec, w.Cloud); why != "" {
 		return errors.New(why)
 	}
 	if k := e.lastKopsBinary(w); k != nil {
-		return e.keepOutput(ctx, k.Run(ctx, args, say))
+		return e.storeFailureOutput(ctx, k.Run(ctx, args, logf))
 	}
 	return fmt.Errorf("kOps %s last updated the cluster, and another version would configure new instances differently; "+
 		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, kops.Deadline().Bridge)
 }
 
 // lastKopsBinary returns the kOps that last updated the cluster, or nil if it is not available.
-func (e *Executor) lastKopsBinary(w world) *kopsbin.Kops {
-	for _, k := range []*kopsbin.Kops{e.Kops, e.Before} {
+func (e *Executor) lastKopsBinary(w snapshot) *kopsbin.Kops {
+	for _, k := range []*kopsbin.Kops{e.Kops, e.OldKops} {
 		if k != nil && k.Version == w.Version {
 			return k
 		}
@@ -112,7 +112,7 @@ func (e *Executor) lastKopsBinary(w world) *kopsbin.Kops {
 
 // controlPlaneAddresses returns the control plane's addresses as a pseudo load balancer, for clusters whose workers
 // connect to the control plane directly.
-func (w world) controlPlaneAddresses() (cloud.LoadBalancer, bool) {
+func (w snapshot) controlPlaneAddresses() (cloud.LoadBalancer, bool) {
 	lb := cloud.LoadBalancer{Name: "the control plane"}
 	for _, g := range w.groups(cluster.RoleControlPlane) {
 		for _, i := range g.Living() {

@@ -30,8 +30,8 @@ func TestALaunchTemplateVersionMadeWhileARollIsStoppedIsNamedAtTheResume(t *test
 			}
 			return journal.Pass, ""
 		}}
-		if r, told := s.leg(f, reconcile.Config{Gates: []reconcile.Gate{stopWithinCanary}}, nil); !strings.Contains(r.Why, "the step has begun") {
-			t.Fatalf("%+v\n%s", r, told)
+		if r, progress := s.runPass(f, reconcile.Config{Gates: []reconcile.Gate{stopWithinCanary}}, nil); !strings.Contains(r.Why, "the step has begun") {
+			t.Fatalf("%+v\n%s", r, progress)
 		}
 		err := p.Change(t.Context(), func(state *kopstest.FakeState) error {
 			workers := &state.Groups[1]
@@ -41,7 +41,7 @@ func TestALaunchTemplateVersionMadeWhileARollIsStoppedIsNamedAtTheResume(t *test
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, told := s.leg(f, reconcile.Config{}, nil)
+		r, told := s.runPass(f, reconcile.Config{}, nil)
 		if r.Ended != reconcile.EndedStopped || len(r.Changed) != 1 || !strings.Contains(r.Changed[0], "launch template   version 2 -> version 3") {
 			t.Errorf("%+v; want a stop that names the launch template\n%s", r, told)
 		}

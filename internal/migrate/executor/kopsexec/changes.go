@@ -26,7 +26,7 @@ func (e *Executor) Commands(s plan.Planned) []string {
 	}
 	args := append(e.deleteInstanceArgs(cloud.Instance{ID: "INSTANCE"}), "--yes")
 	if s.Back {
-		return []string{e.kopsBeforeCommand(args)}
+		return []string{e.oldKopsCommand(args)}
 	}
 	return []string{e.Kops.Command(args)}
 }
@@ -36,14 +36,14 @@ func newChange(verb reconcile.Verb, kind, name, detail string) reconcile.Change 
 }
 
 // balancerName returns the name of the API's load balancer or, if there is none yet, kOps's name for it.
-func (e *Executor) balancerName(w world) string {
+func (e *Executor) balancerName(w snapshot) string {
 	if lb, ok := w.Cloud.APIBalancer(); ok {
 		return lb.Name
 	}
 	return "api." + e.Problem.Cluster
 }
 
-func (e *Executor) exposeChanges(w world) (all []reconcile.Change, err error) {
+func (e *Executor) exposeChanges(w snapshot) (all []reconcile.Change, err error) {
 	lb, exists := w.Cloud.APIBalancer()
 	want, err := exposureOf(w.Manifest, lb.ID)
 	if err != nil || e.Infrastructure == nil {
@@ -71,24 +71,24 @@ func (e *Executor) exposeChanges(w world) (all []reconcile.Change, err error) {
 	return append(all, newChange(reconcile.Update, "load balancer", name, "enable cross-zone load balancing")), nil
 }
 
-func (e *Executor) floatingIPChanges(w world, s plan.Planned) (all []reconcile.Change) {
+func (e *Executor) floatingIPChanges(w snapshot, s plan.Planned) (all []reconcile.Change) {
 	if s.Back {
-		return append(daemonSetChanges(reconcile.Delete), inRoles(reconcile.Delete, e.holdPolicy(), e.permittedRoles(w.Cloud))...)
+		return append(daemonSetChanges(reconcile.Delete), inlinePolicyChanges(reconcile.Delete, e.floatingIPPolicyName(), e.rolesWithFloatingIPPolicy(w.Cloud))...)
 	}
 	var roles []string
 	for _, g := range w.groups(cluster.RoleControlPlane) {
 		all = append(all, newChange(reconcile.Create, "subnet CIDR reservation", "for "+g.Name, "one floating IP"))
 		roles = append(roles, g.Template.Permissions)
 	}
-	return append(all, inRoles(reconcile.Create, e.holdPolicy(), roles)...)
+	return append(all, inlinePolicyChanges(reconcile.Create, e.floatingIPPolicyName(), roles)...)
 }
 
 // daemonSetChanges returns the objects of the temporary DaemonSet that assigns the floating IPs.
 func daemonSetChanges(verb reconcile.Verb) []reconcile.Change {
 	return []reconcile.Change{
-		newChange(verb, "DaemonSet", "kube-system/"+holders, ""),
-		newChange(verb, "Role", "default/"+sliceReaders, ""),
-		newChange(verb, "RoleBinding", "default/"+sliceReaders, ""),
+		newChange(verb, "DaemonSet", "kube-system/"+floatingIPDaemonSetName, ""),
+		newChange(verb, "Role", "default/"+endpointSliceRoleName, ""),
+		newChange(verb, "RoleBinding", "default/"+endpointSliceRoleName, ""),
 	}
 }
 
@@ -101,16 +101,16 @@ func dnsControllerChanges(verb reconcile.Verb, detail string) (all []reconcile.C
 	return all
 }
 
-func (e *Executor) policyChanges(w world, verb reconcile.Verb) ([]reconcile.Change, error) {
-	if verb == reconcile.Delete && w.bridged {
-		return inRoles(reconcile.Delete, e.policyName(), e.rolesWithPolicy(w.Cloud)), nil
+func (e *Executor) policyChanges(w snapshot, verb reconcile.Verb) ([]reconcile.Change, error) {
+	if verb == reconcile.Delete && w.hasTemporaryPolicy {
+		return inlinePolicyChanges(reconcile.Delete, e.temporaryPolicyName(), e.rolesWithPolicy(w.Cloud)), nil
 	}
 	roles, err := e.rolesNeedingPolicy(w)
-	return inRoles(verb, e.policyName(), slices.Collect(maps.Keys(roles))), err
+	return inlinePolicyChanges(verb, e.temporaryPolicyName(), slices.Collect(maps.Keys(roles))), err
 }
 
 // inlinePolicyChanges returns one change of an inline policy for each of the IAM roles.
-func inRoles(verb reconcile.Verb, policy string, roles []string) (all []reconcile.Change) {
+func inlinePolicyChanges(verb reconcile.Verb, policy string, roles []string) (all []reconcile.Change) {
 	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
 		all = append(all, newChange(verb, "IAM policy", policy, "in role "+role))
 	}
@@ -119,7 +119,7 @@ func inRoles(verb reconcile.Verb, policy string, roles []string) (all []reconcil
 
 // updateChanges returns the changes made by updating the instance groups with the given roles. Outside AWS, kOps
 // updates all groups at once.
-func (e *Executor) updateChanges(w world, s plan.Planned, roles ...cluster.Role) (all []reconcile.Change) {
+func (e *Executor) updateChanges(w snapshot, s plan.Planned, roles ...cluster.Role) (all []reconcile.Change) {
 	if e.Machines == nil {
 		for _, g := range w.Spec.Groups {
 			all = append(all, newChange(reconcile.Update, "instance group", g.Name, "boot configuration"))
@@ -138,7 +138,7 @@ func (e *Executor) updateChanges(w world, s plan.Planned, roles ...cluster.Role)
 
 // rewrittenRoles returns the IAM roles whose policy changes with an update. kOps rewrites all of them, whichever instance groups an
 // update is limited to. Terraform changes the workers' role in a step of its own.
-func (e *Executor) rewrittenRoles(w world, s plan.Planned, updated []cluster.Role) []reconcile.Change {
+func (e *Executor) rewrittenRoles(w snapshot, s plan.Planned, updated []cluster.Role) []reconcile.Change {
 	every := []cluster.Role{cluster.RoleControlPlane, cluster.RoleAPIServer, cluster.RoleNode}
 	if s.Back {
 		return w.roleChanges("restore its policy, if that differs", every...)
@@ -156,7 +156,7 @@ func (e *Executor) rewrittenRoles(w world, s plan.Planned, updated []cluster.Rol
 }
 
 // roleChanges returns updates of the kOps-managed IAM roles of the instance groups with the given roles.
-func (w world) roleChanges(detail string, roles ...cluster.Role) (all []reconcile.Change) {
+func (w snapshot) roleChanges(detail string, roles ...cluster.Role) (all []reconcile.Change) {
 	for _, role := range roles {
 		for _, g := range w.groups(role) {
 			ownProfile := slices.ContainsFunc(w.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name && s.Profile != "" })
@@ -180,7 +180,7 @@ func (e *Executor) portChanges(ctx context.Context) (all []reconcile.Change, err
 	return all, err
 }
 
-func (w world) classicChanges() (all []reconcile.Change) {
+func (w snapshot) classicChanges() (all []reconcile.Change) {
 	for _, lb := range w.Cloud.LoadBalancers {
 		if isAPIClassic(lb) {
 			all = append(all, newChange(reconcile.Delete, "Classic Load Balancer", lb.Name, ""))
@@ -189,9 +189,9 @@ func (w world) classicChanges() (all []reconcile.Change) {
 	return all
 }
 
-func (e *Executor) scrubChanges(w world, s plan.Planned) (all []reconcile.Change) {
+func (e *Executor) scrubChanges(w snapshot, s plan.Planned) (all []reconcile.Change) {
 	if e.Problem.HoldsAddresses() {
-		all = append(all, newChange(reconcile.Delete, "DaemonSet", "kube-system/"+holders, ""))
+		all = append(all, newChange(reconcile.Delete, "DaemonSet", "kube-system/"+floatingIPDaemonSetName, ""))
 	}
 	for _, g := range slices.Concat(w.groups(cluster.RoleControlPlane), w.groups(cluster.RoleNode)) {
 		if g.Template.ID != "" && !g.Karpenter && (g.Template.Older > 0 || e.comesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" })) {

@@ -52,7 +52,7 @@ type Config struct {
 	// Steps are the IDs of the plan's steps, in order. Without them a dry run describes each step as if it were the first.
 	Steps []plan.StepID
 	// ClusterArgs names the cluster in suggested commands, with the flags that they need. Default: the cluster's name.
-	Called string
+	ClusterArgs string
 	// Store is the cluster's state store. Required.
 	Store store.Store
 	// Provider observes the cloud. Required.
@@ -64,7 +64,7 @@ type Config struct {
 	NoKops error
 	// OldKops runs the kOps that created the cluster. If nil, a pass that restores that version's configuration does
 	// not start.
-	Before *kopsbin.Kops
+	OldKops *kopsbin.Kops
 	// Terraform applies what kOps generates. Required for a plan via Terraform, and nil for others.
 	Terraform *Terraform
 	// Machines and Infrastructure change AWS. Both nil on other clouds, where kOps
@@ -76,9 +76,9 @@ type Config struct {
 	// port 3988.
 	Controllers Controllers
 	// Mesh reads the cluster's gossip mesh. If nil, a plan that uses an address list cannot be rolled back.
-	Overlay Overlay
-	// List configures plans that use an address list instead of a load balancer.
-	List List
+	Mesh Mesh
+	// FloatingIPs configures plans that use an address list instead of a load balancer.
+	FloatingIPs FloatingIPConfig
 
 	// JoinWithin bounds how long a new node, or the cluster, may fail validation. Default
 	// 15 minutes, as in kOps. If too short, a slow image stops the run; if too long, a
@@ -99,22 +99,22 @@ type Config struct {
 }
 
 func (c Config) validate() error {
-	var faults []error
+	var errs []error
 	need := func(ok bool, what string) {
 		if !ok {
-			faults = append(faults, errors.New(what))
+			errs = append(errs, errors.New(what))
 		}
 	}
 	need(c.Problem.Cluster != "", "no plan")
 	need(c.Store != nil, "no state store")
 	need(c.Provider != nil, "no cloud")
-	need(c.Problem.Endpoints != plan.Addresses || c.Problem.HoldsAddresses() && c.List.Subnets != nil, "Muster manages floating IPs only on AWS, in a cluster without a load balancer; make a new plan with --endpoints load-balancer, or with --via terraform and apply its steps yourself")
+	need(c.Problem.Endpoints != plan.Addresses || c.Problem.HoldsAddresses() && c.FloatingIPs.Subnets != nil, "Muster manages floating IPs only on AWS, in a cluster without a load balancer; make a new plan with --endpoints load-balancer, or with --via terraform and apply its steps yourself")
 	need((c.Machines == nil) == (c.Infrastructure == nil), "Machines and Infrastructure must both be set, or both be nil")
 	need((c.Terraform != nil) == (c.Problem.Via == plan.Terraform), "Terraform must be set for a plan via terraform, and only for that")
 	for _, pattern := range c.IgnorePods {
-		faults = append(faults, CheckPodPattern(pattern))
+		errs = append(errs, CheckPodPattern(pattern))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // CheckPodPattern checks an element of [Config.IgnorePods].

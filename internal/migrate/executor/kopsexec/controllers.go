@@ -34,24 +34,24 @@ type Controllers interface {
 
 // ControllerProber probes kops-controllers and caches the results, for callers that observe a cluster without an
 // [Executor].
-type Asked struct {
+type ControllerProber struct {
 	Controllers Controllers
-	answers     answerMemory
+	answers     probeCache
 }
 
 // MarkAnswering marks the targets of port 3988 that respond, whatever their health check reports. It returns an error
 // only if a probe was needed and could not be made.
-func (a *Asked) Mark(ctx context.Context, o *cloud.Observation) error {
-	return a.answers.mark(ctx, a.Controllers, o)
+func (a *ControllerProber) MarkAnswering(ctx context.Context, o *cloud.Observation) error {
+	return a.answers.markAnswering(ctx, a.Controllers, o)
 }
 
 // probeControllers is [ControllerProber.MarkAnswering] for the executor. A target that cannot be probed keeps the load
 // balancer's health status.
-func (e *Executor) askControllers(ctx context.Context, o *cloud.Observation) {
-	_ = e.answers.mark(ctx, e.Controllers, o)
+func (e *Executor) probeControllers(ctx context.Context, o *cloud.Observation) {
+	_ = e.probes.markAnswering(ctx, e.Controllers, o)
 }
 
-func (m *answerMemory) mark(ctx context.Context, c Controllers, o *cloud.Observation) error {
+func (m *probeCache) markAnswering(ctx context.Context, c Controllers, o *cloud.Observation) error {
 	if c == nil || o == nil {
 		return nil
 	}
@@ -95,44 +95,44 @@ func addressOf(o *cloud.Observation, id string) netip.Addr {
 
 // probeCache keeps probe results briefly: the cluster is observed every few seconds, and each probe takes several round
 // trips.
-type answerMemory struct {
+type probeCache struct {
 	mu        sync.Mutex // guards the fields below; held during probes
-	asked     []netip.Addr
+	probed    []netip.Addr
 	answering []netip.Addr
 	at        time.Time
 }
 
-const answerLife = 15 * time.Second
+const probeCacheTTL = 15 * time.Second
 
-func (m *answerMemory) get(ctx context.Context, c Controllers, nodes []netip.Addr) ([]netip.Addr, error) {
+func (m *probeCache) get(ctx context.Context, c Controllers, nodes []netip.Addr) ([]netip.Addr, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.at) < answerLife && slices.Equal(m.asked, nodes) && len(m.answering) == len(nodes) {
+	if time.Since(m.at) < probeCacheTTL && slices.Equal(m.probed, nodes) && len(m.answering) == len(nodes) {
 		return m.answering, nil
 	}
 	answering, err := c.Answering(ctx, nodes)
 	if err != nil {
 		answering = nil // unknown counts as not answering
 	}
-	m.asked, m.answering, m.at = nodes, answering, time.Now()
+	m.probed, m.answering, m.at = nodes, answering, time.Now()
 	return answering, err
 }
 
 // PortForwardControllers implements [Controllers] with port-forwards through the cluster's API server.
-type Forwarded struct {
+type PortForwardControllers struct {
 	// Cluster is the cluster's name. Required.
 	Cluster string
 	// Via is the kubeconfig. Its certificate authority is kops-controller's, too.
 	Via kube.Config
 }
 
-var _ Controllers = Forwarded{}
+var _ Controllers = PortForwardControllers{}
 
 // controllerTimeout bounds what one kops-controller may take to answer.
 const controllerTimeout = 10 * time.Second
 
 // Answering implements [Controllers].
-func (f Forwarded) Answering(ctx context.Context, nodes []netip.Addr) ([]netip.Addr, error) {
+func (f PortForwardControllers) Answering(ctx context.Context, nodes []netip.Addr) ([]netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	api, err := kube.Open(f.Via)
@@ -154,7 +154,7 @@ func (f Forwarded) Answering(ctx context.Context, nodes []netip.Addr) ([]netip.A
 	answers := make([]bool, len(nodes))
 	var asking sync.WaitGroup
 	for n, node := range nodes {
-		asking.Go(func() { answers[n] = f.ask(ctx, gateway, node, roots) == nil })
+		asking.Go(func() { answers[n] = f.probe(ctx, gateway, node, roots) == nil })
 	}
 	asking.Wait()
 	var all []netip.Addr
@@ -168,7 +168,7 @@ func (f Forwarded) Answering(ctx context.Context, nodes []netip.Addr) ([]netip.A
 
 // probe returns an error if a node's kops-controller does not respond. Any HTTP status counts: /healthz returns 200
 // from kOps 1.36 on and 404 before.
-func (f Forwarded) ask(ctx context.Context, gateway *portforward.Gateway, node netip.Addr, roots *x509.CertPool) error {
+func (f PortForwardControllers) probe(ctx context.Context, gateway *portforward.Gateway, node netip.Addr, roots *x509.CertPool) error {
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
 	name := kops.ControllerPrefix + f.Cluster
@@ -193,13 +193,13 @@ func (f Forwarded) ask(ctx context.Context, gateway *portforward.Gateway, node n
 
 // checkBalancerTargets reports whether every control-plane node is a working target of the load balancer on all the
 // ports.
-func (w world) behindBalancer(ports []int) (ok bool, why string) {
+func (w snapshot) checkBalancerTargets(ports []int) (ok bool, why string) {
 	lb, found := w.balancer()
 	if !found {
 		return false, noBalancer
 	}
-	want := w.size(cluster.RoleControlPlane)
-	var says []string
+	want := w.runningCount(cluster.RoleControlPlane)
+	var descriptions []string
 	for _, port := range ports {
 		l, found := lb.Listener(port)
 		if !found {
@@ -215,10 +215,10 @@ func (w world) behindBalancer(ports []int) (ok bool, why string) {
 		case working < want:
 			return false, fmt.Sprintf("%d of %d control-plane nodes answer on port %d", working, want, port)
 		case l.Healthy() == 0:
-			says = append(says, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s; their health checks fail, which is normal before kOps 1.36, and the load balancer then sends traffic to all targets", working, want, port, lb.Name))
+			descriptions = append(descriptions, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s; their health checks fail, which is normal before kOps 1.36, and the load balancer then sends traffic to all targets", working, want, port, lb.Name))
 		default:
-			says = append(says, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s (health check: %s)", working, want, port, lb.Name, l.Check))
+			descriptions = append(descriptions, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s (health check: %s)", working, want, port, lb.Name, l.Check))
 		}
 	}
-	return true, strings.Join(says, "; ")
+	return true, strings.Join(descriptions, "; ")
 }

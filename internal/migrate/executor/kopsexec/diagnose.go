@@ -28,12 +28,12 @@ func (e *Executor) diagnose(ctx context.Context, role cluster.Role) string {
 	if err != nil {
 		return ""
 	}
-	w := world{Cluster: seen}
+	w := snapshot{Cluster: seen}
 	var b strings.Builder
 	for _, g := range w.groups(role) {
 		var unregistered []string
 		for _, i := range g.Living() {
-			if !e.isOutdated(g, i) && nodes.of(i) == nil {
+			if !e.isOutdated(g, i) && nodes.forInstance(i) == nil {
 				unregistered = append(unregistered, i.ID)
 			}
 		}
@@ -46,7 +46,7 @@ func (e *Executor) diagnose(ctx context.Context, role cluster.Role) string {
 
 // diagnoseGroup returns the first unmet requirement for a new node to join, the group's boot configuration, and the end
 // of the instances' console output.
-func (e *Executor) diagnoseGroup(ctx context.Context, w world, g cloud.Group, ids []string) string {
+func (e *Executor) diagnoseGroup(ctx context.Context, w snapshot, g cloud.Group, ids []string) string {
 	var b strings.Builder
 	in := w.AuditBoot(ctx)
 	in.Now = time.Now()

@@ -24,7 +24,7 @@ import (
 // rescheduleWithin bounds the wait for dns-controller's pod. If its node has died, it may have to wait for the replacement.
 const rescheduleWithin = controlPlaneTimeout
 
-func (e *Executor) dnsController(ctx context.Context) (dnscontroller.Status, error) {
+func (e *Executor) observeDNSController(ctx context.Context) (dnscontroller.Status, error) {
 	if e.Kube == nil {
 		return dnscontroller.Status{}, errNoKube
 	}
@@ -38,7 +38,7 @@ func (e *Executor) withKeptDNSController(ctx context.Context, states []plan.Stat
 	if !e.Problem.CanKeepDNSController() || e.Problem.To != cluster.None {
 		return states
 	}
-	status, err := e.dnsController(ctx)
+	status, err := e.observeDNSController(ctx)
 	if err == nil && !status.Marked() {
 		return states
 	}
@@ -54,17 +54,17 @@ func (e *Executor) withKeptDNSController(ctx context.Context, states []plan.Stat
 }
 
 // keepDNSController returns the action that protects dns-controller from kOps's pruning.
-func (e *Executor) keepDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if status, err := e.dnsController(ctx); err == nil && status.Kept() && !w.begun {
+func (e *Executor) keepDNSController(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	if status, err := e.observeDNSController(ctx); err == nil && status.Kept() && !w.includeDone {
 		return nil, nil
 	}
 	return []reconcile.Action{{
 		ID: "dns-controller", What: s.Title,
-		Do: func(ctx context.Context, say func(string)) error {
+		Do: func(ctx context.Context, logf func(string)) error {
 			if e.Kube == nil {
 				return errNoKube
 			}
-			return dnscontroller.Keep(ctx, e.Kube, say)
+			return dnscontroller.Keep(ctx, e.Kube, logf)
 		},
 		Gates: []reconcile.Gate{e.dnsControllerGate()},
 	}}, nil
@@ -72,12 +72,12 @@ func (e *Executor) keepDNSController(ctx context.Context, w world, s plan.Planne
 
 func (e *Executor) dnsControllerGate() reconcile.Gate {
 	return reconcile.Gate{Name: "dns-controller is available and protected from pruning", Within: rescheduleWithin, Every: e.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {
-		status, err := e.dnsController(ctx)
+		status, err := e.observeDNSController(ctx)
 		switch {
 		case err != nil:
 			return journal.Unknown, humanize.Line(err.Error())
 		case !status.Kept():
-			return journal.Fail, e.lostDNSController(status).Error()
+			return journal.Fail, e.unprotectedDNSControllerError(status).Error()
 		case !status.Available:
 			return journal.Fail, dnsControllerUnavailable
 		}
@@ -88,8 +88,8 @@ func (e *Executor) dnsControllerGate() reconcile.Gate {
 const dnsControllerUnavailable = "its Deployment has no available pod; see kubectl -n kube-system describe deployment dns-controller"
 
 // unprotectedDNSControllerError explains that dns-controller is no longer protected from pruning, and how to fix that.
-func (e *Executor) lostDNSController(status dnscontroller.Status) error {
-	next := fmt.Sprintf("to make kOps deploy it again, roll back: muster reconcile rollback %s", e.Called)
+func (e *Executor) unprotectedDNSControllerError(status dnscontroller.Status) error {
+	next := fmt.Sprintf("to make kOps deploy it again, roll back: muster reconcile rollback %s", e.ClusterArgs)
 	if len(status.Missing) == 0 {
 		next = "before you resume, run: " + status.KeepCommands()
 	}
@@ -97,7 +97,7 @@ func (e *Executor) lostDNSController(status dnscontroller.Status) error {
 }
 
 // dependsOnKeptDNSController reports whether only its exemption from pruning keeps dns-controller running for nodes that need it.
-func (e *Executor) dependsOnKeptDNSController(w world) bool {
+func (e *Executor) dependsOnKeptDNSController(w snapshot) bool {
 	deployed := slices.ContainsFunc(e.Problem.Starts, func(s plan.Start) bool { return s.State.Controller })
 	gossips := slices.ContainsFunc(w.groups(cluster.RoleControlPlane), func(g cloud.Group) bool { return w.Configs[g.Name].Gossip })
 	return e.Problem.CanKeepDNSController() && deployed && gossips && w.Spec.UsesNoneDNS()
@@ -105,8 +105,8 @@ func (e *Executor) dependsOnKeptDNSController(w world) bool {
 
 // guardedByDNSController makes each action of a step wait until dns-controller is protected and available, and checks
 // that again afterwards. It never delays a rollback.
-func (e *Executor) guardedByDNSController(step layout) layout {
-	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) guardedByDNSController(step actionsFunc) actionsFunc {
+	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := step(ctx, w, s)
 		if s.Back || !e.dependsOnKeptDNSController(w) {
 			return actions, err
@@ -117,11 +117,11 @@ func (e *Executor) guardedByDNSController(step layout) layout {
 				continue
 			}
 			a.Limit = max(a.Limit, reconcile.DefaultLimit) + rescheduleWithin
-			a.Do = func(ctx context.Context, say func(string)) error {
-				if err := e.awaitDNSController(ctx, say); err != nil {
+			a.Do = func(ctx context.Context, logf func(string)) error {
+				if err := e.awaitDNSController(ctx, logf); err != nil {
 					return err
 				}
-				return do(ctx, say)
+				return do(ctx, logf)
 			}
 			a.Gates = append(a.Gates, e.dnsControllerGate())
 		}
@@ -131,15 +131,15 @@ func (e *Executor) guardedByDNSController(step layout) layout {
 
 // validateDNSController makes a roll of workers wait until dns-controller is available, and stop if it is no longer
 // protected from pruning. It never delays a rollback.
-func (c *rollCluster) validateDNSController(ctx context.Context, w world, s *roll.Snapshot) error {
+func (c *rollCluster) validateDNSController(ctx context.Context, w snapshot, s *roll.Snapshot) error {
 	if c.step.Back || c.step.ID.Replaces() != cluster.RoleNode || !c.dependsOnKeptDNSController(w) {
 		return nil
 	}
-	switch status, err := c.dnsController(ctx); {
+	switch status, err := c.observeDNSController(ctx); {
 	case err != nil:
 		return err
 	case !status.Kept():
-		s.Fatal = c.lostDNSController(status).Error()
+		s.Fatal = c.unprotectedDNSControllerError(status).Error()
 	case !status.Available:
 		s.Failures = append(s.Failures, roll.Failure{Subject: "dns-controller", Reason: "is not available: " + dnsControllerUnavailable})
 	}
@@ -148,23 +148,23 @@ func (c *rollCluster) validateDNSController(ctx context.Context, w world, s *rol
 
 // awaitDNSController waits until dns-controller is available. It fails at once if dns-controller is no longer protected
 // from pruning.
-func (e *Executor) awaitDNSController(ctx context.Context, say func(string)) error {
+func (e *Executor) awaitDNSController(ctx context.Context, logf func(string)) error {
 	ctx, cancel := context.WithTimeout(ctx, rescheduleWithin)
 	defer cancel()
 	var lost error
 	reported := false
-	err := e.wait(ctx, "wait for dns-controller", func(ctx context.Context) (string, error) {
-		status, err := e.dnsController(ctx)
+	err := e.pollUntilDone(ctx, "wait for dns-controller", func(ctx context.Context) (string, error) {
+		status, err := e.observeDNSController(ctx)
 		switch {
 		case errors.Is(err, errNoKube):
 			lost = err
 		case err != nil:
 			return "", err
 		case !status.Kept():
-			lost = e.lostDNSController(status)
+			lost = e.unprotectedDNSControllerError(status)
 		case !status.Available:
 			if !reported {
-				say("waiting for dns-controller: " + dnsControllerUnavailable)
+				logf("waiting for dns-controller: " + dnsControllerUnavailable)
 				reported = true
 			}
 			return dnsControllerUnavailable, nil
@@ -176,12 +176,12 @@ func (e *Executor) awaitDNSController(ctx context.Context, say func(string)) err
 
 // releaseDNSController returns the action that ends the protection from pruning, in a rollback or an abort. kOps
 // neither applies nor prunes an add-on while its manifest is unchanged, so the action does what kOps would have done.
-func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) releaseDNSController(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	if w.Controller() == cloud.No {
 		return e.removeDNSController(ctx, w, s)
 	}
 	released := func(ctx context.Context) (journal.Verdict, string) {
-		switch status, err := e.dnsController(ctx); {
+		switch status, err := e.observeDNSController(ctx); {
 		case err != nil:
 			return journal.Unknown, humanize.Line(err.Error())
 		case status.Marked():
@@ -189,16 +189,16 @@ func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Pla
 		}
 		return journal.Pass, "none of its objects has the annotation " + dnscontroller.Annotation
 	}
-	if v, _ := released(ctx); v == journal.Pass && !w.begun {
+	if v, _ := released(ctx); v == journal.Pass && !w.includeDone {
 		return nil, nil
 	}
 	return []reconcile.Action{{
 		ID: "dns-controller", What: s.Title,
-		Do: func(ctx context.Context, say func(string)) error {
+		Do: func(ctx context.Context, logf func(string)) error {
 			if e.Kube == nil {
 				return errNoKube
 			}
-			return dnscontroller.Release(ctx, e.Kube, say)
+			return dnscontroller.Release(ctx, e.Kube, logf)
 		},
 		Gates: []reconcile.Gate{{Name: "dns-controller is not protected from pruning", Within: time.Minute, Every: e.Poll, Check: released}},
 	}}, nil
@@ -206,26 +206,26 @@ func (e *Executor) releaseDNSController(ctx context.Context, w world, s plan.Pla
 
 // removeDNSController returns an action that deletes a protected dns-controller, or waits until kOps has pruned an
 // unprotected one.
-func (e *Executor) removeDNSController(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := e.dnsControllerGone(ctx, w); v == journal.Pass && !w.begun {
+func (e *Executor) removeDNSController(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := e.dnsControllerGone(ctx, w); v == journal.Pass && !w.includeDone {
 		return nil, nil
 	}
 	a := reconcile.Action{
 		ID: "dns-controller", What: s.Title,
 		Gates: []reconcile.Gate{e.verdictGate("dns-controller is removed", 5*time.Minute, e.dnsControllerGone)},
 	}
-	if status, err := e.dnsController(ctx); e.Problem.CanKeepDNSController() && (err != nil || status.Marked()) {
-		a.Do = func(ctx context.Context, say func(string)) error {
+	if status, err := e.observeDNSController(ctx); e.Problem.CanKeepDNSController() && (err != nil || status.Marked()) {
+		a.Do = func(ctx context.Context, logf func(string)) error {
 			if e.Kube == nil {
 				return errNoKube
 			}
-			return dnscontroller.Delete(ctx, e.Kube, say)
+			return dnscontroller.Delete(ctx, e.Kube, logf)
 		}
 	}
 	return []reconcile.Action{a}, nil
 }
 
-func (e *Executor) dnsControllerGone(ctx context.Context, w world) (journal.Verdict, string) {
+func (e *Executor) dnsControllerGone(ctx context.Context, w snapshot) (journal.Verdict, string) {
 	if v, why := e.inAllStates(w, func(s plan.State) bool { return !s.Controller }); v != journal.Pass {
 		return v, cmp.Or(why, "the add-on's manifest in the state store still deploys it")
 	}
@@ -233,7 +233,7 @@ func (e *Executor) dnsControllerGone(ctx context.Context, w world) (journal.Verd
 		return journal.Unknown, errNoKube.Error()
 	}
 	if e.Problem.CanKeepDNSController() {
-		switch status, err := e.dnsController(ctx); {
+		switch status, err := e.observeDNSController(ctx); {
 		case err != nil:
 			return journal.Unknown, humanize.Line(err.Error())
 		case status.Marked():

@@ -23,7 +23,7 @@ import (
 // host-network pods, such as Cilium's. So dns-controller is pinned to a new node until the last old one is gone.
 
 // pinsDNSController reports whether a step is such a rollback. The replacement of a single node needs no pin.
-func (e *Executor) pinsDNSController(w world, s plan.Planned) bool {
+func (e *Executor) pinsDNSController(w snapshot, s plan.Planned) bool {
 	return s.Back && s.ID.Replaces() == cluster.RoleControlPlane && e.Kube != nil && !w.Spec.UsesNoneDNS() && w.controlPlaneSize() > 1
 }
 
@@ -49,9 +49,9 @@ func (r *roller) resumePinning(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w := world{Cluster: seen}
+	w := snapshot{Cluster: seen}
 	stillThere := func(g cloud.Group) bool {
-		return slices.ContainsFunc(r.e.outdated(g), func(i cloud.Instance) bool { return r.Journal.Terminating[i.ID] })
+		return slices.ContainsFunc(r.e.outdatedInstances(g), func(i cloud.Instance) bool { return r.Journal.Terminating[i.ID] })
 	}
 	if !r.e.pinsDNSController(w, r.step) || slices.ContainsFunc(w.groups(cluster.RoleControlPlane), stillThere) {
 		return nil
@@ -60,13 +60,13 @@ func (r *roller) resumePinning(ctx context.Context) error {
 }
 
 // thenUnpinDNSController ends the replacement of the control plane by removing a pin that an interrupted run has left.
-func (e *Executor) thenUnpinDNSController(replace layout) layout {
-	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) thenUnpinDNSController(replace actionsFunc) actionsFunc {
+	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := replace(ctx, w, s)
 		if err != nil || len(actions) > 0 || !e.pinsDNSController(w, s) {
 			return actions, err
 		}
-		if pinned, err := dnscontroller.PinnedTo(ctx, e.Kube); err == nil && pinned != "" || w.begun {
+		if pinned, err := dnscontroller.PinnedTo(ctx, e.Kube); err == nil && pinned != "" || w.includeDone {
 			return []reconcile.Action{e.unpinDNSController()}, nil
 		}
 		return nil, nil
@@ -90,23 +90,23 @@ func (e *Executor) unpinDNSController() reconcile.Action {
 
 // placeDNSController waits until a control-plane node that gossips has registered, and pins dns-controller to it. Once all gossip it
 // removes the pin.
-func (e *Executor) placeDNSController(ctx context.Context, say func(string)) error {
+func (e *Executor) placeDNSController(ctx context.Context, logf func(string)) error {
 	ctx, cancel := context.WithTimeout(ctx, controlPlaneTimeout)
 	defer cancel()
-	return e.wait(ctx, "pin dns-controller to a control-plane node that uses gossip", func(ctx context.Context) (string, error) {
+	return e.pollUntilDone(ctx, "pin dns-controller to a control-plane node that uses gossip", func(ctx context.Context) (string, error) {
 		gossiping, oldLeft, err := e.restoredControlPlaneNodes(ctx)
 		pinned, pinErr := dnscontroller.PinnedTo(ctx, e.Kube)
 		switch err = errors.Join(err, pinErr); {
 		case err != nil:
 			return "", err
 		case !oldLeft && pinned != "":
-			return "", dnscontroller.Pin(ctx, e.Kube, "", say)
+			return "", dnscontroller.Pin(ctx, e.Kube, "", logf)
 		case !oldLeft || slices.Contains(gossiping, pinned):
 			return "", nil
 		case len(gossiping) == 0:
 			return "no new control-plane node has registered", nil
 		}
-		return "", dnscontroller.Pin(ctx, e.Kube, gossiping[0], say)
+		return "", dnscontroller.Pin(ctx, e.Kube, gossiping[0], logf)
 	})
 }
 
@@ -120,9 +120,9 @@ func (e *Executor) restoredControlPlaneNodes(ctx context.Context) (hostnames []s
 	if err != nil {
 		return nil, false, err
 	}
-	for _, g := range (world{Cluster: seen}).groups(cluster.RoleControlPlane) {
+	for _, g := range (snapshot{Cluster: seen}).groups(cluster.RoleControlPlane) {
 		for _, i := range g.Living() {
-			switch n := nodes.of(i); {
+			switch n := nodes.forInstance(i); {
 			case isOutdated(i):
 				oldLeft = true
 			case n != nil:

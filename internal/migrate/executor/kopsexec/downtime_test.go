@@ -51,17 +51,17 @@ type fakeProber struct {
 func (p fakeProber) Name() string { return p.name }
 
 func (p fakeProber) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
-	var unread []probe.Sample
+	var undelivered []probe.Sample
 	for {
 		s, pause := probe.Sample{Path: "kubeconfig", Began: time.Now()}, 500*time.Millisecond
 		if p.fails() {
 			s.Err, pause = "i/o timeout", 2*time.Second
 		}
-		if unread = append(unread, s); p.unreadable == nil || !p.unreadable() {
-			for _, s := range unread {
+		if undelivered = append(undelivered, s); p.unreadable == nil || !p.unreadable() {
+			for _, s := range undelivered {
 				sink(s.Path, s)
 			}
-			unread = nil
+			undelivered = nil
 		}
 		select {
 		case <-ctx.Done():
@@ -112,23 +112,23 @@ func (s *outageScene) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // reconcile is one `muster reconcile --yes`, measured from the operator's machine and from workers.
-func (s *outageScene) reconcile(ctx context.Context, f plan.File, c reconcile.Config) (reconcile.Result, *story, error) {
-	told := &story{t: s.t}
-	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", told
+func (s *outageScene) reconcile(ctx context.Context, f plan.File, c reconcile.Config) (reconcile.Result, *trace, error) {
+	progress := &trace{t: s.t}
+	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", progress
 	c.Executor = s.executor(f, func(c *kopsexec.Config) { c.Machines, c.Kube = s, kubetest.ClientBy(s.t, "", s) })
 	c.Vantages = []probe.Vantage{
 		fakeProber{name: probe.OperatorVantage, fails: s.outage.active},
 		fakeProber{name: "workers", fails: s.outage.active, unreadable: func() bool { return s.outage.activeOrEndedWithin(time.Minute) }},
 	}
 	r, err := reconcile.Run(ctx, c)
-	return r, told, err
+	return r, progress, err
 }
 
 func (s *outageScene) mustEnd(f plan.File, c reconcile.Config, want string) reconcile.Result {
 	s.t.Helper()
-	r, told, err := s.reconcile(s.t.Context(), f, c)
+	r, progress, err := s.reconcile(s.t.Context(), f, c)
 	if err != nil || r.Ended != want {
-		s.t.Fatalf("%+v, %v; want %s\n%s", r, err, want, told)
+		s.t.Fatalf("%+v, %v; want %s\n%s", r, err, want, progress)
 	}
 	return r
 }
@@ -201,8 +201,8 @@ func TestRunResumesDuringAnnouncedDowntime(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
 		s.onTerminated = interrupt
-		if r, told, _ := s.reconcile(ctx, f, reconcile.Config{}); r.Ended != reconcile.EndedInterrupted || !s.outage.active() {
-			t.Fatalf("%+v\n%s", r, told)
+		if r, progress, _ := s.reconcile(ctx, f, reconcile.Config{}); r.Ended != reconcile.EndedInterrupted || !s.outage.active() {
+			t.Fatalf("%+v\n%s", r, progress)
 		}
 		s.mustEnd(f, reconcile.Config{}, reconcile.EndedDone)
 	})
@@ -237,24 +237,24 @@ func TestControlPlaneIsReplacedInOneRunWhereNodesAreNotDeregistered(t *testing.T
 	synctest.Test(t, func(t *testing.T) {
 		s := sceneOn(t, gossipOn(t, cluster.DigitalOcean, "3"), "1.35.2")
 		f := s.plan(cluster.None)
-		s.carry(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, reconcile.EndedStopped)
+		s.runPlan(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, reconcile.EndedStopped)
 		outage, probes := apiOutage{length: 3 * time.Minute}, 0
 		s.deleting = func() bool { outage.begin(); return true }
 		operator := fakeProber{name: probe.OperatorVantage, fails: func() bool { probes++; return outage.active() && probes%3 == 0 }}
-		s.carry(f, reconcile.Config{Vantages: []probe.Vantage{operator}}, reconcile.EndedDone)
+		s.runPlan(f, reconcile.Config{Vantages: []probe.Vantage{operator}}, reconcile.EndedDone)
 	})
 }
 
 func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
-	for vantage, want := range map[string]string{probe.OperatorVantage: reconcile.EndedDone, "workers": reconcile.EndedStopped} {
+	for source, want := range map[string]string{probe.OperatorVantage: reconcile.EndedDone, "workers": reconcile.EndedStopped} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := listScene(t)
 			f := s.alongTo(plan.StepRemoveDNSController)
 			outage := apiOutage{length: time.Minute}
 			time.AfterFunc(12*time.Second, outage.begin) // after the baseline
-			r, told := s.leg(f, reconcile.Config{Vantages: []probe.Vantage{fakeProber{name: vantage, fails: outage.active}}}, nil)
+			r, progress := s.runPass(f, reconcile.Config{Vantages: []probe.Vantage{fakeProber{name: source, fails: outage.active}}}, nil)
 			if r.Ended != want || want == reconcile.EndedStopped && !strings.Contains(r.Step, "replace 3 control-plane nodes") {
-				t.Errorf("with downtime for %s: %+v, want %s\n%s", vantage, r, want, told)
+				t.Errorf("with downtime for %s: %+v, want %s\n%s", source, r, want, progress)
 			}
 		})
 	}
@@ -276,8 +276,8 @@ func TestRunAsksForANewKubeconfigWhenTheClassicLoadBalancerIsReplaced(t *testing
 			t.Fatalf("%+v, %v", r, err)
 		}
 		operator := fakeProber{name: probe.OperatorVantage, fails: func() bool { return false }}
-		if r, told := s.leg(f, reconcile.Config{Vantages: []probe.Vantage{operator}}, nil); r.Ended != reconcile.EndedDone {
-			t.Errorf("%+v\n%s", r, told)
+		if r, progress := s.runPass(f, reconcile.Config{Vantages: []probe.Vantage{operator}}, nil); r.Ended != reconcile.EndedDone {
+			t.Errorf("%+v\n%s", r, progress)
 		}
 	})
 }

@@ -75,12 +75,12 @@ func TestADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 		} {
 			commands, instances := announced(s.dryRun(f, c.Direction, s.executor(f, nil)))
 			*ran = nil
-			_, told := s.leg(f, c, nil)
+			_, progress := s.runPass(f, c, nil)
 			if diff := cmp.Diff(*ran, commands); diff != "" || len(commands) != 2 {
-				t.Errorf("%s: commands (-run +dry run):\n%s\n%s", c.Direction, diff, told)
+				t.Errorf("%s: commands (-run +dry run):\n%s\n%s", c.Direction, diff, progress)
 			}
-			if diff := cmp.Diff(slices.Sorted(maps.Keys(replacedBy(told))), instances); diff != "" || len(instances) != 5 {
-				t.Errorf("%s: instances (-run +dry run):\n%s\n%s", c.Direction, diff, told)
+			if diff := cmp.Diff(slices.Sorted(maps.Keys(replacedBy(progress))), instances); diff != "" || len(instances) != 5 {
+				t.Errorf("%s: instances (-run +dry run):\n%s\n%s", c.Direction, diff, progress)
 			}
 		}
 	})
@@ -96,7 +96,7 @@ func TestElsewhereADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 			all = append(all, m.Name)
 		}
 		commands, instances := announced(s.dryRun(f, journal.Forward, s.executor(f, nil)))
-		s.carry(f, reconcile.Config{}, reconcile.EndedDone)
+		s.runPlan(f, reconcile.Config{}, reconcile.EndedDone)
 		s.checkArrived(len(all))
 		if slices.Sort(all); !slices.Equal(instances, all) {
 			t.Errorf("the dry run names the instances %v; want %v", instances, all)
@@ -151,7 +151,7 @@ func TestADryRunNamesTheResourcesThatEachStepChanges(t *testing.T) {
 				}
 			}
 			before := resources(s.see().Cloud)
-			s.leg(f, reconcile.Config{Gates: s.until(f, step.Number)}, nil)
+			s.runPass(f, reconcile.Config{Gates: s.until(f, step.Number)}, nil)
 			after := resources(s.see().Cloud)
 			for name, is := range after {
 				if was, existed := before[name]; !existed {

@@ -21,18 +21,18 @@ func TestAWSFromGossipToNone(t *testing.T) {
 	f := s.plan(cluster.None)
 	ids := plan.IDs(f.Steps)
 	t.Logf("plan: %s", plan.JoinIDs(ids))
-	result, told := s.run(f, s.executor(f, nil))
-	t.Logf("%s", told)
+	result, progress := s.run(f, s.executor(f, nil))
+	t.Logf("%s", progress)
 	if result.Ended != reconcile.EndedDone {
 		t.Fatalf("got %+v, want done", result)
 	}
-	s.checkEnd(f, told)
+	s.checkEnd(f, progress)
 	workers := 0
-	for _, n := range told.replaced {
+	for _, n := range progress.replaced {
 		workers += n
 	}
-	if workers != 6 || told.canaries != 1 {
-		t.Errorf("%d nodes replaced and %d canaries, want 6 and 1", workers, told.canaries)
+	if workers != 6 || progress.canaries != 1 {
+		t.Errorf("%d nodes replaced and %d canaries, want 6 and 1", workers, progress.canaries)
 	}
 	if !slices.Contains(ids, plan.StepKeepDNSController) {
 		t.Error("dns-controller was not kept")
@@ -43,9 +43,9 @@ func TestAWSFromGossipToHybridToNone(t *testing.T) {
 	s := fromSample(t, "gossip-1.35")
 	for _, to := range []cluster.DNSMode{cluster.Hybrid, cluster.None} {
 		f := s.plan(to)
-		result, told := s.run(f, s.executor(f, nil))
+		result, progress := s.run(f, s.executor(f, nil))
 		if result.Ended != reconcile.EndedDone {
-			t.Fatalf("to %s: got %+v, want done\n%s", to, result, told)
+			t.Fatalf("to %s: got %+v, want done\n%s", to, result, progress)
 		}
 		seen := s.see()
 		for _, g := range seen.Cloud.Groups {
@@ -54,7 +54,7 @@ func TestAWSFromGossipToHybridToNone(t *testing.T) {
 			}
 		}
 		if to == cluster.None {
-			s.checkEnd(f, told)
+			s.checkEnd(f, progress)
 		}
 	}
 }
@@ -65,12 +65,12 @@ func TestAWSFromNoneBackToGossip(t *testing.T) {
 	f := s.plan(cluster.None)
 	s.release(f)
 	replaced := slices.IndexFunc(f.Steps, func(p plan.Planned) bool { return p.ID == "roll-control-plane" }) + 1
-	forth := &story{t: t}
+	forth := &trace{t: t}
 	result, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: forth, Executor: s.executor(f, nil), Gates: s.until(f, replaced)})
 	if err != nil || !strings.Contains(result.Why, "the test stops here") {
 		t.Fatalf("forward: %+v, %v\n%s", result, err, forth)
 	}
-	back := &story{t: t}
+	back := &trace{t: t}
 	result, err = reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: back, Executor: s.executor(f, nil), Direction: journal.Back})
 	if err != nil || result.Ended != reconcile.EndedReturned {
 		t.Fatalf("back: %+v, %v\n%s", result, err, back)
@@ -102,7 +102,7 @@ func TestAWSAMigrationThatIsKilledAgainAndAgainEndsLikeOneThatIsNot(t *testing.T
 	began := time.Now()
 	deaths := s.again(f, 5)
 	t.Logf("killed %d times in %v", deaths, time.Since(began).Round(time.Second))
-	s.checkEnd(f, &story{t: t})
+	s.checkEnd(f, &trace{t: t})
 	if got := len(s.kube.Nodes()); got != 6 {
 		t.Errorf("%d nodes at the end", got)
 	}

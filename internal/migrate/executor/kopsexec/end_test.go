@@ -10,7 +10,7 @@ import (
 )
 
 // What every migration leaves behind, however it got there.
-func (s *scene) checkEnd(f plan.File, told *story) {
+func (s *scene) checkEnd(f plan.File, progress *trace) {
 	s.t.Helper()
 	seen := s.see()
 	if n := generations(seen.Cloud); n[cloud.GenerationOld]+n[cloud.GenerationUnknown] > 0 {
@@ -32,7 +32,7 @@ func (s *scene) checkEnd(f plan.File, told *story) {
 			}
 		}
 	}
-	for node, n := range told.replaced {
+	for node, n := range progress.replaced {
 		if n > 1 {
 			s.t.Errorf("%s was replaced %d times", node, n)
 		}

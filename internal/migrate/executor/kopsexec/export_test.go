@@ -13,7 +13,7 @@ func (e *Executor) AllChecks(ctx context.Context, s plan.Planned) (all []reconci
 	if err != nil {
 		return nil, err
 	}
-	w.begun = true
+	w.includeDone = true
 	actions, err := e.steps()[s.ID](ctx, w, s)
 	for _, a := range actions {
 		all = append(all, a.Gates...)

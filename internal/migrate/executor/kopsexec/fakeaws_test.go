@@ -88,7 +88,7 @@ func paperIn(t *testing.T, st store.Store, kube *kubetest.Server, change func(*k
 
 // scenery is a scene of a fake AWS without machines that boot.
 func scenery(t *testing.T, st store.Store, kube *kubetest.Server, p kopstest.FakeAWS) *scene {
-	s := &scene{t: t, name: "lyra.k8s.local", state: st.URL(), store: st, provider: p, operator: p, kube: kube, overlay: &fakeOverlay{}}
+	s := &scene{t: t, name: "lyra.k8s.local", state: st.URL(), store: st, provider: p, operator: p, kube: kube, mesh: &fakeMesh{}}
 	s.find = func(version string) *kopsbin.Kops {
 		k := kopstest.Kops{Version: version, Store: st, Open: func(context.Context, string) (kopstest.Site, error) { return p, nil }}
 		return &kopsbin.Kops{Path: "kops", Version: version, State: st.URL(), Start: func(ctx context.Context, args []string, out io.Writer) error {
@@ -102,9 +102,9 @@ func scenery(t *testing.T, st store.Store, kube *kubetest.Server, p kopstest.Fak
 func (s *scene) release(f plan.File) {
 	s.t.Helper()
 	err := reconcile.UpdateControl(s.t.Context(), s.store, s.name, reconcile.RunID(f), func(c *reconcile.Control) {
-		for leg := 1; leg < 9; leg++ {
+		for pass := 1; pass < 9; pass++ {
 			for _, step := range f.Steps {
-				c.Released = append(c.Released, reconcile.Release{Leg: leg, Step: journal.StepKey(step), Request: reconcile.Request{By: "test"}})
+				c.Released = append(c.Released, reconcile.Release{Leg: pass, Step: journal.StepKey(step), Request: reconcile.Request{By: "test"}})
 			}
 		}
 	})
@@ -130,7 +130,7 @@ type remains struct {
 	Balancers []kopstest.FakeBalancer
 	Roles     []cloud.Role
 	Rules     []cloud.Rule
-	Born      int // instances ever
+	Launched  int // instances ever
 	Store     map[string]string
 	Cordoned  []string
 	Evicted   int
@@ -147,7 +147,7 @@ func (s *scene) remains(p kopstest.FakeAWS) remains {
 		s.t.Fatal(err)
 	}
 	r := remains{
-		Groups: state.Groups, Balancers: state.Balancers, Roles: state.Roles, Rules: state.Rules, Born: state.Born,
+		Groups: state.Groups, Balancers: state.Balancers, Roles: state.Roles, Rules: state.Rules, Launched: state.Born,
 		Store: map[string]string{}, Evicted: len(s.kube.Evicted()), Restarts: s.kube.Restarts("dns-controller"), Left: len(s.kube.Pods("muster-")),
 	}
 	for _, i := range state.Instances {

@@ -46,8 +46,8 @@ func TestAWSACanaryThatNeverJoinsIsRemoved(t *testing.T) {
 	before := s.group("nodes-a")
 	s.booter.Refuse(func(_ cloud.Group, i cloud.Instance) bool { return i.Generation == cloud.GenerationNew })
 	o := follow(t, s.quick(func(c *kopsexec.Config) { c.JoinWithin = 2 * time.Second }), canary, nil)
-	if !strings.Contains(o.trouble, "has not registered") {
-		t.Errorf("stopped by %q", o.trouble)
+	if !strings.Contains(o.failure, "has not registered") {
+		t.Errorf("stopped by %q", o.failure)
 	}
 	for _, part := range []string{"audit of a new node of nodes-a: joins", "finds the API by addresses, configuration servers [https://10.9.0.250:3988/]", "console of i-"} {
 		if !strings.Contains(o.evidence, part) {
@@ -67,8 +67,8 @@ func TestAWSNoCanaryIsLaunchedFromATemplateThatGossips(t *testing.T) {
 	w.Update(again)
 	before := s.group("nodes-a")
 	o := follow(t, s.quick(func(c *kopsexec.Config) { c.JoinWithin = 2 * time.Second }), canary, nil)
-	if !strings.Contains(o.trouble, "does not have the API's addresses (boot path: gossip)") {
-		t.Errorf("stopped by %q", o.trouble)
+	if !strings.Contains(o.failure, "does not have the API's addresses (boot path: gossip)") {
+		t.Errorf("stopped by %q", o.failure)
 	}
 	s.untouched(before)
 }
@@ -104,8 +104,8 @@ func TestAWSADisruptionBudgetThatBlocksForEverStopsTheRoll(t *testing.T) {
 	s.kube.PutBudget(webBudget(), 0)
 	old := running(s.group("nodes-a"))
 	o := follow(t, s.quick(func(c *kopsexec.Config) { c.DrainWithin = 2 * time.Second }), rollWorkers, nil)
-	if !strings.Contains(o.trouble, "PodDisruptionBudget shop/web") || !strings.Contains(o.trouble, "shop/web-"+old[0]) {
-		t.Errorf("stopped by %q", o.trouble)
+	if !strings.Contains(o.failure, "PodDisruptionBudget shop/web") || !strings.Contains(o.failure, "shop/web-"+old[0]) {
+		t.Errorf("stopped by %q", o.failure)
 	}
 	if !strings.Contains(o.evidence, "replacements have registered: "+old[0]) {
 		t.Errorf("evidence: %q", o.evidence)
@@ -116,7 +116,7 @@ func TestAWSADisruptionBudgetThatBlocksForEverStopsTheRoll(t *testing.T) {
 		}
 	}
 	s.kube.DropBudgets()
-	if o := follow(t, s.quick(nil), rollWorkers, nil); o.trouble != "" || o.acted[0] != "replace/"+old[0] {
+	if o := follow(t, s.quick(nil), rollWorkers, nil); o.failure != "" || o.acted[0] != "replace/"+old[0] {
 		t.Errorf("once the budget is gone: %+v", o)
 	}
 	if n := generations(s.see().Cloud); n[cloud.GenerationOld] != 3 || len(running(s.group("nodes-a"))) != 2 {
@@ -153,12 +153,12 @@ func TestAWSAnInstanceThatVanishesWhileItIsDrainedIsReplacedAllTheSame(t *testin
 	if err := <-gone; err != nil {
 		t.Fatal(err)
 	}
-	if o.trouble != "" || len(running(s.group("nodes-a"))) != 2 {
-		t.Errorf("stopped by %q, with %v", o.trouble, running(s.group("nodes-a")))
+	if o.failure != "" || len(running(s.group("nodes-a"))) != 2 {
+		t.Errorf("stopped by %q, with %v", o.failure, running(s.group("nodes-a")))
 	}
 }
 
-func TestAWSANodeOfTheOldGenerationThatIsBornDuringTheRollIsReplaced(t *testing.T) {
+func TestAWSOutdatedNodeLaunchedDuringRollIsReplaced(t *testing.T) {
 	s, w := fromScratch(t)
 	s.update("1.36.2")
 	g := s.group("nodes-a")
@@ -180,8 +180,8 @@ func TestAWSANodeOfTheOldGenerationThatIsBornDuringTheRollIsReplaced(t *testing.
 			}
 		}
 	})
-	if o.trouble != "" || len(o.acted) != 3 {
-		t.Fatalf("%d replaced of %d and one more, stopped by %q", len(o.acted), len(old), o.trouble)
+	if o.failure != "" || len(o.acted) != 3 {
+		t.Fatalf("%d replaced of %d and one more, stopped by %q", len(o.acted), len(old), o.failure)
 	}
 	now := s.group("nodes-a")
 	if len(running(now)) != 3 {
@@ -195,9 +195,9 @@ func TestAWSANodeOfTheOldGenerationThatIsBornDuringTheRollIsReplaced(t *testing.
 }
 
 // hangingDeregister simulates a load balancer that never finishes deregistering.
-type stuck struct{ hands }
+type hangingDeregister struct{ hands }
 
-func (stuck) Deregister(context.Context, string) error {
+func (hangingDeregister) Deregister(context.Context, string) error {
 	return errors.New("elasticloadbalancing:DeregisterTargets: throttled")
 }
 
@@ -205,9 +205,9 @@ func TestAWSAControlPlaneNodeStaysIfTheBalancerDoesNotLetGo(t *testing.T) {
 	s, _ := fromScratch(t)
 	s.update("1.36.2")
 	before := s.group("control-plane-a")
-	o := follow(t, s.quick(func(c *kopsexec.Config) { c.Machines = stuck{s.operator} }), plan.Planned{ID: "roll-control-plane"}, nil)
-	if !strings.Contains(o.trouble, "DeregisterTargets: throttled") {
-		t.Errorf("stopped by %q", o.trouble)
+	o := follow(t, s.quick(func(c *kopsexec.Config) { c.Machines = hangingDeregister{s.operator} }), plan.Planned{ID: "roll-control-plane"}, nil)
+	if !strings.Contains(o.failure, "DeregisterTargets: throttled") {
+		t.Errorf("stopped by %q", o.failure)
 	}
 	s.untouched(before)
 	if l, _ := s.see().Cloud.LoadBalancers[0].Listener(443); l.Healthy() != 3 {
@@ -219,19 +219,19 @@ func TestAWSAKopsThatFailsHalfWayIsRunAgain(t *testing.T) {
 	s, _ := fromScratch(t)
 	step := plan.Planned{ID: "update-workers", Title: "update"}
 	// Without it the control plane could not launch a node after the update, which the step checks.
-	if o := follow(t, s.quick(nil), plan.Planned{ID: plan.StepAddPolicy, Title: "add the policy"}, nil); o.trouble != "" {
-		t.Fatalf("adding the policy was stopped by %q", o.trouble)
+	if o := follow(t, s.quick(nil), plan.Planned{ID: plan.StepAddPolicy, Title: "add the policy"}, nil); o.failure != "" {
+		t.Fatalf("adding the policy was stopped by %q", o.failure)
 	}
 	t.Setenv("MUSTER_KOPS_FAIL", "half")
 	o := follow(t, s.quick(nil), step, nil)
-	if !strings.Contains(o.trouble, "error running tasks") {
-		t.Errorf("stopped by %q", o.trouble)
+	if !strings.Contains(o.failure, "error running tasks") {
+		t.Errorf("stopped by %q", o.failure)
 	}
-	if told := o.trouble + strings.Join(o.said, "\n"); strings.Contains(told, "kept-from-everybody") || !strings.Contains(told, "S3_SECRET_ACCESS_KEY=(secret)") {
-		t.Errorf("kops's output was kept as:\n%s", told)
+	if progress := o.failure + strings.Join(o.logged, "\n"); strings.Contains(progress, "kept-from-everybody") || !strings.Contains(progress, "S3_SECRET_ACCESS_KEY=(secret)") {
+		t.Errorf("kops's output was kept as:\n%s", progress)
 	}
 	t.Setenv("MUSTER_KOPS_FAIL", "")
-	if o := follow(t, s.quick(nil), step, nil); o.trouble != "" {
-		t.Errorf("run again it was stopped by %q", o.trouble)
+	if o := follow(t, s.quick(nil), step, nil); o.failure != "" {
+		t.Errorf("run again it was stopped by %q", o.failure)
 	}
 }

@@ -16,19 +16,19 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
-// crossWithout carries a plan to none out, which must not have some steps.
-func (s *scene) crossWithout(steps ...plan.StepID) *story {
+// migrateWithout carries a plan to none out, which must not have some steps.
+func (s *scene) migrateWithout(steps ...plan.StepID) *trace {
 	s.t.Helper()
 	f := s.plan(cluster.None)
 	s.release(f)
-	r, told := s.leg(f, reconcile.Config{}, nil)
+	r, progress := s.runPass(f, reconcile.Config{}, nil)
 	if r.Ended != reconcile.EndedDone || slices.ContainsFunc(f.Steps, func(p plan.Planned) bool { return slices.Contains(steps, p.ID) }) {
-		s.t.Fatalf("%s: %+v\n%s", ids(f.Steps), r, told)
+		s.t.Fatalf("%s: %+v\n%s", ids(f.Steps), r, progress)
 	}
 	if again := s.plan(cluster.None); len(again.Steps) > 0 {
 		s.t.Errorf("left to do: %s", ids(again.Steps))
 	}
-	return told
+	return progress
 }
 
 func TestExternalLoadBalancersOfAnyClassStay(t *testing.T) {
@@ -40,7 +40,7 @@ func TestExternalLoadBalancersOfAnyClassStay(t *testing.T) {
 			}
 		}, "")
 		before := s.remains(p).Balancers[1:]
-		s.crossWithout(plan.StepDropClassic)
+		s.migrateWithout(plan.StepDropClassic)
 		if diff := cmp.Diff(before, s.remains(p).Balancers[1:]); diff != "" {
 			t.Errorf("(-before +after):\n%s", diff)
 		}
@@ -54,12 +54,12 @@ func TestARoleThatWorkersBringAlongIsNotChanged(t *testing.T) {
 		}, "")
 		s.editObject("instancegroup/nodes-a", "  role:", "  iam: {profile: 'arn:aws:iam::123456789012:instance-profile/company'}\n  role:")
 		before := s.remains(p).Roles[1]
-		told := s.crossWithout(plan.StepNarrow, plan.StepUpdateWorkersHeld)
+		progress := s.migrateWithout(plan.StepNarrow, plan.StepUpdateWorkersHeld)
 		if diff := cmp.Diff(before, s.remains(p).Roles[1]); diff != "" {
 			t.Errorf("(-before +after):\n%s", diff)
 		}
-		if strings.Contains(told.String(), "role company") {
-			t.Errorf("it got a temporary policy:\n%s", told)
+		if strings.Contains(progress.String(), "role company") {
+			t.Errorf("it got a temporary policy:\n%s", progress)
 		}
 	})
 }
@@ -79,7 +79,7 @@ func (p ruledAlso) Observe(ctx context.Context) (*cloud.Observation, error) {
 }
 
 func TestRulesOfOthersStayAndKeepNoRunFromItsEnd(t *testing.T) {
-	for says, others := range map[string]cloud.Network{
+	for descriptions, others := range map[string]cloud.Network{
 		// kOps's for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go, all-nodes-to-master).
 		"through a rule that Muster does not change": {Rules: []cloud.Rule{{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Protocol: "all", High: 65535}}},
 		// One group of workers has additionalSecurityGroups.
@@ -88,8 +88,8 @@ func TestRulesOfOthersStayAndKeepNoRunFromItsEnd(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, p := fakeScene(t, nil, "")
 			s.provider = ruledAlso{p, others}
-			if told := s.crossWithout(); !strings.Contains(told.String(), says) {
-				t.Errorf("it does not say %q:\n%s", says, told)
+			if progress := s.migrateWithout(); !strings.Contains(progress.String(), descriptions) {
+				t.Errorf("it does not say %q:\n%s", descriptions, progress)
 			}
 			if open, err := p.Closable(t.Context(), []int{3999}); len(open) > 0 || err != nil {
 				t.Errorf("of the cluster's own rules %v are open, %v", open, err)

@@ -21,11 +21,11 @@ func (s *scene) givenUp(a plan.Options, after plan.StepID) {
 	s.t.Helper()
 	f := s.planFor(a)
 	s.release(f)
-	if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, after))}, nil); r.Ended != reconcile.EndedDone && !strings.Contains(r.Why, "the test stops here") {
-		s.t.Fatalf("to %s: %+v\n%s", a.To, r, told)
+	if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, after))}, nil); r.Ended != reconcile.EndedDone && !strings.Contains(r.Why, "the test stops here") {
+		s.t.Fatalf("to %s: %+v\n%s", a.To, r, progress)
 	}
-	if r, told := s.leg(f, reconcile.Config{Direction: journal.Abort}, nil); r.Ended != reconcile.EndedAborted {
-		s.t.Fatalf("abort: %+v\n%s", r, told)
+	if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Abort}, nil); r.Ended != reconcile.EndedAborted {
+		s.t.Fatalf("abort: %+v\n%s", r, progress)
 	}
 }
 
@@ -50,11 +50,11 @@ func TestAPlanToGossipIsCarriedOut(t *testing.T) {
 					t.Errorf("plan %s, want %s", got, from.want)
 				}
 				s.release(f)
-				r, told := s.leg(f, reconcile.Config{}, nil)
+				r, progress := s.runPass(f, reconcile.Config{}, nil)
 				if r.Ended != reconcile.EndedDone {
-					t.Fatalf("%s: %+v\n%s", ids(f.Steps), r, told)
+					t.Fatalf("%s: %+v\n%s", ids(f.Steps), r, progress)
 				}
-				s.checkRestored(before, p, "to gossip", told)
+				s.checkRestored(before, p, "to gossip", progress)
 			})
 		})
 	}
@@ -112,7 +112,7 @@ func TestALegThatLacksAKopsIsNotBegun(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		f := s.toCanaries()
 		entries := len(s.journal())
-		without := s.executor(f, func(c *kopsexec.Config) { c.Kops, c.Before = nil, nil })
+		without := s.executor(f, func(c *kopsexec.Config) { c.Kops, c.OldKops = nil, nil })
 		for direction, want := range map[journal.Direction]string{journal.Forward: "no kops binary is set", journal.Back: "pass it with --kops-before"} {
 			c := reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: direction, Executor: without}
 			_, err := reconcile.Run(t.Context(), c)

@@ -14,8 +14,8 @@ import (
 )
 
 // boolGate is a gate on an observation, which is unknown if observing fails.
-func (e *Executor) boolGate(name string, within time.Duration, check func(world) (ok bool, reason string)) reconcile.Gate {
-	return e.verdictGate(name, within, func(_ context.Context, w world) (journal.Verdict, string) {
+func (e *Executor) boolGate(name string, within time.Duration, check func(snapshot) (ok bool, reason string)) reconcile.Gate {
+	return e.verdictGate(name, within, func(_ context.Context, w snapshot) (journal.Verdict, string) {
 		ok, reason := check(w)
 		if ok {
 			return journal.Pass, reason
@@ -25,24 +25,24 @@ func (e *Executor) boolGate(name string, within time.Duration, check func(world)
 }
 
 // verdictGate is [Executor.boolGate] for a check that may itself be unknown.
-func (e *Executor) verdictGate(name string, within time.Duration, check func(context.Context, world) (journal.Verdict, string)) reconcile.Gate {
+func (e *Executor) verdictGate(name string, within time.Duration, check func(context.Context, snapshot) (journal.Verdict, string)) reconcile.Gate {
 	return reconcile.Gate{Name: name, Within: within, Every: e.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {
-		seen, bridged, err := e.observe(ctx)
+		seen, hasTemporaryPolicy, err := e.observe(ctx)
 		if err != nil {
 			return journal.Unknown, err.Error()
 		}
-		return check(ctx, world{Cluster: seen, bridged: bridged})
+		return check(ctx, snapshot{Cluster: seen, hasTemporaryPolicy: hasTemporaryPolicy})
 	}}
 }
 
 // manualAction returns an action for the operator, with a gate that passes once it is done.
-func (e *Executor) personAction(id, what, checkName string, check func(world) (bool, string)) reconcile.Action {
+func (e *Executor) manualAction(id, what, checkName string, check func(snapshot) (bool, string)) reconcile.Action {
 	return reconcile.Action{ID: id, What: what, Person: true, Gates: []reconcile.Gate{e.boolGate(checkName, 0, check)}}
 }
 
 // inAllStates evaluates a condition in every state that the cluster may be in. It passes if the condition is true in
 // all, fails if it is false in all, and is otherwise unknown. Only unknown comes with a reason.
-func (e *Executor) inAllStates(w world, ask func(plan.State) bool) (journal.Verdict, string) {
+func (e *Executor) inAllStates(w snapshot, ask func(plan.State) bool) (journal.Verdict, string) {
 	p, _, err := e.withoutPolicy(w.Cluster).Problem(e.Problem.Options())
 	if err != nil {
 		return journal.Unknown, err.Error()
@@ -59,12 +59,12 @@ func (e *Executor) inAllStates(w world, ask func(plan.State) bool) (journal.Verd
 	case 0:
 		return journal.Fail, ""
 	}
-	return journal.Unknown, assumed(p)
+	return journal.Unknown, unknownReason(p)
 }
 
 // stateCheck returns [Executor.inAllStates] as a check, with the reasons for a pass and for a failure.
-func (e *Executor) stateCheck(ask func(plan.State) bool, passed, failed string) func(context.Context, world) (journal.Verdict, string) {
-	return func(_ context.Context, w world) (journal.Verdict, string) {
+func (e *Executor) stateCheck(ask func(plan.State) bool, passed, failed string) func(context.Context, snapshot) (journal.Verdict, string) {
+	return func(_ context.Context, w snapshot) (journal.Verdict, string) {
 		switch v, why := e.inAllStates(w, ask); v {
 		case journal.Pass:
 			return v, passed
@@ -76,8 +76,8 @@ func (e *Executor) stateCheck(ask func(plan.State) bool, passed, failed string) 
 	}
 }
 
-// assumed names an unobserved fact that keeps a verdict unknown.
-func assumed(p plan.Problem) string {
+// unknownReason names an unobserved fact that keeps a verdict unknown.
+func unknownReason(p plan.Problem) string {
 	for _, s := range p.Starts {
 		if len(s.Assumes) > 0 {
 			return "could not observe whether " + s.Assumes[0]
@@ -88,7 +88,7 @@ func assumed(p plan.Problem) string {
 
 // allReplaced reports whether the roles have no outdated instance left, which must be true before anything that those
 // need is removed. Warm pool instances count, since they will become nodes.
-func (w world) allReplaced(roles []cluster.Role) (ok bool, left string) {
+func (w snapshot) allReplaced(roles []cluster.Role) (ok bool, left string) {
 	for _, gap := range w.Cloud.Gaps {
 		if gap.What == cloud.GapWarmPool {
 			return false, "the instances of a warm pool are unknown: " + gap.String()
@@ -111,7 +111,7 @@ func (w world) allReplaced(roles []cluster.Role) (ok bool, left string) {
 
 // describeTerminating names an outdated instance that is still terminating, as when a lifecycle hook gives its node
 // time to drain. It returns "" if there is none.
-func (w world) ending() string {
+func (w snapshot) describeTerminating() string {
 	for _, g := range w.Cloud.Groups {
 		for _, i := range g.Instances {
 			if isOutdated(i) && strings.HasPrefix(i.State, "terminating:") {

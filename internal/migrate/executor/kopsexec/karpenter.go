@@ -28,8 +28,8 @@ import (
 const karpenterTimeout = 5 * time.Minute
 
 // withKarpenter adds to a step what the groups that Karpenter manages need.
-func (e *Executor) withKarpenter(step layout) layout {
-	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) withKarpenter(step actionsFunc) actionsFunc {
+	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := step(ctx, w, s)
 		if err != nil || !w.hasKarpenter() {
 			return actions, err
@@ -45,7 +45,7 @@ func (e *Executor) withKarpenter(step layout) layout {
 		case updates && len(actions) > 0:
 			// The update includes the second action, which is listed for a dry run.
 			actions = []reconcile.Action{e.withNodeClasses(actions[0]), e.updateNodeClassesAction(groups)}
-		case w.begun, ofWorkers && slices.ContainsFunc(groups, karpenterGroup.needsUpdate), s.Back && slices.ContainsFunc(groups, karpenterGroup.hasStaleClass):
+		case w.includeDone, ofWorkers && slices.ContainsFunc(groups, karpenterGroup.needsUpdate), s.Back && slices.ContainsFunc(groups, karpenterGroup.hasStaleClass):
 			actions = slices.Insert(actions, 0, e.updateNodeClassesAction(groups))
 		}
 		switch {
@@ -55,7 +55,7 @@ func (e *Executor) withKarpenter(step layout) layout {
 			actions = e.withGeneratedObjectsKept(actions, s)
 		}
 		finishes := len(actions) == 0 && (s.Back || !updates) && slices.ContainsFunc(groups, func(g karpenterGroup) bool { return g.needsCleanUp(s.Back) })
-		if finishes || w.begun {
+		if finishes || w.includeDone {
 			actions = append(actions, e.resumeDisruptionAction(s.Back))
 		}
 		return actions, nil
@@ -89,15 +89,15 @@ func (g karpenterGroup) needsUpdate() bool {
 	return unpaused || g.hasStaleClass()
 }
 
-// settled reports whether Karpenter would find nothing drifted.
-func (g karpenterGroup) settled() bool {
+// isUpToDate reports whether Karpenter would find nothing drifted.
+func (g karpenterGroup) isUpToDate() bool {
 	return !g.hasStaleClass() && !slices.ContainsFunc(g.Living(), isOutdated)
 }
 
 // needsCleanUp reports whether [Executor.resumeDisruption] has something to do.
 func (g karpenterGroup) needsCleanUp(rollback bool) bool {
 	pools, classes := g.unwantedGenerated(rollback)
-	return g.settled() && (slices.ContainsFunc(g.Pools, karpenter.NodePool.HasPauseAnnotation) || len(pools)+len(classes) > 0)
+	return g.isUpToDate() && (slices.ContainsFunc(g.Pools, karpenter.NodePool.HasPauseAnnotation) || len(pools)+len(classes) > 0)
 }
 
 // withNodeClasses extends kOps's update of the workers. The EC2NodeClasses follow at once, even if kOps fails: nodeup refuses
@@ -105,11 +105,11 @@ func (g karpenterGroup) needsCleanUp(rollback bool) bool {
 func (e *Executor) withNodeClasses(update reconcile.Action) reconcile.Action {
 	runKops := update.Do
 	update.Limit += 2 * karpenterTimeout
-	update.Do = func(ctx context.Context, say func(string)) error {
-		if err := e.eachKarpenterGroup(ctx, "pause Karpenter's disruption", func(ctx context.Context, g karpenterGroup) error { return e.pauseDisruption(ctx, g, say) }); err != nil {
+	update.Do = func(ctx context.Context, logf func(string)) error {
+		if err := e.eachKarpenterGroup(ctx, "pause Karpenter's disruption", func(ctx context.Context, g karpenterGroup) error { return e.pauseDisruption(ctx, g, logf) }); err != nil {
 			return err
 		}
-		return errors.Join(runKops(ctx, say), e.updateNodeClasses(ctx, say))
+		return errors.Join(runKops(ctx, logf), e.updateNodeClasses(ctx, logf))
 	}
 	update.Gates = append(update.Gates, e.nodeClassGate())
 	update.Abort = func(ctx context.Context) (string, error) {
@@ -143,7 +143,7 @@ func (e *Executor) updateNodeClassesAction(groups []karpenterGroup) reconcile.Ac
 	}
 }
 
-func (e *Executor) pauseDisruption(ctx context.Context, g karpenterGroup, say func(string)) error {
+func (e *Executor) pauseDisruption(ctx context.Context, g karpenterGroup, logf func(string)) error {
 	for _, p := range g.Pools {
 		if p.Paused() {
 			continue
@@ -151,18 +151,18 @@ func (e *Executor) pauseDisruption(ctx context.Context, g karpenterGroup, say fu
 		if err := e.patchObject(ctx, karpenter.NodePoolsPath, p.Name, p.PausePatch()); err != nil {
 			return err
 		}
-		say("paused drift and consolidation in NodePool " + p.Name)
+		logf("paused drift and consolidation in NodePool " + p.Name)
 	}
 	return nil
 }
 
 // updateNodeClasses pauses disruption and copies the state store's nodeup script into stale EC2NodeClasses.
-func (e *Executor) updateNodeClasses(ctx context.Context, say func(string)) error {
+func (e *Executor) updateNodeClasses(ctx context.Context, logf func(string)) error {
 	return e.eachKarpenterGroup(ctx, "update Karpenter's EC2NodeClasses", func(ctx context.Context, g karpenterGroup) error {
 		if !g.needsUpdate() {
 			return nil
 		}
-		if err := e.pauseDisruption(ctx, g, say); err != nil {
+		if err := e.pauseDisruption(ctx, g, logf); err != nil {
 			return err
 		}
 		for _, c := range g.staleClasses() {
@@ -174,7 +174,7 @@ func (e *Executor) updateNodeClasses(ctx context.Context, say func(string)) erro
 			if err := e.patchObject(ctx, karpenter.NodeClassesPath, c.Name, patch); err != nil {
 				return err
 			}
-			say(fmt.Sprintf("copied the nodeup script of %s into EC2NodeClass %s", g.Name, c.Name))
+			logf(fmt.Sprintf("copied the nodeup script of %s into EC2NodeClass %s", g.Name, c.Name))
 		}
 		return nil
 	})
@@ -197,7 +197,7 @@ func (e *Executor) nodeClassGate() reconcile.Gate {
 
 // karpenterGate is a gate that passes if problem finds nothing in any group.
 func (e *Executor) karpenterGate(name string, problem func(karpenterGroup) string) reconcile.Gate {
-	return e.verdictGate(name, karpenterTimeout, func(ctx context.Context, w world) (journal.Verdict, string) {
+	return e.verdictGate(name, karpenterTimeout, func(ctx context.Context, w snapshot) (journal.Verdict, string) {
 		groups, err := e.karpenterGroups(ctx, w)
 		if err != nil {
 			return journal.Unknown, humanize.Line(err.Error())
@@ -214,7 +214,7 @@ func (e *Executor) karpenterGate(name string, problem func(karpenterGroup) strin
 func (e *Executor) resumeDisruptionAction(rollback bool) reconcile.Action {
 	return reconcile.Action{
 		ID: "nodepools", What: "let Karpenter disrupt nodes again",
-		Do: func(ctx context.Context, say func(string)) error { return e.resumeDisruption(ctx, rollback, say) },
+		Do: func(ctx context.Context, logf func(string)) error { return e.resumeDisruption(ctx, rollback, logf) },
 		Gates: []reconcile.Gate{e.karpenterGate("Karpenter's disruption is not paused in instance groups that are up to date", func(g karpenterGroup) string {
 			if g.needsCleanUp(false) {
 				return "a NodePool of " + g.Name + " still has the annotation " + karpenter.PausedAnnotation
@@ -226,9 +226,9 @@ func (e *Executor) resumeDisruptionAction(rollback bool) reconcile.Action {
 
 // resumeDisruption ends the pause in the groups that are up to date. A rollback also deletes the objects that kOps 1.36
 // generated for them.
-func (e *Executor) resumeDisruption(ctx context.Context, rollback bool, say func(string)) error {
+func (e *Executor) resumeDisruption(ctx context.Context, rollback bool, logf func(string)) error {
 	return e.eachKarpenterGroup(ctx, "resume Karpenter's disruption", func(ctx context.Context, g karpenterGroup) error {
-		if !g.settled() {
+		if !g.isUpToDate() {
 			return nil
 		}
 		for _, p := range g.Pools {
@@ -238,8 +238,8 @@ func (e *Executor) resumeDisruption(ctx context.Context, rollback bool, say func
 			if err := e.patchObject(ctx, karpenter.NodePoolsPath, p.Name, p.ResumePatch()); err != nil {
 				return err
 			}
-			say("resumed drift and consolidation in NodePool " + p.Name)
+			logf("resumed drift and consolidation in NodePool " + p.Name)
 		}
-		return e.deleteGenerated(ctx, g, rollback, say)
+		return e.deleteGenerated(ctx, g, rollback, logf)
 	})
 }

@@ -29,7 +29,7 @@ const addonTimeout = 15 * time.Minute
 
 // withGeneratedObjectsKept makes an update of the control plane exempt kOps's own Karpenter objects from pruning first.
 func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.Planned) []reconcile.Action {
-	if s.Back && (e.Before == nil || !generatesKarpenterObjects(e.Before.Version)) {
+	if s.Back && (e.OldKops == nil || !generatesKarpenterObjects(e.OldKops.Version)) {
 		return actions
 	}
 	for n := range actions {
@@ -38,14 +38,14 @@ func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.P
 			continue
 		}
 		a.Limit += addonTimeout + karpenterTimeout
-		a.Do = func(ctx context.Context, say func(string)) error {
-			switch err := e.keepGenerated(ctx, s, say); {
+		a.Do = func(ctx context.Context, logf func(string)) error {
+			switch err := e.protectGeneratedObjects(ctx, s, logf); {
 			case err != nil && !s.Back:
 				return err
 			case err != nil: // the control plane may be down, and this is how it comes back
-				say("kOps may prune its NodePools: " + humanize.Line(err.Error()))
+				logf("kOps may prune its NodePools: " + humanize.Line(err.Error()))
 			}
-			return runKops(ctx, say)
+			return runKops(ctx, logf)
 		}
 	}
 	return actions
@@ -56,7 +56,7 @@ func generatesKarpenterObjects(kopsVersion string) bool {
 	return err != nil || release.Has(kops.KarpenterObjects)
 }
 
-func (e *Executor) keepGenerated(ctx context.Context, s plan.Planned, say func(string)) error {
+func (e *Executor) protectGeneratedObjects(ctx context.Context, s plan.Planned, logf func(string)) error {
 	if !s.Back {
 		if err := e.awaitKarpenterAddon(ctx); err != nil {
 			return err
@@ -68,7 +68,7 @@ func (e *Executor) keepGenerated(ctx context.Context, s plan.Planned, say func(s
 			if !m.Generated() || m.Labels[managedByLabel] == "" {
 				return nil
 			}
-			say(fmt.Sprintf("removing the label %s from %s %s, which kOps would prune", managedByLabel, kind, m.Name))
+			logf(fmt.Sprintf("removing the label %s from %s %s, which kOps would prune", managedByLabel, kind, m.Name))
 			return e.patchObject(ctx, collection, m.Name, unlabel)
 		}
 		for _, p := range g.Pools {
@@ -93,7 +93,7 @@ func (e *Executor) awaitKarpenterAddon(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, addonTimeout)
 	defer cancel()
-	return e.wait(ctx, "wait for the add-on "+karpenter.Addon, func(ctx context.Context) (string, error) {
+	return e.pollUntilDone(ctx, "wait for the add-on "+karpenter.Addon, func(ctx context.Context) (string, error) {
 		want, err := e.karpenterAddonHash(ctx)
 		if err != nil || want == "" {
 			return "", err
@@ -162,19 +162,19 @@ func (g karpenterGroup) unwantedGenerated(rollback bool) (pools, classes []strin
 	return pools, classes
 }
 
-func (e *Executor) deleteGenerated(ctx context.Context, g karpenterGroup, rollback bool, say func(string)) error {
+func (e *Executor) deleteGenerated(ctx context.Context, g karpenterGroup, rollback bool, logf func(string)) error {
 	pools, classes := g.unwantedGenerated(rollback)
 	for _, name := range pools {
 		if err := e.deleteObject(ctx, karpenter.NodePoolsPath, name); err != nil {
 			return err
 		}
-		say("deleted NodePool " + name + ", which kOps 1.36 had generated")
+		logf("deleted NodePool " + name + ", which kOps 1.36 had generated")
 	}
 	for _, name := range classes {
 		if err := e.deleteObject(ctx, karpenter.NodeClassesPath, name); err != nil {
 			return err
 		}
-		say("deleted EC2NodeClass " + name + ", which kOps 1.36 had generated")
+		logf("deleted EC2NodeClass " + name + ", which kOps 1.36 had generated")
 	}
 	return nil
 }

@@ -22,12 +22,12 @@ type karpenterGroup struct {
 	script string // the nodeup script in the state store
 }
 
-func (w world) hasKarpenter() bool {
+func (w snapshot) hasKarpenter() bool {
 	return slices.ContainsFunc(w.Cloud.Groups, func(g cloud.Group) bool { return g.Karpenter })
 }
 
 // karpenterGroups completes an observation with Karpenter's objects.
-func (e *Executor) karpenterGroups(ctx context.Context, w world) (groups []karpenterGroup, err error) {
+func (e *Executor) karpenterGroups(ctx context.Context, w snapshot) (groups []karpenterGroup, err error) {
 	if e.Kube == nil {
 		return nil, errNoKube
 	}
@@ -56,12 +56,12 @@ func (e *Executor) eachKarpenterGroup(ctx context.Context, what string, change f
 	}
 	ctx, cancel := context.WithTimeout(ctx, karpenterTimeout)
 	defer cancel()
-	return e.wait(ctx, what, func(ctx context.Context) (string, error) {
+	return e.pollUntilDone(ctx, what, func(ctx context.Context) (string, error) {
 		seen, _, err := e.observe(ctx)
 		if err != nil {
 			return "", err
 		}
-		groups, err := e.karpenterGroups(ctx, world{Cluster: seen})
+		groups, err := e.karpenterGroups(ctx, snapshot{Cluster: seen})
 		for _, g := range groups {
 			if err := change(ctx, g); err != nil {
 				return "", err
@@ -72,7 +72,7 @@ func (e *Executor) eachKarpenterGroup(ctx context.Context, what string, change f
 }
 
 func (e *Executor) getObject(ctx context.Context, at string, into any) error {
-	data, err := send(ctx, e.Kube.CoreV1().RESTClient().Get().AbsPath(at), nil)
+	data, err := sendJSON(ctx, e.Kube.CoreV1().RESTClient().Get().AbsPath(at), nil)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (e *Executor) getObject(ctx context.Context, at string, into any) error {
 }
 
 func (e *Executor) patchObject(ctx context.Context, collection, name string, patch map[string]any) error {
-	if _, err := send(ctx, e.Kube.CoreV1().RESTClient().Patch(types.MergePatchType).AbsPath(collection, name), patch); err != nil {
+	if _, err := sendJSON(ctx, e.Kube.CoreV1().RESTClient().Patch(types.MergePatchType).AbsPath(collection, name), patch); err != nil {
 		return fmt.Errorf("patch %s/%s: %w", path.Base(collection), name, err)
 	}
 	return nil
@@ -88,7 +88,7 @@ func (e *Executor) patchObject(ctx context.Context, collection, name string, pat
 
 // deleteObject deletes an object. One that does not exist is not an error.
 func (e *Executor) deleteObject(ctx context.Context, collection, name string) error {
-	if _, err := send(ctx, e.Kube.CoreV1().RESTClient().Delete().AbsPath(collection, name), nil); err != nil && !apierrors.IsNotFound(err) {
+	if _, err := sendJSON(ctx, e.Kube.CoreV1().RESTClient().Delete().AbsPath(collection, name), nil); err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete %s/%s: %w", path.Base(collection), name, err)
 	}
 	return nil
@@ -97,14 +97,14 @@ func (e *Executor) deleteObject(ctx context.Context, collection, name string) er
 // createClaim creates a NodeClaim. One that exists is not an error.
 func (e *Executor) createClaim(ctx context.Context, c karpenter.NewClaim) error {
 	request := e.Kube.CoreV1().RESTClient().Post().AbsPath(karpenter.NodeClaimsPath).SetHeader("Content-Type", "application/json")
-	if _, err := send(ctx, request, c); err != nil && !apierrors.IsAlreadyExists(err) {
+	if _, err := sendJSON(ctx, request, c); err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("create NodeClaim %s: %w", c.Metadata.Name, err)
 	}
 	return nil
 }
 
-// send makes a request in JSON. body may be nil.
-func send(ctx context.Context, r *rest.Request, body any) ([]byte, error) {
+// sendJSON makes a request in JSON. body may be nil.
+func sendJSON(ctx context.Context, r *rest.Request, body any) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if body != nil {

@@ -15,7 +15,7 @@ import (
 
 // withEmptyGroupCanaries adds, before the roll, a canary for each Karpenter group that is scaled to zero. Otherwise an
 // error in its EC2NodeClass would show only when pods need a node, perhaps when a rollback is no longer possible.
-func (e *Executor) withEmptyGroupCanaries(actions []reconcile.Action, groups []karpenterGroup, w world, s plan.Planned) []reconcile.Action {
+func (e *Executor) withEmptyGroupCanaries(actions []reconcile.Action, groups []karpenterGroup, w snapshot, s plan.Planned) []reconcile.Action {
 	at := slices.IndexFunc(actions, func(a reconcile.Action) bool { return a.Roll != nil })
 	if at < 0 {
 		at = len(actions)
@@ -24,7 +24,7 @@ func (e *Executor) withEmptyGroupCanaries(actions []reconcile.Action, groups []k
 		s.ID = plan.StepID("karpenter-canary/" + g.Name)
 		pool, ok := g.canaryPool()
 		_, launched := g.Claim(karpenter.CanaryName(g.Name))
-		if ok && !s.Back && (launched || w.begun || len(g.Living()) == 0 && !e.done(s.ID)) {
+		if ok && !s.Back && (launched || w.includeDone || len(g.Living()) == 0 && !e.isDone(s.ID)) {
 			actions = slices.Insert(actions, at, e.emptyGroupCanary(g.Name, pool, s))
 		}
 	}
@@ -47,12 +47,12 @@ func (e *Executor) emptyGroupCanary(group string, pool karpenter.NodePool, canar
 	return reconcile.Action{
 		ID: string(canary.ID), Group: group, Limit: e.JoinWithin + e.MinReady + 2*requestTimeout,
 		What: fmt.Sprintf("launch a canary in the empty instance group %s from NodePool %s, and delete it once it has joined", group, pool.Name),
-		Do: func(ctx context.Context, say func(string)) error {
+		Do: func(ctx context.Context, logf func(string)) error {
 			if err := e.createClaim(ctx, pool.Canary(group)); err != nil {
 				return err
 			}
-			say("created NodeClaim " + name)
-			if err := e.awaitCanary(ctx, name, say); err != nil {
+			logf("created NodeClaim " + name)
+			if err := e.awaitCanary(ctx, name, logf); err != nil {
 				return err
 			}
 			if err := e.deleteObject(ctx, karpenter.NodeClaimsPath, name); err != nil {
@@ -68,11 +68,11 @@ func (e *Executor) emptyGroupCanary(group string, pool karpenter.NodePool, canar
 }
 
 // awaitCanary waits until the node of a NodeClaim has passed validation for MinReady.
-func (e *Executor) awaitCanary(ctx context.Context, name string, say func(string)) error {
+func (e *Executor) awaitCanary(ctx context.Context, name string, logf func(string)) error {
 	ctx, cancel := context.WithTimeout(ctx, e.JoinWithin+e.MinReady)
 	defer cancel()
 	var healthySince time.Time
-	return e.wait(ctx, "wait for the node of NodeClaim "+name, func(ctx context.Context) (string, error) {
+	return e.pollUntilDone(ctx, "wait for the node of NodeClaim "+name, func(ctx context.Context) (string, error) {
 		node, problem, err := e.canaryNode(ctx, name)
 		switch {
 		case err != nil || problem != "":
@@ -84,7 +84,7 @@ func (e *Executor) awaitCanary(ctx context.Context, name string, say func(string
 		if time.Since(healthySince) < e.MinReady {
 			return fmt.Sprintf("node %s has been healthy for less than %s", node, humanize.Duration(e.MinReady)), nil
 		}
-		say("node " + node + " has joined and passes validation")
+		logf("node " + node + " has joined and passes validation")
 		return "", nil
 	})
 }

@@ -39,8 +39,8 @@ type fakeKarpenter struct {
 	mu      sync.Mutex
 	objects map[string]jsonObject // by path
 	// violations lists the operations that would have harmed a real cluster.
-	faults []string
-	writes int
+	violations []string
+	writes     int
 	// afterWrite is called after each change by a client. While down is true, every request for Karpenter's objects fails.
 	afterWrite func()
 	down       bool
@@ -120,7 +120,7 @@ func (k *fakeKarpenter) afterKops(version string, args []string) {
 	case !strings.Contains(strings.Join(args, " "), "roles=control-plane"):
 		k.addNodePool(burst, jsonObject{karpenter.AddonLabel: karpenter.Addon, managedBy: "kops"})
 	case decodeAs[karpenter.NodePool](pool).Labels[managedBy] != "":
-		k.faults = append(k.faults, "kOps pruned its NodePool")
+		k.violations = append(k.violations, "kOps pruned its NodePool")
 	}
 }
 
@@ -191,7 +191,7 @@ func (k *fakeKarpenter) terminate(at string) {
 	claim := decodeAs[karpenter.NodeClaim](k.objects[at])
 	delete(k.objects, at)
 	if node := k.kube.Node(claim.Instance()); node != nil && !node.Spec.Unschedulable && claim.Name != karpenter.CanaryName(burst) {
-		k.faults = append(k.faults, claim.Name+" was deleted undrained")
+		k.violations = append(k.violations, claim.Name+" was deleted undrained")
 	}
 	k.must(k.aws.Terminate(context.Background(), claim.Instance()))
 	if pool := k.pool(claim.Labels[karpenter.NodePoolLabel]); pool.Static() {
@@ -206,7 +206,7 @@ func (k *fakeKarpenter) checkDrift() {
 	paused := slices.ContainsFunc(k.pool("own").Spec.Disruption.Budgets, func(b jsonObject) bool { return b["nodes"] == "0" })
 	for _, i := range state.Instances {
 		if i.Group == burst && i.UserData != k.class("own").Spec.UserData && !paused {
-			k.faults = append(k.faults, i.ID+" has drifted, and no budget protects it")
+			k.violations = append(k.violations, i.ID+" has drifted, and no budget protects it")
 		}
 	}
 }
@@ -242,7 +242,7 @@ func (k *fakeKarpenter) serve(r *http.Request) (code int, answer any) {
 		return http.StatusConflict, nil
 	case r.Method == http.MethodPost:
 		if k.pool(claim.Labels[karpenter.NodePoolLabel]).Static() {
-			k.faults = append(k.faults, claim.Name+" exceeds the replicas of a static NodePool")
+			k.violations = append(k.violations, claim.Name+" exceeds the replicas of a static NodePool")
 		}
 		k.launch(claim.Name, claim.Labels[karpenter.NodePoolLabel])
 	case path.Base(path.Dir(at)) == "v1":

@@ -35,15 +35,15 @@ func (k *fakeKarpenter) start() plan.File {
 }
 
 // want runs a plan, and fails the test unless it ends as expected and without harm.
-func (k *fakeKarpenter) want(ended string, f plan.File, c reconcile.Config) (reconcile.Result, *story) {
+func (k *fakeKarpenter) want(ended string, f plan.File, c reconcile.Config) (reconcile.Result, *trace) {
 	k.t.Helper()
-	told := &story{t: k.t}
-	c.Progress = told
+	progress := &trace{t: k.t}
+	c.Progress = progress
 	result, err := reconcile.Run(k.t.Context(), k.config(f, c))
-	if err != nil || result.Ended != ended || len(k.faults) > 0 {
-		k.t.Fatalf("%+v, %v, faults %q; want %s\n%s", result, err, k.faults, ended, told)
+	if err != nil || result.Ended != ended || len(k.violations) > 0 {
+		k.t.Fatalf("%+v, %v, faults %q; want %s\n%s", result, err, k.violations, ended, progress)
 	}
-	return result, told
+	return result, progress
 }
 
 // wantSettled checks that burst has a number of nodes, all up to date, and that nothing temporary is left.
@@ -89,15 +89,15 @@ func TestAKarpenterGroupIsMigrated(t *testing.T) {
 				if len(f.Problem.Starts) != 1 {
 					t.Errorf("the plan is for %d possible states, want the one that was observed", len(f.Problem.Starts))
 				}
-				_, told := k.want(reconcile.EndedDone, f, reconcile.Config{})
+				_, progress := k.want(reconcile.EndedDone, f, reconcile.Config{})
 				k.wantSettled(nodes)
 				k.wantJoins()
-				if verified := strings.Contains(told.String(), "has joined and passes validation"); verified != (nodes == 0) {
-					t.Errorf("a node was launched only to verify the group: %t\n%s", verified, told)
+				if verified := strings.Contains(progress.String(), "has joined and passes validation"); verified != (nodes == 0) {
+					t.Errorf("a node was launched only to verify the group: %t\n%s", verified, progress)
 				}
-				log := told.String()
+				log := progress.String()
 				if claims := strings.Count(log, "creating a NodeClaim"); claims != nodes || strings.Contains(log, " from burst: ") || strings.Count(log, "detaching ") != 2 {
-					t.Errorf("%d NodeClaims were logged; want %d, and only the two nodes of the Auto Scaling group as detached\n%s", claims, nodes, told)
+					t.Errorf("%d NodeClaims were logged; want %d, and only the two nodes of the Auto Scaling group as detached\n%s", claims, nodes, progress)
 				}
 			})
 		})
@@ -172,7 +172,7 @@ func (k *fakeKarpenter) interruptAt(f plan.File, n int) {
 			kill()
 		}
 	}
-	result, err := reconcile.Run(ctx, k.config(f, reconcile.Config{Progress: &story{t: k.t}}))
+	result, err := reconcile.Run(ctx, k.config(f, reconcile.Config{Progress: &trace{t: k.t}}))
 	if !k.down {
 		k.t.Fatalf("the run ended after %d changes: %+v, %v", k.writes, result, err)
 	}

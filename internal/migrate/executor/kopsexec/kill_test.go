@@ -139,7 +139,7 @@ func (s *scene) killable(f *killtest.Fuse) func(*kopsexec.Config) {
 			by = s.roles
 		}
 		c.Kube = kubetest.ClientBy(s.t, s.kube.URL, killableAPI{by, f})
-		for _, k := range []*kopsbin.Kops{c.Kops, c.Before} {
+		for _, k := range []*kopsbin.Kops{c.Kops, c.OldKops} {
 			known := *k
 			k.Start = func(ctx context.Context, args []string, out io.Writer) error {
 				return f.Around(func() error {
@@ -151,30 +151,30 @@ func (s *scene) killable(f *killtest.Fuse) func(*kopsexec.Config) {
 }
 
 // migrate carries a plan out in a process that a fuse may kill.
-func (s *scene) migrate(f plan.File, fuse *killtest.Fuse) (reconcile.Result, *story, error) {
+func (s *scene) migrate(f plan.File, fuse *killtest.Fuse) (reconcile.Result, *trace, error) {
 	ctx, die := context.WithCancel(s.t.Context())
 	defer die()
 	if fuse.Kill == nil {
 		fuse.Kill = die
 	}
-	told := &story{t: s.t}
+	progress := &trace{t: s.t}
 	result, err := reconcile.Run(ctx, reconcile.Config{
-		Plan: f, Store: killtest.Store{Store: s.store, Fuse: fuse}, Executor: s.executor(f, s.killable(fuse)), Owner: "test", Progress: told,
+		Plan: f, Store: killtest.Store{Store: s.store, Fuse: fuse}, Executor: s.executor(f, s.killable(fuse)), Owner: "test", Progress: progress,
 	})
-	return result, told, err
+	return result, progress, err
 }
 
 // goOn lets the lock of the dead run out and goes on to the end.
-func (s *scene) resume(f plan.File) *story {
+func (s *scene) resume(f plan.File) *trace {
 	s.t.Helper()
 	if _, err := lock.Break(s.t.Context(), s.store, reconcile.LockKey(s.name)); err != nil {
 		s.t.Fatal(err)
 	}
-	result, told, err := s.migrate(f, &killtest.Fuse{})
+	result, progress, err := s.migrate(f, &killtest.Fuse{})
 	if err != nil || result.Ended != reconcile.EndedDone && result.Ended != reconcile.EndedNothing {
-		s.t.Fatalf("going on it ended %+v, %v\n%s", result, err, told)
+		s.t.Fatalf("going on it ended %+v, %v\n%s", result, err, progress)
 	}
-	return told
+	return progress
 }
 
 func (s *scene) journal() []string {
@@ -189,7 +189,7 @@ func (s *scene) journal() []string {
 // unkilled is how a migration on the fake AWS ends that nobody kills.
 type unkilled struct {
 	remains remains
-	story   []string
+	trace   []string
 	points  int
 }
 
@@ -199,23 +199,23 @@ func undisturbed(t *testing.T) (u unkilled) {
 		f := s.plan(cluster.None)
 		s.release(f)
 		fuse := &killtest.Fuse{}
-		result, told, err := s.migrate(f, fuse)
+		result, progress, err := s.migrate(f, fuse)
 		if err != nil || result.Ended != reconcile.EndedDone {
-			t.Fatalf("nobody killed it, and it ended %+v, %v\n%s", result, err, told)
+			t.Fatalf("nobody killed it, and it ended %+v, %v\n%s", result, err, progress)
 		}
-		s.checkEnd(f, told)
+		s.checkEnd(f, progress)
 		u = unkilled{s.remains(p), s.journal(), fuse.Passed()}
 		t.Logf("plan: %s", ids(f.Steps))
 	})
 	return u
 }
 
-func (u unkilled) compare(t *testing.T, s *scene, p kopstest.FakeAWS, what string, told *story) {
+func (u unkilled) compare(t *testing.T, s *scene, p kopstest.FakeAWS, what string, progress *trace) {
 	t.Helper()
 	if diff := cmp.Diff(u.remains, s.remains(p), cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})); diff != "" {
-		t.Errorf("%s: what is left (-want +got):\n%s\n%s", what, diff, told)
+		t.Errorf("%s: what is left (-want +got):\n%s\n%s", what, diff, progress)
 	}
-	if diff := cmp.Diff(u.story, s.journal()); diff != "" {
+	if diff := cmp.Diff(u.trace, s.journal()); diff != "" {
 		t.Errorf("%s: the journal's story (-want +got):\n%s", what, diff)
 	}
 }
@@ -232,8 +232,8 @@ func killAndResume(t *testing.T, stride int) {
 			if _, told, err := s.migrate(f, fuse); fuse.Dead() == nil {
 				t.Fatalf("not killed at %d, after %d points: %v\n%s", at, fuse.Passed(), err, told)
 			}
-			told := s.resume(f)
-			want.compare(t, s, p, fmt.Sprint("killed at ", at), told)
+			progress := s.resume(f)
+			want.compare(t, s, p, fmt.Sprint("killed at ", at), progress)
 		})
 	}
 	t.Logf("%d points, before and after every write to the state store, every change of the cloud and of the cluster, and every kops; killed at each %dth", want.points, stride)
@@ -250,15 +250,15 @@ func (s *scene) again(f plan.File, shortest int) (deaths int) {
 			at = shortest
 		}
 		fuse := &killtest.Fuse{At: at}
-		result, told, err := s.migrate(f, fuse)
+		result, progress, err := s.migrate(f, fuse)
 		if fuse.Dead() == nil {
 			if err != nil || result.Ended != reconcile.EndedDone && result.Ended != reconcile.EndedNothing {
-				s.t.Fatalf("after %d deaths it ended %+v, %v\n%s", deaths, result, err, told)
+				s.t.Fatalf("after %d deaths it ended %+v, %v\n%s", deaths, result, err, progress)
 			}
 			return deaths
 		}
 		if deaths++; deaths > 200 {
-			s.t.Fatalf("killed %d times, and still not at the end\n%s", deaths, told)
+			s.t.Fatalf("killed %d times, and still not at the end\n%s", deaths, progress)
 		}
 		if _, err := lock.Break(s.t.Context(), s.store, reconcile.LockKey(s.name)); err != nil {
 			s.t.Fatal(err)

@@ -26,7 +26,7 @@ func killAndRollBack(t *testing.T, stride int) {
 	points := undisturbed(t).points
 	back := 0
 	for at := stride; at <= points; at += stride {
-		synctest.Test(t, func(t *testing.T) { back += killedAndBack(t, at) })
+		synctest.Test(t, func(t *testing.T) { back += killAtAndRollBack(t, at) })
 	}
 	if back < points/stride/2 {
 		t.Errorf("it went back from %d points only", back)
@@ -36,14 +36,14 @@ func killAndRollBack(t *testing.T, stride int) {
 
 // killAtAndRollBack kills a migration at a point and rolls it back. It returns 0 where no rollback is possible: before
 // anything has started, and after something was deleted.
-func killedAndBack(t *testing.T, at int) (back int) {
+func killAtAndRollBack(t *testing.T, at int) (back int) {
 	s, p := fakeScene(t, nil, "")
 	before := s.remains(p)
 	f := s.plan(cluster.None)
 	s.release(f)
 	fuse := &killtest.Fuse{At: at}
-	if _, told, err := s.migrate(f, fuse); fuse.Dead() == nil {
-		t.Fatalf("not killed at %d: %v\n%s", at, err, told)
+	if _, progress, err := s.migrate(f, fuse); fuse.Dead() == nil {
+		t.Fatalf("not killed at %d: %v\n%s", at, err, progress)
 	}
 	if _, err := lock.Break(t.Context(), s.store, reconcile.LockKey(s.name)); err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func killedAndBack(t *testing.T, at int) (back int) {
 	}
 	last := r.Entries[len(r.Entries)-1]
 	what := fmt.Sprintf("killed at %d, after the %s of %s %s", at, last.Kind, last.Step, last.Action)
-	result, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
+	result, told := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
 	if result.Ended != reconcile.EndedReturned && result.Ended != reconcile.EndedNothing {
 		t.Errorf("%s: ended %+v\n%s", what, result, told)
 		return 1
@@ -117,13 +117,13 @@ func TestAControlPlaneNodeIsNotEndedOnceAnotherHasDied(t *testing.T) {
 				}
 			}
 		}}
-		told := &story{t: t}
-		result, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: told, Executor: s.executor(f, func(c *kopsexec.Config) {
+		progress := &trace{t: t}
+		result, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: progress, Executor: s.executor(f, func(c *kopsexec.Config) {
 			s.killable(&killtest.Fuse{})(c)
 			c.Machines, c.Infrastructure = d, d
 		})})
 		if err != nil || result.Ended != reconcile.EndedStopped || !strings.Contains(result.Why, "is not Ready") {
-			t.Errorf("ended %+v, %v; want that %s stays\n%s", result, err, leaving, told)
+			t.Errorf("ended %+v, %v; want that %s stays\n%s", result, err, leaving, progress)
 		}
 		for _, id := range d.ended {
 			if id == leaving {

@@ -37,12 +37,12 @@ import (
 // Executor runs a plan's steps. It implements [reconcile.Executor].
 type Executor struct {
 	Config
-	answers answerMemory
-	recent  atomic.Pointer[recentWorld]
+	probes probeCache
+	cached atomic.Pointer[cachedSnapshot]
 
-	mu        sync.Mutex           // guards what follows
-	completed map[plan.StepID]bool // steps that succeeded in this process; observation cannot show that
-	back      bool                 // the last completed step belonged to a rollback
+	mu         sync.Mutex           // guards what follows
+	completed  map[plan.StepID]bool // steps that succeeded in this process; observation cannot show that
+	inRollback bool                 // the last completed step belonged to a rollback
 }
 
 var (
@@ -55,19 +55,19 @@ func New(c Config) (*Executor, error) {
 	if err := c.validate(); err != nil {
 		return nil, fmt.Errorf("cannot run this plan: %w", err)
 	}
-	c.Called = cmp.Or(c.Called, c.Problem.Cluster)
+	c.ClusterArgs = cmp.Or(c.ClusterArgs, c.Problem.Cluster)
 	c.JoinWithin = cmp.Or(c.JoinWithin, 15*time.Minute)
 	c.DrainWithin = cmp.Or(c.DrainWithin, 15*time.Minute)
 	c.Poll = cmp.Or(c.Poll, kops.On(c.Problem.Cloud).Poll, 5*time.Second)
 	return &Executor{Config: c, completed: map[plan.StepID]bool{}}, nil
 }
 
-// lookTimeout bounds one observation of the cluster.
-const lookTimeout = 3 * time.Minute
+// observeTimeout bounds one observation of the cluster.
+const observeTimeout = 3 * time.Minute
 
 // observe observes the cluster, and reports whether any role has the temporary IAM policy.
-func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, bridged bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, hasTemporaryPolicy bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	seen, err = observe.Stored(ctx, e.Store, e.Problem.Cluster)
 	if err == nil && len(seen.Gaps) > 0 {
@@ -90,11 +90,11 @@ func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, bridged 
 	if gap, incomplete := seen.Cloud.Incomplete(); incomplete {
 		return nil, false, fmt.Errorf("the observation of %s is incomplete: %s", e.Problem.Cluster, gap)
 	}
-	e.askControllers(ctx, seen.Cloud)
+	e.probeControllers(ctx, seen.Cloud)
 	return seen, len(e.rolesWithPolicy(seen.Cloud)) > 0, nil
 }
 
-// Look implements [reconcile.Executor].
+// ObserveCluster implements [reconcile.Executor].
 func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 	recent, err := e.observeOrReuse(ctx)
 	if err != nil {
@@ -105,17 +105,17 @@ func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 	if err != nil {
 		return reconcile.World{}, err
 	}
-	proven, err := e.proven(ctx, seen)
+	proven, err := e.endpointsVerified(ctx, seen)
 	if err != nil {
 		return reconcile.World{}, err
 	}
-	held, err := e.readBridge(ctx)
+	held, err := e.readTemporaryRecord(ctx)
 	if err != nil {
 		return reconcile.World{}, err
 	}
 	w := reconcile.World{Facts: facts, Nodes: reconcile.Living(seen.Cloud.Groups)}
 	for _, s := range p.Starts {
-		s.State.PolicyBridge, s.State.ControlPlanePolicy = e.policyHolders(seen)
+		s.State.PolicyBridge, s.State.ControlPlanePolicy = e.whichRolesHavePolicy(seen)
 		s.State.Proven = proven && (s.State.API && s.State.Config || e.Problem.HoldsAddresses())
 		s.State.Bridge = len(held.Names) > 0 && !e.Problem.HoldsAddresses() // left by an earlier release; see withFloatingIPSteps
 		w.States = append(w.States, s.State)
@@ -126,7 +126,7 @@ func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 
 // Actions implements [reconcile.Executor].
 func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
-	layOut, ok := e.steps()[s.ID]
+	actionsOf, ok := e.steps()[s.ID]
 	if !ok {
 		return nil, fmt.Errorf("this version of Muster cannot run the step %s", s.ID)
 	}
@@ -134,9 +134,9 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	if err != nil {
 		return nil, err
 	}
-	actions, err := layOut(ctx, w, s)
+	actions, err := actionsOf(ctx, w, s)
 	if len(actions) > 0 {
-		e.forgetRecent() // they are about to change the cluster
+		e.invalidateCache() // they are about to change the cluster
 	}
 	if err != nil {
 		return actions, fmt.Errorf("step %s: %w", s.ID, err)
@@ -145,21 +145,21 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 }
 
 // snapshot is an observation from which a step's actions are derived.
-type world struct {
+type snapshot struct {
 	*observe.Cluster
-	bridged bool // in at least one IAM role
-	begun   bool // include actions already done, whose gates are to be checked
+	hasTemporaryPolicy bool // in at least one IAM role
+	includeDone        bool // include actions already done, whose gates are to be checked
 }
 
-func (e *Executor) noKops() error {
+func (e *Executor) noKopsError() error {
 	return cmp.Or(e.NoKops, errors.New("no kops binary is set; pass --kops, or set $KOPS"))
 }
 
-// errNoBefore reports that [Config.Before] is needed.
-var errNoBefore = errors.New("a rollback needs the kops binary that managed the cluster before the migration; pass it with --kops-before")
+// errNoOldKops reports that [Config.OldKops] is needed.
+var errNoOldKops = errors.New("a rollback needs the kops binary that managed the cluster before the migration; pass it with --kops-before")
 
 // group returns an observed group by name.
-func (w world) group(name string) (cloud.Group, bool) {
+func (w snapshot) group(name string) (cloud.Group, bool) {
 	for _, g := range w.Cloud.Groups {
 		if g.Name == name {
 			return g, true
@@ -168,8 +168,8 @@ func (w world) group(name string) (cloud.Group, bool) {
 	return cloud.Group{}, false
 }
 
-// size returns how many instances of a role are running.
-func (w world) size(role cluster.Role) (n int) {
+// runningCount returns how many instances of a role are running.
+func (w snapshot) runningCount(role cluster.Role) (n int) {
 	for _, g := range w.groups(role) {
 		n += len(g.Living())
 	}
@@ -177,7 +177,7 @@ func (w world) size(role cluster.Role) (n int) {
 }
 
 // groups returns the observed groups of a role sorted by name, as kOps does.
-func (w world) groups(role cluster.Role) (all []cloud.Group) {
+func (w snapshot) groups(role cluster.Role) (all []cloud.Group) {
 	for _, g := range w.Cloud.Groups {
 		if g.Role == role {
 			all = append(all, g)
@@ -188,7 +188,7 @@ func (w world) groups(role cluster.Role) (all []cloud.Group) {
 }
 
 // balancer returns the network load balancer in front of the API.
-func (w world) balancer() (cloud.LoadBalancer, bool) {
+func (w snapshot) balancer() (cloud.LoadBalancer, bool) {
 	if kops.On(w.Cloud.Cloud).DirectConfigServer {
 		return w.controlPlaneAddresses()
 	}
@@ -197,10 +197,10 @@ func (w world) balancer() (cloud.LoadBalancer, bool) {
 
 // pollUntilDone polls until check reports nothing pending, or ctx ends. Errors are retried: API servers are unavailable
 // at times, above all while they are replaced.
-func (e *Executor) wait(ctx context.Context, what string, look func(context.Context) (pending string, err error)) error {
+func (e *Executor) pollUntilDone(ctx context.Context, what string, check func(context.Context) (pending string, err error)) error {
 	last := "no check has finished"
 	for {
-		pending, err := look(ctx)
+		pending, err := check(ctx)
 		switch {
 		case err == nil && pending == "":
 			return nil
@@ -220,7 +220,7 @@ func (e *Executor) wait(ctx context.Context, what string, look func(context.Cont
 	}
 }
 
-func (e *Executor) done(step plan.StepID) bool {
+func (e *Executor) isDone(step plan.StepID) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.completed[step]
@@ -231,8 +231,8 @@ func (e *Executor) done(step plan.StepID) bool {
 func (e *Executor) markDone(s plan.Planned) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if s.Back != e.back {
+	if s.Back != e.inRollback {
 		clear(e.completed)
 	}
-	e.completed[s.ID], e.back = true, s.Back
+	e.completed[s.ID], e.inRollback = true, s.Back
 }

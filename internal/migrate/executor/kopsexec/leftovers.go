@@ -18,47 +18,47 @@ import (
 )
 
 // removePermissions returns the update that removes the gossip-only permissions from the workers' IAM role.
-func (e *Executor) narrow(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	narrowed := e.stateCheck(func(s plan.State) bool { return !s.Lookup },
+func (e *Executor) removePermissions(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	permissionsRemoved := e.stateCheck(func(s plan.State) bool { return !s.Lookup },
 		"the role lacks a permission that such a worker needs", "the role still allows listing instances and reading the state store")
-	if v, _ := narrowed(ctx, w); v == journal.Pass && !w.begun {
+	if v, _ := permissionsRemoved(ctx, w); v == journal.Pass && !w.includeDone {
 		return nil, nil
 	}
-	a := e.update(s, e.verdictGate("the workers' IAM role does not allow a gossip worker to boot", time.Minute, narrowed), e.everyRoleJoins())
+	a := e.updateAction(s, e.verdictGate("the workers' IAM role does not allow a gossip worker to boot", time.Minute, permissionsRemoved), e.newNodesJoinGate())
 	runKops := a.Do
-	a.Do = func(ctx context.Context, say func(string)) error {
+	a.Do = func(ctx context.Context, logf func(string)) error {
 		if err := e.requireReplaced(ctx, cluster.RoleNode); err != nil {
 			return err
 		}
-		return runKops(ctx, say)
+		return runKops(ctx, logf)
 	}
 	return []reconcile.Action{a}, nil
 }
 
 // terminationTimeout bounds the wait for terminating instances, which kOps's lifecycle hooks delay by up to 300
 // seconds.
-const endWithin = 6 * time.Minute
+const terminationTimeout = 6 * time.Minute
 
 // requireReplaced fails if one of the roles still has an outdated node, and waits for outdated nodes that are
 // terminating.
 func (e *Executor) requireReplaced(ctx context.Context, roles ...cluster.Role) error {
 	left := ""
-	look := func(ctx context.Context) (pending string, err error) {
+	check := func(ctx context.Context) (pending string, err error) {
 		seen, _, err := e.observe(ctx)
 		if err != nil {
 			return "", err
 		}
-		w := world{Cluster: seen}
+		w := snapshot{Cluster: seen}
 		if _, left = w.allReplaced(roles); left != "" {
 			return "", nil
 		}
-		return w.ending(), nil
+		return w.describeTerminating(), nil
 	}
-	pending, err := look(ctx)
+	pending, err := check(ctx)
 	if err == nil && pending != "" {
-		waiting, cancel := context.WithTimeout(ctx, endWithin)
+		waiting, cancel := context.WithTimeout(ctx, terminationTimeout)
 		defer cancel()
-		err = e.wait(waiting, "wait until the old instances are terminated", look)
+		err = e.pollUntilDone(waiting, "wait until the old instances are terminated", check)
 	}
 	if err == nil && left != "" {
 		return fmt.Errorf("this step removes something that old nodes need, and one may still exist: %s", left)
@@ -71,7 +71,7 @@ func (e *Executor) requireReplaced(ctx context.Context, roles ...cluster.Role) e
 const reopenedNotice = "your next kops update cluster opens these ports again, in any DNS mode; that is harmless, because no node listens on them"
 
 // checkPortsClosed checks that no network rule lets workers reach the control plane's gossip ports.
-func portsClosed(w world) (journal.Verdict, string) {
+func checkPortsClosed(w snapshot) (journal.Verdict, string) {
 	for _, port := range kops.GossipPorts() {
 		for _, protocol := range []string{"tcp", "udp"} {
 			switch w.Cloud.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, protocol, port) {
@@ -88,14 +88,14 @@ func portsClosed(w world) (journal.Verdict, string) {
 // checkManagedPortsClosed checks the rules that a run changes, and reports what other rules leave open. Those do not
 // fail the check: kOps lets workers reach every port for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and
 // a company's security groups are not the cluster's to change.
-func (e *Executor) ownPortsClosed(ctx context.Context, w world) (journal.Verdict, string) {
+func (e *Executor) checkManagedPortsClosed(ctx context.Context, w snapshot) (journal.Verdict, string) {
 	switch open, err := e.Infrastructure.Closable(ctx, kops.GossipPorts()); {
 	case err != nil:
 		return journal.Unknown, err.Error()
 	case len(open) > 0:
 		return journal.Fail, "still open: " + strings.Join(open, ", ")
 	}
-	v, why := portsClosed(w)
+	v, why := checkPortsClosed(w)
 	switch v {
 	case journal.Fail:
 		why += " through a rule that Muster does not change (one for all protocols, or in another security group); no node listens on that port"
@@ -105,39 +105,39 @@ func (e *Executor) ownPortsClosed(ctx context.Context, w world) (journal.Verdict
 	return journal.Pass, why
 }
 
-func (e *Executor) closePorts(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := portsClosed(w); (v == journal.Pass || e.done(s.ID)) && !w.begun {
+func (e *Executor) closePorts(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := checkPortsClosed(w); (v == journal.Pass || e.isDone(s.ID)) && !w.includeDone {
 		return nil, nil
 	}
 	if e.Infrastructure == nil {
-		return []reconcile.Action{e.personAction("ports", s.Title, "workers are not allowed to reach the control plane's gossip ports", func(w world) (bool, string) {
-			v, why := portsClosed(w)
+		return []reconcile.Action{e.manualAction("ports", s.Title, "workers are not allowed to reach the control plane's gossip ports", func(w snapshot) (bool, string) {
+			v, why := checkPortsClosed(w)
 			return v == journal.Pass, why
 		})}, nil
 	}
 	return []reconcile.Action{{
 		ID: "ports", What: s.Title,
-		Do: func(ctx context.Context, say func(string)) error {
+		Do: func(ctx context.Context, logf func(string)) error {
 			if err := e.requireReplaced(ctx, cluster.RoleNode, cluster.RoleControlPlane); err != nil {
 				return err
 			}
 			rules, err := e.Infrastructure.ClosePorts(ctx, kops.GossipPorts())
 			for _, r := range rules {
-				say("removed the gossip ports from the rule " + r + "; its other ports stay open")
+				logf("removed the gossip ports from the rule " + r + "; its other ports stay open")
 			}
 			if err == nil {
-				say(reopenedNotice)
+				logf(reopenedNotice)
 				e.markDone(s)
 			}
 			return err
 		},
-		Gates: []reconcile.Gate{e.verdictGate("no TCP or UDP rule between the cluster's security groups includes a gossip port", time.Minute, e.ownPortsClosed)},
+		Gates: []reconcile.Gate{e.verdictGate("no TCP or UDP rule between the cluster's security groups includes a gossip port", time.Minute, e.checkManagedPortsClosed)},
 	}}, nil
 }
 
 func isAPIClassic(lb cloud.LoadBalancer) bool { return lb.Class == "classic" && !lb.Unmanaged }
 
-func (e *Executor) dropClassic(_ context.Context, w world, s plan.Planned) (all []reconcile.Action, err error) {
+func (e *Executor) dropClassic(_ context.Context, w snapshot, s plan.Planned) (all []reconcile.Action, err error) {
 	for _, lb := range w.Cloud.LoadBalancers {
 		if !isAPIClassic(lb) {
 			continue
@@ -153,16 +153,16 @@ func (e *Executor) dropClassic(_ context.Context, w world, s plan.Planned) (all 
 func (e *Executor) deleteClassic(name string) reconcile.Action {
 	return reconcile.Action{
 		ID: "classic/" + name, What: "delete Classic Load Balancer " + name,
-		Do: func(ctx context.Context, say func(string)) error {
+		Do: func(ctx context.Context, logf func(string)) error {
 			// Only workers matter: the control plane never uses it, and in a plan to hybrid stays outdated by the new
 			// load balancer's name.
 			if err := e.requireReplaced(ctx, cluster.RoleNode); err != nil {
 				return err
 			}
-			say("deleting " + name)
+			logf("deleting " + name)
 			return e.Infrastructure.DeleteClassic(ctx, name)
 		},
-		Gates: []reconcile.Gate{e.boolGate("Classic Load Balancer "+name+" is deleted", 2*time.Minute, func(w world) (bool, string) {
+		Gates: []reconcile.Gate{e.boolGate("Classic Load Balancer "+name+" is deleted", 2*time.Minute, func(w snapshot) (bool, string) {
 			if slices.ContainsFunc(w.Cloud.LoadBalancers, func(have cloud.LoadBalancer) bool { return have.Class == "classic" && have.Name == name }) {
 				return false, "AWS still lists it"
 			}
@@ -173,41 +173,41 @@ func (e *Executor) deleteClassic(name string) reconcile.Action {
 
 // deleteOldTemplateVersions returns the actions that delete old launch template versions, after which there is no
 // rollback. They log the names of credentials in the user data, because only the issuer can rotate them.
-func (e *Executor) scrub(_ context.Context, w world, _ plan.Planned) (all []reconcile.Action, err error) {
+func (e *Executor) deleteOldTemplateVersions(_ context.Context, w snapshot, _ plan.Planned) (all []reconcile.Action, err error) {
 	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
 		for _, g := range w.groups(role) {
-			if g.Template.Older == 0 && !w.begun || g.Template.ID == "" || g.Karpenter {
+			if g.Template.Older == 0 && !w.includeDone || g.Template.ID == "" || g.Karpenter {
 				continue
 			}
 			if e.Infrastructure == nil {
 				all = append(all, reconcile.Action{
 					ID: "templates/" + g.Name, What: "delete the old launch template versions of " + g.Name, Person: true,
-					Gates: []reconcile.Gate{e.noOldVersions(g.Name, 0)},
+					Gates: []reconcile.Gate{e.noOldVersionsGate(g.Name, 0)},
 				})
 				continue
 			}
 			all = append(all, reconcile.Action{
 				ID: "templates/" + g.Name, Group: g.Name, What: "delete the old launch template versions of " + g.Name,
-				Do: func(ctx context.Context, say func(string)) error {
+				Do: func(ctx context.Context, logf func(string)) error {
 					if err := e.requireReplaced(ctx, cluster.RoleNode, cluster.RoleControlPlane); err != nil {
 						return err
 					}
 					n, err := e.Infrastructure.DropVersions(ctx, g.Template.ID, g.Template.Version)
-					say(fmt.Sprintf("deleted %s of launch template %s; version %s remains", humanize.Count(n, "old version"), g.Template.ID, g.Template.Version))
+					logf(fmt.Sprintf("deleted %s of launch template %s; version %s remains", humanize.Count(n, "old version"), g.Template.ID, g.Template.Version))
 					if boot := g.Template.Boot; err == nil && boot != nil && len(boot.Credentials) > 0 {
-						say("the user data contains credentials that Muster does not rotate; rotate them yourself: " + strings.Join(boot.Credentials, " "))
+						logf("the user data contains credentials that Muster does not rotate; rotate them yourself: " + strings.Join(boot.Credentials, " "))
 					}
 					return err
 				},
-				Gates: []reconcile.Gate{e.noOldVersions(g.Name, time.Minute)},
+				Gates: []reconcile.Gate{e.noOldVersionsGate(g.Name, time.Minute)},
 			})
 		}
 	}
 	return all, nil
 }
 
-func (e *Executor) noOldVersions(group string, within time.Duration) reconcile.Gate {
-	return e.verdictGate("the launch template of "+group+" has no old versions", within, func(_ context.Context, w world) (journal.Verdict, string) {
+func (e *Executor) noOldVersionsGate(group string, within time.Duration) reconcile.Gate {
+	return e.verdictGate("the launch template of "+group+" has no old versions", within, func(_ context.Context, w snapshot) (journal.Verdict, string) {
 		switch g, _ := w.group(group); {
 		case g.Template.ID == "":
 			return journal.Unknown, "the launch template could not be read"

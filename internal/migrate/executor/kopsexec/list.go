@@ -26,7 +26,7 @@ type Reserver interface {
 }
 
 // FloatingIPConfig configures a plan that uses floating IPs instead of a load balancer.
-type List struct {
+type FloatingIPConfig struct {
 	// Subnets reserves the addresses. Required.
 	Subnets Reserver
 	// Agent is the binary that new nodes download; the executor sets Cluster and Servers. Without it, a pass that
@@ -37,8 +37,8 @@ type List struct {
 	Image string
 }
 
-func inTurn(first, second layout) layout {
-	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func concatActions(first, second actionsFunc) actionsFunc {
+	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := first(ctx, w, s)
 		if err != nil {
 			return nil, err
@@ -49,8 +49,8 @@ func inTurn(first, second layout) layout {
 }
 
 // withTitle overrides the title, for actions that run as part of another step.
-func titled(title string, l layout) layout {
-	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func withTitle(title string, l actionsFunc) actionsFunc {
+	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		s.Title = title
 		return l(ctx, w, s)
 	}
@@ -71,7 +71,7 @@ func (e *Executor) reservationsKey() string {
 }
 
 // readReservations returns the stored reservations, or none for a plan without floating IPs.
-func (e *Executor) reserved(ctx context.Context) (r reservations, err error) {
+func (e *Executor) readReservations(ctx context.Context) (r reservations, err error) {
 	if e.Problem.HoldsAddresses() {
 		err = e.readState(ctx, e.reservationsKey(), &r)
 	}
@@ -79,25 +79,25 @@ func (e *Executor) reserved(ctx context.Context) (r reservations, err error) {
 }
 
 // endpoints returns the addresses at which workers will reach the API, or none if they do not exist yet.
-func (e *Executor) endpoints(ctx context.Context, w world) ([]netip.Addr, error) {
+func (e *Executor) endpoints(ctx context.Context, w snapshot) ([]netip.Addr, error) {
 	if lb, ok := w.balancer(); ok {
 		return reachableAddresses(w, lb), nil
 	}
-	r, err := e.reserved(ctx)
+	r, err := e.readReservations(ctx)
 	return r.addrs(), err
 }
 
 // requireEndpoints is like [Executor.endpoints], but fails if there are none.
-func (e *Executor) requireEndpoints(ctx context.Context, w world) ([]netip.Addr, error) {
+func (e *Executor) requireEndpoints(ctx context.Context, w snapshot) ([]netip.Addr, error) {
 	addrs, err := e.endpoints(ctx, w)
 	if err == nil && len(addrs) == 0 {
-		err = fmt.Errorf("found no address of %s that nodes can reach", e.front())
+		err = fmt.Errorf("found no address of %s that nodes can reach", e.endpointsOwner())
 	}
 	return addrs, err
 }
 
 // endpointsOwner names what the endpoints belong to, for messages.
-func (e *Executor) front() string {
+func (e *Executor) endpointsOwner() string {
 	if e.Problem.HoldsAddresses() {
 		return "the control plane"
 	}
@@ -105,23 +105,23 @@ func (e *Executor) front() string {
 }
 
 // floatingIPPolicyName returns the name of the IAM policy that lets control-plane nodes claim their floating IPs.
-func (e *Executor) holdPolicy() string { return "muster-address." + e.Problem.Cluster }
+func (e *Executor) floatingIPPolicyName() string { return "muster-address." + e.Problem.Cluster }
 
 // reserveFloatingIPs returns the action that reserves a floating IP for each control-plane group and grants the
 // permission to claim it. It first checks for anything that would block a later step.
-func (e *Executor) reserve(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) reserveFloatingIPs(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	if s.Back {
-		return e.unhold(ctx, w, s)
+		return e.rollBackFloatingIPs(ctx, w, s)
 	}
-	if err := e.canList(ctx, w); err != nil {
+	if err := e.checkFloatingIPBlockers(ctx, w); err != nil {
 		return nil, err
 	}
-	r, err := e.reserved(ctx)
+	r, err := e.readReservations(ctx)
 	if err != nil {
 		return nil, err
 	}
-	groups, policy := w.groups(cluster.RoleControlPlane), e.holdPolicy()
-	permitted := func(w world) (bool, string) {
+	groups, policy := w.groups(cluster.RoleControlPlane), e.floatingIPPolicyName()
+	permitted := func(w snapshot) (bool, string) {
 		for _, g := range groups {
 			has := func(r cloud.Role) bool { return r.Name == g.Template.Permissions && r.Policies[policy] != "" }
 			if !slices.ContainsFunc(w.Cloud.Roles, has) {
@@ -130,17 +130,19 @@ func (e *Executor) reserve(ctx context.Context, w world, s plan.Planned) ([]reco
 		}
 		return true, "found the policy " + policy
 	}
-	if ok, _ := permitted(w); ok && len(r) == len(groups) && !w.begun {
+	if ok, _ := permitted(w); ok && len(r) == len(groups) && !w.includeDone {
 		return nil, nil
 	}
 	return []reconcile.Action{{
 		ID: "reserve", What: s.Title,
-		Do:    func(ctx context.Context, say func(string)) error { return e.reserveFor(ctx, groups, policy, say) },
+		Do: func(ctx context.Context, logf func(string)) error {
+			return e.reserveAndAddPolicy(ctx, groups, policy, logf)
+		},
 		Gates: []reconcile.Gate{e.boolGate("the control plane's IAM role has the policy for floating IPs", time.Minute, permitted)},
 	}}, nil
 }
 
-func (e *Executor) reserveFor(ctx context.Context, groups []cloud.Group, policy string, say func(string)) error {
+func (e *Executor) reserveAndAddPolicy(ctx context.Context, groups []cloud.Group, policy string, logf func(string)) error {
 	all, terms := reservations{}, iam.Terms{Cluster: e.Problem.Cluster}
 	roles := map[string]bool{}
 	for _, g := range groups {
@@ -148,11 +150,11 @@ func (e *Executor) reserveFor(ctx context.Context, groups []cloud.Group, policy 
 		if len(living) == 0 {
 			return fmt.Errorf("%s has no running instance, so its subnet is unknown; resume when it has one", g.Name)
 		}
-		r, err := e.List.Subnets.Reserve(ctx, g.Name, living[0].ID)
+		r, err := e.FloatingIPs.Subnets.Reserve(ctx, g.Name, living[0].ID)
 		if err != nil {
 			return err
 		}
-		say(fmt.Sprintf("reserved the floating IP %s in %s for %s", r.Addr, r.Subnet, g.Name))
+		logf(fmt.Sprintf("reserved the floating IP %s in %s for %s", r.Addr, r.Subnet, g.Name))
 		all[g.Name], roles[g.Template.Permissions] = r, true
 		terms.Partition, terms.Region, terms.Subnets = r.Partition, r.Region, append(terms.Subnets, r.Subnet)
 	}
@@ -161,7 +163,7 @@ func (e *Executor) reserveFor(ctx context.Context, groups []cloud.Group, policy 
 		return err
 	}
 	for role := range roles {
-		say("adding the policy " + policy + " to IAM role " + role)
+		logf("adding the policy " + policy + " to IAM role " + role)
 		if err := e.Infrastructure.PutPolicy(ctx, role, policy, string(document)); err != nil {
 			return err
 		}
@@ -171,23 +173,23 @@ func (e *Executor) reserveFor(ctx context.Context, groups []cloud.Group, policy 
 
 // checkFloatingIPBlockers repeats the planner's checks, since an earlier release may have made the plan, and dry-runs
 // the edit of the instance groups.
-func (e *Executor) canList(ctx context.Context, w world) error {
+func (e *Executor) checkFloatingIPBlockers(ctx context.Context, w snapshot) error {
 	if blockers := plan.ListBlockers(w.Spec, w.Cloud); len(blockers) > 0 {
 		return errors.New(strings.Join(append(blockers, plan.ListAdvice), "; "))
 	}
 	if err := e.refuseClusterConflicts(ctx); err != nil {
 		return err
 	}
-	if !e.List.Agent.HasBinary() {
+	if !e.FloatingIPs.Agent.HasBinary() {
 		return nil // a dry run may do without
 	}
-	_, err := e.unedited(ctx, w, groupEdit(e.withAgent).with([]netip.Addr{netip.MustParseAddr("192.0.2.1")})) // any address will do
+	_, err := e.pendingEdits(ctx, w, groupEdit(e.withAgent).bind([]netip.Addr{netip.MustParseAddr("192.0.2.1")})) // any address will do
 	return err
 }
 
 // reachableAddresses returns a load balancer's addresses that nodes can reach: private
 // ones, those in the cluster's networks, and public ones where kOps sends nodes there.
-func reachableAddresses(w world, lb cloud.LoadBalancer) (all []netip.Addr) {
+func reachableAddresses(w snapshot, lb cloud.LoadBalancer) (all []netip.Addr) {
 	for _, a := range lb.Addresses {
 		if a.IsPrivate() || a.Is4() && kops.On(w.Spec.Cloud).WorkersGetPublicIPs || slices.ContainsFunc(w.Spec.NetworkCIDRs, func(n netip.Prefix) bool { return n.Contains(a) }) {
 			all = append(all, a)

@@ -20,31 +20,31 @@ import (
 // rollBackFloatingIPs returns the action that ends a rollback: it deletes the DaemonSet, the EndpointSlice Role and the
 // IAM policy. A floating IP stays on its node until that is terminated, and stays reserved: a kubeconfig or a pod's
 // hosts file may still have it.
-func (e *Executor) unhold(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if left, err := e.holding(ctx, w); err != nil || left == "" && !w.begun {
+func (e *Executor) rollBackFloatingIPs(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	if left, err := e.describeFloatingIPLeftover(ctx, w); err != nil || left == "" && !w.includeDone {
 		return nil, err
 	}
 	return []reconcile.Action{{
-		ID: "unhold", What: fmt.Sprintf("delete DaemonSet %s, Role and RoleBinding %s, and IAM policy %s", holders, sliceReaders, e.holdPolicy()),
-		Do: func(ctx context.Context, say func(string)) error {
+		ID: "unhold", What: fmt.Sprintf("delete DaemonSet %s, Role and RoleBinding %s, and IAM policy %s", floatingIPDaemonSetName, endpointSliceRoleName, e.floatingIPPolicyName()),
+		Do: func(ctx context.Context, logf func(string)) error {
 			waiting, cancel := context.WithTimeout(ctx, 5*time.Minute)
 			defer cancel()
-			if err := e.wait(waiting, "wait until no worker needs a floating IP", e.needsHolders); err != nil {
+			if err := e.pollUntilDone(waiting, "wait until no worker needs a floating IP", e.whyFloatingIPsNeeded); err != nil {
 				return err
 			}
-			return e.removeHolding(ctx, w, say)
+			return e.deleteFloatingIPResources(ctx, w, logf)
 		},
-		Gates: []reconcile.Gate{e.verdictGate("the DaemonSet and the IAM policy for floating IPs are deleted", time.Minute, e.unheld)},
+		Gates: []reconcile.Gate{e.verdictGate("the DaemonSet and the IAM policy for floating IPs are deleted", time.Minute, e.checkFloatingIPResourcesDeleted)},
 	}}, nil
 }
 
 // whyFloatingIPsNeeded describes what may still depend on the floating IPs alone, or returns "" if nothing does.
-func (e *Executor) needsHolders(ctx context.Context) (string, error) {
+func (e *Executor) whyFloatingIPsNeeded(ctx context.Context) (string, error) {
 	seen, _, err := e.observe(ctx)
 	if err != nil {
 		return "", err
 	}
-	w := world{Cluster: seen}
+	w := snapshot{Cluster: seen}
 	if at := slices.IndexFunc(w.Spec.Groups, func(g cluster.Group) bool { return g.Listed }); at >= 0 {
 		return "the spec of " + w.Spec.Groups[at].Name + " still lists the floating IPs", nil
 	}
@@ -66,10 +66,10 @@ func (e *Executor) needsHolders(ctx context.Context) (string, error) {
 			own = append(own, i.Addr)
 		}
 	}
-	if e.Overlay == nil || len(own) == 0 {
+	if e.Mesh == nil || len(own) == 0 {
 		return "cannot connect to the cluster's gossip mesh", nil
 	}
-	if v, why := e.Overlay.Includes(ctx, e.gossipNames(), own); v != journal.Pass {
+	if v, why := e.Mesh.Includes(ctx, e.gossipNames(), own); v != journal.Pass {
 		return fmt.Sprintf("dns-controller has not published the control plane's own addresses, %v: %s", own, why), nil
 	}
 	return "", nil
@@ -77,29 +77,29 @@ func (e *Executor) needsHolders(ctx context.Context) (string, error) {
 
 // deleteFloatingIPResources deletes the IAM policy last: while that exists, a later run knows that something may be
 // left.
-func (e *Executor) removeHolding(ctx context.Context, w world, say func(string)) error {
-	err := e.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Delete(ctx, holders, metav1.DeleteOptions{})
+func (e *Executor) deleteFloatingIPResources(ctx context.Context, w snapshot, logf func(string)) error {
+	err := e.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Delete(ctx, floatingIPDaemonSetName, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("delete DaemonSet %s: %w", holders, err)
+		return fmt.Errorf("delete DaemonSet %s: %w", floatingIPDaemonSetName, err)
 	}
-	if err := e.forbidSlice(ctx, say); err != nil {
+	if err := e.deleteEndpointSliceRBAC(ctx, logf); err != nil {
 		return err
 	}
-	if err := e.writeState(ctx, e.proofKey(), proof{}); err != nil { // another plan must probe its own floating IPs
+	if err := e.writeState(ctx, e.probeRecordKey(), probeRecord{}); err != nil { // another plan must probe its own floating IPs
 		return err
 	}
-	for _, role := range e.permittedRoles(w.Cloud) {
-		say("deleting the policy " + e.holdPolicy() + " from IAM role " + role)
-		if err := e.Infrastructure.DeletePolicy(ctx, role, e.holdPolicy()); err != nil {
+	for _, role := range e.rolesWithFloatingIPPolicy(w.Cloud) {
+		logf("deleting the policy " + e.floatingIPPolicyName() + " from IAM role " + role)
+		if err := e.Infrastructure.DeletePolicy(ctx, role, e.floatingIPPolicyName()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (e *Executor) permittedRoles(o *cloud.Observation) (names []string) {
+func (e *Executor) rolesWithFloatingIPPolicy(o *cloud.Observation) (names []string) {
 	for _, r := range o.Roles {
-		if r.Policies[e.holdPolicy()] != "" {
+		if r.Policies[e.floatingIPPolicyName()] != "" {
 			names = append(names, r.Name)
 		}
 	}
@@ -107,22 +107,22 @@ func (e *Executor) permittedRoles(o *cloud.Observation) (names []string) {
 }
 
 // describeFloatingIPLeftover names the IAM policy or the DaemonSet if it still exists, or returns "".
-func (e *Executor) holding(ctx context.Context, w world) (string, error) {
-	if roles := e.permittedRoles(w.Cloud); len(roles) > 0 {
-		return "IAM role " + roles[0] + " still has the policy " + e.holdPolicy(), nil
+func (e *Executor) describeFloatingIPLeftover(ctx context.Context, w snapshot) (string, error) {
+	if roles := e.rolesWithFloatingIPPolicy(w.Cloud); len(roles) > 0 {
+		return "IAM role " + roles[0] + " still has the policy " + e.floatingIPPolicyName(), nil
 	}
-	if there, err := e.hasHolders(ctx); err != nil || !there {
+	if there, err := e.hasFloatingIPDaemonSet(ctx); err != nil || !there {
 		return "", err
 	}
-	return "DaemonSet " + holders + " still exists", nil
+	return "DaemonSet " + floatingIPDaemonSetName + " still exists", nil
 }
 
-func (e *Executor) unheld(ctx context.Context, w world) (journal.Verdict, string) {
-	switch left, err := e.holding(ctx, w); {
+func (e *Executor) checkFloatingIPResourcesDeleted(ctx context.Context, w snapshot) (journal.Verdict, string) {
+	switch left, err := e.describeFloatingIPLeftover(ctx, w); {
 	case err != nil:
 		return journal.Unknown, err.Error()
 	case left != "":
 		return journal.Fail, left
 	}
-	return journal.Pass, "found neither DaemonSet " + holders + " nor the policy " + e.holdPolicy()
+	return journal.Pass, "found neither DaemonSet " + floatingIPDaemonSetName + " nor the policy " + e.floatingIPPolicyName()
 }

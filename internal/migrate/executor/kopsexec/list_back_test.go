@@ -53,38 +53,38 @@ func (k *roleKeeper) RoundTrip(r *http.Request) (*http.Response, error) {
 func (s *scene) alongTo(step plan.StepID) plan.File {
 	s.t.Helper()
 	f := s.planList()
-	if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, step))}, nil); !strings.Contains(r.Why, "the test stops here") {
-		s.t.Fatalf("to %s: %+v\n%s", step, r, told)
+	if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, step))}, nil); !strings.Contains(r.Why, "the test stops here") {
+		s.t.Fatalf("to %s: %+v\n%s", step, r, progress)
 	}
 	return f
 }
 
-func TestTheWayBackFromAList(t *testing.T) {
+func TestRollbackFromFloatingIPs(t *testing.T) {
 	for _, step := range []plan.StepID{"hold-addresses", "serve", "add-agent", "canary", "remove-policy", "roll-control-plane"} {
 		synctest.Test(t, func(t *testing.T) {
 			s, h := listScene(t)
 			before := s.remains(h.FakeAWS)
-			r, told := s.leg(s.alongTo(step), reconcile.Config{Direction: journal.Back}, nil)
+			r, progress := s.runPass(s.alongTo(step), reconcile.Config{Direction: journal.Back}, nil)
 			if r.Ended != reconcile.EndedReturned || h.daemonSet(t.Context()) || len(s.roles.writers) > 0 {
-				t.Fatalf("back from %s: %+v; DaemonSet left: %v; roles left: %v\n%s", step, r, h.daemonSet(t.Context()), s.roles.writers, told)
+				t.Fatalf("back from %s: %+v; DaemonSet left: %v; roles left: %v\n%s", step, r, h.daemonSet(t.Context()), s.roles.writers, progress)
 			}
-			s.checkRestored(before, h.FakeAWS, "back from "+string(step), told)
+			s.checkRestored(before, h.FakeAWS, "back from "+string(step), progress)
 		})
 	}
 }
 
-func TestAddressesAreHeldUntilTheOverlayHasTheNodesOwn(t *testing.T) {
+func TestFloatingIPsAreKeptUntilMeshHasNodeAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, h := listScene(t)
 		s.roles.writers["roles/muster-agent"] = []string{"kubectl"}
-		s.overlay.stale = true
+		s.mesh.stale = true
 		f := s.alongTo("add-agent")
-		if r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil); !strings.Contains(r.Why, "dns-controller has not published") || !h.daemonSet(t.Context()) {
-			t.Fatalf("%+v; want a stop, with the DaemonSet\n%s", r, told)
+		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); !strings.Contains(r.Why, "dns-controller has not published") || !h.daemonSet(t.Context()) {
+			t.Fatalf("%+v; want a stop, with the DaemonSet\n%s", r, progress)
 		}
-		s.overlay.stale = false
-		if r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned || h.daemonSet(t.Context()) {
-			t.Fatalf("%+v; want the end, without the DaemonSet\n%s", r, told)
+		s.mesh.stale = false
+		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned || h.daemonSet(t.Context()) {
+			t.Fatalf("%+v; want the end, without the DaemonSet\n%s", r, progress)
 		}
 		if left := slices.Collect(maps.Keys(s.roles.writers)); !slices.Equal(left, []string{"roles/muster-agent"}) {
 			t.Errorf("%v left; want the role that was there before", left)
@@ -96,8 +96,8 @@ func TestAWayBackToTheMiddleOfAListKeepsItsHolders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, h := listScene(t)
 		f := s.alongTo("add-agent")
-		if r, told := s.leg(f, reconcile.Config{Direction: journal.Back, To: numberOf(f, "serve")}, nil); r.Ended != reconcile.EndedReturned || !h.daemonSet(t.Context()) {
-			t.Fatalf("%+v; want the end, with the DaemonSet\n%s", r, told)
+		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back, To: numberOf(f, "serve")}, nil); r.Ended != reconcile.EndedReturned || !h.daemonSet(t.Context()) {
+			t.Fatalf("%+v; want the end, with the DaemonSet\n%s", r, progress)
 		}
 	})
 }

@@ -16,14 +16,14 @@ import (
 // groupEdit changes the manifest of an instance group. It is idempotent.
 type groupEdit func(manifest []byte, role cluster.Role, list []netip.Addr) ([]byte, error)
 
-// with binds the edit to a list of addresses.
-func (edit groupEdit) with(list []netip.Addr) manifestEdit {
+// bind binds the edit to a list of addresses.
+func (edit groupEdit) bind(list []netip.Addr) manifestEdit {
 	return func(manifest []byte, g cluster.Group) ([]byte, error) { return edit(manifest, g.Role, list) }
 }
 
 // withAgent adds the address list and muster-agent to workers, and the floating IP service to control-plane nodes.
 func (e *Executor) withAgent(manifest []byte, role cluster.Role, list []netip.Addr) ([]byte, error) {
-	c := e.List.Agent
+	c := e.FloatingIPs.Agent
 	c.Cluster, c.Servers, c.Held = e.Problem.Cluster, list, true
 	if role == cluster.RoleControlPlane {
 		return kopshook.InstallHolder(manifest, c)
@@ -60,12 +60,12 @@ func withoutAgent(manifest []byte, role cluster.Role, _ []netip.Addr) ([]byte, e
 }
 
 // editGroups returns an edit of all groups for the list of addresses.
-func (e *Executor) editGroups(checkName string, edit groupEdit) layout {
-	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) editGroups(checkName string, edit groupEdit) actionsFunc {
+	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		list, err := e.endpoints(ctx, w)
 		if err != nil {
 			return nil, err
 		}
-		return e.editManifests(ctx, w, s, checkName, edit.with(list))
+		return e.editManifests(ctx, w, s, checkName, edit.bind(list))
 	}
 }

@@ -13,18 +13,18 @@ import (
 
 // endpointSliceRoleName names the Role and RoleBinding that let workers watch the API's EndpointSlice, which kubelets
 // may not read by default.
-const sliceReaders = "muster-agent"
+const endpointSliceRoleName = "muster-agent"
 
 const (
 	sliceRole = `apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: {name: ` + sliceReaders + `}
+metadata: {name: ` + endpointSliceRoleName + `}
 rules: [{apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}]
 `
 	sliceBinding = `apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: {name: ` + sliceReaders + `}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ` + sliceReaders + `}
+metadata: {name: ` + endpointSliceRoleName + `}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ` + endpointSliceRoleName + `}
 subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "system:nodes"}]
 `
 )
@@ -34,24 +34,24 @@ const fieldManager = "muster"
 
 // sliceRequest points a request at the role or the binding.
 func sliceRequest(r *rest.Request, resource string) *rest.Request {
-	return r.AbsPath("/apis/rbac.authorization.k8s.io/v1").Namespace(metav1.NamespaceDefault).Resource(resource).Name(sliceReaders)
+	return r.AbsPath("/apis/rbac.authorization.k8s.io/v1").Namespace(metav1.NamespaceDefault).Resource(resource).Name(endpointSliceRoleName)
 }
 
 // applyEndpointSliceRBAC applies the Role and the RoleBinding. It fails, and changes nothing in an object, if another
 // field manager has set other values.
-func (e *Executor) permitSlice(ctx context.Context) error {
+func (e *Executor) applyEndpointSliceRBAC(ctx context.Context) error {
 	for _, o := range []struct{ resource, manifest string }{{"roles", sliceRole}, {"rolebindings", sliceBinding}} {
 		err := sliceRequest(e.Kube.CoreV1().RESTClient().Patch(types.ApplyYAMLPatchType), o.resource).
 			Param("fieldManager", fieldManager).Body([]byte(o.manifest)).Do(ctx).Error()
 		if err != nil {
-			return fmt.Errorf("let nodes read the EndpointSlice of the API: apply %s/%s: %w", o.resource, sliceReaders, err)
+			return fmt.Errorf("let nodes read the EndpointSlice of the API: apply %s/%s: %w", o.resource, endpointSliceRoleName, err)
 		}
 	}
 	return nil
 }
 
 // deleteEndpointSliceRBAC deletes the Role and the RoleBinding, except one that another field manager has changed.
-func (e *Executor) forbidSlice(ctx context.Context, say func(string)) error {
+func (e *Executor) deleteEndpointSliceRBAC(ctx context.Context, logf func(string)) error {
 	api := e.Kube.CoreV1().RESTClient()
 	for _, resource := range []string{"rolebindings", "roles"} {
 		var o metav1.PartialObjectMetadata
@@ -64,10 +64,10 @@ func (e *Executor) forbidSlice(ctx context.Context, say func(string)) error {
 		case len(o.ManagedFields) == 1 && o.ManagedFields[0].Manager == fieldManager:
 			err = sliceRequest(api.Delete(), resource).Do(ctx).Error()
 		default:
-			say(resource + "/" + sliceReaders + " is not deleted, because another field manager has changed it")
+			logf(resource + "/" + endpointSliceRoleName + " is not deleted, because another field manager has changed it")
 		}
 		if err != nil && !apierrors.IsNotFound(err) {
-			return fmt.Errorf("delete %s/%s: %w", resource, sliceReaders, err)
+			return fmt.Errorf("delete %s/%s: %w", resource, endpointSliceRoleName, err)
 		}
 	}
 	return nil

@@ -27,17 +27,17 @@ import (
 
 // floatingIPCloud is a fake AWS in which a control-plane node has its group's floating IP while the DaemonSet exists,
 // or if it was launched with the floating IP service.
-type holding struct {
+type floatingIPCloud struct {
 	kopstest.FakeAWS
 	daemonSet func(context.Context) bool
 	broken    atomic.Bool // nodes of a later template take no address
 }
 
-func (*holding) Reserve(_ context.Context, group, _ string) (cloud.Reservation, error) {
+func (*floatingIPCloud) Reserve(_ context.Context, group, _ string) (cloud.Reservation, error) {
 	return cloud.Reservation{Addr: netip.AddrFrom4([4]byte{10, 9, group[len(group)-1], 254}), Partition: "aws", Region: "us-east-1", Subnet: "subnet-" + group}, nil
 }
 
-func (h *holding) Observe(ctx context.Context) (*cloud.Observation, error) {
+func (h *floatingIPCloud) Observe(ctx context.Context) (*cloud.Observation, error) {
 	o, err := h.FakeAWS.Observe(ctx)
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (s *scene) editObject(key, old, text string) {
 }
 
 // listScene is lyra without a load balancer, and with a group and a subnet for each of its three control-plane nodes.
-func listScene(t *testing.T) (*scene, *holding) {
+func listScene(t *testing.T) (*scene, *floatingIPCloud) {
 	s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), func(s *kopstest.FakeState) { s.Balancers = nil }, "")
 	s.editObject("config", "    loadBalancer:\n      class: Network\n      type: Public\n", "    dns: {}\n")
 	s.editObject("instancegroup/control-plane-a", "  maxSize: 3\n  minSize: 2\n", "")
@@ -91,12 +91,12 @@ func listScene(t *testing.T) (*scene, *holding) {
 		}
 	}
 	sets := s.kube.Client(t).AppsV1().DaemonSets(metav1.NamespaceSystem)
-	h := &holding{FakeAWS: p, daemonSet: func(ctx context.Context) bool {
+	h := &floatingIPCloud{FakeAWS: p, daemonSet: func(ctx context.Context) bool {
 		_, err := sets.Get(ctx, "muster-address", metav1.GetOptions{})
 		return err == nil
 	}}
 	s.provider, s.poll, s.roles = h, 10*time.Second, &roleKeeper{api: s.kube, writers: map[string][]string{}}
-	s.list = kopsexec.List{Subnets: h, Image: "muster-agent", Agent: kopshook.Config{URL: "https://example.com/muster-agent", SHA256: strings.Repeat("0", 64)}}
+	s.list = kopsexec.FloatingIPConfig{Subnets: h, Image: "muster-agent", Agent: kopshook.Config{URL: "https://example.com/muster-agent", SHA256: strings.Repeat("0", 64)}}
 	s.boot(s.poll)
 	return s, h
 }
@@ -110,16 +110,16 @@ func (s *scene) planList() plan.File {
 func TestAClusterGoesAlongAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, h := listScene(t)
-		r, told := s.leg(s.planList(), reconcile.Config{}, nil)
-		if r.Ended != reconcile.EndedDone || len(replacedBy(told)) != 5 || h.daemonSet(t.Context()) {
-			t.Fatalf("%+v, replaced %v\n%s", r, replacedBy(told), told)
+		r, progress := s.runPass(s.planList(), reconcile.Config{}, nil)
+		if r.Ended != reconcile.EndedDone || len(replacedBy(progress)) != 5 || h.daemonSet(t.Context()) {
+			t.Fatalf("%+v, replaced %v\n%s", r, replacedBy(progress), progress)
 		}
 		list := []string{"10.9.97.254", "10.9.98.254", "10.9.99.254"}
 		if got := s.group("nodes-a").Template.Boot.APIServerIPs; !slices.Equal(got, list) {
 			t.Errorf("workers boot with %v", got)
 		}
-		if before, _, _ := strings.Cut(told.String(), "update-workers"); !strings.Contains(before, "dns-controller is available and protected from pruning: pass") {
-			t.Errorf("dns-controller was not kept\n%s", told)
+		if before, _, _ := strings.Cut(progress.String(), "update-workers"); !strings.Contains(before, "dns-controller is available and protected from pruning: pass") {
+			t.Errorf("dns-controller was not kept\n%s", progress)
 		}
 		if again := s.plan(cluster.None); len(again.Steps) > 0 {
 			t.Errorf("left to do: %s", ids(again.Steps))
@@ -131,9 +131,9 @@ func TestANodeThatDoesNotTakeItsAddressStopsTheRoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, h := listScene(t)
 		h.broken.Store(true)
-		r, told := s.leg(s.planList(), reconcile.Config{}, nil)
-		if !strings.Contains(r.Why, "does not have its floating IP 10.9.97.254") || len(replacedBy(told)) != 3 {
-			t.Errorf("%+v, replaced %v; want both workers and one more\n%s", r, replacedBy(told), told)
+		r, progress := s.runPass(s.planList(), reconcile.Config{}, nil)
+		if !strings.Contains(r.Why, "does not have its floating IP 10.9.97.254") || len(replacedBy(progress)) != 3 {
+			t.Errorf("%+v, replaced %v; want both workers and one more\n%s", r, replacedBy(progress), progress)
 		}
 	})
 }

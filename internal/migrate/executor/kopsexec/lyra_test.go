@@ -130,9 +130,9 @@ func (s *scene) settle(nodes int) {
 
 // outcome is how a step ended.
 type outcome struct {
-	trouble  string // empty: it is done
+	failure  string // empty: it is done
 	evidence string
-	said     []string
+	logged   []string
 	acted    []string // actions
 }
 
@@ -159,17 +159,17 @@ func follow(t *testing.T, e *kopsexec.Executor, step plan.Planned, after func(id
 		}
 		if a.Do != nil {
 			if err := a.Do(ctx, sup.Log); err != nil {
-				o.trouble = err.Error()
+				o.failure = err.Error()
 			}
 		}
 		for _, g := range a.Gates {
-			if o.trouble == "" {
+			if o.failure == "" {
 				if v, why := await(ctx, g); v != journal.Pass {
-					o.trouble = g.Name + ": " + string(v) + ": " + why
+					o.failure = g.Name + ": " + string(v) + ": " + why
 				}
 			}
 		}
-		if o.trouble != "" {
+		if o.failure != "" {
 			if a.Abort != nil {
 				if o.evidence, err = a.Abort(ctx); err != nil {
 					t.Errorf("abort of %s: %v", a.ID, err)
@@ -211,7 +211,7 @@ func (f *follower) Finish(_ context.Context, done []roll.Replacement, _ roll.Pro
 func (f *follower) Log(line string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.said = append(f.said, line)
+	f.logged = append(f.logged, line)
 }
 
 func await(ctx context.Context, g reconcile.Gate) (v journal.Verdict, why string) {

@@ -18,7 +18,7 @@ type manifestEdit func(manifest []byte, g cluster.Group) ([]byte, error)
 
 // pendingEdits returns the group objects that an edit would change, with their new contents and current versions. The
 // control plane's come first, so that workers never list floating IPs that no node claims.
-func (e *Executor) unedited(ctx context.Context, w world, edit manifestEdit) (left []store.Object, err error) {
+func (e *Executor) pendingEdits(ctx context.Context, w snapshot, edit manifestEdit) (left []store.Object, err error) {
 	for _, g := range append(w.Spec.GroupsOf(cluster.RoleControlPlane), w.Spec.GroupsOf(cluster.RoleNode)...) {
 		key := store.Paths(e.Problem.Cluster).Group(g.Name)
 		o, err := e.Store.Get(ctx, key)
@@ -37,24 +37,24 @@ func (e *Executor) unedited(ctx context.Context, w world, edit manifestEdit) (le
 }
 
 // editManifests returns an edit of all instance groups, each with compare-and-swap.
-func (e *Executor) editManifests(ctx context.Context, w world, s plan.Planned, checkName string, edit manifestEdit) ([]reconcile.Action, error) {
-	left, err := e.unedited(ctx, w, edit)
-	if err != nil || len(left) == 0 && !w.begun {
+func (e *Executor) editManifests(ctx context.Context, w snapshot, s plan.Planned, checkName string, edit manifestEdit) ([]reconcile.Action, error) {
+	left, err := e.pendingEdits(ctx, w, edit)
+	if err != nil || len(left) == 0 && !w.includeDone {
 		return nil, err
 	}
 	return []reconcile.Action{{
 		ID: "groups", What: s.Title,
-		Do: func(ctx context.Context, say func(string)) error {
+		Do: func(ctx context.Context, logf func(string)) error {
 			for _, o := range left {
 				if _, err := e.Store.Put(ctx, o.Key, o.Data, o.Version); err != nil {
 					return fmt.Errorf("change %s: %w", store.Where(e.Store, o.Key), err)
 				}
-				say("changed " + store.Where(e.Store, o.Key))
+				logf("changed " + store.Where(e.Store, o.Key))
 			}
 			return nil
 		},
-		Gates: []reconcile.Gate{e.verdictGate(checkName, time.Minute, func(ctx context.Context, w world) (journal.Verdict, string) {
-			switch left, err := e.unedited(ctx, w, edit); {
+		Gates: []reconcile.Gate{e.verdictGate(checkName, time.Minute, func(ctx context.Context, w snapshot) (journal.Verdict, string) {
+			switch left, err := e.pendingEdits(ctx, w, edit); {
 			case err != nil:
 				return journal.Unknown, err.Error()
 			case len(left) > 0:

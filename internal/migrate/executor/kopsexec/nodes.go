@@ -56,8 +56,8 @@ func (x *nodeIndex) add(n *corev1.Node) {
 	}
 }
 
-// of returns the Node of an instance; nil if it has not registered.
-func (x nodeIndex) of(i cloud.Instance) *corev1.Node {
+// forInstance returns the Node of an instance; nil if it has not registered.
+func (x nodeIndex) forInstance(i cloud.Instance) *corev1.Node {
 	for _, n := range slices.Concat(x.byKey[path.Base(i.ID)], x.byKey[path.Base(i.Name)]) {
 		if i.RunsNode(n.Name, n.Spec.ProviderID) {
 			return n
@@ -66,7 +66,7 @@ func (x nodeIndex) of(i cloud.Instance) *corev1.Node {
 	return nil
 }
 
-// withAddress returns the Nodes that have an instance's address. That is weaker than [nodeIndex.of]: addresses are used
+// withAddress returns the Nodes that have an instance's address. That is weaker than [nodeIndex.forInstance]: addresses are used
 // again, and in other clusters too.
 func (x nodeIndex) withAddress(i cloud.Instance) []*corev1.Node { return x.byKey[i.Addr.String()] }
 

@@ -27,15 +27,15 @@ func (e *Executor) isOutdated(g cloud.Group, i cloud.Instance) bool {
 
 // rollableInstances returns the instances of a group that a roll considers, apart from its warm pool. Outside AWS that
 // includes stopped ones: nothing replaces them, and they would restart with their old configuration.
-func (e *Executor) instances(g cloud.Group) []cloud.Instance {
+func (e *Executor) rollableInstances(g cloud.Group) []cloud.Instance {
 	if e.Machines == nil {
 		return g.Existing()
 	}
 	return g.Living()
 }
 
-func (e *Executor) outdated(g cloud.Group) []cloud.Instance {
-	return slices.DeleteFunc(e.instances(g), func(i cloud.Instance) bool { return !e.isOutdated(g, i) })
+func (e *Executor) outdatedInstances(g cloud.Group) []cloud.Instance {
+	return slices.DeleteFunc(e.rollableInstances(g), func(i cloud.Instance) bool { return !e.isOutdated(g, i) })
 }
 
 // outdatedWarm returns the outdated instances of a group's warm pool.
@@ -45,8 +45,8 @@ func outdatedWarm(g cloud.Group) []cloud.Instance {
 
 // checkTemplateVersionsKnown fails if it is unknown which instances of a group are outdated. On AWS an instance whose
 // launch template version was deleted counts as outdated, provided that the group's current version is known.
-func (e *Executor) checkGenerations(g cloud.Group) error {
-	for _, i := range e.outdated(g) {
+func (e *Executor) checkTemplateVersionsKnown(g cloud.Group) error {
+	for _, i := range e.outdatedInstances(g) {
 		if i.Generation == cloud.GenerationUnknown && (e.Machines == nil || g.Template.Boot == nil || g.Karpenter) {
 			return fmt.Errorf("cannot tell whether %s of %s is outdated; to see what is unreadable, run: muster describe cluster %s", i.ID, g.Name, e.Problem.Cluster)
 		}

@@ -19,8 +19,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
-// Overlay reads the cluster's gossip mesh.
-type Overlay interface {
+// Mesh reads the cluster's gossip mesh.
+type Mesh interface {
 	// Includes asks peers whether each name resolves to the addresses, and possibly to further ones.
 	Includes(ctx context.Context, names []string, addrs []netip.Addr) (journal.Verdict, string)
 }
@@ -39,14 +39,14 @@ type Gossip struct {
 	Via kube.Config
 }
 
-var _ Overlay = Gossip{}
+var _ Mesh = Gossip{}
 
 // peerTimeout bounds one peer's answer.
 const peerTimeout = 30 * time.Second
 
 // meshConnections returns a connection to each configured gossip mesh. It lists the control-plane nodes on every call,
 // because a run replaces them.
-func (g Gossip) sides(ctx context.Context) ([]gossip.Connector, error) {
+func (g Gossip) meshConnections(ctx context.Context) ([]gossip.Connector, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	gateway, err := portforward.Open(ctx, g.Via)
@@ -77,13 +77,13 @@ func (g Gossip) sides(ctx context.Context) ([]gossip.Connector, error) {
 	return sides, nil
 }
 
-func includes(texts []string, addrs []netip.Addr) bool {
+func containsAllAddrs(texts []string, addrs []netip.Addr) bool {
 	return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(texts, a.String()) })
 }
 
-// Includes implements [Overlay]. It passes only if every peer answers and has the records.
+// Includes implements [Mesh]. It passes only if every peer answers and has the records.
 func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr) (journal.Verdict, string) {
-	sides, err := g.sides(ctx)
+	sides, err := g.meshConnections(ctx)
 	if err != nil {
 		return journal.Unknown, err.Error()
 	}
@@ -98,7 +98,7 @@ func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr
 			if at < 0 {
 				return journal.Fail, fmt.Sprintf("gossip peer %s has no record of %s", v.Addr, name)
 			}
-			if !includes(strings.Split(v.State[at].Record.Value, ","), addrs) {
+			if !containsAllAddrs(strings.Split(v.State[at].Record.Value, ","), addrs) {
 				return journal.Fail, fmt.Sprintf("gossip peer %s resolves %s to %s", v.Addr, name, v.State[at].Record.Value)
 			}
 		}

@@ -20,12 +20,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-func (e *Executor) policyName() string { return "muster-bridge." + e.Problem.Cluster }
+func (e *Executor) temporaryPolicyName() string { return "muster-bridge." + e.Problem.Cluster }
 
 // rolesWithPolicy returns the names of the roles that have the temporary policy.
 func (e *Executor) rolesWithPolicy(o *cloud.Observation) (names []string) {
 	for _, r := range o.Roles {
-		if _, has := r.Policies[e.policyName()]; has {
+		if _, has := r.Policies[e.temporaryPolicyName()]; has {
 			names = append(names, r.Name)
 		}
 	}
@@ -39,13 +39,13 @@ func (e *Executor) withoutPolicy(seen *observe.Cluster) *observe.Cluster {
 	c.Cloud, o.Roles = &o, slices.Clone(o.Roles)
 	for i := range o.Roles {
 		o.Roles[i].Policies = maps.Clone(o.Roles[i].Policies)
-		delete(o.Roles[i].Policies, e.policyName())
+		delete(o.Roles[i].Policies, e.temporaryPolicyName())
 	}
 	return &c
 }
 
 // whichRolesHavePolicy reports whether the workers' role, and whether a control-plane role, has the temporary policy.
-func (e *Executor) policyHolders(seen *observe.Cluster) (workers, controlPlane bool) {
+func (e *Executor) whichRolesHavePolicy(seen *observe.Cluster) (workers, controlPlane bool) {
 	workersRole, _ := seen.Cloud.WorkersRole(seen.Spec)
 	for _, name := range e.rolesWithPolicy(seen.Cloud) {
 		workers, controlPlane = workers || name == workersRole.Name, controlPlane || name != workersRole.Name
@@ -54,7 +54,7 @@ func (e *Executor) policyHolders(seen *observe.Cluster) (workers, controlPlane b
 }
 
 // rolesNeedingPolicy returns the IAM roles from which kOps 1.36 removes a permission that a node needs to boot, with the kind of node.
-func (e *Executor) rolesNeedingPolicy(w world) (map[string]cluster.Role, error) {
+func (e *Executor) rolesNeedingPolicy(w snapshot) (map[string]cluster.Role, error) {
 	roles := map[string]cluster.Role{}
 	noneGossips, _ := e.inAllStates(w, func(s plan.State) bool { return !(s.Live | s.Templates).Has(plan.Gossip) })
 	if noneGossips != journal.Pass && !e.Problem.OwnRoles {
@@ -76,7 +76,7 @@ func (e *Executor) rolesNeedingPolicy(w world) (map[string]cluster.Role, error) 
 
 // temporaryPolicyDocument returns the permissions that a node of kOps 1.35 in a gossip cluster needs to boot and that
 // kOps 1.36 no longer grants.
-func (e *Executor) policy(w world, role cluster.Role) (string, error) {
+func (e *Executor) temporaryPolicyDocument(w snapshot, role cluster.Role) (string, error) {
 	state := ""
 	for _, g := range w.Cloud.Groups {
 		boots := []*cloud.BootConfig{g.Template.Boot}
@@ -103,7 +103,7 @@ func (e *Executor) policy(w world, role cluster.Role) (string, error) {
 }
 
 // addPolicy returns one action for each role that needs the temporary policy.
-func (e *Executor) addPolicy(_ context.Context, w world, _ plan.Planned) (all []reconcile.Action, err error) {
+func (e *Executor) addPolicy(_ context.Context, w snapshot, _ plan.Planned) (all []reconcile.Action, err error) {
 	if e.Infrastructure == nil {
 		return nil, errors.New("only AWS has IAM roles that need a temporary policy")
 	}
@@ -112,16 +112,16 @@ func (e *Executor) addPolicy(_ context.Context, w world, _ plan.Planned) (all []
 		return nil, err
 	}
 	for _, role := range slices.Sorted(maps.Keys(roles)) {
-		hasPolicy := func(w world) (bool, string) {
+		hasPolicy := func(w snapshot) (bool, string) {
 			if slices.Contains(e.rolesWithPolicy(w.Cloud), role) {
-				return true, "found " + e.policyName()
+				return true, "found " + e.temporaryPolicyName()
 			}
-			return false, e.policyName() + " was not found"
+			return false, e.temporaryPolicyName() + " was not found"
 		}
-		if has, _ := hasPolicy(w); has && !w.begun {
+		if has, _ := hasPolicy(w); has && !w.includeDone {
 			continue
 		}
-		document, err := e.policy(w, roles[role])
+		document, err := e.temporaryPolicyDocument(w, roles[role])
 		if err != nil {
 			return nil, err
 		}
@@ -131,44 +131,44 @@ func (e *Executor) addPolicy(_ context.Context, w world, _ plan.Planned) (all []
 		}
 		all = append(all, reconcile.Action{
 			ID: id, What: "add a temporary IAM policy to " + role, Writes: document,
-			Do: func(ctx context.Context, say func(string)) error {
-				say("adding the policy " + e.policyName() + " to IAM role " + role + ", which allows:")
-				for _, line := range iam.DescribeRole(cloud.Role{Kind: cloud.KindPolicy, Policies: map[string]string{e.policyName(): document}}) {
-					say("  " + line)
+			Do: func(ctx context.Context, logf func(string)) error {
+				logf("adding the policy " + e.temporaryPolicyName() + " to IAM role " + role + ", which allows:")
+				for _, line := range iam.DescribeRole(cloud.Role{Kind: cloud.KindPolicy, Policies: map[string]string{e.temporaryPolicyName(): document}}) {
+					logf("  " + line)
 				}
-				return e.Infrastructure.PutPolicy(ctx, role, e.policyName(), document)
+				return e.Infrastructure.PutPolicy(ctx, role, e.temporaryPolicyName(), document)
 			},
 			Gates: []reconcile.Gate{e.boolGate("IAM role "+role+" has the temporary policy", time.Minute, hasPolicy)},
 			Abort: func(ctx context.Context) (string, error) {
-				return "", e.Infrastructure.DeletePolicy(ctx, role, e.policyName())
+				return "", e.Infrastructure.DeletePolicy(ctx, role, e.temporaryPolicyName())
 			},
 		})
 	}
 	return all, nil
 }
 
-func (e *Executor) removePolicy(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if !w.bridged && !w.begun {
+func (e *Executor) removePolicy(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	if !w.hasTemporaryPolicy && !w.includeDone {
 		return nil, nil
 	}
 	return []reconcile.Action{{
 		ID: "policy", What: s.Title,
-		Do: func(ctx context.Context, say func(string)) error {
+		Do: func(ctx context.Context, logf func(string)) error {
 			for _, role := range e.rolesWithPolicy(w.Cloud) {
-				say("deleting the policy " + e.policyName() + " from IAM role " + role)
-				if err := e.Infrastructure.DeletePolicy(ctx, role, e.policyName()); err != nil {
+				logf("deleting the policy " + e.temporaryPolicyName() + " from IAM role " + role)
+				if err := e.Infrastructure.DeletePolicy(ctx, role, e.temporaryPolicyName()); err != nil {
 					return err
 				}
 			}
 			return nil
 		},
-		Gates: []reconcile.Gate{e.verdictGate("no IAM role of the cluster has the temporary policy", time.Minute, e.policyRemoved)},
+		Gates: []reconcile.Gate{e.verdictGate("no IAM role of the cluster has the temporary policy", time.Minute, e.checkPolicyRemoved)},
 	}}, nil
 }
 
-func (e *Executor) policyRemoved(_ context.Context, w world) (journal.Verdict, string) {
-	if w.bridged {
-		return journal.Fail, e.policyName() + " is still in " + strings.Join(e.rolesWithPolicy(w.Cloud), ", ")
+func (e *Executor) checkPolicyRemoved(_ context.Context, w snapshot) (journal.Verdict, string) {
+	if w.hasTemporaryPolicy {
+		return journal.Fail, e.temporaryPolicyName() + " is still in " + strings.Join(e.rolesWithPolicy(w.Cloud), ", ")
 	}
 	for _, gap := range w.Cloud.Gaps {
 		unlisted := func(r cloud.Role) bool { return r.Name == gap.Subject && r.Policies == nil }
@@ -176,5 +176,5 @@ func (e *Executor) policyRemoved(_ context.Context, w world) (journal.Verdict, s
 			return journal.Unknown, gap.String()
 		}
 	}
-	return journal.Pass, e.policyName() + " was not found"
+	return journal.Pass, e.temporaryPolicyName() + " was not found"
 }

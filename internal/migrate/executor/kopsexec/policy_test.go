@@ -22,7 +22,7 @@ func TestTheTemporaryPolicyOfTheControlPlaneHasOnlyWhatItsNodesNeedToBoot(t *tes
 		cluster.RoleControlPlane: "kms:GenerateRandom",
 		cluster.RoleAPIServer:    "ec2:DescribeInstances ec2:DescribeRegions kms:GenerateRandom",
 	} {
-		document, err := e.policy(world{Cluster: &observe.Cluster{Spec: &cluster.Cluster{}, Cloud: seen}}, role)
+		document, err := e.temporaryPolicyDocument(snapshot{Cluster: &observe.Cluster{Spec: &cluster.Cluster{}, Cloud: seen}}, role)
 		actions := regexp.MustCompile(`(ec2|kms|s3|iam|autoscaling):[A-Z][A-Za-z*]+`).FindAllString(document, -1)
 		slices.Sort(actions)
 		if got := strings.Join(actions, " "); err != nil || got != want {
@@ -33,7 +33,7 @@ func TestTheTemporaryPolicyOfTheControlPlaneHasOnlyWhatItsNodesNeedToBoot(t *tes
 
 // kOps 1.36 takes from the workers' role what nodeup of 1.35 asks at each boot: a refusal of any of it ends nodeup
 // (v1.35.1:upup/pkg/fi/nodeup/command.go, seedRNG).
-func TestTheBridgePolicyLetsAWorkerOf135ComeBackFromAReboot(t *testing.T) {
+func TestTemporaryPolicyLetsWorkerOf135Reboot(t *testing.T) {
 	for _, base := range []string{"s3://state/lyra.k8s.local", "s3://state/lyra.k8s.local/"} {
 		seen := &cloud.Observation{Groups: []cloud.Group{{
 			Name: "nodes", Role: cluster.RoleNode,
@@ -41,7 +41,7 @@ func TestTheBridgePolicyLetsAWorkerOf135ComeBackFromAReboot(t *testing.T) {
 			Instances: []cloud.Instance{{ID: "i-1", State: "running", Generation: cloud.GenerationOld, Boot: &cloud.BootConfig{ConfigBase: base, KopsVersion: "1.35.2"}}},
 		}}}
 		e := &Executor{Config: Config{Problem: plan.Problem{Cluster: "lyra.k8s.local"}}}
-		document, err := e.policy(world{Cluster: &observe.Cluster{Spec: &cluster.Cluster{}, Cloud: seen}}, cluster.RoleNode)
+		document, err := e.temporaryPolicyDocument(snapshot{Cluster: &observe.Cluster{Spec: &cluster.Cluster{}, Cloud: seen}}, cluster.RoleNode)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -77,7 +77,7 @@ func TestTheTemporaryPolicyNamesTheClustersPartition(t *testing.T) {
 		"us-iso-east-1a": "aws-iso", "us-isob-east-1a": "aws-iso-b", "eu-isoe-west-1a": "aws-iso-e", "us-isof-south-1a": "aws-iso-f",
 	} {
 		spec := &cluster.Cluster{Subnets: []cluster.Subnet{{Zone: zone}}}
-		document, err := (&Executor{}).policy(world{Cluster: &observe.Cluster{Spec: spec, Cloud: seen}}, cluster.RoleNode)
+		document, err := (&Executor{}).temporaryPolicyDocument(snapshot{Cluster: &observe.Cluster{Spec: spec, Cloud: seen}}, cluster.RoleNode)
 		if n := strings.Count(document, `"arn:`); err != nil || n == 0 || strings.Count(document, `"arn:`+partition+":") != n {
 			t.Errorf("%s: %v; want only ARNs of %s in\n%s", zone, err, partition, document)
 		}

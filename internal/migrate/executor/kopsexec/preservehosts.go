@@ -13,7 +13,7 @@ import (
 )
 
 // preserveHosts returns the edit that adds the boothook to the instance groups that the plan names.
-func (e *Executor) preserveHosts(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) preserveHosts(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	config, err := e.Store.Get(ctx, store.Paths(e.Problem.Cluster).Config())
 	if err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func (e *Executor) preserveHosts(ctx context.Context, w world, s plan.Planned) (
 }
 
 // unpreserveHosts returns the edit that removes the boothook again.
-func (e *Executor) unpreserveHosts(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) unpreserveHosts(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	return e.editManifests(ctx, w, s, "the affected instance groups' specs have no /etc/hosts boothook", e.inPreservedGroups(kopshook.UnpreserveHosts))
 }
 

@@ -31,9 +31,9 @@ func TestEveryMigratedNodeHasTheBoothookAndIsReplacedOnce(t *testing.T) {
 		s.useDebian11()
 		f := s.plan(cluster.None)
 		s.release(f)
-		r, told := s.leg(f, reconcile.Config{}, nil)
-		if r.Ended != reconcile.EndedDone || len(replacedBy(told)) != 5 {
-			t.Fatalf("%+v, replaced %v\n%s", r, replacedBy(told), told)
+		r, progress := s.runPass(f, reconcile.Config{}, nil)
+		if r.Ended != reconcile.EndedDone || len(replacedBy(progress)) != 5 {
+			t.Fatalf("%+v, replaced %v\n%s", r, replacedBy(progress), progress)
 		}
 		for _, g := range s.see().Cloud.Groups {
 			if !g.Template.Boot.PreservesHosts || len(running(g)) != g.Desired {
@@ -52,9 +52,9 @@ func TestARollbackRemovesTheBoothookAndReplacesOnlyTheCanary(t *testing.T) {
 		if !s.group("nodes-a").Template.Boot.PreservesHosts {
 			t.Fatal("the canary has no boothook")
 		}
-		r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedReturned || !maps.Equal(replacedBy(told), want) {
-			t.Fatalf("%+v, replaced %v; want %v\n%s", r, replacedBy(told), want, told)
+		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
+		if r.Ended != reconcile.EndedReturned || !maps.Equal(replacedBy(progress), want) {
+			t.Fatalf("%+v, replaced %v; want %v\n%s", r, replacedBy(progress), want, progress)
 		}
 		for _, g := range s.see().Spec.Groups {
 			if g.PreservesHosts {

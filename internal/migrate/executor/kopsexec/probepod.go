@@ -59,7 +59,7 @@ func (e *Executor) probeFrom(ctx context.Context, node, image string, addrs []ne
 	}()
 	waiting, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	return e.wait(waiting, "run the probe pods", func(ctx context.Context) (string, error) {
+	return e.pollUntilDone(waiting, "run the probe pods", func(ctx context.Context) (string, error) {
 		var pending []string
 		for _, p := range probes {
 			if p.passed {
@@ -97,7 +97,7 @@ func (e *Executor) pollProbe(ctx context.Context, p *addressProbe) (pending stri
 	if err != nil || len(unanswered) == 0 {
 		return "", err
 	}
-	p.unanswered = fmt.Sprintf("%s does not answer on port %s of %s", e.front(), strings.Join(unanswered, " and "), p.addr)
+	p.unanswered = fmt.Sprintf("%s does not answer on port %s of %s", e.endpointsOwner(), strings.Join(unanswered, " and "), p.addr)
 	if eventsDropped { // a new pod gets new events
 		if err := pods.Delete(ctx, pod.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
 			return "", err
@@ -178,7 +178,7 @@ func (e *Executor) removeProbes(ctx context.Context) error {
 }
 
 // pauseImage returns a pause image that a node of a group does not have to pull.
-func (w world) pauseImage(group string, node *corev1.Node) string {
+func (w snapshot) pauseImage(group string, node *corev1.Node) string {
 	if image := w.SandboxImage(group); image != "" {
 		return image
 	}

@@ -21,32 +21,32 @@ import (
 
 // probeRecord records the addresses that workers reached. It is stored so that a resumed run need not probe again, and
 // is valid only for those addresses.
-type proof struct {
+type probeRecord struct {
 	Addrs []netip.Addr `json:"addresses,omitempty"`
 	From  []string     `json:"from,omitempty"` // nodes
 	At    time.Time    `json:"at,omitzero"`
 }
 
-func (e *Executor) proofKey() string {
+func (e *Executor) probeRecordKey() string {
 	return store.Paths(e.Problem.Cluster).Muster("kops", "proof.json")
 }
 
-// proven reports whether the current endpoints were reached from
+// endpointsVerified reports whether the current endpoints were reached from
 // workers.
-func (e *Executor) proven(ctx context.Context, seen *observe.Cluster) (bool, error) {
-	var p proof
-	if err := e.readState(ctx, e.proofKey(), &p); err != nil {
+func (e *Executor) endpointsVerified(ctx context.Context, seen *observe.Cluster) (bool, error) {
+	var p probeRecord
+	if err := e.readState(ctx, e.probeRecordKey(), &p); err != nil {
 		return false, err
 	}
-	addrs, err := e.endpoints(ctx, world{Cluster: seen})
+	addrs, err := e.endpoints(ctx, snapshot{Cluster: seen})
 	return len(p.Addrs) > 0 && slices.Equal(p.Addrs, addrs), err
 }
 
 // verifyEndpoints returns the action that checks from workers that they reach the ports at every address of the load
 // balancer, or at every floating IP.
-func (e *Executor) prove(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	ok, err := e.proven(ctx, w.Cluster)
-	if err != nil || ok && !w.begun {
+func (e *Executor) verifyEndpoints(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	ok, err := e.endpointsVerified(ctx, w.Cluster)
+	if err != nil || ok && !w.includeDone {
 		return nil, err
 	}
 	addrs, err := e.requireEndpoints(ctx, w)
@@ -61,10 +61,12 @@ func (e *Executor) prove(ctx context.Context, w world, s plan.Planned) ([]reconc
 	ports := append([]int{443}, exposedPorts(want)...)
 	return []reconcile.Action{{
 		ID: "prove", What: s.Title, Limit: 10 * time.Minute,
-		Do:    func(ctx context.Context, say func(string)) error { return e.proveGroups(ctx, addrs, ports, say) },
+		Do: func(ctx context.Context, logf func(string)) error {
+			return e.probeFromEachGroup(ctx, addrs, ports, logf)
+		},
 		Abort: func(ctx context.Context) (string, error) { return "", e.removeProbes(ctx) },
-		Gates: []reconcile.Gate{e.verdictGate("workers have reached every address of "+e.front(), time.Minute, func(ctx context.Context, w world) (journal.Verdict, string) {
-			ok, err := e.proven(ctx, w.Cluster)
+		Gates: []reconcile.Gate{e.verdictGate("workers have reached every address of "+e.endpointsOwner(), time.Minute, func(ctx context.Context, w snapshot) (journal.Verdict, string) {
+			ok, err := e.endpointsVerified(ctx, w.Cluster)
 			switch {
 			case err != nil:
 				return journal.Unknown, err.Error()
@@ -97,13 +99,13 @@ func joinAddrs(addrs []netip.Addr) string {
 }
 
 // probeFromEachGroup probes the ports of the addresses from one worker of each group, and stores the result.
-func (e *Executor) proveGroups(ctx context.Context, addrs []netip.Addr, ports []int, say func(string)) error {
+func (e *Executor) probeFromEachGroup(ctx context.Context, addrs []netip.Addr, ports []int, logf func(string)) error {
 	seen, _, err := e.observe(ctx)
 	if err != nil {
 		return err
 	}
-	p := proof{Addrs: addrs, At: time.Now().UTC().Truncate(time.Second)}
-	w := world{Cluster: seen}
+	p := probeRecord{Addrs: addrs, At: time.Now().UTC().Truncate(time.Second)}
+	w := snapshot{Cluster: seen}
 	nodes, err := e.listNodes(ctx)
 	if err != nil {
 		return err
@@ -114,18 +116,18 @@ func (e *Executor) proveGroups(ctx context.Context, addrs []netip.Addr, ports []
 			continue // an empty group has no node to lose
 		}
 		at := slices.IndexFunc(living, func(i cloud.Instance) bool {
-			n := nodes.of(i)
+			n := nodes.forInstance(i)
 			return n != nil && health.NodeProblem(n) == "" && !n.Spec.Unschedulable
 		})
 		if at < 0 {
 			return fmt.Errorf("no worker of %s is Ready and schedulable, so the probe pods cannot run there", g.Name)
 		}
-		node := nodes.of(living[at])
+		node := nodes.forInstance(living[at])
 		if err := e.probeFrom(ctx, node.Name, w.pauseImage(g.Name, node), addrs, ports); err != nil {
 			return fmt.Errorf("from %s of %s: %w", node.Name, g.Name, err)
 		}
-		say(fmt.Sprintf("%s of %s reached %s at %s", node.Name, g.Name, portList(ports), joinAddrs(addrs)))
+		logf(fmt.Sprintf("%s of %s reached %s at %s", node.Name, g.Name, portList(ports), joinAddrs(addrs)))
 		p.From = append(p.From, node.Name)
 	}
-	return e.writeState(ctx, e.proofKey(), p)
+	return e.writeState(ctx, e.probeRecordKey(), p)
 }

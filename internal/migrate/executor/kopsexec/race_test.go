@@ -15,11 +15,11 @@ func TestSampleForTheRaceDetector(t *testing.T) {
 	t.Run("karpenter", TestAKarpenterGroupIsMigrated)
 	t.Run("one control-plane node", TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping)
 	t.Run("pause", TestAPauseLetsTheReplacementInProgressFinish)
-	t.Run("abort", TestAnAbortTakesBridgesDown)
+	t.Run("abort", TestAbortRemovesTemporaryResources)
 	t.Run("lost lock", TestARunThatLosesItsLockDuringAnActionDoesNothingMore)
 	t.Run("rollback", TestARollbackAfterTheCanariesReplacesOnlyThem)
 	t.Run("failed canary", TestNewWorkersWithoutAPodNetworkStopTheCanary)
-	t.Run("floating IPs", TestAddressesAreHeldUntilTheOverlayHasTheNodesOwn)
+	t.Run("floating IPs", TestFloatingIPsAreKeptUntilMeshHasNodeAddresses)
 	t.Run("another cloud", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { migrateManyGroups(t, cluster.DigitalOcean) })
 	})

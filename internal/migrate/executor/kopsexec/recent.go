@@ -9,31 +9,31 @@ import (
 //
 // A run observes the cluster several times between two actions. An observation is reused for as long as it took to
 // make, since a new one would hardly be more current.
-type recentWorld struct {
-	world
+type cachedSnapshot struct {
+	snapshot
 	expires time.Time
 }
 
 // observeAndCache observes the cluster, and caches the result for [Executor.observeOrReuse]. Code that then changes the
 // cluster must call [Executor.invalidateCache] or observe again.
-func (e *Executor) observeAndKeep(ctx context.Context) (world, error) {
-	e.forgetRecent()
+func (e *Executor) observeAndCache(ctx context.Context) (snapshot, error) {
+	e.invalidateCache()
 	began := time.Now()
-	seen, bridged, err := e.observe(ctx)
+	seen, hasTemporaryPolicy, err := e.observe(ctx)
 	if err != nil {
-		return world{}, err
+		return snapshot{}, err
 	}
-	w := world{Cluster: seen, bridged: bridged}
-	e.recent.Store(&recentWorld{w, time.Now().Add(time.Since(began))})
+	w := snapshot{Cluster: seen, hasTemporaryPolicy: hasTemporaryPolicy}
+	e.cached.Store(&cachedSnapshot{w, time.Now().Add(time.Since(began))})
 	return w, nil
 }
 
 // observeOrReuse returns the cached observation, or else a new one.
-func (e *Executor) observeOrReuse(ctx context.Context) (world, error) {
-	if r := e.recent.Load(); r != nil && time.Now().Before(r.expires) {
-		return r.world, nil
+func (e *Executor) observeOrReuse(ctx context.Context) (snapshot, error) {
+	if r := e.cached.Load(); r != nil && time.Now().Before(r.expires) {
+		return r.snapshot, nil
 	}
-	return e.observeAndKeep(ctx)
+	return e.observeAndCache(ctx)
 }
 
-func (e *Executor) forgetRecent() { e.recent.Store(nil) }
+func (e *Executor) invalidateCache() { e.cached.Store(nil) }

@@ -33,17 +33,17 @@ func TestAnObservationIsReusedUntilItIsOldOrAnActionFollows(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		f, slow := s.plan(cluster.None), &slowCloud{Provider: s.provider}
 		e := s.executor(f, func(c *kopsexec.Config) { c.Provider = slow })
-		look := func() error { _, err := e.Look(t.Context()); return err }
+		check := func() error { _, err := e.Look(t.Context()); return err }
 		for _, step := range []struct {
 			name string
 			call func() error
 			want int64
 		}{
-			{"the first look", look, 1},
-			{"a look soon after", func() error { time.Sleep(observeTime / 2); return look() }, 1},
-			{"a later look", func() error { time.Sleep(observeTime / 2); return look() }, 2},
+			{"the first look", check, 1},
+			{"a look soon after", func() error { time.Sleep(observeTime / 2); return check() }, 1},
+			{"a later look", func() error { time.Sleep(observeTime / 2); return check() }, 2},
 			{"the first step's actions", func() error { _, err := e.Actions(t.Context(), f.Steps[0]); return err }, 2},
-			{"the look after an action", look, 3},
+			{"the look after an action", check, 3},
 		} {
 			if err := step.call(); err != nil || slow.observations.Load() != step.want {
 				t.Fatalf("after %s: %d observations, error %v; want %d", step.name, slow.observations.Load(), err, step.want)
@@ -60,15 +60,15 @@ func TestAMigrationWithSlowObservationsTakesTheSameActions(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := fakeScene(t, nil, "")
 			f := s.plan(cluster.None)
-			result, told := s.run(f, s.executor(f, func(c *kopsexec.Config) {
+			result, progress := s.run(f, s.executor(f, func(c *kopsexec.Config) {
 				if slow {
 					c.Provider = &slowCloud{Provider: s.provider}
 				}
 			}))
 			if result.Ended != reconcile.EndedDone {
-				t.Fatalf("%+v\n%s", result, told)
+				t.Fatalf("%+v\n%s", result, progress)
 			}
-			actions = append(actions, len(actionLine.FindAllString(told.String(), -1)))
+			actions = append(actions, len(actionLine.FindAllString(progress.String(), -1)))
 		})
 	}
 	if actions[0] != actions[1] || actions[0] == 0 {

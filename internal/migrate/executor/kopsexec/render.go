@@ -23,29 +23,29 @@ import (
 // updateTimeout bounds one kops update, which may wait for a load balancer.
 const updateTimeout = 30 * time.Minute
 
-func (e *Executor) kops(ctx context.Context, args []string, say func(string)) error {
+func (e *Executor) runKops(ctx context.Context, args []string, logf func(string)) error {
 	if e.Kops == nil {
-		return e.noKops()
+		return e.noKopsError()
 	}
-	return e.keepOutput(ctx, e.Kops.Run(ctx, args, say))
+	return e.storeFailureOutput(ctx, e.Kops.Run(ctx, args, logf))
 }
 
-// kopsBefore runs the binary that managed the cluster before the migration.
-func (e *Executor) kopsBefore(ctx context.Context, args []string, say func(string)) error {
-	if e.Before == nil {
-		return errNoBefore
+// runOldKops runs the binary that managed the cluster before the migration.
+func (e *Executor) runOldKops(ctx context.Context, args []string, logf func(string)) error {
+	if e.OldKops == nil {
+		return errNoOldKops
 	}
-	return e.keepOutput(ctx, e.Before.Run(ctx, args, say))
+	return e.storeFailureOutput(ctx, e.OldKops.Run(ctx, args, logf))
 }
 
-// kopsBeforeCommand returns what [Executor.kopsBefore] runs, with a placeholder for a binary that a dry run does not have.
-func (e *Executor) kopsBeforeCommand(args []string) string {
-	return cmp.Or(e.Before, &kopsbin.Kops{Path: "OLD_KOPS"}).Command(args)
+// oldKopsCommand returns what [Executor.runOldKops] runs, with a placeholder for a binary that a dry run does not have.
+func (e *Executor) oldKopsCommand(args []string) string {
+	return cmp.Or(e.OldKops, &kopsbin.Kops{Path: "OLD_KOPS"}).Command(args)
 }
 
 // storeFailureOutput stores the output of a failed kops or Terraform next to the journal, and adds its location to the
 // error.
-func (e *Executor) keepOutput(ctx context.Context, err error) error {
+func (e *Executor) storeFailureOutput(ctx context.Context, err error) error {
 	var command, output string
 	var ofKops *kopsbin.RunError
 	var ofTerraform *tfbin.RunError
@@ -67,12 +67,12 @@ func (e *Executor) keepOutput(ctx context.Context, err error) error {
 	return fmt.Errorf("%w; full output: %s", err, store.Where(e.Store, key))
 }
 
-// update returns the action that runs the plan's kops command for a step.
-func (e *Executor) update(s plan.Planned, gates ...reconcile.Gate) reconcile.Action {
+// updateAction returns the action that runs the plan's kops command for a step.
+func (e *Executor) updateAction(s plan.Planned, gates ...reconcile.Gate) reconcile.Action {
 	args := e.Problem.KopsArgs(s.ID)
 	a := reconcile.Action{ID: "update", What: s.Title, Commands: []string{e.Kops.Command(args)}, Limit: updateTimeout, Gates: gates}
-	a.Do = func(ctx context.Context, say func(string)) error {
-		if err := e.kops(ctx, args, say); err != nil {
+	a.Do = func(ctx context.Context, logf func(string)) error {
+		if err := e.runKops(ctx, args, logf); err != nil {
 			return err
 		}
 		e.markDone(s)
@@ -82,16 +82,16 @@ func (e *Executor) update(s plan.Planned, gates ...reconcile.Gate) reconcile.Act
 }
 
 // updateWorkers returns the update that renders the workers' new templates.
-func (e *Executor) updateWorkers(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := workersRendered(ctx, w); v == journal.Pass && e.done(s.ID) && !w.begun {
+func (e *Executor) updateWorkers(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := checkWorkerTemplates(ctx, w); v == journal.Pass && e.isDone(s.ID) && !w.includeDone {
 		return nil, nil
 	}
-	rendered := e.verdictGate("the workers' launch templates have IP addresses for the API", time.Minute, workersRendered)
-	return []reconcile.Action{e.update(s, rendered, e.everyRoleJoins())}, nil
+	rendered := e.verdictGate("the workers' launch templates have IP addresses for the API", time.Minute, checkWorkerTemplates)
+	return []reconcile.Action{e.updateAction(s, rendered, e.newNodesJoinGate())}, nil
 }
 
 // checkWorkerTemplates checks that each worker group would boot from a list of addresses, without gossip.
-func workersRendered(_ context.Context, w world) (journal.Verdict, string) {
+func checkWorkerTemplates(_ context.Context, w snapshot) (journal.Verdict, string) {
 	for _, g := range w.groups(cluster.RoleNode) {
 		switch path := bootconfig.Path(g.Template.Boot); path {
 		case cloud.BootAddresses:
@@ -114,28 +114,30 @@ func workersRendered(_ context.Context, w world) (journal.Verdict, string) {
 	return journal.Pass, "new workers do not need gossip to find the API"
 }
 
-// everyRoleJoins is the check after each update. It covers every instance group, because kOps rewrites all IAM roles whichever groups
+// newNodesJoinGate is the check after each update. It covers every instance group, because kOps rewrites all IAM roles whichever groups
 // an update is limited to.
-func (e *Executor) everyRoleJoins() reconcile.Gate {
-	return e.verdictGate("a new node would join", 5*time.Minute, func(ctx context.Context, w world) (journal.Verdict, string) { return w.NewNodesJoin(ctx) })
+func (e *Executor) newNodesJoinGate() reconcile.Gate {
+	return e.verdictGate("a new node would join", 5*time.Minute, func(ctx context.Context, w snapshot) (journal.Verdict, string) { return w.NewNodesJoin(ctx) })
 }
 
 // updateControlPlane returns the update that renders the control plane's launch templates.
-func (e *Executor) updateControlPlane(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) updateControlPlane(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	none, name := e.rendersNone(w, s), "the control plane's launch templates are from kOps 1.36"
 	if none {
 		name += " and do not use gossip"
 	}
-	rendered := func(_ context.Context, w world) (journal.Verdict, string) { return controlPlaneRendered(w, none) }
-	if v, _ := rendered(ctx, w); v == journal.Pass && e.done(s.ID) && !w.begun {
+	rendered := func(_ context.Context, w snapshot) (journal.Verdict, string) {
+		return checkControlPlaneTemplates(w, none)
+	}
+	if v, _ := rendered(ctx, w); v == journal.Pass && e.isDone(s.ID) && !w.includeDone {
 		return nil, nil
 	}
-	return []reconcile.Action{e.update(s, e.verdictGate(name, time.Minute, rendered), e.everyRoleJoins())}, nil
+	return []reconcile.Action{e.updateAction(s, e.verdictGate(name, time.Minute, rendered), e.newNodesJoinGate())}, nil
 }
 
 // checkControlPlaneTemplates checks that kOps 1.36 has rendered the control plane's launch templates and, if none is
 // set, that they do not use gossip.
-func controlPlaneRendered(w world, none bool) (journal.Verdict, string) {
+func checkControlPlaneTemplates(w snapshot, none bool) (journal.Verdict, string) {
 	groups, old := w.groups(cluster.RoleControlPlane), plan.OldNodeupGroups(w.Spec, w.Cloud)
 	for _, g := range groups {
 		config, known := w.Configs[g.Name]
@@ -158,11 +160,11 @@ func controlPlaneRendered(w world, none bool) (journal.Verdict, string) {
 	return journal.Pass, "in " + humanize.Count(len(groups), "instance group")
 }
 
-// restore returns the update of a rollback: the kOps that created the cluster applies
+// restoreTemplates returns the update of a rollback: the kOps that created the cluster applies
 // the original spec.
-func (e *Executor) restore(role cluster.Role) layout {
-	return func(_ context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-		if e.done(s.ID) && !w.begun {
+func (e *Executor) restoreTemplates(role cluster.Role) actionsFunc {
+	return func(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+		if e.isDone(s.ID) && !w.includeDone {
 			return nil, nil
 		}
 		args := e.Problem.KopsArgs(s.ID)
@@ -171,20 +173,20 @@ func (e *Executor) restore(role cluster.Role) layout {
 			check = "the control plane's launch templates use the original DNS mode"
 		}
 		return []reconcile.Action{{
-			ID: "restore", What: s.Title, Limit: updateTimeout, Commands: []string{e.kopsBeforeCommand(args)},
-			Do: func(ctx context.Context, say func(string)) error {
-				if err := e.kopsBefore(ctx, args, say); err != nil {
+			ID: "restore", What: s.Title, Limit: updateTimeout, Commands: []string{e.oldKopsCommand(args)},
+			Do: func(ctx context.Context, logf func(string)) error {
+				if err := e.runOldKops(ctx, args, logf); err != nil {
 					return err
 				}
-				if err := e.exposeAgain(ctx, w, say); err != nil {
+				if err := e.restoreCrossZone(ctx, w, logf); err != nil {
 					return err
 				}
 				e.markDone(s)
 				return nil
 			},
 			Gates: []reconcile.Gate{
-				e.verdictGate(check, time.Minute, func(_ context.Context, w world) (journal.Verdict, string) { return e.restored(w, role) }),
-				e.everyRoleJoins(),
+				e.verdictGate(check, time.Minute, func(_ context.Context, w snapshot) (journal.Verdict, string) { return e.checkRestored(w, role) }),
+				e.newNodesJoinGate(),
 			},
 		}}, nil
 	}

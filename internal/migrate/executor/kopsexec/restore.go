@@ -16,7 +16,7 @@ import (
 const notRestored = "the original launch templates are not restored yet"
 
 // describeUnchanged explains why an instance with another launch template version is not replaced.
-func unchanged(g cloud.Group, i cloud.Instance) string {
+func describeUnchanged(g cloud.Group, i cloud.Instance) string {
 	return fmt.Sprintf("%s is not replaced: its launch template version %s has the same contents as version %s", i.ID, i.Version, g.Template.Version)
 }
 
@@ -35,32 +35,32 @@ func rollbackReason(g cloud.Group, i cloud.Instance) string {
 
 // checkRestored checks that a role's launch templates are the original ones, and lists which instances will be replaced
 // and which stay.
-func (e *Executor) restored(w world, role cluster.Role) (journal.Verdict, string) {
+func (e *Executor) checkRestored(w snapshot, role cluster.Role) (journal.Verdict, string) {
 	v, why := e.inAllStates(w, func(s plan.State) bool { return e.Problem.Restored(s, role) })
 	if v != journal.Pass {
 		return v, cmp.Or(why, "they still have the migration's configuration")
 	}
-	var says []string
+	var descriptions []string
 	for _, g := range w.groups(role) {
 		for _, i := range g.Living() {
 			switch {
 			case isOutdated(i):
-				says = append(says, "to be replaced: "+i.ID+rollbackReason(g, i))
+				descriptions = append(descriptions, "to be replaced: "+i.ID+rollbackReason(g, i))
 			case i.Version != "" && i.Version != g.Template.Version:
-				says = append(says, unchanged(g, i))
+				descriptions = append(descriptions, describeUnchanged(g, i))
 			}
 		}
 	}
-	if len(says) == 0 {
+	if len(descriptions) == 0 {
 		return journal.Pass, "every node matches its instance group's launch template"
 	}
-	return journal.Pass, strings.Join(says, "; ")
+	return journal.Pass, strings.Join(descriptions, "; ")
 }
 
 // requireRestored fails while a role's launch templates are not the original ones, since new nodes would need replacing
 // again. With the error it returns the expected actions, for a dry run.
-func (e *Executor) requireRestored(w world, role cluster.Role) (expected []reconcile.Action, err error) {
-	if v, _ := e.restored(w, role); v == journal.Pass {
+func (e *Executor) requireRestored(w snapshot, role cluster.Role) (expected []reconcile.Action, err error) {
+	if v, _ := e.checkRestored(w, role); v == journal.Pass {
 		return nil, nil
 	}
 	var stay []string

@@ -48,10 +48,10 @@ func (s *scene) onceAt(step plan.StepID, begun bool, do func()) []reconcile.Gate
 }
 
 // checkStoppedBeforeUpdate fails unless a run has stopped at a reverted spec, and the workers have their first launch template.
-func (s *scene) checkStoppedBeforeUpdate(r reconcile.Result, told *story) {
+func (s *scene) checkStoppedBeforeUpdate(r reconcile.Result, progress *trace) {
 	s.t.Helper()
 	if r.Ended != reconcile.EndedStopped || !strings.HasPrefix(r.Why, "the spec was reverted") || s.group("nodes-a").Template.Older > 0 {
-		s.t.Fatalf("%+v\n%s", r, told)
+		s.t.Fatalf("%+v\n%s", r, progress)
 	}
 }
 
@@ -61,13 +61,13 @@ func TestARunStopsIfTheSpecIsRevertedDuringAnotherEditOfIt(t *testing.T) {
 		s.useDebian11()
 		f := s.plan(cluster.None)
 		s.release(f)
-		r, told := s.leg(f, reconcile.Config{Gates: s.onceAt(plan.StepPreserveHosts, true, func() { s.replaceDNSType("Private") })}, nil)
-		s.checkStoppedBeforeUpdate(r, told)
-		if !strings.Contains(told.String(), "note the spec was changed; if you keep it in git") {
-			t.Errorf("set-none has no notice\n%s", told)
+		r, progress := s.runPass(f, reconcile.Config{Gates: s.onceAt(plan.StepPreserveHosts, true, func() { s.replaceDNSType("Private") })}, nil)
+		s.checkStoppedBeforeUpdate(r, progress)
+		if !strings.Contains(progress.String(), "note the spec was changed; if you keep it in git") {
+			t.Errorf("set-none has no notice\n%s", progress)
 		}
-		if r, told = s.leg(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned {
-			t.Errorf("rollback: %+v\n%s", r, told)
+		if r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned {
+			t.Errorf("rollback: %+v\n%s", r, progress)
 		}
 	})
 }
@@ -82,7 +82,7 @@ func TestARunStopsIfTheSpecIsRevertedDuringAPauseAndResumesOnceItIsRestored(t *t
 				t.Error(err)
 			}
 		}
-		s.checkStoppedBeforeUpdate(s.leg(f, reconcile.Config{Wait: true, Gates: s.onceAt(plan.StepUpdateWorkers, false, func() {
+		s.checkStoppedBeforeUpdate(s.runPass(f, reconcile.Config{Wait: true, Gates: s.onceAt(plan.StepUpdateWorkers, false, func() {
 			pause(&reconcile.Request{By: "ann"})
 			time.AfterFunc(time.Minute, func() {
 				s.replaceDNSType("Private")
@@ -90,8 +90,8 @@ func TestARunStopsIfTheSpecIsRevertedDuringAPauseAndResumesOnceItIsRestored(t *t
 			})
 		})}, nil))
 		s.replaceDNSType("None")
-		if r, told := s.leg(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone {
-			t.Errorf("after the spec was restored: %+v\n%s", r, told)
+		if r, progress := s.runPass(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone {
+			t.Errorf("after the spec was restored: %+v\n%s", r, progress)
 		}
 		if s.auditFindsRevert() {
 			t.Error("MU740 after the migration")
@@ -122,13 +122,13 @@ func TestTheAuditFindsNoRevertedSpecDuringAMigrationOrItsRollback(t *testing.T) 
 			}
 			return journal.Pass, ""
 		}}
-		r, told := s.leg(f, reconcile.Config{Gates: append(s.until(f, numberOf(f, plan.StepUpdateControlPlane)), noAlarm)}, nil)
+		r, progress := s.runPass(f, reconcile.Config{Gates: append(s.until(f, numberOf(f, plan.StepUpdateControlPlane)), noAlarm)}, nil)
 		if !strings.Contains(r.Why, "the test stops here") {
-			t.Fatalf("%+v\n%s", r, told)
+			t.Fatalf("%+v\n%s", r, progress)
 		}
-		r, told = s.leg(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{noAlarm}}, nil)
+		r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{noAlarm}}, nil)
 		if r.Ended != reconcile.EndedReturned || s.auditFindsRevert() {
-			t.Errorf("%+v\n%s", r, told)
+			t.Errorf("%+v\n%s", r, progress)
 		}
 	})
 }

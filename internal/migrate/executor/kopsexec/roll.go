@@ -26,7 +26,7 @@ const controlPlaneTimeout = 15 * time.Minute
 
 // replaceInstances returns the actions of a step that replaces instances: one roll, preceded by refills and manual
 // replacements.
-func (e *Executor) replaceInstances(ctx context.Context, w world, s plan.Planned) (actions []reconcile.Action, err error) {
+func (e *Executor) replaceInstances(ctx context.Context, w snapshot, s plan.Planned) (actions []reconcile.Action, err error) {
 	role := s.ID.Replaces()
 	if s.Back {
 		if expected, err := e.requireRestored(w, role); err != nil {
@@ -44,15 +44,15 @@ func (e *Executor) replaceInstances(ctx context.Context, w world, s plan.Planned
 	var expected []reconcile.Action
 	for _, g := range w.groups(role) {
 		if e.needsRefill(w, g) {
-			actions = append(actions, e.refill(w, g))
+			actions = append(actions, e.refillAction(w, g))
 		}
 		if why := e.manualReason(g, policies[g.Name]); why != "" {
-			if len(e.outdated(g)) > 0 {
+			if len(e.outdatedInstances(g)) > 0 {
 				actions = append(actions, e.manualReplacement(g, why))
 			}
 			continue
 		}
-		if err := e.checkGenerations(g); err != nil {
+		if err := e.checkTemplateVersionsKnown(g); err != nil {
 			return nil, err
 		}
 		expected = append(expected, e.expectedReplacements(w, g, nodes, s)...)
@@ -64,11 +64,11 @@ func (e *Executor) replaceInstances(ctx context.Context, w world, s plan.Planned
 }
 
 // expectedReplacements returns what a step would replace in a group, for a dry run. The roll chooses the order.
-func (e *Executor) expectedReplacements(w world, g cloud.Group, nodes nodeIndex, s plan.Planned) (all []reconcile.Action) {
-	left, canary := e.outdated(g), s.ID.IsCanary()
+func (e *Executor) expectedReplacements(w snapshot, g cloud.Group, nodes nodeIndex, s plan.Planned) (all []reconcile.Action) {
+	left, canary := e.outdatedInstances(g), s.ID.IsCanary()
 	if canary {
 		proven := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
-			n := nodes.of(i)
+			n := nodes.forInstance(i)
 			return !e.isOutdated(g, i) && n != nil && health.NodeProblem(n) == ""
 		})
 		if at := slices.IndexFunc(left, func(i cloud.Instance) bool { return i.Detached }); at >= 0 {
@@ -147,7 +147,7 @@ func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
 	if r.e.Kube == nil {
 		return "", errNoKube
 	}
-	defer r.e.forgetRecent()
+	defer r.e.invalidateCache()
 	evidence = r.e.diagnose(ctx, r.step.ID.Replaces())
 	note, err := r.Roll.CleanUp(ctx)
 	return evidence + note, err
@@ -165,9 +165,9 @@ func (e *Executor) manualReason(g cloud.Group, p limit.Policy) string {
 }
 
 func (e *Executor) manualReplacement(g cloud.Group, why string) reconcile.Action {
-	return e.personAction("by-hand/"+g.Name, fmt.Sprintf("replace the nodes of %s yourself, because %s", g.Name, why), g.Name+" has no outdated nodes", func(w world) (bool, string) {
+	return e.manualAction("by-hand/"+g.Name, fmt.Sprintf("replace the nodes of %s yourself, because %s", g.Name, why), g.Name+" has no outdated nodes", func(w snapshot) (bool, string) {
 		g, _ := w.group(g.Name)
-		return len(e.outdated(g)) == 0, "it has " + humanize.Count(len(e.outdated(g)), "outdated node")
+		return len(e.outdatedInstances(g)) == 0, "it has " + humanize.Count(len(e.outdatedInstances(g)), "outdated node")
 	})
 }
 

@@ -61,14 +61,14 @@ func TestANewAPIServerGetsNoConnectionsBeforeItIsReady(t *testing.T) {
 				s.release(f)
 				wantEnd := func(want string) {
 					t.Helper()
-					told := &story{t: t}
+					progress := &trace{t: t}
 					r, err := reconcile.Run(t.Context(), reconcile.Config{
-						Plan: f, Store: s.store, Owner: "test", Progress: told,
+						Plan: f, Store: s.store, Owner: "test", Progress: progress,
 						Executor: s.executor(f, func(c *kopsexec.Config) { c.Machines, c.JoinWithin, c.Poll = s, 5*time.Minute, 20*time.Second }),
 						Vantages: []probe.Vantage{fakeProber{name: probe.OperatorVantage, fails: s.connectionsHang}},
 					})
 					if err != nil || r.Ended != want {
-						t.Fatalf("%+v, %v; want %s\n%s", r, err, want, told)
+						t.Fatalf("%+v, %v; want %s\n%s", r, err, want, progress)
 					}
 				}
 				if interrupted {

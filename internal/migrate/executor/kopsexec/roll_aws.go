@@ -64,10 +64,10 @@ func (r *roller) restoreGroupSizes(ctx context.Context) error {
 	for _, u := range r.Journal.Unfinished {
 		old[u.Group] = append(old[u.Group], u.ID)
 	}
-	var w world
+	var w snapshot
 	observing, cancel := context.WithTimeout(ctx, r.JoinTimeout)
 	defer cancel()
-	if err := r.e.wait(observing, "observe the instance groups", func(ctx context.Context) (_ string, err error) {
+	if err := r.e.pollUntilDone(observing, "observe the instance groups", func(ctx context.Context) (_ string, err error) {
 		w.Cluster, _, err = r.e.observe(ctx)
 		return "", err
 	}); err != nil {

@@ -26,9 +26,9 @@ func TestNothingOldWaitsInAWarmPool(t *testing.T) {
 		}
 		f := s.plan(cluster.None)
 		s.release(f)
-		r, told := s.leg(f, reconcile.Config{}, nil)
-		if r.Ended != reconcile.EndedDone || !strings.Contains(fmt.Sprint(told), "warm pool") {
-			t.Fatalf("%s: %+v\n%s", ids(f.Steps), r, told)
+		r, progress := s.runPass(f, reconcile.Config{}, nil)
+		if r.Ended != reconcile.EndedDone || !strings.Contains(fmt.Sprint(progress), "warm pool") {
+			t.Fatalf("%s: %+v\n%s", ids(f.Steps), r, progress)
 		}
 		after, err := p.Read(t.Context())
 		if err != nil {
@@ -59,8 +59,8 @@ func TestWorkersThatAreStillToGoHaveKopssTaint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		f := s.plan(cluster.None)
-		if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepCanary))}, nil); !strings.Contains(r.Why, "the test stops here") {
-			t.Fatalf("%+v\n%s", r, told)
+		if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepCanary))}, nil); !strings.Contains(r.Why, "the test stops here") {
+			t.Fatalf("%+v\n%s", r, progress)
 		}
 		got := map[cloud.Generation]string{}
 		for _, i := range s.group("nodes-a").Living() {
@@ -75,13 +75,13 @@ func TestWorkersThatAreStillToGoHaveKopssTaint(t *testing.T) {
 }
 
 // Detaching deregisters an instance (Auto Scaling API Reference, DetachInstances).
-func TestACanarySaysThatTheOldNodeLeavesItsLoadBalancers(t *testing.T) {
+func TestCanaryReportsThatOldNodeLeavesItsLoadBalancers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		f := s.plan(cluster.None)
-		_, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepCanary))}, nil)
-		if want := "the group's load balancers stop sending traffic to"; !strings.Contains(told.String(), want) {
-			t.Errorf("it does not say %q:\n%s", want, told)
+		_, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepCanary))}, nil)
+		if want := "the group's load balancers stop sending traffic to"; !strings.Contains(progress.String(), want) {
+			t.Errorf("it does not say %q:\n%s", want, progress)
 		}
 	})
 }

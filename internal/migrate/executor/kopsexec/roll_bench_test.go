@@ -144,7 +144,7 @@ func idealSchedule(boots []time.Duration, most int) time.Duration {
 
 // stopAfter interrupts a run when a step has ended.
 type stopAfter struct {
-	*story
+	*trace
 	step plan.StepID
 	stop func()
 	seen bool
@@ -193,9 +193,9 @@ func measureRoll(t *testing.T, workers int) (f rollFigures) {
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		began, told := time.Now(), &story{t: t}
+		began, progress := time.Now(), &trace{t: t}
 		r, _ := reconcile.Run(ctx, reconcile.Config{
-			Plan: small, Store: s.store, Owner: "test", Progress: &stopAfter{story: told, step: plan.StepRollWorkers, stop: stop},
+			Plan: small, Store: s.store, Owner: "test", Progress: &stopAfter{trace: progress, step: plan.StepRollWorkers, stop: stop},
 			Executor: s.executor(small, func(c *kopsexec.Config) {
 				c.Provider, c.Machines, c.Kube = g, g, api
 				c.JoinWithin, c.DrainWithin, c.Poll, c.MinReady, c.PostDrainDelay = 0, 0, 0, 10*time.Second, 5*time.Second

@@ -21,7 +21,7 @@ type rollCluster struct {
 	*Executor
 	step plan.Planned // zero for a validation outside any step
 	// first and last are the first and the latest complete observation.
-	first, last atomic.Pointer[world]
+	first, last atomic.Pointer[snapshot]
 	// log reports a step's progress. notChecked is the set of skipped checks that were already logged.
 	log        func(string)
 	notChecked sync.Map
@@ -29,13 +29,13 @@ type rollCluster struct {
 
 // Observe implements [roll.Cluster].
 func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*observeTimeout)
 	defer cancel()
-	w, err := c.observeAndKeep(ctx)
+	w, err := c.observeAndCache(ctx)
 	if err != nil {
 		return roll.Snapshot{}, err
 	}
-	s, err := c.snapshot(ctx, w)
+	s, err := c.buildRollSnapshot(ctx, w)
 	if err != nil {
 		return roll.Snapshot{}, errors.New(humanize.Line(err.Error()))
 	}

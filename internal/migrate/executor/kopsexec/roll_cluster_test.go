@@ -12,14 +12,14 @@ import (
 )
 
 // unusedProvider is a cloud provider that these tests never call.
-type blind struct{ cloud.Provider }
+type unusedProvider struct{ cloud.Provider }
 
 func TestADrainRetriesRequestsThatTheAPIServerDoesNotAnswer(t *testing.T) {
 	api := kubetest.Start(t)
 	api.PutNode(kubetest.ReadyNode("i-1", "us-east-1a"))
 	api.PutPod(kubetest.RunningPod("shop", "web", "i-1", "web", nil))
 	e, err := New(Config{
-		Problem: plan.Problem{Cluster: "a.k8s.local"}, Store: &mem.Store{Name: "t"}, Provider: blind{}, Kube: api.Client(t),
+		Problem: plan.Problem{Cluster: "a.k8s.local"}, Store: &mem.Store{Name: "t"}, Provider: unusedProvider{}, Kube: api.Client(t),
 		DrainWithin: time.Minute, Poll: 10 * time.Millisecond,
 	})
 	if err != nil {

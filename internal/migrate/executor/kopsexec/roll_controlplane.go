@@ -22,18 +22,18 @@ import (
 func (c *rollCluster) addControlPlaneState(instance *roll.Instance, inv *inventory, g cloud.Group, i cloud.Instance) {
 	n := inv.nodes[i.ID]
 	if n != nil {
-		instance.Node.Problem = cmp.Or(instance.Node.Problem, inv.staticPodProblem(n), targetProblem(inv.world, i), unadmitted(inv.Spec.Cloud, n), inv.reserved.problem(g.Name, i))
+		instance.Node.Problem = cmp.Or(instance.Node.Problem, inv.staticPodProblem(n), targetProblem(inv.snapshot, i), healthCheckDelayProblem(inv.Spec.Cloud, n), inv.reserved.problem(g.Name, i))
 	}
 	if _, balanced := inv.Cloud.APIBalancer(); balanced && c.Machines != nil && inv.controlPlaneSize() > 1 {
 		// The Node need not be Ready: its CNI may be waiting for something that only the API server provides.
-		instance.Target = &roll.Target{Registered: isAPITarget(inv.world, i.ID), APIServerReady: n != nil && inv.readyStaticPods["kube-apiserver-"+n.Name]}
+		instance.Target = &roll.Target{Registered: isAPITarget(inv.snapshot, i.ID), APIServerReady: n != nil && inv.readyStaticPods["kube-apiserver-"+n.Name]}
 	}
 }
 
 // controlPlaneSize returns how many control-plane nodes the cluster should have.
-func (w world) controlPlaneSize() (n int) {
+func (w snapshot) controlPlaneSize() (n int) {
 	for _, g := range w.groups(cluster.RoleControlPlane) {
-		n += w.desired(g)
+		n += w.desiredSize(g)
 	}
 	return n
 }
@@ -57,7 +57,7 @@ func isPodReady(p *corev1.Pod) bool {
 
 // staticPods returns the static pods that each control-plane node runs: an etcd-manager for
 // each of the spec's etcd clusters, of which only main is certain.
-func (w world) staticPods() []string {
+func (w snapshot) staticPods() []string {
 	parts := []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd-manager-main"}
 	for _, d := range spec.Documents(w.Manifest) {
 		var doc struct {
@@ -80,7 +80,7 @@ func (w world) staticPods() []string {
 
 // checkBalancerObserved fails if a gap hides the API load balancer that the spec has, so that no target could be checked.
 // AWS answers "not found" to a request for several target groups or load balancers if one of them is missing.
-func (w world) checkBalancerObserved() error {
+func (w snapshot) checkBalancerObserved() error {
 	if _, observed := w.balancer(); observed || w.Spec.API.LoadBalancer == nil {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (w world) checkBalancerObserved() error {
 
 // targetProblem names a load balancer listener that does not send traffic to an instance, or returns "". A Classic Load
 // Balancer that kOps has emptied is ignored if there is another load balancer.
-func targetProblem(w world, i cloud.Instance) string {
+func targetProblem(w snapshot, i cloud.Instance) string {
 	_, other := w.balancer()
 	for _, lb := range w.Cloud.LoadBalancers {
 		if lb.Unmanaged || w.Cloud.IsForExternalClients(lb) {
@@ -117,7 +117,7 @@ func targetProblem(w world, i cloud.Instance) string {
 }
 
 // isAPITarget reports whether an instance is registered behind port 443 of the API's network load balancer.
-func isAPITarget(w world, id string) bool {
+func isAPITarget(w snapshot, id string) bool {
 	lb, _ := w.Cloud.APIBalancer()
 	return slices.ContainsFunc(lb.Listeners, func(l cloud.Listener) bool {
 		return l.Port == 443 && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.ID == id })
@@ -126,7 +126,7 @@ func isAPITarget(w world, id string) bool {
 
 // healthCheckDelayProblem is for load balancers that do not report target health. It returns a reason until the node
 // has been Ready for as long as their health checks take, and "" afterwards.
-func unadmitted(on cluster.Cloud, n *corev1.Node) string {
+func healthCheckDelayProblem(on cluster.Cloud, n *corev1.Node) string {
 	wait := kops.On(on).HealthCheckDelay
 	for _, c := range n.Status.Conditions {
 		if wait > 0 && c.Type == corev1.NodeReady && time.Since(c.LastTransitionTime.Time) < wait {

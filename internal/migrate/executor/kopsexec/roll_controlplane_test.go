@@ -12,7 +12,7 @@ func TestOnlyTheSpecsEtcdClustersAreWaitedFor(t *testing.T) {
 		"[{name: main}]": {"etcd-manager-main"},
 		"[{name: main}, {name: events}, {name: cilium}]": {"etcd-manager-main", "etcd-manager-events", "etcd-manager-cilium"},
 	} {
-		w := world{Cluster: &observe.Cluster{Manifest: []byte("kind: Cluster\nspec:\n  etcdClusters: " + clusters + "\n")}}
+		w := snapshot{Cluster: &observe.Cluster{Manifest: []byte("kind: Cluster\nspec:\n  etcdClusters: " + clusters + "\n")}}
 		want = append([]string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}, want...)
 		if got := w.staticPods(); !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", clusters, got, want)

@@ -123,7 +123,7 @@ func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 					}
 					return answer, err
 				})
-				r, told := s.reconcileOnce(f, reconcile.Config{}, func(c *kopsexec.Config) {
+				r, progress := s.reconcileOnce(f, reconcile.Config{}, func(c *kopsexec.Config) {
 					c.Provider, c.Kube = provider, kubetest.ClientBy(t, "", dieOnCordon)
 					c.Kops.Start = func(_ context.Context, args []string, _ io.Writer) error {
 						if slices.Contains(args, "--yes") {
@@ -134,7 +134,7 @@ func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 					}
 				})
 				if !dead.Load() || r.Ended != reconcile.EndedStopped || !strings.Contains(r.Why, test.want) {
-					t.Errorf("%+v\n%s", r, told)
+					t.Errorf("%+v\n%s", r, progress)
 				}
 			})
 		})

@@ -22,7 +22,7 @@ func (c *rollCluster) readKarpenter(ctx context.Context, s *roll.Snapshot, inv *
 	if c.step.ID.Replaces() != cluster.RoleNode || !inv.hasKarpenter() {
 		return nil
 	}
-	if inv.karpenter, err = c.karpenterGroups(ctx, inv.world); err != nil {
+	if inv.karpenter, err = c.karpenterGroups(ctx, inv.snapshot); err != nil {
 		return err
 	}
 	const advice = "; suspend whatever reverts it, such as a GitOps sync, and resume"
@@ -85,7 +85,7 @@ func (k karpenterCloud) manages(id string) bool {
 	})
 }
 
-func (k karpenterCloud) objects(ctx context.Context) (karpenter.Objects, error) {
+func (k karpenterCloud) readObjects(ctx context.Context) (karpenter.Objects, error) {
 	return karpenter.ReadWithClaims(ctx, k.cluster.getObject)
 }
 
@@ -94,7 +94,7 @@ func (k karpenterCloud) Detach(ctx context.Context, i roll.Instance) error {
 	if !k.manages(i.ID) {
 		return k.Cloud.Detach(ctx, i)
 	}
-	objects, err := k.objects(ctx)
+	objects, err := k.readObjects(ctx)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (k karpenterCloud) Attach(ctx context.Context, group string, detached, surp
 	if !slices.ContainsFunc(detached, k.manages) {
 		return k.Cloud.Attach(ctx, group, detached, surplus, confirm)
 	}
-	objects, err := k.objects(ctx)
+	objects, err := k.readObjects(ctx)
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (k karpenterCloud) Attach(ctx context.Context, group string, detached, surp
 // Node (karpenter:pkg/controllers/node/termination/controller.go).
 func (k karpenterCloud) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
 	if k.manages(i.ID) {
-		objects, err := k.objects(ctx)
+		objects, err := k.readObjects(ctx)
 		if err != nil {
 			return err
 		}

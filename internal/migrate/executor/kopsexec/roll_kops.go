@@ -59,7 +59,7 @@ func (k kopsDelete) deleteInstance(ctx context.Context, id string, log func(stri
 	w := *k.last.Load()
 	for _, g := range w.Cloud.Groups {
 		if at := slices.IndexFunc(g.Instances, func(i cloud.Instance) bool { return i.ID == id }); at >= 0 {
-			return k.lastKops(ctx, w, log, append(k.deleteInstanceArgs(g.Instances[at]), flags...)...)
+			return k.runLastKops(ctx, w, log, append(k.deleteInstanceArgs(g.Instances[at]), flags...)...)
 		}
 	}
 	return nil
@@ -71,19 +71,19 @@ func (e *Executor) deleteInstanceArgs(i cloud.Instance) []string {
 
 // needsRefill reports whether a group lacks instances that only kOps creates, as when kOps was interrupted after
 // deleting one.
-func (e *Executor) needsRefill(w world, g cloud.Group) bool {
-	return kops.On(e.Problem.Cloud).UpdatesAfterDelete && len(g.Existing()) < w.desired(g)
+func (e *Executor) needsRefill(w snapshot, g cloud.Group) bool {
+	return kops.On(e.Problem.Cloud).UpdatesAfterDelete && len(g.Existing()) < w.desiredSize(g)
 }
 
-func (e *Executor) refill(w world, g cloud.Group) reconcile.Action {
+func (e *Executor) refillAction(w snapshot, g cloud.Group) reconcile.Action {
 	args := kops.UpdateClusterArgs(e.Problem.Cluster, "--yes")
 	return reconcile.Action{
 		ID: "refill/" + g.Name, Group: g.Name, What: "create the missing instances of " + g.Name, Limit: updateTimeout,
 		Commands: []string{e.lastKopsBinary(w).Command(args)},
-		Do:       func(ctx context.Context, say func(string)) error { return e.lastKops(ctx, w, say, args...) },
-		Gates: []reconcile.Gate{e.boolGate(g.Name+" has all its instances", 5*time.Minute, func(w world) (bool, string) {
+		Do:       func(ctx context.Context, logf func(string)) error { return e.runLastKops(ctx, w, logf, args...) },
+		Gates: []reconcile.Gate{e.boolGate(g.Name+" has all its instances", 5*time.Minute, func(w snapshot) (bool, string) {
 			g, _ := w.group(g.Name)
-			return !e.needsRefill(w, g), fmt.Sprintf("it has %s of %s", humanize.Thousands(len(g.Existing())), humanize.Thousands(w.desired(g)))
+			return !e.needsRefill(w, g), fmt.Sprintf("it has %s of %s", humanize.Thousands(len(g.Existing())), humanize.Thousands(w.desiredSize(g)))
 		})},
 	}
 }

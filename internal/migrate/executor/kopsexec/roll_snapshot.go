@@ -23,7 +23,7 @@ import (
 
 // inventory joins what the cloud and the API server report.
 type inventory struct {
-	world
+	snapshot
 	// nodes holds the Node of each instance that has one, by instance ID.
 	nodes map[string]*corev1.Node
 	// owned holds the names of those Nodes.
@@ -38,7 +38,7 @@ type inventory struct {
 }
 
 // buildRollSnapshot combines an observation of the cloud with what the API server reports.
-func (c *rollCluster) snapshot(ctx context.Context, w world) (s roll.Snapshot, err error) {
+func (c *rollCluster) buildRollSnapshot(ctx context.Context, w snapshot) (s roll.Snapshot, err error) {
 	if err := w.checkBalancerObserved(); err != nil {
 		return s, err
 	}
@@ -53,7 +53,7 @@ func (c *rollCluster) snapshot(ctx context.Context, w world) (s roll.Snapshot, e
 	if s.Failures, err = c.validatePods(ctx, inv, index); err != nil {
 		return s, err
 	}
-	if inv.reserved, err = c.reserved(ctx); err != nil {
+	if inv.reserved, err = c.readReservations(ctx); err != nil {
 		return s, err
 	}
 	if _, err := c.Kube.CoreV1().RESTClient().Get().AbsPath("/readyz/etcd").DoRaw(ctx); err != nil {
@@ -75,11 +75,11 @@ func (c *rollCluster) snapshot(ctx context.Context, w world) (s roll.Snapshot, e
 
 // matchNodes finds the instances' Nodes. It fails if there is none: the API server may be another cluster's, and then every
 // working instance would look as if it had never joined.
-func (c *rollCluster) matchNodes(w world, index nodeIndex) (*inventory, error) {
-	inv := &inventory{world: w, nodes: map[string]*corev1.Node{}, owned: map[string]bool{}, podProblems: map[string]string{}, readyStaticPods: map[string]bool{}}
+func (c *rollCluster) matchNodes(w snapshot, index nodeIndex) (*inventory, error) {
+	inv := &inventory{snapshot: w, nodes: map[string]*corev1.Node{}, owned: map[string]bool{}, podProblems: map[string]string{}, readyStaticPods: map[string]bool{}}
 	for _, g := range w.Cloud.Groups {
 		for _, i := range g.Instances {
-			if n := index.of(i); n != nil {
+			if n := index.forInstance(i); n != nil {
 				inv.nodes[i.ID], inv.owned[n.Name] = n, true
 			}
 		}
@@ -89,7 +89,7 @@ func (c *rollCluster) matchNodes(w world, index nodeIndex) (*inventory, error) {
 	}
 	// So that no instance is terminated undrained because its Node has an unexpected name.
 	for _, g := range w.Cloud.Groups {
-		for _, i := range c.outdated(g) {
+		for _, i := range c.outdatedInstances(g) {
 			for _, n := range index.withAddress(i) {
 				if inv.nodes[i.ID] == nil && !inv.owned[n.Name] {
 					inv.nodes[i.ID], inv.owned[n.Name] = n, true
@@ -114,7 +114,7 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index no
 		}
 		f, fails := health.PodFailure(p)
 		switch {
-		case !fails || c.ignores(p):
+		case !fails || c.isIgnoredPod(p):
 		case !health.BelongsToNode(p):
 			failures = append(failures, f)
 		case inv.owned[node]:
@@ -126,9 +126,9 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index no
 	return failures, err
 }
 
-// ignores reports whether a pod is exempt from validation. dns-controller has a check of its own while nodes need it, and
+// isIgnoredPod reports whether a pod is exempt from validation. dns-controller has a check of its own while nodes need it, and
 // cannot work on a control-plane node without gossip.
-func (c *rollCluster) ignores(p *corev1.Pod) bool {
+func (c *rollCluster) isIgnoredPod(p *corev1.Pod) bool {
 	if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == "dns-controller" {
 		return true
 	}
@@ -151,13 +151,13 @@ func (c *rollCluster) addGroups(s *roll.Snapshot, inv *inventory) error {
 				continue
 			}
 			rolled := role == c.step.ID.Replaces() && !manual
-			if rolled && len(c.outdated(g)) > 0 {
-				if err := c.checkGenerations(g); err != nil {
+			if rolled && len(c.outdatedInstances(g)) > 0 {
+				if err := c.checkTemplateVersionsKnown(g); err != nil {
 					return err
 				}
 				s.Fatal = cmp.Or(s.Fatal, c.launchProblem(g))
 			}
-			s.Groups = append(s.Groups, inv.rollGroups(c.group(inv, g, policies[g.Name], rolled), policies[g.Name])...)
+			s.Groups = append(s.Groups, inv.rollGroups(c.buildRollGroup(inv, g, policies[g.Name], rolled), policies[g.Name])...)
 		}
 	}
 	// The control plane is counted against the spec, not against what the cloud happens to list.
@@ -169,14 +169,14 @@ func (c *rollCluster) addGroups(s *roll.Snapshot, inv *inventory) error {
 	return nil
 }
 
-func (c *rollCluster) group(inv *inventory, g cloud.Group, p limit.Policy, rolled bool) roll.Group {
-	group := roll.Group{Name: g.Name, ControlPlane: g.Role == cluster.RoleControlPlane, Desired: inv.desired(g)}
+func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Policy, rolled bool) roll.Group {
+	group := roll.Group{Name: g.Name, ControlPlane: g.Role == cluster.RoleControlPlane, Desired: inv.desiredSize(g)}
 	group.Budget = p.Budget(group.Desired, c.Machines != nil)
 	running := map[string]bool{}
 	for _, i := range g.Living() {
 		running[i.ID] = true
 	}
-	for _, i := range c.instances(g) {
+	for _, i := range c.rollableInstances(g) {
 		instance := roll.Instance{
 			ID: i.ID, Addr: i.Addr.String(), Launched: i.Launched, Outdated: rolled && c.isOutdated(g, i), Detached: i.Detached, Stopped: !running[i.ID],
 			Karpenter: g.Karpenter, StaysRegistered: c.Machines == nil || group.ControlPlane && inv.controlPlaneSize() == 1,
@@ -200,7 +200,7 @@ func (c *rollCluster) group(inv *inventory, g cloud.Group, p limit.Policy, rolle
 
 // desiredSize returns how many instances a group should have. Where kOps creates each machine, the cloud's own number
 // shrinks with every deletion, so the spec's is used.
-func (w world) desired(g cloud.Group) int {
+func (w snapshot) desiredSize(g cloud.Group) int {
 	at := slices.IndexFunc(w.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
 	switch {
 	case at < 0:

@@ -15,7 +15,7 @@ import (
 //
 // It is part of every snapshot, and so also of the one after the drain that a termination requires.
 func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory) (string, error) {
-	groups := slices.DeleteFunc(inv.groups(cluster.RoleControlPlane), func(g cloud.Group) bool { return len(c.outdated(g)) == 0 })
+	groups := slices.DeleteFunc(inv.groups(cluster.RoleControlPlane), func(g cloud.Group) bool { return len(c.outdatedInstances(g)) == 0 })
 	if c.step.ID.Replaces() != cluster.RoleControlPlane || len(groups) == 0 {
 		return "", nil
 	}

@@ -105,9 +105,9 @@ func TestNoControlPlaneNodeIsTerminatedIfItsSuccessorCannotBoot(t *testing.T) {
 		restore()
 
 		// The operator policy of earlier releases lacks ec2:DescribeImages.
-		told := s.wantDone(f, withImage(cloud.Image{}, fmt.Errorf("ec2:DescribeImages: %w", cloud.ErrDenied)))
-		if n := strings.Count(told.String(), "whether the AMI still exists: ec2:DescribeImages"); n != 1 {
-			t.Errorf("the denied call was named %d times, want once:\n%s", n, told)
+		progress := s.wantDone(f, withImage(cloud.Image{}, fmt.Errorf("ec2:DescribeImages: %w", cloud.ErrDenied)))
+		if n := strings.Count(progress.String(), "whether the AMI still exists: ec2:DescribeImages"); n != 1 {
+			t.Errorf("the denied call was named %d times, want once:\n%s", n, progress)
 		}
 	})
 }

@@ -35,11 +35,11 @@ import (
 // Package roll tests the decisions. These tests cover the way from the cloud's and the API server's answers to them.
 
 // reconcileOnce is one `muster reconcile --yes` with the default timeouts, in which every step is approved.
-func (s *scene) reconcileOnce(f plan.File, c reconcile.Config, change func(*kopsexec.Config)) (reconcile.Result, *story) {
+func (s *scene) reconcileOnce(f plan.File, c reconcile.Config, change func(*kopsexec.Config)) (reconcile.Result, *trace) {
 	s.t.Helper()
 	s.release(f)
-	told := &story{t: s.t}
-	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", told
+	progress := &trace{t: s.t}
+	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", progress
 	c.Executor = s.executor(f, func(c *kopsexec.Config) {
 		c.JoinWithin, c.DrainWithin, c.Poll = 0, 0, max(c.Poll, 20*time.Second)
 		if change != nil {
@@ -48,35 +48,35 @@ func (s *scene) reconcileOnce(f plan.File, c reconcile.Config, change func(*kops
 	})
 	r, err := reconcile.Run(s.t.Context(), c)
 	if err != nil && !errors.Is(err, lock.ErrLost) {
-		s.t.Fatalf("%v\n%s", err, told)
+		s.t.Fatalf("%v\n%s", err, progress)
 	}
-	return r, told
+	return r, progress
 }
 
-func (s *scene) wantDone(f plan.File, change func(*kopsexec.Config)) *story {
+func (s *scene) wantDone(f plan.File, change func(*kopsexec.Config)) *trace {
 	s.t.Helper()
-	r, told := s.reconcileOnce(f, reconcile.Config{}, change)
+	r, progress := s.reconcileOnce(f, reconcile.Config{}, change)
 	if r.Ended != reconcile.EndedDone {
-		s.t.Fatalf("%+v\n%s", r, told)
+		s.t.Fatalf("%+v\n%s", r, progress)
 	}
-	return told
+	return progress
 }
 
 // wantStopWithoutLoss runs a plan, and expects a stop for a reason, with no pod evicted and no instance terminated.
-func (s *scene) wantStopWithoutLoss(f plan.File, change func(*kopsexec.Config), reasons ...string) *story {
+func (s *scene) wantStopWithoutLoss(f plan.File, change func(*kopsexec.Config), reasons ...string) *trace {
 	s.t.Helper()
 	before, evicted := running(s.group("nodes-a")), len(s.kube.Evicted())
-	r, told := s.reconcileOnce(f, reconcile.Config{}, change)
+	r, progress := s.reconcileOnce(f, reconcile.Config{}, change)
 	for _, reason := range reasons {
 		if r.Ended != reconcile.EndedStopped || !strings.Contains(r.Why, reason) {
-			s.t.Errorf("%+v; want a stop because %q\n%s", r, reason, told)
+			s.t.Errorf("%+v; want a stop because %q\n%s", r, reason, progress)
 		}
 	}
 	now := running(s.group("nodes-a"))
 	if lost := slices.DeleteFunc(before, func(id string) bool { return slices.Contains(now, id) }); len(lost) > 0 || len(s.kube.Evicted()) > evicted {
-		s.t.Errorf("terminated %v, evicted %v\n%s", lost, s.kube.Evicted()[evicted:], told)
+		s.t.Errorf("terminated %v, evicted %v\n%s", lost, s.kube.Evicted()[evicted:], progress)
 	}
-	return told
+	return progress
 }
 
 func (s *scene) resizeWorkers(p kopstest.FakeAWS, n int) {
@@ -174,8 +174,8 @@ func TestAPendingCriticalPodIsNamedBeforeStep1AndStopsTheRollUnlessIgnored(t *te
 		if err != nil || len(preview.Failing) != 1 || preview.Failing[0].String() != failure {
 			t.Errorf("the dry run lists %v, %v", preview.Failing, err)
 		}
-		told := s.wantStopWithoutLoss(f, nil, failure+" (it was failing before the migration began)")
-		if before, _, _ := strings.Cut(told.String(), "step 1 "); !strings.Contains(before, "already failing: "+failure) {
+		progress := s.wantStopWithoutLoss(f, nil, failure+" (it was failing before the migration began)")
+		if before, _, _ := strings.Cut(progress.String(), "step 1 "); !strings.Contains(before, "already failing: "+failure) {
 			t.Errorf("before step 1 it reported only:\n%s", before)
 		}
 		s.wantDone(f, func(c *kopsexec.Config) { c.IgnorePods = []string{"kube-system/coredns-*"} })
@@ -240,9 +240,9 @@ func TestCordonedNodesAreDrainedOrLeftAlone(t *testing.T) {
 		canary := running(s.group("nodes-a"))[2]
 		s.cordon(canary)
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true })
-		told := s.wantStopWithoutLoss(f, nil, "has not registered as a Node")
-		if !strings.Contains(told.String(), "it was launched during this run and never registered as a Node") {
-			t.Errorf("the cleanup does not report its termination:\n%s", told)
+		progress := s.wantStopWithoutLoss(f, nil, "has not registered as a Node")
+		if !strings.Contains(progress.String(), "it was launched during this run and never registered as a Node") {
+			t.Errorf("the cleanup does not report its termination:\n%s", progress)
 		}
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
 		if s.wantDone(f, nil); !s.kube.Node(canary).Spec.Unschedulable {
@@ -257,7 +257,7 @@ func TestEveryTerminationIsPrecededByDeregistrationAndJournaled(t *testing.T) {
 			s, _ := fakeScene(t, nil, "")
 			s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {maxSurge: "+surge+"}\n  externalLoadBalancers: [{targetGroupArn: 'arn:shop'}]\n  role:")
 			old, calls := running(s.group("nodes-a")), map[string][]string{}
-			told := s.wantDone(s.plan(cluster.None), spyOn(func(call, id string) { calls[id] = append(calls[id], call) }))
+			progress := s.wantDone(s.plan(cluster.None), spyOn(func(call, id string) { calls[id] = append(calls[id], call) }))
 			record, err := reconcile.Current(t.Context(), s.store, s.name)
 			if err != nil {
 				t.Fatal(err)
@@ -265,8 +265,8 @@ func TestEveryTerminationIsPrecededByDeregistrationAndJournaled(t *testing.T) {
 			for _, id := range old {
 				line := "terminating " + id + ": it was drained"
 				journaled := slices.ContainsFunc(record.Entries, func(e journal.Entry) bool { return strings.Contains(string(e.Detail), line) })
-				if got := strings.Join(calls[id], " "); got != want || !journaled || !strings.Contains(told.String(), line) {
-					t.Errorf("maxSurge %s, %s: calls %q, journaled %t\n%s", surge, id, got, journaled, told)
+				if got := strings.Join(calls[id], " "); got != want || !journaled || !strings.Contains(progress.String(), line) {
+					t.Errorf("maxSurge %s, %s: calls %q, journaled %t\n%s", surge, id, got, journaled, progress)
 				}
 			}
 		})
@@ -277,9 +277,9 @@ func TestAGroupWithoutDrainAndTerminateIsLeftToTheOperator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {drainAndTerminate: false}\n  role:")
-		r, told := s.reconcileOnce(s.plan(cluster.None), reconcile.Config{}, spyOn(func(call, id string) { t.Errorf("%s %s", call, id) }))
+		r, progress := s.reconcileOnce(s.plan(cluster.None), reconcile.Config{}, spyOn(func(call, id string) { t.Errorf("%s %s", call, id) }))
 		if r.Ended != reconcile.EndedHolding || !strings.Contains(r.Why, "replace the nodes of nodes-a yourself, because rollingUpdate.drainAndTerminate is false") {
-			t.Errorf("%+v\n%s", r, told)
+			t.Errorf("%+v\n%s", r, progress)
 		}
 	})
 }
@@ -300,8 +300,8 @@ func TestANodeHasFifteenMinutesToJoin(t *testing.T) {
 		s, p := slowScene(t, 2)
 		s.slowBoots(14 * time.Minute)
 		s.wantDone(s.plan(cluster.None), nil)
-		if born := s.remains(p).Born; born != 10 {
-			t.Errorf("%d instances were launched in all; want one replacement for each of five", born)
+		if launched := s.remains(p).Launched; launched != 10 {
+			t.Errorf("%d instances were launched in all; want one replacement for each of five", launched)
 		}
 	})
 }
@@ -366,11 +366,11 @@ func TestAPauseLetsTheReplacementInProgressFinish(t *testing.T) {
 		s, p := fakeScene(t, nil, "")
 		s.resizeWorkers(p, 3)
 		f := s.runToEndOf(plan.StepCanary)
-		r, told := s.reconcileOnce(f, reconcile.Config{}, spyOn(func(string, string) {
+		r, progress := s.reconcileOnce(f, reconcile.Config{}, spyOn(func(string, string) {
 			s.steer(f, func(c *reconcile.Control) { c.Paused = &reconcile.Request{By: "test"} })
 		}))
 		if workers := s.group("nodes-a").Living(); r.Ended != reconcile.EndedPaused || len(s.kube.Evicted()) != 2 || len(workers) != 3 {
-			t.Fatalf("%+v, %d workers, evicted %v\n%s", r, len(workers), s.kube.Evicted(), told)
+			t.Fatalf("%+v, %d workers, evicted %v\n%s", r, len(workers), s.kube.Evicted(), progress)
 		}
 		s.steer(f, func(c *reconcile.Control) { c.Paused = nil })
 		s.wantDone(f, nil)
@@ -451,9 +451,9 @@ func TestAResumedRollRestoresTheSizeOfAGroupWhoseCleanupWasInterrupted(t *testin
 			t.Fatalf("the interrupted cleanup left a size of %d, want 3", size)
 		}
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
-		told := s.wantDone(f, nil)
+		progress := s.wantDone(f, nil)
 		if g := s.group("nodes-a"); g.Desired != 2 || len(g.Living()) != 2 || s.remains(p).Groups[1].SavedSize != 0 {
-			t.Errorf("nodes-a has %d of %d instances, want 2 of 2 and no saved size\n%s", len(g.Living()), g.Desired, told)
+			t.Errorf("nodes-a has %d of %d instances, want 2 of 2 and no saved size\n%s", len(g.Living()), g.Desired, progress)
 		}
 	})
 }

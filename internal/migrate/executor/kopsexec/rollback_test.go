@@ -27,8 +27,8 @@ func (s *scene) toCanaries() plan.File {
 	s.t.Helper()
 	f := s.plan(cluster.None)
 	s.release(f)
-	if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, "canary"))}, nil); !strings.Contains(r.Why, "the test stops here") {
-		s.t.Fatalf("forward: %+v\n%s", r, told)
+	if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, "canary"))}, nil); !strings.Contains(r.Why, "the test stops here") {
+		s.t.Fatalf("forward: %+v\n%s", r, progress)
 	}
 	return f
 }
@@ -57,18 +57,18 @@ func canaries(o *cloud.Observation) map[string]int {
 }
 
 // replacedBy are the nodes that a run replaced.
-func replacedBy(told *story) map[string]int {
-	all := maps.Clone(told.replaced)
+func replacedBy(progress *trace) map[string]int {
+	all := maps.Clone(progress.replaced)
 	maps.DeleteFunc(all, func(_ string, n int) bool { return n == 0 })
 	return all
 }
 
 // checkCanariesAlone checks a rollback after the canaries: what it replaced, and what it reported before and during the
 // run. first is the original launch template version.
-func checkCanariesAlone(t *testing.T, first int, want map[string]int, before reconcile.Preview, told *story) {
+func checkCanariesAlone(t *testing.T, first int, want map[string]int, before reconcile.Preview, progress *trace) {
 	t.Helper()
-	if got := replacedBy(told); !maps.Equal(got, want) {
-		t.Errorf("replaced %v, want the canaries, %v\n%s", got, want, told)
+	if got := replacedBy(progress); !maps.Equal(got, want) {
+		t.Errorf("replaced %v, want the canaries, %v\n%s", got, want, progress)
 	}
 	expected := map[string]int{}
 	for _, step := range before.Steps {
@@ -84,12 +84,12 @@ func checkCanariesAlone(t *testing.T, first int, want map[string]int, before rec
 	if !maps.Equal(expected, want) {
 		t.Errorf("before it %v were to be replaced, want %v", expected, want)
 	}
-	for _, says := range []string{
+	for _, descriptions := range []string{
 		fmt.Sprintf("is not replaced: its launch template version %d has the same contents as version %d", first, first+2),
 		fmt.Sprintf("whose launch template version %d differs from version %d", first+1, first+2),
 	} {
-		if !strings.Contains(told.String(), says) {
-			t.Errorf("nothing says %q\n%s", says, told)
+		if !strings.Contains(progress.String(), descriptions) {
+			t.Errorf("nothing says %q\n%s", descriptions, progress)
 		}
 	}
 }
@@ -100,15 +100,15 @@ func TestARollbackAfterTheCanariesReplacesOnlyThem(t *testing.T) {
 		before := s.remains(p)
 		f := s.toCanaries()
 		want, shown := canaries(s.see().Cloud), s.previewBack(f)
-		r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
+		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
 		if r.Ended != reconcile.EndedReturned || len(want) != 1 {
-			t.Fatalf("back: %+v from %v\n%s", r, want, told)
+			t.Fatalf("back: %+v from %v\n%s", r, want, progress)
 		}
-		checkCanariesAlone(t, 1, want, shown, told)
-		if !strings.Contains(told.String(), "re-enabling cross-zone load balancing") {
-			t.Errorf("the canary was left with the load balancer as the kOps of before has it\n%s", told)
+		checkCanariesAlone(t, 1, want, shown, progress)
+		if !strings.Contains(progress.String(), "re-enabling cross-zone load balancing") {
+			t.Errorf("the canary was left with the load balancer as the kOps of before has it\n%s", progress)
 		}
-		s.checkRestored(before, p, "back from after the canaries", told)
+		s.checkRestored(before, p, "back from after the canaries", progress)
 	})
 }
 
@@ -129,12 +129,12 @@ func TestARollbackReplacesInstancesItCannotCompare(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
+		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
 		if r.Ended != reconcile.EndedReturned {
-			t.Fatalf("back: %+v\n%s", r, told)
+			t.Fatalf("back: %+v\n%s", r, progress)
 		}
-		if got := replacedBy(told); len(got) != 2 || !strings.Contains(told.String(), "cannot be compared with the current launch template") {
-			t.Errorf("replaced %v, want both workers\n%s", got, told)
+		if got := replacedBy(progress); len(got) != 2 || !strings.Contains(progress.String(), "cannot be compared with the current launch template") {
+			t.Errorf("replaced %v, want both workers\n%s", got, progress)
 		}
 	})
 }
@@ -152,9 +152,9 @@ func TestARollbackByAnotherKopsReplacesEveryWorker(t *testing.T) {
 			}
 			return find(version)
 		}
-		r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedReturned || len(replacedBy(told)) != 2 {
-			t.Errorf("back: %+v, replaced %v, want both workers\n%s", r, replacedBy(told), fmt.Sprint(told))
+		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
+		if r.Ended != reconcile.EndedReturned || len(replacedBy(progress)) != 2 {
+			t.Errorf("back: %+v, replaced %v, want both workers\n%s", r, replacedBy(progress), fmt.Sprint(progress))
 		}
 	})
 }

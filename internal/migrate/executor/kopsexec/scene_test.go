@@ -50,11 +50,11 @@ type scene struct {
 	kube       *kubetest.Server
 	booter     *kopstest.Booter
 	stopBooter func()
-	overlay    *fakeOverlay
+	mesh       *fakeMesh
 	kops       string                             // the binary; empty where it is not a process
 	create     bool                               // plans may ask for a load balancer
 	find       func(version string) *kopsbin.Kops // one of a release
-	list       kopsexec.List
+	list       kopsexec.FloatingIPConfig
 	roles      *roleKeeper   // in front of kube; nil where no roles are written
 	poll       time.Duration // of executors; 0 means 250 ms, the time that one observation of the emulator takes
 }
@@ -77,7 +77,7 @@ func fromSample(t *testing.T, sample string) *scene {
 
 func newScene(t *testing.T, name, state string) *scene {
 	t.Helper()
-	s := &scene{t: t, name: name, state: state, kube: kubetest.Start(t), overlay: &fakeOverlay{}}
+	s := &scene{t: t, name: name, state: state, kube: kubetest.Start(t), mesh: &fakeMesh{}}
 	var err error
 	must := func() {
 		t.Helper()
@@ -174,8 +174,8 @@ func madeBy(f plan.File) string {
 func (s *scene) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.Executor {
 	s.t.Helper()
 	c := kopsexec.Config{
-		Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find("1.36.2"), Before: s.find(madeBy(f)),
-		Machines: s.operator, Infrastructure: s.operator, Overlay: s.overlay, List: s.list,
+		Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find("1.36.2"), OldKops: s.find(madeBy(f)),
+		Machines: s.operator, Infrastructure: s.operator, Mesh: s.mesh, FloatingIPs: s.list,
 		JoinWithin: time.Minute, DrainWithin: time.Minute, Poll: cmp.Or(s.poll, 250*time.Millisecond),
 	}
 	if change != nil {
@@ -189,19 +189,19 @@ func (s *scene) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.E
 }
 
 // run runs a plan until it finishes or stops, approving every step.
-func (s *scene) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *story) {
+func (s *scene) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *trace) {
 	s.t.Helper()
 	ctx, stop := context.WithTimeout(s.t.Context(), 10*time.Minute)
 	defer stop()
-	told := &story{t: s.t, afterStep: s.checkLaunches}
-	defer s.checkLaunches(told)
+	progress := &trace{t: s.t, afterStep: s.checkLaunches}
+	defer s.checkLaunches(progress)
 	for {
-		result, err := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: s.store, Executor: e, Owner: "test", Poll: 20 * time.Millisecond, Progress: told})
+		result, err := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: s.store, Executor: e, Owner: "test", Poll: 20 * time.Millisecond, Progress: progress})
 		if err != nil {
-			s.t.Fatalf("run: %v\n%s", err, told)
+			s.t.Fatalf("run: %v\n%s", err, progress)
 		}
 		if result.Ended != reconcile.EndedHolding {
-			return result, told
+			return result, progress
 		}
 		record, err := reconcile.Current(ctx, s.store, s.name)
 		if err != nil {
@@ -218,20 +218,20 @@ func (s *scene) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *story
 }
 
 // checkLaunches fails the test if the audit finds a group, of any role, that could not launch a node.
-func (s *scene) checkLaunches(told *story) {
+func (s *scene) checkLaunches(progress *trace) {
 	in := s.see().Audit()
 	in.Now = time.Now()
 	for _, g := range audit.Run(in, nil).Groups {
 		if g.Joinable == audit.DoesNotJoin {
-			s.t.Errorf("%s could not launch a node: %s\n%s", g.Name, g.DecidingReason(), told)
+			s.t.Errorf("%s could not launch a node: %s\n%s", g.Name, g.DecidingReason(), progress)
 		}
 	}
 }
 
 // trace records the progress that a run reported.
-type story struct {
+type trace struct {
 	t         *testing.T
-	afterStep func(*story) // called before each step but the first; may be nil
+	afterStep func(*trace) // called before each step but the first; may be nil
 
 	mu       sync.Mutex
 	lines    []string
@@ -239,36 +239,36 @@ type story struct {
 	canaries int
 }
 
-func (p *story) add(format string, args ...any) {
+func (p *trace) add(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lines = append(p.lines, fmt.Sprintf(format, args...))
 }
 
-func (p *story) String() string {
+func (p *trace) String() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return strings.Join(p.lines, "\n")
 }
 
-func (p *story) Started(reconcile.Leg)         {}
-func (p *story) Looked(reconcile.World)        {}
-func (p *story) Said(line string)              { p.add("    %s", line) }
-func (p *story) Note(text string)              { p.add("note %s", text) }
-func (p *story) Waiting(what, how string)      { p.add("waiting: %s; %s", what, how) }
-func (p *story) Measured([]probe.Availability) {}
-func (p *story) Gate(node string, g journal.GateResult) {
+func (p *trace) Started(reconcile.Leg)         {}
+func (p *trace) Looked(reconcile.World)        {}
+func (p *trace) Said(line string)              { p.add("    %s", line) }
+func (p *trace) Note(text string)              { p.add("note %s", text) }
+func (p *trace) Waiting(what, how string)      { p.add("waiting: %s; %s", what, how) }
+func (p *trace) Measured([]probe.Availability) {}
+func (p *trace) Gate(node string, g journal.GateResult) {
 	p.add("  gate %s: %s: %s", g.Name, g.Verdict, g.Reason)
 }
 
-func (p *story) Step(s plan.Planned) {
+func (p *trace) Step(s plan.Planned) {
 	if p.afterStep != nil && s.Number > 1 {
 		p.afterStep(p)
 	}
 	p.add("step %d %s", s.Number, s.ID)
 }
 
-func (p *story) Acting(a reconcile.Action) {
+func (p *trace) Acting(a reconcile.Action) {
 	p.add("  %s: %s", a.ID, a.What)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -281,20 +281,20 @@ func (p *story) Acting(a reconcile.Action) {
 	}
 }
 
-func (p *story) Outcome(_ reconcile.Action, trouble string) {
-	if trouble != "" {
-		p.add("  TROUBLE %s", trouble)
+func (p *trace) Outcome(_ reconcile.Action, failure string) {
+	if failure != "" {
+		p.add("  TROUBLE %s", failure)
 	}
 }
 
-// fakeOverlay has what dns-controller publishes.
-type fakeOverlay struct {
+// fakeMesh has what dns-controller publishes.
+type fakeMesh struct {
 	mu    sync.Mutex
 	stale bool // it has other addresses than the control plane's own
 }
 
 // Includes is asked for the control plane's own addresses, which dns-controller publishes.
-func (o *fakeOverlay) Includes(context.Context, []string, []netip.Addr) (journal.Verdict, string) {
+func (o *fakeMesh) Includes(context.Context, []string, []netip.Addr) (journal.Verdict, string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.stale {

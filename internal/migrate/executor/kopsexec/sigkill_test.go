@@ -51,9 +51,9 @@ func TestHelperProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	fuse := &killtest.Fuse{At: at, Kill: func() { _ = syscall.Kill(os.Getpid(), syscall.SIGKILL); select {} }}
-	result, told, err := s.migrate(r.Plan, fuse)
+	result, progress, err := s.migrate(r.Plan, fuse)
 	if err != nil || result.Ended != reconcile.EndedDone && result.Ended != reconcile.EndedNothing {
-		t.Fatalf("ended %+v, %v\n%s", result, err, told)
+		t.Fatalf("ended %+v, %v\n%s", result, err, progress)
 	}
 	fmt.Println("points", fuse.Passed())
 }
@@ -90,7 +90,7 @@ func (s *scene) process(f plan.File, dir string, at int) (points int, killed boo
 	}
 	cmd := exec.CommandContext(s.t.Context(), self, "-test.run", "^TestHelperProcess$")
 	cmd.Env = append(os.Environ(), dieIn+"="+dir, fmt.Sprint(dieAt, "=", at), dieRun+"="+reconcile.RunID(f), dieAPI+"="+s.kube.URL)
-	said, err := cmd.CombinedOutput()
+	output, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
 		status, ok := exit.Sys().(syscall.WaitStatus)
@@ -99,9 +99,9 @@ func (s *scene) process(f plan.File, dir string, at int) (points int, killed boo
 		}
 	}
 	if err != nil {
-		s.t.Fatalf("process: %v\n%s", err, said)
+		s.t.Fatalf("process: %v\n%s", err, output)
 	}
-	if _, after, ok := bytes.Cut(said, []byte("points ")); ok {
+	if _, after, ok := bytes.Cut(output, []byte("points ")); ok {
 		_, _ = fmt.Sscan(string(after), &points) // 0 fails what follows
 	}
 	return points, false
@@ -112,7 +112,7 @@ func TestAProcessByKopsThatIsKilledWithSIGKILLEndsLikeOneThatIsNot(t *testing.T)
 	s, p, f, dir := inFiles(t)
 	want := unkilled{}
 	want.points, _ = s.process(f, dir, 0)
-	want.remains, want.story = s.remains(p), s.journal()
+	want.remains, want.trace = s.remains(p), s.journal()
 	if want.points == 0 {
 		t.Fatal("the process that nobody killed did not say how many points it passed")
 	}

@@ -13,21 +13,21 @@ import (
 
 // This file maps each step to what the executor does, changes and needs for it.
 
-type layout func(context.Context, world, plan.Planned) ([]reconcile.Action, error)
+type actionsFunc func(context.Context, snapshot, plan.Planned) ([]reconcile.Action, error)
 
 // steps maps each supported step ID to the function that returns its actions.
-func (e *Executor) steps() map[plan.StepID]layout {
-	all := map[plan.StepID]layout{
-		plan.StepSetNone:              e.setTopology(true),
-		plan.StepUnsetNone:            e.setTopology(false),
+func (e *Executor) steps() map[plan.StepID]actionsFunc {
+	all := map[plan.StepID]actionsFunc{
+		plan.StepSetNone:              e.setDNSType(true),
+		plan.StepUnsetNone:            e.setDNSType(false),
 		plan.StepPreserveHosts:        e.preserveHosts,
 		plan.StepUnpreserveHosts:      e.unpreserveHosts,
 		plan.StepMakeBalancer:         e.makeBalancer,
-		plan.StepExpose:               e.expose,
-		plan.StepProve:                e.prove,
+		plan.StepExpose:               e.exposePorts,
+		plan.StepProve:                e.verifyEndpoints,
 		plan.StepKeepDNSController:    e.keepDNSController,
 		plan.StepReleaseDNSController: e.releaseDNSController,
-		plan.StepWithdraw:             e.withdraw,
+		plan.StepWithdraw:             e.removeTemporaryRecord,
 		plan.StepAddPolicy:            e.addPolicy,
 		plan.StepRemovePolicy:         e.removePolicy,
 		plan.StepUpdateWorkers:        e.updateWorkers,
@@ -36,19 +36,19 @@ func (e *Executor) steps() map[plan.StepID]layout {
 		plan.StepCanary:               e.replaceInstances,
 		plan.StepRollWorkers:          e.replaceInstances,
 		plan.StepRollControlPlane:     e.thenUnpinDNSController(e.replaceInstances),
-		plan.StepRestoreWorkers:       e.restore(cluster.RoleNode),
-		plan.StepRestoreControlPlane:  e.restore(cluster.RoleControlPlane),
+		plan.StepRestoreWorkers:       e.restoreTemplates(cluster.RoleNode),
+		plan.StepRestoreControlPlane:  e.restoreTemplates(cluster.RoleControlPlane),
 		plan.StepRemoveDNSController:  e.removeDNSController,
-		plan.StepNarrow:               e.narrow,
+		plan.StepNarrow:               e.removePermissions,
 		plan.StepClosePorts:           e.closePorts,
 		plan.StepDropClassic:          e.dropClassic,
-		plan.StepScrub:                e.scrub,
+		plan.StepScrub:                e.deleteOldTemplateVersions,
 	}
 	if e.Machines == nil {
-		maps.Copy(all, e.stepsByName())
+		maps.Copy(all, e.nonAWSSteps())
 	}
 	if e.Terraform != nil {
-		maps.Copy(all, e.stepsByTerraform())
+		maps.Copy(all, e.terraformSteps())
 	}
 	for _, id := range []plan.StepID{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld} {
 		all[id] = e.guardedByDNSController(all[id])
@@ -56,13 +56,13 @@ func (e *Executor) steps() map[plan.StepID]layout {
 	for id, step := range all {
 		all[id] = e.withKarpenter(step)
 	}
-	return e.withList(all)
+	return e.withFloatingIPSteps(all)
 }
 
 // nonAWSSteps returns the steps whose actions differ outside AWS, where kOps updates all groups at once.
-func (e *Executor) stepsByName() map[plan.StepID]layout {
-	return map[plan.StepID]layout{
-		plan.StepMakeBalancer:        e.nameBalancer,
+func (e *Executor) nonAWSSteps() map[plan.StepID]actionsFunc {
+	return map[plan.StepID]actionsFunc{
+		plan.StepMakeBalancer:        e.addBalancerToSpec,
 		plan.StepUpdateWorkers:       e.updateAll,
 		plan.StepUpdateControlPlane:  e.updateAll,
 		plan.StepRestoreWorkers:      e.restoreAll,
@@ -70,35 +70,35 @@ func (e *Executor) stepsByName() map[plan.StepID]layout {
 	}
 }
 
-// stepsByTerraform returns the steps that differ in a plan via Terraform.
-func (e *Executor) stepsByTerraform() map[plan.StepID]layout {
+// terraformSteps returns the steps that differ in a plan via Terraform.
+func (e *Executor) terraformSteps() map[plan.StepID]actionsFunc {
 	apply := e.applyTerraform
-	return map[plan.StepID]layout{
+	return map[plan.StepID]actionsFunc{
 		plan.StepMakeBalancer:        e.withCommands(e.makeBalancer),
-		plan.StepExpose:              e.byTerraform(e.expose, e.applyAndAttach),
-		plan.StepUpdateWorkers:       e.byTerraform(e.updateWorkers, apply),
-		plan.StepUpdateControlPlane:  e.byTerraform(e.updateControlPlane, apply),
-		plan.StepRemoveDNSController: e.byTerraform(e.removeDNSController, apply),
-		plan.StepNarrow:              e.byTerraform(e.narrow, e.applyIfWorkersReplaced),
-		plan.StepDropClassic:         e.byTerraform(e.classicGone, e.applyIfWorkersReplaced),
-		plan.StepRestoreWorkers:      e.byTerraform(e.restore(cluster.RoleNode), apply),
-		plan.StepRestoreControlPlane: e.attachedAfterFailure(e.byTerraform(e.restore(cluster.RoleControlPlane), e.applyAndAttach)),
+		plan.StepExpose:              e.viaTerraform(e.exposePorts, e.applyAndAttach),
+		plan.StepUpdateWorkers:       e.viaTerraform(e.updateWorkers, apply),
+		plan.StepUpdateControlPlane:  e.viaTerraform(e.updateControlPlane, apply),
+		plan.StepRemoveDNSController: e.viaTerraform(e.removeDNSController, apply),
+		plan.StepNarrow:              e.viaTerraform(e.removePermissions, e.applyIfWorkersReplaced),
+		plan.StepDropClassic:         e.viaTerraform(e.checkClassicDeleted, e.applyIfWorkersReplaced),
+		plan.StepRestoreWorkers:      e.viaTerraform(e.restoreTemplates(cluster.RoleNode), apply),
+		plan.StepRestoreControlPlane: e.withAttachOnAbort(e.viaTerraform(e.restoreTemplates(cluster.RoleControlPlane), e.applyAndAttach)),
 	}
 }
 
 // withFloatingIPSteps adds the steps of a plan that uses floating IPs. In such a plan, earlier releases published the
 // floating IPs as a temporary gossip record, without a separate step.
-func (e *Executor) withList(steps map[plan.StepID]layout) map[plan.StepID]layout {
+func (e *Executor) withFloatingIPSteps(steps map[plan.StepID]actionsFunc) map[plan.StepID]actionsFunc {
 	if !e.Problem.HoldsAddresses() {
 		return steps
 	}
-	withdraw := titled("remove the temporary gossip record", e.withdraw)
-	steps[plan.StepHoldAddresses] = e.reserve
-	steps[plan.StepServe] = e.startHolders
+	withdraw := withTitle("remove the temporary gossip record", e.removeTemporaryRecord)
+	steps[plan.StepHoldAddresses] = e.reserveFloatingIPs
+	steps[plan.StepServe] = e.startFloatingIPDaemonSet
 	steps[plan.StepAddAgent] = e.editGroups("the instance groups' specs install muster-agent", e.withAgent)
-	steps[plan.StepRemoveAgent] = inTurn(e.editGroups("no instance group's spec installs muster-agent", withoutAgent), withdraw)
-	steps[plan.StepUpdateControlPlane] = inTurn(withdraw, steps[plan.StepUpdateControlPlane])
-	steps[plan.StepScrub] = inTurn(e.handOver, steps[plan.StepScrub])
+	steps[plan.StepRemoveAgent] = concatActions(e.editGroups("no instance group's spec installs muster-agent", withoutAgent), withdraw)
+	steps[plan.StepUpdateControlPlane] = concatActions(withdraw, steps[plan.StepUpdateControlPlane])
+	steps[plan.StepScrub] = concatActions(e.handOverFloatingIPs, steps[plan.StepScrub])
 	return steps
 }
 
@@ -146,7 +146,7 @@ func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Cha
 	return nil, nil
 }
 
-// Lacks implements [reconcile.PreflightChecker].
+// MissingInputs implements [reconcile.PreflightChecker].
 func (e *Executor) Lacks(steps []plan.Planned) (what []string) {
 	uses := func(ids ...plan.StepID) bool {
 		return slices.ContainsFunc(steps, func(s plan.Planned) bool { return slices.Contains(ids, s.ID) })
@@ -157,19 +157,19 @@ func (e *Executor) Lacks(steps []plan.Planned) (what []string) {
 	}
 	if e.Terraform != nil {
 		renders = append(renders, plan.StepExpose, plan.StepRemoveDNSController, plan.StepDropClassic)
-		what = e.Terraform.lacks(steps)
+		what = e.Terraform.missingInputs(steps)
 	}
 	if e.Kops == nil && uses(renders...) {
-		what = append(what, e.noKops().Error())
+		what = append(what, e.noKopsError().Error())
 	}
-	if e.Before == nil && uses(plan.StepRestoreWorkers, plan.StepRestoreControlPlane) {
-		what = append(what, errNoBefore.Error())
+	if e.OldKops == nil && uses(plan.StepRestoreWorkers, plan.StepRestoreControlPlane) {
+		what = append(what, errNoOldKops.Error())
 	}
-	return append(what, e.List.lacks(uses)...)
+	return append(what, e.FloatingIPs.missingInputs(uses)...)
 }
 
 // missingInputs describes the settings that the plan's steps need and that are not set.
-func (l List) lacks(uses func(ids ...plan.StepID) bool) (what []string) {
+func (l FloatingIPConfig) missingInputs(uses func(ids ...plan.StepID) bool) (what []string) {
 	if l.Image == "" && uses(plan.StepServe) {
 		what = append(what, "the current control-plane nodes run muster-agent in a pod, and this build of Muster has no published image of it; "+
 			"pass an image of muster-agent with --agent-image")
@@ -194,6 +194,6 @@ func (e *Executor) comesAfter(s plan.Planned, matches func(plan.StepID) bool) bo
 }
 
 // rendersNone reports whether the spec has DNS mode None when a step runs. A dry run asks before the spec is edited.
-func (e *Executor) rendersNone(w world, s plan.Planned) bool {
+func (e *Executor) rendersNone(w snapshot, s plan.Planned) bool {
 	return w.Spec.UsesNoneDNS() || e.comesAfter(s, func(id plan.StepID) bool { return id == plan.StepSetNone })
 }

@@ -53,8 +53,8 @@ func (w failingStore) Put(ctx context.Context, key string, data []byte, old stor
 // it, in one line; empty if nothing did.
 func (s *scene) through(f plan.File, st store.Store) (why string) {
 	s.t.Helper()
-	told := &story{t: s.t}
-	result, err := reconcile.Run(s.t.Context(), reconcile.Config{Plan: f, Store: st, Owner: "test", Progress: told, Executor: s.executor(f, func(c *kopsexec.Config) {
+	progress := &trace{t: s.t}
+	result, err := reconcile.Run(s.t.Context(), reconcile.Config{Plan: f, Store: st, Owner: "test", Progress: progress, Executor: s.executor(f, func(c *kopsexec.Config) {
 		s.killable(&killtest.Fuse{})(c)
 		c.Store = st
 	})})
@@ -114,7 +114,7 @@ func TestAMigrationSucceedsOnAThrottlingStore(t *testing.T) {
 				t.Fatalf("it never gets there: %s", why)
 			}
 		}
-		s.checkEnd(f, &story{t: t})
+		s.checkEnd(f, &trace{t: t})
 		t.Logf("stopped %d times", stopped)
 	})
 }
@@ -157,14 +157,14 @@ func TestARunThatLosesItsLockDuringAnActionDoesNothingMore(t *testing.T) {
 				}
 				<-ctx.Done() // as long as the cloud takes to answer
 			}
-			told := &story{t: t}
-			_, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: told, Executor: s.executor(f, func(c *kopsexec.Config) {
+			progress := &trace{t: t}
+			_, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: progress, Executor: s.executor(f, func(c *kopsexec.Config) {
 				s.killable(&killtest.Fuse{})(c)
 				h := lockBreaker{s.operator, steal}
 				c.Machines, c.Infrastructure = h, h
 			})})
 			if !errors.Is(err, lock.ErrLost) || strings.Contains(err.Error(), "\n") {
-				t.Fatalf("%d: ended with %v\n%s", which, err, told)
+				t.Fatalf("%d: ended with %v\n%s", which, err, progress)
 			}
 			before, err := p.Read(t.Context())
 			if err != nil {
@@ -191,15 +191,15 @@ func TestARunThatLosesItsLockDuringAnActionDoesNothingMore(t *testing.T) {
 }
 
 // An abort removes the temporary IAM policy, wherever the run was.
-func TestAnAbortTakesBridgesDown(t *testing.T) {
+func TestAbortRemovesTemporaryResources(t *testing.T) {
 	for after := 1; after <= 6; after++ {
 		synctest.Test(t, func(t *testing.T) {
 			s, p := fakeScene(t, nil, "")
 			before := s.remains(p)
 			f := s.plan(cluster.None)
 			s.release(f)
-			if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, after)}, nil); !strings.Contains(r.Why, "the test stops here") {
-				t.Fatalf("forward: %+v\n%s", r, told)
+			if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, after)}, nil); !strings.Contains(r.Why, "the test stops here") {
+				t.Fatalf("forward: %+v\n%s", r, progress)
 			}
 			if after == 6 { // the role has lost its permissions, and old workers need the temporary policy
 				_, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: journal.Abort, Executor: s.executor(f, nil)})
@@ -209,26 +209,26 @@ func TestAnAbortTakesBridgesDown(t *testing.T) {
 				}
 				return
 			}
-			r, told := s.leg(f, reconcile.Config{Direction: journal.Abort}, nil)
+			r, told := s.runPass(f, reconcile.Config{Direction: journal.Abort}, nil)
 			if r.Ended != reconcile.EndedAborted {
 				t.Errorf("abort after step %d: %+v\n%s", after, r, told)
 			}
 			now := s.remains(p)
-			if now.Kept || fmt.Sprint(now.Roles) != fmt.Sprint(before.Roles) || now.Born != before.Born {
-				t.Errorf("abort after step %d left dns-controller kept: %v, roles %v, %d instances born\n%s", after, now.Kept, now.Roles, now.Born-before.Born, told)
+			if now.Kept || fmt.Sprint(now.Roles) != fmt.Sprint(before.Roles) || now.Launched != before.Launched {
+				t.Errorf("abort after step %d left dns-controller kept: %v, roles %v, %d instances born\n%s", after, now.Kept, now.Roles, now.Launched-before.Launched, told)
 			}
 		})
 	}
 }
 
-func TestKopssNextUpdateOpensThePortsAgainAndTheStepSaysSo(t *testing.T) {
+func TestStepWarnsThatNextKopsUpdateReopensPorts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		f := s.plan(cluster.None)
 		s.release(f)
-		_, told := s.leg(f, reconcile.Config{}, nil)
-		if !strings.Contains(told.String(), "your next kops update cluster opens these ports again") {
-			t.Errorf("the step does not say so:\n%s", told)
+		_, progress := s.runPass(f, reconcile.Config{}, nil)
+		if !strings.Contains(progress.String(), "your next kops update cluster opens these ports again") {
+			t.Errorf("the step does not say so:\n%s", progress)
 		}
 		open := func() cloud.Answer {
 			return s.see().Cloud.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", 3999)
@@ -242,7 +242,7 @@ func TestKopssNextUpdateOpensThePortsAgainAndTheStepSaysSo(t *testing.T) {
 		if open() != cloud.Yes {
 			t.Error("an update leaves the ports closed, and the step says that it opens them")
 		}
-		s.checkEnd(f, told) // nothing is left to do all the same
+		s.checkEnd(f, progress) // nothing is left to do all the same
 	})
 }
 

@@ -27,8 +27,8 @@ func (s *scene) runToEndOf(step plan.StepID) plan.File {
 	s.t.Helper()
 	f := s.plan(cluster.None)
 	s.release(f)
-	if r, told := s.leg(f, reconcile.Config{Gates: s.until(f, numberOf(f, step))}, nil); !strings.Contains(r.Why, "the test stops here") {
-		s.t.Fatalf("%+v\n%s", r, told)
+	if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, step))}, nil); !strings.Contains(r.Why, "the test stops here") {
+		s.t.Fatalf("%+v\n%s", r, progress)
 	}
 	time.Sleep(time.Minute)
 	return f
@@ -48,11 +48,11 @@ func TestAControlPlaneNodeThatDiesAfterTheWorkersUpdateIsReplaced(t *testing.T) 
 		if status := s.dnsController(); !status.Kept() || !status.Available || s.kube.Restarts("dns-controller") > 0 {
 			t.Errorf("dns-controller is %+v, restarted %d times; want it kept and undisturbed", status, s.kube.Restarts("dns-controller"))
 		}
-		r, told := s.leg(f, reconcile.Config{}, nil)
+		r, progress := s.runPass(f, reconcile.Config{}, nil)
 		if r.Ended != reconcile.EndedDone {
-			t.Fatalf("%+v\n%s", r, told)
+			t.Fatalf("%+v\n%s", r, progress)
 		}
-		s.checkEnd(f, told)
+		s.checkEnd(f, progress)
 	})
 }
 
@@ -73,21 +73,21 @@ func TestAnUpdateThatLeavesAnotherRoleUnableToJoinStopsTheRun(t *testing.T) {
 func TestHybridLeavesNoPolicyAndNoneThenReplacesTheControlPlaneOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
-		for _, leg := range []struct {
+		for _, pass := range []struct {
 			to       cluster.DNSMode
 			replaced int
 		}{{cluster.Hybrid, 2}, {cluster.None, 5}} {
-			f := s.plan(leg.to)
+			f := s.plan(pass.to)
 			s.release(f)
-			r, told := s.leg(f, reconcile.Config{}, nil)
-			if r.Ended != reconcile.EndedDone || len(replacedBy(told)) != leg.replaced {
-				t.Fatalf("to %s: %+v, replaced %v\n%s", leg.to, r, replacedBy(told), told)
+			r, progress := s.runPass(f, reconcile.Config{}, nil)
+			if r.Ended != reconcile.EndedDone || len(replacedBy(progress)) != pass.replaced {
+				t.Fatalf("to %s: %+v, replaced %v\n%s", pass.to, r, replacedBy(progress), progress)
 			}
 			if version := s.group("control-plane-a").Template.Boot.KopsVersion; version != "1.36.2" {
-				t.Errorf("to %s: the control plane's launch template is of kOps %s", leg.to, version)
+				t.Errorf("to %s: the control plane's launch template is of kOps %s", pass.to, version)
 			}
 			if slices.ContainsFunc(s.see().Cloud.Roles, func(r cloud.Role) bool { return len(r.Policies) > 1 }) {
-				t.Errorf("to %s: a temporary policy is left: %v", leg.to, s.see().Cloud.Roles)
+				t.Errorf("to %s: a temporary policy is left: %v", pass.to, s.see().Cloud.Roles)
 			}
 		}
 	})
@@ -121,18 +121,18 @@ func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
 				if err := test.lose(s); err != nil {
 					t.Fatal(err)
 				}
-				r, told := s.leg(f, reconcile.Config{}, nil)
+				r, progress := s.runPass(f, reconcile.Config{}, nil)
 				if !strings.Contains(r.Why, "dns-controller is not protected from pruning") || !strings.Contains(r.Why, test.advice) {
-					t.Fatalf("%+v; want the advice %q\n%s", r, test.advice, told)
+					t.Fatalf("%+v; want the advice %q\n%s", r, test.advice, progress)
 				}
-				if now := s.remains(p); now.Born != stopped.Born || fmt.Sprint(now.Groups) != fmt.Sprint(stopped.Groups) {
-					t.Errorf("the run went on\n%s", told)
+				if now := s.remains(p); now.Launched != stopped.Launched || fmt.Sprint(now.Groups) != fmt.Sprint(stopped.Groups) {
+					t.Errorf("the run went on\n%s", progress)
 				}
-				if r, told = s.leg(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned {
-					t.Fatalf("rollback: %+v\n%s", r, told)
+				if r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned {
+					t.Fatalf("rollback: %+v\n%s", r, progress)
 				}
 				time.Sleep(time.Minute)
-				s.checkRestored(before, p, "rollback", told)
+				s.checkRestored(before, p, "rollback", progress)
 				if status := s.dnsController(); len(status.Prunable) != 4 || !status.Available {
 					t.Errorf("after the rollback dns-controller is %+v; want it as kOps deploys it", status)
 				}
@@ -155,8 +155,8 @@ func TestARunWaitsForDNSControllerToBeRescheduled(t *testing.T) {
 		cordon(true)
 		time.Sleep(time.Minute)
 		time.AfterFunc(4*time.Minute, func() { cordon(false) })
-		if r, told := s.leg(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone || !strings.Contains(told.String(), "waiting: dns-controller is not available") {
-			t.Errorf("%+v\n%s", r, told)
+		if r, progress := s.runPass(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone || !strings.Contains(progress.String(), "waiting: dns-controller is not available") {
+			t.Errorf("%+v\n%s", r, progress)
 		}
 	})
 }
@@ -188,11 +188,11 @@ func TestARunThatAnEarlierReleaseLeftWithItsRecordPublishedIsRolledBack(t *testi
 		if err != nil || !strings.Contains(r.Why, "the test stops here") || len(s.dnsController().Missing) != 4 {
 			t.Fatalf("%+v, %v, dns-controller %+v; want it pruned", r, err, s.dnsController())
 		}
-		r, told := s.leg(f, reconcile.Config{Direction: journal.Back}, nil)
+		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
 		if r.Ended != reconcile.EndedReturned || s.kube.Restarts("dns-controller") != 1 {
-			t.Fatalf("%+v; dns-controller was restarted %d times, want once\n%s", r, s.kube.Restarts("dns-controller"), told)
+			t.Fatalf("%+v; dns-controller was restarted %d times, want once\n%s", r, s.kube.Restarts("dns-controller"), progress)
 		}
-		s.checkRestored(before, p, "rollback", told)
+		s.checkRestored(before, p, "rollback", progress)
 	})
 }
 
@@ -234,8 +234,8 @@ func TestARollbackRunsDNSControllerOnAControlPlaneNodeThatGossips(t *testing.T) 
 			}
 			return journal.Pass, ""
 		}}
-		if r, told := s.leg(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{placed}}, nil); r.Ended != reconcile.EndedReturned || mixed != 2 {
-			t.Errorf("%+v; checked %d times in a mixed control plane, want 2\n%s", r, mixed, told)
+		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{placed}}, nil); r.Ended != reconcile.EndedReturned || mixed != 2 {
+			t.Errorf("%+v; checked %d times in a mixed control plane, want 2\n%s", r, mixed, progress)
 		}
 	})
 }

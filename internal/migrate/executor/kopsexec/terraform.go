@@ -45,8 +45,8 @@ func (t *Terraform) step(p plan.Problem, id plan.StepID) terraform.Step {
 	return terraform.Step{ID: id, Problem: p, Plan: t.Plan, Module: t.Module, Allow: t.Allow}
 }
 
-// lacks returns why the steps cannot be applied.
-func (t *Terraform) lacks(steps []plan.Planned) []string {
+// missingInputs returns why the steps cannot be applied.
+func (t *Terraform) missingInputs(steps []plan.Planned) []string {
 	if t.Unusable == nil || !slices.ContainsFunc(plan.IDs(steps), terraform.Applies) {
 		return nil
 	}

@@ -19,7 +19,7 @@ import (
 // finds nothing of it left to apply.
 func (e *Executor) applyTerraform(ctx context.Context, s plan.Planned, log func(string)) error {
 	step := e.Terraform.step(e.Problem, s.ID)
-	dir, err := e.generate(ctx, s, log)
+	dir, err := e.generateTerraform(ctx, s, log)
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (e *Executor) applyTerraform(ctx context.Context, s plan.Planned, log func(
 	log(fmt.Sprintf("%s   (%s, %s)", binary.Command("plan"), binary.Version, humanize.Count(len(targets), "-target flag")))
 	saved, err := binary.Plan(ctx, targets, log)
 	if err != nil {
-		return e.keepOutput(ctx, err)
+		return e.storeFailureOutput(ctx, err)
 	}
 	defer saved.Remove()
 	switch changes, err := checkSavedPlan(dir, saved.JSON, step, log); {
@@ -45,29 +45,29 @@ func (e *Executor) applyTerraform(ctx context.Context, s plan.Planned, log func(
 		return nil
 	}
 	log(binary.Command("apply") + "   (the saved plan)")
-	return e.keepOutput(ctx, saved.Apply(ctx, log))
+	return e.storeFailureOutput(ctx, saved.Apply(ctx, log))
 }
 
 // generator returns the kOps that generates the files of a step, and its arguments. If that kOps is nil, missing is the error to report.
 func (e *Executor) generator(s plan.Planned) (k *kopsbin.Kops, args []string, missing error) {
 	args = kops.UpdateClusterArgs(e.Problem.Cluster, "--target=terraform", "--out="+e.Terraform.Dir)
 	if s.ID.Restores() != "" {
-		return e.Before, append(args, "--allow-kops-downgrade"), errNoBefore
+		return e.OldKops, append(args, "--allow-kops-downgrade"), errNoOldKops
 	}
-	return e.Kops, args, e.noKops()
+	return e.Kops, args, e.noKopsError()
 }
 
-// generate has kOps write the files, and patches them if they need the load balancer's addresses.
-func (e *Executor) generate(ctx context.Context, s plan.Planned, log func(string)) (*terraform.Dir, error) {
+// generateTerraform has kOps write the files, and patches them if they need the load balancer's addresses.
+func (e *Executor) generateTerraform(ctx context.Context, s plan.Planned, log func(string)) (*terraform.Dir, error) {
 	k, args, missing := e.generator(s)
 	if k == nil {
 		return nil, missing
 	}
-	if err := e.keepOutput(ctx, k.Run(ctx, args, withoutApplyHint(log))); err != nil {
+	if err := e.storeFailureOutput(ctx, k.Run(ctx, args, withoutApplyHint(log))); err != nil {
 		return nil, err
 	}
 	if release, _ := kops.ParseRelease(k.Version); release.Has(kops.Hybrid) {
-		if err := e.patch(ctx, log); err != nil {
+		if err := e.patchTerraform(ctx, log); err != nil {
 			return nil, fmt.Errorf("write the load balancer's addresses to %s: %w; do not apply these files", e.Terraform.Dir, err)
 		}
 	}
@@ -86,8 +86,8 @@ func withoutApplyHint(log func(string)) func(string) {
 	}
 }
 
-// patch does what muster patch terraform does, if workers boot with addresses.
-func (e *Executor) patch(ctx context.Context, log func(string)) error {
+// patchTerraform does what muster patch terraform does, if workers boot with addresses.
+func (e *Executor) patchTerraform(ctx context.Context, log func(string)) error {
 	seen, _, err := e.observe(ctx)
 	if err != nil {
 		return err

@@ -172,22 +172,22 @@ func (s *terraformScene) action(id plan.StepID) reconcile.Action {
 }
 
 // runUntil runs the plan until a step begins or something stops it.
-func (s *terraformScene) runUntil(id plan.StepID, e reconcile.Executor) (reconcile.Result, *story) {
+func (s *terraformScene) runUntil(id plan.StepID, e reconcile.Executor) (reconcile.Result, *trace) {
 	ctx, interrupt := context.WithCancel(s.t.Context())
 	defer interrupt()
-	told := &story{t: s.t}
-	result, _ := reconcile.Run(ctx, reconcile.Config{Plan: s.file, Store: s.store, Executor: e, Owner: "test", Progress: interruptAt{told, id, interrupt}})
-	return result, told
+	progress := &trace{t: s.t}
+	result, _ := reconcile.Run(ctx, reconcile.Config{Plan: s.file, Store: s.store, Executor: e, Owner: "test", Progress: interruptAt{progress, id, interrupt}})
+	return result, progress
 }
 
 type interruptAt struct {
-	*story
+	*trace
 	step      plan.StepID
 	interrupt func()
 }
 
 func (p interruptAt) Step(s plan.Planned) {
-	if p.story.Step(s); s.ID == p.step {
+	if p.trace.Step(s); s.ID == p.step {
 		p.interrupt()
 	}
 }
@@ -196,10 +196,10 @@ func TestARefusedTerraformPlanStopsTheRunWithNothingApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTerraformScene(t)
 		s.plans(map[string]string{listenerAddress: "create", workersAddress: "update"})
-		result, told := s.runUntil(plan.StepProve, s.newProcess())
+		result, progress := s.runUntil(plan.StepProve, s.newProcess())
 		for _, want := range []string{"nothing was applied", workersAddress + " belongs to the later step update-workers", "--allow-change"} {
 			if result.Ended != reconcile.EndedStopped || !strings.Contains(result.Why, want) {
-				t.Errorf("it ended %s: %s; want it stopped with %q\n%s", result.Ended, result.Why, want, told)
+				t.Errorf("it ended %s: %s; want it stopped with %q\n%s", result.Ended, result.Why, want, progress)
 			}
 		}
 		if calls := s.calls(); calls != "plan show" || s.attached > 0 {
@@ -207,11 +207,11 @@ func TestARefusedTerraformPlanStopsTheRunWithNothingApplied(t *testing.T) {
 		}
 
 		s.config.Allow = []string{workersAddress}
-		if result, told = s.runUntil(plan.StepProve, s.newProcess()); result.Ended != reconcile.EndedInterrupted || s.calls() != "plan show apply" || s.attached != 1 {
-			t.Errorf("with --allow-change it ended %s: %s\n%s", result.Ended, result.Why, told)
+		if result, progress = s.runUntil(plan.StepProve, s.newProcess()); result.Ended != reconcile.EndedInterrupted || s.calls() != "plan show apply" || s.attached != 1 {
+			t.Errorf("with --allow-change it ended %s: %s\n%s", result.Ended, result.Why, progress)
 		}
-		if strings.Contains(told.String(), "rolling-update") {
-			t.Errorf("it passed on kOps's advice:\n%s", told)
+		if strings.Contains(progress.String(), "rolling-update") {
+			t.Errorf("it passed on kOps's advice:\n%s", progress)
 		}
 	})
 }
@@ -228,8 +228,8 @@ func TestAStepWhoseApplyFailedIsAppliedAgainAlthoughTheClusterShowsIt(t *testing
 		if err := s.operator.Expose(t.Context(), cloud.Exposure{Balancer: "arn:api-lyra"}); err != nil {
 			t.Fatal(err)
 		}
-		if result, told := s.runUntil(plan.StepProve, s.newProcess()); result.Ended != reconcile.EndedInterrupted || s.calls() != "plan show apply" {
-			t.Errorf("the resume did not apply; it ended %s: %s\n%s", result.Ended, result.Why, told)
+		if result, progress := s.runUntil(plan.StepProve, s.newProcess()); result.Ended != reconcile.EndedInterrupted || s.calls() != "plan show apply" {
+			t.Errorf("the resume did not apply; it ended %s: %s\n%s", result.Ended, result.Why, progress)
 		}
 	})
 }
@@ -262,9 +262,9 @@ func TestMusterTakesOverAStepThatTheOperatorHasHalfDone(t *testing.T) {
 		if result, _ := s.runUntil(plan.StepProve, waiting); result.Ended != reconcile.EndedStopped {
 			t.Fatalf("without --terraform it ended %s: %s", result.Ended, result.Why)
 		}
-		result, told := s.runUntil(plan.StepProve, s.newProcess())
+		result, progress := s.runUntil(plan.StepProve, s.newProcess())
 		if calls := s.calls(); result.Ended != reconcile.EndedInterrupted || calls != "plan show" || s.attached != 1 {
-			t.Errorf("it ran %s, attached %d times, and ended %s: %s\n%s", calls, s.attached, result.Ended, result.Why, told)
+			t.Errorf("it ran %s, attached %d times, and ended %s: %s\n%s", calls, s.attached, result.Ended, result.Why, progress)
 		}
 	})
 }
@@ -317,10 +317,10 @@ func TestARollbackRestoresWhatAFailedApplyMayHaveChanged(t *testing.T) {
 			t.Fatalf("it ended %s: %s\n%s", result.Ended, result.Why, told)
 		}
 		s.calls()
-		told := &story{t: t}
-		result, err := reconcile.Run(t.Context(), reconcile.Config{Plan: s.file, Store: s.store, Executor: s.newProcess(), Owner: "test", Direction: journal.Back, Progress: told})
+		progress := &trace{t: t}
+		result, err := reconcile.Run(t.Context(), reconcile.Config{Plan: s.file, Store: s.store, Executor: s.newProcess(), Owner: "test", Direction: journal.Back, Progress: progress})
 		if calls := s.calls(); result.Ended != reconcile.EndedReturned || calls != "plan show apply" || !strings.HasPrefix(s.generated[len(s.generated)-1], "1.35.2") {
-			t.Errorf("the rollback ran %q, and ended %s: %s, %v\n%s", calls, result.Ended, result.Why, err, told)
+			t.Errorf("the rollback ran %q, and ended %s: %s, %v\n%s", calls, result.Ended, result.Why, err, progress)
 		}
 	})
 }

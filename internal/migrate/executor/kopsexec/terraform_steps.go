@@ -21,12 +21,12 @@ const waitedForOperator = "by-hand"
 //
 // The cluster's state does not show that the step is done, since an apply may have failed halfway. A process that has
 // not applied the step itself plans it again.
-func (e *Executor) byTerraform(viaKops layout, apply func(context.Context, plan.Planned, func(string)) error) layout {
-	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
-		if e.done(s.ID) && !w.begun {
+func (e *Executor) viaTerraform(viaKops actionsFunc, apply func(context.Context, plan.Planned, func(string)) error) actionsFunc {
+	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+		if e.isDone(s.ID) && !w.includeDone {
 			return nil, nil
 		}
-		w.begun = true
+		w.includeDone = true
 		checked, err := viaKops(ctx, w, s)
 		if err != nil {
 			return nil, err
@@ -50,8 +50,8 @@ var _ reconcile.PartialApplier = (*Executor)(nil)
 func (e *Executor) terraformCommands(s plan.Planned) []string {
 	k, args, missing := e.generator(s)
 	generate := k.Command(args)
-	if errors.Is(missing, errNoBefore) {
-		generate = e.kopsBeforeCommand(args)
+	if errors.Is(missing, errNoOldKops) {
+		generate = e.oldKopsCommand(args)
 	}
 	return []string{
 		generate,
@@ -61,8 +61,8 @@ func (e *Executor) terraformCommands(s plan.Planned) []string {
 }
 
 // withCommands adds the plan's commands to a step that the operator carries out.
-func (e *Executor) withCommands(step layout) layout {
-	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) withCommands(step actionsFunc) actionsFunc {
+	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := step(ctx, w, s)
 		for i := range actions {
 			actions[i].Commands = e.Problem.Commands(s.ID, e.workspace())
@@ -74,8 +74,8 @@ func (e *Executor) withCommands(step layout) layout {
 func (e *Executor) workspace() plan.Workspace {
 	t := e.Terraform
 	w := plan.Workspace{Dir: t.Dir, Root: t.Binary.Root, Module: t.Module, State: e.Store.URL()}
-	if e.Before != nil {
-		w.KopsBefore = e.Before.Path
+	if e.OldKops != nil {
+		w.KopsBefore = e.OldKops.Path
 	}
 	return w
 }
@@ -97,9 +97,9 @@ func (e *Executor) applyAndAttach(ctx context.Context, s plan.Planned, log func(
 	return e.attachTargetGroups(ctx)
 }
 
-// attachedAfterFailure attaches the target groups also if a step stops half way, since its apply may have detached them.
-func (e *Executor) attachedAfterFailure(step layout) layout {
-	return func(ctx context.Context, w world, s plan.Planned) ([]reconcile.Action, error) {
+// withAttachOnAbort attaches the target groups also if a step stops half way, since its apply may have detached them.
+func (e *Executor) withAttachOnAbort(step actionsFunc) actionsFunc {
+	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := step(ctx, w, s)
 		for i := range actions {
 			actions[i].Abort = func(ctx context.Context) (string, error) { return "", e.attachTargetGroups(ctx) }
@@ -120,9 +120,9 @@ func (e *Executor) attachTargetGroups(ctx context.Context) error {
 	return e.Terraform.TargetGroups.AttachTargetGroups(ctx, lb.ID)
 }
 
-// classicGone returns the check that the API has no Classic Load Balancer.
-func (e *Executor) classicGone(context.Context, world, plan.Planned) ([]reconcile.Action, error) {
-	gone := e.boolGate("the API has no Classic Load Balancer", 2*time.Minute, func(w world) (bool, string) {
+// checkClassicDeleted returns the check that the API has no Classic Load Balancer.
+func (e *Executor) checkClassicDeleted(context.Context, snapshot, plan.Planned) ([]reconcile.Action, error) {
+	gone := e.boolGate("the API has no Classic Load Balancer", 2*time.Minute, func(w snapshot) (bool, string) {
 		at := slices.IndexFunc(w.Cloud.LoadBalancers, isAPIClassic)
 		if at >= 0 {
 			return false, w.Cloud.LoadBalancers[at].Name + " still exists; if it is not in the Terraform state, delete it yourself"

@@ -15,19 +15,19 @@ var _ reconcile.Verifier = (*Executor)(nil)
 
 // Verify implements [reconcile.Verifier]. The actions keep their Abort.
 func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile.UnverifiedAction) (all []reconcile.Action, err error) {
-	e.forgetRecent() // the actions may be cleaned up
-	seen, bridged, err := e.observe(ctx)
+	e.invalidateCache() // the actions may be cleaned up
+	seen, hasTemporaryPolicy, err := e.observe(ctx)
 	if err != nil {
 		return nil, err
 	}
-	w := world{Cluster: seen, bridged: bridged, begun: true}
+	w := snapshot{Cluster: seen, hasTemporaryPolicy: hasTemporaryPolicy, includeDone: true}
 	rolling := false
 	for _, b := range begun {
-		if isOfRoll(s, b) {
+		if isRollAction(s, b) {
 			rolling = true
 			continue
 		}
-		a, err := e.rebuild(ctx, w, s, b)
+		a, err := e.rebuildAction(ctx, w, s, b)
 		if err != nil {
 			return nil, fmt.Errorf("step %s: %w", s.ID, err)
 		}
@@ -41,14 +41,14 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 	return all, nil
 }
 
-// isOfRoll reports whether an action is a roll or a part of one. Journals of earlier releases have other kinds than today's.
-func isOfRoll(s plan.Planned, b reconcile.UnverifiedAction) bool {
+// isRollAction reports whether an action is a roll or a part of one. Journals of earlier releases have other kinds than today's.
+func isRollAction(s plan.Planned, b reconcile.UnverifiedAction) bool {
 	kind, _, _ := strings.Cut(b.ID, "/")
 	return s.ID.Replaces() != "" && slices.Contains([]string{reconcile.RollID, "replace", "join", "delete", "warm-pool"}, kind)
 }
 
 // rebuildAction reconstructs an action that the journal shows as started, so that its gates can be checked.
-func (e *Executor) rebuild(ctx context.Context, w world, s plan.Planned, b reconcile.UnverifiedAction) (reconcile.Action, error) {
+func (e *Executor) rebuildAction(ctx context.Context, w snapshot, s plan.Planned, b reconcile.UnverifiedAction) (reconcile.Action, error) {
 	if e.Terraform != nil && b.ID == waitedForOperator {
 		return reconcile.Action{ID: b.ID}, nil // the step's own actions follow, with their gates
 	}
@@ -56,20 +56,20 @@ func (e *Executor) rebuild(ctx context.Context, w world, s plan.Planned, b recon
 	g, _ := w.group(b.Group)
 	switch kind {
 	case "refill":
-		return e.refill(w, g), nil
+		return e.refillAction(w, g), nil
 	case "by-hand":
 		g.Name = id
 		return e.manualReplacement(g, ""), nil
 	case "classic":
 		return e.deleteClassic(id), nil
 	}
-	laid, err := e.steps()[s.ID](ctx, w, s)
+	actions, err := e.steps()[s.ID](ctx, w, s)
 	if err != nil {
 		return reconcile.Action{}, err
 	}
-	n := slices.IndexFunc(laid, func(a reconcile.Action) bool { return a.ID == b.ID })
+	n := slices.IndexFunc(actions, func(a reconcile.Action) bool { return a.ID == b.ID })
 	if n < 0 {
 		return reconcile.Action{}, fmt.Errorf("action %s was started by another version of Muster; resume with that version", b.ID)
 	}
-	return laid[n], nil
+	return actions[n], nil
 }
