@@ -39,12 +39,12 @@ func (e *Executor) withKeptDNSController(ctx context.Context, states []plan.Stat
 		return states
 	}
 	status, err := e.observeDNSController(ctx)
-	if err == nil && !status.Marked() {
+	if err == nil && !status.HasAnnotation() {
 		return states
 	}
 	var all []plan.State
 	for _, s := range states {
-		if err != nil || !status.Kept() {
+		if err != nil || !status.IsProtected() {
 			all = append(all, s)
 		}
 		s.Kept, s.Pruning, s.Controller = true, !s.Controller, true
@@ -55,7 +55,7 @@ func (e *Executor) withKeptDNSController(ctx context.Context, states []plan.Stat
 
 // keepDNSController returns the action that protects dns-controller from kOps's pruning.
 func (e *Executor) keepDNSController(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	if status, err := e.observeDNSController(ctx); err == nil && status.Kept() && !w.includeDone {
+	if status, err := e.observeDNSController(ctx); err == nil && status.IsProtected() && !w.includeDone {
 		return nil, nil
 	}
 	return []reconcile.Action{{
@@ -76,7 +76,7 @@ func (e *Executor) dnsControllerGate() reconcile.Gate {
 		switch {
 		case err != nil:
 			return journal.Unknown, humanize.Line(err.Error())
-		case !status.Kept():
+		case !status.IsProtected():
 			return journal.Fail, e.unprotectedDNSControllerError(status).Error()
 		case !status.Available:
 			return journal.Fail, dnsControllerUnavailable
@@ -93,7 +93,7 @@ func (e *Executor) unprotectedDNSControllerError(status dnscontroller.Status) er
 	if len(status.Missing) == 0 {
 		next = "before you resume, run: " + status.KeepCommands()
 	}
-	return fmt.Errorf("dns-controller is not protected from pruning (%s), and nodes that use gossip need it to find a new control-plane node; %s", status.Lost(), next)
+	return fmt.Errorf("dns-controller is not protected from pruning (%s), and nodes that use gossip need it to find a new control-plane node; %s", status.WhyUnprotected(), next)
 }
 
 // dependsOnKeptDNSController reports whether only its exemption from pruning keeps dns-controller running for nodes that need it.
@@ -138,7 +138,7 @@ func (c *rollCluster) validateDNSController(ctx context.Context, w snapshot, s *
 	switch status, err := c.observeDNSController(ctx); {
 	case err != nil:
 		return err
-	case !status.Kept():
+	case !status.IsProtected():
 		s.Fatal = c.unprotectedDNSControllerError(status).Error()
 	case !status.Available:
 		s.Failures = append(s.Failures, roll.Failure{Subject: "dns-controller", Reason: "is not available: " + dnsControllerUnavailable})
@@ -160,7 +160,7 @@ func (e *Executor) awaitDNSController(ctx context.Context, logf func(string)) er
 			lost = err
 		case err != nil:
 			return "", err
-		case !status.Kept():
+		case !status.IsProtected():
 			lost = e.unprotectedDNSControllerError(status)
 		case !status.Available:
 			if !reported {
@@ -184,7 +184,7 @@ func (e *Executor) releaseDNSController(ctx context.Context, w snapshot, s plan.
 		switch status, err := e.observeDNSController(ctx); {
 		case err != nil:
 			return journal.Unknown, humanize.Line(err.Error())
-		case status.Marked():
+		case status.HasAnnotation():
 			return journal.Fail, "its objects still have the annotation " + dnscontroller.Annotation
 		}
 		return journal.Pass, "none of its objects has the annotation " + dnscontroller.Annotation
@@ -214,7 +214,7 @@ func (e *Executor) removeDNSController(ctx context.Context, w snapshot, s plan.P
 		ID: "dns-controller", What: s.Title,
 		Gates: []reconcile.Gate{e.verdictGate("dns-controller is removed", 5*time.Minute, e.dnsControllerGone)},
 	}
-	if status, err := e.observeDNSController(ctx); e.Problem.CanKeepDNSController() && (err != nil || status.Marked()) {
+	if status, err := e.observeDNSController(ctx); e.Problem.CanKeepDNSController() && (err != nil || status.HasAnnotation()) {
 		a.Do = func(ctx context.Context, logf func(string)) error {
 			if e.Kube == nil {
 				return errNoKube
@@ -236,7 +236,7 @@ func (e *Executor) dnsControllerGone(ctx context.Context, w snapshot) (journal.V
 		switch status, err := e.observeDNSController(ctx); {
 		case err != nil:
 			return journal.Unknown, humanize.Line(err.Error())
-		case status.Marked():
+		case status.HasAnnotation():
 			return journal.Fail, "the objects that Muster protected from pruning still exist"
 		}
 	}

@@ -175,7 +175,7 @@ func (s *scene) remains(p kopstest.FakeAWS) remains {
 		}
 	}
 	r.Outdated = generations(s.see().Cloud)[cloud.GenerationOld]
-	r.Kept = s.dnsController().Marked()
+	r.Kept = s.dnsController().HasAnnotation()
 	return r
 }
 

@@ -45,7 +45,7 @@ func TestAControlPlaneNodeThatDiesAfterTheWorkersUpdateIsReplaced(t *testing.T) 
 		if nodes := s.kube.Nodes(); len(nodes) != 5 {
 			t.Fatalf("nodes %v; want the replacement among five", nodes)
 		}
-		if status := s.dnsController(); !status.Kept() || !status.Available || s.kube.Restarts("dns-controller") > 0 {
+		if status := s.dnsController(); !status.IsProtected() || !status.Available || s.kube.Restarts("dns-controller") > 0 {
 			t.Errorf("dns-controller is %+v, restarted %d times; want it kept and undisturbed", status, s.kube.Restarts("dns-controller"))
 		}
 		r, progress := s.runPass(f, reconcile.Config{}, nil)

@@ -68,14 +68,14 @@ type Status struct {
 	Available bool     // the Deployment has an available pod
 }
 
-// Kept reports whether all objects exist and are exempt from pruning by [Keep].
-func (s Status) Kept() bool { return len(s.Annotated) == len(objects) && len(s.Prunable) == 0 }
+// IsProtected reports whether all objects exist and are exempt from pruning by [Keep].
+func (s Status) IsProtected() bool { return len(s.Annotated) == len(objects) && len(s.Prunable) == 0 }
 
 // HasAnnotation reports whether any object still has the [Annotation] that [Keep] sets.
-func (s Status) Marked() bool { return len(s.Annotated) > 0 }
+func (s Status) HasAnnotation() bool { return len(s.Annotated) > 0 }
 
 // WhyUnprotected explains why dns-controller is not protected from pruning.
-func (s Status) Lost() string {
+func (s Status) WhyUnprotected() string {
 	switch {
 	case len(s.Missing) > 0:
 		return "missing: " + strings.Join(s.Missing, ", ")
@@ -94,7 +94,7 @@ func (Status) KeepCommands() string {
 // Observe reads the objects.
 func Observe(ctx context.Context, c typed.Client) (s Status, err error) {
 	for _, o := range objects {
-		got, err := get(ctx, c, o)
+		got, err := getObject(ctx, c, o)
 		if apierrors.IsNotFound(err) {
 			s.Missing = append(s.Missing, o.name)
 			continue
@@ -105,7 +105,7 @@ func Observe(ctx context.Context, c typed.Client) (s Status, err error) {
 		if got.Labels[managedBy] == "kops" {
 			s.Prunable = append(s.Prunable, o.name)
 		}
-		if got.annotated() {
+		if got.hasAnnotation() {
 			s.Annotated = append(s.Annotated, o.name)
 		}
 		s.Available = s.Available || got.Status.AvailableReplicas > 0
@@ -150,7 +150,7 @@ func Delete(ctx context.Context, c typed.Client, log func(string)) error {
 	}
 	return forEachAnnotated(ctx, c, func(o object) error {
 		log("deleting " + o.name)
-		_, err := do(ctx, c.CoreV1().RESTClient().Delete(), o.path)
+		_, err := sendRequest(ctx, c.CoreV1().RESTClient().Delete(), o.path)
 		return err
 	})
 }
@@ -176,8 +176,8 @@ func forgetAppliedVersion(ctx context.Context, c typed.Client) error {
 // forEachAnnotated calls change for each object that exists and has [Annotation].
 func forEachAnnotated(ctx context.Context, c typed.Client, change func(object) error) error {
 	for _, o := range objects {
-		got, err := get(ctx, c, o)
-		if err == nil && got.annotated() {
+		got, err := getObject(ctx, c, o)
+		if err == nil && got.hasAnnotation() {
 			err = change(o)
 		}
 		if err != nil && !apierrors.IsNotFound(err) {
@@ -188,15 +188,15 @@ func forEachAnnotated(ctx context.Context, c typed.Client, change func(object) e
 }
 
 // partialObject has the fields of an object that this package reads. Only the Deployment has a status.
-type observed struct {
+type partialObject struct {
 	metav1.ObjectMeta `json:"metadata"`
 	Status            appsv1.DeploymentStatus `json:"status"`
 }
 
-func (o observed) annotated() bool { return o.Annotations[Annotation] != "" }
+func (o partialObject) hasAnnotation() bool { return o.Annotations[Annotation] != "" }
 
-func get(ctx context.Context, c typed.Client, o object) (got observed, err error) {
-	data, err := do(ctx, c.CoreV1().RESTClient().Get(), o.path)
+func getObject(ctx context.Context, c typed.Client, o object) (got partialObject, err error) {
+	data, err := sendRequest(ctx, c.CoreV1().RESTClient().Get(), o.path)
 	if err == nil {
 		err = json.Unmarshal(data, &got)
 	}
@@ -204,12 +204,12 @@ func get(ctx context.Context, c typed.Client, o object) (got observed, err error
 }
 
 func mergePatch(ctx context.Context, c typed.Client, path, patch string) error {
-	_, err := do(ctx, c.CoreV1().RESTClient().Patch(types.MergePatchType).Param("fieldManager", "muster").Body([]byte(patch)), path)
+	_, err := sendRequest(ctx, c.CoreV1().RESTClient().Patch(types.MergePatchType).Param("fieldManager", "muster").Body([]byte(patch)), path)
 	return err
 }
 
 // sendRequest returns the raw JSON response, since the client has no types for most of these kinds.
-func do(ctx context.Context, r *rest.Request, path string) ([]byte, error) {
+func sendRequest(ctx context.Context, r *rest.Request, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	result := r.AbsPath(path).SetHeader("Accept", "application/json").Do(ctx)
