@@ -215,7 +215,7 @@ func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) 
 		return nil, console.UsageError{Err: cfg.NoKops}
 	}
 	if r.flags.kopsBefore != "" {
-		cfg.OldKops, err = kopsbin.FindBefore(ctx, r.flags.kopsBefore, r.state, r.problem, r.spec, r.previousKopsVersion)
+		cfg.OldKops, err = kopsbin.FindForRollback(ctx, r.flags.kopsBefore, r.state, r.problem, r.spec, r.previousKopsVersion)
 		if err != nil {
 			return nil, console.Usagef("--kops-before: %w", err)
 		}

@@ -80,7 +80,7 @@ func (e *Executor) diagnoseGroup(ctx context.Context, w snapshot, g cloud.Group,
 			fmt.Fprintf(&b, "console of %s: no output yet\n", id)
 		default:
 			fmt.Fprintf(&b, "console of %s:\n", id)
-			kopsbin.Lines(text, func(line string) { b.WriteString("  " + line + "\n") })
+			kopsbin.LogLines(text, func(line string) { b.WriteString("  " + line + "\n") })
 		}
 	}
 	return b.String()

@@ -103,7 +103,7 @@ func newScene(t *testing.T, name, state string) *scene {
 	s.find = func(version string) *kopsbin.Kops {
 		k, err := kopsbin.Find(t.Context(), s.kops, state)
 		if version != "1.36.2" {
-			k, err = kopsbin.FindBefore(t.Context(), before, state, plan.Problem{}, nil, version)
+			k, err = kopsbin.FindForRollback(t.Context(), before, state, plan.Problem{}, nil, version)
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 )
 
 // The lines are those of kOps 1.36.2, which test/cluster has fail in the same ways.
-func TestAFailedKopsIsToldInOneLine(t *testing.T) {
+func TestKopsFailureIsReportedInOneLine(t *testing.T) {
 	const (
 		denial = "UnauthorizedOperation: You are not authorized to perform this operation"
 		denied = `W1218 17:39:36.163276    1821 executor.go:141] error running task "LaunchTemplate/nodes" (9m59s remaining to succeed): ` +

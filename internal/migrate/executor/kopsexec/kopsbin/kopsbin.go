@@ -80,18 +80,18 @@ func FindRelease(ctx context.Context, given, state string, release kops.Release)
 
 // FindForRollback finds the binary that a rollback restores with. Its version must render the original configuration:
 // another may remove what running workers need before its templates turn out to be wrong.
-func FindBefore(ctx context.Context, given, state string, p plan.Problem, spec *cluster.Cluster, version string) (*Kops, error) {
-	will, err := restoreReleases(p, spec, version)
+func FindForRollback(ctx context.Context, given, state string, p plan.Problem, spec *cluster.Cluster, version string) (*Kops, error) {
+	accepted, err := restoreReleases(p, spec, version)
 	if err != nil {
 		return nil, err
 	}
 	found, err := exec.LookPath(given)
 	if err != nil {
-		return nil, fmt.Errorf("no kops at %s; install kOps %s", given, joinOr(will))
+		return nil, fmt.Errorf("no kops at %s; install kOps %s", given, joinOr(accepted))
 	}
 	k, is, err := openKops(ctx, found, state)
-	if err == nil && !slices.Contains(will, is) {
-		return nil, fmt.Errorf("%s is kOps %s, but restoring the original configuration needs kOps %s; pass that binary instead", found, k.Version, joinOr(will))
+	if err == nil && !slices.Contains(accepted, is) {
+		return nil, fmt.Errorf("%s is kOps %s, but restoring the original configuration needs kOps %s; pass that binary instead", found, k.Version, joinOr(accepted))
 	}
 	return k, err
 }
@@ -106,13 +106,13 @@ func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]k
 	}
 	gossiping := *spec
 	gossiping.DNSType = cluster.DNSPrivate
-	will := slices.DeleteFunc(kops.Releases(), func(r kops.Release) bool {
+	accepted := slices.DeleteFunc(kops.Releases(), func(r kops.Release) bool {
 		return !r.Has(kops.Gossip) || gossiping.DNSMode(r) != cluster.Gossip
 	})
-	if len(will) == 0 {
+	if len(accepted) == 0 {
 		return nil, fmt.Errorf("no kOps release configures gossip for the spec of %s", spec.Name)
 	}
-	return will, nil
+	return accepted, nil
 }
 
 func joinOr(all []kops.Release) string {
@@ -126,11 +126,13 @@ func joinOr(all []kops.Release) string {
 // openKops runs a binary to get its version.
 func openKops(ctx context.Context, found, state string) (*Kops, kops.Release, error) {
 	k := &Kops{Path: found, State: state}
-	k.Start = func(ctx context.Context, args []string, out io.Writer) error { return k.process(ctx, args, out, out) }
+	k.Start = func(ctx context.Context, args []string, out io.Writer) error {
+		return k.runProcess(ctx, args, out, out)
+	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	var out bytes.Buffer
-	if err := k.process(ctx, []string{"version", "--short"}, &out, nil); err != nil {
+	if err := k.runProcess(ctx, []string{"version", "--short"}, &out, nil); err != nil {
 		return nil, 0, fmt.Errorf("%s version: %w; is it kops?", found, err)
 	}
 	k.Version = strings.TrimPrefix(strings.TrimSpace(out.String()), "v")
@@ -154,13 +156,13 @@ func (k *Kops) Command(args []string) string {
 }
 
 // Run runs kops and logs its output line by line, with secrets redacted. A failure is a [*RunError].
-func (k *Kops) Run(ctx context.Context, args []string, say func(string)) error {
-	say(k.Command(args) + "   (kOps " + k.Version + ")")
+func (k *Kops) Run(ctx context.Context, args []string, logf func(string)) error {
+	logf(k.Command(args) + "   (kOps " + k.Version + ")")
 	running, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	var d diagnosis
-	out := &lineWriter{say: say, see: func(line string) {
-		if d.read(line); d.denial != "" {
+	out := &lineWriter{logf: logf, onLine: func(line string) {
+		if d.parseLine(line); d.denial != "" {
 			giveUp(errDenied)
 		}
 	}}
@@ -181,7 +183,7 @@ func (k *Kops) Run(ctx context.Context, args []string, say func(string)) error {
 // is killed leaves tasks undone, which the next one completes.
 const interruptGrace = 20 * time.Second
 
-func (k *Kops) process(ctx context.Context, args []string, out, errs io.Writer) error {
+func (k *Kops) runProcess(ctx context.Context, args []string, out, errs io.Writer) error {
 	cmd := exec.Command(k.Path, args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "KOPS_STATE_STORE=") })
 	cmd.Env = append(cmd.Env, "KOPS_STATE_STORE="+k.State)

@@ -10,8 +10,8 @@ import (
 )
 
 func TestSecretsAreRedactedFromTheOutputOfKops(t *testing.T) {
-	var said []string
-	l := &lineWriter{say: func(line string) { said = append(said, line) }}
+	var logged []string
+	l := &lineWriter{logf: func(line string) { logged = append(logged, line) }}
 	for _, chunk := range []string{
 		"I1125 applied\n\n  export S3_SECRET_ACC", "ESS_KEY=geheim1\n", "    password: \"geheim2\"\n", "id AKIAIOSFODNN7EXAMPLE used\n",
 		"s3 at https://me:geheim3@minio/\n", "-----BEGIN RSA PRIVATE KEY-----\ngeheim4\n-----END RSA PRIVATE KEY-----\nafter\n", strings.Repeat("x", 10_000) + "\nend",
@@ -21,7 +21,7 @@ func TestSecretsAreRedactedFromTheOutputOfKops(t *testing.T) {
 		}
 	}
 	l.flush()
-	all := strings.Join(said, "\n")
+	all := strings.Join(logged, "\n")
 	for _, never := range []string{"geheim", "AKIAIOSFODNN7EXAMPLE"} {
 		if strings.Contains(all, never) {
 			t.Errorf("%q was kept:\n%s", never, all)
@@ -32,14 +32,14 @@ func TestSecretsAreRedactedFromTheOutputOfKops(t *testing.T) {
 			t.Errorf("%q is missing:\n%s", want, all)
 		}
 	}
-	if longest := slices.MaxFunc(said, func(a, b string) int { return len(a) - len(b) }); len(longest) > maxLine+3 {
+	if longest := slices.MaxFunc(logged, func(a, b string) int { return len(a) - len(b) }); len(longest) > maxLine+3 {
 		t.Errorf("a line of %d bytes was kept", len(longest))
 	}
 }
 
 func TestTheOutputOfKopsIsBounded(t *testing.T) {
 	n, last := 0, ""
-	l := &lineWriter{say: func(line string) { n++; last = line }}
+	l := &lineWriter{logf: func(line string) { n++; last = line }}
 	for range 3 * maxLines {
 		_, _ = l.Write([]byte("line\n"))
 	}

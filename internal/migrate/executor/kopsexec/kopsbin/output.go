@@ -20,17 +20,17 @@ const (
 
 // LogLines logs text that kOps's binaries printed elsewhere, such as on a machine's console, bounded and redacted as by
 // [Kops.Run].
-func Lines(text string, say func(string)) {
-	out := &lineWriter{say: say}
+func LogLines(text string, logf func(string)) {
+	out := &lineWriter{logf: logf}
 	_, _ = out.Write([]byte(text)) // never fails
 	out.flush()
 }
 
 // lineWriter logs what is written to it line by line, with secrets redacted. It is safe for concurrent use.
 type lineWriter struct {
-	say func(string)
+	logf func(string)
 	// onLine, if set, gets every line, including those beyond the bounds.
-	see func(string)
+	onLine func(string)
 
 	mu      sync.Mutex // guards what follows
 	partial []byte
@@ -50,7 +50,7 @@ func (l *lineWriter) Write(p []byte) (int, error) {
 		if i < 0 {
 			break
 		}
-		l.line(append(l.partial, p[:i]...))
+		l.writeLine(append(l.partial, p[:i]...))
 		l.partial, p = l.partial[:0], p[i+1:]
 	}
 	if len(l.partial) < maxLine*2 {
@@ -63,15 +63,15 @@ func (l *lineWriter) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.partial) > 0 {
-		l.line(l.partial)
+		l.writeLine(l.partial)
 		l.partial = nil
 	}
 	if l.count > maxLines {
-		l.say(fmt.Sprintf("... and %s of kops output", humanize.Count(l.count-maxLines, "more line")))
+		l.logf(fmt.Sprintf("... and %s of kops output", humanize.Count(l.count-maxLines, "more line")))
 	}
 }
 
-func (l *lineWriter) line(raw []byte) {
+func (l *lineWriter) writeLine(raw []byte) {
 	text := strings.ToValidUTF8(strings.TrimSpace(string(raw)), "")
 	switch {
 	case strings.Contains(text, "-----BEGIN "):
@@ -84,13 +84,13 @@ func (l *lineWriter) line(raw []byte) {
 		return
 	}
 	text = humanize.Clip(redact.Text(text), maxLine*4)
-	if l.see != nil {
-		l.see(text)
+	if l.onLine != nil {
+		l.onLine(text)
 	}
 	if l.kept.Len() < maxKept {
 		l.kept.WriteString(text + "\n")
 	}
 	if l.count++; l.count <= maxLines {
-		l.say(humanize.Clip(text, maxLine))
+		l.logf(humanize.Clip(text, maxLine))
 	}
 }
