@@ -13,7 +13,7 @@ import (
 
 // RunError is a failed run of Terraform.
 type RunError struct {
-	Program string // terraform or tofu
+	Binary  string // terraform or tofu
 	Command string // such as apply
 	Err     error  // how the process ended
 	Cause   string // why, and what to do if that is known, in one line; empty if it printed nothing
@@ -21,13 +21,13 @@ type RunError struct {
 }
 
 func (e *RunError) Error() string {
-	return strings.TrimSuffix(fmt.Sprintf("%s %s: %v: %s", e.Program, e.Command, e.Err, e.Cause), ": ")
+	return strings.TrimSuffix(fmt.Sprintf("%s %s: %v: %s", e.Binary, e.Command, e.Err, e.Cause), ": ")
 }
 
 func (e *RunError) Unwrap() error { return e.Err }
 
-// failure returns the error of a command that ended with err; nil if it succeeded.
-func (b *Binary) failure(ctx context.Context, command string, err error, out *output) error {
+// runError returns the error of a command that ended with err; nil if it succeeded.
+func (b *Binary) runError(ctx context.Context, command string, err error, out *output) error {
 	out.flush()
 	if err == nil {
 		return nil
@@ -36,7 +36,7 @@ func (b *Binary) failure(ctx context.Context, command string, err error, out *ou
 		err = fmt.Errorf("%w: %w", ctx.Err(), err)
 	}
 	return &RunError{
-		Program: filepath.Base(b.Path), Command: command, Err: err, Cause: b.cause(out),
+		Binary: filepath.Base(b.Path), Command: command, Err: err, Cause: b.describeCause(out),
 		Output: strings.Join(slices.Concat(out.errors, out.text), "\n"),
 	}
 }
@@ -49,8 +49,8 @@ var (
 	needsInit = regexp.MustCompile(`Inconsistent dependency lock file|Backend initialization required|Module not installed|Required plugins are not installed`)
 )
 
-// cause returns why Terraform failed, in one line.
-func (b *Binary) cause(out *output) string {
+// describeCause returns why Terraform failed, in one line.
+func (b *Binary) describeCause(out *output) string {
 	first, all := out.firstError(), strings.Join(slices.Concat(out.errors, out.text), " ")
 	if strings.Contains(all, "errored.tfstate") {
 		return "the Terraform state could not be saved; before you resume, run: " + b.Command("state", "push", "errored.tfstate")

@@ -77,11 +77,11 @@ func (o *output) endLine() {
 	case json.Unmarshal(line, &m) != nil: // cut off, and may hold anything
 	case m.Diagnostic.Severity == "error":
 		d := m.Diagnostic
-		text := clean(strings.Join(slices.DeleteFunc([]string{d.Address, d.Summary, d.Detail}, func(s string) bool { return s == "" }), ": "))
-		o.keep(&o.errors, text)
+		text := sanitizeLine(strings.Join(slices.DeleteFunc([]string{d.Address, d.Summary, d.Detail}, func(s string) bool { return s == "" }), ": "))
+		o.appendBounded(&o.errors, text)
 	case slices.Contains(progressTypes, m.Type):
 		if o.logged++; o.logged <= maxLogged {
-			o.log(clean(m.Text))
+			o.log(sanitizeLine(m.Text))
 		}
 	}
 }
@@ -89,17 +89,17 @@ func (o *output) endLine() {
 // readText keeps a line of text, unless it is an entry of TF_LOG or continues one.
 func (o *output) readText(line string) {
 	if o.inTrace = traceLine.MatchString(line) || o.inTrace && strings.HasPrefix(line, " "); !o.inTrace {
-		o.keep(&o.text, clean(strings.TrimLeft(line, "╷│╵ ")))
+		o.appendBounded(&o.text, sanitizeLine(strings.TrimLeft(line, "╷│╵ ")))
 	}
 }
 
-func (o *output) keep(in *[]string, text string) {
+func (o *output) appendBounded(in *[]string, text string) {
 	if text != "" && o.kept < maxKept {
 		*in, o.kept = append(*in, text), o.kept+len(text)
 	}
 }
 
-// clean returns a text in one bounded line, with secrets redacted.
-func clean(text string) string {
+// sanitizeLine returns a text in one bounded line, with secrets redacted.
+func sanitizeLine(text string) string {
 	return humanize.Clip(strings.Join(strings.Fields(redact.Text(strings.ToValidUTF8(text, ""))), " "), maxMessage)
 }

@@ -46,7 +46,7 @@ func Find(ctx context.Context, given, root string) (*Binary, error) {
 	b := &Binary{Path: path, Root: root}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	out, err := b.read(ctx, "version")
+	out, err := b.runForOutput(ctx, "version")
 	if err != nil {
 		return nil, fmt.Errorf("%w; is it terraform or tofu?", err)
 	}
@@ -78,13 +78,13 @@ func (b *Binary) Initialized() bool {
 
 // Init initializes the root module. It upgrades no provider and reconfigures no backend.
 func (b *Binary) Init(ctx context.Context) error {
-	_, err := b.read(ctx, "init", "-input=false", "-no-color")
+	_, err := b.runForOutput(ctx, "init", "-input=false", "-no-color")
 	return err
 }
 
 // Resources returns the addresses in the Terraform state.
 func (b *Binary) Resources(ctx context.Context) ([]string, error) {
-	out, err := b.read(ctx, "state", "list", "-no-color")
+	out, err := b.runForOutput(ctx, "state", "list", "-no-color")
 	var failed *RunError
 	if errors.As(err, &failed) && strings.Contains(failed.Output, "No state file was found") {
 		return nil, nil
@@ -119,7 +119,7 @@ func (b *Binary) Plan(ctx context.Context, targets []string, log func(string)) (
 		args = append(args, "-target="+address)
 	}
 	if err = b.runWithLock(ctx, log, args...); err == nil {
-		p.JSON, err = b.read(ctx, "show", "-no-color", "-json", p.file())
+		p.JSON, err = b.runForOutput(ctx, "show", "-no-color", "-json", p.file())
 	}
 	if err != nil {
 		p.Remove()
@@ -145,13 +145,13 @@ const (
 	lockGrace = 10 * time.Minute
 )
 
-// read runs a command that does not lock the state, and returns its standard output.
-func (b *Binary) read(ctx context.Context, args ...string) ([]byte, error) {
+// runForOutput runs a command that does not lock the state, and returns its standard output.
+func (b *Binary) runForOutput(ctx context.Context, args ...string) ([]byte, error) {
 	var stdout bytes.Buffer
 	stderr := &output{log: func(string) {}}
 	cmd := b.command(args)
 	cmd.Stdout, cmd.Stderr = &stdout, stderr
-	if err := b.failure(ctx, args[0], subprocess.Run(ctx, cmd, readGrace), stderr); err != nil {
+	if err := b.runError(ctx, args[0], subprocess.Run(ctx, cmd, readGrace), stderr); err != nil {
 		return nil, err
 	}
 	return stdout.Bytes(), nil
@@ -160,7 +160,7 @@ func (b *Binary) read(ctx context.Context, args ...string) ([]byte, error) {
 // runWithLock runs a command that locks the state, and logs its progress.
 func (b *Binary) runWithLock(ctx context.Context, log func(string), args ...string) error {
 	out := &output{log: log}
-	return b.failure(ctx, args[0], subprocess.RunGracefully(ctx, b.command(args), out, lockGrace), out)
+	return b.runError(ctx, args[0], subprocess.RunGracefully(ctx, b.command(args), out, lockGrace), out)
 }
 
 func (b *Binary) command(args []string) *exec.Cmd {
