@@ -30,7 +30,7 @@ import (
 func (r liveCluster) newManualExecutor(steps []plan.Planned, hasAPI bool) *manualexec.Executor {
 	w := &manualObserver{liveCluster: r, controllers: &kopsexec.ControllerProber{Controllers: kopsexec.PortForwardControllers{Cluster: r.spec.Name, Via: r.kubeConfig()}}}
 	cfg := manualexec.Config{
-		Problem: r.problem, Steps: plan.IDs(steps), Look: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
+		Problem: r.problem, Steps: plan.IDs(steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
 		Within: r.flags.apply, Every: r.flags.interval,
 	}
 	for _, id := range r.flags.confirmed {

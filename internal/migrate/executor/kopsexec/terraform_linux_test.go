@@ -258,7 +258,7 @@ func TestADryRunNamesTheCommandsOfATerraformStep(t *testing.T) {
 func TestMusterTakesOverAStepThatTheOperatorHasHalfDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTerraformScene(t)
-		waiting := manualexec.New(manualexec.Config{Problem: s.file.Problem, Look: s.newProcess().Look, Within: time.Minute})
+		waiting := manualexec.New(manualexec.Config{Problem: s.file.Problem, Observe: s.newProcess().Look, Within: time.Minute})
 		if result, _ := s.runUntil(plan.StepProve, waiting); result.Ended != reconcile.EndedStopped {
 			t.Fatalf("without --terraform it ended %s: %s", result.Ended, result.Why)
 		}

@@ -42,20 +42,20 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 	file := plan.Seal(pl, nil)
 	synctest.Test(t, func(t *testing.T) {
 		var (
-			st      mem.Store
-			w       = &world{states: []plan.State{pl.Problem.Starts[0].State}, nodes: machines(pl.Problem)}
-			ended   []string
-			said    []plan.StepID // what was confirmed
-			forgets = plan.StepUpdateControlPlane
+			st        mem.Store
+			w         = &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}, nodes: machines(pl.Problem)}
+			ended     []string
+			confirmed []plan.StepID // what was confirmed
+			forgets   = plan.StepUpdateControlPlane
 		)
 		run := func() reconcile.Result {
 			// A new process: it knows nothing but what is in the store.
-			e := &handoff{Executor: New(Config{Problem: pl.Problem, Look: w.look, Confirmed: said})}
+			e := &handoff{Executor: New(Config{Problem: pl.Problem, Observe: w.observe, Confirmed: confirmed})}
 			e.began = func(id plan.StepID) {
 				if do := effects[id]; do != nil && id != forgets {
 					time.AfterFunc(15*time.Minute, func() {
 						w.change(each(do))
-						w.change(func(w *world) { w.renew(rolls[id]) })
+						w.change(func(w *fakeCluster) { w.renew(rolls[id]) })
 					})
 				}
 			}
@@ -70,10 +70,10 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 			switch r := run(); r.Ended {
 			case reconcile.EndedHolding:
 				if id, ok := strings.CutPrefix(r.Confirm, "--confirmed "); ok {
-					if want := "waiting for you: test the NLB from workers: Muster cannot see the result of this step, and you have not confirmed it yet"; id != "prove" || r.Why != want || len(said) > 0 {
+					if want := "waiting for you: test the NLB from workers: Muster cannot see the result of this step, and you have not confirmed it yet"; id != "prove" || r.Why != want || len(confirmed) > 0 {
 						t.Fatalf("asked for %q: %s; want %s", r.Confirm, r.Why, want)
 					}
-					said = append(said, plan.StepID(id))
+					confirmed = append(confirmed, plan.StepID(id))
 					continue
 				}
 				record, err := reconcile.Current(t.Context(), &st, pl.Problem.Cluster)
@@ -100,7 +100,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 			}
 			break
 		}
-		if len(said) == 0 {
+		if len(confirmed) == 0 {
 			t.Error("a step that no look shows was done without a word of the operator's")
 		}
 		record, err := reconcile.Current(t.Context(), &st, pl.Problem.Cluster)
@@ -139,7 +139,7 @@ var rolls = map[plan.StepID][]string{
 }
 
 // renew replaces machines; one with a dash only goes.
-func (w *world) renew(names []string) {
+func (w *fakeCluster) renew(names []string) {
 	for _, name := range names {
 		old, only := strings.CutPrefix(name, "-")
 		i := slices.IndexFunc(w.nodes, func(n journal.Machine) bool { return n.Name == old })
@@ -174,9 +174,9 @@ func (h *handoff) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Acti
 	actions, err := h.Executor.Actions(ctx, s)
 	for i := range actions {
 		do := actions[i].Do
-		actions[i].Do = func(ctx context.Context, say func(string)) error {
+		actions[i].Do = func(ctx context.Context, logf func(string)) error {
 			h.began(s.ID)
-			return do(ctx, say)
+			return do(ctx, logf)
 		}
 	}
 	return actions, err

@@ -13,11 +13,11 @@ func (e *Executor) Commands(s plan.Planned) []string {
 	return e.cfg.Problem.Commands(s.ID, e.cfg.Workspace())
 }
 
-func (e *Executor) instruct(s plan.Planned, say func(string)) {
-	say("to do: " + s.Title)
-	say("why: " + s.Why)
+func (e *Executor) printInstructions(s plan.Planned, logf func(string)) {
+	logf("to do: " + s.Title)
+	logf("why: " + s.Why)
 	for _, line := range e.Commands(s) {
-		say("  " + line)
+		logf("  " + line)
 	}
 }
 

@@ -18,25 +18,25 @@ func TestTheCommandsStoredInAPlanAreNotPrinted(t *testing.T) {
 	pl := found(t)
 	s := step(t, pl, plan.StepRemoveDNSController)
 	s.How = []string{"terraform apply -target=aws_s3_object.addons-bootstrap"}
-	var said script
-	New(Config{Problem: pl.Problem, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "my infra"} }}).instruct(s, said.say)
-	if text := said.text(); strings.Contains(text, s.How[0]) || !strings.Contains(text, "muster terraform targets --name "+pl.Problem.Cluster+" --target-dir 'my infra'") {
+	var confirmed script
+	New(Config{Problem: pl.Problem, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "my infra"} }}).printInstructions(s, confirmed.log)
+	if text := confirmed.text(); strings.Contains(text, s.How[0]) || !strings.Contains(text, "muster terraform targets --name "+pl.Problem.Cluster+" --target-dir 'my infra'") {
 		t.Errorf("it says:\n%s", text)
 	}
 }
 
 func TestADryRunHasTheCommandsThatTheRunPrints(t *testing.T) {
 	pl := found(t)
-	w := &world{states: []plan.State{pl.Problem.Starts[0].State}, nodes: machines(pl.Problem)}
-	e := New(Config{Problem: pl.Problem, Look: w.look, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "my infra", Kops: "./kops-1.36"} }})
+	w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}, nodes: machines(pl.Problem)}
+	e := New(Config{Problem: pl.Problem, Observe: w.observe, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "my infra", Kops: "./kops-1.36"} }})
 	p, err := reconcile.DryRun(t.Context(), reconcile.Config{Plan: plan.Seal(pl, nil), Store: &mem.Store{}, Executor: e, Owner: "test"}, true)
 	if err != nil || len(p.Steps) != len(pl.Steps) {
 		t.Fatalf("%+v, %v", p, err)
 	}
 	for n, s := range p.Steps {
-		var said script
-		e.instruct(pl.Steps[n], said.say)
-		if got, want := "  "+strings.Join(s.Commands, "\n  "), strings.Join(said.lines[2:], "\n"); got != want {
+		var confirmed script
+		e.printInstructions(pl.Steps[n], confirmed.log)
+		if got, want := "  "+strings.Join(s.Commands, "\n  "), strings.Join(confirmed.lines[2:], "\n"); got != want {
 			t.Errorf("step %s: the dry run has\n%s\nand the run prints\n%s", s.ID, got, want)
 		}
 		for _, a := range s.Actions {
@@ -53,11 +53,11 @@ func TestAConfirmedStepIsNotAskedForAgain(t *testing.T) {
 	pl := found(t)
 	prove := step(t, pl, plan.StepProve)
 	var first, second script
-	_, verdict, _, err := perform(t.Context(), New(Config{Problem: pl.Problem}), prove, first.say)
+	_, verdict, _, err := perform(t.Context(), New(Config{Problem: pl.Problem}), prove, first.log)
 	if err != nil || verdict != journal.Unknown || !strings.Contains(first.text(), strings.Join(prove.How, "\n  ")) {
 		t.Errorf("%s, %v; want the step's commands:\n%s", verdict, err, first.text())
 	}
-	_, verdict, _, err = perform(t.Context(), New(Config{Problem: pl.Problem, Confirmed: []plan.StepID{prove.ID}}), prove, second.say)
+	_, verdict, _, err = perform(t.Context(), New(Config{Problem: pl.Problem, Confirmed: []plan.StepID{prove.ID}}), prove, second.log)
 	if err != nil || verdict != journal.Pass || second.text() != "" {
 		t.Errorf("once confirmed: %s, %v; want a pass without commands:\n%s", verdict, err, second.text())
 	}
@@ -66,7 +66,7 @@ func TestAConfirmedStepIsNotAskedForAgain(t *testing.T) {
 func TestAnApplyThatFailedHalfWayIsWaitedFor(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
+		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
 		for _, id := range []plan.StepID{plan.StepSetNone, plan.StepUpdateWorkers, plan.StepUpdateControlPlane} {
 			w.change(each(effects[id]))
 		}
@@ -77,15 +77,15 @@ func TestAnApplyThatFailedHalfWayIsWaitedFor(t *testing.T) {
 			}
 			return ""
 		}
-		var said script
-		e := New(Config{Problem: pl.Problem, Look: w.look, NodesJoin: nodesJoin, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "nowhere"} }})
-		_, verdict, reason, err := perform(t.Context(), e, step(t, pl, plan.StepUpdateControlPlane), said.say)
+		var confirmed script
+		e := New(Config{Problem: pl.Problem, Observe: w.observe, NodesJoin: nodesJoin, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "nowhere"} }})
+		_, verdict, reason, err := perform(t.Context(), e, step(t, pl, plan.StepUpdateControlPlane), confirmed.log)
 		if err != nil || verdict != journal.Pass || time.Now().Before(complete) {
 			t.Errorf("%s at %v: %s, %v; want a pass at %v", verdict, time.Now(), reason, err, complete)
 		}
 		for _, want := range []string{"a new node would join (kops-channels.yaml is missing)", "do not apply "} {
-			if !strings.Contains(said.text(), want) {
-				t.Errorf("no %q in:\n%s", want, said.text())
+			if !strings.Contains(confirmed.text(), want) {
+				t.Errorf("no %q in:\n%s", want, confirmed.text())
 			}
 		}
 	})
@@ -94,11 +94,11 @@ func TestAnApplyThatFailedHalfWayIsWaitedFor(t *testing.T) {
 func TestACanaryThatNeverJoinsStopsTheRun(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
+		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
 		for _, id := range []plan.StepID{plan.StepUpdateWorkers, plan.StepCanary} {
 			w.change(each(effects[id]))
 		}
-		e := New(Config{Problem: pl.Problem, Look: w.look, NodesReady: func(context.Context) string { return "i-1 has not joined" }})
+		e := New(Config{Problem: pl.Problem, Observe: w.observe, NodesReady: func(context.Context) string { return "i-1 has not joined" }})
 		_, _, _, err := perform(t.Context(), e, step(t, pl, plan.StepCanary), func(string) {})
 		if err == nil || !strings.Contains(err.Error(), "still missing: every new node is Ready (i-1 has not joined)") {
 			t.Errorf("error %v", err)

@@ -34,8 +34,8 @@ import (
 type Config struct {
 	// Problem is the problem that the plan solves.
 	Problem plan.Problem
-	// Look observes the cluster as muster plan cluster does.
-	Look func(ctx context.Context) (reconcile.World, error)
+	// Observe observes the cluster as muster plan cluster does.
+	Observe func(ctx context.Context) (reconcile.World, error)
 	// Steps are the IDs of the plan's steps.
 	Steps []plan.StepID
 	// Workspace returns what to fill into the commands of a step. If it has a directory, the generated files are checked there
@@ -51,7 +51,7 @@ type Config struct {
 	NodesReady func(ctx context.Context) (whyNot string)
 	// Gates verify steps that cannot be observed, by step ID, such as by connecting to both ports from a worker for
 	// "prove".
-	Show map[plan.StepID]reconcile.Gate
+	Gates map[plan.StepID]reconcile.Gate
 	// Confirmed has the IDs of unobservable steps without a gate that the operator confirms are done. close-ports can
 	// be confirmed too; see [portsNotice].
 	Confirmed []plan.StepID
@@ -81,15 +81,15 @@ func New(cfg Config) *Executor {
 	return &Executor{cfg, make(map[string]bool)}
 }
 
-// lookTimeout bounds one observation of the cluster.
-const lookTimeout = 3 * time.Minute
+// observeTimeout bounds one observation of the cluster.
+const observeTimeout = 3 * time.Minute
 
-// Look implements [reconcile.Executor]. An observation cut off by a deadline is
+// ObserveCluster implements [reconcile.Executor]. An observation cut off by a deadline is
 // incomplete, and an error.
 func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	w, err := e.cfg.Look(ctx)
+	w, err := e.cfg.Observe(ctx)
 	if err == nil {
 		err = ctx.Err()
 	}
@@ -102,39 +102,39 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 		if e.passed[journal.StepKey(s)] {
 			return nil, nil
 		}
-		return []reconcile.Action{e.unobservable(s)}, nil
+		return []reconcile.Action{e.unobservableAction(s)}, nil
 	}
 	w, err := e.Look(ctx)
 	if err != nil {
 		return nil, err
 	}
-	_, done, err := e.remaining(ctx, s, w)
+	_, done, err := e.remainingChanges(ctx, s, w)
 	if err != nil || done == cloud.Yes {
 		return nil, err
 	}
-	a := e.action(s)
-	a.Do = func(ctx context.Context, say func(string)) error { return e.waitApplied(ctx, s, say) }
-	a.Gates = []reconcile.Gate{{Name: "the step is applied", Check: func(ctx context.Context) (journal.Verdict, string) { return e.checkShown(ctx, s) }}}
+	a := e.baseAction(s)
+	a.Do = func(ctx context.Context, logf func(string)) error { return e.waitApplied(ctx, s, logf) }
+	a.Gates = []reconcile.Gate{{Name: "the step is applied", Check: func(ctx context.Context) (journal.Verdict, string) { return e.checkApplied(ctx, s) }}}
 	return []reconcile.Action{a}, nil
 }
 
-// action is the action common to all steps. Its limit is a backstop: Do has a deadline
+// baseAction is the action common to all steps. Its limit is a backstop: Do has a deadline
 // of its own, with a better message.
-func (e *Executor) action(s plan.Planned) reconcile.Action {
+func (e *Executor) baseAction(s plan.Planned) reconcile.Action {
 	return reconcile.Action{ID: "by-hand", What: "wait until you have applied the step", Limit: e.cfg.Within + time.Minute, Commands: e.Commands(s)}
 }
 
 const confirmedCheck = "the operator has confirmed the step"
 
-// unobservable returns the action of a step that cannot be observed.
-func (e *Executor) unobservable(s plan.Planned) reconcile.Action {
-	a := e.action(s)
+// unobservableAction returns the action of a step that cannot be observed.
+func (e *Executor) unobservableAction(s plan.Planned) reconcile.Action {
+	a := e.baseAction(s)
 	a.What = s.Title
-	a.Do = func(_ context.Context, say func(string)) error {
-		e.instruct(s, say)
+	a.Do = func(_ context.Context, logf func(string)) error {
+		e.printInstructions(s, logf)
 		return nil
 	}
-	gate, ok := e.cfg.Show[s.ID]
+	gate, ok := e.cfg.Gates[s.ID]
 	switch {
 	case ok:
 	case slices.Contains(e.cfg.Confirmed, s.ID):
@@ -161,8 +161,8 @@ func (e *Executor) unobservable(s plan.Planned) reconcile.Action {
 // errUnresolved stops a run whose templates would start nodes that never join.
 var errUnresolved = errors.New("new workers would never join, because they request their configuration from a name that does not resolve")
 
-// unresolved is [errUnresolved] with what to do.
-func (e *Executor) unresolved() error {
+// unresolvedError is [errUnresolved] with what to do.
+func (e *Executor) unresolvedError() error {
 	return fmt.Errorf("%w: the applied files lack the load balancer's addresses; %s, and apply the result", errUnresolved, terraform.Remedy(e.cfg.Problem.Cloud, cmp.Or(e.cfg.Workspace().Dir, "DIR")))
 }
 
@@ -172,10 +172,10 @@ func (e *Executor) unresolved() error {
 const portsNotice = "other rules can keep these ports open, such as those for Amazon VPC CNI or in additional security groups. No node listens on the ports, so in that case resume with --confirmed " + string(plan.StepClosePorts)
 
 // waitApplied prints the instructions and waits until the cluster shows the step.
-func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(string)) error {
-	e.instruct(s, say)
+func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, logf func(string)) error {
+	e.printInstructions(s, logf)
 	if s.ID == plan.StepClosePorts {
-		say(portsNotice)
+		logf(portsNotice)
 	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Within)
@@ -183,15 +183,15 @@ func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(str
 	reminded, advice, last := began, "", ""
 	for {
 		if verdict := e.filesAdvice(s); verdict != advice {
-			say(verdict)
+			logf(verdict)
 			advice = verdict
 		}
-		missing, err := e.missing(ctx, s)
+		missing, err := e.describeMissing(ctx, s)
 		switch {
 		case errors.Is(err, errUnresolved):
 			return err
 		case err == nil && missing == "":
-			say(fmt.Sprintf("applied after %s", waited(began)))
+			logf(fmt.Sprintf("applied after %s", formatElapsed(began)))
 			return nil
 		case err != nil && ctx.Err() == nil:
 			missing = "a successful observation of the cluster; the last attempt failed: " + err.Error()
@@ -200,7 +200,7 @@ func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(str
 		}
 		last = missing
 		if time.Since(reminded) >= remindEvery {
-			say(fmt.Sprintf("waited %s for: %s", waited(began), missing))
+			logf(fmt.Sprintf("waited %s for: %s", formatElapsed(began), missing))
 			reminded = time.Now()
 		}
 		select {
@@ -214,14 +214,14 @@ func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, say func(str
 	}
 }
 
-// remaining is [plan.Problem.Remaining]. Once a step seems done, it also asks whether the nodes work.
-func (e *Executor) remaining(ctx context.Context, s plan.Planned, w reconcile.World) (left []string, done cloud.Answer, err error) {
+// remainingChanges is [plan.Problem.Remaining]. Once a step seems done, it also asks whether the nodes work.
+func (e *Executor) remainingChanges(ctx context.Context, s plan.Planned, w reconcile.World) (left []string, done cloud.Answer, err error) {
 	left, done, err = e.cfg.Problem.Remaining(s.ID, w.States)
 	condition, check := e.nodeCheck(s.ID)
 	if err != nil || done != cloud.Yes || check == nil {
 		return left, done, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	if whyNot := check(ctx); whyNot != "" {
 		return []string{condition + " (" + whyNot + ")"}, cloud.No, nil
@@ -241,32 +241,32 @@ func (e *Executor) nodeCheck(step plan.StepID) (condition string, check func(con
 }
 
 // describeMissing lists the changes of a step that the cluster does not show yet; empty if there are none.
-func (e *Executor) missing(ctx context.Context, s plan.Planned) (string, error) {
+func (e *Executor) describeMissing(ctx context.Context, s plan.Planned) (string, error) {
 	w, err := e.Look(ctx)
 	if err != nil {
 		return "", err
 	}
 	if terraform.ChangesBoot(s.ID) && plan.AnyUnresolved(w.States) {
-		return "", e.unresolved()
+		return "", e.unresolvedError()
 	}
-	left, done, err := e.remaining(ctx, s, w)
+	left, done, err := e.remainingChanges(ctx, s, w)
 	if err != nil || done == cloud.Yes {
 		return "", err
 	}
 	return strings.Join(left, "; "), nil
 }
 
-// checkShown is the gate after a step: it must be done in every state that the cluster
+// checkApplied is the gate after a step: it must be done in every state that the cluster
 // may be in.
-func (e *Executor) checkShown(ctx context.Context, s plan.Planned) (journal.Verdict, string) {
+func (e *Executor) checkApplied(ctx context.Context, s plan.Planned) (journal.Verdict, string) {
 	w, err := e.Look(ctx)
 	if err != nil {
 		return journal.Unknown, err.Error()
 	}
 	if terraform.ChangesBoot(s.ID) && plan.AnyUnresolved(w.States) {
-		return journal.Fail, e.unresolved().Error()
+		return journal.Fail, e.unresolvedError().Error()
 	}
-	left, done, err := e.remaining(ctx, s, w)
+	left, done, err := e.remainingChanges(ctx, s, w)
 	switch {
 	case err != nil:
 		return journal.Unknown, err.Error()
@@ -279,4 +279,6 @@ func (e *Executor) checkShown(ctx context.Context, s plan.Planned) (journal.Verd
 	}
 }
 
-func waited(since time.Time) string { return humanize.Duration(time.Since(since).Round(time.Second)) }
+func formatElapsed(since time.Time) string {
+	return humanize.Duration(time.Since(since).Round(time.Second))
+}

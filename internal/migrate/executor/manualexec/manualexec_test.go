@@ -38,31 +38,31 @@ func found(t *testing.T) plan.Plan {
 }
 
 // fakeCluster is a cluster that the operator changes, and whose observation can fail.
-type world struct {
-	mu     sync.Mutex // guards what follows
-	states []plan.State
-	nodes  []journal.Machine
-	err    error
-	looks  int
+type fakeCluster struct {
+	mu           sync.Mutex // guards what follows
+	states       []plan.State
+	nodes        []journal.Machine
+	err          error
+	observations int
 }
 
-func (w *world) look(context.Context) (reconcile.World, error) {
+func (w *fakeCluster) observe(context.Context) (reconcile.World, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.looks++
+	w.observations++
 	return reconcile.World{States: append([]plan.State(nil), w.states...), Nodes: append([]journal.Machine(nil), w.nodes...)}, w.err
 }
 
 // change does what a person does.
-func (w *world) change(f func(w *world)) {
+func (w *fakeCluster) change(f func(w *fakeCluster)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f(w)
 }
 
 // each changes every state that the cluster may be in.
-func each(f func(s *plan.State)) func(*world) {
-	return func(w *world) {
+func each(f func(s *plan.State)) func(*fakeCluster) {
+	return func(w *fakeCluster) {
 		for i := range w.states {
 			f(&w.states[i])
 		}
@@ -98,16 +98,16 @@ func step(t *testing.T, pl plan.Plan, id plan.StepID) plan.Planned {
 // script collects the logged lines.
 type script struct{ lines []string }
 
-func (s *script) say(line string) { s.lines = append(s.lines, line) }
+func (s *script) log(line string) { s.lines = append(s.lines, line) }
 func (s *script) text() string    { return strings.Join(s.lines, "\n") }
 
 // perform carries actions out as the driver does, without a journal.
-func perform(ctx context.Context, e *Executor, s plan.Planned, say func(string)) (acted int, verdict journal.Verdict, reason string, err error) {
+func perform(ctx context.Context, e *Executor, s plan.Planned, logf func(string)) (acted int, verdict journal.Verdict, reason string, err error) {
 	actions, err := e.Actions(ctx, s)
 	verdict = journal.Pass
 	for _, a := range actions {
 		acted++
-		if err := a.Do(ctx, say); err != nil {
+		if err := a.Do(ctx, logf); err != nil {
 			return acted, journal.Fail, "", err
 		}
 		for _, g := range a.Gates {
@@ -122,24 +122,24 @@ func perform(ctx context.Context, e *Executor, s plan.Planned, say func(string))
 func TestAWholePlanIsCarriedOutByAPerson(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
-		e := New(Config{Problem: pl.Problem, Look: w.look, Confirmed: []plan.StepID{"prove"}})
+		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
+		e := New(Config{Problem: pl.Problem, Observe: w.observe, Confirmed: []plan.StepID{"prove"}})
 		for _, s := range pl.Steps {
 			if do := effects[s.ID]; do != nil {
 				time.AfterFunc(20*time.Minute, func() { w.change(each(do)) })
 			}
-			var said script
-			acted, verdict, reason, err := perform(t.Context(), e, s, said.say)
+			var confirmed script
+			acted, verdict, reason, err := perform(t.Context(), e, s, confirmed.log)
 			if err != nil || verdict != journal.Pass || acted != 1 {
 				t.Fatalf("step %s: %d actions, %s: %s, %v", s.ID, acted, verdict, reason, err)
 			}
 			for _, h := range s.How {
-				if pl.Problem.Observable(s.ID) && !strings.Contains(said.text(), h) {
+				if pl.Problem.Observable(s.ID) && !strings.Contains(confirmed.text(), h) {
 					t.Errorf("step %s did not say %q", s.ID, h)
 				}
 			}
-			if pl.Problem.Observable(s.ID) && !strings.Contains(said.text(), "waited 15 min for: ") {
-				t.Errorf("step %s did not say what it waits for:\n%s", s.ID, said.text())
+			if pl.Problem.Observable(s.ID) && !strings.Contains(confirmed.text(), "waited 15 min for: ") {
+				t.Errorf("step %s did not say what it waits for:\n%s", s.ID, confirmed.text())
 			}
 			if actions, err := e.Actions(t.Context(), s); err != nil || len(actions) > 0 {
 				t.Errorf("step %s is done and has %d actions left, %v", s.ID, len(actions), err)
@@ -151,24 +151,24 @@ func TestAWholePlanIsCarriedOutByAPerson(t *testing.T) {
 func TestTerraformIsNeverApplied(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
-		e := New(Config{Problem: pl.Problem, Look: w.look, Within: time.Hour})
+		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
+		e := New(Config{Problem: pl.Problem, Observe: w.observe, Within: time.Hour})
 		began := time.Now()
-		var said script
-		_, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), said.say)
+		var confirmed script
+		_, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), confirmed.log)
 		if err == nil || !strings.Contains(err.Error(), "step 1 (expose) was not applied within 1 h; still missing: kops-controller answers through the load balancer") {
 			t.Errorf("error %v", err)
 		}
 		if took := time.Since(began); took != time.Hour {
 			t.Errorf("it took %v; want the hour that it was given", took)
 		}
-		reminders := strings.Count(said.text(), "waited ")
+		reminders := strings.Count(confirmed.text(), "waited ")
 		if reminders < 11 || reminders > 13 {
 			t.Errorf("%d reminders in an hour; want one every 5 minutes", reminders)
 		}
 		// Started again, it waits for the same step and goes on once it is applied.
 		w.change(each(effects["expose"]))
-		if acted, verdict, _, err := perform(t.Context(), e, step(t, pl, "expose"), said.say); acted != 0 || verdict != journal.Pass || err != nil {
+		if acted, verdict, _, err := perform(t.Context(), e, step(t, pl, "expose"), confirmed.log); acted != 0 || verdict != journal.Pass || err != nil {
 			t.Errorf("once applied: %d actions, %s, %v; want none left", acted, verdict, err)
 		}
 	})
@@ -177,17 +177,17 @@ func TestTerraformIsNeverApplied(t *testing.T) {
 func TestPortsThatOtherRulesKeepOpenAreLeftOnTheOperatorsWord(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
-		var said script
-		_, _, _, err := perform(t.Context(), New(Config{Problem: pl.Problem, Look: w.look}), step(t, pl, "close-ports"), said.say)
-		if err == nil || !strings.Contains(said.text(), "resume with --confirmed close-ports") {
-			t.Errorf("got %v after\n%s\nwant a stop, and the way on", err, said.text())
+		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
+		var confirmed script
+		_, _, _, err := perform(t.Context(), New(Config{Problem: pl.Problem, Observe: w.observe}), step(t, pl, "close-ports"), confirmed.log)
+		if err == nil || !strings.Contains(confirmed.text(), "resume with --confirmed close-ports") {
+			t.Errorf("got %v after\n%s\nwant a stop, and the way on", err, confirmed.text())
 		}
-		e := New(Config{Problem: pl.Problem, Look: w.look, Confirmed: []plan.StepID{"close-ports", "expose"}})
-		if _, verdict, reason, err := perform(t.Context(), e, step(t, pl, "close-ports"), said.say); err != nil || verdict != journal.Pass || !strings.Contains(reason, "Muster has not verified the result") {
+		e := New(Config{Problem: pl.Problem, Observe: w.observe, Confirmed: []plan.StepID{"close-ports", "expose"}})
+		if _, verdict, reason, err := perform(t.Context(), e, step(t, pl, "close-ports"), confirmed.log); err != nil || verdict != journal.Pass || !strings.Contains(reason, "Muster has not verified the result") {
 			t.Errorf("once it is confirmed: %s, %s, %v", verdict, reason, err)
 		}
-		if _, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), said.say); err == nil {
+		if _, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), confirmed.log); err == nil {
 			t.Error("a word counts for a step that nodes depend on, and that a look would show")
 		}
 	})
@@ -198,38 +198,38 @@ func TestWhatStopsOrDelaysAStep(t *testing.T) {
 	ready := pl.Problem.Starts[0].State
 	ready.Config, ready.None = true, true
 	for name, tt := range map[string]struct {
-		begin  func(w *world)
-		after  map[time.Duration]func(w *world)
-		step   plan.StepID
-		err    string // part of it
-		gate   journal.Verdict
-		reason string // part of it
-		said   string // part of it
-		took   time.Duration
+		begin     func(w *fakeCluster)
+		after     map[time.Duration]func(w *fakeCluster)
+		step      plan.StepID
+		err       string // part of it
+		gate      journal.Verdict
+		reason    string // part of it
+		confirmed string // part of it
+		took      time.Duration
 	}{
 		"templates that bear nodes which never join stop it at once": {
-			after: map[time.Duration]func(*world){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Unresolved) })},
+			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Unresolved) })},
 			step:  "update-workers", err: "from a name that does not resolve: the applied files lack the load balancer's addresses; run muster patch terraform DIR --yes", took: 10 * time.Minute,
 		},
 		"one such template among good ones does, too": {
-			after: map[time.Duration]func(*world){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Unresolved, plan.None) })},
+			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Unresolved, plan.None) })},
 			step:  "update-workers", err: "a name that does not resolve", took: 10 * time.Minute,
 		},
 		"half applied is not applied": {
-			after: map[time.Duration]func(*world){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Gossip, plan.None) })},
-			step:  "update-workers", err: "was not applied within", took: 2 * time.Hour, said: "waited 15 min for: every worker launch template now has DNS mode None",
+			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Gossip, plan.None) })},
+			step:  "update-workers", err: "was not applied within", took: 2 * time.Hour, confirmed: "waited 15 min for: every worker launch template now has DNS mode None",
 		},
 		"what is seen in one of two ways is not done": {
-			begin: func(w *world) { w.states = append(w.states, w.states[0]) },
-			after: map[time.Duration]func(*world){10 * time.Minute: func(w *world) { w.states[0].Templates = plan.Set(plan.None); w.states[0].Old = true }},
+			begin: func(w *fakeCluster) { w.states = append(w.states, w.states[0]) },
+			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: func(w *fakeCluster) { w.states[0].Templates = plan.Set(plan.None); w.states[0].Old = true }},
 			step:  "update-workers", err: "was not applied within", took: 2 * time.Hour,
 		},
 		"a cloud that does not answer for a while is waited for": {
-			after: map[time.Duration]func(*world){
-				10 * time.Minute: func(w *world) { w.err = errors.New("throttled") },
-				30 * time.Minute: func(w *world) { w.err = nil; each(effects["update-workers"])(w) },
+			after: map[time.Duration]func(*fakeCluster){
+				10 * time.Minute: func(w *fakeCluster) { w.err = errors.New("throttled") },
+				30 * time.Minute: func(w *fakeCluster) { w.err = nil; each(effects["update-workers"])(w) },
 			},
-			step: "update-workers", gate: journal.Pass, said: "a successful observation of the cluster; the last attempt failed: throttled", took: 30 * time.Minute,
+			step: "update-workers", gate: journal.Pass, confirmed: "a successful observation of the cluster; the last attempt failed: throttled", took: 30 * time.Minute,
 		},
 		"what no look shows stops without the operator's word": {
 			step: "prove", gate: journal.Unknown, reason: "you have not confirmed it yet",
@@ -237,7 +237,7 @@ func TestWhatStopsOrDelaysAStep(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := &world{states: []plan.State{ready}}
+				w := &fakeCluster{states: []plan.State{ready}}
 				if tt.begin != nil {
 					tt.begin(w)
 				}
@@ -245,17 +245,17 @@ func TestWhatStopsOrDelaysAStep(t *testing.T) {
 					time.AfterFunc(after, func() { w.change(do) })
 				}
 				began := time.Now()
-				var said script
-				e := New(Config{Problem: pl.Problem, Look: w.look})
-				_, verdict, reason, err := perform(t.Context(), e, step(t, pl, tt.step), said.say)
+				var confirmed script
+				e := New(Config{Problem: pl.Problem, Observe: w.observe})
+				_, verdict, reason, err := perform(t.Context(), e, step(t, pl, tt.step), confirmed.log)
 				if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 					t.Errorf("error %v; want %q", err, tt.err)
 				}
 				if tt.err == "" && (verdict != tt.gate || !strings.Contains(reason, tt.reason)) {
 					t.Errorf("gate %s: %s; want %s: %s", verdict, reason, tt.gate, tt.reason)
 				}
-				if !strings.Contains(said.text(), tt.said) {
-					t.Errorf("it did not say %q:\n%s", tt.said, said.text())
+				if !strings.Contains(confirmed.text(), tt.confirmed) {
+					t.Errorf("it did not say %q:\n%s", tt.confirmed, confirmed.text())
 				}
 				if took := time.Since(began).Truncate(time.Minute); took != tt.took {
 					t.Errorf("it took %v; want %v", took, tt.took)
@@ -287,8 +287,8 @@ func TestTheGateObservesAgain(t *testing.T) {
 		"applied, with empty lists": {[]plan.State{dead}, nil, journal.Fail},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &world{states: []plan.State{before}}
-			actions, err := New(Config{Problem: pl.Problem, Look: w.look}).Actions(t.Context(), s)
+			w := &fakeCluster{states: []plan.State{before}}
+			actions, err := New(Config{Problem: pl.Problem, Observe: w.observe}).Actions(t.Context(), s)
 			if err != nil || len(actions) != 1 {
 				t.Fatalf("%d actions, %v", len(actions), err)
 			}
@@ -303,11 +303,11 @@ func TestTheGateObservesAgain(t *testing.T) {
 func TestAnInterruptedWaitEndsAtOnce(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
+		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(7*time.Minute, cancel)
 		began := time.Now()
-		_, _, _, err := perform(ctx, New(Config{Problem: pl.Problem, Look: w.look}), step(t, pl, "expose"), func(string) {})
+		_, _, _, err := perform(ctx, New(Config{Problem: pl.Problem, Observe: w.observe}), step(t, pl, "expose"), func(string) {})
 		if !errors.Is(err, context.Canceled) || time.Since(began) != 7*time.Minute {
 			t.Errorf("error %v after %v; want it cancelled after 7 minutes", err, time.Since(began))
 		}
@@ -318,7 +318,7 @@ func TestAnInterruptedWaitEndsAtOnce(t *testing.T) {
 func TestAGateReplacesTheOperatorsConfirmation(t *testing.T) {
 	pl := found(t)
 	gate := reconcile.Gate{Name: "both ports answer from a worker", Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, "seen" }}
-	e := New(Config{Problem: pl.Problem, Look: (&world{}).look, Show: map[plan.StepID]reconcile.Gate{"prove": gate}})
+	e := New(Config{Problem: pl.Problem, Observe: (&fakeCluster{}).observe, Gates: map[plan.StepID]reconcile.Gate{"prove": gate}})
 	actions, err := e.Actions(t.Context(), step(t, pl, "prove"))
 	if err != nil || len(actions) != 1 {
 		t.Fatalf("%d actions, %v", len(actions), err)
@@ -331,22 +331,22 @@ func TestAGateReplacesTheOperatorsConfirmation(t *testing.T) {
 func TestALookThatHangsIsAbandonedAndRepeated(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{states: []plan.State{pl.Problem.Starts[0].State}}
-		looks := 0
-		look := func(ctx context.Context) (reconcile.World, error) {
-			if looks++; looks == 3 {
+		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
+		observations := 0
+		observe := func(ctx context.Context) (reconcile.World, error) {
+			if observations++; observations == 3 {
 				each(effects["expose"])(w)
 				<-ctx.Done() // what is left of the observation would be missing
 			}
-			return w.look(ctx)
+			return w.observe(ctx)
 		}
 		began := time.Now()
-		_, verdict, reason, err := perform(t.Context(), New(Config{Problem: pl.Problem, Look: look}), step(t, pl, "expose"), func(string) {})
+		_, verdict, reason, err := perform(t.Context(), New(Config{Problem: pl.Problem, Observe: observe}), step(t, pl, "expose"), func(string) {})
 		if err != nil || verdict != journal.Pass {
 			t.Errorf("%s: %s, %v; want the step seen", verdict, reason, err)
 		}
-		if took := time.Since(began); took > 10*time.Minute || looks < 5 {
-			t.Errorf("%d looks in %v; want the third abandoned and repeated", looks, took)
+		if took := time.Since(began); took > 10*time.Minute || observations < 5 {
+			t.Errorf("%d looks in %v; want the third abandoned and repeated", observations, took)
 		}
 	})
 }

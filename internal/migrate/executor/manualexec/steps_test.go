@@ -12,7 +12,7 @@ func TestEveryStepIsHandledOrRefusedByName(t *testing.T) {
 	refused := []plan.StepID{
 		plan.StepKeepDNSController, plan.StepReleaseDNSController, plan.StepUpdateWorkersHeld, plan.StepPreserveHosts, plan.StepUnpreserveHosts,
 	}
-	e := New(Config{Problem: found(t).Problem, Look: (&world{}).look})
+	e := New(Config{Problem: found(t).Problem, Observe: (&fakeCluster{}).observe})
 	for _, id := range plan.StepIDs() {
 		_, err := e.Actions(t.Context(), plan.Planned{ID: id})
 		if want := slices.Contains(refused, id); (err != nil) != want {
