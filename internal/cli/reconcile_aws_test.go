@@ -50,7 +50,7 @@ func TestAWSARunIsNotResumedInAnotherAccount(t *testing.T) {
 	must(err)
 	j, err := journal.Open(t.Context(), st, dir+"/journal")
 	must(err)
-	begun, err := json.Marshal(journal.BegunDetail{Plan: file.ID, Leg: 1, Direction: journal.Forward, Identity: journal.Identity{Account: "111111111111"}})
+	begun, err := json.Marshal(journal.BegunDetail{Plan: file.ID, Pass: 1, Direction: journal.Forward, Identity: journal.Identity{Account: "111111111111"}})
 	must(err)
 	_, err = j.Append(t.Context(), journal.Writer{By: "ada", Token: 1}, journal.Entry{Kind: journal.Begun, Detail: begun})
 	must(err)

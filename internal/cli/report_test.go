@@ -24,11 +24,11 @@ func migrated(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	file, write := begun(ts, args[0], args[1], "ada@laptop", plan.Options{})
 	ts.Setenv("RUN", reconcile.RunID(file))
-	write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: file.ID, Program: "1.0.0", Leg: 1, Direction: journal.Forward})
+	write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: file.ID, MusterVersion: "1.0.0", Pass: 1, Direction: journal.Forward})
 	for _, s := range file.Steps {
 		key := journal.StepKey(s)
 		write(journal.Entry{Kind: journal.Intent, Step: key, Action: "a"}, journal.IntentDetail{What: s.Title})
-		write(journal.Entry{Kind: journal.Gate, Step: key, Action: "a", Result: "pass"}, journal.Asked{Name: "as it should be", Reason: "<seen>"})
+		write(journal.Entry{Kind: journal.Gate, Step: key, Action: "a", Result: "pass"}, journal.GateDetail{Name: "as it should be", Reason: "<seen>"})
 		write(journal.Entry{Kind: journal.Outcome, Step: key, Action: "a", Result: "done"}, journal.OutcomeDetail{Availability: []probe.Availability{
 			{Path: probe.LoadBalancer, Vantage: "operator", Sent: 10, Longest: 12.5, Course: []probe.Cell{{At: time.Now().Unix(), Sent: 10}}}}})
 		write(journal.Entry{Kind: journal.Outcome, Step: key, Result: "done"}, journal.OutcomeDetail{})

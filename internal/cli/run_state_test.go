@@ -34,10 +34,10 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 	var (
 		approval = slices.IndexFunc(file.Steps, func(s plan.Planned) bool { return s.Hold })
 		undo     = []plan.Planned{{Number: 1, ID: "undo", Title: "undo it"}}
-		forward  = journal.BegunDetail{Leg: 1, Direction: journal.Forward}
-		back     = journal.BegunDetail{Leg: 2, Direction: journal.Back, Steps: undo}
-		partly   = journal.BegunDetail{Leg: 2, Direction: journal.Back, Steps: undo, After: 1}
-		abort    = journal.BegunDetail{Leg: 2, Direction: journal.Abort, Steps: undo}
+		forward  = journal.BegunDetail{Pass: 1, Direction: journal.Forward}
+		back     = journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: undo}
+		partly   = journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: undo, After: 1}
+		abort    = journal.BegunDetail{Pass: 2, Direction: journal.Abort, Steps: undo}
 		inStep3  = func(s *runScene) { s.past(forward, 2, true) }
 		onward   reconcile.Config
 		nothing  reconcile.Action

@@ -40,7 +40,7 @@ func stopped(ts *testscript.TestScript, neg bool, args []string) {
 		steps, err = strconv.Atoi(args[2])
 		ts.Check(err)
 	}
-	write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: file.ID, Leg: 1, Direction: journal.Forward})
+	write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: file.ID, Pass: 1, Direction: journal.Forward})
 	for _, s := range file.Steps[:steps] {
 		write(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s)}, journal.IntentDetail{What: s.Title})
 		write(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Result: "done"}, journal.OutcomeDetail{})

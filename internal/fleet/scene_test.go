@@ -128,7 +128,7 @@ func (s *scene) migrate(alive context.Context, m wave.Cluster) error {
 	defer s.count(func() { s.moving-- })
 	j := must(journal.Open(ctx, st, journalOf(m)))
 	write := func(e journal.Entry) { must(j.Append(ctx, journal.Writer{Token: held.Token()}, e)) }
-	write(journal.Entry{Kind: journal.Begun, Detail: must(json.Marshal(journal.BegunDetail{Plan: m.Plan.ID, Leg: 1, Direction: journal.Forward}))})
+	write(journal.Entry{Kind: journal.Begun, Detail: must(json.Marshal(journal.BegunDetail{Plan: m.Plan.ID, Pass: 1, Direction: journal.Forward}))})
 	for run := (reconcile.Watcher{Store: st, Plan: m.Plan}); ; {
 		at := must(must(run.Read(ctx)).Status(lock.State{}))
 		step, left := at.Next()

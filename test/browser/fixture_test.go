@@ -77,14 +77,14 @@ func (d *diary) act(step, id, what, result string, failed int) {
 		intent.Replaces, intent.Canary = 1, step[0] == '3'
 	}
 	d.write(journal.Intent, step, id, "", intent)
-	d.write(journal.Gate, step, id, "pass", journal.Asked{Name: "Node " + id + " ready", Reason: "heart beat seen by the API", Took: 2400 * time.Millisecond})
-	outcome := journal.OutcomeDetail{Said: []string{"detached " + id, "drained: 11 pods, none blocked"}}
+	d.write(journal.Gate, step, id, "pass", journal.GateDetail{Name: "Node " + id + " ready", Reason: "heart beat seen by the API", Took: 2400 * time.Millisecond})
+	outcome := journal.OutcomeDetail{Messages: []string{"detached " + id, "drained: 11 pods, none blocked"}}
 	verdict, reason := "pass", "load-balancer: 161 sent, 0 failed, longest gap 0s of at most 1s"
 	if result != "done" {
 		verdict, reason = "unknown", "no answer from https://api.atlas.k8s.local/readyz: context deadline exceeded (after 3m0s)"
 		outcome.Error, outcome.Evidence = "check: unknown", "console of i-0b5d1f:\n[   12.1] nodeup: waiting for api.internal.atlas.k8s.local\n[  192.4] nodeup: giving up"
 	}
-	d.write(journal.Gate, step, id, verdict, journal.Asked{Name: "the API stayed reachable", Reason: reason, Took: 180 * time.Second})
+	d.write(journal.Gate, step, id, verdict, journal.GateDetail{Name: "the API stayed reachable", Reason: reason, Took: 180 * time.Second})
 	for _, from := range []string{"operator", "ip-172-20-45-103.eu-central-1.compute.internal (nodes-general, oldest)"} {
 		for _, path := range []probe.Path{probe.ByName, probe.LoadBalancer} {
 			a := probe.Availability{Path: path, Vantage: from, Sent: 140, Course: []probe.Cell{{At: d.now.Truncate(probe.CellTime).Unix(), Sent: 140}}}
@@ -112,7 +112,7 @@ func written(t *testing.T, stop bool) report.Migration {
 	t.Helper()
 	f := planned()
 	d := &diary{t: t, now: time.Date(2026, 11, 25, 20, 23, 46, 0, time.UTC)}
-	d.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Program: "1.0.0", Leg: 1, Direction: journal.Forward, Unmeasured: []journal.Unmeasured{{Vantage: "workers of nodes-memory", Why: "no --probe-image"}}})
+	d.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, MusterVersion: "1.0.0", Pass: 1, Direction: journal.Forward, Unmeasured: []journal.Unmeasured{{ProbeSource: "workers of nodes-memory", Why: "no --probe-image"}}})
 	before := f.Observed
 	for _, s := range f.Steps {
 		key := journal.StepKey(s)
@@ -120,7 +120,7 @@ func written(t *testing.T, stop bool) report.Migration {
 			d.write(journal.Note, key, "", "holding", journal.NoteDetail{What: fmt.Sprintf("step %d waits for approval: %s", s.Number, s.Title)})
 			d.write(journal.Note, key, "", "on", journal.NoteDetail{What: "approved by grace@bastion.example: the roll was quiet for an hour"})
 		}
-		d.write(journal.Gate, key, "", "pass", journal.Asked{Name: "every control-plane node is up", Reason: "workers gossip+none, templates none; 3 control-plane nodes gossip", Took: time.Second})
+		d.write(journal.Gate, key, "", "pass", journal.GateDetail{Name: "every control-plane node is up", Reason: "workers gossip+none, templates none; 3 control-plane nodes gossip", Took: time.Second})
 		d.write(journal.Intent, key, "", "", journal.IntentDetail{What: s.Title})
 		switch s.ID {
 		case "canary":

@@ -112,7 +112,7 @@ func (e *estate) begin(row int) *mover {
 	m := &mover{diary: diary{t: e.t, now: time.Now().Add(-time.Hour).UTC()}, estate: e, dir: store.Paths(name).Muster("runs", reconcile.RunID(f)), ahead: f.Steps}
 	e.put(reconcile.LockKey(name), lock.State{Owner: owner, Since: m.now, Expires: time.Now().Add(time.Hour), Token: 1})
 	e.put(m.dir+"/plan.json", f)
-	m.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Leg: 1, Direction: journal.Forward})
+	m.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Pass: 1, Direction: journal.Forward})
 	return m.save()
 }
 

@@ -46,7 +46,7 @@ func newStoredRun(t *testing.T, steps ...plan.Planned) *storedRun {
 	r.must(err)
 	r.journal, err = journal.Open(t.Context(), r.store, dir+"/journal")
 	r.must(err)
-	r.write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: r.file.ID, Leg: 1, Direction: journal.Forward})
+	r.write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: r.file.ID, Pass: 1, Direction: journal.Forward})
 	return r
 }
 

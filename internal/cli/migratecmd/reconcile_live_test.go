@@ -66,7 +66,7 @@ func TestTheApproveKeyApprovesOnlyTheStepThatTheRunWaitsAt(t *testing.T) {
 			t.Errorf("a step is approved: %v; want %v", got, released)
 		}
 	}
-	write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: file.ID, Leg: 1, Direction: journal.Forward})
+	write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: file.ID, Pass: 1, Direction: journal.Forward})
 	write(journal.Entry{Kind: journal.Intent, Step: "1 roll-workers"}, journal.IntentDetail{What: "roll"})
 	pressed("not waiting for approval", false)
 	write(journal.Entry{Kind: journal.Outcome, Step: "1 roll-workers", Result: "done"}, journal.OutcomeDetail{})

@@ -224,7 +224,7 @@ func (v statusView) addCommands(rows *reconcile.Rows) {
 // lastVerified returns the last check that passed, and when; empty if none has.
 func (v statusView) lastVerified() string {
 	for _, e := range slices.Backward(v.at.record.Entries) {
-		var check journal.Asked
+		var check journal.GateDetail
 		if e.Kind == journal.Gate && e.Result == string(journal.Pass) && json.Unmarshal(e.Detail, &check) == nil {
 			return fmt.Sprintf("%s, at %s", check.Name, v.Ago(e.Time))
 		}
@@ -235,7 +235,7 @@ func (v statusView) lastVerified() string {
 // rollProgress returns the nodes done and the time left, as the roll of the step in progress last journaled them.
 func (v statusView) rollProgress() string {
 	for _, e := range slices.Backward(v.at.record.Entries) {
-		var check journal.Asked
+		var check journal.GateDetail
 		switch {
 		case !v.at.status.Begun, e.Kind == journal.Intent && e.Action == "": // the start of the step
 			return ""

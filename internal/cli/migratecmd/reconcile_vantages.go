@@ -27,13 +27,13 @@ func (r liveCluster) probeSources(ctx context.Context, w io.Writer, seen *cloud.
 	api, err := kube.Open(r.kubeConfig())
 	if err != nil {
 		console.Warnf(w, "API availability is not measured, so the run will not stop at downtime: there is no usable kubeconfig")
-		return nil, []journal.Unmeasured{{Vantage: "operator", Why: err.Error()}, {Vantage: "workers", Why: err.Error()}}
+		return nil, []journal.Unmeasured{{ProbeSource: "operator", Why: err.Error()}, {ProbeSource: "workers", Why: err.Error()}}
 	}
 	workers, noWorkers := r.workerProbeSources(api.Rest, seen)
 	operator, missing, err := probesource.NewOperator(ctx, api.Rest, r.apiName(), balancerTargets(seen), r.flags.probeEvery)
 	if err != nil {
 		console.Warnf(w, "API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
-		return workers, slices.Concat(missing, []journal.Unmeasured{{Vantage: "operator", Why: err.Error()}}, noWorkers)
+		return workers, slices.Concat(missing, []journal.Unmeasured{{ProbeSource: "operator", Why: err.Error()}}, noWorkers)
 	}
 	return append([]probe.Vantage{operator}, workers...), append(missing, noWorkers...)
 }
@@ -50,11 +50,11 @@ func (r liveCluster) observeCloud(ctx context.Context) (*cloud.Observation, erro
 // does not start until every source has reported.
 func (r liveCluster) workerProbeSources(config *rest.Config, seen *cloud.Observation) (all []probe.Vantage, missing []journal.Unmeasured) {
 	if r.flags.probeImage == "" {
-		return nil, []journal.Unmeasured{{Vantage: "workers", Why: "no --probe-image was given"}}
+		return nil, []journal.Unmeasured{{ProbeSource: "workers", Why: "no --probe-image was given"}}
 	}
 	client, err := typed.New(config)
 	if err != nil {
-		return nil, []journal.Unmeasured{{Vantage: "workers", Why: err.Error()}}
+		return nil, []journal.Unmeasured{{ProbeSource: "workers", Why: err.Error()}}
 	}
 	targets := append([]probe.Target{{Path: probe.ByName, Port: 443}}, preferPrivate(balancerTargets(seen))...)
 	args := probesource.Args(r.apiName(), targets, r.flags.probeEvery)
@@ -64,7 +64,7 @@ func (r liveCluster) workerProbeSources(config *rest.Config, seen *cloud.Observa
 		if slices.ContainsFunc(seen.Groups, func(s cloud.Group) bool { return s.Name == g.Name && len(s.Living()) > 0 }) {
 			all = append(all, workers)
 		} else {
-			missing = append(missing, journal.Unmeasured{Vantage: workers.Name(), Why: "the instance group had no worker when the run started"})
+			missing = append(missing, journal.Unmeasured{ProbeSource: workers.Name(), Why: "the instance group had no worker when the run started"})
 		}
 	}
 	return all, missing

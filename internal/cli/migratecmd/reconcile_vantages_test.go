@@ -31,7 +31,7 @@ func TestAGroupWithoutWorkersIsNotWaitedFor(t *testing.T) {
 		{Name: "batch", Instances: []cloud.Instance{{ID: "i-1", State: "warmed:stopped"}}},
 		{Name: "web", Instances: []cloud.Instance{{ID: "i-2", State: "running"}}},
 	}})
-	if len(all) != 1 || all[0].Name() != "workers of web" || len(missing) != 1 || missing[0].Vantage != "workers of batch" {
+	if len(all) != 1 || all[0].Name() != "workers of web" || len(missing) != 1 || missing[0].ProbeSource != "workers of batch" {
 		t.Errorf("measures from %v and not from %v; want the workers of web, and not those of batch", all, missing)
 	}
 }

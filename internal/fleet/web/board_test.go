@@ -131,7 +131,7 @@ func (s *scene) begin(steps ...plan.Planned) process {
 	time.Sleep(2 * pollInterval) // the board sees the run before its first entry
 	p.journal, err = journal.Open(ctx, &s.real, path.Join(dir, "journal"))
 	s.must(err)
-	p.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Leg: 1, Direction: journal.Forward})
+	p.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Pass: 1, Direction: journal.Forward})
 	return p
 }
 

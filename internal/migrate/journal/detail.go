@@ -52,11 +52,11 @@ type GateResult struct {
 
 // BegunDetail is the detail of an entry that begins or resumes a run.
 type BegunDetail struct {
-	Plan    string `json:"plan"` // the plan's full ID
-	Program string `json:"program"`
+	Plan          string `json:"plan"` // the plan's full ID
+	MusterVersion string `json:"program"`
 	// Pass counts from 1 and grows with each change of direction; a run that resumes after a stop continues its pass.
 	// Later entries name their step by [StepKey] among the steps of the pass.
-	Leg       int       `json:"leg"`
+	Pass      int       `json:"leg"`
 	Direction Direction `json:"direction"`
 	// After is the step of the plan after which a forward pass begins, or a rollback ends; 0 is where the plan began.
 	After int `json:"after"`
@@ -113,8 +113,8 @@ func StepKey(s plan.Planned) string { return fmt.Sprintf("%d %s", s.Number, s.ID
 
 // Unmeasured is a probe source that could not measure, and why.
 type Unmeasured struct {
-	Vantage string `json:"vantage"`
-	Why     string `json:"why"`
+	ProbeSource string `json:"vantage"`
+	Why         string `json:"why"`
 }
 
 // IntentDetail is the detail of an intent.
@@ -131,8 +131,8 @@ type IntentDetail struct {
 // OutcomeDetail is the detail of an outcome: of an action, or, in an entry without action, of a whole step.
 type OutcomeDetail struct {
 	Error string `json:"error,omitempty"`
-	// Said are the action's messages, one line each.
-	Said []string `json:"said,omitempty"`
+	// Messages are the action's messages, one line each.
+	Messages []string `json:"said,omitempty"`
 	// Evidence is what was collected after a failure, such as a machine's console.
 	Evidence string `json:"evidence,omitempty"`
 	// Availability is what was measured since the previous outcome.
@@ -141,12 +141,12 @@ type OutcomeDetail struct {
 	Facts []plan.Fact `json:"facts,omitempty"`
 	// Terminated and Launched are the machines that disappeared and appeared since the previous step, whatever the
 	// cause; set for a step only.
-	Gone []Machine `json:"gone,omitempty"`
-	Born []Machine `json:"born,omitempty"`
+	Terminated []Machine `json:"gone,omitempty"`
+	Launched   []Machine `json:"born,omitempty"`
 }
 
-// Asked is the detail of a gate's result.
-type Asked struct {
+// GateDetail is the detail of a gate's result.
+type GateDetail struct {
 	Name   string        `json:"name"`
 	Reason string        `json:"reason,omitempty"`
 	Took   time.Duration `json:"tookNs"`

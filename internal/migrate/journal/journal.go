@@ -96,7 +96,7 @@ func Open(ctx context.Context, s store.Store, dir string) (*Journal, error) {
 	keys = slices.DeleteFunc(keys, func(key string) bool { return path.Dir(key) != dir || !strings.HasSuffix(key, suffix) })
 	objects := make([]store.Object, len(keys))
 	group, gctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallel)
+	group.SetLimit(maxConcurrentReads)
 	for i, key := range keys {
 		group.Go(func() (err error) {
 			if objects[i], err = s.Get(gctx, key); err != nil {
@@ -110,7 +110,7 @@ func Open(ctx context.Context, s store.Store, dir string) (*Journal, error) {
 	}
 	j := &Journal{store: s, dir: dir}
 	for i, key := range keys {
-		e, err := j.follow(key, objects[i].Data)
+		e, err := j.decodeNext(key, objects[i].Data)
 		if err != nil {
 			return nil, err
 		}
@@ -119,11 +119,11 @@ func Open(ctx context.Context, s store.Store, dir string) (*Journal, error) {
 	return j, nil
 }
 
-// parallel bounds concurrent reads: the journal of a thousand nodes has ten thousand entries, each a round trip.
-const parallel = 16
+// maxConcurrentReads bounds concurrent reads: the journal of a thousand nodes has ten thousand entries, each a round trip.
+const maxConcurrentReads = 16
 
-// follow decodes the next entry and checks that it continues the chain.
-func (j *Journal) follow(key string, data []byte) (Entry, error) {
+// decodeNext decodes the next entry and checks that it continues the chain.
+func (j *Journal) decodeNext(key string, data []byte) (Entry, error) {
 	broken := func(format string, args ...any) (Entry, error) {
 		return Entry{}, fmt.Errorf("%s: %w: %s", key, ErrBroken, fmt.Sprintf(format, args...))
 	}

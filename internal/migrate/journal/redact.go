@@ -8,9 +8,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
-// verbatim are the fields of a detail that are not redacted. Muster writes them itself, without secrets, and a resumed run
+// unredactedFields are the fields of a detail that are not redacted. Muster writes them itself, without secrets, and a resumed run
 // compares them with the cluster or carries them out.
-var verbatim = map[string]bool{"facts": true, "steps": true, "identity": true, "flags": true}
+var unredactedFields = map[string]bool{"facts": true, "steps": true, "identity": true, "flags": true}
 
 // jsonString matches a string in valid JSON.
 var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
@@ -23,7 +23,7 @@ func redactDetail(detail json.RawMessage) (json.RawMessage, error) {
 	}
 	changed := false
 	for name, value := range fields {
-		if !verbatim[name] {
+		if !unredactedFields[name] {
 			fields[name] = redactStrings(value)
 			changed = changed || !bytes.Equal(fields[name], value)
 		}

@@ -22,7 +22,7 @@ func (j *Journal) Refresh(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("read journal entry %s: %w", key, err)
 		}
-		e, err := j.follow(key, object.Data)
+		e, err := j.decodeNext(key, object.Data)
 		if err != nil {
 			return err
 		}

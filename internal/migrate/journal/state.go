@@ -87,7 +87,7 @@ func (r RunState) When() string {
 	case r.State.Final(), r.State == StateStopped, r.State == StateInterrupted, r.State == StatePartlyRolledBack:
 		return "at " + r.Ago(r.Since)
 	}
-	return fmt.Sprintf("since %s (%s)", r.clock(r.Since), r.age(r.Since))
+	return fmt.Sprintf("since %s (%s)", r.formatClock(r.Since), r.formatAge(r.Since))
 }
 
 // Ago returns a time and its age: "02:22 UTC (13 min ago)". For a run that has ended it returns date and time, so that its
@@ -96,7 +96,7 @@ func (r RunState) Ago(t time.Time) string {
 	if r.State.Final() || r.AsOf.IsZero() {
 		return t.UTC().Format(dateAndClock)
 	}
-	return fmt.Sprintf("%s (%s ago)", r.clock(t), r.age(t))
+	return fmt.Sprintf("%s (%s ago)", r.formatClock(t), r.formatAge(t))
 }
 
 // Detail returns the step and the reason in one line.
@@ -111,16 +111,16 @@ func capitalize(ascii string) string { return strings.ToUpper(ascii[:1]) + ascii
 
 const dateAndClock = "2006-01-02 15:04 UTC"
 
-// clock leaves out the date of today.
-func (r RunState) clock(t time.Time) string {
+// formatClock leaves out the date of today.
+func (r RunState) formatClock(t time.Time) string {
 	if t.UTC().Format(time.DateOnly) == r.AsOf.UTC().Format(time.DateOnly) {
 		return t.UTC().Format("15:04 UTC")
 	}
 	return t.UTC().Format(dateAndClock)
 }
 
-// age is never negative, although t may come from the clock of another machine.
-func (r RunState) age(t time.Time) string {
+// formatAge is never negative, although t may come from the clock of another machine.
+func (r RunState) formatAge(t time.Time) string {
 	if age := r.AsOf.Sub(t); age >= time.Minute {
 		return humanize.Duration(age.Truncate(time.Minute))
 	}

@@ -75,7 +75,7 @@ func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string
 		if u, err := url.Parse(at); err == nil && u.Host != "" {
 			at = u.Host
 		}
-		missing = append(missing, journal.Unmeasured{Vantage: fmt.Sprintf("operator, %s at %s", t.Path, at), Why: errs[i].Error()})
+		missing = append(missing, journal.Unmeasured{ProbeSource: fmt.Sprintf("operator, %s at %s", t.Path, at), Why: errs[i].Error()})
 	}
 	if len(cfg.Targets) == 0 {
 		return Operator{}, missing, fmt.Errorf("the API server is unreachable from this machine: %w", errs[0])

@@ -71,7 +71,7 @@ func TestTheOperatorMeasuresWhatAnswersAtFirst(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(missing) != 1 || missing[0].Vantage != "operator, private at "+nowhere.String() || !strings.Contains(missing[0].Why, "refused") {
+	if len(missing) != 1 || missing[0].ProbeSource != "operator, private at "+nowhere.String() || !strings.Contains(missing[0].Why, "refused") {
 		t.Errorf("not measured: %+v", missing)
 	}
 	watchUntil(t, o, Kubeconfig, probe.LoadBalancer)

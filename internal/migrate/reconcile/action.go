@@ -80,7 +80,7 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
 			out.Evidence = d.cleanUp(a.Abort, cleanupTimeout)
 		}
 	}
-	out.Said, out.Availability = output.lines(), d.meter.Take()
+	out.Messages, out.Availability = output.lines(), d.meter.Take()
 	if turn.Ended == "" {
 		d.Progress.Outcome(a, failure)
 	}

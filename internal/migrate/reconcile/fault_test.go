@@ -272,7 +272,7 @@ func needsHeld(t *testing.T, s *scene) {
 	t.Helper()
 	passed := map[string]bool{}
 	for _, e := range s.record(t).Entries {
-		var asked journal.Asked
+		var asked journal.GateDetail
 		if e.Kind == journal.Gate && e.Action == "" && e.Result == string(journal.Pass) {
 			if err := detail(e, &asked); err != nil {
 				t.Fatal(err)

@@ -25,7 +25,7 @@ func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates
 		}
 		d.Progress.Gate(a.Node, answer)
 		e := journal.Entry{Kind: journal.Gate, Step: journal.StepKey(s), Action: a.ID, Result: string(answer.Verdict)}
-		if err := d.write(e, journal.Asked{Name: answer.Name, Reason: answer.Reason, Took: answer.Took}); err != nil {
+		if err := d.write(e, journal.GateDetail{Name: answer.Name, Reason: answer.Reason, Took: answer.Took}); err != nil {
 			return "", err
 		}
 		if answer.Verdict != journal.Pass {

@@ -15,8 +15,8 @@ import (
 // choosePass returns the pass to run: the one in progress, or a new one.
 func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int) (journal.BegunDetail, error) {
 	b := journal.BegunDetail{
-		Plan: d.Plan.ID, Program: d.Program, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags,
-		Leg: d.at.leg.Number, Direction: d.at.leg.Direction, After: d.at.leg.After, Steps: d.at.leg.Steps,
+		Plan: d.Plan.ID, MusterVersion: d.Program, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags,
+		Pass: d.at.leg.Number, Direction: d.at.leg.Direction, After: d.at.leg.After, Steps: d.at.leg.Steps,
 	}
 	if b.Direction == journal.Forward {
 		b.Steps = nil
@@ -26,7 +26,7 @@ func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int)
 			return b, err
 		}
 	}
-	if b.Leg > 0 && b.Direction == to && !d.at.legDone() && (to != journal.Back || b.After == after) {
+	if b.Pass > 0 && b.Direction == to && !d.at.legDone() && (to != journal.Back || b.After == after) {
 		return b, nil
 	}
 	if err := d.checkDirection(to); err != nil {
@@ -35,7 +35,7 @@ func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int)
 	if err := d.look(ctx); err != nil {
 		return b, err
 	}
-	b.Leg, b.Direction, b.After, b.Steps = b.Leg+1, to, 0, nil
+	b.Pass, b.Direction, b.After, b.Steps = b.Pass+1, to, 0, nil
 	var err error
 	switch to {
 	case journal.Forward:
@@ -46,7 +46,7 @@ func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int)
 				Next: "make a new plan: " + d.Plan.Problem.Again(d.Called),
 			}
 		}
-		if b.Leg == 1 {
+		if b.Pass == 1 {
 			err = d.beginPlan(ctx)
 		}
 	case journal.Back:

@@ -45,7 +45,7 @@ func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		detail, err := json.Marshal(journal.BegunDetail{Plan: foreign.ID, Program: "1.4.0", Leg: 1, Direction: journal.Forward})
+		detail, err := json.Marshal(journal.BegunDetail{Plan: foreign.ID, MusterVersion: "1.4.0", Pass: 1, Direction: journal.Forward})
 		if err != nil {
 			t.Fatal(err)
 		}

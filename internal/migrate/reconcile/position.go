@@ -112,14 +112,14 @@ func (p *position) begin(f plan.File, e journal.Entry) error {
 	switch {
 	case d.Plan != f.ID:
 		return fmt.Errorf("entry %d belongs to plan %.12s, not to plan %.12s", e.Seq, d.Plan, f.ID)
-	case d.Leg == p.leg.Number && d.Leg > 0:
+	case d.Pass == p.leg.Number && d.Pass > 0:
 		return nil // the pass is resumed
-	case d.Leg != p.leg.Number+1:
-		return fmt.Errorf("entry %d has leg %d, which cannot follow leg %d", e.Seq, d.Leg, p.leg.Number)
+	case d.Pass != p.leg.Number+1:
+		return fmt.Errorf("entry %d has leg %d, which cannot follow leg %d", e.Seq, d.Pass, p.leg.Number)
 	case d.After < 0 || d.After > len(f.Steps):
 		return fmt.Errorf("entry %d names step %d, but the plan has %d steps", e.Seq, d.After, len(f.Steps))
 	}
-	p.leg = Leg{Number: d.Leg, Direction: d.Direction, After: d.After, Steps: d.Steps}
+	p.leg = Leg{Number: d.Pass, Direction: d.Direction, After: d.After, Steps: d.Steps}
 	if d.Direction == journal.Forward {
 		p.leg.Steps = f.StepsToRun()[d.After:]
 	}
@@ -130,7 +130,7 @@ func (p *position) begin(f plan.File, e journal.Entry) error {
 	if d.Nodes != nil {
 		p.nodes = d.Nodes
 	}
-	if d.Leg == 1 {
+	if d.Pass == 1 {
 		for _, m := range d.Nodes {
 			p.original = with(p.original, m.Name)
 		}
@@ -171,7 +171,7 @@ func (p *position) finish(e journal.Entry) error {
 	s := p.leg.Steps[p.leg.Done]
 	p.facts = d.Facts
 	if p.nodes != nil {
-		p.nodes = append(difference(p.nodes, d.Gone), d.Born...)
+		p.nodes = append(difference(p.nodes, d.Terminated), d.Launched...)
 	}
 	for id := range p.terminating {
 		delete(p.original, id) // some clouds use an ID again

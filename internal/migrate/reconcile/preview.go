@@ -148,8 +148,8 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 		return p, err
 	}
 	p.Lacks, p.Failing = d.lacks(begun), d.validate(ctx)
-	if begun.Leg != d.at.leg.Number {
-		d.at.leg = Leg{Number: begun.Leg, Direction: begun.Direction, After: begun.After, Steps: begun.Steps}
+	if begun.Pass != d.at.leg.Number {
+		d.at.leg = Leg{Number: begun.Pass, Direction: begun.Direction, After: begun.After, Steps: begun.Steps}
 		if begun.Direction == journal.Forward {
 			d.at.leg.Steps = d.Plan.StepsToRun()[begun.After:]
 		}
@@ -291,7 +291,7 @@ func (d *driver) lacks(b journal.BegunDetail) []string {
 	if b.Direction == journal.Forward {
 		left = d.Plan.Steps[b.After:]
 	}
-	if b.Leg == d.at.leg.Number {
+	if b.Pass == d.at.leg.Number {
 		left = left[d.at.leg.Done:]
 	}
 	return e.Lacks(left)

@@ -121,7 +121,7 @@ func (d *driver) performRoll(ctx context.Context, s plan.Planned, a Action) erro
 			return err
 		}
 	}
-	out.Said, out.Availability = output.lines(), d.meter.Take()
+	out.Messages, out.Availability = output.lines(), d.meter.Take()
 	if err := d.write(e, out); err != nil {
 		return err
 	}

@@ -171,7 +171,7 @@ func describeModes(p plan.Problem) string { return plan.DNSMode(p.From) + " -> "
 
 // beginPass journals that a pass begins or is resumed.
 func (d *driver) begin(ctx context.Context, b journal.BegunDetail) error {
-	if b.Leg == d.at.leg.Number {
+	if b.Pass == d.at.leg.Number {
 		b.Facts, b.Nodes = nil, nil // those of the pass's first entry apply
 	}
 	if err := d.write(journal.Entry{Kind: journal.Begun}, b); err != nil {

@@ -110,7 +110,7 @@ func (o stateInput) stepReached() time.Time {
 	}
 	for _, e := range o.entries {
 		var b journal.BegunDetail
-		if e.Kind == journal.Begun && detail(e, &b) == nil && b.Leg == o.Leg.Number {
+		if e.Kind == journal.Begun && detail(e, &b) == nil && b.Pass == o.Leg.Number {
 			return e.Time
 		}
 	}

@@ -245,7 +245,7 @@ func (d *driver) finishStep(s plan.Planned) error {
 	}
 	o := journal.OutcomeDetail{Facts: d.world.Facts}
 	if d.at.nodes != nil && d.world.Nodes != nil {
-		o.Gone, o.Born = difference(d.at.nodes, d.world.Nodes), difference(d.world.Nodes, d.at.nodes)
+		o.Terminated, o.Launched = difference(d.at.nodes, d.world.Nodes), difference(d.world.Nodes, d.at.nodes)
 	}
 	return d.write(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Result: resultDone}, o)
 }

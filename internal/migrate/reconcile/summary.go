@@ -54,7 +54,7 @@ func summarize(f plan.File, leg Leg, entries []journal.Entry) summary {
 	current := false
 	for _, e := range entries {
 		if b := (journal.BegunDetail{}); e.Kind == journal.Begun && detail(e, &b) == nil {
-			current = b.Leg == leg.Number
+			current = b.Pass == leg.Number
 		}
 		if i := slices.IndexFunc(leg.Steps, func(s plan.Planned) bool { return journal.StepKey(s) == e.Step }); current && i >= 0 {
 			sum.add(f.Problem, leg.Steps[i], e)
@@ -66,7 +66,7 @@ func summarize(f plan.File, leg Leg, entries []journal.Entry) summary {
 func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
 	var (
 		intent  journal.IntentDetail
-		check   journal.Asked
+		check   journal.GateDetail
 		outcome journal.OutcomeDetail
 	)
 	done := e.Kind == journal.Outcome && e.Result == resultDone
@@ -83,7 +83,7 @@ func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
 		sum.count(s, 1)
 	case done && e.Action == "" && detail(e, &outcome) == nil:
 		// Where the operator replaces the nodes, only the end of the step tells which are gone.
-		gone := slices.DeleteFunc(outcome.Gone, func(m journal.Machine) bool { return !hasRole(p, m.Group, s.ID.Replaces()) })
+		gone := slices.DeleteFunc(outcome.Terminated, func(m journal.Machine) bool { return !hasRole(p, m.Group, s.ID.Replaces()) })
 		if sum.counted == 0 {
 			sum.count(s, len(gone))
 		}

@@ -13,7 +13,7 @@ import (
 // cleanUpBeforePass cleans up unfinished actions before a new pass begins, and then chooses that pass again from a new
 // snapshot.
 func (d *driver) tidied(ctx context.Context, b journal.BegunDetail, to journal.Direction, after int) (journal.BegunDetail, error) {
-	if b.Leg == d.at.leg.Number {
+	if b.Pass == d.at.leg.Number {
 		return b, nil
 	}
 	if tidied, err := d.tidyUp(ctx); !tidied || err != nil {

@@ -49,7 +49,7 @@ func (m Migration) availabilityCharts(p *page.Page) {
 		p.Table([]string{"=path", "from", ">sent", ">failed", ">longest gap", "last error"}, rows)
 	}
 	for _, u := range m.Unmeasured {
-		p.Put("<p class=\"warn\">Not measured from %s: %s.</p>\n", u.Vantage, u.Why)
+		p.Put("<p class=\"warn\">Not measured from %s: %s.</p>\n", u.ProbeSource, u.Why)
 	}
 }
 

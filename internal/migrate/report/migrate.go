@@ -105,12 +105,12 @@ func (b *builder) begun(e journal.Entry, d journal.BegunDetail) error {
 	if d.Plan != b.file.ID {
 		return fmt.Errorf("it belongs to plan %.12s, not to plan %.12s", d.Plan, b.file.ID)
 	}
-	b.m.Runs = append(b.m.Runs, Run{Direction: d.Direction, By: e.By, Token: e.Token, Program: d.Program, Began: e.Time, Ended: e.Time})
+	b.m.Runs = append(b.m.Runs, Run{Direction: d.Direction, By: e.By, Token: e.Token, Program: d.MusterVersion, Began: e.Time, Ended: e.Time})
 	b.m.Unmeasured = d.Unmeasured
 	if d.Facts != nil {
 		b.facts = d.Facts
 	}
-	if d.Leg == b.leg.Leg {
+	if d.Pass == b.leg.Pass {
 		return nil
 	}
 	b.leg, b.first = d, 0
@@ -229,7 +229,7 @@ func (b *builder) outcome(e journal.Entry, d journal.OutcomeDetail) error {
 	}
 	b.recordDowntime(b.stepIndex(e), d.Availability)
 	a.Result, a.Error, a.Evidence = e.Result, d.Error, d.Evidence
-	a.Said = append(a.Said, d.Said...)
+	a.Said = append(a.Said, d.Messages...)
 	if e.Result != StepDone {
 		s.Status = StepStopped
 		return nil
@@ -247,11 +247,11 @@ func (b *builder) outcome(e journal.Entry, d journal.OutcomeDetail) error {
 // shrinks loses machines without replacement.
 func (b *builder) countExchanged(e journal.Entry, d journal.OutcomeDetail) {
 	born := map[string]int{}
-	for _, n := range d.Born {
+	for _, n := range d.Launched {
 		born[n.Group]++
 	}
 	var fresh []Node
-	for _, n := range d.Gone {
+	for _, n := range d.Terminated {
 		counted := slices.ContainsFunc(b.m.Replacements.Nodes, func(o Node) bool { return o.Group == n.Group && o.Name == n.Name })
 		if counted {
 			born[n.Group]--
@@ -280,7 +280,7 @@ func (b *builder) completeStep(at *MigrationStep) {
 	}
 }
 
-func (b *builder) gateAnswered(e journal.Entry, d journal.Asked) error {
+func (b *builder) gateAnswered(e journal.Entry, d journal.GateDetail) error {
 	answer := GateAnswer{journal.GateResult{Name: d.Name, Verdict: journal.Verdict(e.Result), Reason: d.Reason, Took: d.Took}, e.Time}
 	if e.Action == "" {
 		s, err := b.step(e)

@@ -40,12 +40,12 @@ func (d *journalWriter) write(kind journal.Kind, step, action, result string, de
 }
 
 func (d *journalWriter) begun() *journalWriter {
-	return d.leg(journal.BegunDetail{Leg: 1, Direction: journal.Forward})
+	return d.leg(journal.BegunDetail{Pass: 1, Direction: journal.Forward})
 }
 
 func (d *journalWriter) leg(b journal.BegunDetail) *journalWriter {
 	d.token++
-	b.Plan, b.Program, b.Unmeasured = planned().ID, "1.0.0", []journal.Unmeasured{{Vantage: "workers", Why: "no --probe-image"}}
+	b.Plan, b.MusterVersion, b.Unmeasured = planned().ID, "1.0.0", []journal.Unmeasured{{ProbeSource: "workers", Why: "no --probe-image"}}
 	return d.write(journal.Begun, "", "", "", b)
 }
 
@@ -55,8 +55,8 @@ func (d *journalWriter) action(step, node string, verdict journal.Verdict) *jour
 		result = "failed"
 	}
 	d.write(journal.Intent, step, node, "", journal.IntentDetail{What: "replace", Group: "nodes-a", Node: node, Canary: node == "i-1", Replaces: 1})
-	d.write(journal.Gate, step, node, string(verdict), journal.Asked{Name: "joined", Reason: "Node Ready"})
-	return d.write(journal.Outcome, step, node, result, journal.OutcomeDetail{Said: []string{"terminated " + node}, Availability: []probe.Availability{
+	d.write(journal.Gate, step, node, string(verdict), journal.GateDetail{Name: "joined", Reason: "Node Ready"})
+	return d.write(journal.Outcome, step, node, result, journal.OutcomeDetail{Messages: []string{"terminated " + node}, Availability: []probe.Availability{
 		{Path: probe.LoadBalancer, Vantage: "operator", Sent: 10, Failed: 1, Longest: 40, Course: []probe.Cell{{At: epoch.Unix() + int64(len(d.entries))*60, Sent: 10, Failed: 1}}},
 		{Path: probe.ByName, Vantage: "operator", Sent: 5, Course: []probe.Cell{{At: epoch.Unix() + int64(len(d.entries))*60, Sent: 5}}},
 	}})
@@ -141,7 +141,7 @@ func TestMigrate(t *testing.T) {
 		"a way back follows the plan's steps": {
 			func(d *journalWriter) {
 				d.begun().action(roll, "i-1", journal.Pass).done(roll).ended("aborted", "")
-				d.leg(journal.BegunDetail{Leg: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
+				d.leg(journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
 				d.action(restore, "i-2", journal.Pass).done(restore).ended("returned", "")
 			},
 			want{journal.Fail, "returned", []string{StepTakenBack, StepAhead, StepDone}, 2, 1, 2, 0},
@@ -149,9 +149,9 @@ func TestMigrate(t *testing.T) {
 		"after a way back it goes forward again": {
 			func(d *journalWriter) {
 				d.begun().action(roll, "i-1", journal.Pass).done(roll).action(narrow, "role", journal.Fail).ended("stopped", "")
-				d.leg(journal.BegunDetail{Leg: 2, Direction: journal.Back, After: 1, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
+				d.leg(journal.BegunDetail{Pass: 2, Direction: journal.Back, After: 1, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
 				d.action(restore, "i-2", journal.Pass).done(restore).ended("returned", "")
-				d.leg(journal.BegunDetail{Leg: 3, Direction: journal.Forward, After: 1}).done(narrow).ended("done", "")
+				d.leg(journal.BegunDetail{Pass: 3, Direction: journal.Forward, After: 1}).done(narrow).ended("done", "")
 			},
 			want{journal.Pass, "done", []string{StepDone, StepDone, StepDone}, 2, 1, 3, 2},
 		},
@@ -276,7 +276,7 @@ func TestMigrateSaysHowLongBridgesWereUp(t *testing.T) {
 		want  []Bridge
 	}{
 		"its gates were asked, and nothing was done": {func(d *journalWriter) {
-			d.write(journal.Gate, "1 publish", "", "fail", journal.Asked{Name: "balancer"})
+			d.write(journal.Gate, "1 publish", "", "fail", journal.GateDetail{Name: "balancer"})
 		}, []Bridge{}},
 		"killed while it was put up": {func(d *journalWriter) {
 			d.write(journal.Intent, "1 publish", "", "", journal.IntentDetail{})
@@ -287,7 +287,7 @@ func TestMigrateSaysHowLongBridgesWereUp(t *testing.T) {
 		}, []Bridge{having(up, func(b *Bridge) { b.Up, b.Down, b.TakenDown = at(2), at(5), "2 withdraw" })}},
 		"taken down by an abort": {func(d *journalWriter) {
 			d.write(journal.Intent, "1 publish", "", "", journal.IntentDetail{})
-			d.leg(journal.BegunDetail{Leg: 2, Direction: journal.Abort, Steps: []plan.Planned{{Number: 1, ID: "withdraw"}}}).done("1 withdraw")
+			d.leg(journal.BegunDetail{Pass: 2, Direction: journal.Abort, Steps: []plan.Planned{{Number: 1, ID: "withdraw"}}}).done("1 withdraw")
 		}, []Bridge{having(up, func(b *Bridge) { b.Up, b.Down, b.TakenDown = at(2), at(4), "1 withdraw" })}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -323,7 +323,7 @@ func TestReplacedOnTheWay(t *testing.T) {
 	if diff := cmp.Diff(map[string]int{"nodes-a": 1}, forward()); diff != "" {
 		t.Errorf("on the way forward (-want +got):\n%s", diff)
 	}
-	d.leg(journal.BegunDetail{Leg: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers"}}}).action(restore, "i-1", journal.Pass).done(restore)
+	d.leg(journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers"}}}).action(restore, "i-1", journal.Pass).done(restore)
 	if diff := cmp.Diff(map[string]int{}, forward()); diff != "" {
 		t.Errorf("forward, once all is taken back (-want +got):\n%s", diff)
 	}
@@ -388,11 +388,11 @@ func TestTheHTMLPageIsClosedToWhatItShows(t *testing.T) {
 		d := &journalWriter{t: t, by: s}
 		f := planned()
 		f.Problem.Cluster, f.ID = s, s
-		d.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: s, Leg: 1, Direction: journal.Forward, Program: s, Unmeasured: []journal.Unmeasured{{s, s}}})
-		d.write(journal.Gate, roll, "", "pass", journal.Asked{Name: s, Reason: s})
+		d.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: s, Pass: 1, Direction: journal.Forward, MusterVersion: s, Unmeasured: []journal.Unmeasured{{s, s}}})
+		d.write(journal.Gate, roll, "", "pass", journal.GateDetail{Name: s, Reason: s})
 		d.write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: s, Group: s, Node: s, Replaces: 1})
-		d.write(journal.Gate, roll, "i-1", "fail", journal.Asked{Name: s, Reason: s})
-		d.write(journal.Outcome, roll, "i-1", "done", journal.OutcomeDetail{Error: s, Said: []string{s}, Evidence: s, Availability: []probe.Availability{{Path: probe.Path(s), Vantage: s, Sent: 1, Failed: 1, LastErr: s, Course: []probe.Cell{{At: epoch.Unix(), Sent: 1, Failed: 1}}}}})
+		d.write(journal.Gate, roll, "i-1", "fail", journal.GateDetail{Name: s, Reason: s})
+		d.write(journal.Outcome, roll, "i-1", "done", journal.OutcomeDetail{Error: s, Messages: []string{s}, Evidence: s, Availability: []probe.Availability{{Path: probe.Path(s), Vantage: s, Sent: 1, Failed: 1, LastErr: s, Course: []probe.Cell{{At: epoch.Unix(), Sent: 1, Failed: 1}}}}})
 		d.write(journal.Outcome, roll, "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: s, What: "permissions", Value: s, Says: []string{s}}}})
 		d.write(journal.Note, "", "", "", journal.NoteDetail{What: s})
 		d.write(journal.Ended, "", "", "stopped", journal.EndedDetail{Why: s})

@@ -41,7 +41,7 @@ func (m Migration) Text() string {
 		fmt.Fprintf(&b, "  %s\n", age)
 	}
 	for _, u := range m.Unmeasured {
-		fmt.Fprintf(&b, "  not measured from %s: %s\n", u.Vantage, u.Why)
+		fmt.Fprintf(&b, "  not measured from %s: %s\n", u.ProbeSource, u.Why)
 	}
 	m.downtimeText(&b)
 	m.permissionChanges(&b)
