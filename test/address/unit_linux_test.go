@@ -39,7 +39,7 @@ func TestOnSystemdANewNodeTakesItsAddress(t *testing.T) {
 	server.Start()
 	defer server.Close()
 
-	group, err := kopshook.InstallHolder([]byte("kind: InstanceGroup\nspec:\n  role: Master\n"), kopshook.Config{
+	group, err := kopshook.InstallFloatingIPOwner([]byte("kind: InstanceGroup\nspec:\n  role: Master\n"), kopshook.Config{
 		URL: server.URL + "/muster-agent", SHA256: fmt.Sprintf("%x", sha256.Sum256(program)), Servers: []netip.Addr{netip.MustParseAddr(held)},
 	})
 	if err != nil {

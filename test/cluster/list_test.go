@@ -78,7 +78,7 @@ func (l *listSite) replaceControlPlaneWhileAWorkerJoins() {
 
 // ownsFloatingIP asks the floating IP daemon that a node has started by itself.
 func holds(node string) bool {
-	answer, err := (&http.Client{Timeout: 5 * time.Second}).Get(fmt.Sprintf("http://%s:%d/", node, kopshook.HolderPort))
+	answer, err := (&http.Client{Timeout: 5 * time.Second}).Get(fmt.Sprintf("http://%s:%d/", node, kopshook.FloatingIPStatusPort))
 	return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
 }
 

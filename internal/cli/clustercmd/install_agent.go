@@ -30,7 +30,7 @@ func runInstallAgent(ctx context.Context, s console.Streams, o installOptions, c
 		return err
 	}
 	// Only muster reconcile allows kubelets to read the EndpointSlice, so only its clusters get the setting.
-	config.Held = len(config.Servers) > 0 && slices.ContainsFunc(p.Was.Groups, func(g store.Object) bool { return kopshook.UsesFloatingIPs(g.Data) })
+	config.FloatingIPs = len(config.Servers) > 0 && slices.ContainsFunc(p.Was.Groups, func(g store.Object) bool { return kopshook.UsesFloatingIPs(g.Data) })
 	objects := targets
 	if needsBoothook(parsed) && len(o.groups) == 0 {
 		objects = append(workerGroups(p.Was, parsed), p.Was.Spec)

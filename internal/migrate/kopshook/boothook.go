@@ -31,7 +31,7 @@ type userDataEntry struct {
 
 // isMusterBoothook reports whether Boothook wrote the entry. The name alone is not enough, since a matching entry is
 // removed.
-func (e userDataEntry) isOurs() bool {
+func (e userDataEntry) isMusterBoothook() bool {
 	return e.Name == bootName && strings.Contains(e.Content, bootMark)
 }
 
@@ -77,14 +77,14 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 	}
 	for _, e := range group.Spec.UserData {
 		switch {
-		case e.isOurs():
+		case e.isMusterBoothook():
 		case strings.Contains(e.Content, kops.ControllerPrefix+c.Cluster):
 			return manifest, e.Name, nil
 		case e.Name == bootName:
 			return nil, "", fmt.Errorf("spec.additionalUserData has an entry %s that muster did not write; rename it", bootName)
 		}
 	}
-	if err := c.runsBoothooks(group.Spec.Image); err != nil {
+	if err := c.checkBoothookSupport(group.Spec.Image); err != nil {
 		return nil, "", err
 	}
 	without, err := removeBoothook(manifest)
@@ -107,7 +107,7 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 
 // checkBoothookSupport returns an error unless the nodes of an image run boothooks. Flatcar nodes do not come up with
 // any additionalUserData (kOps's docs/instance_groups.md), and an image ID does not identify the distribution.
-func (c Config) runsBoothooks(image string) error {
+func (c Config) checkBoothookSupport(image string) error {
 	switch {
 	case cloudinit.IsFlatcar(image):
 		return fmt.Errorf("image %s is Flatcar, whose nodes do not come up with a boothook (spec.additionalUserData); add spec.api.loadBalancer to the cluster, or use another distribution for this instance group", image)
@@ -143,12 +143,12 @@ func removeBoothook(manifest []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return spec.Edit(manifest, removals(userData, group.Spec.UserData, userDataEntry.isOurs)...)
+	return spec.Edit(manifest, removeChanges(userData, group.Spec.UserData, userDataEntry.isMusterBoothook)...)
 }
 
 // removeChanges returns the changes that remove the matching elements from a list of the spec, or the whole list if it
 // has no others: it did not exist before Install.
-func removals[E any](list string, entries []E, ours func(E) bool) []spec.Change {
+func removeChanges[E any](list string, entries []E, ours func(E) bool) []spec.Change {
 	p := appendPath(list)
 	var changes []spec.Change
 	for i, e := range slices.Backward(entries) {

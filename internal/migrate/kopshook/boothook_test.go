@@ -60,7 +60,7 @@ func TestABoothookOfTheOperatorsOwnIsLeftAlone(t *testing.T) {
 		return "kind: InstanceGroup\nspec:\n  additionalUserData:\n  - name: " + name + "\n    type: text/cloud-boothook\n    content: |\n      #!/bin/sh\n      " + content + "\n"
 	}
 	const ours = "echo 172.20.0.4 kops-controller.internal.atlas.k8s.local >> /etc/hosts"
-	for name, test := range map[string]struct{ manifest, kept, fault string }{
+	for name, test := range map[string]struct{ manifest, kept, wantErr string }{
 		"one that sets kops-controller's name":     {own("addresses", ours), "addresses", ""},
 		"one that does something else":             {own("disks", "mkfs /dev/xvdb"), "", ""},
 		"one by our name":                          {own(bootName, "mkfs /dev/xvdb"), "", "an entry muster-boothook that muster did not write"},
@@ -70,9 +70,9 @@ func TestABoothookOfTheOperatorsOwnIsLeftAlone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			with, kept, err := Boothook([]byte(test.manifest), testConfig)
 			switch {
-			case test.fault != "":
-				if err == nil || !strings.Contains(err.Error(), test.fault) || with != nil {
-					t.Errorf("error %v; want %q", err, test.fault)
+			case test.wantErr != "":
+				if err == nil || !strings.Contains(err.Error(), test.wantErr) || with != nil {
+					t.Errorf("error %v; want %q", err, test.wantErr)
 				}
 				with = []byte(test.manifest)
 			case err != nil || kept != test.kept || (string(with) == test.manifest) != (kept != ""):
@@ -173,7 +173,7 @@ func TestNoBoothookGoesToAnImageThatMayNotComeUpWithIt(t *testing.T) {
 	}
 }
 
-func TestTheBoothookPutsBothNamesWhereTheAgentLooksForThem(t *testing.T) {
+func TestTheBoothookPutsBothNamesWhereTheAgentReadsThem(t *testing.T) {
 	const localhost = "127.0.0.1\tlocalhost\n"
 	api, controller := "api.internal.atlas.k8s.local", "kops-controller.internal.atlas.k8s.local"
 	kept := localhost + hosts.GuardBegin + "\n10.0.0.9\t" + api + " " + controller + "\n" + hosts.GuardEnd + "\n"

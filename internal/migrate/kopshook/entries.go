@@ -38,16 +38,16 @@ func PeerEntries() Entries {
 // BoothookEntry identifies what [Boothook] adds.
 func BoothookEntry() Entry { return Entry{List: userData, Name: bootName} }
 
-// HolderEntries identifies what [InstallHolder] adds.
-func HolderEntries() Entries {
-	return Entries{{List: fileAssets, Name: holderStartName, path: holderStartPath}, {List: hooks, Name: iam.FloatingIPHook}}
+// FloatingIPOwnerEntries identifies what [InstallFloatingIPOwner] adds.
+func FloatingIPOwnerEntries() Entries {
+	return Entries{{List: fileAssets, Name: ownerStartName, path: ownerStartPath}, {List: hooks, Name: iam.FloatingIPHook}}
 }
 
 // Find returns the entry as a manifest has it; its Fields are nil if the manifest does not.
 func (e Entry) Find(manifest []byte) (Entry, error) {
 	list, err := e.listIn(manifest)
 	e.Fields = nil
-	if i := slices.IndexFunc(list, e.owns); i >= 0 {
+	if i := slices.IndexFunc(list, e.matches); i >= 0 {
 		e.Fields, _ = list[i].(map[string]any)
 	}
 	return e, err
@@ -76,7 +76,7 @@ func (e Entry) RemoveFrom(manifest []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return spec.Edit(manifest, removals(e.List, list, e.owns)...)
+	return spec.Edit(manifest, removeChanges(e.List, list, e.matches)...)
 }
 
 func (e Entry) listIn(manifest []byte) ([]any, error) {

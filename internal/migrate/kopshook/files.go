@@ -46,7 +46,7 @@ services:
   adoptPort: %[8]d
   check: /healthz
 `, c.Cluster, caPath, addrPorts(c.Servers, kops.APIPort), kops.APIPort, localBalancer, kubeconfigPath, addrPorts(c.Servers, kops.ControllerPort), kops.ControllerPort)
-	if c.Held {
+	if c.FloatingIPs {
 		text += fmt.Sprintf("endpointSlice:\n  standby: true\n  certificate: %s\n  key: %[1]s\n", kubeconfigPath)
 	}
 	return text
@@ -57,7 +57,7 @@ services:
 func UsesFloatingIPs(manifest []byte) bool {
 	config, _ := Entry{List: fileAssets, Name: configName}.Find(manifest) // a manifest that cannot be read has neither
 	content, _ := config.Fields["content"].(string)
-	return strings.Contains(content, "\nendpointSlice:\n  standby: true\n") || HolderEntries().In(manifest)
+	return strings.Contains(content, "\nendpointSlice:\n  standby: true\n") || FloatingIPOwnerEntries().In(manifest)
 }
 
 func addrPorts(addrs []netip.Addr, port uint16) string {

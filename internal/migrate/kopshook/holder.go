@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	holderStartName = "muster-address-start"
-	holderStartPath = "/etc/muster/hold-address.sh"
+	ownerStartName = "muster-address-start"
+	ownerStartPath = "/etc/muster/hold-address.sh"
 	// FloatingIPStatusPort is where the owner that [InstallFloatingIPOwner] adds reports whether it has its floating
 	// IP.
-	HolderPort = 7949
+	FloatingIPStatusPort = 7949
 )
 
 // FloatingIPOwnerArgs returns the arguments with which muster-agent claims, on AWS, the floating IP among addrs that is
 // in its subnet.
-func HolderArgs(addrs []netip.Addr) []string {
+func FloatingIPOwnerArgs(addrs []netip.Addr) []string {
 	args := []string{"hold", "--on", "aws"}
 	for _, a := range addrs {
 		args = append(args, "--address", a.String())
@@ -30,26 +30,26 @@ func HolderArgs(addrs []netip.Addr) []string {
 
 // InstallFloatingIPOwner returns the manifest of a control-plane group on AWS whose node claims one of c.Servers as its
 // floating IP. An earlier installation is replaced.
-func InstallHolder(manifest []byte, c Config) ([]byte, error) {
+func InstallFloatingIPOwner(manifest []byte, c Config) ([]byte, error) {
 	if len(c.Servers) == 0 {
 		return nil, errors.New("no floating IP given")
 	}
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	script := c.fetchScript("muster-agent") + fmt.Sprintf("exec \"$program\" %s --status :%d\n", strings.Join(HolderArgs(c.Servers), " "), HolderPort)
-	return reinstall(manifest, HolderEntries(), UninstallHolder,
-		spec.Set(appendPath(fileAssets), map[string]any{"name": holderStartName, "path": holderStartPath, "content": script}),
-		spec.Set(appendPath(hooks), map[string]any{"name": iam.FloatingIPHook, "useRawManifest": true, "manifest": holderUnit}),
+	script := c.fetchScript("muster-agent") + fmt.Sprintf("exec \"$program\" %s --status :%d\n", strings.Join(FloatingIPOwnerArgs(c.Servers), " "), FloatingIPStatusPort)
+	return reinstall(manifest, FloatingIPOwnerEntries(), UninstallFloatingIPOwner,
+		spec.Set(appendPath(fileAssets), map[string]any{"name": ownerStartName, "path": ownerStartPath, "content": script}),
+		spec.Set(appendPath(hooks), map[string]any{"name": iam.FloatingIPHook, "useRawManifest": true, "manifest": ownerUnit}),
 	)
 }
 
-// UninstallHolder returns the manifest without what [InstallHolder] added, if anything.
-func UninstallHolder(manifest []byte) ([]byte, error) {
-	return HolderEntries().removeFrom(manifest)
+// UninstallFloatingIPOwner returns the manifest without what [InstallFloatingIPOwner] added, if anything.
+func UninstallFloatingIPOwner(manifest []byte) ([]byte, error) {
+	return FloatingIPOwnerEntries().removeFrom(manifest)
 }
 
-const holderUnit = `[Unit]
+const ownerUnit = `[Unit]
 Description=Muster holds the address of this node's group
 Wants=network-online.target
 After=network-online.target
@@ -57,7 +57,7 @@ StartLimitIntervalSec=0
 
 [Service]
 ExecStartPre=+/bin/mkdir -p /opt/muster
-ExecStart=/bin/sh ` + holderStartPath + `
+ExecStart=/bin/sh ` + ownerStartPath + `
 Restart=always
 RestartSec=1
 StartLimitInterval=0

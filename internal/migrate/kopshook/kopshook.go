@@ -31,7 +31,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/spec"
 )
 
-// The names of the entries; see also [marks].
+// The names of the entries; see also [ownershipMarks].
 const (
 	configName = "muster-agent-config"
 	startName  = "muster-agent-start"
@@ -53,7 +53,7 @@ type Config struct {
 	Servers []netip.Addr
 	// FloatingIPs means that Servers outlive their nodes, and that kubelets may read the EndpointSlice of the API. The
 	// nodes' own addresses, which it lists, are then standbys.
-	Held bool
+	FloatingIPs bool
 	// CloudInit tells [Boothook] that the groups' images use cloud-init, where their names do not show it.
 	CloudInit bool
 	// Workers restricts the entries to the role Node, for a manifest that applies to

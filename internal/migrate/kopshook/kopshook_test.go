@@ -187,7 +187,7 @@ func TestTheAgentReadsTheConfiguration(t *testing.T) {
 	}
 }
 
-func TestTheHookIsThePackagesUnitExceptForTheProgram(t *testing.T) {
+func TestTheHookIsThePackagesUnitExceptForTheBinary(t *testing.T) {
 	_, hook := installed(t, testConfig)
 	lines := make(map[string]bool)
 	for line := range strings.Lines(hook) {
@@ -212,13 +212,13 @@ func TestTheHookIsThePackagesUnitExceptForTheProgram(t *testing.T) {
 	}
 }
 
-func TestTheScriptRunsOnlyTheProgramWithTheHash(t *testing.T) {
+func TestTheScriptRunsOnlyTheBinaryWithTheHash(t *testing.T) {
 	fixture.Command(t, "curl", "curl")
-	const program = "#!/bin/sh\necho agent \"$@\"\n"
+	const binary = "#!/bin/sh\necho agent \"$@\"\n"
 	var fetched atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fetched.Add(1)
-		fmt.Fprint(w, program)
+		fmt.Fprint(w, binary)
 	}))
 	defer server.Close()
 	dir, elsewhere := t.TempDir(), t.TempDir()
@@ -235,7 +235,7 @@ func TestTheScriptRunsOnlyTheProgramWithTheHash(t *testing.T) {
 		output, _ := cmd.CombinedOutput()
 		return string(output), cmd.ProcessState.ExitCode()
 	}
-	sum := sha256.Sum256([]byte(program))
+	sum := sha256.Sum256([]byte(binary))
 	right := hex.EncodeToString(sum[:])
 
 	out, code := run(strings.Repeat("00", 32))

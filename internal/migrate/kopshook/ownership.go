@@ -18,29 +18,29 @@ const (
 // fileMark begins the first line of every file that an installation writes.
 const fileMark = "# Written by muster install"
 
-// marks has, by an entry's name, the text that shows that Muster wrote it. A name alone does not: users have hooks named
+// ownershipMarks has, by an entry's name, the text that shows that Muster wrote it. A name alone does not: users have hooks named
 // muster-agent that install the package. Every release has written these texts, so none may change.
-var marks = map[string]string{
+var ownershipMarks = map[string]string{
 	configName:            fileMark,
 	startName:             fileMark,
 	hookName:              "ExecStart=/bin/sh " + startPath,
 	peerStartName:         fileMark,
 	peerHookName:          "ExecStart=/bin/sh " + peerStartPath,
-	holderStartName:       fileMark,
-	iam.FloatingIPHook:    "ExecStart=/bin/sh " + holderStartPath,
+	ownerStartName:        fileMark,
+	iam.FloatingIPHook:    "ExecStart=/bin/sh " + ownerStartPath,
 	bootName:              bootMark,
 	cluster.HostsBoothook: preserveMark,
 }
 
-// owns reports whether an element of the entry's list is the entry, as Muster wrote it.
-func (e Entry) owns(element any) bool {
+// matches reports whether an element of the entry's list is the entry, as Muster wrote it.
+func (e Entry) matches(element any) bool {
 	fields, _ := element.(map[string]any)
 	key := "content"
 	if e.List == hooks {
 		key = "manifest"
 	}
 	text, _ := fields[key].(string)
-	return fields["name"] == e.Name && strings.Contains(text, marks[e.Name])
+	return fields["name"] == e.Name && strings.Contains(text, ownershipMarks[e.Name])
 }
 
 // conflictsWith reports whether an element of the entry's list is the user's, and has the entry's name or its place on a
@@ -50,7 +50,7 @@ func (e Entry) conflictsWith(element any) bool {
 	fields, _ := element.(map[string]any)
 	sameUnit := e.List == hooks && fields["name"] == e.Name+".service"
 	samePath := e.path != "" && fields["path"] == e.path
-	return (fields["name"] == e.Name || sameUnit || samePath) && !e.owns(element)
+	return (fields["name"] == e.Name || sameUnit || samePath) && !e.matches(element)
 }
 
 // A ConflictError names an entry of the user's that is in the place of one of Muster's.

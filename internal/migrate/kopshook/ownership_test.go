@@ -18,7 +18,7 @@ var installations = []struct {
 }{
 	{AgentEntries(), Install, Uninstall},
 	{PeerEntries(), InstallPeer, UninstallPeer},
-	{HolderEntries(), InstallHolder, UninstallHolder},
+	{FloatingIPOwnerEntries(), InstallFloatingIPOwner, UninstallFloatingIPOwner},
 }
 
 func TestAUsersEntryInThePlaceOfOursIsRefusedAndNeverRemoved(t *testing.T) {

@@ -172,7 +172,7 @@ func (c *collector) addAgent() error {
 	}
 	found := false
 	for _, object := range objects {
-		for _, e := range slices.Concat(workerEntries(), kopshook.HolderEntries()) {
+		for _, e := range slices.Concat(workerEntries(), kopshook.FloatingIPOwnerEntries()) {
 			if e, err = e.Find(object.data); err != nil {
 				return err
 			}
@@ -199,7 +199,7 @@ func (c *collector) removeAgent() {
 		case g.Role == cluster.RoleNode:
 			c.remove(g.Name, workerEntries()...)
 		case g.Role == cluster.RoleControlPlane && c.problem.HoldsAddresses():
-			c.remove(g.Name, kopshook.HolderEntries()...)
+			c.remove(g.Name, kopshook.FloatingIPOwnerEntries()...)
 		}
 	}
 }

@@ -158,7 +158,7 @@ func TestTheEntriesOfTheAgentAreThoseOfTheStateStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored := strings.NewReplacer(nodesSpec, string(nodes), controlPlaneSpec, string(must(kopshook.InstallHolder([]byte(controlPlaneSpec), c)))).Replace(manifest)
+	stored := strings.NewReplacer(nodesSpec, string(nodes), controlPlaneSpec, string(must(kopshook.InstallFloatingIPOwner([]byte(controlPlaneSpec), c)))).Replace(manifest)
 	if diff := cmp.Diff(stored, applied(t, must(specchange.Of(pl, current(nil, stored))), manifest)); diff != "" {
 		t.Errorf("migration:\n%s", diff)
 	}

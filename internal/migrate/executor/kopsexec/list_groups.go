@@ -24,9 +24,9 @@ func (edit groupEdit) bind(list []netip.Addr) manifestEdit {
 // withAgent adds the address list and muster-agent to workers, and the floating IP service to control-plane nodes.
 func (e *Executor) withAgent(manifest []byte, role cluster.Role, list []netip.Addr) ([]byte, error) {
 	c := e.FloatingIPs.Agent
-	c.Cluster, c.Servers, c.Held = e.Problem.Cluster, list, true
+	c.Cluster, c.Servers, c.FloatingIPs = e.Problem.Cluster, list, true
 	if role == cluster.RoleControlPlane {
-		return kopshook.InstallHolder(manifest, c)
+		return kopshook.InstallFloatingIPOwner(manifest, c)
 	}
 	manifest, err := kopshook.Install(manifest, c)
 	if err != nil {
@@ -45,7 +45,7 @@ func (e *Executor) refuseClusterConflicts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = cmp.Or(kopshook.AgentEntries().ConflictOnNodes(config.Data, cluster.RoleNode), kopshook.HolderEntries().ConflictOnNodes(config.Data, cluster.RoleControlPlane))
+	err = cmp.Or(kopshook.AgentEntries().ConflictOnNodes(config.Data, cluster.RoleNode), kopshook.FloatingIPOwnerEntries().ConflictOnNodes(config.Data, cluster.RoleControlPlane))
 	if err != nil {
 		return fmt.Errorf("%s: %w", store.Where(e.Store, config.Key), err)
 	}
@@ -54,7 +54,7 @@ func (e *Executor) refuseClusterConflicts(ctx context.Context) error {
 
 func withoutAgent(manifest []byte, role cluster.Role, _ []netip.Addr) ([]byte, error) {
 	if role == cluster.RoleControlPlane {
-		return kopshook.UninstallHolder(manifest)
+		return kopshook.UninstallFloatingIPOwner(manifest)
 	}
 	return kopshook.Uninstall(manifest)
 }

@@ -41,7 +41,7 @@ func floatingIPDaemonSet(image string, list []netip.Addr) *appsv1.DaemonSet {
 				HostNetwork:  true, DNSPolicy: corev1.DNSDefault,
 				PriorityClassName: "system-node-critical", AutomountServiceAccountToken: new(false),
 				Containers: []corev1.Container{{
-					Name: "hold", Image: image, Args: kopshook.HolderArgs(list),
+					Name: "hold", Image: image, Args: kopshook.FloatingIPOwnerArgs(list),
 					SecurityContext: &corev1.SecurityContext{
 						Capabilities:           &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}, Add: []corev1.Capability{"NET_ADMIN"}},
 						ReadOnlyRootFilesystem: new(true), AllowPrivilegeEscalation: new(false),
@@ -138,7 +138,7 @@ func (e *Executor) handOverFloatingIPs(ctx context.Context, w snapshot, _ plan.P
 			if err != nil {
 				return err
 			}
-			if err := e.probeFromEachGroup(ctx, list, []int{443, kopshook.HolderPort}, logf); err != nil {
+			if err := e.probeFromEachGroup(ctx, list, []int{443, kopshook.FloatingIPStatusPort}, logf); err != nil {
 				return fmt.Errorf("the DaemonSet was not deleted: %w; on a control-plane node, run: journalctl -u muster-address", err)
 			}
 			return e.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Delete(ctx, floatingIPDaemonSetName, metav1.DeleteOptions{})
