@@ -37,7 +37,7 @@ type progressPrinter struct {
 
 func newProgressPrinter(err io.Writer, verbose bool) *progressPrinter {
 	screen := console.Redrawing(err)
-	return &progressPrinter{screen: live.Screen{Out: screen}, terminal: live.Redraws(screen), verbose: verbose, began: time.Now()}
+	return &progressPrinter{screen: live.Screen{Out: screen}, terminal: live.CanRedraw(screen), verbose: verbose, began: time.Now()}
 }
 
 // printLine prints a permanent line. The caller holds mu.
@@ -46,7 +46,7 @@ func (p *progressPrinter) printLine(format string, args ...any) {
 		fmt.Fprintf(p.screen.Out, format+"\n", args...)
 		return
 	}
-	p.screen.Above(fmt.Sprintf(format, args...))
+	p.screen.PrintAbove(fmt.Sprintf(format, args...))
 	p.draw()
 }
 

@@ -80,7 +80,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 		return reconcile.Request{By: cfg.Owner, At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
 	}
 	return []live.Key{
-		{Rune: 'p', Does: "pause or resume", Do: func(ctx context.Context) (message string, err error) {
+		{Rune: 'p', Label: "pause or resume", Do: func(ctx context.Context) (message string, err error) {
 			w := request()
 			err = reconcile.UpdateControl(ctx, cfg.Store, name, id, func(c *reconcile.Control) {
 				if c.Paused != nil {
@@ -91,7 +91,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			})
 			return message, err
 		}},
-		{Rune: 'h', Does: "approve", Holding: true, Do: func(ctx context.Context) (string, error) {
+		{Rune: 'h', Label: "approve", ApprovalOnly: true, Do: func(ctx context.Context) (string, error) {
 			record, err := reconcile.Read(ctx, cfg.Store, name, id)
 			if err != nil {
 				return "", err
@@ -109,7 +109,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			}
 			return "approved step " + step, nil
 		}},
-		{Rune: 'q', Does: "interrupt", Do: func(context.Context) (string, error) {
+		{Rune: 'q', Label: "interrupt", Do: func(context.Context) (string, error) {
 			self, err := os.FindProcess(os.Getpid())
 			if err != nil {
 				return "", err

@@ -18,8 +18,8 @@ import (
 // headWidth is the width of a line's heading.
 const headWidth = 9
 
-// rows returns lines with a heading beside the first.
-func rows(head string, lines ...string) []string {
+// withHeading returns lines with a heading beside the first.
+func withHeading(head string, lines ...string) []string {
 	all := make([]string, len(lines))
 	for i, line := range lines {
 		all[i], head = fmt.Sprintf(" %-*s%s", headWidth-1, head, line), ""
@@ -27,22 +27,24 @@ func rows(head string, lines ...string) []string {
 	return all
 }
 
-func route(p plan.Problem) string { return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To) }
+func formatTransition(p plan.Problem) string {
+	return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To)
+}
 
 // lines returns at most height lines of at most width characters. Without room for all groups, those where nothing
 // happens are summarized.
 func (m *model) lines(width, height int, now time.Time) []string {
-	if len(m.leg.Steps) == 0 {
+	if len(m.pass.Steps) == 0 {
 		return nil
 	}
 	room, p := width-headWidth, m.plan.Problem
-	step, elapsed := fmt.Sprintf("step %d/%d", m.step.Number, len(m.leg.Steps)), humanize.Duration(max(now.Sub(m.began).Truncate(time.Second), time.Second))
-	top := append([]string{strings.Repeat("─", max(width, 0))}, rows("run", pack(room, "   ", p.Cluster, route(p), step, elapsed)...)...)
+	step, elapsed := fmt.Sprintf("step %d/%d", m.step.Number, len(m.pass.Steps)), humanize.Duration(max(now.Sub(m.began).Truncate(time.Second), time.Second))
+	top := append([]string{strings.Repeat("─", max(width, 0))}, withHeading("run", packLines(room, "   ", p.Cluster, formatTransition(p), step, elapsed)...)...)
 	rest := m.lowerLines(room, maxGates)
 	for gates := maxGates - 1; gates >= 0 && len(top)+1+len(rest) > height; gates-- {
 		rest = m.lowerLines(room, gates)
 	}
-	all := slices.Concat(top, rows("groups", m.groupLines(room, height-len(top)-len(rest))...), rest)
+	all := slices.Concat(top, withHeading("groups", m.groupLines(room, height-len(top)-len(rest))...), rest)
 	for i, l := range all {
 		all[i] = truncate(l, width)
 	}
@@ -56,31 +58,31 @@ func (m *model) lowerLines(width, gates int) []string {
 		checks = append(checks, fmt.Sprintf("%-7s %s: %s", g.Verdict, g.Name, g.Reason))
 	}
 	return slices.Concat(
-		rows("nodes", pack(width, " ", strings.SplitAfter(m.progress, ",")...)...),
-		rows("cluster", m.stateLines(width)...),
-		rows("now", m.nowLines(width)...),
-		rows("checks", checks...),
+		withHeading("nodes", packLines(width, " ", strings.SplitAfter(m.progress, ",")...)...),
+		withHeading("cluster", m.stateLines(width)...),
+		withHeading("now", m.nowLines(width)...),
+		withHeading("checks", checks...),
 		m.probeRows(width),
-		rows("next", m.nextText()),
-		rows("keys", m.keyLines(width)...))
+		withHeading("next", m.nextText()),
+		withHeading("keys", m.keyLines(width)...))
 }
 
 // groupLines shows as many groups as fit into height lines, and sums up the others.
 func (m *model) groupLines(width, height int) []string {
-	if lines := m.someGroups(m.groups, nil, width); len(lines) <= max(height, 1) {
+	if lines := m.renderGroups(m.groups, nil, width); len(lines) <= max(height, 1) {
 		return lines
 	}
 	ranked := slices.Clone(m.groups)
 	slices.SortStableFunc(ranked, func(a, b group) int { return cmp.Compare(m.groupRank(a), m.groupRank(b)) })
 	for n := min(len(ranked), height) - 1; n > 0; n-- {
-		if lines := m.someGroups(ranked[:n], ranked[n:], width); len(lines) <= height {
+		if lines := m.renderGroups(ranked[:n], ranked[n:], width); len(lines) <= height {
 			return lines
 		}
 	}
-	return m.someGroups(nil, ranked, width)
+	return m.renderGroups(nil, ranked, width)
 }
 
-func (m *model) someGroups(shown, others []group, width int) (lines []string) {
+func (m *model) renderGroups(shown, others []group, width int) (lines []string) {
 	nameWidth := 0
 	for _, g := range shown {
 		nameWidth = max(nameWidth, len(g.name))
@@ -99,7 +101,7 @@ func (m *model) someGroups(shown, others []group, width int) (lines []string) {
 	if len(shown) == 0 {
 		which = fmt.Sprintf("all %d:", len(others))
 	}
-	return append(lines, pack(width, " ", which, humanize.Thousands(replaced)+" of "+humanize.Count(size, "node")+" replaced")...)
+	return append(lines, packLines(width, " ", which, humanize.Thousands(replaced)+" of "+humanize.Count(size, "node")+" replaced")...)
 }
 
 // groupRank sorts groups: those where something happens first, those that are done last.
@@ -123,7 +125,7 @@ func (g group) lines(nameWidth, width, inProgress int) []string {
 	}
 	line := strings.Join(parts, "   ")
 	if len(line) > width {
-		return append([]string{g.name}, indent(pack(width-2, "   ", parts[1:]...))...)
+		return append([]string{g.name}, indent(packLines(width-2, "   ", parts[1:]...))...)
 	}
 	for _, detail := range [][2]string{{"new nodes use: ", g.facts[bootFact]}, {"instances: ", g.facts[generationsFact]}} {
 		if longer := line + "   " + detail[0] + detail[1]; detail[1] != "" && len(longer) <= width {
@@ -153,11 +155,11 @@ func (m *model) stateLines(width int) []string {
 func (m *model) keyLines(width int) []string {
 	var parts []string
 	for _, k := range m.keys {
-		if !k.Holding || m.holding() {
-			parts = append(parts, fmt.Sprintf("%c %s", k.Rune, k.Does))
+		if !k.ApprovalOnly || m.isAwaitingApproval() {
+			parts = append(parts, fmt.Sprintf("%c %s", k.Rune, k.Label))
 		}
 	}
-	return append(pack(width, "   ", parts...), wrap(m.keyResult, width, 2)...)
+	return append(packLines(width, "   ", parts...), wrap(m.keyResult, width, 2)...)
 }
 
 // nowLines returns the current action and its last output.
@@ -169,9 +171,9 @@ func (m *model) nowLines(width int) []string {
 	case len(m.replacing) > 1:
 		now = describeReplacements(m.replacing, width)
 	case len(m.replacing) == 1:
-		now = describe(m.replacing[0])
+		now = describeAction(m.replacing[0])
 	}
-	return append(wrap(now, width, 2), indent(wrap(m.said, width-2, maxSaidLines))...)
+	return append(wrap(now, width, 2), indent(wrap(m.lastOutput, width-2, maxOutputLines))...)
 }
 
 // describeReplacements counts replacements, and names as many of their nodes as fit.
@@ -203,18 +205,18 @@ func (m *model) probeRows(width int) []string {
 	for _, a := range m.paths {
 		byPath[a.Path], nameWidth = append(byPath[a.Path], a), max(nameWidth, len(a.Path))
 	}
-	var wide, narrow []string
+	var wide, removesPermissions []string
 	for _, path := range slices.Sorted(maps.Keys(byPath)) {
 		sent, failed, longest := sumPaths(byPath[path])
 		figures := []string{humanize.Thousands(sent) + " sent", humanize.Thousands(failed) + " failed", "longest gap " + report.FormatGap(longest)}
 		wide = append(wide, fmt.Sprintf("%-*s  %s", nameWidth, path, strings.Join(figures, "  ")))
-		narrow = append(append(narrow, string(path)), indent(pack(width-2, "  ", figures...))...)
+		removesPermissions = append(append(removesPermissions, string(path)), indent(packLines(width-2, "  ", figures...))...)
 	}
-	if widest(wide) > width {
-		wide = narrow
+	if maxWidth(wide) > width {
+		wide = removesPermissions
 	}
 	recent := m.failures[max(len(m.failures)-max(width, 0), 0):]
-	return append(rows("probes", wide...), rows("failed", Sparkline(recent))...)
+	return append(withHeading("probes", wide...), withHeading("failed", Sparkline(recent))...)
 }
 
 // nextText describes the next step.

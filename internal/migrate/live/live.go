@@ -47,10 +47,10 @@ type Config struct {
 
 // Key is a key that does something during a run.
 type Key struct {
-	Rune rune   // ASCII
-	Does string // one or two words, shown with the key
+	Rune  rune   // ASCII
+	Label string // one or two words, shown with the key
 	// ApprovalOnly is true for a key that is shown only while the run waits for approval.
-	Holding bool
+	ApprovalOnly bool
 	// Do handles the key and returns a message to show. Its context has a deadline of 30 s.
 	Do func(ctx context.Context) (message string, err error)
 }
@@ -75,7 +75,7 @@ var _ reconcile.Progress = (*View)(nil)
 // New returns a view that shows nothing before [View.Run].
 func New(cfg Config) *View {
 	v := &View{cfg: cfg, model: newModel(cfg)}
-	v.screen.Out, v.interactive = cfg.Out, Redraws(cfg.Out)
+	v.screen.Out, v.interactive = cfg.Out, CanRedraw(cfg.Out)
 	return v
 }
 
@@ -93,7 +93,7 @@ func (v *View) Run(ctx context.Context) error {
 		restore, err := rawMode(v.cfg.In)
 		if err == nil {
 			defer restore()
-			reading.Go(func() { v.read(ctx, v.cfg.In) })
+			reading.Go(func() { v.readKeys(ctx, v.cfg.In) })
 		} else {
 			v.update(func(m *model) { m.keys = nil })
 		}
@@ -119,8 +119,8 @@ func (v *View) Run(ctx context.Context) error {
 // they return at once.
 const emptyReadDelay = 20 * time.Millisecond
 
-// read handles keys until ctx ends. Reads of the terminal time out ten times a second; see rawMode.
-func (v *View) read(ctx context.Context, in io.Reader) {
+// readKeys handles keys until ctx ends. Reads of the terminal time out ten times a second; see rawMode.
+func (v *View) readKeys(ctx context.Context, in io.Reader) {
 	var b [1]byte
 	for ctx.Err() == nil {
 		n, err := in.Read(b[:])
@@ -143,12 +143,12 @@ func (v *View) read(ctx context.Context, in io.Reader) {
 }
 
 func (v *View) handleKey(ctx context.Context, k Key) {
-	v.update(func(m *model) { m.keyResult = k.Does + " ..." })
+	v.update(func(m *model) { m.keyResult = k.Label + " ..." })
 	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
 	defer cancel()
 	message, err := k.Do(ctx)
 	if err != nil {
-		message = k.Does + ": " + err.Error()
+		message = k.Label + ": " + err.Error()
 	}
 	v.update(func(m *model) { m.keyResult = message })
 }
@@ -165,17 +165,17 @@ func (v *View) update(change func(*model)) {
 
 // draw draws the model. The caller holds mu.
 func (v *View) draw() {
-	width, height := v.screen.Room()
+	width, height := v.screen.UsableSize()
 	v.screen.Draw(v.model.lines(width, height, time.Now()))
 }
 
-// line prints a permanent line, above what is drawn.
-func (v *View) line(format string, args ...any) {
+// printLine prints a permanent line, above what is drawn.
+func (v *View) printLine(format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	text := sanitize(fmt.Sprintf(format, args...))
 	if v.interactive && !v.stopped {
-		v.screen.Above(text)
+		v.screen.PrintAbove(text)
 		v.draw()
 		return
 	}
@@ -184,24 +184,24 @@ func (v *View) line(format string, args ...any) {
 
 // Started implements [reconcile.Progress].
 func (v *View) Started(l reconcile.Leg) {
-	v.update(func(m *model) { m.startLeg(l, time.Now()) })
+	v.update(func(m *model) { m.startPass(l, time.Now()) })
 	what := ""
 	if l.Direction != journal.Forward {
 		what = l.Direction.Label() + " of "
 	}
-	v.line("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, route(v.cfg.Plan.Problem), humanize.Count(len(l.Steps), "step"), l.Done)
+	v.printLine("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, formatTransition(v.cfg.Plan.Problem), humanize.Count(len(l.Steps), "step"), l.Done)
 }
 
-// Looked implements [reconcile.Progress].
-func (v *View) Looked(w reconcile.World) { v.update(func(m *model) { m.setWorld(w) }) }
+// Observed implements [reconcile.Progress].
+func (v *View) Looked(w reconcile.World) { v.update(func(m *model) { m.setSnapshot(w) }) }
 
 // Step implements [reconcile.Progress].
 func (v *View) Step(s plan.Planned) {
 	v.update(func(m *model) { m.startStep(s) })
 	v.mu.Lock()
-	steps := len(v.model.leg.Steps)
+	steps := len(v.model.pass.Steps)
 	v.mu.Unlock()
-	v.line("step %2d/%d  %s", s.Number, steps, s.Title)
+	v.printLine("step %2d/%d  %s", s.Number, steps, s.Title)
 }
 
 // Acting implements [reconcile.Progress].
@@ -209,24 +209,24 @@ func (v *View) Acting(a reconcile.Action) {
 	title := ""
 	v.update(func(m *model) { m.startAction(a); title = m.step.Title })
 	// The only action of a step has the step's title, which was printed just before.
-	if (v.cfg.Verbose || !v.interactive) && describe(a) != title {
-		v.line("            %s", describe(a))
+	if (v.cfg.Verbose || !v.interactive) && describeAction(a) != title {
+		v.printLine("            %s", describeAction(a))
 	}
 }
 
-// Said implements [reconcile.Progress].
+// Output implements [reconcile.Progress].
 func (v *View) Said(text string) {
-	v.update(func(m *model) { m.said = text })
+	v.update(func(m *model) { m.lastOutput = text })
 	if v.cfg.Verbose || !v.interactive {
-		v.line("              %s", text)
+		v.printLine("              %s", text)
 	}
 }
 
 // Gate implements [reconcile.Progress].
 func (v *View) Gate(node string, g journal.GateResult) {
-	v.update(func(m *model) { m.gate(g) })
+	v.update(func(m *model) { m.addGate(g) })
 	if v.cfg.Verbose || g.Verdict != journal.Pass {
-		v.line("            check %-8s %s: %s (%s)", g.Verdict, strings.TrimSpace(node+" "+g.Name), g.Reason, humanize.Duration(g.Took))
+		v.printLine("            check %-8s %s: %s (%s)", g.Verdict, strings.TrimSpace(node+" "+g.Name), g.Reason, humanize.Duration(g.Took))
 	}
 }
 
@@ -235,23 +235,23 @@ func (v *View) Outcome(a reconcile.Action, problem string) {
 	v.update(func(m *model) { m.endAction(a, problem) })
 	switch {
 	case problem != "":
-		v.line("            not done: %s: %s", describe(a), problem)
+		v.printLine("            not done: %s: %s", describeAction(a), problem)
 	case a.Replaces > 0:
-		v.line("            done: %s", describe(a))
+		v.printLine("            done: %s", describeAction(a))
 	}
 }
 
 // Waiting implements [reconcile.Progress].
 func (v *View) Waiting(what, how string) {
 	v.update(func(m *model) { m.waiting = what })
-	v.line("%s", what)
+	v.printLine("%s", what)
 	for line := range strings.SplitSeq(how, "\n") {
-		v.line("%s", line)
+		v.printLine("%s", line)
 	}
 }
 
 // Note implements [reconcile.Progress].
-func (v *View) Note(text string) { v.line("            %s", text) }
+func (v *View) Note(text string) { v.printLine("            %s", text) }
 
 // plainInterval is how often plain output includes what probes measured.
 const plainInterval = time.Minute
@@ -270,11 +270,11 @@ func (v *View) Measured(all []probe.Availability) {
 	v.mu.Unlock()
 	if due {
 		sent, failed, longest := sumPaths(all)
-		v.line("            %s, %s failed, longest gap %s", humanize.Count(sent, "probe"), humanize.Thousands(failed), report.FormatGap(longest))
+		v.printLine("            %s, %s failed, longest gap %s", humanize.Count(sent, "probe"), humanize.Thousands(failed), report.FormatGap(longest))
 	}
 }
 
-func describe(a reconcile.Action) string {
+func describeAction(a reconcile.Action) string {
 	if a.Node == "" || strings.Contains(a.What, a.Node) {
 		return a.What
 	}

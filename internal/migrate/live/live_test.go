@@ -36,7 +36,7 @@ func planned() plan.File {
 }
 
 // tell sends the events of a run up to its middle.
-func tell(p reconcile.Progress, said string) {
+func tell(p reconcile.Progress, output string) {
 	f := planned()
 	p.Started(reconcile.Leg{Number: 1, Direction: journal.Forward, Steps: f.Steps})
 	p.Looked(reconcile.World{
@@ -49,7 +49,7 @@ func tell(p reconcile.Progress, said string) {
 	p.Gate("i-1", journal.GateResult{Name: "joined", Verdict: journal.Pass, Reason: "Node Ready"})
 	p.Outcome(canary, "")
 	p.Acting(reconcile.Action{ID: "i-2", What: "replace i-2", Group: "nodes-a", Node: "i-2", Replaces: 1})
-	p.Said(said)
+	p.Said(output)
 	p.Gate("i-2", journal.GateResult{Name: "joined", Verdict: journal.Unknown, Reason: "no answer"})
 	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 100}})
 	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 120, Failed: 3, Longest: 41}, {Path: probe.ByName, Vantage: "workers of nodes-a", Sent: 50}})
@@ -57,7 +57,7 @@ func tell(p reconcile.Progress, said string) {
 
 func TestDrawnLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v := New(Config{Out: &bytes.Buffer{}, Plan: planned(), Keys: []Key{{Rune: 'p', Does: "pause"}, {Rune: 'h', Does: "release", Holding: true}, {Rune: 'q', Does: "quit"}}})
+		v := New(Config{Out: &bytes.Buffer{}, Plan: planned(), Keys: []Key{{Rune: 'p', Label: "pause"}, {Rune: 'h', Label: "release", ApprovalOnly: true}, {Rune: 'q', Label: "quit"}}})
 		tell(v, "draining i-2")
 		want := `────────────────────────────────────────────────────────────────────────────────────────────────
  run     atlas.k8s.local   gossip -> None   step 1/2   1 min 30 s
@@ -141,7 +141,7 @@ func TestIdleGroupsAreSummarisedWithoutRoom(t *testing.T) {
 	for i := range 30 {
 		f.Problem.Groups = append(f.Problem.Groups, plan.Group{Name: fmt.Sprintf("nodes-%02d", i), Live: map[string]int{"gossip": 2}})
 	}
-	v := New(Config{Out: &bytes.Buffer{}, Plan: f, Replaced: map[string]int{"nodes-00": 2, "nodes-20": 1}, Keys: []Key{{Rune: 'q', Does: "quit"}}})
+	v := New(Config{Out: &bytes.Buffer{}, Plan: f, Replaced: map[string]int{"nodes-00": 2, "nodes-20": 1}, Keys: []Key{{Rune: 'q', Label: "quit"}}})
 	tell(v, "draining i-2")
 	v.model.activeGroup = "nodes-29"
 	got := v.model.lines(100, 23, time.Now())
@@ -189,13 +189,13 @@ func (g *fakeTerminal) Write(p []byte) (int, error) {
 	for text := string(p); text != ""; {
 		done := false
 		for sequence, do := range map[string]func(){
-			up:        func() { g.row = max(g.row-1, 0) },
-			toLineEnd: func() { g.at(); g.rows[g.row] = g.rows[g.row][:min(g.col, len(g.rows[g.row]))] },
-			below:     func() { g.at(); g.rows = append(g.rows[:g.row:g.row], g.rows[g.row][:min(g.col, len(g.rows[g.row]))]) },
-			hide:      func() { g.hidden = true },
-			show:      func() { g.hidden = false },
-			"\r":      func() { g.col = 0 },
-			"\n":      func() { g.at(); g.row++; g.col = 0; g.at() },
+			cursorUp:     func() { g.row = max(g.row-1, 0) },
+			eraseLineEnd: func() { g.at(); g.rows[g.row] = g.rows[g.row][:min(g.col, len(g.rows[g.row]))] },
+			eraseBelow:   func() { g.at(); g.rows = append(g.rows[:g.row:g.row], g.rows[g.row][:min(g.col, len(g.rows[g.row]))]) },
+			hideCursor:   func() { g.hidden = true },
+			showCursor:   func() { g.hidden = false },
+			"\r":         func() { g.col = 0 },
+			"\n":         func() { g.at(); g.row++; g.col = 0; g.at() },
 		} {
 			if rest, ok := strings.CutPrefix(text, sequence); ok && !done {
 				do()
@@ -253,7 +253,7 @@ func TestTheTerminalShowsPermanentAndDrawnLines(t *testing.T) {
 			switch rapid.IntRange(0, 3).Draw(t, "what") {
 			case 0:
 				line := word.Draw(t, "line")
-				s.Above(line)
+				s.PrintAbove(line)
 				for len(line) > width {
 					stays = append(stays, line[:width])
 					line = line[width:]
@@ -297,7 +297,7 @@ func TestATerminalThatHungUpIsNotReadWithoutPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		start := time.Now()
-		New(Config{Out: &bytes.Buffer{}, Plan: planned()}).read(ctx, &hungUp{stop: stop})
+		New(Config{Out: &bytes.Buffer{}, Plan: planned()}).readKeys(ctx, &hungUp{stop: stop})
 		if took := time.Since(start); took < 10*time.Second {
 			t.Errorf("1000 reads took %s, want a pause after each", took)
 		}
@@ -309,11 +309,11 @@ func rollAtOnce(v *View, f plan.File) {
 	v.Started(reconcile.Leg{Number: 1, Direction: journal.Forward, Steps: f.Steps})
 	v.Step(f.Steps[0])
 	v.Acting(reconcile.Action{ID: reconcile.RollID, What: f.Steps[0].Title})
-	var world reconcile.World
+	var snapshot reconcile.World
 	for _, g := range f.Problem.Groups {
-		world.Facts = append(world.Facts, plan.Fact{Subject: g.Name, What: generationsFact, Value: "new old (gossip)"}, plan.Fact{Subject: g.Name, What: bootFact, Value: "addresses"})
+		snapshot.Facts = append(snapshot.Facts, plan.Fact{Subject: g.Name, What: generationsFact, Value: "new old (gossip)"}, plan.Fact{Subject: g.Name, What: bootFact, Value: "addresses"})
 	}
-	v.Looked(world)
+	v.Looked(snapshot)
 	var begun []reconcile.Action
 	for i := range 10 {
 		begun = append(begun, reconcile.ReplacementAction(roll.Replacement{Group: f.Problem.Groups[i%2].Name, ID: fmt.Sprintf("i-0123456789abcdef%d", i)}, false))
@@ -362,7 +362,7 @@ step  1/2  replace the workers
 
 func TestARunThatIsResumedWhereItNeedsApprovalShowsThatStepAndItsKey(t *testing.T) {
 	f := planned()
-	v := New(Config{Out: &bytes.Buffer{}, Plan: f, Keys: []Key{{Rune: 'h', Does: "approve", Holding: true}}})
+	v := New(Config{Out: &bytes.Buffer{}, Plan: f, Keys: []Key{{Rune: 'h', Label: "approve", ApprovalOnly: true}}})
 	v.Started(reconcile.Leg{Number: 1, Direction: journal.Forward, Steps: f.Steps, Done: 1})
 	v.Waiting("step 2 waits for approval", "approve it")
 	got := strings.Join(v.model.lines(79, 23, time.Now()), "\n")

@@ -13,14 +13,14 @@ import (
 // model is what is shown of a run. It has neither clock nor terminal.
 type model struct {
 	plan        plan.File
-	leg         reconcile.Leg
+	pass        reconcile.Leg
 	began       time.Time
 	step        plan.Planned
 	action      string
 	activeGroup string             // the group of the current action
 	replacing   []reconcile.Action // replacements in progress, oldest first
 	progress    string             // nodes done and time left in the step's roll
-	said        string
+	lastOutput  string
 	gates       []journal.GateResult // the last few, oldest first
 	groups      []group
 	states      []string // the possible states of the cluster, as text
@@ -47,9 +47,9 @@ const (
 )
 
 const (
-	maxGates     = 3
-	maxSaidLines = 3
-	historyLen   = 40 // seconds
+	maxGates       = 3
+	maxOutputLines = 3
+	historyLen     = 40 // seconds
 )
 
 func newModel(cfg Config) model {
@@ -60,7 +60,7 @@ func newModel(cfg Config) model {
 	return m
 }
 
-func (m *model) setWorld(w reconcile.World) {
+func (m *model) setSnapshot(w reconcile.World) {
 	m.states = nil
 	for _, s := range w.States {
 		m.states = append(m.states, s.String())
@@ -75,8 +75,8 @@ func (m *model) setWorld(w reconcile.World) {
 }
 
 // startPass begins after the last completed step: a resumed run may wait for approval before it starts a step.
-func (m *model) startLeg(l reconcile.Leg, now time.Time) {
-	if m.leg, m.began = l, now; l.Done > 0 {
+func (m *model) startPass(l reconcile.Leg, now time.Time) {
+	if m.pass, m.began = l, now; l.Done > 0 {
 		m.startStep(plan.Planned{Number: l.Steps[l.Done-1].Number})
 	}
 }
@@ -89,14 +89,14 @@ func (m *model) startStep(s plan.Planned) {
 // startAction shows an action in place of the one before. Only replacements overlap.
 func (m *model) startAction(a reconcile.Action) {
 	if a.Replaces == 0 || len(m.replacing) == 0 {
-		m.action, m.activeGroup, m.said, m.waiting, m.gates, m.replacing = describe(a), a.Group, "", "", nil, nil
+		m.action, m.activeGroup, m.lastOutput, m.waiting, m.gates, m.replacing = describeAction(a), a.Group, "", "", nil, nil
 	}
 	if a.Replaces > 0 {
 		m.replacing = append(m.replacing, a)
 	}
 }
 
-func (m *model) gate(g journal.GateResult) {
+func (m *model) addGate(g journal.GateResult) {
 	if g.Name == reconcile.ValidationGate && g.Verdict == journal.Pass {
 		m.progress = g.Reason
 		return
@@ -114,7 +114,7 @@ func (m *model) endAction(a reconcile.Action, problem string) {
 	}
 	m.replacing = slices.DeleteFunc(m.replacing, func(r reconcile.Action) bool { return r.ID == a.ID || a.ID == reconcile.RollID })
 	if len(m.replacing) == 0 {
-		m.action, m.said = "", ""
+		m.action, m.lastOutput = "", ""
 	}
 }
 
@@ -147,16 +147,16 @@ func sumPaths(all []probe.Availability) (sent, failed int, longest float64) {
 	return sent, failed, longest
 }
 
-func (m *model) holding() bool {
+func (m *model) isAwaitingApproval() bool {
 	next, ok := m.nextStep()
 	return m.waiting != "" && ok && next.Hold
 }
 
 // nextStep returns the step after the current one; false after the last.
 func (m *model) nextStep() (plan.Planned, bool) {
-	i := slices.IndexFunc(m.leg.Steps, func(s plan.Planned) bool { return s.Number > m.step.Number })
+	i := slices.IndexFunc(m.pass.Steps, func(s plan.Planned) bool { return s.Number > m.step.Number })
 	if i < 0 {
 		return plan.Planned{}, false
 	}
-	return m.leg.Steps[i], true
+	return m.pass.Steps[i], true
 }

@@ -17,8 +17,8 @@ import (
 func TestKeysAreHandledAndTheTerminalIsRestored(t *testing.T) {
 	for name, end := range map[string]error{"the run is over": nil, "it is interrupted": context.Canceled} {
 		t.Run(name, func(t *testing.T) {
-			person, program := ptytest.Open(t, 60)
-			before, err := unix.IoctlGetTermios(int(program.Fd()), unix.TCGETS)
+			user, tty := ptytest.Open(t, 60)
+			before, err := unix.IoctlGetTermios(int(tty.Fd()), unix.TCGETS)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -27,7 +27,7 @@ func TestKeysAreHandledAndTheTerminalIsRestored(t *testing.T) {
 			go func() { // ends when the terminal is closed
 				var b [4096]byte
 				for {
-					n, err := person.Read(b[:])
+					n, err := user.Read(b[:])
 					mu.Lock()
 					shown.Write(b[:n])
 					mu.Unlock()
@@ -38,17 +38,17 @@ func TestKeysAreHandledAndTheTerminalIsRestored(t *testing.T) {
 			}()
 			pressed := make(chan rune, 10)
 			key := func(r rune, does string) Key {
-				return Key{Rune: r, Does: does, Do: func(context.Context) (string, error) {
+				return Key{Rune: r, Label: does, Do: func(context.Context) (string, error) {
 					pressed <- r
 					return does + "d", nil
 				}}
 			}
-			v := New(Config{Out: program, In: program, Plan: planned(), Keys: []Key{key('p', "pause"), key('h', "release")}})
+			v := New(Config{Out: tty, In: tty, Plan: planned(), Keys: []Key{key('p', "pause"), key('h', "release")}})
 			ctx, cancel := context.WithCancelCause(t.Context())
 			done := make(chan error, 1)
 			go func() { done <- v.Run(ctx) }()
 			tell(v, "draining i-2")
-			if _, err := io.WriteString(person, "xph"); err != nil {
+			if _, err := io.WriteString(user, "xph"); err != nil {
 				t.Fatal(err)
 			}
 			for _, want := range []rune{'p', 'h'} {
@@ -65,7 +65,7 @@ func TestKeysAreHandledAndTheTerminalIsRestored(t *testing.T) {
 			if err := <-done; err != nil {
 				t.Errorf("error %v", err)
 			}
-			after, err := unix.IoctlGetTermios(int(program.Fd()), unix.TCGETS)
+			after, err := unix.IoctlGetTermios(int(tty.Fd()), unix.TCGETS)
 			if err != nil {
 				t.Fatal(err)
 			}

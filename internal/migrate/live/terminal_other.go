@@ -8,8 +8,8 @@ import (
 	"os"
 )
 
-// Redraws returns false: on this platform only plain lines work.
-func Redraws(io.Writer) bool { return false }
+// CanRedraw returns false: on this platform only plain lines work.
+func CanRedraw(io.Writer) bool { return false }
 
 func sizeOf(descriptor) (columns, rows int) { return 0, 0 }
 

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Redraws reports whether w is a terminal that can redraw.
-func Redraws(w io.Writer) bool {
+// CanRedraw reports whether w is a terminal that can redraw.
+func CanRedraw(w io.Writer) bool {
 	f, ok := w.(descriptor)
 	if !ok || os.Getenv("TERM") == "dumb" {
 		return false

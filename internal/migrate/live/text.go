@@ -17,8 +17,8 @@ func Sparkline(numbers []int) string {
 	return b.String()
 }
 
-// pack joins parts into lines of at most width characters, and never breaks one. Empty parts are left out.
-func pack(width int, gap string, parts ...string) (lines []string) {
+// packLines joins parts into lines of at most width characters, and never breaks one. Empty parts are left out.
+func packLines(width int, gap string, parts ...string) (lines []string) {
 	for _, part := range parts {
 		switch part, last := strings.TrimSpace(part), len(lines)-1; {
 		case part == "":
@@ -38,7 +38,7 @@ func indent(lines []string) []string {
 	return lines
 }
 
-func widest(texts []string) (width int) {
+func maxWidth(texts []string) (width int) {
 	for _, text := range texts {
 		width = max(width, utf8.RuneCountInString(text))
 	}
@@ -60,8 +60,8 @@ func wrap(text string, width, n int) (lines []string) {
 	return lines
 }
 
-// unit matches what must not be cut: a figure such as "3 of 40", "22.4 s" or "1 h 14 min", or else a word.
-var unit = regexp.MustCompile(`\S*\d(?: of [\d,]+|(?: (?:h|min) \d+)? (?:ms|s|min|h)\b)\S*|\S+`)
+// unbreakable matches what must not be cut: a figure such as "3 of 40", "22.4 s" or "1 h 14 min", or else a word.
+var unbreakable = regexp.MustCompile(`\S*\d(?: of [\d,]+|(?: (?:h|min) \d+)? (?:ms|s|min|h)\b)\S*|\S+`)
 
 // truncate returns text as one line of at most width characters. It cuts between words and figures, unless the first one is
 // too long.
@@ -76,7 +76,7 @@ func truncate(text string, width int) string {
 	}
 	kept := string(r[:width-1])
 	end := len(kept)
-	for _, at := range unit.FindAllStringIndex(text, -1) {
+	for _, at := range unbreakable.FindAllStringIndex(text, -1) {
 		if at[0] < len(kept) && at[1] > len(kept) && strings.TrimSpace(text[:at[0]]) != "" {
 			end = at[0]
 		}
