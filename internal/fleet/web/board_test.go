@@ -195,7 +195,7 @@ func TestWhatIsNoLongerKnownIsNotShownAsMoving(t *testing.T) {
 		s.denied.Store(true)
 		s.shows(">unreadable<", "s3://state may be out of date: denied")
 		s.denied.Store(false)
-		time.Sleep(lock.Term)
+		time.Sleep(lock.LeaseDuration)
 		s.shows(">not running<", `role="alert"></div>`)
 	})
 }

@@ -18,7 +18,7 @@ func TestCheckFindsOutAtOnceThatTheLockIsLost(t *testing.T) {
 			return err
 		},
 		"not renewed, as on a laptop that slept": func(*testing.T, store.Store) error {
-			time.Sleep(lock.Term)
+			time.Sleep(lock.LeaseDuration)
 			return nil
 		},
 	} {

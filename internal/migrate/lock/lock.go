@@ -23,10 +23,10 @@ import (
 
 // LeaseDuration is how long a lock lasts without renewal; it is renewed three times in that period. A longer lease
 // keeps others waiting after a crash; a shorter one loses the lock while the state store is slow.
-const Term = 2 * time.Minute
+const LeaseDuration = 2 * time.Minute
 
-// maxObject bounds what is parsed, in bytes: a lock has a few hundred.
-const maxObject = 64 << 10
+// maxObjectSize bounds what is parsed, in bytes: a lock has a few hundred.
+const maxObjectSize = 64 << 10
 
 // State is the content of the object.
 type State struct {
@@ -77,7 +77,7 @@ type Lock struct {
 
 // WatchTime is how long a lock that has expired without being released is watched before it is taken. Clocks differ, and
 // a holder that lives renews it within that time.
-const WatchTime = Term/3 + 10*time.Second
+const WatchTime = LeaseDuration/3 + 10*time.Second
 
 // watchInterval is how often a lock that is watched is read.
 const watchInterval = 5 * time.Second
@@ -97,13 +97,13 @@ func Acquire(ctx context.Context, s store.Store, key, owner, reason string) (*Lo
 		return nil, &HeldError{State: state}
 	}
 	if state.Abandoned(now) {
-		if state, version, err = watch(ctx, s, key, state, version); err != nil {
+		if state, version, err = confirmAbandoned(ctx, s, key, state, version); err != nil {
 			return nil, err
 		}
 		now = time.Now().UTC()
 	}
 	l := &Lock{store: s, key: key, version: version, state: State{
-		Owner: owner, Reason: reason, Since: now, Expires: now.Add(Term), Token: state.Token + 1, PIDSpace: pidSpace(),
+		Owner: owner, Reason: reason, Since: now, Expires: now.Add(LeaseDuration), Token: state.Token + 1, PIDSpace: pidSpace(),
 	}}
 	l.holder = l.state
 	if err := l.write(ctx); err != nil {
@@ -120,7 +120,7 @@ func Acquire(ctx context.Context, s store.Store, key, owner, reason string) (*Lo
 
 // confirmAbandoned polls a lock that has expired by this machine's clock. It returns the lock's state once the lock has
 // gone unrenewed for WatchTime, or has been released.
-func watch(ctx context.Context, s store.Store, key string, was State, at store.Version) (State, store.Version, error) {
+func confirmAbandoned(ctx context.Context, s store.Store, key string, was State, at store.Version) (State, store.Version, error) {
 	for began := time.Now(); time.Since(began) < WatchTime; {
 		select {
 		case <-time.After(watchInterval):
@@ -178,7 +178,7 @@ func read(ctx context.Context, s store.Store, key string) (State, store.Version,
 		return State{}, "", fmt.Errorf("read lock %s: %w", key, err)
 	}
 	var state State
-	if len(object.Data) > maxObject {
+	if len(object.Data) > maxObjectSize {
 		return State{}, "", fmt.Errorf("read lock %s: the object has %d bytes, too many for a lock; if no migration is running, delete it", key, len(object.Data))
 	}
 	if err := json.Unmarshal(object.Data, &state); err != nil {
@@ -207,10 +207,10 @@ func (l *Lock) Check(ctx context.Context) error {
 	return nil
 }
 
-// Keep renews the lock until ctx ends, and then returns nil with the lock still held. It returns [ErrLost] as soon as
+// KeepAlive renews the lock until ctx ends, and then returns nil with the lock still held. It returns [ErrLost] as soon as
 // another owner has the lock or it could not be renewed before it expired: nothing more may then be done under it.
-func (l *Lock) Keep(ctx context.Context) error {
-	tick := time.NewTicker(Term / 3)
+func (l *Lock) KeepAlive(ctx context.Context) error {
+	tick := time.NewTicker(LeaseDuration / 3)
 	defer tick.Stop()
 	for {
 		select {
@@ -233,7 +233,7 @@ func (l *Lock) renew(ctx context.Context) error {
 	ctx, cancel := context.WithDeadline(ctx, l.state.Expires)
 	defer cancel()
 	previous := l.state.Expires
-	l.state.Expires = time.Now().UTC().Add(Term)
+	l.state.Expires = time.Now().UTC().Add(LeaseDuration)
 	err := l.write(ctx)
 	if err != nil {
 		l.state.Expires = previous

@@ -44,7 +44,7 @@ func TestTokensOnlyGrow(t *testing.T) {
 			t.Fatal(err)
 		}
 		second := acquired(t, s, "bob")
-		time.Sleep(Term)
+		time.Sleep(LeaseDuration)
 		third := acquired(t, s, "cleo") // bob never renewed
 		if _, err := Break(t.Context(), s, key); err != nil {
 			t.Fatal(err)
@@ -66,8 +66,8 @@ func TestALockThatIsRenewedDoesNotExpire(t *testing.T) {
 		l := acquired(t, s, "ann")
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error, 1)
-		go func() { done <- l.Keep(ctx) }()
-		time.Sleep(10 * Term)
+		go func() { done <- l.KeepAlive(ctx) }()
+		time.Sleep(10 * LeaseDuration)
 		var held *HeldError
 		if _, err := Acquire(t.Context(), s, key, "bob", ""); !errors.As(err, &held) {
 			t.Errorf("Acquire after ten terms: %v; want a HeldError", err)
@@ -84,7 +84,7 @@ func TestAnOwnerLearnsThatTheLockWasBroken(t *testing.T) {
 		s := &mem.Store{}
 		l := acquired(t, s, "ann")
 		done := make(chan error, 1)
-		go func() { done <- l.Keep(t.Context()) }()
+		go func() { done <- l.KeepAlive(t.Context()) }()
 		previous, err := Break(t.Context(), s, key)
 		if err != nil || previous.Owner != "ann" {
 			t.Fatalf("Break: %v, %v; want ann's", previous, err)
@@ -114,11 +114,11 @@ func TestALockIsLostOnlyAfterAWholeTermWithoutRenewal(t *testing.T) {
 		l := acquired(t, s, "ann")
 		began := time.Now()
 		done := make(chan error, 1)
-		go func() { done <- l.Keep(t.Context()) }()
+		go func() { done <- l.KeepAlive(t.Context()) }()
 		s.down.Store(true)
-		time.Sleep(Term / 2)
+		time.Sleep(LeaseDuration / 2)
 		s.down.Store(false) // one renewal missed
-		time.Sleep(Term)
+		time.Sleep(LeaseDuration)
 		select {
 		case err := <-done:
 			t.Fatalf("Keep gave up after one missed renewal: %v", err)
@@ -128,7 +128,7 @@ func TestALockIsLostOnlyAfterAWholeTermWithoutRenewal(t *testing.T) {
 		if err := <-done; !errors.Is(err, ErrLost) {
 			t.Errorf("Keep: %v; want ErrLost", err)
 		}
-		if held := time.Since(began); held < 2*Term {
+		if held := time.Since(began); held < 2*LeaseDuration {
 			t.Errorf("lost after %v, while the lock still held", held)
 		}
 	})
@@ -154,9 +154,9 @@ func TestARenewalWhoseResponseWasLostDoesNotLoseTheLock(t *testing.T) {
 		l := acquired(t, s, "ann")
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error, 1)
-		go func() { done <- l.Keep(ctx) }()
+		go func() { done <- l.KeepAlive(ctx) }()
 		s.loseNext.Store(true)
-		time.Sleep(10 * Term)
+		time.Sleep(10 * LeaseDuration)
 		stop()
 		if err := <-done; err != nil {
 			t.Errorf("Keep: %v", err)
@@ -168,10 +168,10 @@ func TestReleaseAfterALostResponseReleases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &lossy{Store: &mem.Store{}}
 		l := acquired(t, s, "ann")
-		ctx, stop := context.WithTimeout(t.Context(), Term/2)
+		ctx, stop := context.WithTimeout(t.Context(), LeaseDuration/2)
 		defer stop()
 		s.loseNext.Store(true)
-		if err := l.Keep(ctx); err != nil {
+		if err := l.KeepAlive(ctx); err != nil {
 			t.Fatal(err)
 		}
 		if err := l.Release(t.Context()); err != nil {
@@ -226,7 +226,7 @@ type behind struct {
 
 func (b *behind) write(t *testing.T, released bool) {
 	t.Helper()
-	data, err := json.Marshal(State{Owner: "ann@laptop", Reason: "a plan", Since: time.Now().Add(-time.Hour), Expires: time.Now().Add(Term - 5*time.Minute), Token: 7, Released: released})
+	data, err := json.Marshal(State{Owner: "ann@laptop", Reason: "a plan", Since: time.Now().Add(-time.Hour), Expires: time.Now().Add(LeaseDuration - 5*time.Minute), Token: 7, Released: released})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,8 +241,8 @@ func TestALockIsNotTakenFromAHolderWhoseClockIsBehind(t *testing.T) {
 		held bool
 		took time.Duration
 	}{
-		"one that renews it":       {func(t *testing.T, b *behind) { b.write(t, false) }, true, Term / 3},
-		"one that releases it":     {func(t *testing.T, b *behind) { b.write(t, true) }, false, Term / 3},
+		"one that renews it":       {func(t *testing.T, b *behind) { b.write(t, false) }, true, LeaseDuration / 3},
+		"one that releases it":     {func(t *testing.T, b *behind) { b.write(t, true) }, false, LeaseDuration / 3},
 		"one that is no more":      {nil, false, WatchTime},
 		"one that has released it": {nil, false, 0},
 	} {
@@ -252,7 +252,7 @@ func TestALockIsNotTakenFromAHolderWhoseClockIsBehind(t *testing.T) {
 				b.write(t, test.took == 0)
 				began := time.Now()
 				if test.next != nil {
-					timer := time.AfterFunc(Term/3, func() { test.next(t, b) })
+					timer := time.AfterFunc(LeaseDuration/3, func() { test.next(t, b) })
 					defer timer.Stop()
 				}
 				l, err := Acquire(t.Context(), b.store, "lock", "bob@desk", "another plan")

@@ -29,13 +29,13 @@ func Self() string {
 	return fmt.Sprintf("%s@%s process %d", cmp.Or(name, "unknown"), host, os.Getpid())
 }
 
-// processOf matches the host and process in an owner, as [Self] writes them.
-var processOf = regexp.MustCompile(`@(.+) process ([0-9]+)$`)
+// ownerPattern matches the host and process in an owner, as [Self] writes them.
+var ownerPattern = regexp.MustCompile(`@(.+) process ([0-9]+)$`)
 
 // OwnerGone reports whether the owner is a process of this machine that no longer runs. It goes by the host's name, which
 // is enough for advice; see [State.Orphaned].
 func (s State) OwnerGone() bool {
-	m := processOf.FindStringSubmatch(s.Owner)
+	m := ownerPattern.FindStringSubmatch(s.Owner)
 	if host, err := os.Hostname(); err != nil || m == nil || m[1] != host {
 		return false
 	}

@@ -30,7 +30,7 @@ func (s *scene) migrate(t *testing.T, at int) (points int) {
 
 // resume lets the lock of the dead run out and goes on.
 func (s *scene) resume(t *testing.T) Result {
-	time.Sleep(lock.Term + time.Second)
+	time.Sleep(lock.LeaseDuration + time.Second)
 	s.executor.fuse = &killtest.Fuse{}
 	s.cfg.Store = s.store
 	return s.run(t)
@@ -93,7 +93,7 @@ func TestARunThatIsKilledManyTimesEndsLikeOneThatIsNot(t *testing.T) {
 			s.release(t)
 			for _, at := range deaths {
 				s.migrate(t, at)
-				time.Sleep(lock.Term + time.Second)
+				time.Sleep(lock.LeaseDuration + time.Second)
 			}
 			if r := s.resume(t); r.Ended != EndedDone && r.Ended != EndedNothing {
 				t.Fatalf("killed at %v: then ended %+v", deaths, r)

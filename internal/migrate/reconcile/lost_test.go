@@ -99,7 +99,7 @@ func TestLosingTheLockEndsTheActionWithoutCleanup(t *testing.T) {
 		if !errors.Is(err, lock.ErrLost) {
 			t.Errorf("%v; want that the lock was lost", err)
 		}
-		if took := time.Since(began); took > 2*lock.Term {
+		if took := time.Since(began); took > 2*lock.LeaseDuration {
 			t.Errorf("found out after %v", took)
 		}
 		if len(s.executor.aborted) > 0 {

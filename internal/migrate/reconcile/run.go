@@ -51,7 +51,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	renewing, stopRenewing := context.WithCancel(alive)
 	var renewal sync.WaitGroup
 	renewal.Go(func() {
-		if err := held.Keep(renewing); err != nil {
+		if err := held.KeepAlive(renewing); err != nil {
 			loseLock(err)
 		}
 	})

@@ -28,7 +28,7 @@ func killedDuring(t *testing.T, step plan.StepID) *scene {
 	})
 	s.migrate(t, 0)
 	s.executor.hook, s.executor.aborted = nil, nil
-	time.Sleep(lock.Term + time.Second)
+	time.Sleep(lock.LeaseDuration + time.Second)
 	s.executor.fuse, s.cfg.Store = &killtest.Fuse{}, s.store
 	return s
 }
